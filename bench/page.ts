@@ -185,7 +185,7 @@ async function leaderCpu(
   path: string,
   { clock, say, signal }: BenchModules,
 ): Promise<readonly CaseResult[]> {
-  const cluster = new SystemCluster();
+  const cluster = new SystemCluster().withRealTimeouts();
   const browser = await openBrowser(path);
   try {
     await cluster.form(3, 0, WITH_DASHBOARD);

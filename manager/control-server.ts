@@ -50,10 +50,11 @@ export interface ManagerApis {
 /** How long calls in progress may continue when the server stops, milliseconds. */
 const STOP_GRACE_MS = 2_000;
 
-/** Keepalive pings detect a peer that vanished silently within four seconds. */
+/** With a ping every two seconds, a peer that vanished silently is detected within four. */
+const PING_TIMEOUT_MS = 2_000;
+
 const CHANNEL_OPTIONS = {
   "grpc.keepalive_time_ms": 2_000,
-  "grpc.keepalive_timeout_ms": 2_000,
   "grpc.keepalive_permit_without_calls": 1,
   "grpc.http2.min_ping_interval_without_data_ms": 1_000,
   "grpc.max_receive_message_length": 16 << 20,
@@ -71,7 +72,7 @@ export interface ControlServerModules {
  * membership. Until {@link attach} is called, calls fail with `unavailable`.
  */
 export class ControlServer {
-  readonly #server = new Server(CHANNEL_OPTIONS);
+  readonly #server: Server;
   readonly #modules: ControlServerModules;
   /** Implementations by service definition. */
   readonly #services = new Map<object, object>();
@@ -79,7 +80,12 @@ export class ControlServer {
   readonly #life = new AbortController();
   #apis: ManagerApis | undefined;
 
-  constructor(modules: ControlServerModules) {
+  /** @param options.timeoutFactor multiplies the time that a peer has to answer a ping */
+  constructor(options: { readonly timeoutFactor: number }, modules: ControlServerModules) {
+    this.#server = new Server({
+      ...CHANNEL_OPTIONS,
+      "grpc.keepalive_timeout_ms": PING_TIMEOUT_MS * options.timeoutFactor,
+    });
     this.#modules = modules;
     this.#add(ControlService, "control");
     this.#add(DispatcherService, "dispatcher");

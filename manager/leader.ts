@@ -12,7 +12,7 @@ import { Autoscaler } from "./autoscale/autoscaler.ts";
 import { ReplicatedCaStore } from "./ca-store.ts";
 import { createObjects, type BootstrapObject } from "./control/bootstrap.ts";
 import { Dispatcher } from "./dispatcher/dispatcher.ts";
-import { DISPATCHER_TIMES, type DispatcherTimes } from "./dispatcher/options.ts";
+import { widenedTimes, type DispatcherTimes } from "./dispatcher/options.ts";
 import { LogBroker } from "./logs/log-broker.ts";
 import type { AuditLog } from "./task-access/audit-log.ts";
 import { AccessBroker } from "./task-access/access-broker.ts";
@@ -38,6 +38,8 @@ export interface LeaderOptions {
    * leader
    */
   readonly nodeGraceMs?: number | undefined;
+  /** Multiplies the timeouts that detect failed nodes. @default 1 */
+  readonly timeoutFactor?: number;
 }
 
 export interface LeaderModules {
@@ -133,11 +135,12 @@ export class Leader {
 
   /** Nodes get the longer grace period only once: after that they know this manager's address. */
   #times(): DispatcherTimes {
-    const { nodeGraceMs } = this.#options;
+    const { nodeGraceMs, timeoutFactor = 1 } = this.#options;
+    const times = widenedTimes(timeoutFactor);
     const isFirst = !this.#hasLed;
     this.#hasLed = true;
-    if (!isFirst || nodeGraceMs === undefined) return DISPATCHER_TIMES;
-    return { ...DISPATCHER_TIMES, unknownGraceMs: nodeGraceMs };
+    if (!isFirst || nodeGraceMs === undefined) return times;
+    return { ...times, unknownGraceMs: nodeGraceMs * timeoutFactor };
   }
 
   async #lead(signal: AbortSignal): Promise<void> {

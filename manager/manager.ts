@@ -74,6 +74,8 @@ export interface ManagerOptions {
    * leader
    */
   readonly nodeGraceMs?: number | undefined;
+  /** Multiplies the timeouts that detect failed nodes. */
+  readonly timeoutFactor: number;
 }
 
 export interface ManagerModules {
@@ -120,7 +122,7 @@ export class Manager {
   static async open(options: ManagerOptions, modules: ManagerModules): Promise<Manager> {
     const changes = await ChangeRecord.open({ directory: options.changesPath }, modules);
     const store = new Store({ ...modules, recorder: changes });
-    const server = new ControlServer({
+    const server = new ControlServer(options, {
       tls: modules.tls,
       log: modules.log,
       authorize: authorizer({

@@ -41,6 +41,8 @@ export interface ManagerRoleStart {
    * leader
    */
   readonly nodeGraceMs?: number | undefined;
+  /** Multiplies the timeouts that detect failed nodes and a failed leader. */
+  readonly timeoutFactor: number;
 }
 
 /** The node's manager, for as long as the node has that role. */
@@ -66,7 +68,7 @@ export class ManagerRole {
 
   /** Listens, and starts or joins the Raft group, or rejoins it as the member of earlier runs. */
   static async open(
-    { saved, managers, bootstrap, unlockKey, nodeGraceMs }: ManagerRoleStart,
+    { saved, managers, bootstrap, unlockKey, nodeGraceMs, timeoutFactor }: ManagerRoleStart,
     modules: ManagerRoleModules,
     signal: AbortSignal,
   ): Promise<ManagerRole> {
@@ -77,7 +79,7 @@ export class ManagerRole {
     };
     const options = { nodeId, clusterId, listen, advertise, ...files };
     const manager = await Manager.open(
-      { ...options, nodeGraceMs, ...(bootstrap ? { bootstrap } : {}) },
+      { ...options, nodeGraceMs, timeoutFactor, ...(bootstrap ? { bootstrap } : {}) },
       {
         ...modules,
         own: { ...modules, disk: () => modules.disk.report() },
@@ -92,6 +94,7 @@ export class ManagerRole {
               port: raftPort,
               controlAddr,
               unlockKey,
+              timeoutFactor,
               joinThrough: bootstrap ? null : managers.filter((addr) => addr !== controlAddr),
             },
             modules,

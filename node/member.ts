@@ -369,7 +369,9 @@ export class Member {
     signal: AbortSignal,
   ): Promise<void> {
     const managers = this.managers.map(({ addr }) => addr);
-    const start = { saved: this.#saved, managers, bootstrap, unlockKey, nodeGraceMs };
+    const { timeoutFactor } = this.#modules.options;
+    const times = { nodeGraceMs, timeoutFactor };
+    const start = { saved: this.#saved, managers, bootstrap, unlockKey, ...times };
     // Loaded on demand: the manager is more than half of the program.
     const { ManagerRole: Role } = await import("./manager-role.ts");
     const parts = {

@@ -62,6 +62,8 @@ export interface SwarmdOptions {
   readonly dashboardAddr?: string | undefined;
   /** Scheduled backups, made while this node is a manager. @default none */
   readonly backups?: ScheduleOptions | undefined;
+  /** Multiplies the timeouts after which a manager takes a node or the leader for dead; a whole number. */
+  readonly timeoutFactor: number;
 }
 
 const LOG_LEVELS = ["trace", "debug", "info", "warn", "error", "silent"];
@@ -166,6 +168,15 @@ function percent(value: string): number {
   throw new InvalidArgumentError("use a number from 1 to 100.");
 }
 
+/** Largest `--timeout-factor`: a dead node then keeps its tasks for about a minute. */
+const TIMEOUT_FACTOR_MAX = 10;
+
+function timeoutFactor(value: string): number {
+  const factor = Number(value);
+  if (/^\d+$/.test(value) && factor >= 1 && factor <= TIMEOUT_FACTOR_MAX) return factor;
+  throw new InvalidArgumentError(`use a whole number from 1 to ${TIMEOUT_FACTOR_MAX}.`);
+}
+
 function imageOptions(flags: SwarmdFlags): ImageOptions {
   const { imageGc, imageGcUnused: unusedMs, imageGcDisk: diskPercent } = flags;
   const preferLocal = flags.preferLocalImages ?? false;
@@ -197,6 +208,7 @@ interface SwarmdFlags {
   readonly backupEvery: number;
   readonly backupKeep: number;
   readonly backupPassphraseFile?: string;
+  readonly timeoutFactor: number;
   readonly tlsverify?: boolean;
   readonly tlscacert?: string;
   readonly tlscert?: string;
@@ -225,6 +237,7 @@ function optionsFrom(flags: SwarmdFlags, defaultHost: string): SwarmdOptions {
     metricsAddr: flags.metricsAddr,
     dashboardAddr: flags.dashboardAddr,
     backups: backupOptions(flags),
+    timeoutFactor: flags.timeoutFactor,
   };
 }
 
@@ -339,6 +352,15 @@ export function swarmdCommand(
         .default(28),
     )
     .option("--backup-passphrase-file <file>", "file with the passphrase for backups")
+    .addOption(
+      new Option(
+        "--timeout-factor <number>",
+        "on a manager, wait this many times longer for a slow node or leader",
+      )
+        .env("SKEP_TIMEOUT_FACTOR")
+        .argParser(timeoutFactor)
+        .default(1),
+    )
     .option("--tlsverify", "use TLS for TCP hosts and verify clients; implied by the files")
     .option("--tlscacert <file>", "CA that signs the certificates of clients")
     .option("--tlscert <file>", "certificate of the HTTP API")

@@ -14,6 +14,7 @@ import { RpcConnection } from "../proto/rpc-client.ts";
 import { STORABLE } from "../proto/storable.ts";
 import type { RaftNode, StateMachine } from "../raft/index.ts";
 import { openRaft, type JoinTicket } from "../raft/shell/open-raft.ts";
+import { RAFT_TIMES } from "../raft/shell/raft-options.ts";
 
 /** Number of ports after the control port that are tried for Raft before any free port is used. */
 const PORTS_TRIED = 8;
@@ -37,6 +38,8 @@ export interface RaftMemberOptions {
    * starts the group. A node that merely knows no manager must not start one: it would lead a second, empty swarm.
    */
   readonly joinThrough: readonly string[] | null;
+  /** Multiplies the election timeout and the timeout of pings. */
+  readonly timeoutFactor: number;
 }
 
 export interface RaftMemberModules {
@@ -117,6 +120,8 @@ export async function openRaftMember(
       controlAddr: options.controlAddr,
       tls: first,
       kek: options.unlockKey,
+      electionTicks: RAFT_TIMES.electionTicks * options.timeoutFactor,
+      pingTimeoutMs: RAFT_TIMES.pingTimeoutMs * options.timeoutFactor,
       ...(begins ? {} : { join: (addr, inner) => askForAdmission(addr, options, modules, inner) }),
     },
     { ...modules, stateMachine },

@@ -56,5 +56,19 @@ export const DISPATCHER_TIMES: DispatcherTimes = {
   orphanAfterMs: 24 * 3600 * 1000,
 };
 
+/** {@link DISPATCHER_TIMES}, with each time until a node is DOWN multiplied by `factor`. */
+export function widenedTimes(factor: number): DispatcherTimes {
+  const times = DISPATCHER_TIMES;
+  return {
+    brokenStreamGraceMs: times.brokenStreamGraceMs * factor,
+    brokenStreamGraceMaxMs: times.brokenStreamGraceMaxMs * factor,
+    newLeaderGraceMs: times.newLeaderGraceMs * factor,
+    unknownGraceMs: times.unknownGraceMs * factor,
+    missedHeartbeatsMax: times.missedHeartbeatsMax * factor,
+    firstRegistrationMs: times.firstRegistrationMs * factor,
+    orphanAfterMs: times.orphanAfterMs,
+  };
+}
+
 /** Maximum number of objects in one transaction of the dispatcher. */
 export const CHANGES_PER_TRANSACTION_MAX = 250;

@@ -35,6 +35,7 @@ export interface MemberOptions {
   readonly kek: Uint8Array | null;
   readonly tickMs: number;
   readonly electionTicks: number;
+  readonly pingTimeoutMs: number;
   readonly snapshots: SnapshotSettings;
 }
 

@@ -17,6 +17,9 @@ export interface JoinTicket {
   readonly members: readonly Pick<RaftMember, "id" | "nodeId" | "addr" | "controlAddr">[];
 }
 
+/** The defaults of the times in {@link RaftOptions}. */
+export const RAFT_TIMES = { tickMs: 100, electionTicks: 10, pingTimeoutMs: 3_000 } as const;
+
 export interface RaftOptions {
   /** The directory of Raft's state; created with mode 0700. */
   readonly stateDir: string;
@@ -38,10 +41,12 @@ export interface RaftOptions {
   readonly tls: TlsMaterial;
   /** The key-encryption key of a locked directory, 32 bytes. @default null */
   readonly kek?: Uint8Array | null;
-  /** @default 100 */
+  /** @default RAFT_TIMES.tickMs */
   readonly tickMs?: number;
-  /** T, in ticks. @default 10 */
+  /** T, in ticks. @default RAFT_TIMES.electionTicks */
   readonly electionTicks?: number;
+  /** How long a peer may take to answer an HTTP/2 ping. @default RAFT_TIMES.pingTimeoutMs */
+  readonly pingTimeoutMs?: number;
   /** @default SNAPSHOT_SETTINGS */
   readonly snapshots?: Partial<SnapshotSettings>;
 }
@@ -65,8 +70,9 @@ export function memberOptions(options: RaftOptions): MemberOptions {
     ...rest,
     nodeId: self.nodeId,
     kek: options.kek ?? null,
-    tickMs: tickMs ?? 100,
-    electionTicks: electionTicks ?? 10,
+    tickMs: tickMs ?? RAFT_TIMES.tickMs,
+    electionTicks: electionTicks ?? RAFT_TIMES.electionTicks,
+    pingTimeoutMs: options.pingTimeoutMs ?? RAFT_TIMES.pingTimeoutMs,
     snapshots: { ...SNAPSHOT_SETTINGS, ...snapshots },
   };
 }

@@ -31,7 +31,7 @@ describe("the dashboard in a browser", function () {
   before(function () {
     skipWhere(this, path === "" ? "needs Chromium: apt-get install chromium" : "");
   });
-  const cluster = useCluster(path === "" ? 0 : 3, 0);
+  const cluster = useCluster(path === "" ? 0 : 3, 0).withRealTimeouts();
   let browser: Browser;
   let page: Page;
   let command: RunningCommand;

@@ -5,6 +5,7 @@ import { silentLog, type Logger } from "../../lib/log.ts";
 import { SeededRandom } from "../../lib/random.ts";
 import type { SwarmdOptions } from "../../node/options.ts";
 import { Swarmd } from "../../node/swarmd.ts";
+import { TIMEOUT_FACTOR } from "./timeouts.ts";
 
 /** Opens a swarmd in this process that runs plain processes, with its API at `swarm.sock` in `dir`. */
 export function openLocalSwarmd(
@@ -33,6 +34,7 @@ export function openLocalSwarmd(
     logLevel: "silent",
     logFormat: "json",
     metricsAddr: undefined,
+    timeoutFactor: TIMEOUT_FACTOR,
     ...more,
   };
   const random = new SeededRandom("swarmd");

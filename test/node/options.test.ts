@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { make } from "../../proto/codec.ts";
 import { swarmdCommand, type SwarmdOptions } from "../../node/options.ts";
+import { withEnv } from "../with-env.ts";
 
 const DEFAULTS = { stateDir: "/state", socket: "/s.sock", hostname: "a", version: "1" };
 
@@ -16,6 +17,18 @@ async function parse(...args: readonly string[]): Promise<SwarmdOptions> {
 }
 
 describe("the command line of swarmd", () => {
+  it("takes the factor of its timeouts from the flag, else from the environment", async () => {
+    const factor = (variable: string, ...args: string[]): Promise<number> =>
+      withEnv({ SKEP_TIMEOUT_FACTOR: variable }, async () => (await parse(...args)).timeoutFactor);
+    assert.equal((await parse()).timeoutFactor, 1);
+    assert.equal(await factor("4"), 4);
+    assert.equal(await factor("4", "--timeout-factor", "10"), 10);
+    for (const value of ["0", "11", "1.5", "-1", "2s", ""]) {
+      await assert.rejects(factor(value), /SKEP_TIMEOUT_FACTOR.*a whole number from 1 to 10/);
+      await assert.rejects(factor("4", "--timeout-factor", value), /a whole number from 1 to 10/);
+    }
+  });
+
   it("takes CSI plugins by the names that volumes call their drivers", async () => {
     const { csiPlugins } = await parse(
       "--csi-plugin",

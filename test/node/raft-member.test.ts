@@ -31,6 +31,7 @@ describe("a node's member of the Raft group", () => {
     const raft = await openRaftMember(
       {
         dir,
+        timeoutFactor: 1,
         nodeId: "node1",
         clusterId: oldCa.clusterId,
         listenHost: "127.0.0.1",

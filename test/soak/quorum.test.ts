@@ -5,7 +5,7 @@ import { until, useCluster } from "../system/cluster.ts";
 const NO_LEADER = /The swarm does not have a leader/;
 
 describe("a swarm that lost its quorum", function () {
-  const cluster = useCluster(3, 1);
+  const cluster = useCluster(3, 1).withRealTimeouts();
 
   it("answers reads, refuses the rest, and its tasks run on until it is back", async () => {
     await cluster.create("web", { script: "exec sleep 3600", replicas: 4 });

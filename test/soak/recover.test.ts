@@ -9,7 +9,7 @@ async function statesOf({ dir }: SwarmProcess): Promise<readonly string[]> {
 }
 
 describe("a swarm whose quorum is lost for good", function () {
-  const cluster = useCluster(3, 1);
+  const cluster = useCluster(3, 1).withRealTimeouts();
 
   it("goes on from what is left, and old managers that come back, a majority, do not disturb it", async () => {
     const constraint = { Placement: { Constraints: ["node.role==worker"] } };

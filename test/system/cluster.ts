@@ -141,6 +141,13 @@ export class SystemCluster {
   #tokens = { Worker: "", Manager: "" };
   #addrs: readonly string[] = [];
   #root = "";
+  #hasRealTimeouts = false;
+
+  /** Gives the nodes created from now on the product's own timeouts: for tests that wait until a failure is detected. */
+  withRealTimeouts(): this {
+    this.#hasRealTimeouts = true;
+    return this;
+  }
 
   /** Directory of all files; created on first use, because a suite may be skipped. */
   get root(): string {
@@ -159,6 +166,7 @@ export class SystemCluster {
   /** Creates a node whose process is not started yet. */
   place(name: string, flags?: readonly string[], place?: Place): SwarmProcess {
     const node = new SwarmProcess(this.root, name, flags, place);
+    if (this.#hasRealTimeouts) node.timeoutFactor = 1;
     this.nodes.push(node);
     return node;
   }

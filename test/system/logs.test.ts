@@ -21,7 +21,7 @@ const hostsIn = (text: string): string[] =>
   [...new Set([...ticksOf(text).values()].map(({ host }) => host))].sort();
 
 describe("logs of a service on several nodes", function () {
-  const cluster = useCluster(1, 2);
+  const cluster = useCluster(1, 2).withRealTimeouts();
 
   before(async () => {
     await cluster.create("web", { script: TICKS, mode: { Global: {} } });

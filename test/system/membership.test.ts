@@ -6,7 +6,7 @@ import { OWN_ADDRESS_FLAGS } from "../fakes/loopback.ts";
 const WORKER_TEXT = /This node is not a swarm manager/;
 
 describe("members of a swarm", function () {
-  const cluster = useCluster(3, 1);
+  const cluster = useCluster(3, 1).withRealTimeouts();
 
   const info = async (node: SwarmProcess): Promise<NodeInfo["Swarm"]> =>
     (await node.get<NodeInfo>("/info")).Swarm;

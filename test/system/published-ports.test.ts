@@ -65,7 +65,7 @@ async function echo(address: string, port: number): Promise<string> {
 }
 
 describe("published ports on nodes without root", () => {
-  const cluster = new SystemCluster();
+  const cluster = new SystemCluster().withRealTimeouts();
   let port: number;
 
   const addresses = (): readonly string[] => cluster.nodes.map(({ address }) => address);

@@ -3,7 +3,7 @@ import { until, useCluster, type SystemTask } from "./cluster.ts";
 
 describe("a replica with sticky volumes", function () {
   this.timeout(240_000);
-  const cluster = useCluster(1, 2);
+  const cluster = useCluster(1, 2).withRealTimeouts();
 
   const wanted = async (): Promise<SystemTask | undefined> => {
     const [task] = await cluster.tasks("db", { "desired-state": ["running", "ready"] });

@@ -7,6 +7,7 @@ import { SWARMD_NODE_FLAGS } from "../../lib/node-flags.ts";
 import { taskFileDirOf } from "../../worker/runtime/task-files.ts";
 import { call } from "../../demo/api.ts";
 import { OWN_ADDRESS } from "../fakes/loopback.ts";
+import { TIMEOUT_FACTOR } from "../fakes/timeouts.ts";
 
 const ROOT = path.join(import.meta.dirname, "..", "..");
 export const SWARMD = path.join(ROOT, "dist", "node", "main.js");
@@ -92,6 +93,8 @@ export class SwarmProcess {
   readonly address: string;
   /** The build that the next {@link start} uses. */
   build: Build = THIS_BUILD;
+  /** The `--timeout-factor` of the next {@link start}; 1 gives the product's own timeouts. */
+  timeoutFactor = TIMEOUT_FACTOR;
   readonly #flags: readonly string[];
   readonly #prefix: readonly string[];
   readonly #stateDir: string;
@@ -165,6 +168,8 @@ export class SwarmProcess {
     this.#process = spawn(command[0] as string, command.slice(1), {
       stdio: ["ignore", log, log],
       detached: true,
+      // Earlier releases would refuse the flag, but ignore the variable.
+      env: { ...process.env, SKEP_TIMEOUT_FACTOR: String(this.timeoutFactor) },
     });
     fs.closeSync(log);
   }

@@ -15,7 +15,7 @@ import { NodeTls, type TlsMaterial } from "../../../proto/node-tls.ts";
 import type { MemberRecord } from "../membership.ts";
 import { encodeHello, helloOf } from "./frames.ts";
 import { serverCheck } from "./peer-identity.ts";
-import { CHANNEL_OPTIONS, PeerLink } from "./peer-link.ts";
+import { channelOptions, PeerLink } from "./peer-link.ts";
 import { Pace, SNAPSHOT_BYTES_PER_SECOND } from "./pace.ts";
 import { PeerLinks } from "./peer-links.ts";
 import { PeerServer } from "./peer-server.ts";
@@ -29,6 +29,8 @@ export interface GrpcTransportOptions {
   /** `host:port` advertised to peers; port 0 stands for the bound one. */
   readonly advertiseAddr: string;
   readonly tls: TlsMaterial;
+  /** A connection is closed if the peer does not answer an HTTP/2 ping within this time. */
+  readonly pingTimeoutMs: number;
 }
 
 export interface GrpcTransportModules {
@@ -129,7 +131,8 @@ export class GrpcTransport implements Transport {
     if (!peer) throw new SwarmError("unavailable", `member ${to} cannot be reached`);
     const { path, requestSerialize, responseDeserialize } =
       RaftTransportService.methods.installSnapshot!;
-    const client = new Client(peer.addr, this.#credentials(peer), CHANNEL_OPTIONS);
+    const channel = channelOptions(this.#options.pingTimeoutMs);
+    const client = new Client(peer.addr, this.#credentials(peer), channel);
     try {
       const call = client.makeBidiStreamRequest<
         RaftInstallSnapshotRequest,
@@ -177,6 +180,7 @@ export class GrpcTransport implements Transport {
     const { id, addr } = peer;
     const options = {
       addr,
+      pingTimeoutMs: this.#options.pingTimeoutMs,
       credentials: () => this.#credentials(peer),
       hello: () => encodeHello(this.#hello(id)),
     };

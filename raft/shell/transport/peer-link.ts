@@ -2,6 +2,7 @@ import {
   Client,
   Metadata,
   type ChannelCredentials,
+  type ChannelOptions,
   type ClientWritableStream,
 } from "@grpc/grpc-js";
 import type { Cancel, Clock } from "../../../lib/clock.ts";
@@ -31,12 +32,10 @@ const FINISH_MS = 3000;
  */
 const QUEUE_BYTES_MAX = 16 * 1024 * 1024;
 
-/** Channel settings of all connections between Raft ports. */
-export const CHANNEL_OPTIONS = {
+const CHANNEL_OPTIONS = {
   "grpc.ssl_target_name_override": MANAGER_SERVER_NAME,
   "grpc.default_authority": MANAGER_SERVER_NAME,
   "grpc.keepalive_time_ms": 5000,
-  "grpc.keepalive_timeout_ms": 3000,
   "grpc.keepalive_permit_without_calls": 1,
   "grpc.max_receive_message_length": RECEIVE_BYTES_MAX,
   "grpc.max_send_message_length": RECEIVE_BYTES_MAX,
@@ -49,8 +48,15 @@ export const CHANNEL_OPTIONS = {
   "grpc.enable_http_proxy": 0,
 } as const;
 
+/** Channel settings of all connections between Raft ports. */
+export function channelOptions(pingTimeoutMs: number): ChannelOptions {
+  return { ...CHANNEL_OPTIONS, "grpc.keepalive_timeout_ms": pingTimeoutMs };
+}
+
 export interface PeerLinkOptions {
   readonly addr: string;
+  /** The stream breaks if the peer does not answer an HTTP/2 ping within this time. */
+  readonly pingTimeoutMs: number;
   /** Called for each attempt, so that the newest certificates are used. */
   readonly credentials: () => ChannelCredentials;
   /** The encoded hello. */
@@ -132,10 +138,10 @@ export class PeerLink {
   }
 
   #connect(): void {
-    const { addr, credentials, hello } = this.#options;
+    const { addr, credentials, hello, pingTimeoutMs } = this.#options;
     const { path, responseDeserialize } = RaftTransportService.methods.exchange!;
     this.#state = "connecting";
-    const client = new Client(addr, credentials(), CHANNEL_OPTIONS);
+    const client = new Client(addr, credentials(), channelOptions(pingTimeoutMs));
     const stream = client.makeClientStreamRequest(
       path,
       (frame: Buffer) => frame,

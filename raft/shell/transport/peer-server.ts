@@ -43,21 +43,25 @@ export interface Accepted {
 export class PeerServer {
   readonly #clusterId: string;
   readonly #log: Logger;
-  readonly #server = new Server({
-    "grpc.max_receive_message_length": RECEIVE_BYTES_MAX,
-    "grpc.max_send_message_length": RECEIVE_BYTES_MAX,
-    "grpc.keepalive_time_ms": 5000,
-    "grpc.keepalive_timeout_ms": 3000,
-  });
+  readonly #server: Server;
   readonly #accepted = new Set<Accepted>();
   #order = 0;
   /** The newest boot count seen of each member. */
   readonly #boots = new Map<number, number>();
   #self: { readonly id: number; readonly events: TransportEvents } | undefined;
 
-  constructor(options: { readonly clusterId: string }, modules: { readonly log: Logger }) {
+  constructor(
+    options: { readonly clusterId: string; readonly pingTimeoutMs: number },
+    modules: { readonly log: Logger },
+  ) {
     this.#clusterId = options.clusterId;
     this.#log = modules.log;
+    this.#server = new Server({
+      "grpc.max_receive_message_length": RECEIVE_BYTES_MAX,
+      "grpc.max_send_message_length": RECEIVE_BYTES_MAX,
+      "grpc.keepalive_time_ms": 5000,
+      "grpc.keepalive_timeout_ms": options.pingTimeoutMs,
+    });
     const { methods } = RaftTransportService;
     const exchange = { ...methods["exchange"], requestDeserialize: decodeRequest };
     this.#server.addService({ ...methods, exchange } as unknown as ServiceDefinition, {

@@ -6,6 +6,7 @@ import { NodeHealth } from "../../../manager/dispatcher/node-health.ts";
 import {
   CHANGES_PER_TRANSACTION_MAX,
   DISPATCHER_TIMES,
+  widenedTimes,
   type DispatcherTimes,
 } from "../../../manager/dispatcher/options.ts";
 import { runController } from "../../../manager/store/controller.ts";
@@ -92,6 +93,18 @@ describe("node health across leaders", () => {
     await cluster.clock.advance(3 * newLeaderGraceMs);
     assert.deepEqual(cluster.states(), { READY: NODES });
     assert.equal(cluster.store.view.node.get("n7")?.status, READY);
+  });
+
+  it("waits as many times longer as the factor of its timeouts says", async () => {
+    assert.deepEqual(widenedTimes(1), DISPATCHER_TIMES);
+    await addNodes();
+    const health = await cluster.nextLeader(widenedTimes(4));
+    await health.ready("n0", description, ADDR);
+    health.disconnected("n0");
+    await cluster.clock.advance(4 * DISPATCHER_TIMES.brokenStreamGraceMs - 1);
+    assert.deepEqual(cluster.states(), { READY: NODES });
+    await cluster.clock.advance(1_000);
+    assert.deepEqual(cluster.states(), { READY: NODES - 1, DOWN: 1 });
   });
 
   it("waits for them, then calls the missing ones unknown and then down, in few writes", async () => {

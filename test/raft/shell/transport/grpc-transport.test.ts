@@ -49,7 +49,10 @@ describe("GrpcTransport", () => {
     const tls = await authority.issue({ nodeId, ...leaf });
     const addr = `${OWN_ADDRESS}:0`;
     const options = { clusterId: CLUSTER, listenAddr: addr, advertiseAddr: addr, tls };
-    const transport = await GrpcTransport.open(options, { ...modules, clock });
+    const transport = await GrpcTransport.open(
+      { ...options, pingTimeoutMs: 30_000 },
+      { ...modules, clock },
+    );
     const events = new RecordedEvents();
     transport.identify({ id, boot, controlAddr: `${nodeId}:1`, lastIndex: () => 10 });
     transport.start(events);
