@@ -4,11 +4,17 @@ import { promisify } from "node:util";
 
 const run = promisify(execFile);
 
-/** The lab's network, which is visible only in its own namespaces. */
-const SUBNET = "10.77.0";
 const SUBNET_IPV6 = "fd77:77::";
-/** The address of host 0; the switch itself has .1. */
-const FIRST_HOST = 11;
+const DEFAULT_LAYOUT: LanLayout = { subnet: "10.77.0", gateway: 1, firstHost: 11 };
+
+/** The addresses of a LAN, which are visible only in its own namespaces. */
+export interface LanLayout {
+  /** The first three bytes of its IPv4 addresses. */
+  readonly subnet: string;
+  /** The last byte of the switch's address, and of that of host 0. */
+  readonly gateway: number;
+  readonly firstHost: number;
+}
 
 /** The IP versions of the hosts' addresses. */
 export interface LanFamilies {
@@ -20,24 +26,29 @@ export interface LanFamilies {
 export class Lan {
   readonly #tag: string;
   readonly #families: LanFamilies;
+  readonly #layout: LanLayout;
   readonly #hosts: string[] = [];
 
-  private constructor(tag: string, families: LanFamilies) {
+  private constructor(tag: string, families: LanFamilies, layout: LanLayout) {
     this.#tag = tag;
     this.#families = families;
+    this.#layout = layout;
   }
 
   /** Creates the switch. All its network namespaces have names that begin with `prefix`. */
   static async open(
     prefix = "sl",
     families: LanFamilies = { ipv4: true, ipv6: false },
+    layout = DEFAULT_LAYOUT,
   ): Promise<Lan> {
     // Interface names have at most fifteen characters.
-    const lan = new Lan(`${prefix}${randomBytes(3).toString("hex")}`, families);
+    const lan = new Lan(`${prefix}${randomBytes(3).toString("hex")}`, families, layout);
     const { switch: name } = lan;
     await ip("netns", "add", name);
-    await ip("-n", name, "link", "add", "lan", "type", "bridge", "forward_delay", "0");
-    await lan.#giveAddresses(name, "lan", 1);
+    // Without an address of its own, a bridge takes that of a port, and changes it when hosts come and go.
+    const bridge = ["address", "02:00:77:00:01:00", "type", "bridge", "forward_delay", "0"];
+    await ip("-n", name, "link", "add", "lan", ...bridge);
+    await lan.#giveAddresses(name, "lan", layout.gateway);
     for (const device of ["lo", "lan"]) await ip("-n", name, "link", "set", device, "up");
     return lan;
   }
@@ -46,44 +57,80 @@ export class Lan {
     return `${this.#tag}sw`;
   }
 
-  /** The switch's own address. Nothing listens there, so connections are refused at once. */
+  /** Number of hosts. */
+  get size(): number {
+    return this.#hosts.length;
+  }
+
+  /** The switch's own address. It forwards nothing, so the LAN has no way out. */
   get gateway(): string {
-    return this.#families.ipv4 ? `${SUBNET}.1` : `${SUBNET_IPV6}1`;
+    const { subnet, gateway } = this.#layout;
+    return this.#families.ipv4 ? `${subnet}.${gateway}` : `${SUBNET_IPV6}${gateway}`;
   }
 
   /** Address of a host, of IPv4 if the hosts have both. */
   address(host: number): string {
-    return this.#families.ipv4 ? `${SUBNET}.${FIRST_HOST + host}` : this.ipv6(host);
+    const { subnet, firstHost } = this.#layout;
+    return this.#families.ipv4 ? `${subnet}.${firstHost + host}` : this.ipv6(host);
   }
 
   /** IPv6 address of a host. */
   ipv6(host: number): string {
-    return `${SUBNET_IPV6}${FIRST_HOST + host}`;
+    return `${SUBNET_IPV6}${this.#layout.firstHost + host}`;
   }
 
-  /** Connects a machine; returns the name of its network namespace. */
+  /** All addresses of a host, with their prefix lengths. */
+  cidrs(host: number): readonly string[] {
+    return this.#cidrs(this.#layout.firstHost + host);
+  }
+
+  /** Name of a host's network namespace. */
+  namespace(host: number): string {
+    return `${this.#tag}h${host}`;
+  }
+
+  /** Connects a host; returns the name of its network namespace. */
   async plug(): Promise<string> {
-    const host = this.#hosts.length;
-    const name = `${this.#tag}h${host}`;
+    const host = this.size;
+    this.#hosts.push(this.namespace(host));
+    await this.#connect(host);
+    return this.namespace(host);
+  }
+
+  /** Gives a host a new, empty network namespace of the same name, as after a reboot. */
+  async replug(host: number): Promise<void> {
+    await ip("-n", this.switch, "link", "del", portOf(host));
+    await ip("netns", "del", this.namespace(host));
+    await this.#connect(host);
+  }
+
+  async #connect(host: number): Promise<void> {
+    const name = this.namespace(host);
     const port = portOf(host);
-    this.#hosts.push(name);
+    const mac = `02:00:77:00:00:${host.toString(16).padStart(2, "0")}`;
     await ip("netns", "add", name);
-    const peer = ["peer", "name", "eth0", "netns", name];
+    const peer = ["peer", "name", "eth0", "address", mac, "netns", name];
     await ip("-n", this.switch, "link", "add", port, "type", "veth", ...peer);
     await ip("-n", this.switch, "link", "set", port, "master", "lan", "up");
-    await this.#giveAddresses(name, "eth0", FIRST_HOST + host);
+    await this.#giveAddresses(name, "eth0", this.#layout.firstHost + host);
     for (const device of ["lo", "eth0"]) await ip("-n", name, "link", "set", device, "up");
     await ip("-n", name, "route", "add", "default", "via", this.gateway);
-    // Forwarding is off, as on a new machine: an engine that turns it on itself also drops what is not for its
-    // containers.
-    await ip("netns", "exec", name, "sysctl", "-qw", "net.ipv4.ip_forward=0");
-    return name;
   }
 
+  /** Also turns forwarding off, which a new namespace may have inherited: a new machine has it off. */
   async #giveAddresses(namespace: string, device: string, last: number): Promise<void> {
-    const give = ["-n", namespace, "addr", "add"];
-    if (this.#families.ipv4) await ip(...give, `${SUBNET}.${last}/24`, "dev", device);
-    if (this.#families.ipv6) await ip(...give, `${SUBNET_IPV6}${last}/64`, "dev", device, "nodad");
+    for (const cidr of this.#cidrs(last)) {
+      const flags = cidr.includes(":") ? ["nodad"] : [];
+      await ip("-n", namespace, "addr", "add", cidr, "dev", device, ...flags);
+    }
+    await ip("netns", "exec", namespace, "sysctl", "-qw", "net.ipv4.ip_forward=0");
+  }
+
+  #cidrs(last: number): readonly string[] {
+    return [
+      ...(this.#families.ipv4 ? [`${this.#layout.subnet}.${last}/24`] : []),
+      ...(this.#families.ipv6 ? [`${SUBNET_IPV6}${last}/64`] : []),
+    ];
   }
 
   /** Cuts a host's link: packets are lost without an error. */

@@ -1,0 +1,11 @@
+/** `npm run lab:image [-- ENGINE…]`: builds the machine images that are missing. */
+import { buildImage, ENGINE, engineOf } from "./image.ts";
+
+const wanted = process.argv.slice(2).map(engineOf);
+for (const engine of wanted.length > 0 ? wanted : [ENGINE]) {
+  const version = buildImage(engine);
+  console.log(version);
+  // Packages of Debian's testing suite move on.
+  if (!version.includes(` ${engine}.`))
+    console.error(`warning: the tests expect Engine ${engine}; update test/lab/image.ts`);
+}

@@ -1,0 +1,47 @@
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import fs from "node:fs";
+import os from "node:os";
+import path from "node:path";
+import { eventually } from "../fakes/eventually.ts";
+import type { Machine } from "./machine.ts";
+
+const ROOT = path.join(import.meta.dirname, "..", "..");
+
+/** Where `swarm install` has swarmd listen. */
+export const SWARM_SOCKET = "/run/swarm/swarm.sock";
+
+let prefix = "";
+
+/**
+ * A prefix with the npm package of the built checkout, made once for each process. Machines reach no npm registry, so
+ * the package is installed here and copied to them.
+ */
+function installedPrefix(): string {
+  if (prefix !== "") return prefix;
+  const dir = fs.mkdtempSync(path.join(os.tmpdir(), "skep-prefix-"));
+  process.once("exit", () => fs.rmSync(dir, { recursive: true }));
+  const npm = (...args: readonly string[]): string =>
+    execFileSync("npm", args, { cwd: dir, encoding: "utf8", stdio: "pipe" });
+  const tarball = npm("pack", ROOT, "--ignore-scripts", "--silent").trim();
+  const options = ["--global", "--prefix", "usr", "--prefer-offline", "--no-audit"];
+  npm("install", ...options, `./${tarball}`);
+  prefix = path.join(dir, "usr");
+  return prefix;
+}
+
+/** Puts the npm package below /usr/local, as `npm install --global` does. */
+export async function copyPackage(machine: Machine): Promise<void> {
+  const parts = ["bin", "lib"].map((part) => path.join(installedPrefix(), part));
+  await machine.copy(parts, "/usr/local");
+}
+
+/** Installs the npm package and runs `swarm install`; resolves when swarmd answers. */
+export async function installSkep(machine: Machine): Promise<void> {
+  await copyPackage(machine);
+  await machine.run("swarm install");
+  await eventually(`swarmd listens on ${machine.name}`, () =>
+    fs.existsSync(machine.live(SWARM_SOCKET)),
+  );
+  assert.equal(await machine.run("systemctl is-active swarmd"), "active");
+}
