@@ -1,4 +1,3 @@
-#!/usr/bin/env node
 import { once, setMaxListeners } from "node:events";
 import { hostname } from "node:os";
 import { join } from "node:path";
@@ -120,7 +119,7 @@ const context: Context = {
   ask,
   connect: async (endpoint, signal) => {
     const { openEngine } = await import("./api/open-engine.ts");
-    return openEngine(endpoint, signal, process.env["NODE_EXTRA_CA_CERTS"]);
+    return openEngine(endpoint, signal);
   },
   daemon: async (options, isUp, signal) => {
     const { daemonStarter, SWARMD } = await import("./daemon/start.ts");

@@ -30,25 +30,12 @@ async function readToken(path: string): Promise<string> {
   );
 }
 
-async function withPublicCas(path: string): Promise<Buffer> {
-  const { rootCertificates } = await import("node:tls");
-  const extra = await read(path, "NODE_EXTRA_CA_CERTS file");
-  return Buffer.concat([Buffer.from(`${rootCertificates.join("\n")}\n`), extra]);
-}
-
-/**
- * Reads the endpoint's certificates; undefined without TLS. If the endpoint names no CA, those in the file `extraCas` are
- * trusted beside the public ones. Throws `invalid` for files that cannot be read.
- */
-export async function readCertificates(
-  endpoint: Endpoint,
-  extraCas?: string,
-): Promise<Certificates | undefined> {
+/** Reads the endpoint's certificates; undefined without TLS. Throws `invalid` for files that cannot be read. */
+export async function readCertificates(endpoint: Endpoint): Promise<Certificates | undefined> {
   if (endpoint.kind === "unix" || !endpoint.certificates) return undefined;
   const { ca, cert, key, token } = endpoint.certificates;
   return {
     ...(ca && { ca: await read(ca, "certificate") }),
-    ...(!ca && extraCas && { ca: await withPublicCas(extraCas) }),
     ...(cert && { cert: await read(cert, "certificate") }),
     ...(key && { key: await read(key, "key") }),
     ...(token && { token: await readToken(token) }),

@@ -1,4 +1,3 @@
-#!/usr/bin/env node
 import os from "node:os";
 import { cancelled } from "../lib/abort.ts";
 import { systemClock } from "../lib/clock.ts";

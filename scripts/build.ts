@@ -1,48 +1,79 @@
 /** Builds `dist/` (docs/decisions/0008-bundles.md). tsc checks the types, not this script. */
 import fs from "node:fs";
 import path from "node:path";
-import { build } from "esbuild";
-import { buildCommand } from "./build-command.ts";
-import { buildDaemon } from "./build-daemon.ts";
+import { build, type BuildOptions, type Metafile } from "esbuild";
+import { SWARMD_NODE_FLAGS } from "../lib/node-flags.ts";
+import { noticesOf } from "./notices.ts";
+import { commandStarter, starter, type Command } from "./starter.ts";
 
 const ROOT = path.join(import.meta.dirname, "..");
 const DIST = path.join(ROOT, "dist");
 
+/** The threads and processes that `swarmd` starts. It looks for them next to itself, by their file names. */
+const HELPERS = [
+  "raft/shell/thread/worker.ts",
+  "worker/network/kernel/encryption/relay-thread.ts",
+  "worker/network/rootless/plane-entry.ts",
+  "worker/runtime/process/launch-entry.ts",
+];
+
+/** Each becomes one file, because the demo copies the replica's into an image. */
 const DEMO = ["demo/main.ts", "demo/counter.ts", "demo/replica.ts"];
 
 /** The page of `swarm dashboard`, which browsers load. What only terminals need is apart from the rest. */
 const PAGE = ["dashboard/main.tsx", "dashboard/main.css", "dashboard/terminal.css"];
 
-/** CommonJS packages lack `require` inside an ES module. */
-const BANNER = `import { createRequire } from "node:module";
-const require = createRequire(import.meta.url);`;
+const FOR_NODE: BuildOptions = { platform: "node", target: "node20.15", packages: "external" };
+
+/** Bundles into `dist/<folder>`. */
+async function bundle(folder: string, options: BuildOptions): Promise<Metafile> {
+  const { metafile } = await build({
+    ...options,
+    absWorkingDir: ROOT,
+    outdir: path.join(DIST, folder),
+    bundle: true,
+    format: "esm",
+    metafile: true,
+    logLevel: "warning",
+  });
+  return metafile;
+}
+
+/** Builds `<folder>/main.ts` and its `helpers`. They share their modules, and each loads only those that it needs. */
+async function buildProgram(
+  folder: string,
+  command: Command,
+  helpers: readonly string[] = [],
+): Promise<Metafile> {
+  const metafile = await bundle(folder, {
+    ...FOR_NODE,
+    entryPoints: [`${folder}/main.ts`, ...helpers],
+    entryNames: "[name].bundle",
+    splitting: true,
+    sourcemap: "linked",
+    sourcesContent: false,
+  });
+  const main = commandStarter("./main.bundle.js", command);
+  fs.writeFileSync(path.join(DIST, folder, "main.js"), main, { mode: 0o755 });
+  for (const name of helpers.map((helper) => path.basename(helper, ".ts")))
+    fs.writeFileSync(path.join(DIST, folder, `${name}.js`), starter(`./${name}.bundle.js`));
+  return metafile;
+}
 
 fs.rmSync(DIST, { recursive: true, force: true });
-await buildDaemon(ROOT, path.join(DIST, "node"));
-await buildCommand(ROOT, path.join(DIST, "cli"));
-await build({
-  absWorkingDir: ROOT,
-  entryPoints: DEMO,
-  outdir: path.join(DIST, "demo"),
-  bundle: true,
-  platform: "node",
-  target: "node20.15",
-  format: "esm",
-  banner: { js: BANNER },
-  logLevel: "warning",
-});
-await build({
-  absWorkingDir: ROOT,
-  entryPoints: PAGE,
-  outdir: path.join(DIST, "dashboard"),
-  bundle: true,
-  splitting: true,
-  minify: true,
-  format: "esm",
-  target: ["chrome115", "firefox115", "safari17"],
-  tsconfig: path.join(ROOT, "dashboard/tsconfig.json"),
-  legalComments: "linked",
-  logLevel: "warning",
-});
+const metafiles = await Promise.all([
+  buildProgram("node", { name: "swarmd", flags: SWARMD_NODE_FLAGS }, HELPERS),
+  buildProgram("cli", { name: "swarm", flags: [] }),
+  bundle("demo", { ...FOR_NODE, entryPoints: DEMO }),
+  bundle("dashboard", {
+    entryPoints: PAGE,
+    splitting: true,
+    minify: true,
+    target: ["chrome115", "firefox115", "safari17"],
+    tsconfig: path.join(ROOT, "dashboard/tsconfig.json"),
+    legalComments: "linked",
+  }),
+]);
 for (const file of ["index.html", "icon.svg"])
   fs.copyFileSync(path.join(ROOT, "dashboard", file), path.join(DIST, "dashboard", file));
+fs.writeFileSync(path.join(DIST, "THIRD-PARTY-NOTICES.txt"), noticesOf(ROOT, metafiles));

@@ -7,10 +7,6 @@ const ROOT = join(import.meta.dirname, "../..");
 /** Inside the project, so that packages can be resolved from there. */
 const BUILDS = join(ROOT, ".bench");
 
-/** Defines the globals that CommonJS packages expect, which an ES module does not have. */
-const BANNER = `import { createRequire as createRequire_ } from "node:module";
-const require = createRequire_(import.meta.url), __dirname = import.meta.dirname, __filename = import.meta.filename;`;
-
 /** A built program. */
 export interface Program {
   readonly entry: string;
@@ -31,10 +27,9 @@ export async function buildMember(): Promise<Program> {
     outdir: directory,
     bundle: true,
     platform: "node",
-    target: "node20.11",
+    target: "node20.15",
     format: "esm",
-    external: ["classic-level"],
-    banner: { js: BANNER },
+    packages: "external",
     sourcemap: "linked",
     logLevel: "warning",
   });

@@ -7,16 +7,9 @@ import type { Call, Engine } from "../../client/engine.ts";
 import { streamsOf, textOf } from "../../client/exchange.ts";
 import { explained } from "./explain.ts";
 
-/**
- * Opens a client for the engine at `endpoint` without sending anything. `signal` aborts its requests. `extraCas` is the
- * file of NODE_EXTRA_CA_CERTS, which the starter of `swarm` has hidden from Node.
- */
-export async function openEngine(
-  endpoint: Endpoint,
-  signal: AbortSignal,
-  extraCas?: string,
-): Promise<Engine> {
-  const target = { endpoint, certificates: await readCertificates(endpoint, extraCas) };
+/** Opens a client for the engine at `endpoint` without sending anything. `signal` aborts its requests. */
+export async function openEngine(endpoint: Endpoint, signal: AbortSignal): Promise<Engine> {
+  const target = { endpoint, certificates: await readCertificates(endpoint) };
   const { stream, upgrade } = streamsOf(target, signal);
   const engine: Engine = {
     endpoint,

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { cp, mkdtemp, readFile, rm, symlink, writeFile } from "node:fs/promises";
+import { mkdtemp, rm, symlink, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { openListener } from "../../engine/listener.ts";
@@ -59,29 +59,10 @@ describe("swarmd as a program", () => {
     }
   });
 
-  it("says that there is no Node", async () => {
-    const { code, err } = await run("/bin/sh", ["-c", `PATH=${directory} /bin/sh ${link}`]);
-    assert.match(err, /and there is no node in PATH/);
-    assert.equal(code, 1);
-  });
-
-  it("is JavaScript behind that line", async () => {
+  it("runs through a symbolic link", async () => {
     const { code, out } = await start(path.dirname(process.execPath), "--version");
     assert.equal(out.trim(), packageVersion(import.meta.dirname));
     assert.equal(code, 0);
-  });
-
-  it("runs an edited module as it is now, not as it was compiled", async () => {
-    const copy = path.join(directory, "dist", "node");
-    await cp(path.dirname(SWARMD), copy, { recursive: true });
-    await writeFile(path.join(directory, "package.json"), '{ "name": "copy", "version": "1.0.0" }');
-    await symlink(path.join(SWARMD, "../../../node_modules"), path.join(directory, "node_modules"));
-    const module = path.join(copy, "swarmd.main.js");
-    const text = await readFile(module, "utf8");
-    // Of the same length, which is all that V8 compares.
-    await writeFile(module, text.replace("Runs a node of", "RUNS A NODE OF"));
-    const { out } = await run(path.join(copy, "main.js"), ["--help"]);
-    assert.match(out, /RUNS A NODE OF a Skep swarm/);
   });
 });
 
@@ -91,11 +72,6 @@ describe("swarm with NODE_EXTRA_CA_CERTS", () => {
     directory = await mkdtemp(path.join(tmpdir(), "skep-program-"));
   });
   afterEach(() => rm(directory, { recursive: true }));
-
-  it("does not have Node read the file for a command without TLS", async () => {
-    const missing = `NODE_EXTRA_CA_CERTS=${path.join(directory, "missing")}`;
-    assert.equal((await run("env", [missing, SWARM, "--version"])).err, "");
-  });
 
   it("trusts its CAs where no other is named", async () => {
     const [cas, token] = [path.join(directory, "extra cas.pem"), path.join(directory, "token")];
