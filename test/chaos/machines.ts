@@ -52,7 +52,7 @@ export interface Machine {
 
 /** Machines on their own network, whose tasks are processes. */
 export class Machines {
-  readonly cluster = new SystemCluster();
+  readonly cluster = new SystemCluster().withRealTimeouts();
   readonly all: Machine[] = [];
   /** Last output of each swarmd that exited by itself for a reason other than a full disk. */
   readonly ends: string[] = [];

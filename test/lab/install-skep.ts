@@ -36,7 +36,7 @@ export async function copyPackage(machine: Machine): Promise<void> {
   await machine.copy(parts, "/usr/local");
 }
 
-/** Installs the npm package and runs `swarm install`; resolves when swarmd answers. */
+/** Installs the npm package and runs `swarm install`; resolves when swarmd listens. */
 export async function installSkep(machine: Machine): Promise<void> {
   await copyPackage(machine);
   await machine.run("swarm install");

@@ -1,18 +1,15 @@
 import assert from "node:assert/strict";
-import fs from "node:fs";
-import path from "node:path";
 import { IMAGE, importImage, makeBusyboxTar } from "../docker/busybox-image.ts";
-import { missingForEngines } from "../docker/engine.ts";
-import { SystemCluster, until, type SystemTask } from "../system/cluster.ts";
-import type { SwarmProcess } from "../system/swarm-process.ts";
-import { containerMismatches, type TaskContainer } from "./container-mismatches.ts";
-import { LabHost } from "./host.ts";
-import { Lan, type LanFamilies } from "./lan.ts";
 import { skipWhere } from "../skip-where.ts";
+import { TestSwarm, type SystemTask } from "../system/test-swarm.ts";
+import { until } from "../system/until.ts";
+import { containerMismatches, type TaskContainer } from "./container-mismatches.ts";
+import { missingForMachines } from "./image.ts";
+import type { LanFamilies } from "./lan.ts";
+import type { Machine } from "./machine.ts";
+import { HOOK_LIMIT_MS, Site } from "./site.ts";
+import { SwarmdService } from "./swarmd-service.ts";
 
-/** Timeout for setting up and tearing down, milliseconds. */
-const HOOK_LIMIT_MS = 120_000;
-const DISK_MEGABYTES = 256;
 /** Image of the engines' containers, unless a suite chooses another. */
 const BUSYBOX_ALONE: LabImage = { name: IMAGE, make: makeBusyboxTar };
 /** Longest time until a change has settled: a busy machine takes seconds to start a container. */
@@ -25,121 +22,131 @@ export interface LabImage {
   readonly name: string;
   /** Creates its files below a directory; resolves to the tar file. */
   readonly make: (dir: string) => Promise<string>;
+  /** Gives a machine what its processes need of those files. */
+  readonly equip?: (machine: Machine, dir: string) => Promise<void>;
 }
 
-/** A host with everything on it. */
-export interface Machine {
-  readonly index: number;
+export interface LabOptions {
+  readonly managers: number;
+  readonly workers: number;
+  readonly image?: LabImage;
+  readonly families?: LanFamilies;
+  /** swarmd's `--timeout-factor`. @default 1, because most suites wait for failures to be detected */
+  readonly timeoutFactor?: number;
+}
+
+/** A machine of the swarm, and its swarmd. */
+export interface Member {
+  /** Its network namespace. */
   readonly namespace: string;
-  readonly host: LabHost;
-  readonly swarmd: SwarmProcess;
+  readonly host: Machine;
+  readonly swarmd: SwarmdService;
 }
 
-/**
- * Several hosts on one machine, in one swarm: each has its own network namespace, engine, swarmd and disk. Links
- * can be cut, hosts frozen and killed.
- */
+/** A swarm of whole machines, each with Skep installed. Links can be cut, and machines frozen and switched off. */
 export class Lab {
-  readonly cluster = new SystemCluster();
-  readonly machines: Machine[] = [];
-  readonly #image: LabImage;
-  readonly #families: LanFamilies | undefined;
-  #lan: Lan | undefined;
-  #tar = "";
+  readonly cluster = new TestSwarm<SwarmdService>();
+  readonly members: Member[] = [];
+  #site: Site | undefined;
   #outside = { namespace: "", address: "" };
 
-  constructor(image: LabImage = BUSYBOX_ALONE, families?: LanFamilies) {
-    this.#image = image;
-    this.#families = families;
-  }
-
-  /** Starts hosts m1…, w1… in one swarm; resolves when all are Ready. */
-  async open(managers: number, workers: number): Promise<void> {
-    this.#lan = await Lan.open("sl", this.#families);
-    this.#tar = await this.#image.make(this.cluster.root);
+  /** Boots machines m1…, w1… and joins them in one swarm; resolves when all are Ready. */
+  async open(options: LabOptions): Promise<void> {
+    const { managers, workers, image = BUSYBOX_ALONE, families, timeoutFactor = 1 } = options;
+    const site = await Site.open({ families });
+    this.#site = site;
+    const tar = await image.make(site.dir);
     const names = (prefix: string, count: number): string[] =>
       Array.from({ length: count }, (_, i) => `${prefix}${i + 1}`);
-    for (const name of [...names("m", managers), ...names("w", workers)]) await this.#install(name);
-    await Promise.all(this.machines.map((machine) => this.#start(machine)));
-    const [first, ...others] = this.machines;
+    for (const name of [...names("m", managers), ...names("w", workers)]) {
+      const host = await site.add(name);
+      const swarmd = new SwarmdService(host);
+      this.members.push({ namespace: host.namespace, host, swarmd });
+      this.cluster.nodes.push(swarmd);
+    }
+    await allSettled(
+      this.members.map(async ({ host, swarmd }) => {
+        await host.boot();
+        await importImage(host.docker, tar, image.name);
+        await image.equip?.(host, site.dir);
+        await swarmd.install(timeoutFactor);
+      }),
+    );
+    const [first, ...others] = this.cluster.nodes;
     assert.ok(first);
-    await this.cluster.init(first.swarmd);
-    for (const { swarmd } of others)
+    await this.cluster.init(first);
+    for (const swarmd of others)
       await this.cluster.join(swarmd, swarmd.name.startsWith("m") ? "Manager" : "Worker");
     await this.cluster.allReady(managers);
-    const address = this.#lan.address(this.machines.length);
-    this.#outside = { namespace: await this.#lan.plug(), address };
+    const address = site.lan.address(site.lan.size);
+    this.#outside = { namespace: await site.lan.plug(), address };
   }
 
-  /** Address of a machine in the same network that is not part of the swarm. */
+  get site(): Site {
+    assert.ok(this.#site, "the lab is open in tests and hooks only");
+    return this.#site;
+  }
+
+  /** Address of a host in the same network that is not part of the swarm. */
   get outsider(): string {
     return this.#outside.address;
   }
 
-  /** The command line that runs a command on that machine. */
+  /** The command line that runs a program of this machine on that host. */
   outside(...command: readonly string[]): readonly string[] {
     return ["nsenter", `--net=/run/netns/${this.#outside.namespace}`, ...command];
   }
 
   /** The command line that runs a command in a container. */
   within({ host, id }: TaskContainer, ...command: readonly string[]): readonly string[] {
-    const { socket } = this.machine(host).host;
-    return ["docker", `--host=unix://${socket}`, "exec", "--interactive", id, ...command];
+    return this.member(host).host.command("docker", "exec", "--interactive", id, ...command);
   }
 
-  machine(name: string): Machine {
-    const found = this.machines.find(({ swarmd }) => swarmd.name === name);
-    assert.ok(found, `no host is called ${name}`);
+  member(name: string): Member {
+    const found = this.members.find(({ host }) => host.name === name);
+    assert.ok(found, `no machine is called ${name}`);
     return found;
   }
 
-  /** Cuts the host's link; no process is informed. */
-  async cut(name: string): Promise<void> {
-    await this.#lan?.cut(this.machine(name).index);
+  /** Cuts the machine's link; no process is informed. */
+  cut(name: string): Promise<void> {
+    return this.site.lan.cut(this.member(name).host.index);
   }
 
-  async heal(name: string): Promise<void> {
-    await this.#lan?.heal(this.machine(name).index);
+  heal(name: string): Promise<void> {
+    return this.site.lan.heal(this.member(name).host.index);
   }
 
-  /** Freezes all processes of the host. */
+  /** Freezes all processes of the machine. */
   freeze(name: string): void {
-    const { host, swarmd } = this.machine(name);
-    host.signalAll("SIGSTOP");
-    swarmd.freeze();
+    this.member(name).host.setFrozen(true);
   }
 
   thaw(name: string): void {
-    const { host, swarmd } = this.machine(name);
-    host.signalAll("SIGCONT");
-    swarmd.thaw();
+    this.member(name).host.setFrozen(false);
   }
 
-  /** Kills everything on the host, as in a power loss; its disk stays. */
-  async kill(name: string): Promise<void> {
-    const { host, swarmd } = this.machine(name);
-    await Promise.all([host.kill(), swarmd.stop("SIGKILL")]);
+  /** Cuts the machine's power; its disk stays. */
+  kill(name: string): Promise<void> {
+    return this.member(name).host.powerOff();
   }
 
-  /** Starts a killed host again. */
-  async boot(name: string): Promise<void> {
-    const { host, swarmd } = this.machine(name);
-    await host.boot();
-    swarmd.start();
-    await this.cluster.answering(swarmd);
+  /** Boots a machine that is off; resolves when its swarmd answers. */
+  boot(name: string): Promise<void> {
+    return this.member(name).swarmd.startWithMachine();
   }
 
-  /** Containers of a service on the hosts that are up: the running ones, or all that are left. */
+  /** Containers of a service on the machines whose swarmd runs: the running ones, or all that are left. */
   async containers(service: string, all = false): Promise<readonly TaskContainer[]> {
     const filters = { label: [`com.docker.swarm.service.name=${service}`] };
     const found: TaskContainer[] = [];
-    for (const { host, swarmd } of this.machines) {
+    for (const { host, swarmd } of this.members) {
       if (!swarmd.running) continue;
       const list = await host.docker.listContainers({ all: true, filters });
-      const running = all ? null : new Set(await host.running(list.map(({ Id }) => Id)));
       for (const { Id: id, Labels: labels } of list)
-        if (running?.has(id) ?? true)
-          found.push({ id, host: swarmd.name, taskId: labels["com.docker.swarm.task.id"] ?? "" });
+        // An engine whose disk was full keeps listing containers as running after they have exited.
+        if (all || (await host.docker.getContainer(id).inspect()).State.Running)
+          found.push({ id, host: host.name, taskId: labels["com.docker.swarm.task.id"] ?? "" });
     }
     return found;
   }
@@ -169,72 +176,38 @@ export class Lab {
     );
   }
 
-  /** The last lines of each node's and each host's log. */
+  /** The last lines of each machine's journal, and of its swarmd's log. */
   logs(): string {
-    const hosts = this.machines.map(
-      ({ host, swarmd }) => `--- ${swarmd.name}'s engine\n${host.logTail()}\n`,
+    const nodes = this.cluster.nodes.map(
+      (node) => `--- ${node.name}'s swarmd\n${node.logTail()}\n`,
     );
-    return [...hosts, this.cluster.logs()].join("\n");
+    return [this.#site?.logs() ?? "", ...nodes].join("\n");
   }
 
-  /** Stops everything; leaves no process, mount, namespace or directory behind. */
   async close(): Promise<void> {
-    for (const { host, swarmd } of this.machines) {
-      await swarmd.stop("SIGKILL");
-      await host.kill();
-      host.disk.scrap();
-    }
-    await this.#lan?.close();
-    await this.cluster.remove();
-  }
-
-  async #install(name: string): Promise<void> {
-    const index = this.machines.length;
-    const lan = this.#lan;
-    assert.ok(lan);
-    const namespace = await lan.plug();
-    const dir = path.join(this.cluster.root, `${name}-host`);
-    fs.mkdirSync(dir, { mode: 0o700 });
-    const host = new LabHost({
-      dir,
-      namespace,
-      nameServer: lan.gateway,
-      diskMegabytes: DISK_MEGABYTES,
-    });
-    host.install();
-    const swarmd = this.cluster.place(
-      name,
-      ["--data-plane", "kernel", "--docker-host", `unix://${host.socket}`],
-      {
-        address: lan.address(index),
-        prefix: ["nsenter", `--net=/run/netns/${namespace}`],
-        stateDir: path.join(host.disk.path, "swarm"),
-      },
-    );
-    this.machines.push({ index, namespace, host, swarmd });
-  }
-
-  async #start({ host, swarmd }: Machine): Promise<void> {
-    await host.boot();
-    await importImage(host.docker, this.#tar, this.#image.name);
-    swarmd.start();
-    await this.cluster.answering(swarmd);
+    await this.#site?.close();
   }
 }
 
-/** Gives a suite its own lab; prints the nodes' logs after a test that failed. */
-export function useLab(
-  managers: number,
-  workers: number,
-  image?: LabImage,
-  families?: LanFamilies,
-): Lab {
-  const lab = new Lab(image, families);
+/** Like `Promise.all`, but fails only when nothing is under way any more, so that the machines can be removed. */
+async function allSettled(jobs: readonly Promise<void>[]): Promise<void> {
+  await Promise.allSettled(jobs);
+  await Promise.all(jobs);
+}
+
+/** Gives a suite its own lab; prints the logs after a test that failed. */
+export function useLab(options: LabOptions): Lab {
+  const lab = new Lab();
 
   before(async function () {
     this.timeout(HOOK_LIMIT_MS);
-    skipWhere(this, missingForEngines());
-    await lab.open(managers, workers);
+    skipWhere(this, missingForMachines());
+    try {
+      await lab.open(options);
+    } catch (error) {
+      process.stderr.write(lab.logs());
+      throw error;
+    }
   });
 
   afterEach(function () {

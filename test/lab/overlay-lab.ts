@@ -9,6 +9,7 @@ import { APP_IMAGE } from "./app/app-image.ts";
 import { SCRIPTS, scriptsBelow } from "./app/image.ts";
 import type { NameAnswer } from "./app/name-answer.ts";
 import type { Failure, Tally, Visits } from "./app/visits.ts";
+import { SWARM_SOCKET } from "./install-skep.ts";
 import type { Lab } from "./lab.ts";
 import { Visitor } from "./visitor.ts";
 
@@ -49,13 +50,10 @@ export class OverlayLab {
     this.lab = lab;
   }
 
-  /** Runs the stock docker command against Skep, on a manager or on `host`. */
+  /** Runs the machine's docker command against Skep, on a manager or on `host`. */
   async docker(args: readonly string[], host?: string): Promise<string> {
-    const { cluster } = this.lab;
-    const { socket } = host ? this.lab.machine(host).swarmd : await cluster.manager();
-    const env = { ...process.env, DOCKER_HOST: `unix://${socket}`, DOCKER_CONFIG: cluster.root };
-    const { stdout } = await run("docker", [...args], { env, timeout: COMMAND_LIMIT_MS });
-    return stdout.trim();
+    const { machine } = host ? this.lab.member(host).swarmd : await this.lab.cluster.manager();
+    return output(machine.command("docker", `--host=unix://${SWARM_SOCKET}`, ...args));
   }
 
   /** Creates an overlay; `more` is Docker's JSON with further properties. */
@@ -76,7 +74,7 @@ export class OverlayLab {
     const test = ["CMD-SHELL", `nc 127.0.0.1 ${WHOAMI_PORT} </dev/null`];
     const hasHealth = command === WHOAMI && !isProcess;
     const program = isProcess
-      ? { Image: "process", Args: [process.execPath, this.#script("whoami")] }
+      ? { Image: "process", Args: WHOAMI }
       : { Image: APP_IMAGE.name, Command: command };
     return {
       Name: name,
@@ -161,14 +159,12 @@ export class OverlayLab {
 
   /** Path of a script of the image outside containers. */
   #script(name: string): string {
-    return path.join(scriptsBelow(this.lab.cluster.root), `${name}.js`);
+    return path.join(scriptsBelow(this.lab.site.dir), `${name}.js`);
   }
 
   /** Runs a command in a container; resolves to its output. */
-  async runIn(from: TaskContainer, ...command: readonly string[]): Promise<string> {
-    const [program = "", ...args] = this.lab.within(from, ...command);
-    const { stdout } = await run(program, args, { timeout: COMMAND_LIMIT_MS });
-    return stdout;
+  runIn(from: TaskContainer, ...command: readonly string[]): Promise<string> {
+    return output(this.lab.within(from, ...command));
   }
 
   /** The name server's answer in a container. */
@@ -179,6 +175,11 @@ export class OverlayLab {
     const answers = await this.runIn(from, "node", `${SCRIPTS}/lookup.js`, ...names);
     return JSON.parse(answers) as Record<string, NameAnswer>;
   }
+}
+
+async function output([program = "", ...args]: readonly string[]): Promise<string> {
+  const { stdout } = await run(program, args, { timeout: COMMAND_LIMIT_MS });
+  return stdout.trim();
 }
 
 /** A line for each of the first failures. */

@@ -5,6 +5,7 @@ import {
   CRASHES_WITHOUT_BACKOFF,
   CRASH_LIFETIME_MS,
 } from "../../manager/orchestrator/plan/restart-policy.ts";
+import { TIMEOUT_FACTOR } from "../fakes/timeouts.ts";
 import { useLab } from "../lab/lab.ts";
 import { until, type SystemTask } from "../system/cluster.ts";
 
@@ -12,14 +13,12 @@ import { until, type SystemTask } from "../system/cluster.ts";
 const KILLS = Number(process.env["SKEP_KILLS"] ?? 4);
 const REPLICAS = 3;
 const SETTLE_MS = 60_000;
-/** A node whose connection broke counts as lost after this time, and its tasks are replaced. */
-const MISSED_AFTER_MS = 3_000;
 /** Ends when it is told to: a restarted engine ends the containers that it finds before it answers. */
 const PROGRAM = ["sh", "-c", 'trap "exit 1" TERM; sleep 100000 & wait'];
 
 describe(`kill -9 of swarmd and of dockerd, ${KILLS} times each, under a running service`, function () {
   this.timeout(KILLS * 4 * SETTLE_MS);
-  const lab = useLab(1, 1);
+  const lab = useLab({ managers: 1, workers: 1, timeoutFactor: TIMEOUT_FACTOR });
   const { cluster } = lab;
 
   const settled = (): Promise<readonly SystemTask[]> => lab.settled("web", REPLICAS);
@@ -49,34 +48,29 @@ describe(`kill -9 of swarmd and of dockerd, ${KILLS} times each, under a running
   });
 
   it("swarmd: every container is the one that ran before", async () => {
-    const { swarmd } = lab.machine("w1");
+    const { swarmd } = lab.member("w1");
     const ids = (tasks: readonly SystemTask[]): readonly string[] =>
       tasks.map(({ ID, Status }) => `${ID} ${Status.ContainerStatus?.ContainerID}`).sort();
-    let before = ids(await settled());
+    const before = ids(await settled());
     for (let kill = 1; kill <= KILLS; kill++) {
-      const from = systemClock.monotonic();
       await swarmd.stop("SIGKILL");
-      swarmd.start();
+      await swarmd.start();
       await cluster.allReady();
-      const awayMs = systemClock.monotonic() - from;
-      const after = ids(await settled());
-      // If the machine is too busy to start the node in time, the node counts as lost, and its tasks too.
-      if (awayMs < MISSED_AFTER_MS) assert.deepEqual(after, before, `after kill ${kill}`);
-      before = after;
+      assert.deepEqual(ids(await settled()), before, `after kill ${kill}`);
     }
   });
 
-  it("dockerd: every task is made good for, none is doubled", async () => {
-    const { host, swarmd } = lab.machine("w1");
-    const { pid } = swarmd;
+  it("dockerd: every task is replaced, none is doubled", async () => {
+    const { host, swarmd } = lab.member("w1");
+    const pid = await swarmd.pid();
     for (let kill = 1; kill <= KILLS; kill++) {
       await settled();
       // Tasks that crash repeatedly are restarted after growing delays, which this test must not run into.
       if (kill % (CRASHES_WITHOUT_BACKOFF + 1) === 0)
         await until("the tasks live too long to count as crashed", oldEnough, 2 * SETTLE_MS);
-      await host.killEngine();
-      await host.startEngine();
-      assert.equal(swarmd.pid, pid, "swarmd lives through it");
+      await host.stopService("docker", "SIGKILL");
+      await host.startService("docker");
+      assert.equal(await swarmd.pid(), pid, "swarmd lives through it");
     }
     await settled();
   });

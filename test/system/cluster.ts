@@ -2,60 +2,17 @@ import assert from "node:assert/strict";
 import fs from "node:fs";
 import os from "node:os";
 import path from "node:path";
-import { filters, type NodeJson, type ServiceJson, type TaskJson } from "../../demo/api.ts";
-import { waitFor } from "../../demo/wait.ts";
-import { systemClock } from "../../lib/clock.ts";
-import { messageOf } from "../../lib/errors.ts";
-import { hostPortText } from "../../lib/host-port.ts";
 import { SWARMD, SwarmProcess, type Place } from "./swarm-process.ts";
+import { CALL_LIMIT_MS, TestSwarm } from "./test-swarm.ts";
+import { until } from "./until.ts";
 
-/** Longest time until a condition holds, milliseconds; generous for a busy machine. */
-const WAIT_LIMIT_MS = 60_000;
-/** Timeout of a call that is not repeated: by then a new manager takes part in Raft. */
-const CALL_LIMIT_MS = 120_000;
+export type { NodeInfo, SystemNode, SystemService, SystemTask } from "./test-swarm.ts";
+export { until };
+
 /** Timeout for setting up and tearing down a cluster, milliseconds. */
 const HOOK_LIMIT_MS = 240_000;
 /** Environment variable of every task of a test, by which its processes are found. */
 const MARK = "SKEP_TEST_ROOT";
-
-export interface SystemNode extends NodeJson {
-  readonly Version: { readonly Index: number };
-  readonly Spec: { readonly Role: string; readonly Availability: string };
-}
-
-export interface SystemTask extends TaskJson {
-  readonly NetworksAttachments?: readonly {
-    readonly Network: { readonly Spec: { readonly Name: string } };
-    /** CIDR. */
-    readonly Addresses?: readonly string[];
-  }[];
-  readonly Status: TaskJson["Status"] & {
-    readonly Message?: string;
-    readonly Timestamp?: string;
-    readonly ContainerStatus?: {
-      readonly ContainerID?: string;
-      readonly PID?: number;
-      readonly ExitCode?: number;
-    };
-  };
-}
-
-export interface SystemService extends ServiceJson {
-  readonly Endpoint?: { readonly VirtualIPs?: readonly { readonly Addr?: string }[] };
-  readonly Version: { readonly Index: number };
-  readonly Spec: Record<string, unknown> & { readonly TaskTemplate: Record<string, unknown> };
-}
-
-/** The swarm's part of `GET /info`. */
-export interface NodeInfo {
-  readonly Swarm: {
-    readonly NodeID: string;
-    readonly LocalNodeState: string;
-    readonly ControlAvailable?: boolean;
-    readonly Error?: string;
-    readonly RemoteManagers?: readonly { readonly Addr: string }[] | null;
-  };
-}
 
 /** Options of a test's service; everything but the script has Docker's default. */
 export interface ServiceShape {
@@ -66,21 +23,6 @@ export interface ServiceShape {
   readonly template?: Readonly<Record<string, unknown>>;
   readonly spec?: Readonly<Record<string, unknown>>;
   readonly env?: readonly string[];
-}
-
-/**
- * Waits until `look` returns something other than undefined. If it never does, the error contains the last one of
- * `look`.
- */
-export function until<T>(
-  what: string,
-  look: () => Promise<T | undefined>,
-  limitMs = WAIT_LIMIT_MS,
-): Promise<T> {
-  return waitFor(what, look, limitMs, {
-    clock: systemClock,
-    signal: new AbortController().signal,
-  });
 }
 
 /** Whether the process exists and is not a zombie. */
@@ -131,15 +73,8 @@ export function killTasksBelow(root: string): void {
   }
 }
 
-function listen({ address }: SwarmProcess): { ListenAddr: string; AdvertiseAddr: string } {
-  return { ListenAddr: hostPortText({ host: address, port: 0 }), AdvertiseAddr: address };
-}
-
 /** Several swarmd processes on this machine, in one swarm, in a common directory. */
-export class SystemCluster {
-  readonly nodes: SwarmProcess[] = [];
-  #tokens = { Worker: "", Manager: "" };
-  #addrs: readonly string[] = [];
+export class SystemCluster extends TestSwarm<SwarmProcess> {
   #root = "";
   #hasRealTimeouts = false;
 
@@ -171,21 +106,6 @@ export class SystemCluster {
     return node;
   }
 
-  node(name: string): SwarmProcess {
-    const found = this.nodes.find((node) => node.name === name);
-    assert.ok(found, `no node is called ${name}`);
-    return found;
-  }
-
-  /** Resolves when the node's API answers. */
-  async answering(node: SwarmProcess): Promise<void> {
-    await until(`${node.name} answers`, async () => {
-      assert.ok(node.running, `${node.name} has ended`);
-      await node.get("/info");
-      return true;
-    });
-  }
-
   /** Starts nodes m1…, w1… in one swarm; resolves when all are Ready. */
   async form(managers: number, workers: number, managerFlags?: readonly string[]): Promise<void> {
     const names = (prefix: string, count: number): string[] =>
@@ -200,105 +120,6 @@ export class SystemCluster {
       ...names("w", workers).map(async (name) => this.join(await this.add(name), "Worker")),
     ]);
     await this.allReady();
-  }
-
-  /** Creates a swarm on `manager`; other nodes join through it. */
-  async init(manager: SwarmProcess): Promise<void> {
-    await manager.post("/swarm/init", { ...listen(manager), Spec: {} }, CALL_LIMIT_MS);
-    await this.meet(manager);
-  }
-
-  /** Reads the managers' addresses and the join tokens from a manager. */
-  async meet(manager: SwarmProcess): Promise<void> {
-    const { Swarm } = await manager.get<NodeInfo>("/info");
-    this.#addrs = (Swarm.RemoteManagers ?? []).map(({ Addr }) => Addr);
-    const swarm = await manager.get<{ JoinTokens: { Worker: string; Manager: string } }>("/swarm");
-    this.#tokens = swarm.JoinTokens;
-  }
-
-  get tokens(): { readonly Worker: string; readonly Manager: string } {
-    return this.#tokens;
-  }
-
-  /** Control address of the first manager. */
-  get addr(): string {
-    return this.#addrs[0] ?? "";
-  }
-
-  async join(node: SwarmProcess, role: "Worker" | "Manager"): Promise<void> {
-    const body = { ...listen(node), RemoteAddrs: this.#addrs, JoinToken: this.#tokens[role] };
-    try {
-      await node.post("/swarm/join", body, CALL_LIMIT_MS);
-    } catch (error) {
-      // On a busy machine the call may time out before the node does, like Docker's.
-      if (!/continue in the background/.test(messageOf(error))) throw error;
-      await until(`${node.name} has joined`, async () => {
-        const { Swarm } = await node.get<NodeInfo>("/info");
-        return Swarm.LocalNodeState === "active" ? true : undefined;
-      });
-    }
-  }
-
-  /** A running node that is a manager and knows a leader. */
-  async manager(except?: SwarmProcess): Promise<SwarmProcess> {
-    for (const node of this.nodes) {
-      if (!node.running || node === except) continue;
-      try {
-        const { Swarm } = await node.get<NodeInfo>("/info");
-        if (Swarm.ControlAvailable && !Swarm.Error) return node;
-      } catch {
-        // The node is just starting or stopping.
-      }
-    }
-    throw new Error("no manager with a leader answers");
-  }
-
-  async list(): Promise<SystemNode[]> {
-    return (await this.manager()).get<SystemNode[]>("/nodes");
-  }
-
-  async leader(): Promise<SwarmProcess> {
-    return until("there is a leader", async () => {
-      const found = (await this.list()).find((node) => node.ManagerStatus?.Leader);
-      if (!found) return undefined;
-      const node = this.node(found.Description.Hostname);
-      return node.running ? node : undefined;
-    });
-  }
-
-  /** The swarm's object of a node. */
-  async object(node: SwarmProcess): Promise<SystemNode> {
-    const objects = (await this.list()).filter((one) => one.Description.Hostname === node.name);
-    const found = objects.find((one) => one.Status.State === "ready") ?? objects.at(-1);
-    assert.ok(found, `${node.name} is no node of the swarm`);
-    return found;
-  }
-
-  /** Changes a node's spec; reads it again and retries if it has changed in between. */
-  async changeNode(node: SwarmProcess, change: Record<string, string>): Promise<void> {
-    await until(`${node.name} is changed`, async () => {
-      const { ID, Version, Spec } = await this.object(node);
-      const manager = await this.manager();
-      await manager.post(`/nodes/${ID}/update?version=${Version.Index}`, { ...Spec, ...change });
-      return true;
-    });
-  }
-
-  /** Resolves when every running node, and no other, is Ready, and exactly `managers` are reachable. */
-  async allReady(managers?: number): Promise<void> {
-    const running = this.nodes.filter((node) => node.running);
-    await until("all nodes are Ready", async () => {
-      const away = running.find((node) => !node.registered);
-      assert.equal(away?.name, undefined, "a node that has not registered yet");
-      const nodes = await this.list();
-      const ready = nodes.filter((node) => node.Status.State === "ready");
-      assert.equal(ready.length, running.length, "nodes that are Ready");
-      const states = nodes.flatMap((node) => node.ManagerStatus?.Reachability ?? []);
-      const reachable = states.filter((state) => state === "reachable").length;
-      if (managers !== undefined) assert.equal(reachable, managers, "managers that are reachable");
-      else assert.equal(reachable, states.length, "managers that are reachable");
-      return true;
-    });
   }
 
   /** Docker's JSON of a service under the process runtime. */
@@ -329,10 +150,6 @@ export class SystemCluster {
     return (await manager.post<{ ID: string }>("/services/create", body, CALL_LIMIT_MS)).ID;
   }
 
-  async service(name: string): Promise<SystemService> {
-    return (await this.manager()).get<SystemService>(`/services/${name}`);
-  }
-
   /** Replaces a service's spec by one of `shape`. */
   async update(name: string, shape: ServiceShape): Promise<void> {
     await until(`${name} is changed`, async () => {
@@ -341,30 +158,6 @@ export class SystemCluster {
       await (await this.manager()).post(where, this.spec(name, shape));
       return true;
     });
-  }
-
-  async tasks(name: string, filter: Record<string, string[]> = {}): Promise<SystemTask[]> {
-    const query = filters({ service: [name], ...filter });
-    return (await this.manager()).get<SystemTask[]>(`/tasks?${query}`);
-  }
-
-  /** Waits until exactly `count` wanted tasks are running, on nodes that are Ready. */
-  async running(name: string, count: number, limitMs?: number): Promise<SystemTask[]> {
-    return until(
-      `${count} tasks of ${name} run`,
-      async () => {
-        const tasks = await this.tasks(name, { "desired-state": ["running"] });
-        const nodes = (await this.list()).filter((node) => node.Status.State === "ready");
-        const ready = new Set(nodes.map((node) => node.ID));
-        const good = tasks.filter(
-          (task) => task.Status.State === "running" && ready.has(task.NodeID ?? ""),
-        );
-        const why = tasks.map((task) => `${task.Status.State} ${task.Status.Err ?? ""}`);
-        assert.deepEqual([good.length, tasks.length], [count, count], why.join("; "));
-        return good;
-      },
-      limitMs,
-    );
   }
 
   /**
@@ -391,10 +184,6 @@ export class SystemCluster {
       assert.equal(processes.length, count, "processes of tasks");
       return processes;
     });
-  }
-
-  async removeService(name: string): Promise<void> {
-    await (await this.manager()).delete(`/services/${name}`);
   }
 
   /** Resolves when no process of any task is left. */

@@ -5,16 +5,13 @@ import path from "node:path";
 import { systemClock } from "../../lib/clock.ts";
 import { SWARMD_NODE_FLAGS } from "../../lib/node-flags.ts";
 import { taskFileDirOf } from "../../worker/runtime/task-files.ts";
-import { call } from "../../demo/api.ts";
 import { OWN_ADDRESS } from "../fakes/loopback.ts";
 import { TIMEOUT_FACTOR } from "../fakes/timeouts.ts";
+import { TestNode } from "./test-node.ts";
 
 const ROOT = path.join(import.meta.dirname, "..", "..");
 export const SWARMD = path.join(ROOT, "dist", "node", "main.js");
 export const SWARM = path.join(ROOT, "dist", "cli", "main.js");
-
-/** Number of lines of a node's log that a failed test prints. */
-const LOG_LINES = 40;
 
 /** Exit status and output of a command. */
 export interface Run {
@@ -85,12 +82,12 @@ export interface Build {
 export const THIS_BUILD: Build = { swarmd: SWARMD, flags: ["--data-plane", "proxy"] };
 
 /** One swarmd process with its own state directory and socket. */
-export class SwarmProcess {
+export class SwarmProcess extends TestNode {
   readonly name: string;
   readonly dir: string;
   readonly socket: string;
-  /** Address at which other nodes reach it. */
   readonly address: string;
+  readonly port = 0;
   /** The build that the next {@link start} uses. */
   build: Build = THIS_BUILD;
   /** The `--timeout-factor` of the next {@link start}; 1 gives the product's own timeouts. */
@@ -101,7 +98,6 @@ export class SwarmProcess {
   #process: ChildProcess | undefined;
   #frozen = false;
   #stopped: Stop | undefined;
-  #registrations = 0;
 
   constructor(
     root: string,
@@ -109,6 +105,7 @@ export class SwarmProcess {
     flags: readonly string[] = ["--runtime", "process"],
     place: Place = HERE,
   ) {
+    super();
     this.name = name;
     this.address = place.address;
     this.#prefix = place.prefix;
@@ -159,7 +156,7 @@ export class SwarmProcess {
 
   start(): void {
     this.#frozen = false;
-    this.#registrations = this.#timesRegistered();
+    this.forgetRegistrations();
     const log = fs.openSync(path.join(this.dir, "swarmd.log"), "a", 0o600);
     const flags = ["--state-dir", this.#stateDir, "--host", `unix://${this.socket}`];
     flags.push("--hostname", this.name, ...this.build.flags, ...this.#flags);
@@ -195,38 +192,8 @@ export class SwarmProcess {
     return new RunningCommand([SWARM, "--host", `unix://${this.socket}`, ...args]);
   }
 
-  get<T>(where: string): Promise<T> {
-    return call<T>(this.socket, "GET", where);
-  }
-
-  post<T>(where: string, body?: unknown, timeoutMs?: number): Promise<T> {
-    return call<T>(this.socket, "POST", where, body, timeoutMs);
-  }
-
-  put(where: string, body: unknown): Promise<void> {
-    return call<void>(this.socket, "PUT", where, body);
-  }
-
-  delete(where: string): Promise<void> {
-    return call<void>(this.socket, "DELETE", where);
-  }
-
-  /** Whether this run of the process has registered with a leader. */
-  get registered(): boolean {
-    return this.running && this.#timesRegistered() > this.#registrations;
-  }
-
-  #timesRegistered(): number {
-    return this.log().split("registered with the leader").length;
-  }
-
-  /** Everything the node wrote to its log. */
   log(): string {
     const file = path.join(this.dir, "swarmd.log");
     return fs.existsSync(file) ? fs.readFileSync(file, "utf8") : "";
-  }
-
-  logTail(): string {
-    return this.log().trimEnd().split("\n").slice(-LOG_LINES).join("\n");
   }
 }

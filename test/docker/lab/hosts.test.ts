@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { IMAGE } from "../busybox-image.ts";
 import type { TaskContainer } from "../../lab/container-mismatches.ts";
-import type { LabHost } from "../../lab/host.ts";
+import type { Machine } from "../../lab/machine.ts";
 import { useLab } from "../../lab/lab.ts";
 import { until, type SystemTask } from "../../system/cluster.ts";
 
@@ -15,7 +15,7 @@ const SETTLE_MS = 90_000;
 /** Three managers and two workers, each a host with its own engine, that run containers. */
 describe("hosts with an engine each", function () {
   this.timeout(300_000);
-  const lab = useLab(3, 2);
+  const lab = useLab({ managers: 3, workers: 2 });
   const { cluster } = lab;
 
   const spec = (release: string, replicas = REPLICAS): Record<string, unknown> => ({
@@ -43,7 +43,7 @@ describe("hosts with an engine each", function () {
     });
 
   const nodeId = async (name: string): Promise<string> =>
-    (await cluster.object(lab.machine(name).swarmd)).ID;
+    (await cluster.object(lab.member(name).swarmd)).ID;
 
   const onNode = (tasks: readonly SystemTask[], id: string): readonly SystemTask[] =>
     tasks.filter((task) => task.NodeID === id);
@@ -98,14 +98,14 @@ describe("hosts with an engine each", function () {
   });
 
   it("drain: moves a worker's tasks away, and nothing of them stays", async () => {
-    await cluster.changeNode(lab.machine("w1").swarmd, { Availability: "drain" });
+    await cluster.changeNode(lab.member("w1").swarmd, { Availability: "drain" });
     const id = await nodeId("w1");
     await until("w1 is empty", async () => {
       assert.deepEqual(onNode(await settled(), id), []);
       assert.deepEqual(await onHost("w1"), []);
       return true;
     });
-    await cluster.changeNode(lab.machine("w1").swarmd, { Availability: "active" });
+    await cluster.changeNode(lab.member("w1").swarmd, { Availability: "active" });
     await change(spec("3"));
     await until("w1 has tasks again", async () => {
       assert.equal(onNode(await settled(), id).length, REPLICAS / 2);
@@ -159,23 +159,23 @@ describe("hosts with an engine each", function () {
   });
 
   const ends = {
-    "is restarted": (host: LabHost) => host.stopEngine(),
-    "is killed": (host: LabHost) => host.killEngine(),
+    "is restarted": (host: Machine) => host.stopService("docker"),
+    "is killed": (host: Machine) => host.stopService("docker", "SIGKILL"),
   };
   for (const [how, end] of Object.entries(ends))
     it(`an engine that ${how} under the agent: its tasks are made good for, none is doubled`, async () => {
       await spread(how);
-      const { host, swarmd } = lab.machine("w2");
-      const pid = swarmd.pid;
+      const { host, swarmd } = lab.member("w2");
+      const pid = await swarmd.pid();
       await end(host);
-      await host.startEngine();
+      await host.startService("docker");
       await settled();
-      assert.equal(swarmd.pid, pid, "swarmd lives through it");
+      assert.equal(await swarmd.pid(), pid, "swarmd lives through it");
     });
 
   it("a full disk: what runs goes on, what comes waits, and all is well with room again", async () => {
-    const { host, swarmd } = lab.machine("w2");
-    const pid = swarmd.pid;
+    const { host, swarmd } = lab.member("w2");
+    const pid = await swarmd.pid();
     await spread("4");
     const { ID: id } = await cluster.object(swarmd);
     const running = async (): Promise<readonly string[]> =>
@@ -218,7 +218,7 @@ describe("hosts with an engine each", function () {
         SETTLE_MS,
       );
       assert.deepEqual(await running(), before, "what ran there runs on, and nothing new");
-      assert.equal(swarmd.pid, pid, "swarmd lives");
+      assert.equal(await swarmd.pid(), pid, "swarmd lives");
       assert.equal((await cluster.object(swarmd)).Status.State, "ready", "the node stays");
     } finally {
       host.disk.free();

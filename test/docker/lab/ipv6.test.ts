@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { isIPv6 } from "node:net";
 import { hostPortText } from "../../../lib/host-port.ts";
+import { TIMEOUT_FACTOR } from "../../fakes/timeouts.ts";
 import { APP_IMAGE } from "../../lab/app/app-image.ts";
 import type { TaskContainer } from "../../lab/container-mismatches.ts";
 import { useLab } from "../../lab/lab.ts";
@@ -14,7 +15,13 @@ const MEADOW = "meadow";
 /** A manager and two workers, each a host with its own engine. No host has an IPv4 address. */
 describe("a cluster with IPv6 addresses only", function () {
   this.timeout(300_000);
-  const lab = useLab(1, 2, APP_IMAGE, { ipv4: false, ipv6: true });
+  const lab = useLab({
+    managers: 1,
+    workers: 2,
+    image: APP_IMAGE,
+    families: { ipv4: false, ipv6: true },
+    timeoutFactor: TIMEOUT_FACTOR,
+  });
   const overlayLab = new OverlayLab(lab);
   const { cluster } = lab;
   let whos: readonly TaskContainer[];
@@ -26,13 +33,13 @@ describe("a cluster with IPv6 addresses only", function () {
       return { Protocol, TargetPort: WHOAMI_PORT, PublishedPort: PORT };
     });
     const who = { networks: [MEADOW], isGlobal: true, endpoint: { Ports } };
-    whos = await overlayLab.serve("who", who, lab.machines.length);
+    whos = await overlayLab.serve("who", who, lab.members.length);
   });
 
   /** Fails unless the answers come from every host in equal parts. */
   const assertEven = (hosts: Readonly<Record<string, number>>): void => {
     const counts = Object.values(hosts);
-    assert.equal(counts.length, lab.machines.length, "tasks that answered");
+    assert.equal(counts.length, lab.members.length, "tasks that answered");
     const share = REQUESTS / counts.length;
     for (const count of counts)
       assert.ok(Math.abs(count - share) <= share / 2, `uneven: ${counts.join(", ")}`);
@@ -66,7 +73,7 @@ describe("a cluster with IPv6 addresses only", function () {
   });
 
   it("answers published ports on every host", async () => {
-    for (const { swarmd } of lab.machines)
+    for (const { swarmd } of lab.members)
       for (const protocol of ["http", "udp"] as const) {
         const targets = [hostPortText({ host: swarmd.address, port: PORT })];
         await until(`${swarmd.name} answers`, async () => {

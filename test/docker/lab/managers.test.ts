@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { IMAGE } from "../busybox-image.ts";
-import { useLab, type Machine } from "../../lab/lab.ts";
+import { useLab, type Member } from "../../lab/lab.ts";
 import { until, type SystemNode, type SystemTask } from "../../system/cluster.ts";
 
 const PROGRAM = ["sh", "-c", 'trap "exit 0" TERM; sleep 100000 & wait'];
@@ -16,7 +16,7 @@ const FAIL_OVER_MS = 90_000;
  */
 describe("hosts of managers, under a running service", function () {
   this.timeout(400_000);
-  const lab = useLab(3, 2);
+  const lab = useLab({ managers: 3, workers: 2 });
   const { cluster } = lab;
   let replicas = REPLICAS;
 
@@ -26,20 +26,20 @@ describe("hosts of managers, under a running service", function () {
     );
 
   /** The leading host, as seen by a manager other than `except`. */
-  const leader = async (except?: Machine): Promise<Machine> =>
+  const leader = async (except?: Member): Promise<Member> =>
     until(
       "there is a leader",
       async () => {
         const nodes = await (await cluster.manager(except?.swarmd)).get<SystemNode[]>("/nodes");
         const found = nodes.find(({ ManagerStatus }) => ManagerStatus?.Leader);
         const name = found?.Description.Hostname ?? "";
-        return name === "" || name === except?.swarmd.name ? undefined : lab.machine(name);
+        return name === "" || name === except?.swarmd.name ? undefined : lab.member(name);
       },
       FAIL_OVER_MS,
     );
 
   /** Scales the service up through a manager other than `except`, and waits for the tasks. */
-  async function scale(except?: Machine): Promise<void> {
+  async function scale(except?: Member): Promise<void> {
     replicas += STEP;
     await until("web is changed", async () => {
       const manager = await cluster.manager(except?.swarmd);
@@ -63,10 +63,10 @@ describe("hosts of managers, under a running service", function () {
     );
   }
 
-  /** Applies `harm` to the leader's host: another manager must lead. After `mend` everything must be as before. */
+  /** Applies `harm` to the leader's host: another manager must lead. After `repair` everything must be as before. */
   async function without(
-    harm: (leads: Machine) => Promise<void> | void,
-    mend: (led: Machine) => Promise<void> | void,
+    harm: (leads: Member) => Promise<void> | void,
+    repair: (led: Member) => Promise<void> | void,
   ): Promise<void> {
     const before = await containers();
     const old = await leader();
@@ -75,7 +75,7 @@ describe("hosts of managers, under a running service", function () {
       await leader(old);
       await scale(old);
     } finally {
-      await mend(old);
+      await repair(old);
     }
     await cluster.allReady(3);
     const after = await containers();
@@ -127,13 +127,8 @@ describe("hosts of managers, under a running service", function () {
   it("a full disk", async () => {
     await without(
       ({ host }) => host.disk.fill(),
-      ({ host, swarmd }) => {
-        host.disk.free();
-        // Its log could not grow: a member that cannot write exits with the reason.
-        if (swarmd.running) return;
-        assert.match(swarmd.log(), /the disk is full: free some space/);
-        swarmd.start();
-      },
+      // A manager whose log cannot grow exits, and systemd starts it again.
+      ({ host }) => host.disk.free(),
     );
   });
 });

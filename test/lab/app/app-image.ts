@@ -1,10 +1,10 @@
 import path from "node:path";
 import type { LabImage } from "../lab.ts";
-import { makeImageTar } from "./image.ts";
+import { makeImageTar, SCRIPTS, scriptsBelow } from "./image.ts";
 
 /** From Debian's packages `nginx-light` and `redis-server`. */
 const PROGRAMS = ["/usr/sbin/nginx", "/usr/bin/redis-server"];
-const SCRIPTS = ["page", "whoami", "visitor", "lookup", "resolver"];
+const SCRIPT_NAMES = ["page", "whoami", "visitor", "lookup", "resolver"];
 
 /** All parts of an application in one image: a proxy, a page, a store, and clients. */
 export const APP_IMAGE: LabImage = {
@@ -12,6 +12,7 @@ export const APP_IMAGE: LabImage = {
   make: (dir) =>
     makeImageTar(dir, {
       programs: PROGRAMS,
-      scripts: SCRIPTS.map((name) => path.join(import.meta.dirname, `${name}.ts`)),
+      scripts: SCRIPT_NAMES.map((name) => path.join(import.meta.dirname, `${name}.ts`)),
     }),
+  equip: (machine, dir) => machine.copy([scriptsBelow(dir)], SCRIPTS),
 };

@@ -36,7 +36,7 @@ export function addressScenario(overlayLab: OverlayLab): void {
       await overlayLab.create("asker", { networks: [YARD], isGlobal: true, command: IDLE });
       const constraints = ["node.role==manager"];
       await overlayLab.serve("who", { networks: [YARD], isGlobal: true, constraints }, 3);
-      askers = await overlayLab.containers("asker", lab.machines.length);
+      askers = await overlayLab.containers("asker", lab.members.length);
     });
 
     after(async () => {
@@ -202,13 +202,13 @@ export function addressScenario(overlayLab: OverlayLab): void {
       const Ports = [
         { Protocol: "tcp", TargetPort: WHOAMI_PORT, PublishedPort: 8070, PublishMode: "host" },
       ];
-      const count = lab.machines.length;
+      const count = lab.members.length;
       await overlayLab.serve(
         "door",
         { networks: [YARD], isGlobal: true, endpoint: { Ports } },
         count,
       );
-      const targets = lab.machines.map(({ swarmd }) => `${swarmd.address}:8070`);
+      const targets = lab.members.map(({ swarmd }) => `${swarmd.address}:8070`);
       const tally = await allAnswered(overlayLab.sendFromOutside({ targets, count: count * 5 }));
       assert.deepEqual(tally.sources, [lab.outsider]);
       assert.equal(Object.keys(tally.hosts).length, count, "each node answers by its own task");
@@ -225,7 +225,7 @@ export function addressScenario(overlayLab: OverlayLab): void {
         resolvers: [resolver],
       });
       const first = await overlayLab.serve("gate", gate("192.0.2.1"), 2);
-      const at = (host: string): string => `${lab.machine(host).swarmd.address}:8071`;
+      const at = (host: string): string => `${lab.member(host).swarmd.address}:8071`;
       await until("the node answers", async () => {
         await allAnswered(overlayLab.sendFromOutside({ targets: [at("w1")], count: 1 }));
         return true;
@@ -249,7 +249,7 @@ export function addressScenario(overlayLab: OverlayLab): void {
     it("datagrams reach a published port by every node", async () => {
       const Ports = [{ Protocol: "udp", TargetPort: WHOAMI_PORT, PublishedPort: 8053 }];
       await overlayLab.serve("radio", { networks: [YARD], replicas: 2, endpoint: { Ports } });
-      const targets = lab.machines.map(({ swarmd }) => `${swarmd.address}:8053`);
+      const targets = lab.members.map(({ swarmd }) => `${swarmd.address}:8053`);
       await until("every node answers", async () => {
         const visits = { targets, protocol: "udp", count: targets.length * 5 } as const;
         await allAnswered(overlayLab.sendFromOutside(visits));

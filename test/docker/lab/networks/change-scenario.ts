@@ -6,7 +6,7 @@ import { summaryOf, WHOAMI_PORT, type OverlayLab } from "../../../lab/overlay-la
 import { until } from "../../../system/cluster.ts";
 
 /** How long everything changes, and the time from one request to the next: releases are measured with 60 and 1. */
-const MINUTES = Number(process.env["SKEP_CHANGE_MINUTES"]);
+const MINUTES = Number(process.env["SKEP_CHANGE_MINUTES"] ?? 5);
 const REQUEST_EVERY_MS = Number(process.env["SKEP_REQUEST_EVERY_MS"] ?? 5);
 const SEED = process.env["SKEP_CHANGE_SEED"] ?? "fen";
 const PORT = 8091;
@@ -62,7 +62,7 @@ export function changeScenario(overlayLab: OverlayLab): void {
         `the containers of ${service} are removed or dead`,
         async () => {
           for (const { host, id } of await lab.containers(service, true)) {
-            const { State } = await lab.machine(host).host.docker.getContainer(id).inspect();
+            const { State } = await lab.member(host).host.docker.getContainer(id).inspect();
             assert.equal(State.Status, "dead");
           }
           return true;
@@ -78,18 +78,18 @@ export function changeScenario(overlayLab: OverlayLab): void {
     /** Takes the worker away until its tasks run elsewhere. */
     const loseWorker = async (
       harm: () => Promise<void>,
-      mend: () => Promise<void>,
+      repair: () => Promise<void>,
     ): Promise<void> => {
       await kill(harm);
       try {
         await until("the other hosts run the tasks", async () => {
-          const { ID, Status } = await cluster.object(lab.machine("w1").swarmd);
+          const { ID, Status } = await cluster.object(lab.member("w1").swarmd);
           assert.equal(Status.State, "down");
           const tasks = await cluster.running(WEB, replicas, 1_000);
           return tasks.every(({ NodeID }) => NodeID !== ID) || undefined;
         });
       } finally {
-        await mend();
+        await repair();
       }
     };
     const changes: Readonly<Record<string, () => Promise<void>>> = {
@@ -122,16 +122,16 @@ export function changeScenario(overlayLab: OverlayLab): void {
           () => lab.heal("w1"),
         ),
       "an engine is restarted": async () => {
-        const { host } = lab.machine(pick(["m2", "m3", "w1"]));
-        await kill(() => host.stopEngine());
-        await host.startEngine();
+        const { host } = lab.member(pick(["m2", "m3", "w1"]));
+        await kill(() => host.stopService("docker"));
+        await host.startService("docker");
       },
     };
 
     await overlayLab.network(NETWORK);
     await overlayLab.serve(WEB, { networks: [NETWORK], endpoint, replicas });
     // Nobody asks a host that is down.
-    const targets = ["m1", "m2", "m3"].map((name) => `${lab.machine(name).swarmd.address}:${PORT}`);
+    const targets = ["m1", "m2", "m3"].map((name) => `${lab.member(name).swarmd.address}:${PORT}`);
     const visitor = overlayLab.sendFromOutside({
       targets,
       parallel: PARALLEL,

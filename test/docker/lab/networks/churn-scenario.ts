@@ -58,7 +58,7 @@ export function churnScenario(overlayLab: OverlayLab): void {
       this.timeout(ROUNDS * 4 * limit);
       const names = Array.from({ length: SERVICES }, (_, i) => `reed-${i}`);
       const look = (): Promise<(readonly string[])[]> =>
-        Promise.all(lab.machines.map(({ namespace }) => kernelState(namespace)));
+        Promise.all(lab.members.map(({ namespace }) => kernelState(namespace)));
       // A node keeps its part of a network for half a minute after the last task.
       const before = await until("nothing is left of earlier networks", async () => {
         const all = await look();
@@ -77,7 +77,7 @@ export function churnScenario(overlayLab: OverlayLab): void {
           });
         }
         for (const name of names) await lab.settled(name, 1);
-        const targets = lab.machines.map(({ swarmd }) => `${swarmd.address}:${FIRST_PORT}`);
+        const targets = lab.members.map(({ swarmd }) => `${swarmd.address}:${FIRST_PORT}`);
         await until("the first answers", async () => {
           await allAnswered(overlayLab.sendFromOutside({ targets, count: 20 }));
           return true;
@@ -89,7 +89,7 @@ export function churnScenario(overlayLab: OverlayLab): void {
           "every kernel is as it was before",
           async () => {
             assert.deepEqual(await look(), before);
-            for (const { namespace } of lab.machines)
+            for (const { namespace } of lab.members)
               assert.deepEqual(await trackedConnections(namespace, MARSH), []);
             return true;
           },

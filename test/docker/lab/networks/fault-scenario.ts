@@ -9,7 +9,6 @@ import {
 } from "../../../lab/overlay-lab.ts";
 import { systemClock } from "../../../../lib/clock.ts";
 import { until } from "../../../system/cluster.ts";
-import { run } from "../../../system/swarm-process.ts";
 import { IDLE } from "./address-scenario.ts";
 
 const PORT = 8090;
@@ -30,10 +29,10 @@ const SERVICES = 6;
 export function faultScenario(overlayLab: OverlayLab): void {
   const { lab } = overlayLab;
   const { cluster } = lab;
-  const size = (): number => lab.machines.length;
+  const size = (): number => lab.members.length;
 
   const ports = (except = ""): readonly string[] =>
-    lab.machines
+    lab.members
       .filter(({ swarmd }) => swarmd.name !== except)
       .map(({ swarmd }) => `${swarmd.address}:${PORT}`);
 
@@ -114,17 +113,16 @@ export function faultScenario(overlayLab: OverlayLab): void {
       await overlayLab.removeNetwork(FARM);
     });
 
-    it("forwarding entries that were lost are mended by themselves (moby/moby#52661)", async () => {
-      for (const { namespace } of lab.machines) await forgetNeighbours(namespace);
+    it("forwarding entries that were lost are restored (moby/moby#52661)", async () => {
+      for (const { namespace } of lab.members) await forgetNeighbours(namespace);
       await isWhole();
     });
 
     it("a firewall in the way: other nodes say who does not answer, and that one names the rule", async () => {
-      const { namespace, swarmd } = lab.machine("w1");
-      const rule = ["INPUT", "-p", "udp", "-m", "udp", "--dport", "4789", "-j", "DROP"];
-      const iptables = [`--net=/run/netns/${namespace}`, "iptables"];
+      const { host, swarmd } = lab.member("w1");
+      const rule = "INPUT -p udp -m udp --dport 4789 -j DROP";
       const manager = await cluster.manager();
-      await run("nsenter", [...iptables, "-I", ...rule]);
+      await host.run(`iptables -I ${rule}`);
       try {
         const { code, out } = await manager.swarm("network", "doctor");
         assert.equal(code, 2);
@@ -134,17 +132,16 @@ export function faultScenario(overlayLab: OverlayLab): void {
           /the firewall drops VXLAN packets of other nodes: .*Next: on w1: iptables -D INPUT/,
         );
       } finally {
-        await run("nsenter", [...iptables, "-D", ...rule]);
+        await host.run(`iptables -D ${rule}`);
       }
       assert.match((await swarmd.swarm("network", "doctor")).out, /^ok /);
     });
 
     it("a swarmd that was killed while services changed finds the present state", async () => {
-      const { swarmd } = lab.machine("w1");
+      const { swarmd } = lab.member("w1");
       await swarmd.stop("SIGKILL");
       await overlayLab.serve("late", { networks: [FARM], constraints: ["node.role==manager"] });
-      swarmd.start();
-      await cluster.answering(swarmd);
+      await swarmd.start();
       await cluster.allReady();
       await isWhole();
       const [asker] = (await askers()).filter(({ host }) => host === "w1");
@@ -155,9 +152,9 @@ export function faultScenario(overlayLab: OverlayLab): void {
     });
 
     it("an engine that was killed: its node takes part again", async () => {
-      const { host } = lab.machine("w1");
-      await host.killEngine();
-      await host.startEngine();
+      const { host } = lab.member("w1");
+      await host.stopService("docker", "SIGKILL");
+      await host.startService("docker");
       await isWhole();
     });
 
@@ -198,8 +195,7 @@ export function faultScenario(overlayLab: OverlayLab): void {
         }
         await leader.stop("SIGKILL");
         await cluster.leader();
-        leader.start();
-        await cluster.answering(leader);
+        await leader.start();
       }
       const addresses: string[] = [];
       for (const name of [...names, "web", "asker"]) {

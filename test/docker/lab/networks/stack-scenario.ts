@@ -3,7 +3,9 @@ import path from "node:path";
 import { allAnswered, type OverlayLab } from "../../../lab/overlay-lab.ts";
 import { until } from "../../../system/cluster.ts";
 
-const STACK_FILE = path.join(import.meta.dirname, "../../../lab/app/stack.yml");
+const STACK_FILES = ["stack.yml", "nginx.conf"].map((name) =>
+  path.join(import.meta.dirname, "../../../lab/app", name),
+);
 const SERVICES = { proxy: 2, page: 2, redis: 1 } as const;
 const PORT = 8080;
 /** Minimum number of requests during a change. */
@@ -18,7 +20,7 @@ export function stackScenario(overlayLab: OverlayLab): void {
   const { lab } = overlayLab;
   const { cluster } = lab;
   const everyNode = (): readonly string[] =>
-    lab.machines.map(({ swarmd }) => `${swarmd.address}:${PORT}`);
+    lab.members.map(({ swarmd }) => `${swarmd.address}:${PORT}`);
 
   const settled = async (): Promise<void> => {
     for (const [name, replicas] of Object.entries(SERVICES))
@@ -38,7 +40,8 @@ export function stackScenario(overlayLab: OverlayLab): void {
 
   describe("an application of a stack", () => {
     it("is deployed by the stock command, and every node answers its port", async () => {
-      await overlayLab.docker(["stack", "deploy", "--compose-file", STACK_FILE, "shop"]);
+      await lab.member("m1").host.copy(STACK_FILES);
+      await overlayLab.docker(["stack", "deploy", "--compose-file", "stack.yml", "shop"], "m1");
       await settled();
       const targets = everyNode();
       await until("every node answers", async () => {
@@ -68,7 +71,7 @@ export function stackScenario(overlayLab: OverlayLab): void {
       });
 
     it("drops no connection while a node is drained", async () => {
-      const { swarmd } = lab.machine("w1");
+      const { swarmd } = lab.member("w1");
       try {
         await unnoticed(async () => {
           await cluster.changeNode(swarmd, { Availability: "drain" });
