@@ -1,16 +1,33 @@
-import { readFileSync } from "node:fs";
+import { existsSync, readFileSync, realpathSync } from "node:fs";
 import path from "node:path";
 import { SwarmError } from "../../lib/errors.ts";
 import { packageRoot } from "../../lib/package-root.ts";
 import type { SwarmCommand } from "../command.ts";
 import type { Context } from "../context.ts";
 import { boolFlag, textFlag } from "../flags/option.ts";
-import { machineFiles, SYSTEMD_PATH, type Machine } from "../install/files.ts";
+import { BUNDLE_BIN, DEB_BUNDLE, isBundle, LOCAL_BUNDLE } from "../install/bundle.ts";
+import {
+  commandFiles,
+  machineFiles,
+  SYSTEMD_PATH,
+  type Machine,
+  type MachineFile,
+} from "../install/files.ts";
 import { installOn } from "../install/machine.ts";
-import { folderOf, machineOf, modulesOf, type MachineFlags } from "../install/running.ts";
+import {
+  folderOf,
+  machineOf,
+  modulesOf,
+  waitForSwarmd,
+  type MachineFlags,
+} from "../install/running.ts";
+
+/** Where `npm install --global` puts Skep with the usual prefixes. */
+const NPM_PACKAGES = ["/usr/local/lib/node_modules/skep", "/usr/lib/node_modules/skep"];
 
 interface InstallFlags extends MachineFlags {
   readonly group?: string;
+  readonly upgrade?: boolean;
 }
 
 /** Adds {@link MachineFlags}. */
@@ -30,12 +47,24 @@ export function addMachineFlags(command: SwarmCommand): SwarmCommand {
 export function addInstall(command: SwarmCommand, context: Context): void {
   addMachineFlags(command)
     .addOption(textFlag("group", "Group that may use the socket, and so controls the machine"))
-    .action(async ({ group, ...flags }: InstallFlags) => {
+    .addOption(
+      boolFlag("upgrade", "Restart swarmd if it runs; leave a stopped or disabled unit so"),
+    )
+    .action(async ({ group, upgrade = false, ...flags }: InstallFlags) => {
       if (group !== undefined && !/^[a-z_][a-z0-9_-]{0,30}$/i.test(group))
         throw new SwarmError("invalid", `invalid group name "${group}"`);
       const options = machineOf(flags, context);
       if (group !== undefined && options.isLive) checkGroup(group);
-      await installOn(machineFiles(thisMachine(group, context)), options, modulesOf(context));
+      const source = packageRoot(import.meta.dirname);
+      const bundle = needsCopy(source, options.root) ? source : undefined;
+      const modules = modulesOf(context);
+      await installOn(
+        filesFor(source, group, context),
+        { ...options, bundle, isUpgrade: upgrade || bundle !== undefined },
+        modules,
+      );
+      if (options.isLive && !options.isDryRun) await waitForSwarmd(modules, context);
+      if (options.isLive && isBundle(source)) warnOfNpm(context);
       if (!options.isLive && flags.root === undefined)
         context.err.write("systemd does not run here: start swarmd yourself after a reboot.\n");
       if (options.isDryRun) context.out.write("\nNothing was changed.\n");
@@ -49,16 +78,53 @@ function checkGroup(group: string): void {
   throw new SwarmError("not-found", `there is no group ${group}: groupadd --system ${group}`);
 }
 
-function thisMachine(group: string | undefined, { env }: Context): Machine {
-  const root = packageRoot(import.meta.dirname);
-  const swarmd = path.join(root, "dist/node/main.js");
-  const linked = folderOf("swarmd", swarmd, (env["PATH"] ?? "").split(path.delimiter));
-  const contrib = (file: string): string => readFileSync(path.join(root, "contrib", file), "utf8");
-  return {
-    swarmd: linked === undefined ? swarmd : path.join(linked, "swarmd"),
-    nodeDir: folderOf("node", process.execPath, SYSTEMD_PATH) ?? path.dirname(process.execPath),
+function filesFor(
+  source: string,
+  group: string | undefined,
+  context: Context,
+): readonly MachineFile[] {
+  const contrib = (file: string): string =>
+    readFileSync(path.join(source, "contrib", file), "utf8");
+  const files = machineFiles({
+    ...programOf(source, context),
     group,
     unit: contrib("systemd/swarmd.service"),
     sysctls: contrib("sysctl/10-skep.conf"),
+  });
+  return isArchive(source) ? [...files, ...commandFiles()] : files;
+}
+
+/** Whether `source` is the bundle of a .tar.gz, or the installed copy of one. */
+function isArchive(source: string): boolean {
+  return isBundle(source) && source !== DEB_BUNDLE;
+}
+
+/** Whether `source` is an unpacked .tar.gz, and not yet the copy below `root`. */
+function needsCopy(source: string, root: string): boolean {
+  const copy = path.join(root, LOCAL_BUNDLE);
+  return isArchive(source) && !(existsSync(copy) && realpathSync(copy) === source);
+}
+
+/** How systemd starts the swarmd of the package at `source`. */
+function programOf(source: string, { env }: Context): Pick<Machine, "swarmd" | "nodeDir"> {
+  if (isBundle(source)) {
+    const bundle = isArchive(source) ? LOCAL_BUNDLE : DEB_BUNDLE;
+    return { swarmd: path.join(bundle, BUNDLE_BIN, "swarmd"), nodeDir: undefined };
+  }
+  const swarmd = path.join(source, "dist/node/main.js");
+  const linked = folderOf("swarmd", swarmd, (env["PATH"] ?? "").split(path.delimiter));
+  return {
+    swarmd: linked === undefined ? swarmd : path.join(linked, "swarmd"),
+    nodeDir: folderOf("node", process.execPath, SYSTEMD_PATH) ?? path.dirname(process.execPath),
   };
+}
+
+/** Warns if npm has installed Skep too: its `swarm` would be found before that of a bundle, or in its place. */
+function warnOfNpm({ err }: Context): void {
+  const npm = NPM_PACKAGES.find((directory) => existsSync(directory));
+  if (npm !== undefined)
+    err.write(
+      `npm has installed Skep too, in ${npm}. Remove that copy (npm uninstall --global skep), ` +
+        "then install this package once more to restore the swarm command.\n",
+    );
 }

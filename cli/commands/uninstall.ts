@@ -1,5 +1,6 @@
-import { existsSync, rmSync } from "node:fs";
+import { existsSync, readdirSync, rmdirSync, rmSync } from "node:fs";
 import path from "node:path";
+import { SYSTEM_SOCKET } from "../../lib/default-paths.ts";
 import { SwarmError } from "../../lib/errors.ts";
 import type { SwarmCommand } from "../command.ts";
 import type { Context } from "../context.ts";
@@ -10,6 +11,13 @@ import { addMachineFlags } from "./install.ts";
 
 /** The state directory of the unit in `contrib/`. */
 const STATE = "/var/lib/skep";
+
+/** Exists in the state directory while the node is in a swarm. */
+const MEMBERSHIP = "node.json";
+
+const STILL_A_MEMBER =
+  "This node is still in its swarm. Its tasks keep running, and the managers also start them elsewhere. " +
+  "To continue, install Skep again. To end the tasks, install it and run: swarm leave";
 
 interface UninstallFlags extends MachineFlags {
   readonly purge?: boolean;
@@ -23,9 +31,18 @@ export function addUninstall(command: SwarmCommand, context: Context): void {
       const options = machineOf(flags, context);
       const modules = modulesOf(context);
       await uninstallFrom(options, modules);
+      const isMember = existsSync(path.join(options.root, STATE, MEMBERSHIP));
       await leaveState(purge, options, modules);
+      if (isMember && !purge) modules.print(STILL_A_MEMBER);
+      if (!isMember && !options.isDryRun) removeSocketDirectory(options.root);
       if (options.isDryRun) context.out.write("\nNothing was changed.\n");
     });
+}
+
+/** The unit preserves this directory, because tasks may have mounted it. */
+function removeSocketDirectory(root: string): void {
+  const directory = path.join(root, path.dirname(SYSTEM_SOCKET));
+  if (existsSync(directory) && readdirSync(directory).length === 0) rmdirSync(directory);
 }
 
 async function leaveState(
@@ -35,10 +52,7 @@ async function leaveState(
 ): Promise<void> {
   const state = path.join(root, STATE);
   if (!existsSync(state)) return;
-  if (!isPurge)
-    return print(
-      `keep    ${state}: the node's state. Its tasks keep running; "swarm leave" ends them`,
-    );
+  if (!isPurge) return print(`keep    ${state}: the node's state`);
   if (isLive && !isDryRun && (await answers()))
     throw new SwarmError(
       "failed-precondition",

@@ -1,5 +1,6 @@
 import { SYSTEM_SOCKET } from "../../lib/default-paths.ts";
 import { COMPLETION_SCRIPTS } from "../complete/scripts.ts";
+import { BUNDLE_BIN, COMMANDS, LOCAL_BUNDLE } from "./bundle.ts";
 
 /** A file that `swarm install` makes. */
 export interface MachineFile {
@@ -7,14 +8,15 @@ export interface MachineFile {
   readonly path: string;
   readonly content: string;
   readonly purpose: string;
+  readonly isExecutable?: boolean;
 }
 
 /** What the files depend on. */
 export interface Machine {
   /** Absolute path of the program that systemd starts. */
   readonly swarmd: string;
-  /** Directory of the `node` that runs it. */
-  readonly nodeDir: string;
+  /** Directory of the `node` that runs it; undefined if the program finds its own. */
+  readonly nodeDir: string | undefined;
   /** Group that may use the socket; undefined for root alone. */
   readonly group: string | undefined;
   /** The files in `contrib/`. */
@@ -23,6 +25,8 @@ export interface Machine {
 }
 
 export const UNIT = "swarmd.service";
+
+export const UNIT_FILE = `/etc/systemd/system/${UNIT}`;
 
 /** Where systemd looks for programs by default (systemd.exec(5)). */
 export const SYSTEMD_PATH: readonly string[] = [
@@ -42,14 +46,13 @@ const COMPLETIONS: Readonly<Record<string, string>> = {
 /** The files that set up `machine`. */
 export function machineFiles(machine: Machine): readonly MachineFile[] {
   const { group, sysctls } = machine;
-  const units = "/etc/systemd/system";
   return [
-    { path: `${units}/${UNIT}`, content: unitFor(machine), purpose: "starts swarmd" },
+    { path: UNIT_FILE, content: unitFor(machine), purpose: "starts swarmd" },
     ...(group === undefined
       ? []
       : [
           {
-            path: `${units}/${UNIT}.d/socket-group.conf`,
+            path: `${UNIT_FILE}.d/socket-group.conf`,
             content: socketFor(group),
             purpose: `lets the group ${group} use the socket`,
           },
@@ -63,10 +66,20 @@ export function machineFiles(machine: Machine): readonly MachineFile[] {
   ];
 }
 
+/** The files that put the commands of {@link LOCAL_BUNDLE} on everyone's PATH. */
+export function commandFiles(): readonly MachineFile[] {
+  return COMMANDS.map((name) => ({
+    path: `/usr/local/bin/${name}`,
+    content: `#!/bin/sh\nexec ${LOCAL_BUNDLE}/${BUNDLE_BIN}/${name} "$@"\n`,
+    purpose: `puts ${name} on the PATH`,
+    isExecutable: true,
+  }));
+}
+
 /** The unit in `contrib/`, for the program's place on this machine. */
 function unitFor({ unit, swarmd, nodeDir }: Machine): string {
   const started = unit.replace(/^ExecStart=\S+/m, () => `ExecStart=${quoted(swarmd)}`);
-  if (SYSTEMD_PATH.includes(nodeDir)) return started;
+  if (nodeDir === undefined || SYSTEMD_PATH.includes(nodeDir)) return started;
   const search = [nodeDir, ...SYSTEMD_PATH].join(":");
   return started.replace(
     /^ExecStart=/m,

@@ -1,6 +1,8 @@
+import { join } from "node:path";
 import { SwarmError } from "../../lib/errors.ts";
 import type { Context } from "../context.ts";
-import { UNIT, type MachineFile } from "./files.ts";
+import { copyBundle, isBundle, LOCAL_BUNDLE, removeTree } from "./bundle.ts";
+import { UNIT, UNIT_FILE, type MachineFile } from "./files.ts";
 import { hashOf, MadeFiles } from "./made.ts";
 import { planInstall, planUninstall, type FileStep } from "./plan.ts";
 
@@ -32,13 +34,29 @@ const WORDS = { write: "write", keep: "keep", remove: "remove", none: "as is" } 
 
 const WORD_COLUMNS = 8;
 
+/** Options of {@link installOn}. */
+export interface InstallOptions extends MachineOptions {
+  /** An unpacked bundle that is copied to {@link LOCAL_BUNDLE} first. */
+  readonly bundle?: string;
+  /** If the machine has a unit already, restarts swarmd if it runs, and neither enables nor starts it. */
+  readonly isUpgrade?: boolean;
+}
+
+type Run = (command: readonly string[]) => Promise<void>;
+
 /** Makes the files that are missing or outdated, and lets systemd start swarmd. */
 export async function installOn(
   files: readonly MachineFile[],
-  options: MachineOptions,
+  options: InstallOptions,
   modules: MachineModules,
 ): Promise<void> {
   const made = MadeFiles.read(options.root);
+  const hadUnit = made.hashAt(UNIT_FILE) !== undefined;
+  if (options.bundle !== undefined) {
+    const reason = `a copy of ${options.bundle}`;
+    printSteps([{ path: LOCAL_BUNDLE, action: "write", reason }], options, modules);
+    if (!options.isDryRun) await copyBundle(options.bundle, join(options.root, LOCAL_BUNDLE));
+  }
   const steps = planInstall(files, made.files, (path) => made.hashAt(path), hashOf);
   printSteps(steps, options, modules);
   const written = steps.filter(({ action }) => action === "write");
@@ -47,21 +65,24 @@ export async function installOn(
   const isWritten = (part: string): boolean => written.some(({ path }) => path.includes(part));
   if (isWritten("sysctl.d")) await run(APPLY_SYSCTLS);
   if (isWritten(UNIT)) await run(["systemctl", "daemon-reload"]);
-  await startUnit(run, isWritten(UNIT), options, modules);
+  if (!options.isLive) return;
+  if (options.isUpgrade && hadUnit) await restartUnit(run, modules);
+  else await startUnit(run, isWritten(UNIT), modules);
+}
+
+/** Asks systemd for the state of the unit. */
+export async function isUnit(
+  state: "active" | "enabled",
+  { runTool }: MachineModules,
+): Promise<boolean> {
+  return (await runTool(["systemctl", `is-${state}`, "--quiet", UNIT])) === 0;
 }
 
 /** Enables and starts the unit unless it is. A running swarmd is never interrupted. */
-async function startUnit(
-  run: (command: readonly string[]) => Promise<void>,
-  isChanged: boolean,
-  { isLive }: MachineOptions,
-  { runTool, answers, print }: MachineModules,
-): Promise<void> {
-  if (!isLive) return;
-  const is = async (state: string): Promise<boolean> =>
-    (await runTool(["systemctl", `is-${state}`, "--quiet", UNIT])) === 0;
-  const isActive = await is("active");
-  if (!(await is("enabled"))) await run(["systemctl", "enable", UNIT]);
+async function startUnit(run: Run, isChanged: boolean, modules: MachineModules): Promise<void> {
+  const { answers, print } = modules;
+  const isActive = await isUnit("active", modules);
+  if (!(await isUnit("enabled", modules))) await run(["systemctl", "enable", UNIT]);
   if (isActive && isChanged)
     print(`swarmd keeps running as it was started. To use the new unit: systemctl restart ${UNIT}`);
   else if (!isActive && (await answers()))
@@ -70,6 +91,12 @@ async function startUnit(
         `(kill its process; tasks keep running), then: systemctl start ${UNIT}`,
     );
   else if (!isActive) await run(["systemctl", "start", UNIT]);
+}
+
+/** Restarts the unit if it is active. One that the operator has stopped or disabled stays so. */
+async function restartUnit(run: Run, modules: MachineModules): Promise<void> {
+  if (await isUnit("active", modules)) await run(["systemctl", "restart", UNIT]);
+  else modules.print(`The unit is not running. To start it: systemctl enable --now ${UNIT}`);
 }
 
 /** Stops swarmd and removes the files that {@link installOn} made, except for those changed since. */
@@ -82,12 +109,32 @@ export async function uninstallFrom(
   if (steps.length === 0) modules.print("swarm install has made nothing here.");
   const run = runner(options, modules);
   const removed = steps.filter(({ action }) => action === "remove");
-  const isUnit = removed.some(({ path }) => path.endsWith(`/${UNIT}`));
-  if (isUnit) await run(["systemctl", "disable", "--now", UNIT]);
+  const removesUnit = removed.some(({ path }) => path === UNIT_FILE);
+  if (removesUnit) await run(["systemctl", "disable", "--now", UNIT]);
   printSteps(steps, options, modules);
   const gone = steps.filter(({ action }) => action !== "keep");
   if (gone.length > 0 && !options.isDryRun) await made.remove(gone);
-  if (isUnit) await run(["systemctl", "daemon-reload"]);
+  if (removesUnit) await run(["systemctl", "daemon-reload"]);
+  await removeBundle(made.hashAt(UNIT_FILE) !== undefined && !removesUnit, options, modules);
+}
+
+/** Removes the copy of a bundle, unless a unit stays that may start it. */
+async function removeBundle(
+  keepsUnit: boolean,
+  options: MachineOptions,
+  modules: MachineModules,
+): Promise<void> {
+  const bundle = join(options.root, LOCAL_BUNDLE);
+  if (!isBundle(bundle)) return;
+  const step: FileStep = keepsUnit
+    ? {
+        path: LOCAL_BUNDLE,
+        action: "keep",
+        reason: `your unit may need it. Disable and remove the unit, then: ${bundle}/bin/swarm uninstall`,
+      }
+    : { path: LOCAL_BUNDLE, action: "remove", reason: "made by swarm install" };
+  printSteps([step], options, modules);
+  if (!keepsUnit && !options.isDryRun) await removeTree(bundle);
 }
 
 function printSteps(
@@ -101,10 +148,7 @@ function printSteps(
 }
 
 /** Prints a command of the running system, and runs it. Throws `failed-precondition` when it fails. */
-function runner(
-  { isLive, isDryRun }: MachineOptions,
-  { print, runTool }: MachineModules,
-): (command: readonly string[]) => Promise<void> {
+function runner({ isLive, isDryRun }: MachineOptions, { print, runTool }: MachineModules): Run {
   return async (command) => {
     if (!isLive) return;
     print(`${"run".padEnd(WORD_COLUMNS)}${command.join(" ")}`);

@@ -12,6 +12,8 @@ const RECORD = "/usr/local/share/skep/installed.json";
 /** Whatever the umask is: every user's shell reads the completions. */
 const FILE_MODE = 0o644;
 
+const PROGRAM_MODE = 0o755;
+
 const DIRECTORY_MODE = 0o755;
 
 interface Installed {
@@ -73,7 +75,8 @@ export class MadeFiles {
       ([file, now]) => [file, [...(this.files[file] ?? []), ...now]] as const,
     );
     await this.#save({ ...this.files, ...Object.fromEntries(both) });
-    for (const { path: file, content = "" } of steps) await this.#put(file, content);
+    for (const { path: file, content = "", isExecutable } of steps)
+      await this.#put(file, content, isExecutable ? PROGRAM_MODE : FILE_MODE);
     await this.#save({ ...this.files, ...Object.fromEntries(hashes) });
   }
 
@@ -102,12 +105,12 @@ export class MadeFiles {
     await this.#put(RECORD, `${JSON.stringify(this.#record, null, 2)}\n`);
   }
 
-  async #put(file: string, content: string): Promise<void> {
+  async #put(file: string, content: string, mode = FILE_MODE): Promise<void> {
     const full = path.join(this.#root, file);
     this.#makeDirectory(path.dirname(file));
     try {
-      await replaceFile(full, content, FILE_MODE);
-      chmodSync(full, FILE_MODE);
+      await replaceFile(full, content, mode);
+      chmodSync(full, mode);
     } catch (cause) {
       throw unwritable(full, cause);
     }

@@ -13,6 +13,7 @@ export interface FileStep {
   readonly reason: string;
   /** For `write`. */
   readonly content?: string;
+  readonly isExecutable?: boolean;
 }
 
 /** Files that someone else made or changed are never touched. */
@@ -25,11 +26,11 @@ export function planInstall(
   hashAt: HashAt,
   hash: (content: string) => string,
 ): readonly FileStep[] {
-  return wanted.map(({ path, content, purpose }) => {
+  return wanted.map(({ path, content, purpose, isExecutable }) => {
     const present = hashAt(path);
     if (present === hash(content)) return { path, action: "none", reason: "is up to date" };
     if (present === undefined || made[path]?.includes(present))
-      return { path, action: "write", reason: purpose, content };
+      return { path, action: "write", reason: purpose, content, isExecutable };
     return { path, action: "keep", reason: OF_OTHERS };
   });
 }

@@ -1,10 +1,11 @@
 import { existsSync, realpathSync, statSync } from "node:fs";
 import path from "node:path";
+import { sleep } from "../../lib/clock.ts";
 import { SYSTEM_SOCKET } from "../../lib/default-paths.ts";
 import { SwarmError } from "../../lib/errors.ts";
 import { parseEndpoint } from "../../client/endpoint.ts";
 import type { Context } from "../context.ts";
-import type { MachineModules, MachineOptions } from "./machine.ts";
+import { isUnit, type MachineModules, type MachineOptions } from "./machine.ts";
 
 /** Flags of `install` and `uninstall`. */
 export interface MachineFlags {
@@ -14,6 +15,11 @@ export interface MachineFlags {
 
 /** Whether systemd runs this machine (sd_booted(3)). */
 const SYSTEMD_RUNS = "/run/systemd/system";
+
+/** How long `install` waits for swarmd to answer. */
+const ANSWER_DEADLINE_MS = 30_000;
+
+const POLL_PERIOD_MS = 100;
 
 /**
  * The machine that the flags name: this one, or a directory. Throws `not-found` for a directory that does not exist,
@@ -53,6 +59,26 @@ export function modulesOf(context: Context): MachineModules {
       );
     },
   };
+}
+
+/**
+ * Waits until the swarmd of an active unit answers, so that a following `swarm init` does not start a second one.
+ * It only warns at the deadline, because the operator may have given the unit another socket.
+ */
+export async function waitForSwarmd(
+  modules: MachineModules,
+  { clock, signal, err }: Context,
+): Promise<void> {
+  if (!(await isUnit("active", modules))) return;
+  const deadline = clock.monotonic() + ANSWER_DEADLINE_MS;
+  while (!(await modules.answers())) {
+    if (clock.monotonic() > deadline)
+      return err.write(
+        `swarmd does not answer on ${SYSTEM_SOCKET} after ${ANSWER_DEADLINE_MS / 1000} s. ` +
+          "See its log: journalctl -u swarmd\n",
+      );
+    await sleep(clock, POLL_PERIOD_MS, signal);
+  }
 }
 
 /** The first of `folders` in which `name` is the program `target`, as installed by npm or a package. */

@@ -1,0 +1,56 @@
+import fs from "node:fs";
+import path from "node:path";
+import { SwarmError } from "../../lib/errors.ts";
+import { readIfThere } from "../../lib/read-if-there.ts";
+import { runTool } from "./tool.ts";
+
+/** A Node.js that can be copied to another machine. */
+export interface Runtime {
+  readonly program: string;
+  /** Path of its licence, which includes those of its parts. */
+  readonly licence: string;
+  /** As `process.version` and `process.arch`. */
+  readonly version: string;
+  readonly arch: string;
+  /** The oldest glibc with which it runs. */
+  readonly glibc: string;
+}
+
+/** The libraries of glibc and GCC that every server has. */
+const BASE_LIBRARIES = /^(?:ld-linux.*|lib(?:c|dl|m|pthread|rt|gcc_s|stdc\+\+))\.so/;
+
+/** Where the licence is, relative to the program: in the archives of nodejs.org, and in Debian packages. */
+const LICENCES = ["../LICENSE", "../share/doc/nodejs/LICENSE", "../share/doc/nodejs/copyright"];
+
+const ADVICE = "Unpack a build from https://nodejs.org and name its bin/node with --node PATH";
+
+/** Examines the Node.js at `file`. Throws `failed-precondition` when it is not self-contained or has no licence. */
+export function runtimeAt(file: string): Runtime {
+  if (!fs.existsSync(file)) throw refusal(file, "does not exist");
+  const program = fs.realpathSync(file);
+  const libraries = runTool("ldd", ["-v", program]);
+  const foreign = [...libraries.matchAll(/^\t(\S+) =>/gm)]
+    .map(([, name = ""]) => path.basename(name))
+    .filter((name) => !BASE_LIBRARIES.test(name));
+  if (foreign.length > 0)
+    throw refusal(file, `is not self-contained: it needs ${foreign.join(", ")}`);
+  const licence = LICENCES.map((name) => path.join(path.dirname(program), name)).find((name) =>
+    readIfThere(name)?.includes("Node.js is licensed for use as follows"),
+  );
+  if (licence === undefined) throw refusal(file, `has no licence of Node.js at ${LICENCES[0]}`);
+  const facts = runTool(program, ["-p", "process.version + ' ' + process.arch"]);
+  const [version = "", arch = ""] = facts.trim().split(" ");
+  return { program, licence, version, arch, glibc: glibcOf(program, libraries) };
+}
+
+/** The newest version of glibc's symbols in the program's own section of `ldd -v`. */
+function glibcOf(program: string, libraries: string): string {
+  const [own = ""] = libraries.split(`\t${program}:\n`)[1]?.split(/^\t\S/m) ?? [];
+  const minors = [...own.matchAll(/\(GLIBC_2\.(\d+)/g)].map(([, minor]) => Number(minor));
+  if (minors.length === 0) throw refusal(program, "is not built for glibc");
+  return `2.${Math.max(...minors)}`;
+}
+
+function refusal(file: string, reason: string): SwarmError {
+  return new SwarmError("failed-precondition", `${file} ${reason}. ${ADVICE}`);
+}

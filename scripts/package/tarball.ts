@@ -1,0 +1,12 @@
+import path from "node:path";
+import type { Bundle } from "./bundle.ts";
+import { runTool } from "./tool.ts";
+
+/** Writes `skep-VERSION-linux-ARCH.tar.gz`, with one directory of that name, into `out`. Returns its path. */
+export function writeTarball({ directory, version, runtime }: Bundle, out: string): string {
+  const name = `skep-${version}-linux-${runtime.arch}`;
+  const file = path.join(out, `${name}.tar.gz`);
+  const options = ["--sort=name", "--owner=0", "--group=0", `--transform=s,^\\.,${name},`];
+  runTool("tar", ["--create", "--gzip", "--file", file, ...options, "-C", directory, "."]);
+  return file;
+}
