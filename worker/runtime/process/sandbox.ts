@@ -1,6 +1,6 @@
 import { execFileSync } from "node:child_process";
 import { existsSync } from "node:fs";
-import { messageOf } from "../../../lib/errors.ts";
+import { messageOf, SwarmError } from "../../../lib/errors.ts";
 import type { TaskRoot } from "./task-root.ts";
 import { toolCommand, type Tool } from "./toolbox.ts";
 
@@ -9,6 +9,7 @@ const BIN = "/usr/bin";
 const PROGRAMS = ["unshare", "nsenter", "setpriv", "mount", "prlimit"].map(
   (name) => `${BIN}/${name}`,
 );
+/** Only tasks with their own root need it, and since util-linux 2.42 Debian has it in another package. */
 const PIVOT_ROOT = "/usr/sbin/pivot_root";
 /** The namespaces that every task has of its own. */
 const NAMESPACES = ["--fork", "--kill-child", "--pid", "--mount", "--ipc", "--uts"] as const;
@@ -203,6 +204,12 @@ export class Sandbox {
   /** The command line that starts a task. `marks` are variables that identify its processes. */
   start(plan: SandboxPlan, inside: Inside, marks: Readonly<Record<string, string>>): CommandLine {
     const { ulimits, network, root } = plan;
+    if (root && !existsSync(PIVOT_ROOT))
+      throw new SwarmError(
+        "failed-precondition",
+        `a process with its own root file system needs ${PIVOT_ROOT}, which this node lacks. ` +
+          "On Debian and Ubuntu, run: apt install util-linux-extra",
+      );
     const program = programCommand(inside, REPORT_START).map(quoted).join(" ");
     const argv = [
       ...(ulimits.length > 0 ? [`${BIN}/prlimit`, ...ulimits, "--"] : []),
@@ -245,7 +252,7 @@ export class Sandbox {
 /** Why this host cannot provide a sandbox; empty if it can. */
 export function sandboxRefusal(): string {
   if (process.geteuid?.() !== 0) return "swarmd does not run as root";
-  const missing = [...PROGRAMS, PIVOT_ROOT].filter((path) => !existsSync(path));
+  const missing = PROGRAMS.filter((path) => !existsSync(path));
   if (missing.length > 0) return `util-linux is not complete: ${missing.join(", ")} missing`;
   try {
     execFileSync(`${BIN}/unshare`, [...NAMESPACES, "--mount-proc", "--", "/bin/true"], {
