@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { execFileSync, spawn, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
 import fs from "node:fs";
+import { isIPv6 } from "node:net";
 import path from "node:path";
 import Docker from "dockerode";
 import { eventually } from "../fakes/eventually.ts";
@@ -82,6 +83,9 @@ export class Machine {
     execFileSync("mount", ["-t", "overlay", "-o", layers, "overlay", this.file("/")]);
     this.write("/etc/hostname", `${name}\n`);
     this.write("/etc/hosts", `127.0.0.1 localhost\n::1 localhost\n127.0.1.1 ${name}\n`);
+    // An engine that finds no IPv4 name server would give its containers public ones.
+    if (isIPv6(lan.gateway))
+      this.write("/etc/docker/daemon.json", JSON.stringify({ dns: [lan.gateway] }));
     this.write("/etc/systemd/network/10-lan.network", networkFile(lan, index));
   }
 
@@ -134,6 +138,7 @@ export class Machine {
 
   /** Switches it on; resolves when its engine answers. */
   async boot(): Promise<void> {
+    if (this.#nspawn) await this.#lan.replug(this.index);
     const env = { PATH: process.env["PATH"], ...NSPAWN_ENVIRONMENT };
     const nspawn = this.#spawn(this.#cgroup.command(...this.#nspawnCommand()), "console", env);
     this.#nspawn = nspawn;
@@ -150,10 +155,10 @@ export class Machine {
     this.#spawn(this.command(...follow), "journal", process.env);
   }
 
-  /** Cuts the power: all its processes end at once, and only its disk stays. */
+  /** Cuts the power: it falls silent, all its processes end at once, and only its disk stays. */
   async powerOff(): Promise<void> {
+    await this.#lan.cut(this.index);
     await this.#kill();
-    await this.#lan.replug(this.index);
   }
 
   /** Stops all its processes, or lets them continue. Its kernel keeps forwarding packets. */

@@ -7,7 +7,11 @@ import { eventually } from "../fakes/eventually.ts";
 import type { Lan } from "./lan.ts";
 
 /** The registry's DNS name, which is the first part of its images' names, and its only user. */
-export const REGISTRY = { host: "registry.lab.test", username: "lab", password: "lab-password" };
+export const REGISTRY = {
+  host: "registry.example.com",
+  username: "deploy",
+  password: "lab-password",
+};
 
 /** The running servers. They listen in the switch's network namespace only. */
 export class SiteServices {

@@ -19,7 +19,7 @@ export class SwarmdService extends TestNode {
   readonly socket: string;
   readonly address: string;
   readonly port = 2377;
-  #isStarted = false;
+  #isStopped = false;
 
   constructor(machine: Machine) {
     super();
@@ -30,7 +30,7 @@ export class SwarmdService extends TestNode {
   }
 
   get running(): boolean {
-    return this.#isStarted && this.machine.isRunning;
+    return !this.#isStopped && this.machine.isRunning;
   }
 
   /** Installs the package; resolves when swarmd answers. */
@@ -51,7 +51,7 @@ export class SwarmdService extends TestNode {
 
   /** Ends it with `signal`; systemd does not restart it. */
   async stop(signal: "SIGTERM" | "SIGKILL"): Promise<void> {
-    this.#isStarted = false;
+    this.#isStopped = true;
     await this.machine.stopService(UNIT, signal);
   }
 
@@ -71,9 +71,10 @@ export class SwarmdService extends TestNode {
   }
 
   async #startBy(start: () => Promise<void>): Promise<void> {
+    this.#isStopped = true;
     this.forgetRegistrations();
     await start();
     await until(`${this.name} answers`, () => this.get("/info"));
-    this.#isStarted = true;
+    this.#isStopped = false;
   }
 }

@@ -1,155 +1,159 @@
 import assert from "node:assert/strict";
-import { spawn } from "node:child_process";
-import { once } from "node:events";
 import fs from "node:fs";
-import os from "node:os";
 import path from "node:path";
-import { killTasksBelow, until } from "../system/cluster.ts";
-import { run } from "../system/swarm-process.ts";
+import type { Machine } from "../../lab/machine.ts";
+import { REGISTRY } from "../../lab/site-services.ts";
+import { useSite } from "../../lab/site.ts";
+import { SwarmdService, widenTimeouts } from "../../lab/swarmd-service.ts";
+import { run } from "../../system/swarm-process.ts";
+import { TestSwarm, type NodeInfo } from "../../system/test-swarm.ts";
+import { until } from "../../system/until.ts";
 
-const ROOT = path.join(import.meta.dirname, "..", "..");
+const ROOT = path.join(import.meta.dirname, "..", "..", "..");
 const PAGE = fs.readFileSync(path.join(ROOT, "docs", "operations.md"), "utf8");
 const MACHINES = 6;
 const REPLICAS = 4;
-/** A new cluster gives its nodes a minute to connect before it replaces their tasks. */
-const SETTLE_MS = 150_000;
-/** Exit status of `swarm doctor` if it has found something. */
-const FOUND_SOMETHING = /^swarm doctor/;
+const PORT = 8080;
+/** Long enough for a restart on a busy machine; the page also waits for failures to be detected. */
+const TIMEOUT_FACTOR = 3;
+const SETTLE_MS = 120_000;
+/** Sections after which the containers must be those that ran before. */
+const UNDISTURBED = ["Back up", "Upgrade", "Certificates have expired", "A disk is full"];
 
-/** A line of the page: a command on a machine, or machines that are lost from there on. */
-type Step =
-  | { readonly kind: "command"; readonly machine: string; readonly command: string }
-  | { readonly kind: "gone"; readonly machines: readonly string[] };
+/** Pushes the page's image, a web server that answers with its host name, and leaves no trace of it on the machine. */
+const PUSH_IMAGE = `set -e
+  image=${REGISTRY.host}/web:1
+  mkdir -p /tmp/image/bin /tmp/image/www
+  cp /usr/bin/busybox /tmp/image/bin
+  serve='trap exit TERM; busybox hostname >/www/index.html; busybox httpd -f -h /www & wait'
+  tar -C /tmp/image -c . | docker import --change "CMD [\\"busybox\\", \\"sh\\", \\"-c\\", \\"$serve\\"]" - $image
+  docker login --username ${REGISTRY.username} --password-stdin ${REGISTRY.host} <password.txt
+  docker push $image
+  docker logout ${REGISTRY.host}
+  docker image rm $image`;
 
-function stepsOf(section: string): readonly Step[] {
-  return section.split("\n").flatMap((line): readonly Step[] => {
-    const [, machine, command] = /^ {4}(machine\d)# (.+)$/.exec(line) ?? [];
-    if (machine && command) return [{ kind: "command", machine, command }];
-    const [, gone] = /^<!-- gone: (.+) -->$/.exec(line) ?? [];
-    return gone ? [{ kind: "gone", machines: gone.split(" ") }] : [];
-  });
-}
-
-/**
- * The differences between the page and a single machine for all: each has its own directory and loopback addresses,
- * and `systemctl` knows only one unit.
- */
-const SHELL = `
-swarm() {
-  case $1 in
-    init|join|restore) command swarm "$@" --listen-addr "$ADDRESS:2377" ;;
-    install) mkdir -p "$DIR/root" && command swarm "$@" --root "$DIR/root" && systemctl start ;;
-    *) command swarm "$@" ;;
-  esac
-}
-systemctl() {
-  if [ "$1" = stop ] || [ "$1" = restart ]; then
-    kill "$(cat "$DIR/pid")"
-    while kill -0 "$(cat "$DIR/pid")" 2>/dev/null; do sleep 0.05; done
-  fi
-  [ "$1" = stop ] && return
-  setsid swarmd --state-dir "$DIR/state" --host "$SWARM_HOST" --hostname "$MACHINE" --runtime process \\
-    --docker-host "unix://$DIR/none" --data-plane proxy >>"$DIR/log" 2>&1 </dev/null &
-  echo $! >"$DIR/pid"
-  until swarm info >/dev/null 2>&1; do kill -0 $! || return 1; sleep 0.1; done
-}
-`;
-
-describe("docs/operations.md", function () {
-  this.timeout(600_000);
-  const root = fs.mkdtempSync(path.join(os.tmpdir(), "skep-operations-"));
-  const gone = new Set<string>();
+describe("docs/operations.md, on machines with ufw and without Node.js", function () {
+  this.timeout(300_000);
+  const site = useSite({ layout: { subnet: "10.0.0", gateway: 254, firstHost: 1 } });
+  const swarm = new TestSwarm<SwarmdService>();
+  /** The addresses of machines that have moved. */
+  const addresses = new Map<string, string>();
   /** The join token that was printed last. */
   let token = "";
-
-  const dirOf = (machine: string): string => path.join(root, machine);
-
-  /** Runs a line as it stands on the page, with the addresses and paths of this machine. */
-  async function type(machine: string, line: string): Promise<{ code: number; text: string }> {
-    const dir = dirOf(machine);
-    const command = line
-      .replaceAll("10.0.0.", "127.0.7.")
-      .replaceAll("/backup", path.join(root, "backup"))
-      .replaceAll("/var/lib/skep", path.join(dir, "state"))
-      .replaceAll("SWMTKN-1-…", token);
-    const child = spawn("bash", ["-c", `${SHELL}\n${command}`], {
-      cwd: root,
-      stdio: ["ignore", "pipe", "pipe"],
-      env: {
-        ...process.env,
-        PATH: `${path.join(root, "installed", "bin")}:${process.env["PATH"]}`,
-        npm_config_prefix: path.join(root, "installed"),
-        MACHINE: machine,
-        DIR: dir,
-        ADDRESS: `127.0.7.${machine.slice(-1)}`,
-        SWARM_HOST: `unix://${path.join(dir, "swarm.sock")}`,
-      },
-    });
-    const chunks: Buffer[] = [];
-    for (const stream of [child.stdout, child.stderr])
-      stream.on("data", (chunk: Buffer) => chunks.push(chunk));
-    const [code] = (await once(child, "close")) as [number];
-    return { code, text: Buffer.concat(chunks).toString() };
-  }
-
-  function end(machine: string, signal: NodeJS.Signals): void {
-    const file = path.join(dirOf(machine), "pid");
-    if (!gone.has(machine) && fs.existsSync(file))
-      process.kill(Number(fs.readFileSync(file)), signal);
-    gone.add(machine);
-  }
-
-  /** All replicas run on machines that are left, according to a manager. */
-  async function webRuns(): Promise<true> {
-    const format = "--filter desired-state=running --format '{{.Node}} {{.CurrentState}}'";
-    const said: string[] = [];
-    for (const machine of fs.readdirSync(root).filter((name) => /^machine\d$/.test(name)))
-      if (!gone.has(machine))
-        said.push((await type(machine, `swarm service ps ${format} web`)).text);
-    const running = said.map((text) => [...text.matchAll(/^(\S+) Running /gm)].map(([, on]) => on));
-    const isWhole = (on: readonly (string | undefined)[]): boolean =>
-      on.length === REPLICAS && !on.some((name = "") => gone.has(name));
-    assert.ok(running.some(isWhole), said.join("\n"));
-    return true;
-  }
+  let containers: readonly string[] = [];
 
   before(async () => {
-    fs.mkdirSync(path.join(root, "backup"));
-    const pack = ["pack", ROOT, "--pack-destination", root, "--ignore-scripts"];
-    const packed = await run("npm", pack);
+    const options = ["--format", "deb", "--out", site().dir];
+    const packed = await run("npm", ["--prefix", ROOT, "run", "-s", "package", "--", ...options]);
     assert.equal(packed.code, 0, packed.err);
-    // The page installs on the first machine for all; the others start with a running swarmd.
-    for (let n = 1; n <= MACHINES; n++) fs.mkdirSync(dirOf(`machine${n}`));
-  });
-
-  after(async () => {
     for (let n = 1; n <= MACHINES; n++) {
-      const machine = `machine${n}`;
-      if (!gone.has(machine)) await type(machine, "swarm leave --force");
-      end(machine, "SIGTERM");
+      const machine = await site().add(`machine${n}`);
+      fs.rmSync(machine.file("/usr/bin/node"));
+      widenTimeouts(machine, TIMEOUT_FACTOR);
+      await machine.copy([packed.out.trim()]);
+      machine.write("/root/password.txt", REGISTRY.password);
+      swarm.nodes.push(new SwarmdService(machine));
     }
-    // Those of the machines that were lost.
-    killTasksBelow(root);
-    fs.rmSync(root, { recursive: true, force: true, maxRetries: 20, retryDelay: 100 });
+    await onEach(async (machine) => {
+      await machine.boot();
+      await machine.run("ufw --force enable");
+    });
+    await site().machine("machine1").run(PUSH_IMAGE);
   });
 
-  for (const section of PAGE.split(/^## /m).slice(1)) {
-    const steps = stepsOf(section);
-    if (steps.length === 0) continue;
-    it(section.split("\n")[0] ?? "", async () => {
-      for (const step of steps) {
-        if (step.kind === "gone") {
-          for (const machine of step.machines) end(machine, "SIGKILL");
-          continue;
-        }
-        const { machine, command } = step;
-        if (machine !== "machine1" && !fs.existsSync(path.join(dirOf(machine), "pid")))
-          await type(machine, "systemctl enable --now swarmd");
-        const { code, text } = await type(machine, command);
-        assert.ok(code === 0 || FOUND_SOMETHING.test(command), `${command}: ${code}\n${text}`);
-        token = /SWMTKN-1-\w+-\w+/.exec(text)?.[0] ?? token;
+  async function onEach(action: (machine: Machine) => Promise<unknown>): Promise<void> {
+    await Promise.all(site().machines.map(action));
+  }
+
+  /** Switches a machine off. Its backups were copied to the others. */
+  async function lose(name: string): Promise<void> {
+    const lost = site().machine(name);
+    await lost.powerOff();
+    if (fs.existsSync(lost.file("/backup")))
+      for (const machine of site().machines)
+        if (machine !== lost) await machine.copy([lost.file("/backup")], "/");
+  }
+
+  async function move(name: string, address: string): Promise<void> {
+    const machine = site().machine(name);
+    const edit = `sed -i 's|=${machine.address}/|=${address}/|' /etc/systemd/network/*.network`;
+    await machine.run(`${edit} && networkctl reload && networkctl reconfigure eth0`);
+    await until(`${name} has only its new address`, async () => {
+      return (
+        (await machine.run("ip -4 -brief address show eth0")).match(/\S+\/24/g)?.join() ===
+        `${address}/24`
+      );
+    });
+    addresses.set(name, address);
+  }
+
+  /** Does what a line of the page says: a command as it is written, or an event in a comment. */
+  async function follow(line: string): Promise<void> {
+    const [, prompt, command = ""] = /^ {4}(\w+)# (.+)$/.exec(line) ?? [];
+    const [, event, ...words] = /^<!-- (\w+): (\S+) ?(\S*) -->$/.exec(line) ?? [];
+    const [first = "", second = ""] = words;
+    if (prompt === "each") await onEach((machine) => machine.run(command));
+    else if (prompt) {
+      const output = await site().machine(prompt).run(command.replace("SWMTKN-1-…", token));
+      token = /SWMTKN-1-\w+-\w+/.exec(output)?.[0] ?? token;
+    } else if (event === "gone") for (const name of words.filter(Boolean)) await lose(name);
+    else if (event === "moved") await move(first, second);
+    else if (event === "leaderless")
+      await until(`${first} has lost the quorum`, async () => {
+        return Boolean((await swarm.node(first).get<NodeInfo>("/info")).Swarm.Error);
+      });
+    else assert.doesNotMatch(line, /^( {4}|<!--)/, "a line that this test cannot follow");
+  }
+
+  /** Resolves to the containers of the service when all run, and each answers at the published port of every node. */
+  function serving(): Promise<readonly string[]> {
+    const look = async (): Promise<readonly string[]> => {
+      const tasks = await swarm.running("web", REPLICAS, 0);
+      const ids = tasks.map(
+        ({ Status }) => Status.ContainerStatus?.ContainerID?.slice(0, 12) ?? "",
+      );
+      for (const { Description, Status, ManagerStatus } of await swarm.list()) {
+        assert.equal(Status.State, "ready", Description.Hostname);
+        assert.notEqual(ManagerStatus?.Reachability, "unreachable", Description.Hostname);
+        const { name, address } = site().machine(Description.Hostname);
+        const urls = `http://${addresses.get(name) ?? address}:${PORT}/?[1-${2 * REPLICAS}]`;
+        const curl = ["curl", "--noproxy", "*", "--fail-early", "-fsS", "--max-time", "2", urls];
+        const [program = "", ...args] = site().outside(...curl);
+        const { code, out, err } = await run(program, args);
+        assert.equal(code, 0, `${name}: ${err}`);
+        assert.deepEqual(new Set(out.trim().split("\n")), new Set(ids), `answers of ${name}`);
       }
-      await until("the service runs", webRuns, SETTLE_MS);
+      return ids.toSorted();
+    };
+    return until("the service answers on every node", look, SETTLE_MS);
+  }
+
+  const [install = "", ...sections] = PAGE.split(/^## /m).slice(1);
+
+  it("Install", async () => {
+    for (const line of install.split("\n")) await follow(line);
+    const states = (await swarm.list()).map(({ Spec, Status }) => `${Spec.Role} ${Status.State}`);
+    assert.deepEqual(states.toSorted(), [...Array(3).fill("manager ready"), "worker ready"]);
+  });
+
+  for (const section of sections) {
+    const [title = "", ...lines] = section.split("\n");
+    it(title, async () => {
+      for (const line of lines) await follow(line);
+      const before = containers;
+      containers = await serving();
+      if (UNDISTURBED.includes(title)) assert.deepEqual(containers, before);
     });
   }
+
+  it("has the sections that this test knows, and has restarted swarmd for the upgrade", () => {
+    for (const title of UNDISTURBED) assert.ok(PAGE.includes(`\n## ${title}\n`), title);
+    assert.equal(
+      swarm
+        .node("machine2")
+        .log()
+        .match(/swarmd answers/g)?.length,
+      2,
+    );
+  });
 });

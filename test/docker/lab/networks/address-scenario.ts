@@ -89,6 +89,24 @@ export function addressScenario(overlayLab: OverlayLab): void {
       await overlayLab.remove("bare");
     });
 
+    it("a process with its own root names the package that its node lacks", async () => {
+      const { host } = lab.member("m1");
+      const spec = overlayLab.spec("rooted", {
+        networks: [YARD],
+        isProcess: true,
+        constraints: ["node.hostname==m1"],
+        labels: { "skep.root-fs": "/app" },
+      });
+      await host.run("rm -f /usr/sbin/pivot_root");
+      await (await cluster.manager()).post("/services/create", spec);
+      await until("its task says what is missing", async () => {
+        const errors = (await cluster.tasks("rooted")).map(({ Status }) => Status.Err);
+        assert.match(errors.join("\n"), /needs \/usr\/sbin\/pivot_root.*util-linux-extra/);
+        return true;
+      });
+      await overlayLab.remove("rooted");
+    });
+
     it("names have the same answer on every node, and a short time to live (moby/moby#28836)", async () => {
       const tasks = await cluster.running("who", 3);
       const [service] = (await cluster.service("who")).Endpoint?.VirtualIPs ?? [];
