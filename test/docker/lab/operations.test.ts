@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import fs from "node:fs";
 import path from "node:path";
+import { TIMEOUT_FACTOR } from "../../fakes/timeouts.ts";
 import type { Machine } from "../../lab/machine.ts";
 import { REGISTRY } from "../../lab/site-services.ts";
 import { useSite } from "../../lab/site.ts";
@@ -14,8 +15,6 @@ const PAGE = fs.readFileSync(path.join(ROOT, "docs", "operations.md"), "utf8");
 const MACHINES = 6;
 const REPLICAS = 4;
 const PORT = 8080;
-/** Long enough for a restart on a busy machine; the page also waits for failures to be detected. */
-const TIMEOUT_FACTOR = 3;
 const SETTLE_MS = 120_000;
 /** Sections after which the containers must be those that ran before. */
 const UNDISTURBED = ["Back up", "Upgrade", "Certificates have expired", "A disk is full"];
