@@ -18,7 +18,6 @@ type Ability =
   | "log types"
   | "pruning of anonymous volumes only"
   | "disk usage by type"
-  | "IPv4 switch"
   | "network status"
   | "event formats"
   | "disk usage totals"
@@ -111,7 +110,7 @@ const CHANGES: ReadonlyMap<ApiVersion, Change> = new Map<ApiVersion, Change>([
       },
     },
   ],
-  [1048, { brings: ["IPv4 switch"], accepts: { network: ["EnableIPv4"] } }],
+  [1048, { accepts: { network: ["EnableIPv4"] } }],
   [
     1049,
     {

@@ -76,11 +76,11 @@ function follow(request: ApiRequest, selector: LogSelector, task: TaskSpec | nul
     raw,
   };
   const source = request.logs().subscribeLogs({ selector, options: readOptions(query) }, call);
-  const type = raw ? "raw-stream" : "multiplexed-stream";
-  const typed = can(request.version, "log types");
+  const isTyped = can(request.version, "log types");
+  const type = raw || !isTyped ? "raw-stream" : "multiplexed-stream";
   return {
     kind: "stream",
-    headers: typed ? { "Content-Type": `application/vnd.docker.${type}` } : {},
+    headers: { "Content-Type": `application/vnd.docker.${type}` },
     chunks: print(source, format, request),
   };
 }

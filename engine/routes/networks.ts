@@ -119,7 +119,7 @@ async function listAll(request: ApiRequest): Promise<Reply> {
   const local = (await listLocal(request, "/networks")) as readonly LocalNetwork[];
   // The engine's network for an overlay is not listed separately.
   const own = local.filter((one) => !ids.has(one.Id) && overlayOf(one) === undefined);
-  return json([...own, ...shown.map((network) => networkJson(network, request.version))]);
+  return json([...own, ...shown.map((network) => networkJson(network))]);
 }
 
 /** A network with its subnets and peers. */
@@ -198,7 +198,7 @@ async function inspect(request: ApiRequest): Promise<Reply> {
     return details(request, (await findNetwork(request, network.id)) ?? { ...NO_USE, network });
   }
   if (local && local.status !== 404 && !bridge) return passOn(local);
-  if (found) return json(networkJson(found.network, request.version));
+  if (found) return json(networkJson(found.network));
   throw new RequestError(404, `network ${ref} not found`);
 }
 
@@ -268,7 +268,7 @@ async function update(request: ApiRequest): Promise<Reply> {
   const wanted = { ref: param(request, "id"), addSubnets };
   const { network } = await request.control().updateNetwork(wanted, request.call);
   assert(network, "a response to updateNetwork has a network");
-  return json(networkJson(network, request.version));
+  return json(networkJson(network));
 }
 
 async function remove(request: ApiRequest): Promise<Reply> {

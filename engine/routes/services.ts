@@ -118,7 +118,7 @@ async function create(request: ApiRequest): Promise<Reply> {
   const spec = { ...read, annotations: { labels: {}, ...read.annotations, name } };
   const { service, warnings } = await control.createService({ spec }, request.call);
   assert(service, "a response to createService has a service");
-  return json({ ID: service.id, Warnings: some([...ignored, ...warnings]) }, 201);
+  return json({ ID: service.id, Warnings: some([...ignored, ...warnings]) ?? null }, 201);
 }
 
 /** `previous`, as in Docker's API, or the number of a revision. */

@@ -71,8 +71,10 @@ async function ofLocal(request: ApiRequest, method: string, name: string) {
   return reply?.status === 404 ? undefined : reply;
 }
 
-function notFound(name: string): RequestError {
-  return new RequestError(404, `get ${name}: no such volume`);
+/** Docker's text depends on whether it has looked among the cluster volumes too. */
+function notFound(request: ApiRequest, name: string): RequestError {
+  const text = knowsCluster(request) ? `volume ${name} not found` : `get ${name}: no such volume`;
+  return new RequestError(404, text);
 }
 
 async function inspect(request: ApiRequest): Promise<Reply> {
@@ -80,7 +82,7 @@ async function inspect(request: ApiRequest): Promise<Reply> {
   const local = await ofLocal(request, "GET", name);
   if (local) return passOn(local);
   const volume = await find(request, name);
-  if (!volume) throw notFound(name);
+  if (!volume) throw notFound(request, name);
   return json(volumeJson(volume));
 }
 
@@ -101,10 +103,10 @@ async function create(request: ApiRequest): Promise<Reply> {
 async function update(request: ApiRequest): Promise<Reply> {
   if (!can(request.version, "cluster volumes")) throw pageNotFound();
   const name = param(request, "name");
-  const version = versionOf(request.query, "volume");
+  const version = versionOf(request.query, "swarm object");
   const control = request.control();
   const volume = await find(request, name);
-  if (!volume?.spec) throw notFound(name);
+  if (!volume?.spec) throw notFound(request, name);
   const spec = readVolumeUpdate(request.body, volume.spec);
   await control.updateVolume({ id: volume.id, version, spec }, request.call);
   return empty();
@@ -112,10 +114,15 @@ async function update(request: ApiRequest): Promise<Reply> {
 
 async function remove(request: ApiRequest): Promise<Reply> {
   const name = param(request, "name");
-  const local = await ofLocal(request, "DELETE", name);
-  if (local) return passOn(local);
-  if (!(await find(request, name))) throw notFound(name);
   const force = looseFlag(request.query, "force");
+  // With `force`, the engine reports success even for a volume that it does not have.
+  const isOfCluster =
+    force && !(await ofLocal(request, "GET", name)) && (await find(request, name)) !== undefined;
+  if (!isOfCluster) {
+    const local = await ofLocal(request, "DELETE", name);
+    if (local) return passOn(local);
+    if (!(await find(request, name))) throw notFound(request, name);
+  }
   await request.control().removeVolume({ ref: name, force }, request.call);
   return empty(204);
 }

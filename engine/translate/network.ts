@@ -23,7 +23,7 @@ function ipamConfigsJson(ipam: IpamOptions | null): readonly Json[] {
 }
 
 /** A cluster network as an element of `GET /networks`. */
-export function networkJson(network: Network, version: ApiVersion | undefined): Json {
+export function networkJson(network: Network): Json {
   const { spec } = network;
   const ipam = network.ipam ?? spec?.ipam ?? null;
   const ipamDriver = ipam?.driver ?? null;
@@ -34,7 +34,7 @@ export function networkJson(network: Network, version: ApiVersion | undefined): 
     Created: timeText(network.meta?.createdAtMs ?? 0),
     Scope: "swarm",
     Driver: driver?.name || "overlay",
-    EnableIPv4: can(version, "IPv4 switch") || undefined,
+    EnableIPv4: true,
     EnableIPv6: network.ipv6 || (spec?.ipv6Enabled ?? false),
     IPAM: {
       Driver: ipamDriver?.name || "default",
@@ -87,7 +87,7 @@ export function networkDetailsJson(
     { IPsInUse: inUse, IPsReserved: reserved, DynamicIPsAvailable: available },
   ]);
   return {
-    ...networkJson(network, version),
+    ...networkJson(network),
     Containers: bridge ? containersJson(network, bridge) : null,
     Peers: some(peers.map(({ hostname, address }) => ({ Name: hostname, IP: address }))),
     Services: some(services),

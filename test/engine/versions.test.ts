@@ -134,13 +134,13 @@ describe("versions of Docker's API", () => {
     }
   });
 
-  it("networks tell whether they have IPv4 from 1.48 on, and the use of their addresses from 1.52 on", async () => {
+  it("networks tell whether they have IPv4, which a request can say from 1.48 on", async () => {
     await rig.post("/networks/create", { Name: "ov", Driver: "overlay" });
     const fields = async (version: string) =>
       Object.keys((await rig.get(`/v${version}/networks/ov`)).json() as object).filter((name) =>
         ["EnableIPv4", "Status"].includes(name),
       );
-    assert.deepEqual(await fields("1.47"), []);
+    assert.deepEqual(await fields("1.47"), ["EnableIPv4"]);
     assert.deepEqual(await fields("1.48"), ["EnableIPv4"]);
     const body = { Name: "no4", Driver: "overlay", EnableIPv4: false };
     assert.equal((await rig.post("/v1.47/networks/create", body)).status, 201);
@@ -151,7 +151,10 @@ describe("versions of Docker's API", () => {
   it("cluster volumes, and their update, exist from 1.42 on", async () => {
     const reply = await rig.request("PUT", "/v1.41/volumes/x?version=1", {});
     assert.equal(reply.message(), "page not found");
-    assert.match((await rig.request("PUT", "/v1.42/volumes/x?version=1", {})).message(), /no such/);
+    assert.match(
+      (await rig.request("PUT", "/v1.42/volumes/x?version=1", {})).message(),
+      /volume x not found/,
+    );
   });
 
   it("/info has lost fields that an older engine still sends", async () => {

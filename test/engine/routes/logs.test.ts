@@ -117,7 +117,7 @@ describe("logs", () => {
     assert.deepEqual(request?.selector?.serviceIds, [id]);
     assert.deepEqual(request?.options?.streams, [LogStream.STDOUT, LogStream.STDERR]);
     const old = await rig.get("/v1.41/services/web/logs?stdout=1");
-    assert.equal(old.headers["content-type"], undefined);
+    assert.equal(old.headers["content-type"], "application/vnd.docker.raw-stream");
     assert.deepEqual(logs.requests[1]?.options?.streams, [LogStream.STDOUT]);
   });
 
