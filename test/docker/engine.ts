@@ -1,21 +1,37 @@
-import { execFileSync, spawn, spawnSync, type ChildProcess } from "node:child_process";
+import { execFileSync, spawn, type ChildProcess } from "node:child_process";
 import { existsSync } from "node:fs";
-import { mkdtemp, open, readFile, rm } from "node:fs/promises";
+import { mkdtemp, open, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import Docker from "dockerode";
 import { isErrnoException } from "../../lib/errno.ts";
-import { eventually } from "../worker/runtime/wait.ts";
+import { eventually } from "../fakes/eventually.ts";
+import { type ENGINE, imageRoot, missingForMachines } from "../lab/image.ts";
 import { BUSYBOX, importImage, makeBusyboxTar } from "./busybox-image.ts";
 import { skipWhere } from "../skip-where.ts";
 
 export { IMAGE } from "./busybox-image.ts";
 
-/** From Debian's package `docker.io`. */
-const DOCKERD = "/usr/sbin/dockerd";
-const PLUGINS = "/run/docker/plugins";
-/** From util-linux, which every Debian has. */
-const UNSHARE = "/usr/bin/unshare";
+/** The engine whose swarm mode Skep is compared with. */
+export const REFERENCE = "28";
+
+/**
+ * Runs dockerd in a new mount namespace with the programs of the Debian at `$1`: containerd, runc and iptables are
+ * those that its Docker Engine was packaged with. All other files are the host's, so that tests can mount them into
+ * containers, except for the directories whose paths are compiled into the engine; those are below `$2`. Mounts are
+ * shared within the namespace, as they are under systemd, and end with it.
+ */
+const START = `
+  root=$1 dir=$2
+  shift 2
+  for name in docker containerd; do
+    mkdir -p "$dir/run/$name" "/run/$name"
+    mount --bind "$dir/run/$name" "/run/$name"
+  done
+  mount --bind -o ro "$root/etc/alternatives" /etc/alternatives
+  mount --bind -o ro "$root/usr" /usr
+  mount --make-rshared /
+  PATH=/usr/sbin:/usr/bin exec dockerd "$@"`;
 
 /** A Docker Engine that belongs to the test. */
 export interface TestEngine {
@@ -23,9 +39,11 @@ export interface TestEngine {
   readonly docker: Docker;
   /** The directory with its files, to which tests may add. */
   readonly dir: string;
+  /** The directory in which it looks for the sockets of plugins. */
+  readonly pluginDir: string;
   /** Tar file with the image. */
   readonly imageTar: string;
-  /** Kills the engine, as in a crash, and starts it again. */
+  /** Stops the engine and starts it again. */
   restart(): Promise<void>;
   /** The engine's log. */
   log(): Promise<string>;
@@ -34,35 +52,35 @@ export interface TestEngine {
 }
 
 export interface EngineOptions {
+  /** @default the one that SKEP_ENGINE names */
+  readonly version?: typeof ENGINE;
   /**
    * Shares the machine's loopback interface, and its containers have no network. Otherwise the engine has its own
    * network namespace.
    */
   readonly onHostNetwork?: boolean;
-  /** Finds volume plugins by their sockets in its own directory `plugins`. */
-  readonly hasPlugins?: boolean;
   /** Further flags of dockerd. */
   readonly flags?: readonly string[];
 }
 
 /** Why no Docker Engine can be started here; empty if one can. */
 export function missingForEngines(): string {
-  if (process.getuid?.() !== 0) return "root is needed to start a Docker Engine";
-  if (!existsSync(DOCKERD)) return `${DOCKERD} is missing: install docker.io`;
   if (!existsSync(BUSYBOX)) return `${BUSYBOX} is missing: install busybox-static`;
-  return "";
+  return missingForMachines();
 }
 
 class PrivateEngine implements TestEngine {
   readonly host: string;
   readonly docker: Docker;
   readonly dir: string;
+  readonly pluginDir: string;
   imageTar = "";
   readonly #options: EngineOptions;
   #process: ChildProcess | null = null;
 
   constructor(dir: string, options: EngineOptions) {
     this.dir = dir;
+    this.pluginDir = join(dir, "run/docker/plugins");
     this.#options = options;
     this.host = `unix://${join(dir, "docker.sock")}`;
     this.docker = new Docker({ socketPath: join(dir, "docker.sock") });
@@ -70,7 +88,9 @@ class PrivateEngine implements TestEngine {
 
   async start(): Promise<void> {
     const log = await open(join(this.dir, "dockerd.log"), "a");
+    await writeFile(join(this.dir, "daemon.json"), "{}");
     const args = [
+      `--config-file=${join(this.dir, "daemon.json")}`,
       `--data-root=${join(this.dir, "data")}`,
       `--exec-root=${join(this.dir, "exec")}`,
       `--pidfile=${join(this.dir, "pid")}`,
@@ -79,27 +99,28 @@ class PrivateEngine implements TestEngine {
       "--ip6tables=false",
       ...(this.#options.flags ?? []),
     ];
-    const [program, ...command] = this.#command(args);
-    this.#process = spawn(program, command, { stdio: ["ignore", log.fd, log.fd] });
+    const stdio = ["ignore", log.fd, log.fd] as const;
+    const started = spawn("unshare", this.#unshareArguments(args), { stdio: [...stdio] });
+    this.#process = started;
     await log.close();
-    await eventually(() => this.#answers());
+    await eventually("the engine answers", async () => {
+      if (hasEnded(started)) throw new Error(`the engine has ended:\n${await this.log()}`);
+      return this.#answers();
+    });
   }
 
-  #command(args: readonly string[]): readonly [string, ...string[]] {
-    if (this.#options.onHostNetwork) return [DOCKERD, ...args, "--bridge=none"];
+  #unshareArguments(args: readonly string[]): readonly string[] {
+    const shell = ["--mount", "--propagation=slave", "/bin/sh", "-ec"];
+    const rest = ["sh", imageRoot(this.#options.version), this.dir, ...args];
+    if (this.#options.onHostNetwork)
+      return [...shell, START, ...rest, "--bridge=none", "--ip-forward=false"];
     // In its own network namespace: two engines in one would both claim docker0.
-    const start = 'ip link set lo up && exec "$0" "$@"';
-    if (!this.#options.hasPlugins)
-      return [UNSHARE, "--net", "/bin/sh", "-c", start, DOCKERD, ...args];
-    // The engine's directory for plugins is a compile-time constant, so its own directory is mounted there.
-    const plugins = join(this.dir, "plugins");
-    const bind = `mkdir -p ${plugins} ${PLUGINS} && mount --bind ${plugins} ${PLUGINS} && ${start}`;
-    return [UNSHARE, "--net", "--mount", "/bin/sh", "-c", bind, DOCKERD, ...args];
+    return ["--net", ...shell, `ip link set lo up${START}`, ...rest];
   }
 
   async stop(signal: NodeJS.Signals): Promise<void> {
     const running = this.#process;
-    if (!running || running.exitCode !== null) return;
+    if (!running || hasEnded(running)) return;
     const exited = new Promise((resolve) => running.once("exit", resolve));
     running.kill(signal);
     await exited;
@@ -138,7 +159,7 @@ class PrivateEngine implements TestEngine {
 }
 
 /**
- * Gives the suite its own engine, started before and killed after it. If none can be started, the suite is skipped
+ * Gives the suite its own engine, started before and stopped after it. If none can be started, the suite is skipped
  * with the reason, but fails if SKEP_CI=1.
  */
 export function useEngine(options: EngineOptions = {}): () => TestEngine {
@@ -157,11 +178,12 @@ export function useEngine(options: EngineOptions = {}): () => TestEngine {
   after(async function (this: Mocha.Context) {
     this.timeout(60_000);
     if (!engine) return;
-    for (const { Id: id } of await engine.docker.listContainers({ all: true }))
-      await engine.docker.getContainer(id).remove({ force: true, v: true }).catch(ignoreRemoved);
-    await engine.stop("SIGTERM");
-    // The engine leaves the network namespace of a container on the host's network mounted here.
-    spawnSync("umount", [join(dir, "exec/netns/default")], { stdio: "ignore" });
+    try {
+      for (const { Id: id } of await engine.docker.listContainers({ all: true }))
+        await engine.docker.getContainer(id).remove({ force: true, v: true }).catch(ignoreRemoved);
+    } finally {
+      await engine.stop("SIGTERM");
+    }
     await rm(dir, { recursive: true, force: true });
   });
 
@@ -171,7 +193,11 @@ export function useEngine(options: EngineOptions = {}): () => TestEngine {
   };
 }
 
+function hasEnded({ exitCode, signalCode }: ChildProcess): boolean {
+  return exitCode !== null || signalCode !== null;
+}
+
 /** The engine may be removing the container already (409), or have done so since it was listed (404). */
-function ignoreRemoved(error: { readonly statusCode?: number }): void {
+export function ignoreRemoved(error: { readonly statusCode?: number }): void {
   if (error.statusCode !== 404 && error.statusCode !== 409) throw error;
 }

@@ -36,6 +36,7 @@ export class VolumePlugin {
   /** Listens as `name` in `plugins`; the volumes are created in `dir`. */
   static async open(plugins: string, name: string, dir: string): Promise<VolumePlugin> {
     const plugin = new VolumePlugin(dir);
+    mkdirSync(plugins, { recursive: true });
     plugin.#server.listen(join(plugins, `${name}.sock`));
     await once(plugin.#server, "listening");
     return plugin;

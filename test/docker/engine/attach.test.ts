@@ -1,15 +1,11 @@
 import assert from "node:assert/strict";
-import { execFile } from "node:child_process";
-import { promisify } from "node:util";
 import { LocalEngine } from "../../../engine/local/local-engine.ts";
 import { silentLog } from "../../../lib/log.ts";
 import { make } from "../../../proto/codec.ts";
 import { bridgeNetwork } from "../../../worker/runtime/docker/bridge-network.ts";
 import { Rig } from "../../engine/rig.ts";
+import { runDocker } from "../docker-cli.ts";
 import { IMAGE, useEngine } from "../engine.ts";
-
-const run = promisify(execFile);
-const COMMAND_TIME_MS = 30_000;
 
 /** The docker command on a node whose engine has the node's part of an attachable overlay, `open`. */
 describe("containers that docker run joins to an overlay", function () {
@@ -44,11 +40,8 @@ describe("containers that docker run joins to an overlay", function () {
     await rig.close();
   });
 
-  async function docker(...args: readonly string[]): Promise<string> {
-    const env = { ...process.env, DOCKER_HOST: `unix://${rig.socketPath}` };
-    const { stdout } = await run("docker", [...args], { env, timeout: COMMAND_TIME_MS });
-    return stdout.trim();
-  }
+  const docker = (...args: readonly string[]): Promise<string> =>
+    runDocker(`unix://${rig.socketPath}`, args);
 
   async function refused(...args: readonly string[]): Promise<string> {
     try {

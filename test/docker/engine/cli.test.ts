@@ -1,14 +1,12 @@
 import assert from "node:assert/strict";
-import { execFile } from "node:child_process";
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { promisify } from "node:util";
 import { PocketCluster } from "../../engine/pocket-cluster.ts";
+import { eventually } from "../../fakes/eventually.ts";
+import { missingForMachines } from "../../lab/image.ts";
 import { skipWhere } from "../../skip-where.ts";
-
-const run = promisify(execFile);
-const COMMAND_TIME_MS = 30_000;
+import { runDocker } from "../docker-cli.ts";
 
 /** Needs the `docker` command, but no engine. */
 describe("the stock docker CLI", function () {
@@ -16,12 +14,8 @@ describe("the stock docker CLI", function () {
   let directory: string;
   let cluster: PocketCluster;
 
-  before(async function () {
-    const there = await run("docker", ["--version"]).then(
-      () => true,
-      () => false,
-    );
-    skipWhere(this, there ? "" : "there is no docker command: install docker.io");
+  before(function () {
+    skipWhere(this, missingForMachines());
   });
   beforeEach(async () => {
     directory = await mkdtemp(join(tmpdir(), "skep-cli-"));
@@ -32,16 +26,8 @@ describe("the stock docker CLI", function () {
     await rm(directory, { recursive: true, force: true });
   });
 
-  async function docker(...args: readonly string[]): Promise<string> {
-    const env = {
-      ...process.env,
-      DOCKER_HOST: `unix://${join(directory, "s.sock")}`,
-      DOCKER_CONFIG: directory,
-    };
-    const options = { env, timeout: COMMAND_TIME_MS };
-    const { stdout } = await run("docker", [...args], options);
-    return stdout.trim();
-  }
+  const docker = (...args: readonly string[]): Promise<string> =>
+    runDocker(`unix://${join(directory, "s.sock")}`, args);
 
   /** The error output of a command that must fail. */
   async function refused(...args: readonly string[]): Promise<string> {
@@ -185,13 +171,12 @@ describe("the stock docker CLI", function () {
     );
     const names = services.split("\n").map((line) => line.split(" ")[0]);
     assert.deepEqual(new Set(names), new Set(["app_all", "app_db", "app_web"]));
-    const versions = (): string[] =>
-      [...cluster.store.view.service.all()].map(({ specVersion }) => String(specVersion?.index));
-    const tasks = (): number => [...cluster.store.view.task.all()].length;
-    const [before, count] = [versions().length, tasks()];
-    await docker("stack", "deploy", "--detach=true", "-c", file, "app");
-    assert.equal(versions().length, before);
-    assert.equal(tasks(), count);
+    const tasks = (): string[] => [...cluster.store.view.task.all()].map(({ id }) => id).sort();
+    // Two replicas of web, one of db, and one task of all on each node.
+    await eventually("all tasks are there", () => tasks().length === 5);
+    const before = tasks();
+    await docker("stack", "deploy", "--detach=false", "-c", file, "app");
+    assert.deepEqual(tasks(), before);
     assert.match(await docker("network", "ls"), /app_default\s+overlay\s+swarm/);
     assert.match(await docker("config", "ls"), /app_conf/);
     assert.match(await docker("stack", "ps", "app"), /app_web\.1/);

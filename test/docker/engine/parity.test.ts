@@ -12,7 +12,7 @@ import { until } from "../../system/cluster.ts";
 import { IMAGE } from "../busybox-image.ts";
 import { shapeOf, type Shape } from "../container-shape.ts";
 import { openEngineRuntime } from "../engine-runtime.ts";
-import { useEngine } from "../engine.ts";
+import { REFERENCE, useEngine } from "../engine.ts";
 
 const signal = new AbortController().signal;
 const SLEEP = { Image: "", Command: ["sleep"], Args: ["1000"], StopGracePeriod: 1 };
@@ -44,6 +44,7 @@ const TEMPLATES: Readonly<Record<string, Shape>> = {
       CapabilityAdd: ["CAP_SYS_TIME"],
       CapabilityDrop: ["CAP_CHOWN"],
       ReadOnly: true,
+      OomScoreAdj: 77,
     },
     Resources: {
       Limits: { NanoCPUs: 500_000_000, MemoryBytes: 64 << 20, Pids: 50 },
@@ -76,7 +77,12 @@ const TEMPLATES: Readonly<Record<string, Shape>> = {
           VolumeOptions: { NoCopy: true, Labels: { a: "b" }, DriverConfig: { Name: "local" } },
         },
         { Type: "volume", Target: "/anonymous" },
-        { Type: "tmpfs", Target: "/scratch", TmpfsOptions: { SizeBytes: 1 << 20, Mode: 0o1777 } },
+        { Type: "volume", Source: "parts", Target: "/part", VolumeOptions: { Subpath: "part" } },
+        {
+          Type: "tmpfs",
+          Target: "/scratch",
+          TmpfsOptions: { SizeBytes: 1 << 20, Mode: 0o1777, Options: [["exec"]] },
+        },
       ],
     },
   },
@@ -89,6 +95,7 @@ const TEMPLATES: Readonly<Record<string, Shape>> = {
         Timeout: 2_000_000_000,
         Retries: 5,
         StartPeriod: 3_000_000_000,
+        StartInterval: 500_000_000,
       },
     },
   },
@@ -97,21 +104,24 @@ const TEMPLATES: Readonly<Record<string, Shape>> = {
       ...SLEEP,
       Privileges: {
         SELinuxContext: { User: "user", Role: "role", Type: "type", Level: "level" },
+        Seccomp: { Mode: "unconfined" },
+        AppArmor: { Mode: "disabled" },
+        NoNewPrivileges: true,
       },
     },
   },
 };
 
-/** The same service, run by Docker's swarm mode and by Skep on the same engine. */
 /** Docker's container may be running and attached to its networks already, while ours has just been created. */
 const made = (container: ContainerInspectInfo): Shape => ({
   ...shapeOf(container),
   networks: null,
 });
 
+/** The same service, run by Docker's swarm mode and by Skep on the same engine. */
 describe("a container is what Docker's swarm mode would make of its service", function () {
   this.timeout(60_000);
-  const engine = useEngine();
+  const engine = useEngine({ version: REFERENCE });
   let dir = "";
   let image = "";
   let runtime: Runtime;

@@ -8,7 +8,9 @@ import { promisify } from "node:util";
 import { call } from "../../../demo/api.ts";
 import type { Service } from "../../../lib/docker-api/service-types.ts";
 import { PocketCluster } from "../../engine/pocket-cluster.ts";
+import { missingForMachines } from "../../lab/image.ts";
 import { skipWhere } from "../../skip-where.ts";
+import { runDocker } from "../docker-cli.ts";
 
 const run = promisify(execFile);
 const ROOT = path.join(import.meta.dirname, "..", "..", "..");
@@ -35,11 +37,10 @@ describe("a stack from a Compose file", function () {
   let cluster: PocketCluster | undefined;
   let env: Record<string, string>;
 
-  const output = async (program: string, args: readonly string[]): Promise<string> =>
-    (await run(program, args, { env: { ...process.env, ...env } })).stdout;
-  const docker = (...args: readonly string[]): Promise<string> => output("docker", args);
-  const swarm = (...args: readonly string[]): Promise<string> =>
-    output(process.execPath, [SWARM, ...args]);
+  const docker = (...args: readonly string[]): Promise<string> =>
+    runDocker(`unix://${socket}`, args, { env });
+  const swarm = (...args: readonly string[]): Promise<unknown> =>
+    run(process.execPath, [SWARM, ...args], { env: { ...process.env, ...env } });
 
   /** The specs of all services by their names, without what only `swarm stack` adds. */
   async function specs(): Promise<unknown> {
@@ -63,34 +64,34 @@ describe("a stack from a Compose file", function () {
   }
 
   before(async function () {
-    const there = await run("docker", ["--version"]).then(
-      () => true,
-      () => false,
-    );
-    skipWhere(this, there ? "" : "there is no docker command: install docker.io");
+    skipWhere(this, missingForMachines());
     directory = await mkdtemp(path.join(tmpdir(), "skep-stack-"));
     socket = path.join(directory, "s.sock");
     cluster = await PocketCluster.open(socket);
     const host = `unix://${socket}`;
-    env = { DOCKER_HOST: host, SWARM_HOST: host, DOCKER_CONFIG: directory, FROM_CALLER: "me" };
+    env = { SWARM_HOST: host, DOCKER_CONFIG: directory, FROM_CALLER: "me" };
     await docker("swarm", "init");
     for (const args of EXTERNAL) await docker(...args);
   });
 
   // A test that failed leaves its stack behind.
-  afterEach(() => swarm("stack", "rm", "app").catch(() => {}));
+  afterEach(async function () {
+    if (this.currentTest?.state === "failed") await docker("stack", "rm", "app");
+  });
 
   after(async () => {
     await cluster?.close();
     if (directory) await rm(directory, { recursive: true, force: true });
   });
 
+  assert.ok(FILES.length > MERGED.flat().length, `${STACKS} has the stack files`);
   for (const names of KINDS)
     it(`is the same by "swarm stack" and by "docker stack": ${names.join(" and ")}`, async () => {
       const sources = names.flatMap((name) => ["-c", path.join(STACKS, name)]);
       const flags = [...sources, "--resolve-image", "never", "--detach", "app"];
       await swarm("stack", "deploy", ...flags);
       const [made, tasks] = [await specs(), await templates()];
+      assert.notDeepEqual(made, {});
 
       await docker("stack", "deploy", ...flags);
       assert.deepEqual(made, await specs(), "as docker writes it");

@@ -187,7 +187,9 @@ export class NetworkFixture {
   }
 
   namespaceOf(task: string): string {
-    return this.#tasks.get(task)?.namespace ?? "";
+    const found = this.#tasks.get(task);
+    if (!found) throw new Error(`there is no task ${task}`);
+    return found.namespace;
   }
 
   /** Whether a single ping from a task, with this much data, is answered. */
@@ -196,7 +198,11 @@ export class NetworkFixture {
     const ping = ["busybox", "ping", "-c", "1", "-W", "1", "-s", `${bytes}`, address];
     return this.run(namespace, ...ping).then(
       () => true,
-      () => false,
+      (error: { readonly stdout?: string; readonly stderr?: string }) => {
+        // Any other failure, such as a missing program, says nothing about the network.
+        if (/100% packet loss|sendto: /.test(`${error.stdout}${error.stderr}`)) return false;
+        throw error;
+      },
     );
   }
 

@@ -15,15 +15,21 @@ function plain(body: unknown): string {
 const PARSER =
   /^(json: |invalid json|unexpected e|invalid character|got eof|strconv|expanding|content-type specified)/;
 
+/** Docker answers some errors of the client with 500, and Skep with 4xx. */
 function sameStatus(docker: number, skep: number): boolean {
-  // Docker 20.10 answers some errors of the client with 500. Later engines and Skep answer 4xx, and 503 if there is
-  // no swarm.
-  return docker === skep || (docker === 500 && ((skep >= 400 && skep < 500) || skep === 503));
+  return docker === skep || (docker === 500 && skep >= 400 && skep < 500);
 }
 
-function sameRefusal(docker: Normal, skep: Normal): boolean {
+function sameRefusal(step: Step, docker: Normal, skep: Normal): boolean {
   const [theirs, ours] = [plain(docker.body), plain(skep.body)];
-  return docker.status === 500 || PARSER.test(theirs) || ours.startsWith(theirs);
+  if (step.says !== undefined) return ours === step.says.toLowerCase() && !ours.startsWith(theirs);
+  return PARSER.test(theirs) || ours.startsWith(theirs);
+}
+
+function without(body: unknown, names: readonly string[]): unknown {
+  return JSON.parse(JSON.stringify(body), (name, value: unknown) =>
+    names.includes(name) ? undefined : value,
+  );
 }
 
 /** The difference between two replies; undefined = nothing relevant. */
@@ -36,8 +42,10 @@ export function difference(step: Step, docker: Normal, skep: Normal): string | u
   if (!sameStatus(docker.status, skep.status)) return `another status${told}`;
   if (docker.type !== skep.type) return `another content type${told}`;
   if (step.compare === "nothing") return undefined;
-  if (docker.status >= 400) return sameRefusal(docker, skep) ? undefined : `another refusal${told}`;
+  if (docker.status >= 400)
+    return sameRefusal(step, docker, skep) ? undefined : `another refusal${told}`;
   const pick = step.compare === "fields" ? fields : (body: unknown): unknown => body;
-  if (isDeepStrictEqual(pick(docker.body), pick(skep.body))) return undefined;
+  if (isDeepStrictEqual(pick(docker.body), pick(without(skep.body, step.adds ?? []))))
+    return undefined;
   return `another body${told}`;
 }

@@ -19,17 +19,17 @@ const OWN = new Set(
   ].flat(),
 );
 
-/** Fields that API 1.41 does not have, and those with the nodes that use a network. */
-const LEFT_OUT = new Set(
-  [
-    ["Volumes", "NoNewPrivileges", "Consistency", "LogDriver", "EnableIPv4"],
-    ["Peers", "Containers"],
-  ].flat(),
-);
+/**
+ * The nodes and containers that use a network, and a field of `/info` that an engine without firewall rules has only
+ * in its own swarm mode.
+ */
+const LEFT_OUT = new Set(["Peers", "Containers", "FirewallBackend"]);
 
 /** Shortest learned value that is replaced inside other texts. */
 const REPLACED_CHARS_MIN = 6;
 const TIME = /\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:\d\d)/g;
+/** Docker prints the time at which a cluster volume was created in Go's own format. */
+const GO_TIME = /^\d{4}-\d\d-\d\d \d\d:\d\d:\d\d(\.\d+)? \+0000 UTC$/;
 const ID = /\b([a-z0-9]{25}|[0-9a-f]{64})\b/g;
 
 function text(value: string, learned: Learned): string {
@@ -37,7 +37,7 @@ function text(value: string, learned: Learned): string {
   for (const [name, own] of learned)
     if (own.length >= REPLACED_CHARS_MIN) result = result.replaceAll(own, `{${name}}`);
   result = result.replace(TIME, (time) => (time.startsWith("0001") ? time : "<time>"));
-  return result.replace(ID, "<id>");
+  return result.replace(GO_TIME, "<time>").replace(ID, "<id>");
 }
 
 function isEmpty(value: unknown): boolean {
@@ -50,7 +50,7 @@ function isOurs(labels: unknown): boolean {
   return keys.length > 0 && keys.every((key) => key.startsWith("skep."));
 }
 
-/** The `Status` of networks, which API 1.41 does not have. */
+/** The `Status` of networks, which API 1.51 does not have. */
 function isAddressUse(name: string, value: unknown): boolean {
   return name === "Status" && typeof value === "object" && value !== null && "IPAM" in value;
 }
@@ -69,6 +69,8 @@ export function normal(value: unknown, learned: Learned): unknown {
     if (name === "Options" && isEmpty(normal(item, learned))) return [];
     if (name === "Labels" && isOurs(item)) return [];
     if (name === "Labels" && item === null) return [[name, {}]];
+    // A task without cluster volumes has an empty list in Skep.
+    if (name === "Volumes" && item === null && "DesiredState" in value) return [[name, []]];
     const isOwn = OWN.has(name) && (typeof item !== "object" || Array.isArray(item));
     return [[text(name, learned), isOwn ? "<own>" : normal(item, learned)]];
   });

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { SystemCluster } from "../../system/cluster.ts";
-import { useEngine } from "../engine.ts";
+import { REFERENCE, useEngine } from "../engine.ts";
 import { EACH_FIELD } from "./cases/fields.ts";
 import { LIFE, LOCAL, MODES } from "./cases/life.ts";
 import { BODIES, CONTENT_TYPES, FILTER_SHAPES, NAMES, QUERIES } from "./cases/malformed.ts";
@@ -8,6 +8,7 @@ import { INIT, LEAVING, NODES, OUTSIDE, SWARM } from "./cases/membership.ts";
 import { NETWORKS, payloads } from "./cases/objects.ts";
 import { FIELDS, PORTS, REFUSED } from "./cases/services.ts";
 import { EACH_VERSION, OTHER_VERSIONS } from "./cases/versions.ts";
+import { CLUSTER_VOLUMES } from "./cases/volumes.ts";
 import { play, type Player } from "./play.ts";
 
 /**
@@ -16,8 +17,8 @@ import { play, type Player } from "./play.ts";
  */
 describe("Skep beside Docker", function () {
   this.timeout(180_000);
-  const reference = useEngine();
-  const local = useEngine();
+  const reference = useEngine({ version: REFERENCE });
+  const local = useEngine({ version: REFERENCE });
   const cluster = new SystemCluster();
   let docker: Player;
   let skep: Player;
@@ -53,6 +54,7 @@ describe("Skep beside Docker", function () {
     ["secrets", payloads("secret")],
     ["configs", payloads("config")],
     ["networks", NETWORKS],
+    ["cluster volumes", CLUSTER_VOLUMES],
     ["services that are refused", REFUSED],
     ["every field of a service", FIELDS],
     ["other values in every field of a service", EACH_FIELD],

@@ -1,4 +1,4 @@
-import { eventually } from "../../worker/runtime/wait.ts";
+import { eventually } from "../../fakes/eventually.ts";
 import { difference } from "./compare.ts";
 import { send, type WireReply } from "./http.ts";
 import { normalise, type Learned } from "./normalise.ts";
@@ -45,7 +45,7 @@ async function sent({ socketPath, learned }: Player, step: Step): Promise<WireRe
   if (step.updates !== undefined) {
     const path = filled(step.updates, learned);
     const object = parsed(await send(socketPath, { method: "GET", path, headers: {} }));
-    learned.set("v", String(at(object, "Version.Index")));
+    learned.set("v", String(at(at(object, "ClusterVolume") ?? object, "Version.Index")));
   }
   const body = typeof step.body === "string" ? step.body : JSON.stringify(step.body);
   return send(socketPath, {
@@ -56,15 +56,22 @@ async function sent({ socketPath, learned }: Player, step: Step): Promise<WireRe
   });
 }
 
-/** Sends the step to one engine, repeatedly until its condition holds, and learns from the reply. */
-async function ask(player: Player, step: Step): Promise<WireReply> {
+/** Sends the step to one engine, repeatedly until its condition holds and the reply has `fields`, and learns from the reply. */
+async function ask(player: Player, step: Step, fields: readonly string[] = []): Promise<WireReply> {
   const { learned } = player;
   let reply = await sent(player, step);
-  await eventually(async () => {
+  const isAwaited = (): boolean => {
     const isLate = step.updates !== undefined && reply.text.includes("update out of sequence");
-    if (!isLate && holds(step, parsed(reply))) return true;
-    reply = await sent(player, step);
-    return false;
+    const hasFields = fields.every((name) => reply.text.includes(`"${name}":`));
+    return !isLate && hasFields && holds(step, parsed(reply));
+  };
+  await eventually("the reply is the awaited one", async () => {
+    if (!isAwaited()) reply = await sent(player, step);
+    return isAwaited();
+  }).catch((cause: unknown) => {
+    throw new Error(`${step.method} ${step.path} at ${player.socketPath}: ${reply.text}`, {
+      cause,
+    });
   });
   for (const [name, path] of Object.entries(step.learn ?? {})) {
     const value = at(parsed(reply), path);
@@ -84,7 +91,7 @@ export async function play(
 ): Promise<readonly string[]> {
   const differences: string[] = [];
   for (const step of steps) {
-    const [theirs, ours] = await Promise.all([ask(docker, step), ask(skep, step)]);
+    const [theirs, ours] = await Promise.all([ask(docker, step), ask(skep, step, step.adds)]);
     const found = difference(
       step,
       normalise(theirs, docker.learned),

@@ -7,6 +7,7 @@ import { promisify } from "node:util";
 import { openThread } from "../../../raft/shell/open-raft.ts";
 import { eventually } from "../../fakes/eventually.ts";
 import { RaftGroup, type OpenRaft, type TestMember } from "../../fakes/raft-group.ts";
+import { skipWhere } from "../../skip-where.ts";
 
 const run = promisify(execFile);
 
@@ -23,11 +24,12 @@ const WAIT_MS = 60_000;
 /** A member in its own thread whose state directory is a small disk; needs root to mount it. */
 describe("a Raft member on a disk that is full", function () {
   this.timeout(240_000);
-  let mount: string;
+  let mount = "";
   let group: RaftGroup;
   const lines: string[] = [];
 
-  before(async () => {
+  before(async function () {
+    skipWhere(this, process.getuid?.() === 0 ? "" : "mounts need root");
     mount = await mkdtemp(join(tmpdir(), "skep-full-"));
     await run("mount", ["-t", "tmpfs", "-o", `size=${DISK_BYTES}`, "tmpfs", mount]);
     const open: OpenRaft = async (options, modules, signal) => {
@@ -39,6 +41,7 @@ describe("a Raft member on a disk that is full", function () {
   });
 
   after(async () => {
+    if (mount === "") return;
     await group?.close();
     await run("umount", ["--lazy", mount]);
     await rm(mount, { recursive: true });

@@ -1,13 +1,11 @@
 import assert from "node:assert/strict";
-import { execFile } from "node:child_process";
-import { promisify } from "node:util";
 import Docker, { type ContainerInspectInfo } from "dockerode";
+import { ENGINE } from "../../lab/image.ts";
 import { SystemCluster, until } from "../../system/cluster.ts";
 import type { SwarmProcess } from "../../system/swarm-process.ts";
+import { runDocker } from "../docker-cli.ts";
 import { IMAGE, useEngine } from "../engine.ts";
 
-const run = promisify(execFile);
-const COMMAND_TIME_MS = 60_000;
 const MIB = 1 << 20;
 
 interface Seen {
@@ -15,7 +13,14 @@ interface Seen {
   readonly Spec: { readonly TaskTemplate: { readonly Resources: object } };
 }
 
-/** Debian's engine speaks API 1.41 at most, Skep's part more, and the docker command 1.50. */
+/** The newest and the oldest API version of each engine. */
+const RANGES = {
+  "28": ["1.51", "1.24"],
+  "26": ["1.45", "1.24"],
+  "20.10": ["1.41", "1.12"],
+} as const;
+
+/** Skep's part speaks newer versions than any of the engines, and the docker command up to 1.51. */
 describe("clients of several API versions at once", function () {
   this.timeout(120_000);
   const engine = useEngine();
@@ -37,13 +42,8 @@ describe("clients of several API versions at once", function () {
   });
 
   /** Runs the docker command, which agrees on a version with the server unless it is told one. */
-  const docker = async (version: string, ...args: readonly string[]): Promise<string> => {
-    const own = version === "" ? {} : { DOCKER_API_VERSION: version };
-    const at = { DOCKER_HOST: `unix://${manager.socket}`, DOCKER_CONFIG: cluster.root };
-    const env = { ...process.env, ...at, ...own };
-    const { stdout } = await run("docker", [...args], { env, timeout: COMMAND_TIME_MS });
-    return stdout.trim();
-  };
+  const docker = (version: string, ...args: readonly string[]): Promise<string> =>
+    runDocker(`unix://${manager.socket}`, args, { env: { DOCKER_API_VERSION: version } });
   const client = (version?: string): Docker =>
     new Docker({ socketPath: manager.socket, ...(version && { version }) });
 
@@ -63,10 +63,14 @@ describe("clients of several API versions at once", function () {
 
   it("the docker command agrees on the engine's version, and may insist on a newer one", async () => {
     const told = "{{.Client.APIVersion}} {{.Server.APIVersion}} {{.Server.MinAPIVersion}}";
-    assert.equal(await docker("", "version", "--format", told), "1.41 1.41 1.12");
-    assert.equal(await docker("1.50", "version", "--format", told), "1.50 1.41 1.12");
+    const [newest, oldest] = RANGES[ENGINE];
+    for (const version of ["", "1.50"])
+      assert.equal(
+        await docker(version, "version", "--format", told),
+        `${version || newest} ${newest} ${oldest}`,
+      );
     const create = ["service", "create", "-d", "--no-resolve-image", "--oom-score-adj", "5"];
-    await assert.rejects(docker("", ...create, IMAGE), /requires API version 1.46/);
+    await assert.rejects(docker("1.45", ...create, IMAGE), /requires API version 1.46/);
     await docker("1.50", ...create, "--name", "newer", IMAGE, "sleep", "1000");
     await container("newer", ({ HostConfig }) => HostConfig.OomScoreAdj === 5);
     // What is the engine's, it answers in its own version.
@@ -88,12 +92,12 @@ describe("clients of several API versions at once", function () {
       MemorySwappiness: 7,
     };
     assert.deepEqual((await read()).Spec.TaskTemplate.Resources, Resources);
-    const { SwapLimit: hasSwapLimit } = (await engine().docker.info()) as { SwapLimit: boolean };
+    const kernel = (await engine().docker.info()) as { SwapLimit: boolean; CgroupVersion: string };
     const isLimited = ({ HostConfig }: ContainerInspectInfo): boolean =>
       HostConfig.Memory === 64 * MIB &&
-      (!hasSwapLimit || HostConfig.MemorySwap === 96 * MIB) &&
+      HostConfig.MemorySwap === (kernel.SwapLimit ? 96 * MIB : -1) &&
       // The kernel's second version of control groups has no swappiness.
-      [7, null].includes(HostConfig.MemorySwappiness ?? null);
+      HostConfig.MemorySwappiness === (kernel.CgroupVersion === "1" ? 7 : null);
     await container("swaps", isLimited);
     await docker("", "service", "update", "-d", "--no-resolve-image", "--env-add", "A=1", "swaps");
     await container("swaps", (one) => isLimited(one) && one.Config.Env.includes("A=1"));

@@ -1,14 +1,11 @@
 import assert from "node:assert/strict";
-import { execFile } from "node:child_process";
-import { promisify } from "node:util";
 import Docker from "dockerode";
 import { IMAGE } from "../busybox-image.ts";
+import { runDocker } from "../docker-cli.ts";
 import { useEngine } from "../engine.ts";
 import { SystemCluster, until, type SystemTask } from "../../system/cluster.ts";
 import type { SwarmProcess } from "../../system/swarm-process.ts";
 
-const run = promisify(execFile);
-const COMMAND_TIME_MS = 60_000;
 const HOOK_LIMIT_MS = 60_000;
 
 /** A swarm of swarmd processes that run containers, as Docker's own clients see it. */
@@ -37,15 +34,8 @@ describe("a swarm that runs containers", function () {
   });
 
   /** Output of the stock `docker` command with swarmd as its host. */
-  const docker = async (...args: readonly string[]): Promise<string> => {
-    const env = {
-      ...process.env,
-      DOCKER_HOST: `unix://${manager.socket}`,
-      DOCKER_CONFIG: cluster.root,
-    };
-    const { stdout } = await run("docker", [...args], { env, timeout: COMMAND_TIME_MS });
-    return stdout.trim();
-  };
+  const docker = (...args: readonly string[]): Promise<string> =>
+    runDocker(`unix://${manager.socket}`, args);
 
   /** Containers of the service: the running ones, or all that are left of it. */
   const containers = async (all = false): Promise<readonly string[]> => {
@@ -62,12 +52,10 @@ describe("a swarm that runs containers", function () {
 
   it("runs what docker service create asks for, on every node", async () => {
     await docker("network", "create", "--driver", "overlay", "--attachable", "backend");
-    await run("sh", [
-      "-c",
-      `printf hush | docker -H unix://${manager.socket} secret create key - && ` +
-        `printf node={{.Node.Hostname}} | docker -H unix://${manager.socket} ` +
-        "config create --template-driver golang settings -",
-    ]);
+    const host = `unix://${manager.socket}`;
+    await runDocker(host, ["secret", "create", "key", "-"], { input: "hush" });
+    const config = ["config", "create", "--template-driver", "golang", "settings", "-"];
+    await runDocker(host, config, { input: "node={{.Node.Hostname}}" });
     const flags =
       "--detach --name web --replicas 4 --secret source=key,target=key,mode=0400 " +
       "--config source=settings,target=/s --env TASK={{.Task.Name}} --label tier=front " +
@@ -107,9 +95,12 @@ describe("a swarm that runs containers", function () {
       Spec: { [key: string]: unknown };
     };
     assert.deepEqual({ ...theirs.Spec, ...ours.Spec }, theirs.Spec);
-    for (const node of await client.listNodes())
-      await same(node, "node", "inspect", String(node.ID));
-    for (const task of (await client.listTasks()) as SystemTask[])
+    const nodes = await client.listNodes();
+    const tasks = (await client.listTasks()) as SystemTask[];
+    assert.equal(nodes.length, 2);
+    assert.ok(tasks.length >= 4);
+    for (const node of nodes) await same(node, "node", "inspect", String(node.ID));
+    for (const task of tasks)
       await same(await client.getTask(task.ID).inspect(), "inspect", "--type", "task", task.ID);
     await same(await client.getSecret("key").inspect(), "secret", "inspect", "key");
     await same(await client.getConfig("settings").inspect(), "config", "inspect", "settings");
@@ -137,11 +128,12 @@ describe("a swarm that runs containers", function () {
 
   it("a rolling update and a rollback replace the containers", async () => {
     const before = await containers();
+    assert.equal(before.length, 4);
     await docker("service", "update", "--quiet", "--env-add", "RELEASE=2", "web");
     const updated = await containers();
-    assert.ok(updated.every((id) => !before.includes(id)));
+    assert.equal(updated.filter((id) => !before.includes(id)).length, 4);
     await docker("service", "rollback", "--quiet", "web");
-    assert.equal((await containers()).length, 4);
+    assert.equal((await containers()).filter((id) => !updated.includes(id)).length, 4);
   });
 
   it("docker service rm leaves no container", async () => {

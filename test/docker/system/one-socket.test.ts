@@ -1,12 +1,8 @@
 import assert from "node:assert/strict";
-import { execFile, spawn } from "node:child_process";
-import { promisify } from "node:util";
 import { SystemCluster } from "../../system/cluster.ts";
 import type { SwarmProcess } from "../../system/swarm-process.ts";
+import { runDocker } from "../docker-cli.ts";
 import { IMAGE, useEngine } from "../engine.ts";
-
-const run = promisify(execFile);
-const COMMAND_TIME_MS = 60_000;
 
 /** Requests that do not concern the swarm reach the local Docker Engine through swarmd's socket. */
 describe("the docker command on swarmd's socket", function () {
@@ -25,30 +21,16 @@ describe("the docker command on swarmd's socket", function () {
     await cluster.remove();
   });
 
-  const env = (): NodeJS.ProcessEnv => ({
-    ...process.env,
-    DOCKER_HOST: `unix://${manager.socket}`,
-    DOCKER_CONFIG: cluster.root,
-  });
-  const docker = async (...args: readonly string[]): Promise<string> => {
-    const { stdout } = await run("docker", [...args], { env: env(), timeout: COMMAND_TIME_MS });
-    return stdout.trim();
-  };
+  const docker = (...args: readonly string[]): Promise<string> =>
+    runDocker(`unix://${manager.socket}`, args);
 
   /** Runs the command with `input` on its standard input, which is then closed. */
   const fed = (input: string, ...args: readonly string[]): Promise<string> =>
-    new Promise((resolve, reject) => {
-      const child = spawn("docker", [...args], { env: env(), timeout: COMMAND_TIME_MS });
-      let text = "";
-      child.stdout.on("data", (chunk: Buffer) => (text += chunk.toString()));
-      child.once("error", reject);
-      child.once("close", () => resolve(text));
-      child.stdin.end(input);
-    });
+    runDocker(`unix://${manager.socket}`, args, { input });
 
   it("runs containers, attached and with their input", async () => {
     assert.equal(await docker("run", "--rm", IMAGE, "echo", "hi"), "hi");
-    assert.equal(await fed("from outside\n", "run", "-i", "--rm", IMAGE, "cat"), "from outside\n");
+    assert.equal(await fed("from outside\n", "run", "-i", "--rm", IMAGE, "cat"), "from outside");
   });
 
   it("executes commands in them and ends with their status", async () => {

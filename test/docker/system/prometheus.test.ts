@@ -10,7 +10,8 @@ import { boardQueries } from "../../node/metrics/board-queries.ts";
 import { skipWhere } from "../../skip-where.ts";
 import { SystemCluster, until } from "../../system/cluster.ts";
 import { freePort } from "../../fakes/loopback.ts";
-import { IMAGE, useEngine } from "../engine.ts";
+import { runDocker } from "../docker-cli.ts";
+import { IMAGE, REFERENCE, useEngine } from "../engine.ts";
 
 const run = promisify(execFile);
 const PROMETHEUS = "/usr/bin/prometheus";
@@ -56,7 +57,7 @@ describe("Prometheus", function () {
   });
 
   describe("with a swarm of Docker's and one of Skep's", () => {
-    const reference = useEngine();
+    const reference = useEngine({ version: REFERENCE });
     const local = useEngine();
     const cluster = new SystemCluster();
     let prometheus: ChildProcess | undefined;
@@ -89,7 +90,7 @@ describe("Prometheus", function () {
       await cluster.init(manager);
       const sockets = { docker: reference().host, skep: `unix://${manager.socket}` };
       await reference().docker.swarmInit({ ListenAddr: HOST, AdvertiseAddr: HOST });
-      for (const system of SYSTEMS) await serve(sockets[system], cluster.root);
+      for (const system of SYSTEMS) await serve(sockets[system]);
       const discover = (host: string, role: string, more = ""): string =>
         `dockerswarm_sd_configs: [{ host: "${host}", role: ${role}, refresh_interval: 1s${more} }]`;
       // What is dropped is listed and never asked for anything.
@@ -181,7 +182,9 @@ ${compared.join("\n")}
         return true;
       });
       const board = await readFile(path.join(FILES, "grafana-board.json"), "utf8");
-      for (const query of boardQueries(board)) {
+      const queries = boardQueries(board);
+      assert.ok(queries.length > 0);
+      for (const query of queries) {
         const filled = encodeURIComponent(query.replaceAll("$__rate_interval", "1m"));
         await ask(`/query?query=${filled}`);
       }
@@ -190,10 +193,8 @@ ${compared.join("\n")}
 });
 
 /** Runs a task with a port on its node, and leaves another waiting that has an address on a network. */
-async function serve(host: string, configDir: string): Promise<void> {
-  const env = { ...process.env, DOCKER_HOST: host, DOCKER_CONFIG: configDir };
-  const docker = (...args: readonly string[]): Promise<unknown> =>
-    run("docker", [...args], { env, timeout: 60_000 });
+async function serve(host: string): Promise<void> {
+  const docker = (...args: readonly string[]): Promise<string> => runDocker(host, args);
   await docker("network", "create", "--driver", "overlay", "--subnet", "10.200.0.0/24", "back");
   const create = ["service", "create", "-d", "-q", "--no-resolve-image"];
   const waits = ["--constraint", "node.role==worker", "--network", "back"];

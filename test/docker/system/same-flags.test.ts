@@ -1,15 +1,13 @@
 import assert from "node:assert/strict";
-import { execFile } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { promisify } from "node:util";
 import type { ContainerInspectInfo } from "dockerode";
 import { SystemCluster, until } from "../../system/cluster.ts";
 import { shapeOf, type Shape } from "../container-shape.ts";
-import { IMAGE, useEngine } from "../engine.ts";
+import { runDocker } from "../docker-cli.ts";
+import { ignoreRemoved, IMAGE, REFERENCE, useEngine } from "../engine.ts";
 
-const run = promisify(execFile);
 const LIMIT_MS = 60_000;
 /** Generic resources in the engine's configuration. */
 const RESOURCES = ["disk=4", "gpu=a", "gpu=b"].map((one) => `--node-generic-resource=${one}`);
@@ -29,11 +27,11 @@ const FLAGS: Readonly<Record<string, string>> = {
   entrypoint: "--entrypoint /bin/env",
   health:
     "--health-cmd true --health-interval 1s --health-retries 4 --health-timeout 3s " +
-    "--health-start-period 2s",
+    "--health-start-period 2s --health-start-interval 500ms",
   "no-health": "--no-healthcheck",
   limits:
     "--limit-cpu 0.5 --limit-memory 64M --limit-pids 40 --reserve-cpu 0.1 --reserve-memory 16M " +
-    "--ulimit nofile=100:200 --ulimit nproc=50 --sysctl net.ipv4.ip_forward=0",
+    "--ulimit nofile=100:200 --ulimit nproc=50 --sysctl net.ipv4.ip_forward=0 --oom-score-adj 77",
   resources: "--generic-resource disk=2 --generic-resource gpu=1",
   log: "--log-driver json-file --log-opt max-size=1m --log-opt tag={{.Name}}",
   "no-log": "--log-driver none",
@@ -82,7 +80,7 @@ const LOOK =
 /** What Docker's swarm mode and Skep make of the same command, on one engine and with one client. */
 describe("the same flags give the same container as Docker's swarm mode", function () {
   this.timeout(LIMIT_MS);
-  const engine = useEngine({ flags: RESOURCES });
+  const engine = useEngine({ version: REFERENCE, flags: RESOURCES });
   const cluster = new SystemCluster();
   let dir = "";
   let sides: readonly string[] = [];
@@ -121,10 +119,8 @@ describe("the same flags give the same container as Docker's swarm mode", functi
     await docker(host, "config", "create", ...golang, "template", join(dir, "template"));
   }
 
-  async function docker(host: string, ...args: readonly string[]): Promise<string> {
-    const env = { ...process.env, DOCKER_HOST: host, DOCKER_CONFIG: cluster.root };
-    return (await run("docker", [...args], { env, timeout: LIMIT_MS })).stdout.trim();
-  }
+  const docker = (host: string, ...args: readonly string[]): Promise<string> =>
+    runDocker(host, args);
 
   /** Runs a service with `flags`; resolves to the result of `look` on its container. */
   async function container<T>(
@@ -144,7 +140,7 @@ describe("the same flags give the same container as Docker's swarm mode", functi
     await docker(host, "service", "rm", name);
     // Docker would wait for the grace period, and keeps the containers of jobs.
     for (const { Id } of await list())
-      await engine().docker.getContainer(Id).remove({ force: true }).catch(unlessGone);
+      await engine().docker.getContainer(Id).remove({ force: true }).catch(ignoreRemoved);
     return result;
   }
 
@@ -202,8 +198,4 @@ describe("the same flags give the same container as Docker's swarm mode", functi
 /** Whether the engine has completed the start of the container. */
 function isOver({ State: state }: ContainerInspectInfo): boolean {
   return state.Status !== "created" || state.Error !== "";
-}
-
-function unlessGone(error: unknown): void {
-  if ((error as { statusCode?: number }).statusCode !== 404) throw error;
 }

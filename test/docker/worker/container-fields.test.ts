@@ -92,9 +92,10 @@ describe("a container's fields", function () {
       [host.NanoCpus, host.Memory, host.PidsLimit, host.OomScoreAdj],
       [5e8, 64 << 20, 50, 77],
     );
-    // If the kernel does not account for swap, the engine drops these two.
-    if (host.MemorySwap !== -1) assert.equal(host.MemorySwap, 96 << 20);
-    assert.ok(host.MemorySwappiness === 10 || host.MemorySwappiness === null);
+    // The engine drops what the kernel cannot do: swap without its accounting, swappiness with cgroup v2.
+    const kernel = (await engine().docker.info()) as { SwapLimit: boolean; CgroupVersion: string };
+    assert.equal(host.MemorySwap, kernel.SwapLimit ? 96 << 20 : -1);
+    assert.equal(host.MemorySwappiness, kernel.CgroupVersion === "1" ? 10 : null);
   });
 
   it("security options of every kind", async () => {

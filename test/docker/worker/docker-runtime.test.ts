@@ -387,7 +387,7 @@ describe("docker runtime", function () {
 
   it("does not start without the source of a bind", async () => {
     const mounts = [make("Mount", { type: MountType.BIND, source: `${dir}/no`, target: "/x" })];
-    await assert.rejects(run("true", { mounts }));
+    await assert.rejects(run("true", { mounts }), /bind source path does not exist/);
   });
 
   it("survives a restart of the engine", async () => {

@@ -32,10 +32,15 @@ describe("a container that is shut down while it starts", function () {
       link.abort();
       await assert.rejects(begun);
       await controller.shutdown(signal);
-      const name = `web.3.half-${step}`;
-      const left = await engine().docker.listContainers({ all: true, filters: { name: [name] } });
-      for (const { Id: id } of left)
-        assert.equal((await engine().docker.getContainer(id).inspect()).State.Running, false);
+      const filters = { name: [`web.3.half-${step}`] };
+      const left = await engine().docker.listContainers({ all: true, filters });
+      const running = await Promise.all(
+        left.map(
+          async ({ Id }) => (await engine().docker.getContainer(Id).inspect()).State.Running,
+        ),
+      );
+      // An interrupted `prepare` may or may not have created the container.
+      assert.deepEqual(running, step === "start" ? [false] : left.map(() => false));
       await controller.remove(signal);
       assert.equal(await controller.facts(signal), null);
       await runtime.close();

@@ -58,7 +58,10 @@ describe("images of tasks", function () {
       .inspect()
       .then(
         ({ Id }) => Id,
-        () => null,
+        (error: { readonly statusCode?: number }) => {
+          if (error.statusCode !== 404) throw error;
+          return null;
+        },
       );
   /** The image from which the task's container was created. */
   async function usedBy(controller: TaskController): Promise<string> {
@@ -81,7 +84,7 @@ describe("images of tasks", function () {
       await Promise.all(Array.from({ length: 8 }, () => prepared(`${registry.host}/app:1`)));
       const manifests = registry.asked.filter((asked) => asked === "app:1");
       // The engine sends two requests for each pull: one to check the manifest, one to get it.
-      assert.ok(manifests.length <= 2, registry.asked.join());
+      assert.ok(manifests.length > 0 && manifests.length <= 2, registry.asked.join());
     });
 
     it("by digest, and never asked for again", async () => {

@@ -15,7 +15,7 @@ const DRIVER = "skep-test";
 
 describe("volumes of a volume plugin", function () {
   this.timeout(60_000);
-  const engine = useEngine({ hasPlugins: true });
+  const engine = useEngine();
   let dir: string;
   let plugin: VolumePlugin;
   let runtime: Runtime;
@@ -23,7 +23,7 @@ describe("volumes of a volume plugin", function () {
 
   beforeEach(async () => {
     dir = mkdtempSync(join(tmpdir(), "skep-plugin-"));
-    plugin = await VolumePlugin.open(join(engine().dir, "plugins"), DRIVER, dir);
+    plugin = await VolumePlugin.open(engine().pluginDir, DRIVER, dir);
     runtime = await openEngineRuntime(engine().host, dir);
   });
 

@@ -22,11 +22,12 @@ const REFUSED: readonly RegExp[] = [
   /Ulimits\.0\.(Name null|Name "x"|Soft -1|Hard null)$/,
   /(StopGracePeriod|SizeBytes|Pids|ResourceSpec\.Value) -1$/,
   /RollbackConfig\.(Delay|Monitor|MaxFailureRatio) -1$/,
-  /Isolation "x"$/,
+  /(Isolation|Seccomp\.Mode|AppArmor\.Mode) "x"$/,
+  /TmpfsOptions\.Options\.0\.0 null$/,
   /(Mounts\.\d\.Target|ResourceSpec\.Kind|SpreadDescriptor) null$/,
 ];
 /** Docker shows a default that was not given. */
-const SHOWN = /Propagation null$/;
+const SHOWN = /(Propagation|Seccomp\.Mode|AppArmor\.Mode) null$/;
 const WHY = "no task could start, or a typing error would go unnoticed";
 
 /** The paths of all values in `value` that are neither lists nor objects. */

@@ -86,7 +86,10 @@ export const LIFE: readonly Step[] = [
   update(spec(), "&rollback=weird"),
   update(spec(), "&rollback=previous"),
   update(spec(), "&registryAuthFrom=weird"),
-  update(spec(), "&registryAuthFrom=previous-spec"),
+  {
+    ...update(spec(), "&registryAuthFrom=previous-spec"),
+    says: "service {web} does not have a previous spec",
+  },
   update(
     spec({
       Labels: { tier: "back" },
@@ -100,7 +103,7 @@ export const LIFE: readonly Step[] = [
   }),
   ...gets("/services/web/logs", "/services/web/logs?stdout=0", "/services/nope/logs?stdout=1"),
   ...gets("/services/web/logs?stdout=1&tail=x", "/tasks/nope/logs?stdout=1"),
-  get("/v1.41/services/web/logs?stdout=1"),
+  ...gets("/v1.41/services/web/logs?stdout=1", "/v1.42/services/web/logs?stdout=1"),
   read,
   update({ Name: "web", TaskTemplate: task() }, "&rollback=previous"),
   get("/services/web", { compare: "fields" }),
@@ -157,6 +160,9 @@ export const LOCAL: readonly Step[] = [
   post("/volumes/create", { Name: "lv" }, { compare: "fields" }),
   get("/volumes/lv", { compare: "fields" }),
   del("/volumes/lv"),
+  del("/volumes/nope"),
+  del("/volumes/nope?force=1"),
+  get("/v1.41/volumes/nope"),
   ...gets("/volumes/nope", "/containers/nope/json", "/images/nope/json", "/exec/nope/json"),
   ...["/containers/json?all=1", "/images/json", "/system/df"].map((path) =>
     get(path, { compare: "nothing" }),

@@ -1,7 +1,6 @@
 import { IMAGE } from "../../engine.ts";
 import { filtered, get, post, type Step } from "../step.ts";
 
-const LATER = "as in later engines";
 const STATE = "the state of the node is checked before the types of the fields";
 /** Paths that a member of a swarm is refused anyway, and the status. */
 const REFUSED: Readonly<Record<string, number>> = {
@@ -39,16 +38,16 @@ export const BODIES: readonly Step[] = READERS.flatMap((path) => [
 
 const asText = { headers: { "Content-Type": "text/plain" } };
 
-/** Bodies with another content type, or none. Docker 20.10 reads them as JSON, except for its own objects. */
+/** Bodies with another content type, or none. */
 export const CONTENT_TYPES: readonly Step[] = [
   post("/networks/create", "{}", asText),
   post("/volumes/create", "{}", asText),
-  post("/secrets/nope/update?version=1", "{}", { ...asText, differs: { status: 400, why: LATER } }),
+  post("/secrets/nope/update?version=1", "{}", asText),
   post("/secrets/create", '{"Name": "a b"}', {
     headers: { "Content-Type": "application/json; charset=utf-8" },
   }),
   post("/secrets/create", '{"Name": "a b"}', { headers: { "Content-Type": "Application/JSON" } }),
-  post("/volumes/create", undefined, { differs: { status: 201, why: LATER } }),
+  post("/volumes/create", undefined, { compare: "fields" }),
   post("/services/create"),
   // No body is expected here, whatever it is.
   post("/swarm/leave", "{"),
@@ -104,7 +103,11 @@ export const FILTER_SHAPES: readonly Step[] = [
   filtered("/tasks", { "desired-state": ["RUNNING"] }),
   filtered("/networks", { dangling: ["x"] }),
   filtered("/networks", { dangling: ["yes", "1"] }),
-  filtered("/networks", { scope: ["x"] }, { differs: { status: 400, why: LATER } }),
+  filtered(
+    "/networks",
+    { scope: ["x"] },
+    { differs: { status: 400, why: "a scope with a typing error would match nothing" } },
+  ),
   filtered(
     "/events?since=1&until=2",
     { bogus: ["x"] },

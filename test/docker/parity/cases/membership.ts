@@ -5,7 +5,7 @@ const address = { ListenAddr: "{listen}", AdvertiseAddr: "127.0.0.1" };
 
 /** Before the node is in a swarm. */
 export const OUTSIDE: readonly Step[] = [
-  ...gets("/_ping", "/v1.24/_ping", "/v1.41/_ping", "/nope", "/v1.41/nope", "/vX/services"),
+  ...gets("/_ping", "/v1.24/_ping", "/v1.51/_ping", "/nope", "/v1.41/nope", "/vX/services"),
   { method: "HEAD", path: "/_ping" },
   { method: "PUT", path: "/services" },
   { method: "POST", path: "/services" },
@@ -25,7 +25,11 @@ export const OUTSIDE: readonly Step[] = [
   post("/services/create", { Name: "a", TaskTemplate: { ContainerSpec: { Image: "i" } } }),
   post("/secrets/create", { Name: "a", Data: "eA==" }),
   post("/configs/create", { Name: "a" }),
-  post("/networks/create", { Name: "ov", Driver: "overlay" }),
+  post(
+    "/networks/create",
+    { Name: "ov", Driver: "overlay" },
+    { differs: { status: 503, why: "as for all other requests outside a swarm" } },
+  ),
   post("/services/x/update?version=1", {}),
   post("/services/x/update", {}),
   post("/nodes/x/update?version=1", {}),
@@ -54,8 +58,12 @@ export const OUTSIDE: readonly Step[] = [
     { ...address, DataPathPort: 80 },
     { ...address, Spec: { Name: "other" } },
     { ...address, Availability: "lazy" },
-    { ...address, Spec: { CAConfig: { NodeCertExpiry: 1000 } } },
   ].map((body) => post("/swarm/init", body)),
+  post(
+    "/swarm/init",
+    { ...address, Spec: { CAConfig: { NodeCertExpiry: 1000 } } },
+    { says: "minimum certificate expiry time is: 1h0m0s" },
+  ),
   post("/swarm/leave?force=1", undefined, {
     differs: { status: 503, why: "a swarm whose settings are refused is not made at all" },
   }),

@@ -82,6 +82,8 @@ export function payloads(kind: "secret" | "config"): readonly Step[] {
 }
 
 const network = (more: object): Step => post("/networks/create", { Driver: "overlay", ...more });
+/** A network that both refuse, Skep with `says`. */
+const refused = (more: object, says: string): Step => ({ ...network(more), says });
 const pool = (...Config: readonly object[]): object => ({ Name: "s", IPAM: { Config } });
 const onNetwork = (name: string, target: string): Step =>
   post("/services/create", {
@@ -102,8 +104,8 @@ export const NETWORKS: readonly Step[] = [
   post("/networks/create", { Name: "ov", Driver: "overlay" }, { learn: { net: "Id" } }),
   get("/networks/ov", { until: hasVxlan }),
   network({ Name: "ov" }),
-  network({ Name: "OV" }),
-  network({ Name: "" }),
+  refused({ Name: "OV" }, "network with name OV already exists"),
+  refused({ Name: "" }, "meta: name must be provided"),
   network({ Name: "a b" }),
   network({ Name: "a/b" }),
   network({ Name: "ing", Ingress: true }),
@@ -113,10 +115,20 @@ export const NETWORKS: readonly Step[] = [
     { Name: "p", Driver: "overlay", Labels: { "com.docker.swarm.predefined": "true" } },
     { compare: "nothing" },
   ),
-  network(pool({ Subnet: "nonsense" })),
-  network(pool({ Gateway: "10.9.0.1" })),
-  network(pool({ Subnet: "10.9.0.0/24", Gateway: "10.8.0.1" })),
-  network(pool({ Subnet: "10.9.0.0/24", IPRange: "10.8.0.0/25" })),
+  ...(
+    [
+      [{ Subnet: "nonsense" }, "invalid subnet nonsense"],
+      [{ Gateway: "10.9.0.1" }, "subnet is required"],
+      [
+        { Subnet: "10.9.0.0/24", Gateway: "10.8.0.1" },
+        "subnet 10.9.0.0/24 does not contain gateway 10.8.0.1",
+      ],
+      [
+        { Subnet: "10.9.0.0/24", IPRange: "10.8.0.0/25" },
+        "subnet 10.9.0.0/24 does not contain range 10.8.0.0/25",
+      ],
+    ] as const
+  ).map(([config, text]) => refused(pool(config), `ipam configuration: ${text}`)),
   post(
     "/networks/create",
     {
@@ -147,9 +159,9 @@ export const NETWORKS: readonly Step[] = [
     { scope: ["swarm"], name: ["full"] },
     { type: ["custom"], name: ["full"] },
     { type: ["builtin"], scope: ["swarm"] },
-    { type: ["x"] },
     { bogus: ["x"] },
   ].map((filter) => filtered("/networks", filter)),
+  filtered("/networks", { type: ["x"] }, { says: "invalid filter 'type=x'" }),
   onNetwork("onnet", "full"),
   get("/services/onnet", {
     compare: "fields",

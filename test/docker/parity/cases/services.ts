@@ -67,7 +67,7 @@ export const REFUSED: readonly Step[] = [
   ].map((more) => create({}, more)),
 ];
 
-/** A service with every field of API 1.41. No node can run it. */
+/** A service with every field of API 1.51. No node can run it. */
 export const FULL = {
   Name: "full",
   Labels: { a: "b", empty: "" },
@@ -94,7 +94,15 @@ export const FULL = {
       StopSignal: "SIGINT",
       StopGracePeriod: 5e9,
       Labels: { l: "m" },
-      Healthcheck: { Test: ["CMD", "true"], Interval: 1e9, Timeout: 2e9, Retries: 3 },
+      Healthcheck: {
+        Test: ["CMD", "true"],
+        Interval: 1e9,
+        Timeout: 2e9,
+        Retries: 3,
+        StartPeriod: 4e9,
+        StartInterval: 5e8,
+      },
+      OomScoreAdj: 5,
       Mounts: [
         {
           Type: "volume",
@@ -103,16 +111,32 @@ export const FULL = {
           ReadOnly: true,
           VolumeOptions: {
             NoCopy: true,
+            Subpath: "part",
             Labels: { a: "b" },
             DriverConfig: { Name: "local", Options: { x: "y" } },
           },
         },
-        { Type: "tmpfs", Target: "/t", TmpfsOptions: { SizeBytes: 1000, Mode: 511 } },
-        { Type: "bind", Source: "/tmp", Target: "/b", BindOptions: { Propagation: "rslave" } },
+        {
+          Type: "tmpfs",
+          Target: "/t",
+          TmpfsOptions: { SizeBytes: 1000, Mode: 511, Options: [["noexec"]] },
+        },
+        {
+          Type: "bind",
+          Source: "/tmp",
+          Target: "/b",
+          BindOptions: {
+            Propagation: "rslave",
+            NonRecursive: true,
+          },
+        },
       ],
       Privileges: {
         CredentialSpec: { File: "x" },
         SELinuxContext: { Disable: true, User: "u", Role: "r", Type: "t", Level: "l" },
+        Seccomp: { Mode: "unconfined" },
+        AppArmor: { Mode: "disabled" },
+        NoNewPrivileges: true,
       },
     },
     Resources: {
@@ -130,6 +154,7 @@ export const FULL = {
       MaxReplicas: 3,
       Platforms: [{ Architecture: "x86_64", OS: "linux" }],
     },
+    LogDriver: { Name: "json-file", Options: { "max-size": "1m" } },
     ForceUpdate: 3,
   },
   Mode: { Replicated: {} },
@@ -145,6 +170,14 @@ export const FULL = {
   EndpointSpec: {},
 };
 
+/** Docker accepts these options of a bind mount, but does not show them. */
+const BIND = {
+  Type: "bind",
+  Source: "/tmp",
+  Target: "/b",
+  BindOptions: { Propagation: "rslave", CreateMountpoint: true, ReadOnlyNonRecursive: true },
+};
+
 const waits = (tasks: readonly { Status: { Err?: string } }[]): boolean =>
   Boolean(tasks[0]?.Status.Err);
 
@@ -155,6 +188,9 @@ export const FIELDS: readonly Step[] = [
   get("/services/full?insertDefaults=maybe"),
   filtered("/tasks", { service: ["full"] }, { until: waits }),
   del("/services/full"),
+  create(container({ Mounts: [BIND] }), { Name: "binds" }),
+  get("/services/binds", { adds: ["CreateMountpoint", "ReadOnlyNonRecursive"] }),
+  del("/services/binds"),
   create({}, { Name: "bare" }),
   ...gets("/services/bare", "/services/bare?insertDefaults=1", "/v1.24/services/bare"),
   filtered("/tasks", { service: ["bare"] }, { until: waits }),

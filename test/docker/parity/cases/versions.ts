@@ -1,8 +1,8 @@
 import { IMAGE } from "../../engine.ts";
 import { del, filtered, get, post, type Step } from "../step.ts";
 
-/** Every version that Debian's Docker Engine 20.10 speaks. */
-const VERSIONS = Array.from({ length: 30 }, (_, index) => `1.${12 + index}`);
+/** Every version that Docker Engine 28 speaks. */
+const VERSIONS = Array.from({ length: 28 }, (_, index) => `1.${24 + index}`);
 
 /** Fields that some of the versions have, and later ones that none of them has. */
 const SPEC = {
@@ -72,10 +72,20 @@ const NEWER = { status: 200, why: "the swarm's part speaks newer versions than t
 
 /** Versions that the engine does not speak, and other forms of a version. */
 export const OTHER_VERSIONS: readonly Step[] = [
-  ...["1.0", "1.11", "0.0", "1", "1.99", "2.0", "99999999999.1", "1.41.0", "1.041", "01.41"].map(
-    (version) => get(`/v${version}/nodes`, { compare: "fields" }),
-  ),
+  ...[
+    "1.0",
+    "1.12",
+    "1.23",
+    "0.0",
+    "1",
+    "1.99",
+    "2.0",
+    "99999999999.1",
+    "1.41.0",
+    "1.041",
+    "01.41",
+  ].map((version) => get(`/v${version}/nodes`, { compare: "fields" })),
   ...["x", "", "1.x", "-1.41"].map((version) => get(`/v${version}/nodes`)),
-  ...["1.42", "1.47", "1.53"].map((version) => get(`/v${version}/nodes`, { differs: NEWER })),
+  ...["1.52", "1.53"].map((version) => get(`/v${version}/nodes`, { differs: NEWER })),
   get("/v1.54/nodes"),
 ];
