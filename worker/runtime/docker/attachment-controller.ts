@@ -29,6 +29,8 @@ export class AttachmentController implements TaskController {
   readonly #task: Task;
   readonly #network: TaskNetworking | undefined;
   readonly #modules: AttachmentModules;
+  /** The first container that was seen with the address; it may be gone before {@link wait} looks. */
+  #arrived: NetworkedContainer | undefined;
 
   constructor(task: Task, network: TaskNetworking | undefined, modules: AttachmentModules) {
     this.#task = task;
@@ -50,23 +52,21 @@ export class AttachmentController implements TaskController {
   async wait(signal: AbortSignal): Promise<TaskExit> {
     const { clock } = this.#modules;
     const lateMs = clock.monotonic() + ARRIVAL_MAX_MS;
-    const arrived = await this.#until(ALL_SUBJECTS, signal, (found) => {
-      const isOver = found !== undefined || clock.monotonic() >= lateMs;
-      return isOver ? { found } : undefined;
-    });
-    if (arrived.found) {
-      const { containerId } = arrived.found;
+    const isOver = (): boolean => this.#arrived !== undefined || clock.monotonic() >= lateMs;
+    await this.#until(ALL_SUBJECTS, signal, isOver);
+    if (this.#arrived) {
+      const { containerId } = this.#arrived;
       await this.#until(containerId, signal, (found) => found?.containerId !== containerId);
     }
     return { code: 0, error: "" };
   }
 
-  /** Looks for the container now and at every event of `subject`, until `answer` returns a result. */
-  async #until<T>(
+  /** Looks for the container now and at every event of `subject`, until `isOver`. */
+  async #until(
     subject: string,
     signal: AbortSignal,
-    answer: (found: NetworkedContainer | undefined) => T | false | undefined,
-  ): Promise<T> {
+    isOver: (found: NetworkedContainer | undefined) => boolean,
+  ): Promise<void> {
     const { clock, membership } = this.#modules;
     const wakeup = new AutoResetEvent();
     const wake = (): void => wakeup.set();
@@ -76,9 +76,7 @@ export class AttachmentController implements TaskController {
       clock.after(ARRIVAL_MAX_MS, wake),
     ];
     try {
-      for (;;) {
-        const result = answer(await this.#container(signal));
-        if (result) return result;
+      while (!isOver(await this.#container(signal))) {
         await wakeup.wait();
         signal.throwIfAborted();
       }
@@ -119,11 +117,17 @@ export class AttachmentController implements TaskController {
     return new DockerTaskAccess(this.#task.annotations?.name ?? "", this.#modules);
   }
 
-  #container(signal: AbortSignal): Promise<NetworkedContainer | undefined> {
+  async #container(signal: AbortSignal): Promise<NetworkedContainer | undefined> {
     const [attachment] = this.#task.networks;
     const [address = ""] = attachment?.addresses ?? [];
-    if (!attachment || address === "") return Promise.resolve(undefined);
+    if (!attachment || address === "") return undefined;
     const { overlays } = this.#modules;
-    return overlays.holderOf(attachment.networkId, address.replace(/\/\d+$/, ""), signal);
+    const found = await overlays.holderOf(
+      attachment.networkId,
+      address.replace(/\/\d+$/, ""),
+      signal,
+    );
+    this.#arrived ??= found;
+    return found;
   }
 }

@@ -1,5 +1,5 @@
 import type Docker from "dockerode";
-import type { NetworkInspectInfo } from "dockerode";
+import type { NetworkInfo, NetworkInspectInfo } from "dockerode";
 import { abortable } from "../../../lib/abort.ts";
 import { assert } from "../../../lib/assert.ts";
 import type { Clock } from "../../../lib/clock.ts";
@@ -87,11 +87,29 @@ export class OverlayNetworks {
     const containers = await engineCall(() => docker.listContainers(options), signal);
     for (const { Id: networkId, Name: name } of networks)
       for (const { Id: containerId, NetworkSettings: settings } of containers) {
-        const endpoint = settings.Networks[name];
-        if ([endpoint?.IPAddress, endpoint?.IPAMConfig?.IPv4Address].includes(address))
+        if (!hasAddress(settings.Networks[name], address)) continue;
+        if (hasAddress(await this.#endpointOf(containerId, name, signal), address))
           return { containerId, networkId };
       }
     return undefined;
+  }
+
+  /**
+   * A container's current endpoint on a network. The engine reports that a container was disconnected before it
+   * updates its list of containers, whereas an inspection waits for the change to end.
+   */
+  async #endpointOf(
+    containerId: string,
+    name: string,
+    signal: AbortSignal,
+  ): Promise<NetworkInfo | undefined> {
+    const container = this.#modules.docker.getContainer(containerId);
+    try {
+      return (await engineCall(() => container.inspect(), signal)).NetworkSettings.Networks[name];
+    } catch (error) {
+      if (isSwarmError(error, "not-found")) return undefined;
+      throw error;
+    }
   }
 
   /**
@@ -244,4 +262,8 @@ function nameTaken({ Name: name, Driver: driver, Id: id }: NetworkInspectInfo): 
       `name (${driver}, ${id.slice(0, 12)}). Remove that one with "docker network rm ${id.slice(0, 12)}", ` +
       "or create the swarm's network again under another name",
   );
+}
+
+function hasAddress(endpoint: NetworkInfo | undefined, address: string): boolean {
+  return [endpoint?.IPAddress, endpoint?.IPAMConfig?.IPv4Address].includes(address);
 }
