@@ -6,14 +6,14 @@ import { join } from "node:path";
 import Docker from "dockerode";
 import { isErrnoException } from "../../lib/errno.ts";
 import { eventually } from "../fakes/eventually.ts";
-import { type ENGINE, imageRoot, missingForMachines } from "../lab/image.ts";
+import { type Engine, imageRoot, missingForMachines } from "../lab/image.ts";
 import { BUSYBOX, importImage, makeBusyboxTar } from "./busybox-image.ts";
 import { skipWhere } from "../skip-where.ts";
 
 export { IMAGE } from "./busybox-image.ts";
 
 /** The engine whose swarm mode Skep is compared with. */
-export const REFERENCE = "28";
+export const REFERENCE: Engine = "28";
 
 /**
  * Runs dockerd in a new mount namespace with the programs of the Debian at `$1`: containerd, runc and iptables are
@@ -53,7 +53,7 @@ export interface TestEngine {
 
 export interface EngineOptions {
   /** @default the one that SKEP_ENGINE names */
-  readonly version?: typeof ENGINE;
+  readonly version?: Engine;
   /**
    * Shares the machine's loopback interface, and its containers have no network. Otherwise the engine has its own
    * network namespace.

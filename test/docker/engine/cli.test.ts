@@ -3,10 +3,12 @@ import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { PocketCluster } from "../../engine/pocket-cluster.ts";
-import { eventually } from "../../fakes/eventually.ts";
 import { missingForMachines } from "../../lab/image.ts";
 import { skipWhere } from "../../skip-where.ts";
 import { runDocker } from "../docker-cli.ts";
+
+/** The docker command watches a service for this long before it calls it converged: five seconds by default. */
+const BRIEFLY = ["--update-monitor", "100ms"];
 
 /** Needs the `docker` command, but no engine. */
 describe("the stock docker CLI", function () {
@@ -79,8 +81,7 @@ describe("the stock docker CLI", function () {
       "3",
       "-p",
       "8080:80",
-      "--update-monitor",
-      "100ms",
+      ...BRIEFLY,
       "--no-resolve-image",
       "nginx:1",
     );
@@ -161,7 +162,7 @@ describe("the stock docker CLI", function () {
     const file = join(directory, "stack.yml");
     await writeFile(join(directory, "c.txt"), "hello");
     await writeFile(file, STACK);
-    await docker("stack", "deploy", "--detach=true", "-c", file, "app");
+    await docker("stack", "deploy", "--detach=false", "-c", file, "app");
     const services = await docker(
       "stack",
       "services",
@@ -172,9 +173,8 @@ describe("the stock docker CLI", function () {
     const names = services.split("\n").map((line) => line.split(" ")[0]);
     assert.deepEqual(new Set(names), new Set(["app_all", "app_db", "app_web"]));
     const tasks = (): string[] => [...cluster.store.view.task.all()].map(({ id }) => id).sort();
-    // Two replicas of web, one of db, and one task of all on each node.
-    await eventually("all tasks are there", () => tasks().length === 5);
     const before = tasks();
+    assert.equal(before.length, 5, "two of web, one of db, and one of all on each node");
     await docker("stack", "deploy", "--detach=false", "-c", file, "app");
     assert.deepEqual(tasks(), before);
     assert.match(await docker("network", "ls"), /app_default\s+overlay\s+swarm/);
@@ -223,8 +223,8 @@ describe("the stock docker CLI", function () {
   });
 
   for (const [mode, flags] of Object.entries({
-    replicated: ["--replicas", "2"],
-    global: [],
+    replicated: ["--replicas", "2", ...BRIEFLY],
+    global: BRIEFLY,
     "replicated-job": ["--replicas", "5", "--max-concurrent", "2"],
     "global-job": [],
   }))
@@ -252,6 +252,7 @@ describe("the stock docker CLI", function () {
       "g",
       "--mode",
       "global",
+      ...BRIEFLY,
       "--no-resolve-image",
       "nginx",
     );
@@ -278,16 +279,17 @@ services:
     configs: [conf]
     deploy:
       replicas: 2
-      update_config: {order: start-first}
+      update_config: {order: start-first, monitor: 100ms}
       labels: {tier: front}
   db:
     image: redis
     environment: {A: "1"}
     volumes: ["data:/data"]
     healthcheck: {test: ["CMD", "true"], interval: 5s}
+    deploy: {update_config: {monitor: 100ms}}
   all:
     image: busybox
-    deploy: {mode: global}
+    deploy: {mode: global, update_config: {monitor: 100ms}}
 configs:
   conf: {file: ./c.txt}
 volumes:

@@ -116,10 +116,8 @@ describe("a swarm that runs containers", function () {
     worker.start();
     await cluster.allReady(1);
     await cluster.running("web", 4);
-    // On a busy machine the node may have been down for too long, and lost tasks to the other one.
     const after = await containerOf();
-    for (const [task, container] of after)
-      if (before.has(task)) assert.equal(container, before.get(task));
+    assert.deepEqual(after, before);
     await until("there are no others", async () => {
       assert.deepEqual(await containers(), [...after.values()].sort());
       return true;

@@ -9,7 +9,7 @@ import { createTestCa } from "../../fakes/certificates.ts";
 import { boardQueries } from "../../node/metrics/board-queries.ts";
 import { skipWhere } from "../../skip-where.ts";
 import { SystemCluster, until } from "../../system/cluster.ts";
-import { freePort } from "../../fakes/loopback.ts";
+import { reservePort } from "../../fakes/reserve-port.ts";
 import { runDocker } from "../docker-cli.ts";
 import { IMAGE, REFERENCE, useEngine } from "../engine.ts";
 
@@ -72,8 +72,8 @@ describe("Prometheus", function () {
       const files = { "ca.pem": roots, "cert.pem": certificate, "key.pem": key };
       for (const [name, content] of Object.entries(files))
         await writeFile(path.join(dir, name), content, { mode: 0o600 });
-      const [apiPort, webPort] = [await freePort(HOST), await freePort(HOST)];
-      metricsPort = await freePort(HOST);
+      const [apiPort, webPort] = [await reservePort(), await reservePort()];
+      metricsPort = await reservePort();
       const tls = [
         `--tlscacert=${dir}/ca.pem`,
         `--tlscert=${dir}/cert.pem`,
@@ -143,23 +143,19 @@ ${compared.join("\n")}
 
     for (const [role, count] of Object.entries(ROLES))
       it(`finds the same ${role} in both`, async () => {
-        await until(
-          `both swarms have the same ${role}`,
-          async () => {
-            const { droppedTargets } = await ask<Targets>("/targets?state=dropped");
-            const [docker, skep] = SYSTEMS.map((system) =>
-              droppedTargets
-                .map(({ discoveredLabels }) => discoveredLabels)
-                .filter(({ job }) => job === `${system}-${role}`)
-                .map((labels) => JSON.stringify(comparable(labels), null, 1)),
-            );
-            assert.equal(new Set(docker).size, count, "targets of Docker's swarm");
-            // Docker lists a port for IPv4 and again for IPv6, which makes the same target twice.
-            assert.deepEqual(new Set(skep), new Set(docker));
-            return true;
-          },
-          10_000,
-        );
+        await until(`both swarms have the same ${role}`, async () => {
+          const { droppedTargets } = await ask<Targets>("/targets?state=dropped");
+          const [docker, skep] = SYSTEMS.map((system) =>
+            droppedTargets
+              .map(({ discoveredLabels }) => discoveredLabels)
+              .filter(({ job }) => job === `${system}-${role}`)
+              .map((labels) => JSON.stringify(comparable(labels), null, 1)),
+          );
+          assert.equal(new Set(docker).size, count, "targets of Docker's swarm");
+          // Docker lists a port for IPv4 and again for IPv6, which makes the same target twice.
+          assert.deepEqual(new Set(skep), new Set(docker));
+          return true;
+        });
       });
 
     it("scrapes the nodes that it finds over TLS, and answers every query of the board", async () => {

@@ -27,7 +27,7 @@ export const CLUSTER_VOLUMES: readonly Step[] = [
   read,
   { ...create(SPEC), says: "volume data already exists" },
   create({}, { Name: "other" }),
-  get("/volumes", { adds: ["Status"] }),
+  filtered("/volumes", { driver: ["csi"] }, { adds: ["Status"] }),
   filtered("/volumes", { label: ["a=b"] }, { adds: ["Status"] }),
   get("/v1.41/volumes/data"),
   update("x"),
