@@ -82,19 +82,24 @@ describe("a node without root", function () {
 
   after(async function () {
     this.timeout(HOOK_LIMIT_MS);
-    if (root?.running) {
-      for (const { name } of [root, user]) await cluster.removeService(`on-${name}`);
-      // They are mounts, which the kernel would keep.
-      const networks = join(root.dir, "runtime/processes/networks");
-      await until("the tasks' networks are gone", async () => {
-        assert.deepEqual(readdirSync(networks), []);
-        return true;
-      });
+    try {
+      if (root?.running) await removeServices();
+    } finally {
+      await cluster.remove();
+      if (user) await closeUserNamespace(namespaceDir(), systemClock);
+      await lan?.close();
     }
-    await cluster.remove();
-    if (user) await closeUserNamespace(namespaceDir(), systemClock);
-    await lan?.close();
   });
+
+  async function removeServices(): Promise<void> {
+    for (const { name } of [root, user]) await cluster.removeService(`on-${name}`);
+    // They are mounts, which the kernel would keep.
+    const networks = join(root.dir, "runtime/processes/networks");
+    await until("the tasks' networks are gone", async () => {
+      assert.deepEqual(readdirSync(networks), []);
+      return true;
+    });
+  }
 
   const inTask = (service: string, ...command: readonly string[]): Promise<Run> =>
     root.swarm("task", "exec", `${service}.1`, "--", ...command);

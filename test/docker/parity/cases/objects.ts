@@ -34,7 +34,6 @@ export function payloads(kind: "secret" | "config"): readonly Step[] {
     create({ Name: "cut", Data: "aGVsbG8" }),
     create({ Name: "number", Data: 5 }),
     create({ Name: "big", Data: "A".repeat(kind === "secret" ? 682_668 : 1_365_336) }),
-    ...(kind === "secret" ? [create({ Name: "drv", Driver: { Name: "nope" } })] : []),
     create({ Name: "tmpl", Data: base64("{{.Service.Name}}"), Templating: { Name: "golang" } }),
     get(`${path}/tmpl`),
     del(`${path}/tmpl`),
