@@ -88,7 +88,7 @@ describe("versions of Docker's API", () => {
       assert.notDeepEqual(valueAt((await read()).Spec, path), value);
       await rig.request("DELETE", "/services/web");
       const newer = await rig.post(`/v${version}/services/create`, spec);
-      assert.deepEqual(Object.keys(newer.json()), ["ID"]);
+      assert.equal((newer.json() as { Warnings: unknown }).Warnings, null);
       assert.deepEqual(valueAt((await read()).Spec, path), value);
     });
 

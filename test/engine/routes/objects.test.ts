@@ -104,6 +104,7 @@ describe("secrets, configs and networks", () => {
       Created: TIME,
       Scope: "swarm",
       Driver: "overlay",
+      EnableIPv4: true,
       EnableIPv6: false,
       IPAM: {
         Driver: "default",
