@@ -10,19 +10,25 @@ export interface PortError {
   readonly code: ErrorCode;
   readonly message: string;
   readonly details: ErrorDetails;
+  /** Where an unexpected error was thrown. */
+  readonly stack?: string;
 }
 
 /** Converts an error to plain data for the port. */
 export function toPortError(error: unknown): PortError {
-  if (!(error instanceof SwarmError))
-    return { code: "internal", message: messageOf(error), details: {} };
+  if (!(error instanceof SwarmError)) {
+    const stack = error instanceof Error ? error.stack : undefined;
+    return { ...portError("internal", messageOf(error)), ...(stack && { stack }) };
+  }
   const { code, message, details } = error;
   return { code, message, details };
 }
 
 /** The reverse of {@link toPortError}. */
-export function fromPortError({ code, message, details }: PortError): SwarmError {
-  return new SwarmError(code, message, { details });
+export function fromPortError({ code, message, details, stack }: PortError): SwarmError {
+  const error = new SwarmError(code, message, { details });
+  if (stack) error.stack = stack;
+  return error;
 }
 
 /** Makes an error without details. */

@@ -97,7 +97,10 @@ export class RelayReconciler implements Reconciler {
         reject(new SwarmError("unavailable", `the relay for encrypted overlays: ${reason}`));
         this.#lose(thread, reason);
       };
-      thread.on("error", (error) => fail(error.message));
+      thread.on("error", (error) => {
+        this.#modules.log.error({ err: error }, "the thread of the relay has failed");
+        fail(error.message);
+      });
       thread.on("exit", () => fail("its thread has ended"));
       thread.on("message", (message: FromRelay) => {
         if (message.kind === "ready") resolve();
