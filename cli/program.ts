@@ -1,5 +1,5 @@
 import { exitStatus, isSwarmError } from "../lib/errors.ts";
-import { packageVersion } from "../lib/package-root.ts";
+import { buildVersion } from "../lib/version.ts";
 import { isHelpShown, SwarmCommand, UsageError, fullName } from "./command.ts";
 import { defaultHost } from "./connection.ts";
 import type { Context } from "./context.ts";
@@ -18,7 +18,7 @@ export function buildProgram(context: Context): SwarmCommand {
   const root = new SwarmCommand("swarm");
   root.description("Manage a swarm of machines and the services it runs");
   root.configureOutput({ writeOut: (text) => context.out.write(text) });
-  root.version(packageVersion(import.meta.dirname), "-v, --version", "Print the version and exit");
+  root.version(buildVersion(), "-v, --version", "Print the version and exit");
   root.addOption(new HostOption());
   root.addOption(new ContextOption());
   for (const option of tlsOptions()) root.addOption(option);

@@ -6,15 +6,14 @@ import { defaultPaths } from "../lib/default-paths.ts";
 import { exitStatus, messageOf } from "../lib/errors.ts";
 import { lingerAdvice } from "../lib/advice.ts";
 import { openLog, type Logger } from "../lib/log.ts";
-import { packageVersion } from "../lib/package-root.ts";
+import { buildVersion } from "../lib/version.ts";
 import { systemRandom } from "../lib/random.ts";
 import { swarmdCommand, type SwarmdOptions } from "./options.ts";
 import { raftCommand, verifyBackupCommand } from "./subcommands.ts";
 import { Swarmd } from "./swarmd.ts";
 import type { ExporterModules, TraceExporter } from "./traces/exporter.ts";
 
-/** Version of Skep, x.y.z. */
-const VERSION = packageVersion(import.meta.dirname);
+const VERSION = buildVersion();
 
 /** Timeout for a clean stop. Cutting it short is safe: everything acknowledged is on disk. */
 const STOP_LIMIT_MS = 9_500;

@@ -588,7 +588,7 @@ export interface NodeDescription {
   readonly devices: readonly string[];
   /** Null from nodes whose version does not support overlays. */
   readonly networking: NodeNetworking | null;
-  /** The fields that a manager can store and version 8e86ee4 could not, as `Task.22 Task.23`. Empty on workers and from 8e86ee4. */
+  /** The fields that a manager can store and version 0.1.0 could not, as `Task.22 Task.23`. Empty on workers and from 0.1.0. */
   readonly storable: string;
   /** Why the node cannot store its tasks and must get no new ones; empty when it can. */
   readonly diskTrouble: string;

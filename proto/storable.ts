@@ -15,7 +15,7 @@ export type FieldKey = string;
 const STORED: readonly (keyof Messages)[] = ["StoreTransaction", "StoreSnapshotChunk"];
 
 /**
- * The messages that version 8e86ee4 could store, each with its highest field number. Managers of that version do
+ * The messages that version 0.1.0 could store, each with its highest field number. Managers of that version do
  * not report their fields, so this list never changes.
  */
 const FIRST = new Map(
@@ -50,7 +50,7 @@ const keyOf = (field: protobuf.Field): FieldKey => `${typeName(field.parent!)}.$
  */
 const SAID_ANEW: keyof Messages = "NodeDescription";
 
-function fieldsSince8e86ee4(): readonly FieldKey[] {
+function fieldsSinceFirstRelease(): readonly FieldKey[] {
   const seen = new Set([messageType(SAID_ANEW)]);
   const visit = (type: protobuf.Type): void => {
     if (seen.has(type)) return;
@@ -67,9 +67,9 @@ function fieldsSince8e86ee4(): readonly FieldKey[] {
     .toSorted();
 }
 
-const OWN = fieldsSince8e86ee4();
+const OWN = fieldsSinceFirstRelease();
 
-/** The fields that this build can store and 8e86ee4 could not, as managers report them. */
+/** The fields that this build can store and 0.1.0 could not, as managers report them. */
 export const STORABLE: string = OWN.join(" ");
 
 /** The fields of this build that a manager cannot store if it reports `storable`. */

@@ -3,6 +3,7 @@ import fs from "node:fs";
 import path from "node:path";
 import { build, type BuildOptions, type Metafile } from "esbuild";
 import { SWARMD_NODE_FLAGS } from "../lib/node-flags.ts";
+import { buildMetadata } from "./build-metadata.ts";
 import { noticesOf } from "./notices.ts";
 import { commandStarter, starter, type Command } from "./starter.ts";
 
@@ -23,7 +24,12 @@ const DEMO = ["demo/main.ts", "demo/counter.ts", "demo/replica.ts"];
 /** The page of `swarm dashboard`, which browsers load. What only terminals need is apart from the rest. */
 const PAGE = ["dashboard/main.tsx", "dashboard/main.css", "dashboard/terminal.css"];
 
-const FOR_NODE: BuildOptions = { platform: "node", target: "node20.15", packages: "external" };
+const FOR_NODE: BuildOptions = {
+  platform: "node",
+  target: "node20.15",
+  packages: "external",
+  define: { BUILD_METADATA: JSON.stringify(buildMetadata(ROOT)) },
+};
 
 /** Bundles into `dist/<folder>`. */
 async function bundle(folder: string, options: BuildOptions): Promise<Metafile> {

@@ -6,6 +6,7 @@ import type { Logger } from "../lib/log.ts";
 import type { Random } from "../lib/random.ts";
 import { Scope } from "../lib/scope.ts";
 import type { Tracer } from "../lib/tracer.ts";
+import { VERSION_LABEL } from "../lib/version.ts";
 import type { Caller } from "../proto/call.ts";
 import { make } from "../proto/codec.ts";
 import type {
@@ -278,7 +279,7 @@ export class Worker {
       devices: [...new Set([...devices, ...this.#cdiDevices(cdiDirs)])].toSorted(),
       engine: make("EngineDescription", {
         engineVersion: found.engineVersion || version,
-        labels: { ...found.labels, ...labels },
+        labels: { ...found.labels, [VERSION_LABEL]: version, ...labels },
         plugins: found.plugins,
       }),
       tlsInfo: this.#modules.tlsInfo(),

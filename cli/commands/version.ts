@@ -1,4 +1,4 @@
-import { packageVersion } from "../../lib/package-root.ts";
+import { buildVersion, versionAfterFirst } from "../../lib/version.ts";
 import { connectionFlags, engineOf, type SwarmCommand } from "../command.ts";
 import { contextName } from "../connection.ts";
 import type { Context } from "../context.ts";
@@ -12,7 +12,7 @@ const ARCHITECTURES: Readonly<Record<string, string>> = { x64: "amd64", ia32: "3
 export function addVersion(command: SwarmCommand, context: Context): void {
   addAnswerFlags(command, "f").action(async (flags: AnswerFlags) => {
     const client = {
-      Version: packageVersion(import.meta.dirname),
+      Version: buildVersion(),
       NodeVersion: process.versions.node,
       Os: process.platform,
       Arch: ARCHITECTURES[process.arch] ?? process.arch,
@@ -28,6 +28,15 @@ export function addVersion(command: SwarmCommand, context: Context): void {
       print(null);
       throw error;
     }
-    print(server);
+    print(withRealVersion(server));
   });
+}
+
+/** Corrects the answer of release 0.2.0. Release 0.1.0 has no component "Skep". */
+function withRealVersion(server: ServerVersion): ServerVersion {
+  const skep = server.Components?.find(({ Name }) => Name === "Skep");
+  if (!skep) return server;
+  const Version = versionAfterFirst(skep.Version);
+  const Components = server.Components?.map((one) => (one === skep ? { ...one, Version } : one));
+  return { ...server, Platform: { Name: `Skep ${Version}` }, Components };
 }

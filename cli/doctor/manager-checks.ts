@@ -1,7 +1,9 @@
 import { NS_PER_MS } from "../../lib/units.ts";
 import { splitHostPort } from "../../lib/host-port.ts";
 import { quorumOf } from "../../lib/quorum.ts";
+import { versionAfterFirst } from "../../lib/version.ts";
 import type { Manager } from "../api/skep-types.ts";
+import { nodesByVersion, someNames } from "../node-versions.ts";
 import { nameOf, on, type Check, type Finding } from "./check.ts";
 
 /** Number of log entries that a manager may lag behind: about a second's worth under load. */
@@ -136,17 +138,32 @@ export const clocks: Check = (facts) => {
   return { well: "clocks", findings };
 };
 
-/** Checks that all managers run the same version. */
+/** Checks that all nodes run the same build as this manager. */
 export const versions: Check = (facts) => {
-  const reports = (facts.managers ?? []).filter(({ Report }) => Report);
-  const own = reports.find(({ NodeID }) => NodeID === facts.swarm.NodeID)?.Report?.Version;
+  // The swarmd that was asked may itself be of release 0.2.0, which does not correct the reports.
+  const reported = new Map(
+    (facts.managers ?? []).flatMap(({ NodeID, Report }) =>
+      Report ? [[NodeID, versionAfterFirst(Report.Version)] as const] : [],
+    ),
+  );
+  const own = reported.get(facts.swarm.NodeID);
   if (own === undefined) return undefined;
-  const others = reports.filter(({ Report }) => Report?.Version !== own);
-  const findings = others.map(({ NodeID, Report }): Finding => ({
-    level: "warning",
-    cause: `manager ${nameOf(facts, NodeID)} runs another version`,
-    evidence: `it runs ${Report?.Version}, this node ${own}`,
-    next: on(facts, NodeID, "swarmd --version"),
-  }));
+  const managers = [...reported]
+    .filter(([, version]) => version !== own)
+    .map(([nodeId, version]): Finding => ({
+      level: "warning",
+      cause: `manager ${nameOf(facts, nodeId)} runs another version`,
+      evidence: `it runs ${version}, this node ${own}`,
+      next: on(facts, nodeId, "swarmd --version"),
+    }));
+  const others = [...nodesByVersion((facts.nodes ?? []).filter(({ ID }) => !reported.has(ID)))]
+    .filter(([version]) => version !== own)
+    .map(([version, nodes]): Finding => ({
+      level: "warning",
+      cause: `another version runs on ${someNames(nodes)}`,
+      evidence: `it is ${version}, this node runs ${own}`,
+      next: "swarm node ls -o wide",
+    }));
+  const findings = [...managers, ...others];
   return { well: `versions (${own})`, findings };
 };

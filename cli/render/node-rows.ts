@@ -1,5 +1,6 @@
 import { formatBytes } from "../../lib/units.ts";
 import type { Node, SwarmInfo } from "../../lib/docker-api/types.ts";
+import { nodeVersion } from "../node-versions.ts";
 import { capitalize } from "./ago.ts";
 import { byName } from "./by-name.ts";
 import { labelText } from "./labels.ts";
@@ -28,6 +29,7 @@ export const NODE_LISTING: Listing<Node> = {
     CPUS: ({ Description: { Resources } }) => String((Resources?.NanoCPUs ?? 0) / 1e9),
     MEMORY: ({ Description: { Resources } }) => formatBytes(Resources?.MemoryBytes ?? 0),
     LABELS: ({ Spec }) => labelText(Spec.Labels),
+    "SKEP VERSION": nodeVersion,
   },
 };
 

@@ -1,4 +1,5 @@
 import { NS_PER_MS } from "../../lib/units.ts";
+import { versionAfterFirst } from "../../lib/version.ts";
 import { X509Certificate } from "node:crypto";
 import type { DiskReport, Node } from "../../proto/generated.ts";
 import type { ApiRequest } from "../api-request.ts";
@@ -45,7 +46,7 @@ function answerJson(answer: ManagerAnswer): Json {
     Learner: some(isLearner),
     Error: some(failure),
     Report: report && {
-      Version: report.version,
+      Version: versionAfterFirst(report.version),
       ClockAhead: Math.round(clockAheadMs * NS_PER_MS),
       ClockError: Math.round(clockErrorMs * NS_PER_MS),
       Term: report.term,

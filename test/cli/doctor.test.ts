@@ -129,6 +129,32 @@ describe("the doctor's rules", () => {
     assert.ok(steps.includes("warning: nc -vz m3 2378"), steps.join());
   });
 
+  it("tell builds of one version apart, on workers too, and name release 0.2.0", () => {
+    const worker = (name: string, version: string): Node => ({
+      ...node(name),
+      Description: { Hostname: name, Engine: { Labels: { "skep.version": version } } },
+    });
+    const own = "0.3.0+1a2b3c4d";
+    const { text } = found({
+      managers: [
+        manager("m1", { Version: own }),
+        manager("m2", { Version: "0.1.0" }),
+        manager("m3", { Version: own }),
+      ],
+      nodes: [
+        node("m1"),
+        worker("m2", "0.2.0"),
+        node("m3"),
+        worker("w1", own),
+        worker("w2", "0.3.0+99887766"),
+      ],
+    });
+    assert.deepEqual(text.split("\n"), [
+      `manager m2 runs another version: it runs 0.2.0, this node ${own}`,
+      `another version runs on w2: it is 0.3.0+99887766, this node runs ${own}`,
+    ]);
+  });
+
   it("take a clock for wrong only where the way there cannot be the reason", () => {
     const slow = manager("m2", { ClockAhead: 2e9, ClockError: 1.5e9 });
     assert.deepEqual(found({ managers: [manager("m1"), slow, manager("m3")] }).steps, []);

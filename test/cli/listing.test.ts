@@ -5,7 +5,7 @@ import type { Clock } from "../../lib/clock.ts";
 import { systemClock } from "../../lib/clock.ts";
 import { FakeDockerApi } from "../fakes/docker-api.ts";
 import { runSwarm, words } from "./harness.ts";
-import { fillSwarm, NOW, service, task } from "./objects.ts";
+import { fillSwarm, node, NOW, service, task } from "./objects.ts";
 
 const CLOCK: Clock = { ...systemClock, now: () => NOW };
 
@@ -167,11 +167,25 @@ describe("tables", () => {
     assert.equal(await print("secret ls -f name=none -o json"), "[]\n");
   });
 
+  it("shows the nodes' versions of Skep, and says so when they differ", async () => {
+    const add = (Hostname: string, version: string): void => {
+      const Description = { Hostname, Engine: { Labels: { "skep.version": version } } };
+      api.objects.nodes.push(node(Hostname, Hostname, { Description }));
+    };
+    for (const name of ["w1", "w2", "w3", "w4", "w5"]) add(name, "0.3.0+1a2b3c4d");
+    assert.match(await print("node ls -o wide"), / w1 .* 0\.3\.0\+1a2b3c4d$/m);
+    add("w6", "0.3.0+99887766");
+    assert.equal(
+      (await runSwarm(words("node ls"), api)).err,
+      "Nodes run different versions of Skep: 0.3.0+1a2b3c4d (w1, w2, w3 and 2 more), 0.3.0+99887766 (w6)\n",
+    );
+  });
+
   it("adds columns with -o wide", async () => {
     const [narrow, wide] = [await print("node ls"), await print("node ls -o wide")].map((text) =>
       text.split("\n"),
     );
-    assert.match(wide?.[0] ?? "", / ADDRESS +PLATFORM +CPUS +MEMORY +LABELS$/);
+    assert.match(wide?.[0] ?? "", / ADDRESS +PLATFORM +CPUS +MEMORY +LABELS +SKEP VERSION$/);
     assert.match(wide?.[1] ?? "", / 10\.0\.0\.1 +linux\/x86_64 +2 +7\.451GiB +$/);
     for (const [at, line] of narrow!.entries()) assert.ok(wide?.[at]?.startsWith(line.trimEnd()));
   });

@@ -9,6 +9,7 @@ describe("swarm version", () => {
   let api: FakeDockerApi;
   beforeEach(async () => {
     api = await FakeDockerApi.open();
+    // The answer of release 0.2.0.
     const json = {
       Platform: { Name: "Skep 0.1.0" },
       Version: "28.2.2",
@@ -30,11 +31,11 @@ describe("swarm version", () => {
     assert.equal(
       server,
       [
-        "Server: Skep 0.1.0",
+        "Server: Skep 0.2.0",
         " API version:      1.47 (minimum version 1.24)",
         " OS/Arch:          linux/amd64",
         " Skep:",
-        "  Version:         0.1.0",
+        "  Version:         0.2.0",
         "",
       ].join("\n"),
     );

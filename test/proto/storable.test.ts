@@ -5,7 +5,7 @@ import { STORABLE, unstorable, withoutFields, type FoundField } from "../../prot
 const PORT = make("PortTrouble", { port: "80/tcp", reason: "taken" });
 
 describe("what a build can store", () => {
-  it("is what 8e86ee4 could, and every field that was added since", () => {
+  it("is what 0.1.0 could, and every field that was added since", () => {
     const fields = STORABLE.split(" ");
     assert.ok(fields.includes("Task.22"));
     assert.ok(!fields.includes("Task.21"));

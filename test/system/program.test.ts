@@ -61,7 +61,7 @@ describe("swarmd as a program", () => {
 
   it("runs through a symbolic link", async () => {
     const { code, out } = await start(path.dirname(process.execPath), "--version");
-    assert.equal(out.trim(), packageVersion(import.meta.dirname));
+    assert.equal(out.trim().split("+")[0], packageVersion(import.meta.dirname));
     assert.equal(code, 0);
   });
 });

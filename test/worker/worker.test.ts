@@ -32,7 +32,7 @@ describe("worker", () => {
     await eventually(() => leader.sessions === 1);
     const [description] = leader.descriptions;
     assert.equal(description?.hostname, "host-a");
-    assert.deepEqual(description?.engine?.labels, { zone: "a" });
+    assert.deepEqual(description?.engine?.labels, { zone: "a", "skep.version": "0.1.0" });
     assert.equal(description?.engine?.engineVersion, "0.1.0");
     assert.deepEqual(description?.runtimes, ["process"]);
   });

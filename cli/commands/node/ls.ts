@@ -3,6 +3,7 @@ import type { Info, Node } from "../../../lib/docker-api/types.ts";
 import { engineOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { groupFilters, addListFlags, type ListFlags } from "../../flags/list.ts";
+import { nodesByVersion, someNames } from "../../node-versions.ts";
 import { renderListing } from "../../render/listing.ts";
 import { NODE_LISTING, nodeRows } from "../../render/node-rows.ts";
 
@@ -20,7 +21,9 @@ export function addNodeLs(parent: SwarmCommand, context: Context): void {
       ? undefined
       : await engine.request<Info>({ method: "GET", path: "/info" });
     context.out.write(renderListing(NODE_LISTING, nodeRows(nodes, info?.Swarm), flags));
-    if (!flags.quiet && !flags.format) printFaults(nodes, context);
+    if (flags.quiet || flags.format) return;
+    printFaults(nodes, context);
+    printVersions(nodes, context);
   });
 }
 
@@ -31,4 +34,12 @@ function printFaults(nodes: readonly Node[], context: Context): void {
     const name = Description.Hostname || ID;
     context.err.write(`${name}: ${Status.Message}. Next: swarm network doctor ${name}\n`);
   }
+}
+
+/** Says on standard error which nodes run which version of Skep, if they differ. */
+function printVersions(nodes: readonly Node[], context: Context): void {
+  const groups = [...nodesByVersion(nodes)];
+  if (groups.length < 2) return;
+  const versions = groups.map(([version, group]) => `${version} (${someNames(group)})`).toSorted();
+  context.err.write(`Nodes run different versions of Skep: ${versions.join(", ")}\n`);
 }

@@ -27,7 +27,7 @@ export interface SwarmPlan {
   readonly networks: boolean;
   /** Whether services are released in steps. */
   readonly releases: boolean;
-  /** Whether one manager reports half of the time that it can store only what version 8e86ee4 could. */
+  /** Whether one manager reports half of the time that it can store only what version 0.1.0 could. */
   readonly older: boolean;
 }
 

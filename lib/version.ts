@@ -1,0 +1,24 @@
+import { packageVersion } from "./package-root.ts";
+
+/** Defined by scripts/build.ts; undeclared when the sources run. */
+declare const BUILD_METADATA: string | undefined;
+
+/** The engine label in which a node reports its {@link buildVersion}. Releases before 0.3.0 do not set it. */
+export const VERSION_LABEL = "skep.version";
+
+/** The first release. Release 0.2.0 reports this version too. */
+export const FIRST_RELEASE = "0.1.0";
+
+/**
+ * The version of this program with the commit that it was built from, as `0.3.0+1a2b3c4d`, and with `.dirty` after
+ * uncommitted changes. Only `0.3.0` for a build without git, and when the sources run.
+ */
+export function buildVersion(): string {
+  const metadata = typeof BUILD_METADATA === "string" ? BUILD_METADATA : "";
+  return [packageVersion(import.meta.dirname), metadata].filter(Boolean).join("+");
+}
+
+/** The real version of a swarmd that has reported `version` in an answer that release 0.1.0 cannot give. */
+export function versionAfterFirst(version: string): string {
+  return version === FIRST_RELEASE ? "0.2.0" : version;
+}
