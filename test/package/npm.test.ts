@@ -1,0 +1,105 @@
+import assert from "node:assert/strict";
+import { mkdtemp, readdir, readFile, realpath, rm } from "node:fs/promises";
+import { isBuiltin } from "node:module";
+import { tmpdir } from "node:os";
+import path from "node:path";
+import { build } from "esbuild";
+import manifest from "../../package.json" with { type: "json" };
+import { Installation, outputOf, pack, ROOT, which, type Packed } from "./npm-install.ts";
+import { checkStackTraces } from "./npm-stack-traces.ts";
+
+/** Largest size of the unpacked package. */
+const BYTES_MAX = 12 * 1024 * 1024;
+
+/** The name of the package in an import's path, or in a path below node_modules. */
+function packageOf(file: string): string {
+  return /^(?:@[^/]+\/)?[^/]+/.exec(file.replace(/^.*node_modules\//, ""))?.[0] ?? "";
+}
+
+describe("the npm package, installed without a compiler", function () {
+  this.timeout(300_000);
+  let directory: string;
+  let packed: Packed;
+  let installed: Installation;
+
+  before(async () => {
+    directory = await realpath(await mkdtemp(path.join(tmpdir(), "skep-npm-")));
+    packed = await pack(directory);
+    const toolchain = { node: process.execPath, npm: await which("npm") };
+    installed = await Installation.create(path.join(directory, "prefix"), toolchain);
+    await installed.install(packed.filename);
+  });
+  after(() => rm(directory, { recursive: true }));
+
+  it("is small", () => {
+    assert.ok(packed.unpackedSize < BYTES_MAX, `${packed.unpackedSize} bytes`);
+  });
+
+  it("runs a swarm", () => installed.checkSwarm());
+
+  it("names source files and lines in stack traces", () => checkStackTraces(installed));
+
+  it("gives systemd a program that runs", async () => {
+    await outputOf(installed.run("swarm", "install", "--root", directory));
+    const unit = await readFile(path.join(directory, "etc/systemd/system/swarmd.service"), "utf8");
+    const [, program = ""] = /^ExecStart=(\S+)/m.exec(unit) ?? [];
+    assert.equal(await outputOf(installed.run(program, "--version")), await installed.version());
+  });
+
+  it("imports exactly its dependencies, also in modules that are loaded on demand", async () => {
+    const { metafile } = await build({
+      absWorkingDir: installed.root,
+      entryPoints: ["dist/cli/*.js", "dist/node/*.js", "dist/demo/*.js"],
+      bundle: true,
+      external: ["*"],
+      format: "esm",
+      outdir: directory,
+      write: false,
+      metafile: true,
+      logLevel: "error",
+    });
+    const imported = Object.values(metafile.outputs)
+      .flatMap(({ imports }) => imports.map((one) => one.path))
+      .filter((name) => !name.startsWith(".") && !isBuiltin(name));
+    assert.deepEqual(new Set(imported.map(packageOf)), new Set(Object.keys(manifest.dependencies)));
+  });
+
+  it("has no code of other packages in its programs", async () => {
+    const programs = packed.files.filter((file) => /^dist\/(?!dashboard).*\.js$/.test(file.path));
+    assert.notEqual(programs.length, 0);
+    // esbuild begins each bundled module with its path.
+    for (const { path: file } of programs)
+      assert.doesNotMatch(
+        await readFile(path.join(installed.root, file), "utf8"),
+        /^\/\/ .*node_modules\//m,
+        file,
+      );
+  });
+
+  it("has the licence of every package in the dashboard", async () => {
+    const { metafile } = await build({
+      absWorkingDir: ROOT,
+      entryPoints: ["dashboard/main.tsx", "dashboard/*.css"],
+      bundle: true,
+      outdir: directory,
+      write: false,
+      metafile: true,
+    });
+    const inputs = Object.keys(metafile.inputs).filter((file) => file.includes("node_modules/"));
+    const bundled = new Set(inputs.map(packageOf));
+    assert.ok(bundled.has("preact"));
+    const notices = await readFile(
+      path.join(installed.root, "dist/THIRD-PARTY-NOTICES.txt"),
+      "utf8",
+    );
+    for (const name of bundled) {
+      const folder = path.join(ROOT, "node_modules", name);
+      const [licence = "LICENSE"] = (await readdir(folder)).filter((file) => /^licen/i.test(file));
+      assert.ok(notices.includes(`\n${name} `), name);
+      assert.ok(
+        notices.includes((await readFile(path.join(folder, licence), "utf8")).trim()),
+        name,
+      );
+    }
+  });
+});
