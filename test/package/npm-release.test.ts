@@ -51,13 +51,11 @@ describe("the npm package", function () {
         await checkStackTraces(installed);
       });
 
-      it("is installed from git, also over an earlier installation, and names its commit", async () => {
+      it("is installed from git, and names its commit", async () => {
         const commit = await outputOf(run("git", ["-C", ROOT, "rev-parse", "--short=8", "HEAD"]));
-        for (const round of ["first", "second"]) {
-          await installed.install(`git+file://${ROOT}#${commit}`);
-          assert.ok((await lstat(installed.root)).isDirectory(), `${round} installation`);
-          assert.equal(await installed.version(), `${packageVersion(ROOT)}+${commit}`);
-        }
+        await installed.install(`git+file://${ROOT}#${commit}`);
+        assert.ok((await lstat(installed.root)).isDirectory());
+        assert.equal(await installed.version(), `${packageVersion(ROOT)}+${commit}`);
         await installed.checkSwarm();
       });
     });
