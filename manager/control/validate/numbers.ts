@@ -11,8 +11,8 @@ const SIGNED: readonly string[] = [
   "taskHistoryRetentionLimit",
 ];
 
-/** Fields that are doubles in the wire format. */
-const FRACTIONS: readonly string[] = ["maxFailureRatio"];
+/** Fields that are doubles in the wire format. Each has its own check of its range. */
+const FRACTIONS: readonly string[] = ["limit", "maxFailureRatio", "perTask"];
 
 function checkNumber(value: number, key: string): void {
   if (FRACTIONS.includes(key)) return;

@@ -291,6 +291,14 @@ const ACCEPTED: [string, Fields<ServiceSpec>][] = [
       schedule: make("Schedule", { cron: "0 3 * * *", timeZone: "Europe/Zurich" }),
     },
   ],
+  ...[0.01, -0.5, -3, 1e30].map((limit): [string, Fields<ServiceSpec>] => [
+    `a gate with the limit ${limit}`,
+    { release: make("Release", { gateMetric: make("MetricGate", { url: "http://m/", limit }) }) },
+  ]),
+  [
+    "a fraction of a metric for each task",
+    autoscale({ metric: make("ScaleMetric", { url: "http://m/", perTask: 0.25 }) }),
+  ],
   ["delays of a year", updating({ delayNs: 365 * 86_400e9 })],
 ];
 
