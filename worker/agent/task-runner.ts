@@ -38,7 +38,7 @@ export interface RunnerModules {
   readonly runtime: Pick<Runtime, "controller">;
   readonly files: TaskFiles;
   /** The cluster's networks. @default none */
-  readonly network?: Pick<NodeNetwork, "join" | "settle" | "beforeStop">;
+  readonly network?: Pick<NodeNetwork, "join" | "untilListening" | "settle" | "beforeStop">;
   /** Time that the task gets to stop. @default its own grace period */
   readonly graceNs?: number | undefined;
   readonly clock: Clock;
@@ -159,6 +159,7 @@ export class TaskRunner {
     if (!network || overlaysOf(this.#task).length === 0) return undefined;
     return {
       join: (signal) => network.join({ ...this.#task, status: this.#status }, signal),
+      untilListening: (probe, signal) => network.untilListening(this.#task, probe, signal),
     };
   }
 

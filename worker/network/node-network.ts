@@ -13,7 +13,8 @@ import type {
   NodeNetworking,
   Task,
 } from "../../proto/generated.ts";
-import { NO_NETWORK, type TaskNetwork } from "../runtime/runtime.ts";
+import { NO_NETWORK, type ListeningProbe, type TaskNetwork } from "../runtime/runtime.ts";
+import { awaitListening, heldPorts } from "./await-listening.ts";
 import type { DataPlane, NetworkCounts } from "./data-plane.ts";
 import { NetworkDoctor, type DoctorCounts } from "./doctor/network-doctor.ts";
 import type { SavedMaps } from "./maps-file.ts";
@@ -188,6 +189,11 @@ export class NodeNetwork {
       throw new SwarmError("unavailable", missing);
     }
     return plane.join(task, this.#overlays.maps);
+  }
+
+  /** See `TaskNetworking.untilListening`. */
+  untilListening(task: Task, probe: ListeningProbe, signal: AbortSignal): Promise<void> {
+    return awaitListening(heldPorts(task, this.#overlays.maps), probe, this.#modules.clock, signal);
   }
 
   /** See `DataPlane.beforeStop`. */

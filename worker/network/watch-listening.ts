@@ -1,9 +1,10 @@
-import { readFile, readlink } from "node:fs/promises";
+import { readlink } from "node:fs/promises";
 import { sleep, type Clock } from "../../lib/clock.ts";
 import { taskName } from "../../model/task-name.ts";
 import { PortProtocol, PublishMode, TaskState } from "../../proto/generated.ts";
 import type { PortConfig, Task, TaskStatus } from "../../proto/generated.ts";
 import { portName } from "../../proto/port-name.ts";
+import { listenedPortsOf } from "../runtime/listened-ports.ts";
 import type { PortTroubles } from "./port-troubles.ts";
 
 /** Interval between checks of tasks that were not yet seen to listen, milliseconds. */
@@ -15,42 +16,19 @@ const START_MS = 3_000;
 /** Tasks that are checked in one round. */
 const TASKS_MAX = 100;
 
-/** Socket state TCP_LISTEN in `/proc/net/tcp`. */
-const LISTENS = "0A";
-/** 127.0.0.0/8 and ::1 as `/proc/net/tcp` and `tcp6` print them: each 32-bit word in host byte order. */
-const LOOPBACK = /^(?:[0-9A-F]{6}7F|0{24}01000000)$/;
-
 /** A task of this node as its runner shows it. */
 export interface RunningTask {
   readonly task: Task;
   readonly status: TaskStatus;
 }
 
-/**
- * TCP ports on which a network namespace listens for connections from outside, read from the text of its
- * `/proc/net/tcp` and `tcp6`. Sockets on loopback addresses do not count.
- */
-export function listenedPorts(table: string): ReadonlySet<number> {
-  const ports = new Set<number>();
-  for (const line of table.split("\n")) {
-    const [, local = "", , state] = line.trim().split(/\s+/);
-    const [address = "", port = ""] = local.split(":");
-    if (state === LISTENS && !LOOPBACK.test(address)) ports.add(Number.parseInt(port, 16));
-  }
-  return ports;
-}
-
-/** The same for the network namespace of a process; null if that is this node's own, or cannot be read. */
+/** TCP ports on which the network namespace of a process listens; null if it is this node's own, or cannot be read. */
 async function portsOf(pid: number): Promise<ReadonlySet<number> | null> {
   try {
     const [own, theirs] = await Promise.all(
       ["self", pid].map((of) => readlink(`/proc/${of}/ns/net`)),
     );
-    if (own === theirs) return null;
-    const read = (name: string): Promise<string> => readFile(`/proc/${pid}/net/${name}`, "latin1");
-    // The host may have no IPv6. If the process has just ended, the second read fails too.
-    const tables = [await read("tcp6").catch(() => ""), await read("tcp")];
-    return listenedPorts(tables.join("\n"));
+    return own === theirs ? null : await listenedPortsOf(pid);
   } catch {
     return null;
   }

@@ -77,6 +77,9 @@ export interface TaskNetwork {
 /** The network of a task that is on none of the cluster's. */
 export const NO_NETWORK: TaskNetwork = Object.freeze({ interfaces: [], nodePorts: [] });
 
+/** Those of these TCP target ports on which a task listens; null if it has ended, or if the runtime cannot tell. */
+export type ListeningProbe = (ports: readonly number[]) => Promise<readonly number[] | null>;
+
 /** Connects a task to the cluster's networks. */
 export interface TaskNetworking {
   /**
@@ -84,6 +87,11 @@ export interface TaskNetworking {
    * takes too long.
    */
   join(signal: AbortSignal): Promise<TaskNetwork>;
+  /**
+   * If clients may be waiting for the started task, returns when it listens on their ports, or after a timeout.
+   * @default returns at once
+   */
+  untilListening?(probe: ListeningProbe, signal: AbortSignal): Promise<void>;
 }
 
 /** How a task's main process ended. */
@@ -144,7 +152,7 @@ export const NO_ATTRS: LogLine["attrs"] = Object.freeze({});
 export interface TaskController {
   /** Does everything that can fail before the task's program runs: image, mounts, files, container. */
   prepare(signal: AbortSignal): Promise<void>;
-  /** Returns when the task runs and, if it has a health check, is healthy. */
+  /** Returns when the task runs and, if it has a health check, is healthy; see also {@link TaskNetworking.untilListening}. */
   start(signal: AbortSignal): Promise<void>;
   /**
    * Returns when the task has ended, at once if it already had. A task that becomes unhealthy is stopped after

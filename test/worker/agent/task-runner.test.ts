@@ -18,6 +18,7 @@ describe("a task's runner", () => {
     const none = () => assert.fail("the task has none");
     const network = {
       join: () => Promise.resolve(NO_NETWORK),
+      untilListening: () => Promise.resolve(),
       settle: ({ id }: Task) => Promise.resolve(void runtime.steps.push(`settle ${id}`)),
       beforeStop: ({ id }: Task) => Promise.resolve(void runtime.steps.push(`beforeStop ${id}`)),
     };
@@ -86,6 +87,7 @@ describe("a task's runner", () => {
         return Promise.resolve(NO_NETWORK);
       },
       settle: () => Promise.resolve(),
+      untilListening: () => Promise.resolve(),
       beforeStop: () => Promise.resolve(),
     };
     let way: TaskNetworking | undefined;

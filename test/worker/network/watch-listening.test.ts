@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { make } from "../../../proto/codec.ts";
 import { PortProtocol, PublishMode, TaskState } from "../../../proto/generated.ts";
-import { listenedPorts, watchListening } from "../../../worker/network/watch-listening.ts";
+import { watchListening } from "../../../worker/network/watch-listening.ts";
+import { listenedPorts } from "../../../worker/runtime/listened-ports.ts";
 import { PortTroubles } from "../../../worker/network/port-troubles.ts";
 import { SimClock } from "../../fakes/sim-clock.ts";
 

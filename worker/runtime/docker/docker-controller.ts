@@ -44,6 +44,7 @@ import {
   UNJOINED,
   type ContainerNetworks,
 } from "./container-networks.ts";
+import { containerListensOn } from "./container-ports.ts";
 import { exitOf, unhealthyReason, ContainerView } from "./container-view.ts";
 import { DockerTaskAccess, type DockerTaskAccessModules } from "./docker-task-access.ts";
 import type { EngineEvents } from "./engine-events.ts";
@@ -164,6 +165,7 @@ export class DockerController implements TaskController {
     const found = await this.#existing(signal);
     const [check = "NONE"] = found.Config.Healthcheck?.Test ?? [];
     if (check !== "NONE") await this.#healthy(signal);
+    await this.#network?.untilListening?.((ports) => containerListensOn(found, ports), signal);
   }
 
   wait(signal: AbortSignal, beforeStop?: BeforeStop): Promise<TaskExit> {

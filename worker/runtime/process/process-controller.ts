@@ -95,13 +95,17 @@ export class ProcessController implements TaskController {
   }
 
   async start(signal: AbortSignal): Promise<void> {
-    const { table, starts } = this.#modules;
+    const { table, starts, ports } = this.#modules;
     const { id } = this.#task;
     const network = table.has(id) ? NO_NETWORK : await this.#join(signal);
     try {
       if (!table.has(id)) await starts.run(() => this.#launch(network), signal);
       await this.#healthyStart(signal);
-      await this.#modules.ports.settle(id, () => table.pid(id), signal);
+      await this.#networking?.untilListening?.(
+        (targets) => Promise.resolve(ports.listensOn(id, table.pid(id), targets)),
+        signal,
+      );
+      await ports.settle(id, () => table.pid(id), signal);
     } finally {
       if (table.pid(id) === null) await this.#leave();
     }

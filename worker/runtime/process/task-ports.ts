@@ -6,7 +6,7 @@ import { replaceFileSync } from "../../../lib/durable-file.ts";
 import type { Logger } from "../../../lib/log.ts";
 import { PortProtocol, PublishMode, type PortConfig, type Task } from "../../../proto/generated.ts";
 import { forwardPort, type ForwardedPort, type Destination } from "../forward-port.ts";
-import { bootId, isAlive } from "../proc.ts";
+import { bootId, isAlive, programOf } from "../proc.ts";
 import { freePort, listeningPorts } from "./node-ports.ts";
 import { processSpec } from "./process-plan.ts";
 import { readRecord } from "./process-record.ts";
@@ -172,6 +172,23 @@ export class TaskPorts {
       ports.push({ ...one, port: { ...port, publishedPort } });
     }
     this.#records.set(taskId, ports);
+  }
+
+  /**
+   * Those of the TCP ports `targets` on which the task with the leader `pid` listens, directly or on the port of the
+   * node that stands for it. Null if the task has ended.
+   */
+  listensOn(
+    taskId: string,
+    pid: number | null,
+    targets: readonly number[],
+  ): readonly number[] | null {
+    if (pid === null) return null;
+    return targets.filter((target) => {
+      const assigned = this.of(taskId).filter(({ targetPort }) => targetPort === target);
+      const ports = [target, ...assigned.map(({ publishedPort }) => publishedPort)];
+      return listeningPorts(programOf(pid)?.init || pid, PortProtocol.TCP, ports).size > 0;
+    });
   }
 
   /** Returns when the task's program listens, so that its port is known, or after {@link LISTEN_MAX_MS}. */
