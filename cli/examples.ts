@@ -98,7 +98,7 @@ const EXAMPLES: readonly Example[] = [
     "three containers behind a port of every node",
   ],
   [
-    "swarm service create --name api --runtime process -- node server.js",
+    "swarm service create --name api --runtime process -- node /srv/server.js",
     "a plain process, without Docker",
   ],
   ["swarm service exec -it web sh", "a shell in the first running task"],
