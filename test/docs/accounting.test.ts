@@ -1,0 +1,101 @@
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import fs from "node:fs";
+import path from "node:path";
+import { blocksIn, blocksOf, blockWith, ROOT } from "./blocks.ts";
+import { assertShows, Example } from "./example.ts";
+import { DEVELOPER_COMMANDS, DIAGRAMS, RUN_ELSEWHERE, type Blocks } from "./not-run-here.ts";
+
+const read = (file: string): string => fs.readFileSync(path.join(ROOT, file), "utf8");
+
+/** The files of the checkout that match a pattern of git, also those that are not committed yet. */
+function filesLike(pattern: string): readonly string[] {
+  const list = ["ls-files", "--cached", "--others", "--exclude-standard", pattern];
+  const files = execFileSync("git", list, { cwd: ROOT, encoding: "utf8" }).split("\n");
+  return files.filter((file) => file !== "" && fs.existsSync(path.join(ROOT, file)));
+}
+
+/** The blocks that the tests in examples/ ask for. */
+function runHere(): readonly Blocks[] {
+  return filesLike("test/docs/examples/*.test.ts")
+    .flatMap((file) => [...read(file).matchAll(/\bexample\(\s*"([^"]+)",\s*"([^"]+)",?\s*\)/g)])
+    .map(([, page = "", words = ""]) => ({ page, words }));
+}
+
+/** The blocks that are meant, each with its place as `PAGE:LINE`. */
+function resolve({
+  page,
+  words,
+}: Blocks): readonly { readonly place: string; readonly text: string }[] {
+  const blocks = words === undefined ? blocksOf(page) : [blockWith(page, words)];
+  return blocks.map(({ line, text }) => ({ place: `${page}:${line}`, text }));
+}
+
+describe("the code blocks of the documents", () => {
+  it("are each run by a test, or listed as no example", () => {
+    const known = [...runHere(), ...RUN_ELSEWHERE, ...DEVELOPER_COMMANDS, ...DIAGRAMS];
+    const places = new Set(known.flatMap(resolve).map(({ place }) => place));
+    const all = filesLike("*.md").flatMap((page) => resolve({ page }));
+    assert.ok(all.length > 50, "the blocks are found");
+    assert.deepEqual(
+      all.map(({ place }) => place).filter((place) => !places.has(place)),
+      [],
+      "run these blocks in test/docs/examples/, or list them in test/docs/not-run-here.ts",
+    );
+  });
+
+  it("that are run elsewhere have a test that names their page", () => {
+    for (const { page, test } of RUN_ELSEWHERE)
+      assert.ok(read(test).includes(path.basename(page)), `${test} does not read ${page}`);
+  });
+
+  it("with commands for developers have no command of the product, and only scripts that exist", () => {
+    const { scripts } = JSON.parse(read("package.json")) as { scripts: Record<string, string> };
+    for (const { place, text } of DEVELOPER_COMMANDS.flatMap(resolve)) {
+      assert.doesNotMatch(text, /^(?:npx )?(?:swarmd?|docker) /m, place);
+      for (const [, script = ""] of text.matchAll(/\bnpm run (?:-s )?([\w:-]+)/g))
+        assert.ok(script in scripts, `${place}: package.json has no script ${script}`);
+    }
+  });
+
+  it("are found in fences, indented, and in lists", () => {
+    const page = [
+      "# T",
+      "    a",
+      "",
+      "      b",
+      "",
+      "text",
+      "    more text",
+      "```sh",
+      "c",
+      "",
+      "    d",
+      "```",
+      "- item",
+      "",
+      "      e",
+      "",
+      "  ~~~",
+      "  f",
+      "  ~~~",
+    ];
+    assert.deepEqual(blocksIn(page.join("\n")), [
+      { line: 2, text: "a\n\n  b" },
+      { line: 9, text: "c\n\n    d" },
+      { line: 15, text: "e" },
+      { line: 18, text: "f" },
+    ]);
+  });
+
+  it("fail a test that leaves a line unused, misses a placeholder or gets other output", () => {
+    const block = new Example("page.md", "$ one \\\n  NAME\ntwo\nup 5 s");
+    assert.equal(block.next({ NAME: "web" }), "one \\\n  web");
+    assert.throws(() => block.assertUsed(), /does not run these lines of page.md/);
+    assert.throws(() => block.next({ NAME: "web" }), /no "NAME" in: two/);
+    const shown = block.rest();
+    block.assertUsed();
+    assertShows("up   12 s", shown, /\d+/g);
+    assert.throws(() => assertShows("down 5 s", shown, /\d+/g));
+  });
+});

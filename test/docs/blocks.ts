@@ -1,0 +1,65 @@
+/** Reads the code blocks of the project's Markdown pages. */
+import assert from "node:assert/strict";
+import fs from "node:fs";
+import path from "node:path";
+
+/** The checkout. */
+export const ROOT: string = path.join(import.meta.dirname, "..", "..");
+
+const FENCE = /^ *(`{3,}|~{3,})/;
+const INDENTED = /^(?: {4}|\t)/;
+
+/** A fenced or indented code block. */
+export interface Block {
+  /** Number of its first line in the page, from 1. */
+  readonly line: number;
+  /** Without fences and indentation. */
+  readonly text: string;
+}
+
+/** The code blocks of a Markdown text. A paragraph that a nested list indents by four spaces counts as one. */
+export function blocksIn(markdown: string): readonly Block[] {
+  const lines = markdown.split("\n");
+  const blocks: Block[] = [];
+  const find = (from: number, isEnd: (line: string) => boolean): number => {
+    const found = lines.findIndex((line, i) => i >= from && isEnd(line));
+    return found < 0 ? lines.length : found;
+  };
+  for (let at = 0; at < lines.length; at++) {
+    const line = lines[at] ?? "";
+    const [, fence] = FENCE.exec(line) ?? [];
+    const continuesParagraph = !/^(?:\s*$|#|<!--)/.test(lines[at - 1] ?? "");
+    if (fence) {
+      const end = find(at + 1, (one) => one.trim().startsWith(fence));
+      blocks.push({ line: at + 2, text: dedent(lines.slice(at + 1, end)) });
+      at = end;
+    } else if (INDENTED.test(line) && line.trim() !== "" && !continuesParagraph) {
+      const end = find(at, (one) => one.trim() !== "" && !INDENTED.test(one));
+      blocks.push({ line: at + 1, text: dedent(lines.slice(at, end)) });
+      at = end - 1;
+    }
+  }
+  return blocks;
+}
+
+function dedent(lines: readonly string[]): string {
+  const indents = lines.map((line) => line.search(/\S/)).filter((indent) => indent >= 0);
+  const common = Math.min(...indents);
+  return lines
+    .map((line) => line.slice(common))
+    .join("\n")
+    .trimEnd();
+}
+
+/** The code blocks of a page, by its path in the checkout. */
+export function blocksOf(page: string): readonly Block[] {
+  return blocksIn(fs.readFileSync(path.join(ROOT, page), "utf8"));
+}
+
+/** The only block of a page that contains `words`. */
+export function blockWith(page: string, words: string): Block {
+  const [block, ...others] = blocksOf(page).filter(({ text }) => text.includes(words));
+  assert.ok(block, `no block of ${page} contains "${words}"`);
+  assert.equal(others.length, 0, `several blocks of ${page} contain "${words}"`);
+  return block;
+}

@@ -1,0 +1,108 @@
+import assert from "node:assert/strict";
+import type { Machine } from "../../lab/machine.ts";
+import { useSite } from "../../lab/site.ts";
+import { useExamples } from "../example.ts";
+import {
+  addImage,
+  addService,
+  bootMachine,
+  get,
+  LAN,
+  removeServices,
+  TEST_LIMIT_MS,
+  untilPrints,
+} from "../setting.ts";
+import { useTerminals } from "../terminal.ts";
+
+/** Answers two queries as Prometheus does, and prints each. */
+const PROMETHEUS = `const values = { error_ratio: "0.005", "sum(jobs_waiting)": "20" };
+require("node:http").createServer((request, reply) => {
+  const query = new URL(request.url, "http://prometheus").searchParams.get("query");
+  console.log("asked for", query);
+  const result = [{ metric: {}, value: [0, values[query]] }];
+  reply.end(JSON.stringify({ status: "success", data: { resultType: "vector", result } }));
+}).listen(9090, "127.0.0.1", () => console.log("listening"));
+`;
+
+const SHOP = `services:
+  web:
+    image: nginx
+    ports: ["8080:80"]
+`;
+
+describe("the examples of releases, scaling and stacks", function () {
+  this.timeout(TEST_LIMIT_MS);
+  const site = useSite(LAN);
+  const example = useExamples();
+  const terminal = useTerminals();
+  let m: Machine;
+
+  before(async () => {
+    m = await bootMachine(site(), "machine1");
+    m.write("/root/prometheus.js", PROMETHEUS);
+    await m.run("echo 127.0.0.1 prometheus >>/etc/hosts");
+    await Promise.all([
+      m.run("swarm init"),
+      ...["nginx", "web:1", "web:2"].map((name) => addImage(m, name)),
+    ]);
+  });
+  afterEach(() => removeServices(m));
+
+  it("releases.md: steps and a gate", async () => {
+    const prometheus = terminal(m, "node prometheus.js");
+    await prometheus.shows(/listening/);
+    await addService(m, "web", 3, "--update-monitor 100ms web:1");
+    const images =
+      "swarm service ps --filter desired-state=running --format '{{.Image}}' web | sort | xargs";
+    const release = example("docs/releases.md", "--update-steps");
+    const update = terminal(m, release.next());
+    const proceed = release.next();
+    await untilPrints(m, "swarm service inspect --format '{{.UpdateStatus.Message}}' web", /pause/);
+    assert.equal(await m.run(images), "web:1 web:1 web:2");
+    // Ends the pause of five minutes, and follows the release to the wait.
+    await m.run(proceed);
+    await update.succeeds();
+    await prometheus.shows(/asked for error_ratio/);
+    assert.equal(await m.run(images), "web:1 web:2 web:2");
+    await m.run(proceed);
+    assert.equal(await m.run(images), "web:2 web:2 web:2");
+    assert.equal(
+      await m.run("swarm service inspect --format '{{.UpdateStatus.State}}' web"),
+      "completed",
+    );
+  });
+
+  it("scaling.md: by a metric", async () => {
+    await terminal(m, "node prometheus.js").shows(/listening/);
+    const flag = example("docs/scaling.md", "metric=http").next();
+    await m.run(`swarm service create --detach --name worker ${flag} nginx`);
+    await untilPrints(
+      m,
+      "swarm service autoscale worker",
+      /its metric is 20, and should be 10 for each task/,
+    );
+  });
+
+  it("stacks.md: the life of a stack", async () => {
+    m.write("/root/compose.yaml", SHOP);
+    const life = example("docs/stacks.md", "swarm apply");
+    const apply = terminal(m, life.next());
+    await apply.shows(/\+ service shop_web[^]*\[y\/N\]/);
+    apply.type("y");
+    await apply.succeeds();
+    assert.equal(await m.run(get("127.0.0.1:8080")), "nginx");
+    await m.run(life.next());
+    assert.match(await m.run(life.next()), /shop_web .* 1\/1 /);
+    const logs = terminal(m, life.next());
+    await logs.shows(/shop_web\.1.*nginx starts/);
+    await logs.interrupt();
+    await m.run(life.next());
+    assert.equal(await m.run("swarm service ls --quiet"), "");
+  });
+
+  it("stacks.md: processes", async () => {
+    m.write("/root/compose.yaml", example("docs/stacks.md", "image: process").rest());
+    await m.run("swarm stack deploy -c compose.yaml plain");
+    await untilPrints(m, "swarm stack logs plain", /(?:server\.js listens[^]*){3}/);
+  });
+});

@@ -1,0 +1,35 @@
+/** The code blocks that the tests in examples/ do not run, and why. */
+
+/** Blocks of a page: the only one that contains `words`, or else all. */
+export interface Blocks {
+  readonly page: string;
+  readonly words?: string;
+}
+
+/** Examples that another test reads from the page and runs. */
+export const RUN_ELSEWHERE: readonly (Blocks & { readonly test: string })[] = [
+  { page: "README.md", words: "/tmp/skep-tour", test: "test/system/quick-tour.test.ts" },
+  { page: "docs/operations.md", test: "test/docker/lab/operations.test.ts" },
+];
+
+/** Commands for working on Skep itself. The accounting checks that each one names a script of package.json. */
+export const DEVELOPER_COMMANDS: readonly Blocks[] = [
+  { page: "README.md", words: "npm ci" },
+  { page: "CONTRIBUTING.md" },
+  { page: "docs/testing.md" },
+  { page: "docs/benchmarks.md" },
+  { page: "test/sim/README.md" },
+];
+
+/** Drawings. */
+export const DIAGRAMS: readonly Blocks[] = [
+  { page: "docs/architecture.md", words: "─▶ engine ─▶" },
+  { page: "docs/networks.md", words: "allocator ─▶ store" },
+  { page: "docs/networks.md", words: "─▶ pasta ─" },
+  { page: "cli/README.md", words: "─▶ program.ts" },
+  { page: "engine/README.md", words: "─▶ listener ─▶" },
+  { page: "manager/README.md", words: "─▶ store.update ─▶" },
+  { page: "raft/README.md", words: "─▶ RaftHost ─" },
+  { page: "raft/core/README.md", words: "─▶ RaftCore ─▶" },
+  { page: "worker/README.md", words: "─▶ session ─▶" },
+];
