@@ -1,4 +1,3 @@
-import { SwarmError } from "../../lib/errors.ts";
 import { SerialQueue } from "../../lib/serial-queue.ts";
 import type { Call } from "../../proto/call.ts";
 import {
@@ -75,8 +74,8 @@ function checkDemotion({ raft }: ControlModules, view: StoreView, node: Node): v
   );
   if (others.length === 0) throw forbidden("attempting to demote the last manager of the swarm");
   const status = raft.status();
-  if (!memberOf(status, node.id))
-    throw new SwarmError("not-found", "can't find manager in raft memberlist");
+  // A manager that was lost before a recovery or restore, or has not joined Raft yet, does not count for the quorum.
+  if (!memberOf(status, node.id)) return;
   if (!keepsQuorum(status, demoted(view).add(node.id))) {
     throw forbidden("can't remove member from the raft: this would result in a loss of quorum");
   }

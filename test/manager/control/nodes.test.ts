@@ -140,10 +140,11 @@ describe("control: nodes", () => {
       );
     });
 
-    it("needs the node to be a member of Raft", async () => {
+    it("is allowed for a manager that is not a member of Raft, as after a recovery", async () => {
       await managers(2);
       await harness.put("node", aNode("m3", manager()));
-      await refused(demote("m3"), "not-found", "can't find manager in raft memberlist");
+      const { node } = await demote("m3");
+      assert.equal(node?.spec?.desiredRole, NodeRole.WORKER);
     });
   });
 
