@@ -1,20 +1,27 @@
 #!/usr/bin/env bash
-# Writes the state directories that test/golden/released-state.test.ts opens, with a build of the release to be tested. Run
-# it once for each release and commit the result: a state written by the current build would prove nothing about the format
-# of the release.
+# Writes the state directories and backups of a release, with a build of that release. Run it once for each release and
+# commit the result: a state written by the current build would prove nothing about the format of the release.
 #
-#     git clone . ../release && git -C ../release checkout 8e86ee4 && (cd ../release && npm ci)
-#     test/golden/make.sh ../release && npx oxfmt test/golden
+#     git clone . ../release && git -C ../release checkout 9c69cb05 && (cd ../release && npm ci)
+#     sudo test/golden/make.sh ../release 0.2.0 && npx oxfmt test/golden
 #
-# Runs a manager and two workers of that build on this machine, creates one object of every kind, and stops the nodes while
-# they are working: first with SIGTERM, and after a restart with SIGKILL, so that the journal has entries that the database
-# does not have yet. The file `*.json` next to each state is its content as the release itself reads it (read-state.ts, run
-# in the release's checkout). Needs git, jq, curl and tar, but no network. The keys in the states were never used elsewhere.
+# Runs a manager and two workers of that build in a network namespace, creates one object of every kind, and stops the nodes
+# while they are working: first with SIGTERM, and after a restart with SIGKILL, so that the journal has entries that the
+# database does not have yet. The file `*.json` next to each state is its content as the release itself reads it
+# (read-state.ts, run in the release's checkout). Needs root, jq, curl, tar, iproute2, nftables and conntrack, but no
+# network. The keys in the states were never used elsewhere.
 set -euo pipefail
+[ -n "${SKEP_OWN_NETWORK:-}" ] || SKEP_OWN_NETWORK=1 exec unshare --net --mount "$0" "$@"
 build=$(cd "${1:?a built checkout of the release}" && pwd)
 cd "$(dirname "$0")"
-out=$PWD/$(git -C "$build" rev-parse --short=7 HEAD)
+out=$PWD/${2:?the version of the release}
+[ ! -e "$out" ] || { echo "$out exists, and the state of a release is never made again" >&2; exit 1; }
+mount -t tmpfs golden /dev/shm
+# A node whose data path has a loopback address has no overlays.
+address=192.0.2.1
+printf '%s\n' 'link set lo up' 'link add lan type bridge' "addr add $address/24 dev lan" 'link set lan up' | ip -batch -
 dir=$(mktemp -d /tmp/skep-golden.XXXXXX)
+mount -t tmpfs -o mode=700 golden "$dir"
 declare -A pids
 cleanup() {
   local name
@@ -23,7 +30,7 @@ cleanup() {
   cat "$dir"/*/runtime/processes/records/*.json 2>/dev/null | jq -r '"\(.pid) \(.startTime)"' | while read -r pid started; do
     [ "$(sed 's/.*) //' "/proc/$pid/stat" 2>/dev/null | cut -d' ' -f20)" = "$started" ] && kill -9 -- "-$pid" || true
   done || true
-  rm -rf "$dir"
+  umount --lazy "$dir" && rmdir "$dir"
 }
 trap cleanup EXIT
 
@@ -37,9 +44,12 @@ until_true() {
 }
 answers() { api "$1" /_ping >"$dir/ping" 2>&1; }
 start() {
+  # Only one node of a network namespace can use the kernel's data plane.
+  local plane=proxy
+  [ "$1" != manager ] || plane=kernel
   mkdir -p -m 700 "$dir/$1"
   setsid node "$build/dist/node/main.js" --state-dir "$dir/$1" -H "unix://$dir/$1/swarm.sock" --hostname "$1" \
-    --runtime process >>"$dir/$1/swarmd.log" 2>&1 </dev/null &
+    --runtime process --data-plane $plane >>"$dir/$1/swarmd.log" 2>&1 </dev/null &
   pids[$1]=$!
   until_true answers "$1"
 }
@@ -57,15 +67,18 @@ node_is() { [ "$(api manager /nodes | jq -r ".[]|select(.Description.Hostname==\
 start manager
 start worker
 start spare
-swarm manager init --listen-addr 127.0.0.1:0 --advertise-addr 127.0.0.1 --task-history-limit 3
+swarm manager init --listen-addr 127.0.0.1:0 --advertise-addr 127.0.0.1 --data-path-addr $address --task-history-limit 3
 join_cluster worker
 join_cluster spare
 swarm manager node update --label-add zone=a worker
 swarm manager node update --availability drain --label-add zone=b spare
 
+swarm manager join-token create -q --name rack --label zone=c --uses 20 --from 192.0.2.0/24 >/dev/null
+
 printf 'hunter2' | swarm manager secret create --label of=web password -
 printf 'listen 80\n' | swarm manager config create --label of=web site.conf -
 swarm manager network create --attachable --subnet 10.20.0.0/24 --label of=site backend
+swarm manager network create --ipv6 --subnet 10.21.0.0/24 inner
 api manager /volumes/create -H 'Content-Type: application/json' -d '{"Name": "data", "Driver": "disks",
   "Labels": {"of": "site"}, "ClusterVolumeSpec": {"Group": "fast", "AccessMode": {"Scope": "single", "Sharing": "none",
   "MountVolume": {}}, "CapacityRange": {"RequiredBytes": 1048576}, "Availability": "active"}}' >/dev/null
@@ -103,10 +116,13 @@ create --name probe --mode global -- sleep 3600
 create --name import --mode replicated-job --replicas 2 --max-concurrent 1 --restart-condition none -- true
 create --name sweep --mode global-job --restart-condition none -- true
 create --name nightly --mode replicated-job --schedule '0 3 * * *' --schedule-time-zone Europe/Berlin -- true
+create --name cache --network inner --publish 6379:6379 --session-affinity client-address --constraint node.role==manager \
+  --autoscale min=1,max=3,cpu=70% --reserve-cpu 0.1 --update-steps '50%, pause 5m, wait' --update-gate-command true -- sleep 3600
 # No node runs containers, so its task stays pending.
 swarm manager service create -q -d --name site --replicas 1 --network backend --publish 8080:80 --depends-on web \
   --mount type=cluster,source=group:fast,target=/data --no-resolve-image nginx:1.27
 until_true tasks_are web running 2
+until_true tasks_are cache running 1
 until_true tasks_are probe running 2
 until_true tasks_are import complete 2
 until_true tasks_are sweep complete 2
@@ -120,12 +136,24 @@ until_true snapshot_exists
 swarm manager update --autolock=false
 kill -9 "${pids[spare]}"
 until_true node_is spare down
+until_true test -s "$dir/manager/worker/networks"
+
+mkdir "$out"
+echo 'correct horse battery staple' >"$out/passphrase"
+swarm manager backup -q "$out/plain.backup"
+swarm manager backup -q --passphrase-file "$out/passphrase" "$out/encrypted.backup"
+chmod 644 "$out"/*.backup
+for name in plain encrypted; do
+  (cd "$build" && node --import=tsx test/golden/read-state.ts "$out/$name.backup") | jq . >"$out/$name.json"
+done
 
 # save STATE NODE: saves the state directory of a stopped node, and its content as the release reads it. It reads a copy,
 # because reading changes the files.
 save() {
-  mkdir -p "$out"
-  rm -rf "$dir/copy" && cp -a "$dir/$2" "$dir/copy"
+  # A bind mount shows the files as after a reboot, without the namespaces that are mounted on some.
+  mount --mkdir --bind "$dir/$2" "$dir/disk"
+  rm -rf "$dir/copy" && cp -a "$dir/disk" "$dir/copy"
+  umount "$dir/disk"
   (cd "$dir/copy" && rm -rf swarm.sock swarmd.pid swarmd.log && find . \( -name LOG -o -name LOG.old -o -type s \) -delete)
   tar c -C "$dir/copy" --sort=name --owner=0 --group=0 --numeric-owner --mtime=@0 . | gzip -9n >"$out/$1.tar.gz"
   (cd "$build" && node --import=tsx test/golden/read-state.ts "$dir/copy") | jq . >"$out/$1.json"

@@ -8,29 +8,47 @@ import { pipeline } from "node:stream/promises";
 import { createGunzip } from "node:zlib";
 import tar, { type Headers } from "tar-stream";
 
-/** The release whose state all later versions must open. */
-const RELEASED = join(import.meta.dirname, "8e86ee4");
-const SUFFIX = ".tar.gz";
+/** The releases whose state all later versions must open. Each has a folder here; see make.sh. */
+export const RELEASES = ["0.1.0", "0.2.0"] as const;
 
-/** Names of the state directories written by the release; see make.sh. */
-export function goldenStates(): readonly string[] {
-  const names = readdirSync(RELEASED).filter((name) => name.endsWith(SUFFIX));
-  return names.map((name) => name.slice(0, -SUFFIX.length));
+export type Release = (typeof RELEASES)[number];
+
+const STATE_SUFFIX = ".tar.gz";
+const BACKUP_SUFFIX = ".backup";
+
+/** Path of a file of `release`. */
+export function goldenFile(name: string, release: Release): string {
+  return join(import.meta.dirname, release, name);
 }
 
-/** The content of the state `name` as the release itself read it. */
-export async function factsOf(name: string): Promise<object> {
-  return JSON.parse(await readFile(join(RELEASED, `${name}.json`), "utf8")) as object;
+function namesOf(release: Release, suffix: string): readonly string[] {
+  const names = readdirSync(goldenFile(".", release)).filter((name) => name.endsWith(suffix));
+  return names.map((name) => name.slice(0, -suffix.length));
+}
+
+/** Names of the state directories that `release` has written. */
+export function goldenStates(release: Release): readonly string[] {
+  return namesOf(release, STATE_SUFFIX);
+}
+
+/** Names of the backups that `release` has written, without `.backup`. */
+export function goldenBackups(release: Release): readonly string[] {
+  return namesOf(release, BACKUP_SUFFIX);
+}
+
+/** The content of the state or backup `name` as the release itself read it. */
+export async function factsOf(name: string, release: Release): Promise<object> {
+  return JSON.parse(await readFile(goldenFile(`${name}.json`, release), "utf8")) as object;
 }
 
 /** Unpacks the state `name` into a new directory, which the caller removes. */
-export async function unpackGolden(name: string): Promise<string> {
+export async function unpackGolden(name: string, release: Release = "0.1.0"): Promise<string> {
   const directory = await mkdtemp(join(tmpdir(), "skep-golden-"));
   const files = tar.extract();
   files.on("entry", (header, stream, next) => {
     unpack(join(directory, header.name), header, stream).then(() => next(), next);
   });
-  await pipeline(createReadStream(join(RELEASED, name + SUFFIX)), createGunzip(), files);
+  await pipeline(createReadStream(goldenFile(name + STATE_SUFFIX, release)), createGunzip(), files);
   return directory;
 }
 

@@ -1,24 +1,33 @@
 /**
- * Reads everything in a state directory with the code of the checkout that contains this file: make.sh runs a copy
+ * Reads everything in a state directory or a backup with the code of the checkout that contains this file: make.sh runs a copy
  * in the release's checkout. Run as a program it prints the result as JSON.
  */
 import { X509Certificate } from "node:crypto";
-import { existsSync } from "node:fs";
+import { createReadStream, existsSync } from "node:fs";
 import { readdir, readFile } from "node:fs/promises";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { KeyStore } from "../../ca/key-store.ts";
+import { parseUnlockKey } from "../../lib/unlock-key.ts";
 import { systemClock } from "../../lib/clock.ts";
 import { openLog } from "../../lib/log.ts";
 import { systemRandom } from "../../lib/random.ts";
+import { unsealed } from "../../lib/sealed-stream.ts";
+import { decodeBackup } from "../../manager/backup/backup-file.ts";
+import { ChangeRecord } from "../../manager/changes/change-record.ts";
 import { KINDS } from "../../manager/store/schema.ts";
 import { Store } from "../../manager/store/store.ts";
+import type { StoreView } from "../../manager/store/tables.ts";
 import { StateDir } from "../../node/state-dir.ts";
+import { make } from "../../proto/codec.ts";
 import { openStateDirectory } from "../../raft/shell/offline/state-directory.ts";
 import { LevelLogStore } from "../../raft/shell/log/level-log-store.ts";
 import { FileSnapshotStore } from "../../raft/shell/snapshots/file-snapshot-store.ts";
 import { openTaskStore } from "../../worker/agent/task-store.ts";
+import { MapsFile } from "../../worker/network/maps-file.ts";
 import { readRecord } from "../../worker/runtime/process/process-record.ts";
+
+const log = openLog({ level: "warn" });
 
 /** Bytes as base64, everything else as in JSON. */
 function plain(value: unknown): unknown {
@@ -31,58 +40,96 @@ function plain(value: unknown): unknown {
 /** The store as a manager has it after its start: the last snapshot with the committed entries after it. */
 export async function readStore(directory: string, kek: Uint8Array | null): Promise<Store> {
   const { cipher } = openStateDirectory(directory, kek);
-  const log = await LevelLogStore.open({ directory, cipher });
+  const entries = await LevelLogStore.open({ directory, cipher });
   try {
     const store = new Store({ clock: systemClock, random: systemRandom });
-    const { index, term } = log.snapshot;
+    const { index, term } = entries.snapshot;
     const snapshots = await FileSnapshotStore.open(join(directory, "snapshots"), cipher);
     if (index > 0) await store.restore(index, snapshots.read({ index, term }, 0));
-    for (let next = index + 1; next <= log.hardState.commit; next++) {
-      const [entry] = (await log.read(next, next + 1, 1)) ?? [];
+    for (let next = index + 1; next <= entries.hardState.commit; next++) {
+      const [entry] = (await entries.read(next, next + 1, 1)) ?? [];
       if (!entry) throw new Error(`entry ${next} is missing`);
       store.apply([{ ...entry, data: entry.type === "normal" ? entry.data : new Uint8Array() }]);
     }
     return store;
   } finally {
-    await log.close();
+    await entries.close();
   }
 }
 
-async function readManager(directory: string, keyFile: string): Promise<object> {
-  const kek = existsSync(keyFile)
-    ? Buffer.from((await readFile(keyFile, "utf8")).trim().slice("SWMKEY-1-".length), "base64")
-    : null;
+function objectsOf(view: StoreView): object {
+  return Object.fromEntries(KINDS.map((kind) => [kind, [...view[kind].all()]]));
+}
+
+async function readManager(directory: string, kek: Uint8Array | null): Promise<object> {
   const { identity } = openStateDirectory(directory, kek);
   const { view, version } = await readStore(directory, kek);
-  const objects = KINDS.map((kind) => [kind, [...view[kind].all()]] as const);
-  return { identity, version, objects: Object.fromEntries(objects) };
+  return { identity, version, objects: objectsOf(view) };
+}
+
+/** The record of changes, and the proof that its lines are linked; null if there is none. */
+async function readChanges(directory: string): Promise<object | null> {
+  if (!existsSync(directory)) return null;
+  const record = await ChangeRecord.open({ directory }, { clock: systemClock, log });
+  try {
+    return {
+      list: await record.list(make("ListChangesRequest", {})),
+      proof: await record.verify(),
+    };
+  } finally {
+    await record.close();
+  }
 }
 
 /** The node's saved membership, and its certificate as of the day when it was issued. */
-async function readMembership(directory: string): Promise<object> {
+async function readMembership(directory: string, unlockKey: Uint8Array | null): Promise<object> {
   const state = await StateDir.open(directory);
   const saved = await state.load();
   await state.close();
   const certificate = await readFile(join(directory, "certificates/swarm-node.crt"));
   const issued = Date.parse(new X509Certificate(certificate).validFrom);
-  const keys = new KeyStore({ stateDirectory: directory }, { clock: { now: () => issued } });
+  const keys = new KeyStore(
+    { stateDirectory: directory, unlockKey },
+    { clock: { now: () => issued } },
+  );
   return { saved, material: await keys.load() };
 }
 
 /** The content of the state directory `directory` in plain values. Opening a state changes files: pass a copy. */
 export async function readState(directory: string): Promise<object> {
-  const membership = await readMembership(directory);
+  const keyFile = join(directory, "unlock-key");
+  const unlockKey = existsSync(keyFile)
+    ? (parseUnlockKey((await readFile(keyFile, "utf8")).trim()) ?? null)
+    : null;
+  const membership = await readMembership(directory, unlockKey);
   const raft = join(directory, "raft");
-  const manager = existsSync(raft) ? await readManager(raft, join(directory, "unlock-key")) : null;
-  const tasks = await openTaskStore(join(directory, "worker/tasks"), openLog({ level: "warn" }));
+  const manager = existsSync(raft) ? await readManager(raft, unlockKey) : null;
+  const tasks = await openTaskStore(join(directory, "worker/tasks"), log);
   const { assigned } = await tasks.load();
   await tasks.close();
   const records = join(directory, "runtime/processes/records");
   const names = existsSync(records) ? (await readdir(records)).toSorted() : [];
   const processes = names.map((name) => readRecord(join(records, name)));
-  return plain({ membership, manager, tasks: assigned, processes }) as object;
+  const changes = await readChanges(join(directory, "changes"));
+  const networks = (await new MapsFile(join(directory, "worker/networks"), log).load()) ?? null;
+  return plain({ membership, manager, tasks: assigned, processes, changes, networks }) as object;
 }
 
-const [, program = "", directory = ""] = process.argv;
+/** The content of a backup in plain values. The passphrase of an encrypted one is in the file `passphrase` beside it. */
+export async function readBackup(file: string): Promise<object> {
+  const passphrase = async (): Promise<string> =>
+    (await readFile(join(dirname(file), "passphrase"), "utf8")).trim();
+  const chunks = await unsealed(createReadStream(file), passphrase, { mustBeSealed: false });
+  const { origin, tables } = await decodeBackup(chunks, systemClock);
+  return plain({
+    origin,
+    changeHash: tables.changeHash,
+    objects: objectsOf(tables.view),
+  }) as object;
+}
+
+const [, program = "", path = ""] = process.argv;
 if (import.meta.url === pathToFileURL(program).href)
-  process.stdout.write(JSON.stringify(await readState(directory)));
+  process.stdout.write(
+    JSON.stringify(await (path.endsWith(".backup") ? readBackup : readState)(path)),
+  );

@@ -1,7 +1,15 @@
 import assert from "node:assert/strict";
-import { rm } from "node:fs/promises";
-import { factsOf, goldenStates, unpackGolden } from "./open-golden.ts";
-import { readState } from "./read-state.ts";
+import { readFile, rm } from "node:fs/promises";
+import { join } from "node:path";
+import {
+  factsOf,
+  goldenBackups,
+  goldenFile,
+  goldenStates,
+  RELEASES,
+  unpackGolden,
+} from "./open-golden.ts";
+import { readBackup, readState } from "./read-state.ts";
 
 type Facts = Readonly<Record<string, unknown>>;
 
@@ -27,14 +35,40 @@ function differences(found: unknown, fact: unknown, path = ""): readonly string[
   return [...added, ...old];
 }
 
-describe("state that the release 8e86ee4 has written", () => {
-  for (const name of goldenStates())
-    it(`opens whole: ${name}`, async () => {
-      const directory = await unpackGolden(name);
-      try {
-        assert.deepEqual(differences(await readState(directory), await factsOf(name)), []);
-      } finally {
-        await rm(directory, { recursive: true });
-      }
-    });
+for (const release of RELEASES)
+  describe(`what the release ${release} has written`, () => {
+    for (const name of goldenStates(release))
+      it(`opens whole: ${name}`, async () => {
+        const directory = await unpackGolden(name, release);
+        try {
+          assert.deepEqual(
+            differences(await readState(directory), await factsOf(name, release)),
+            [],
+          );
+        } finally {
+          await rm(directory, { recursive: true });
+        }
+      });
+
+    for (const name of goldenBackups(release))
+      it(`opens whole: ${name}.backup`, async () => {
+        const found = await readBackup(goldenFile(`${name}.backup`, release));
+        assert.deepEqual(differences(found, await factsOf(name, release)), []);
+      });
+  });
+
+describe("the golden files of 0.2.0", () => {
+  it("have what 0.1.0 did not store", async () => {
+    assert.deepEqual(goldenBackups("0.2.0").toSorted(), ["encrypted", "plain"]);
+    const { changes, networks } = (await factsOf("manager-killed", "0.2.0")) as Facts;
+    assert.match(JSON.stringify(changes), /"kind":"join-token".*"broken":""/);
+    assert.match(JSON.stringify(networks), /10\.21\.0\.0\/24/);
+    const directory = await unpackGolden("manager-locked", "0.2.0");
+    try {
+      const key = await readFile(join(directory, "certificates/swarm-node.key"), "utf8");
+      assert.match(key, /^skep .* 2\n/);
+    } finally {
+      await rm(directory, { recursive: true });
+    }
+  });
 });

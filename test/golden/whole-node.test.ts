@@ -1,81 +1,124 @@
 import assert from "node:assert/strict";
-import { readFile, rm, writeFile } from "node:fs/promises";
+import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
 import { join } from "node:path";
 import Docker from "dockerode";
-import { createCsr } from "../../ca/csr.ts";
-import { KeyStore } from "../../ca/key-store.ts";
-import { openIssuer, signLeaf } from "../../ca/leaf.ts";
-import { systemClock } from "../../lib/clock.ts";
-import { silentLog } from "../../lib/log.ts";
-import { systemRandom } from "../../lib/random.ts";
+import { systemClock, type Clock } from "../../lib/clock.ts";
 import type { SavedMembership } from "../../node/state-dir.ts";
-import type { Cluster, Task } from "../../proto/generated.ts";
-import { openLocalSwarmd } from "../fakes/local-swarmd.ts";
+import type { Swarmd } from "../../node/swarmd.ts";
+import type { Config, Secret, Service, Task } from "../../proto/generated.ts";
+import { runSwarm } from "../cli/harness.ts";
 import { eventually } from "../fakes/eventually.ts";
-import { factsOf, unpackGolden } from "./open-golden.ts";
-import { OWN_ADDRESS } from "../fakes/loopback.ts";
+import { openLocalSwarmd } from "../fakes/local-swarmd.ts";
+import { OWN_ADDRESS, OWN_ADDRESS_FLAGS } from "../fakes/loopback.ts";
+import { factsOf, goldenBackups, goldenFile, RELEASES, unpackGolden } from "./open-golden.ts";
 
-const HOUR_MS = 3_600_000;
-const modules = { clock: systemClock, random: systemRandom, log: silentLog, version: "test" };
-
-interface Facts {
-  readonly manager: {
-    readonly objects: { readonly cluster: readonly [Cluster]; readonly task: readonly Task[] };
-  };
+interface Objects {
+  readonly service: readonly Service[];
+  readonly config: readonly Config[];
+  readonly secret: readonly Secret[];
+  readonly task: readonly Task[];
 }
 
-/** Makes the state of the manager in `directory` look recent: it gets a current certificate and free ports. */
-async function refresh(directory: string, { manager }: Facts): Promise<void> {
+const MINUTE_MS = 60_000;
+
+/** A clock that starts a minute after `objects` were written, when no certificate had expired. */
+function clockAfter({ task }: Objects): Clock {
+  const times = task.map(({ meta }) => meta?.updatedAtMs ?? 0);
+  const offset = Math.max(...times) + MINUTE_MS - systemClock.now();
+  return { ...systemClock, now: () => systemClock.now() + offset };
+}
+
+/** Gives the manager in `directory` this process's address and free ports. */
+async function move(directory: string): Promise<void> {
   const file = join(directory, "node.json");
   const saved = JSON.parse(await readFile(file, "utf8")) as SavedMembership;
   const address = { host: OWN_ADDRESS, port: 0 };
-  const moved = { ...saved, listen: address, advertise: address, raftPort: 0 };
-  await writeFile(file, JSON.stringify(moved));
-  const [{ rootCa }] = manager.objects.cluster;
-  assert.ok(rootCa);
-  const root = { certificate: rootCa.caCert, key: rootCa.caKey, intermediates: "" };
-  const { key, csr } = await createCsr();
-  const { nodeId, clusterId } = saved;
-  const subject = { nodeId, clusterId, role: "manager" } as const;
-  const certificate = await signLeaf(csr, subject, await openIssuer(root), HOUR_MS, modules);
-  const keys = new KeyStore({ stateDirectory: directory }, modules);
-  await keys.save({ roots: rootCa.caCert, certificate, key });
+  const moved = { listen: address, advertise: address, dataPathAddr: OWN_ADDRESS, raftPort: 0 };
+  await writeFile(file, JSON.stringify({ ...saved, ...moved }));
 }
 
-describe("a manager of the release 8e86ee4", () => {
-  let directory: string;
-  let facts: Facts;
-  beforeEach(async () => {
-    directory = await unpackGolden("manager-killed");
-    facts = (await factsOf("manager-killed")) as Facts;
-    await refresh(directory, facts);
-  });
-  afterEach(() => rm(directory, { recursive: true }));
+/** Asserts that the API lists the services, configs and secrets of `objects`, and no others. */
+async function assertServed(docker: Docker, { service, config, secret }: Objects): Promise<void> {
+  const stored = [...service, ...config, ...secret];
+  const served = [
+    ...(await docker.listServices()),
+    ...(await docker.listConfigs()),
+    ...(await docker.listSecrets()),
+  ];
+  assert.deepEqual(
+    new Map(served.map(({ ID, Spec }) => [ID, Spec?.Name])),
+    new Map(stored.map(({ id, spec }) => [id, spec?.annotations?.name])),
+  );
+}
 
-  it("goes on under this version, with everything it had, and knows its tasks", async () => {
-    const socketPath = join(directory, "swarm.sock");
-    const swarmd = await openLocalSwarmd(directory, { hostname: "manager" }, modules);
-    const docker = new Docker({ socketPath });
+for (const release of RELEASES)
+  describe(`a swarm of the release ${release}`, () => {
     const { signal } = new AbortController();
-    try {
+    let directory: string;
+    let swarmd: Swarmd;
+    let docker: Docker;
+
+    async function open(objects: Objects): Promise<void> {
+      const clock = clockAfter(objects);
+      swarmd = await openLocalSwarmd(directory, { hostname: "manager" }, { clock });
+      docker = new Docker({ socketPath: join(directory, "swarm.sock") });
       await swarmd.node.resume(signal);
-      await eventually("it leads", () => swarmd.node.member?.manager?.isLeading);
-      const services = await docker.listServices();
-      const names = ["import", "nightly", "probe", "site", "sweep", "web"];
-      assert.deepEqual(new Set(services.map(({ Spec }) => Spec?.Name)), new Set(names));
-      const configs = await docker.listConfigs();
-      const stored = new Set(["site.conf", "last"]);
-      assert.deepEqual(new Set(configs.map(({ Spec }) => Spec?.Name)), stored);
-      const { nodeId } = swarmd.node.localState();
-      const ids = new Set(facts.manager.objects.task.map(({ id }) => id));
-      await eventually("it sees that its tasks have ended with their machine", async () => {
-        const tasks = await docker.listTasks({ filters: JSON.stringify({ service: ["probe"] }) });
-        const [old] = tasks.filter(({ ID, NodeID }) => NodeID === nodeId && ids.has(ID));
-        return old?.Status?.State === "failed";
-      });
-    } finally {
-      await swarmd.node.leave(true, signal);
-      await swarmd.stop();
     }
+
+    /** The states of the tasks that the global service has on this node, by id. */
+    async function probes(): Promise<ReadonlyMap<string | undefined, string | undefined>> {
+      const filters = { service: ["probe"], node: [swarmd.node.localState().nodeId] };
+      const tasks = await docker.listTasks({ filters: JSON.stringify(filters) });
+      return new Map(tasks.map(({ ID, Status }) => [ID, Status?.State]));
+    }
+
+    afterEach(async () => {
+      try {
+        await swarmd.node.leave(true, signal);
+      } finally {
+        await swarmd.stop();
+        await rm(directory, { recursive: true });
+      }
+    });
+
+    it("continues from its manager's state, with everything it had, and knows its tasks", async () => {
+      const facts = await factsOf("manager-killed", release);
+      const { objects } = (facts as { readonly manager: { readonly objects: Objects } }).manager;
+      directory = await unpackGolden("manager-killed", release);
+      await move(directory);
+      await open(objects);
+      await eventually("it leads", () => swarmd.node.member?.manager?.isLeading);
+      // The last write was acknowledged, but the release may have been killed before it recorded the commit.
+      const last = (await docker.getConfig("last").inspect()).ID;
+      await docker.getConfig(last).remove();
+      await assertServed(docker, { ...objects, config: objects.config.filter(({ id }) => id !== last) });
+      await eventually("it sees that its tasks have ended with their machine", async () => {
+        const states = await probes();
+        return objects.task.some(({ id }) => states.get(id) === "failed");
+      });
+    });
+
+    for (const name of goldenBackups(release))
+      it(`is restored from ${name}.backup, and runs its tasks`, async () => {
+        const { objects } = (await factsOf(name, release)) as { readonly objects: Objects };
+        directory = await mkdtemp(join(tmpdir(), "skep-golden-"));
+        await open(objects);
+        const files = {
+          backup: await readFile(goldenFile(`${name}.backup`, release)),
+          passphrase: await readFile(goldenFile("passphrase", release)),
+        };
+        const flags = name === "encrypted" ? ["--passphrase-file", "passphrase"] : [];
+        const { status, err } = await runSwarm(
+          ["restore", ...OWN_ADDRESS_FLAGS, ...flags, "backup"],
+          undefined,
+          { files, socket: join(directory, "swarm.sock") },
+        );
+        assert.equal(status, 0, err);
+        await assertServed(docker, objects);
+        await eventually("the task of the backup runs again", async () => {
+          const states = await probes();
+          return objects.task.some(({ id }) => states.get(id) === "running");
+        });
+      });
   });
-});
