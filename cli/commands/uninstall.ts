@@ -5,7 +5,12 @@ import { SwarmError } from "../../lib/errors.ts";
 import type { SwarmCommand } from "../command.ts";
 import type { Context } from "../context.ts";
 import { boolFlag } from "../flags/option.ts";
-import { uninstallFrom, type MachineModules, type MachineOptions } from "../install/machine.ts";
+import {
+  removeBundle,
+  uninstallFrom,
+  type MachineModules,
+  type MachineOptions,
+} from "../install/machine.ts";
 import { machineOf, modulesOf, type MachineFlags } from "../install/running.ts";
 import { addMachineFlags } from "./install.ts";
 
@@ -35,6 +40,7 @@ export function addUninstall(command: SwarmCommand, context: Context): void {
       await leaveState(purge, options, modules);
       if (isMember && !purge) modules.print(STILL_A_MEMBER);
       if (!isMember && !options.isDryRun) removeSocketDirectory(options.root);
+      await removeBundle(options, modules);
       if (options.isDryRun) context.out.write("\nNothing was changed.\n");
     });
 }

@@ -115,17 +115,21 @@ export async function uninstallFrom(
   const gone = steps.filter(({ action }) => action !== "keep");
   if (gone.length > 0 && !options.isDryRun) await made.remove(gone);
   if (removesUnit) await run(["systemctl", "daemon-reload"]);
-  await removeBundle(made.hashAt(UNIT_FILE) !== undefined && !removesUnit, options, modules);
 }
 
-/** Removes the copy of a bundle, unless a unit stays that may start it. */
-async function removeBundle(
-  keepsUnit: boolean,
+/**
+ * Removes the copy of a bundle, unless a unit of the operator stays that may start it. Call it last: this program may
+ * be in that copy, and cannot load further modules then.
+ */
+export async function removeBundle(
   options: MachineOptions,
   modules: MachineModules,
 ): Promise<void> {
   const bundle = join(options.root, LOCAL_BUNDLE);
   if (!isBundle(bundle)) return;
+  const made = MadeFiles.read(options.root);
+  const unit = made.hashAt(UNIT_FILE);
+  const keepsUnit = unit !== undefined && !made.files[UNIT_FILE]?.includes(unit);
   const step: FileStep = keepsUnit
     ? {
         path: LOCAL_BUNDLE,

@@ -1,0 +1,276 @@
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import fs from "node:fs";
+import os from "node:os";
+import path from "node:path";
+import { eventually } from "../fakes/eventually.ts";
+import type { Machine } from "../lab/machine.ts";
+import { HOOK_LIMIT_MS, useSite } from "../lab/site.ts";
+import { run, type Run } from "../system/swarm-process.ts";
+
+const ROOT = path.join(import.meta.dirname, "..", "..");
+const { version: VERSION } = JSON.parse(
+  fs.readFileSync(path.join(ROOT, "package.json"), "utf8"),
+) as { readonly version: string };
+/** The version that the packages get for an upgrade. */
+const NEXT = "99.0.0";
+const DEB = `skep_${VERSION}_${process.arch === "x64" ? "amd64" : process.arch}.deb`;
+const UNPACKED = `skep-${VERSION}-linux-${process.arch}`;
+const TARBALL = `${UNPACKED}.tar.gz`;
+const STATE = "/var/lib/skep";
+
+const SET_NEXT = `sed -i 's/^  "version": .*/  "version": "${NEXT}",/'`;
+
+/** The shell commands for one kind of package. */
+interface Kind {
+  readonly name: string;
+  /** Where it puts its files. */
+  readonly home: string;
+  readonly install: string;
+  /** Installs the same package with the version {@link NEXT}. */
+  readonly upgrade: string;
+  readonly remove: string;
+  readonly purge: string;
+}
+
+const DEB_KIND: Kind = {
+  name: "deb",
+  home: "/usr/lib/skep",
+  install: `apt install -y ./${DEB}`,
+  upgrade: `
+    dpkg-deb --raw-extract ${DEB} /tmp/next && ${SET_NEXT} /tmp/next/usr/lib/skep/package.json &&
+    sed -i 's/^Version: .*/Version: ${NEXT}/' /tmp/next/DEBIAN/control &&
+    dpkg-deb -Znone --build /tmp/next /tmp/next.deb && rm -r /tmp/next &&
+    dpkg -i /tmp/next.deb && rm /tmp/next.deb`,
+  remove: "apt remove -y skep",
+  purge: "apt purge -y skep",
+};
+
+const TAR_KIND: Kind = {
+  name: "tar",
+  home: "/usr/local/lib/skep",
+  install: `umask 077 && tar -xf ${TARBALL} --no-same-permissions && ${UNPACKED}/bin/swarm install && rm -r ${UNPACKED}`,
+  upgrade: `tar -xf ${TARBALL} && ${SET_NEXT} ${UNPACKED}/package.json && ${UNPACKED}/bin/swarm install && rm -r ${UNPACKED}`,
+  remove: "swarm uninstall",
+  purge: "swarm uninstall --purge",
+};
+
+function npmRunPackage(...args: readonly string[]): Promise<Run> {
+  return run("npm", ["--prefix", ROOT, "run", "--silent", "package", "--", ...args]);
+}
+
+/** All paths where an installation could leave something, without those of Docker Engine and the boot. */
+async function pathsOn(machine: Machine): Promise<ReadonlySet<string>> {
+  const places = "/etc /usr /opt /dev/shm /run/swar[m] /var/lib/ske[p]";
+  return new Set((await machine.run(`shopt -s nullglob; find ${places}`)).split("\n"));
+}
+
+/** Creates a swarm of one node with a container and a process, each with a secret. */
+async function startTasks(machine: Machine): Promise<void> {
+  await machine.run(`set -e
+    mkdir -p /tmp/image/bin && cp /usr/bin/busybox /tmp/image/bin
+    tar -C /tmp/image -c . | docker import - busybox
+    swarm init --advertise-addr ${machine.address}
+    printf hunter2 | swarm secret create password -
+    create="swarm service create -q --secret password --stop-grace-period 1s"
+    $create --name container --no-resolve-image "$(docker images -q --no-trunc busybox)" busybox sleep 7001
+    $create --name process --runtime process -- sleep 7002`);
+}
+
+/** The process ids of the programs of {@link startTasks}. */
+async function programsOn(machine: Machine): Promise<readonly string[]> {
+  const { out } = await machine.try("pgrep -xf '(busybox )?sleep 700[12]'");
+  return out.split("\n").filter(Boolean);
+}
+
+/** The ids of the node and its two tasks, once it has registered and reported them as running. */
+async function swarmOn(machine: Machine): Promise<string> {
+  await eventually("the node has registered", async () => {
+    const log = "journalctl _SYSTEMD_INVOCATION_ID=$(systemctl show -P InvocationID swarmd)";
+    return (await machine.run(log)).includes("registered with the leader");
+  });
+  const format = "--format '{{.ID}} {{.CurrentState}}'";
+  const tasks = await machine.run(
+    `swarm service ps ${format} container process | cut -d' ' -f1,2 | sort`,
+  );
+  assert.match(tasks, /^\w+ Running\n\w+ Running$/);
+  return `${await machine.run("swarm node ls -q")}\n${tasks}`;
+}
+
+/** The program that the unit runs now. */
+function runtimeOn(machine: Machine): Promise<string> {
+  return machine.run("readlink /proc/$(systemctl show -P MainPID swarmd)/exe");
+}
+
+describe("npm run package", () => {
+  it("refuses a runtime that needs other libraries, and names the option", async () => {
+    // As Debian's Node.js needs libnode, its bash needs libtinfo.
+    const { code, err } = await npmRunPackage("--node", "/bin/bash");
+    assert.equal(code, 1);
+    assert.match(err, /^\/bin\/bash is not self-contained: it needs lib.*--node PATH\n$/);
+  });
+
+  it("refuses a runtime without its licence, and one that does not exist", async () => {
+    const dir = fs.mkdtempSync(path.join(os.tmpdir(), "skep-runtime-"));
+    try {
+      const node = path.join(dir, "bin", "node");
+      assert.match((await npmRunPackage("--node", node)).err, /does not exist/);
+      fs.cpSync("/bin/true", node);
+      assert.match((await npmRunPackage("--node", node)).err, /has no licence of Node\.js/);
+    } finally {
+      fs.rmSync(dir, { recursive: true });
+    }
+  });
+});
+
+describe("the packages for servers", function () {
+  this.timeout(HOOK_LIMIT_MS);
+  const site = useSite();
+  let out: string;
+
+  before(async () => {
+    out = path.join(site().dir, "packages");
+    const { code, err } = await npmRunPackage("--out", out);
+    assert.equal(code, 0, err);
+  });
+
+  async function boot(name: string): Promise<Machine> {
+    const machine = await site().boot(name);
+    await machine.copy([DEB, TARBALL].map((file) => path.join(out, file)));
+    return machine;
+  }
+
+  it("contain the production dependencies of package-lock.json, and the licence of Node.js", () => {
+    assert.deepEqual(fs.readdirSync(out).toSorted(), [TARBALL, DEB]);
+    execFileSync("tar", ["-xf", path.join(out, TARBALL), "-C", site().dir]);
+    const bundle = path.join(site().dir, UNPACKED);
+    const read = <T>(...file: string[]): T =>
+      JSON.parse(fs.readFileSync(path.join(...file), "utf8")) as T;
+    type Locked = Readonly<Record<string, { version: string; dev?: boolean }>>;
+    const { packages } = read<{ packages: Locked }>(ROOT, "package-lock.json");
+    const wanted = Object.entries(packages).filter(([, { dev }]) => !dev);
+    const found = Object.keys(packages).filter((name) => fs.existsSync(path.join(bundle, name)));
+    assert.deepEqual(
+      found.map((name) => [name, read<Locked[string]>(bundle, name, "package.json").version]),
+      wanted.map(([name, { version }]) => [name, version]),
+    );
+    const licence = fs.readFileSync(path.join(bundle, "runtime/LICENSE"), "utf8");
+    assert.match(licence, /^Node\.js is licensed/);
+  });
+
+  // Each test continues where the one before it has ended.
+  for (const kind of [DEB_KIND, TAR_KIND])
+    describe(`${kind.name}, on a machine without Node.js`, () => {
+      let machine: Machine;
+      let pristine: ReadonlySet<string>;
+      let swarm: string;
+      let programs: readonly string[];
+
+      /** Paths that were added or removed since the boot. */
+      async function changedPaths(): Promise<readonly string[]> {
+        const now = await pathsOn(machine);
+        return [...now, ...pristine].filter((file) => !now.has(file) || !pristine.has(file));
+      }
+
+      before(async () => {
+        machine = await boot(kind.name);
+        await machine.run("rm -f /usr/bin/node /usr/bin/nodejs");
+        pristine = await pathsOn(machine);
+      });
+
+      it("gives a swarmd that answers and starts at boot", async () => {
+        await machine.run(kind.install);
+        assert.match(await machine.run("swarm version"), /Server/);
+        assert.equal(await runtimeOn(machine), `${kind.home}/runtime/node`);
+        assert.equal(await machine.run("systemctl is-enabled swarmd"), "enabled");
+        const asNobody = "setpriv --reuid nobody --regid nogroup --clear-groups";
+        assert.ok((await machine.run(`${asNobody} swarm --version`)).includes(VERSION));
+        assert.equal(await machine.run(`find ${kind.home} ! -user root -o -perm /022`), "");
+      });
+
+      it("runs tasks, and puts no Node.js on their PATH or the user's", async () => {
+        await startTasks(machine);
+        swarm = await swarmOn(machine);
+        programs = await programsOn(machine);
+        assert.equal(programs.length, 2);
+        const ofTask = await machine.run(
+          `tr '\\0' '\\n' </proc/${programs[1]}/environ | grep ^PATH=`,
+        );
+        for (const setting of ["", ofTask])
+          assert.equal(await machine.run(`${setting} command -v node || echo none`), "none");
+      });
+
+      it("is upgraded with the same state and tasks", async () => {
+        await machine.run(kind.upgrade);
+        const served = "curl -sS --unix-socket /run/swarm/swarm.sock http://swarm/version";
+        assert.ok((await machine.run(served)).includes(NEXT));
+        assert.equal(await runtimeOn(machine), `${kind.home}/runtime/node`);
+        assert.equal(await swarmOn(machine), swarm);
+        assert.deepEqual(await programsOn(machine), programs);
+      });
+
+      it("leaves a unit stopped and disabled in an upgrade", async () => {
+        await machine.run(`systemctl disable --now swarmd && ${kind.upgrade}`);
+        const states = await machine.try("systemctl is-active swarmd; systemctl is-enabled swarmd");
+        assert.equal(states.out, "inactive\ndisabled\n");
+        await machine.run("systemctl enable --now swarmd");
+      });
+
+      it("keeps the state and tasks of a member when it is removed, for a new installation", async () => {
+        assert.match(await machine.run(kind.remove), /still in its swarm.*swarm leave/);
+        assert.equal((await machine.try("systemctl is-active swarmd")).out, "inactive\n");
+        const ofTasks = /^\/(?:var\/lib\/skep|run\/swarm|dev\/shm\/)/;
+        assert.deepEqual(
+          (await changedPaths()).filter((file) => !ofTasks.test(file)),
+          [],
+        );
+        if (kind === DEB_KIND)
+          assert.match(await machine.run(kind.purge), /skep stays: this node is still in a swarm/);
+        await machine.run(kind.install);
+        assert.equal(await swarmOn(machine), swarm);
+        assert.deepEqual(await programsOn(machine), programs);
+      });
+
+      it("leaves nothing behind after the node has left its swarm", async () => {
+        await machine.run(`swarm leave --force && ${kind.purge}`);
+        assert.deepEqual(await changedPaths(), []);
+        assert.deepEqual(await programsOn(machine), []);
+        assert.equal(
+          await machine.run("docker ps -aq; systemctl list-units -q --all 'swarmd*'"),
+          "",
+        );
+      });
+    });
+
+  describe("deb, on a machine that its operator has changed", () => {
+    it("stops a changed unit when it is removed, and purges no volume", async () => {
+      const machine = site().machine(DEB_KIND.name);
+      const data = `${STATE}/runtime/processes/volumes/db/data`;
+      await machine.run(`dpkg -i ${DEB} && echo '# mine' >>/etc/systemd/system/swarmd.service`);
+      await machine.run(`install -D /etc/hostname ${data}`);
+      assert.match(await machine.run("dpkg --purge skep"), /skep stays: it has volumes/);
+      const states = await machine.try("systemctl is-active swarmd; systemctl is-enabled swarmd");
+      assert.equal(states.out, "inactive\ndisabled\n");
+      assert.equal(await machine.run(`find ${STATE} -type f`), data);
+    });
+  });
+
+  for (const kind of [DEB_KIND, TAR_KIND])
+    it(`${kind.name} takes over the unit, state and tasks of an installation by npm`, async () => {
+      const machine = await boot(`npm-${kind.name}`);
+      // The machine reaches no npm registry. These are the files of `npm install --global`.
+      const npm = "/usr/local/lib/node_modules/skep";
+      await machine.run(`set -e
+        mkdir -p ${npm} && tar -xf ${TARBALL} -C ${npm} --strip-components=1 && rm -r ${npm}/{bin,runtime}
+        ln -s ${npm}/dist/cli/main.js /usr/local/bin/swarm && ln -s ${npm}/dist/node/main.js /usr/local/bin/swarmd
+        swarm install --upgrade`);
+      assert.equal(await runtimeOn(machine), "/usr/bin/node");
+      await startTasks(machine);
+      const before = [await swarmOn(machine), await programsOn(machine)];
+      assert.match(await machine.run(`(${kind.install}) 2>&1`), /npm uninstall --global skep/);
+      assert.equal(await runtimeOn(machine), `${kind.home}/runtime/node`);
+      await machine.run(`rm -r ${npm} /usr/local/bin/swarm /usr/local/bin/swarmd`);
+      await machine.run(kind.install);
+      assert.deepEqual([await swarmOn(machine), await programsOn(machine)], before);
+    });
+});
