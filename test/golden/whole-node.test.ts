@@ -92,7 +92,10 @@ for (const release of RELEASES)
       // The last write was acknowledged, but the release may have been killed before it recorded the commit.
       const last = (await docker.getConfig("last").inspect()).ID;
       await docker.getConfig(last).remove();
-      await assertServed(docker, { ...objects, config: objects.config.filter(({ id }) => id !== last) });
+      await assertServed(docker, {
+        ...objects,
+        config: objects.config.filter(({ id }) => id !== last),
+      });
       await eventually("it sees that its tasks have ended with their machine", async () => {
         const states = await probes();
         return objects.task.some(({ id }) => states.get(id) === "failed");

@@ -6,29 +6,40 @@ import { sleep, systemClock } from "../../lib/clock.ts";
 import { until, useCluster } from "../system/cluster.ts";
 import { THIS_BUILD, type Build, type SwarmProcess } from "../system/swarm-process.ts";
 
+interface Release {
+  readonly version: string;
+  readonly commit: string;
+  readonly flags: readonly string[];
+  /** What an upgraded manager says while others run this release: empty if it can store all that this version does. */
+  readonly warning: RegExp;
+}
+
+/** The releases from which a cluster may be upgraded. */
+const RELEASES: readonly Release[] = [
+  { version: "0.1.0", commit: "8e86ee4", flags: [], warning: /new features wait/ },
+  { version: "0.2.0", commit: "9c69cb05", flags: THIS_BUILD.flags, warning: /^$/ },
+];
+
 /** How often a cluster is upgraded and downgraded again. */
 const UPGRADES = Number(process.env["SKEP_UPGRADES"] ?? 1);
-/** The oldest version from which a cluster may be upgraded. */
-const FIRST_VERSION = "8e86ee4";
 const MANAGERS = ["m1", "m2", "m3"];
 const REPLICAS = 6;
 const ROUND_LIMIT_MS = 900_000;
-/** A node whose connection broke counts as lost after this time, and its tasks are replaced. */
-const MISSED_AFTER_MS = 3_000;
 /** Pause of each writer after a write. */
 const WRITE_PAUSE_MS = 10;
 const ROOT = path.join(import.meta.dirname, "..", "..");
 
-/** Builds the first version from the git history into `dir`, with the packages of this checkout. */
-function buildFirst(dir: string): Build {
+/** Builds a release from the git history into `dir`, with the dependencies of its own lock file. */
+function buildRelease({ commit, flags }: Release, dir: string): Build {
   fs.mkdirSync(dir);
   const options = { cwd: ROOT, maxBuffer: 1 << 28 };
   execFileSync("tar", ["x", "-C", dir], {
-    input: execFileSync("git", ["archive", FIRST_VERSION], options),
+    input: execFileSync("git", ["archive", commit], options),
   });
-  fs.symlinkSync(path.join(ROOT, "node_modules"), path.join(dir, "node_modules"));
-  execFileSync(process.execPath, ["--import=tsx", "scripts/build.ts"], { cwd: dir });
-  return { swarmd: path.join(dir, "dist", "node", "main.js"), flags: [] };
+  const install = ["ci", "--ignore-scripts", "--prefer-offline", "--no-audit"];
+  for (const args of [install, ["run", "build"]])
+    execFileSync("npm", args, { cwd: dir, stdio: "pipe" });
+  return { swarmd: path.join(dir, "dist", "node", "main.js"), flags };
 }
 
 /** Writes through one manager continuously, and records what was acknowledged. */
@@ -62,102 +73,105 @@ class Writer {
   }
 }
 
-describe(`${UPGRADES} rolling upgrades from ${FIRST_VERSION} under load, and back`, function () {
-  this.timeout(UPGRADES * ROUND_LIMIT_MS);
-  const builds = useCluster(0, 0);
-  let first: Build;
+for (const release of RELEASES)
+  describe(`${UPGRADES} rolling upgrades from ${release.version} under load, and back`, function () {
+    this.timeout(UPGRADES * ROUND_LIMIT_MS);
+    const builds = useCluster(0, 0);
+    let released: Build;
 
-  before(function () {
-    this.timeout(ROUND_LIMIT_MS);
-    first = buildFirst(path.join(builds.root, "first"));
-  });
-
-  for (let round = 1; round <= UPGRADES; round++)
-    describe(`round ${round}`, () => {
-      const cluster = useCluster(0, 0);
-      let writers: readonly Writer[] = [];
-      let programs: readonly number[] = [];
-
-      async function warnings(node: SwarmProcess): Promise<string> {
-        const { Swarm } = await node.get<{ Swarm: { Warnings?: string[] | null } }>("/info");
-        return (Swarm.Warnings ?? []).join("\n");
-      }
-
-      /** Replaces the running version on `node` by `build`; returns for how long the node was away. */
-      async function replace(node: SwarmProcess, build: Build): Promise<number> {
-        const from = systemClock.monotonic();
-        await node.stop("SIGTERM");
-        node.build = build;
-        node.start();
-        await until(`${node.name} has registered`, async () => node.registered || undefined);
-        const awayMs = systemClock.monotonic() - from;
-        await cluster.allReady(MANAGERS.length);
-        return awayMs;
-      }
-
-      /** Replaces the managers one by one, the leader last. */
-      async function replaceAll(
-        build: Build,
-        between: (replaced: SwarmProcess) => Promise<void>,
-      ): Promise<void> {
-        const leader = await cluster.leader();
-        let longestMs = 0;
-        for (const node of cluster.nodes.filter((one) => one !== leader)) {
-          longestMs = Math.max(longestMs, await replace(node, build));
-          await between(node);
-        }
-        longestMs = Math.max(longestMs, await replace(leader, build));
-        await cluster.running("web", REPLICAS);
-        const before = programs;
-        programs = await cluster.processCount(REPLICAS);
-        const isSame = programs.every((pid) => before.includes(pid));
-        const kept = isSame ? "no task was started again" : "tasks were started again";
-        process.stdout.write(`        away for ${longestMs.toFixed()} ms at most; ${kept}\n`);
-        // If the machine is too busy to start the node in time, the node counts as lost, and its tasks too.
-        if (longestMs < MISSED_AFTER_MS) assert.deepEqual(programs, before, "programs that run");
-      }
-
-      before(async () => {
-        for (const name of MANAGERS) {
-          const node = cluster.place(name);
-          node.build = first;
-          node.start();
-          await cluster.answering(node);
-        }
-        const [one, ...others] = cluster.nodes;
-        await cluster.init(one!);
-        for (const node of others) await cluster.join(node, "Manager");
-        await cluster.allReady(MANAGERS.length);
-        await cluster.create("web", { script: "exec sleep 100000", replicas: REPLICAS });
-        await cluster.running("web", REPLICAS);
-        programs = await cluster.processCount(REPLICAS);
-        writers = cluster.nodes.map((node) => new Writer(node));
-      });
-
-      after(() => Promise.all(writers.map((writer) => writer.stop())));
-
-      it("is upgraded, and says what it waits for", async () => {
-        await replaceAll(THIS_BUILD, async (node) => {
-          assert.match(await warnings(node), /new features wait/);
-        });
-        await until("nothing is waited for", async () => {
-          for (const node of cluster.nodes) assert.equal(await warnings(node), "");
-          return true;
-        });
-      });
-
-      it("is taken back", () => replaceAll(first, () => Promise.resolve()));
-
-      it("has lost no write", async () => {
-        await Promise.all(writers.map((writer) => writer.stop()));
-        const wanted = writers.flatMap(({ acknowledged }) => acknowledged);
-        process.stdout.write(`        ${wanted.length} writes\n`);
-        for (const node of cluster.nodes) {
-          const configs = await node.get<readonly { ID: string }[]>("/configs");
-          const there = new Set(configs.map(({ ID }) => ID));
-          const lost = wanted.filter((id) => !there.has(id));
-          assert.deepEqual(lost, [], `writes that ${node.name} lacks`);
-        }
-      });
+    before(function () {
+      this.timeout(ROUND_LIMIT_MS);
+      released = buildRelease(release, path.join(builds.root, release.version));
     });
-});
+
+    for (let round = 1; round <= UPGRADES; round++)
+      describe(`round ${round}`, () => {
+        // The releases cannot widen their timeouts, so this test needs a machine that does nothing else.
+        const cluster = useCluster(0, 0).withRealTimeouts();
+        let writers: readonly Writer[] = [];
+        let programs: readonly number[] = [];
+
+        async function warnings(node: SwarmProcess): Promise<string> {
+          const { Swarm } = await node.get<{ Swarm: { Warnings?: string[] | null } }>("/info");
+          return (Swarm.Warnings ?? []).join("\n");
+        }
+
+        /** Replaces the running version on `node` by `build`; returns for how long the node was away. */
+        async function replace(node: SwarmProcess, build: Build): Promise<number> {
+          const from = systemClock.monotonic();
+          await node.stop("SIGTERM");
+          node.build = build;
+          node.start();
+          await until(`${node.name} has registered`, async () => node.registered || undefined);
+          const awayMs = systemClock.monotonic() - from;
+          await cluster.allReady(MANAGERS.length);
+          return awayMs;
+        }
+
+        /** Replaces the managers one by one, the leader last. */
+        async function replaceAll(
+          build: Build,
+          between: (replaced: SwarmProcess) => Promise<void>,
+        ): Promise<void> {
+          const leader = await cluster.leader();
+          let longestMs = 0;
+          for (const node of cluster.nodes.filter((one) => one !== leader)) {
+            longestMs = Math.max(longestMs, await replace(node, build));
+            await between(node);
+          }
+          longestMs = Math.max(longestMs, await replace(leader, build));
+          await cluster.running("web", REPLICAS);
+          const before = programs;
+          programs = await cluster.processCount(REPLICAS);
+          assert.deepEqual(
+            programs,
+            before,
+            `tasks were started again; a node was away for ${longestMs.toFixed()} ms`,
+          );
+        }
+
+        before(async () => {
+          for (const name of MANAGERS) {
+            const node = cluster.place(name);
+            node.build = released;
+            node.start();
+            await cluster.answering(node);
+          }
+          const [one, ...others] = cluster.nodes;
+          await cluster.init(one!);
+          for (const node of others) await cluster.join(node, "Manager");
+          await cluster.allReady(MANAGERS.length);
+          await cluster.create("web", { script: "exec sleep 100000", replicas: REPLICAS });
+          await cluster.running("web", REPLICAS);
+          programs = await cluster.processCount(REPLICAS);
+          writers = cluster.nodes.map((node) => new Writer(node));
+        });
+
+        after(() => Promise.all(writers.map((writer) => writer.stop())));
+
+        it("is upgraded without restarting a task, and says what it waits for", async () => {
+          await replaceAll(THIS_BUILD, async (node) => {
+            assert.match(await warnings(node), release.warning);
+          });
+          await until("nothing is waited for", async () => {
+            for (const node of cluster.nodes) assert.equal(await warnings(node), "");
+            return true;
+          });
+        });
+
+        it("is downgraded without restarting a task", () =>
+          replaceAll(released, () => Promise.resolve()));
+
+        it("has lost no write", async () => {
+          await Promise.all(writers.map((writer) => writer.stop()));
+          const wanted = writers.flatMap(({ acknowledged }) => acknowledged);
+          for (const { acknowledged } of writers) assert.notEqual(acknowledged.length, 0);
+          for (const node of cluster.nodes) {
+            const configs = await node.get<readonly { ID: string }[]>("/configs");
+            const there = new Set(configs.map(({ ID }) => ID));
+            const lost = wanted.filter((id) => !there.has(id));
+            assert.deepEqual(lost, [], `writes that ${node.name} lacks`);
+          }
+        });
+      });
+  });
