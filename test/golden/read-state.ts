@@ -119,7 +119,7 @@ export async function readState(directory: string): Promise<object> {
 export async function readBackup(file: string): Promise<object> {
   const passphrase = async (): Promise<string> =>
     (await readFile(join(dirname(file), "passphrase"), "utf8")).trim();
-  const chunks = await unsealed(createReadStream(file), passphrase, { mustBeSealed: false });
+  const chunks = unsealed(createReadStream(file), passphrase, { mustBeSealed: false });
   const { origin, tables } = await decodeBackup(chunks, systemClock);
   return plain({
     origin,

@@ -21,6 +21,27 @@ const STATE = "/var/lib/skep";
 
 const SET_NEXT = `sed -i 's/^  "version": .*/  "version": "${NEXT}",/'`;
 
+/** The code blocks below a heading of docs/install.md, each as its lines, with the file names of this build. */
+function documented(heading: string): readonly (readonly string[])[] {
+  const page = fs
+    .readFileSync(path.join(ROOT, "docs/install.md"), "utf8")
+    .replaceAll(/skep_\S+\.deb/g, DEB)
+    .replaceAll(/skep-[\d.]+-linux-x64/g, UNPACKED)
+    .replaceAll(/skep-[\d.]+\.tgz/g, `skep-${VERSION}.tgz`);
+  const section = page.split(/^## /m).find((text) => text.startsWith(`${heading}\n`)) ?? "";
+  const blocks = section.match(/(?:^ {4}.*\n)+/gm);
+  assert.ok(blocks, `docs/install.md has no example below "${heading}"`);
+  return blocks.map((block) => block.trim().split(/\n +/));
+}
+
+/** A documented block as one command. */
+function script(heading: string, index: number): string {
+  const lines = documented(heading)[index];
+  assert.ok(lines, `docs/install.md has no example ${index} below "${heading}"`);
+  // Nobody is there to answer apt's question.
+  return lines.join(" && ").replace(/^apt /, "apt -y ");
+}
+
 /** The shell commands for one kind of package. */
 interface Kind {
   readonly name: string;
@@ -36,22 +57,23 @@ interface Kind {
 const DEB_KIND: Kind = {
   name: "deb",
   home: "/usr/lib/skep",
-  install: `apt install -y ./${DEB}`,
+  install: script("deb", 0),
   upgrade: `
     dpkg-deb --raw-extract ${DEB} /tmp/next && ${SET_NEXT} /tmp/next/usr/lib/skep/package.json &&
     sed -i 's/^Version: .*/Version: ${NEXT}/' /tmp/next/DEBIAN/control &&
     dpkg-deb -Znone --build /tmp/next /tmp/next.deb && rm -r /tmp/next &&
     dpkg -i /tmp/next.deb && rm /tmp/next.deb`,
   remove: "apt remove -y skep",
-  purge: "apt purge -y skep",
+  purge: script("deb", 1),
 };
 
 const TAR_KIND: Kind = {
   name: "tar",
   home: "/usr/local/lib/skep",
-  install: `umask 077 && tar -xf ${TARBALL} --no-same-permissions && ${UNPACKED}/bin/swarm install && rm -r ${UNPACKED}`,
+  // Unpacked for root alone, as with a strict umask.
+  install: `tar() { command tar "$@" --no-same-permissions; }; umask 077 && ${script("tar.gz", 0)}`,
   upgrade: `tar -xf ${TARBALL} && ${SET_NEXT} ${UNPACKED}/package.json && ${UNPACKED}/bin/swarm install && rm -r ${UNPACKED}`,
-  remove: "swarm uninstall",
+  remove: script("tar.gz", 1),
   purge: "swarm uninstall --purge",
 };
 
@@ -132,6 +154,7 @@ describe("the packages for servers", function () {
     out = path.join(site().dir, "packages");
     const { code, err } = await npmRunPackage("--out", out);
     assert.equal(code, 0, err);
+    execFileSync("tar", ["-xf", path.join(out, TARBALL), "-C", site().dir]);
   });
 
   async function boot(name: string): Promise<Machine> {
@@ -142,7 +165,6 @@ describe("the packages for servers", function () {
 
   it("contain the production dependencies of package-lock.json, and the licence of Node.js", () => {
     assert.deepEqual(fs.readdirSync(out).toSorted(), [TARBALL, DEB]);
-    execFileSync("tar", ["-xf", path.join(out, TARBALL), "-C", site().dir]);
     const bundle = path.join(site().dir, UNPACKED);
     const read = <T>(...file: string[]): T =>
       JSON.parse(fs.readFileSync(path.join(...file), "utf8")) as T;
@@ -255,22 +277,44 @@ describe("the packages for servers", function () {
     });
   });
 
-  for (const kind of [DEB_KIND, TAR_KIND])
-    it(`${kind.name} takes over the unit, state and tasks of an installation by npm`, async () => {
-      const machine = await boot(`npm-${kind.name}`);
-      // The machine reaches no npm registry. These are the files of `npm install --global`.
-      const npm = "/usr/local/lib/node_modules/skep";
-      await machine.run(`set -e
-        mkdir -p ${npm} && tar -xf ${TARBALL} -C ${npm} --strip-components=1 && rm -r ${npm}/{bin,runtime}
-        ln -s ${npm}/dist/cli/main.js /usr/local/bin/swarm && ln -s ${npm}/dist/node/main.js /usr/local/bin/swarmd
-        swarm install --upgrade`);
-      assert.equal(await runtimeOn(machine), "/usr/bin/node");
-      await startTasks(machine);
-      const before = [await swarmOn(machine), await programsOn(machine)];
-      assert.match(await machine.run(`(${kind.install}) 2>&1`), /npm uninstall --global skep/);
-      assert.equal(await runtimeOn(machine), `${kind.home}/runtime/node`);
-      await machine.run(`rm -r ${npm} /usr/local/bin/swarm /usr/local/bin/swarmd`);
-      await machine.run(kind.install);
-      assert.deepEqual([await swarmOn(machine), await programsOn(machine)], before);
+  describe("on a machine with an installation by npm", () => {
+    const [install = [], remove = []] = documented("npm");
+
+    /** Machines reach no npm registry, so npm runs here, on the machine's disk. */
+    async function type(machine: Machine, lines: readonly string[]): Promise<void> {
+      for (const line of lines)
+        if (line.startsWith("npm ")) {
+          const where = `--prefix ${machine.file("/usr/local")} --prefer-offline --no-audit`;
+          const { code, err } = await run("sh", ["-c", `cd ${site().dir} && ${line} ${where}`]);
+          assert.equal(code, 0, err);
+        } else await machine.run(line);
+    }
+
+    // In the checkout, npm pack would build dist/ anew while other tests use it.
+    before(() => {
+      const options = { cwd: path.join(site().dir, UNPACKED), stdio: "pipe" } as const;
+      execFileSync("npm", ["pkg", "delete", "scripts"], options);
+      execFileSync("npm", ["pack", "--silent", "--pack-destination", site().dir], options);
     });
+
+    it("npm's own is started and removed", async () => {
+      const machine = await boot("npm");
+      await type(machine, install);
+      assert.equal(await runtimeOn(machine), "/usr/bin/node");
+      await type(machine, remove);
+      assert.equal(await machine.run("find /etc /usr/local -name 'swarm*' -o -name '*skep*'"), "");
+    });
+
+    for (const kind of [DEB_KIND, TAR_KIND])
+      it(`${kind.name} takes over the unit, the state and the tasks`, async () => {
+        const machine = await boot(`npm-${kind.name}`);
+        await type(machine, install);
+        await startTasks(machine);
+        const before = [await swarmOn(machine), await programsOn(machine)];
+        assert.match(await machine.run(`(${kind.install}) 2>&1`), /npm uninstall --global skep/);
+        assert.equal(await runtimeOn(machine), `${kind.home}/runtime/node`);
+        await type(machine, ["npm uninstall --global skep", kind.install]);
+        assert.deepEqual([await swarmOn(machine), await programsOn(machine)], before);
+      });
+  });
 });
