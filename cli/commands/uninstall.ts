@@ -40,7 +40,7 @@ export function addUninstall(command: SwarmCommand, context: Context): void {
       await leaveState(purge, options, modules);
       if (isMember && !purge) modules.print(STILL_A_MEMBER);
       if (!isMember && !options.isDryRun) removeSocketDirectory(options.root);
-      await removeBundle(options, modules);
+      removeBundle(options, modules);
       if (options.isDryRun) context.out.write("\nNothing was changed.\n");
     });
 }

@@ -1,5 +1,4 @@
-import { existsSync } from "node:fs";
-import fs from "node:fs/promises";
+import fs from "node:fs";
 import path from "node:path";
 import { syncPath } from "../../lib/durable-file.ts";
 import { messageOf, SwarmError } from "../../lib/errors.ts";
@@ -25,15 +24,20 @@ export const LOCAL_BUNDLE = "/usr/local/lib/skep";
 
 /** Whether `directory` is a bundle, and not an installation by npm or something else. */
 export function isBundle(directory: string): boolean {
-  return existsSync(path.join(directory, BUNDLE_NODE));
+  return fs.existsSync(path.join(directory, BUNDLE_NODE));
 }
 
 /**
  * Replaces the bundle at `target` by a copy of `source` that only its owner can change. The old one stays until the
- * copy is complete and durable. Throws `exists` when `target` is something else, and `denied` when the copy fails.
+ * copy is complete and `flush` has made it durable. Throws `exists` when `target` is something else, and
+ * `denied` when the copy fails.
  */
-export async function copyBundle(source: string, target: string): Promise<void> {
-  if (existsSync(target) && !isBundle(target))
+export async function copyBundle(
+  source: string,
+  target: string,
+  flush: (directory: string) => Promise<void>,
+): Promise<void> {
+  if (fs.existsSync(target) && !isBundle(target))
     throw new SwarmError(
       "exists",
       `${target} was not made by swarm install: move it away, then run this command again`,
@@ -41,15 +45,16 @@ export async function copyBundle(source: string, target: string): Promise<void> 
   const next = `${target}.new`;
   const old = `${target}.old`;
   try {
-    await removeTree(next);
-    await removeTree(old);
-    await copyTree(source, next);
-    if (existsSync(target)) await fs.rename(target, old);
-    await fs.rename(next, target);
+    removeTree(next);
+    removeTree(old);
+    copyTree(source, next);
+    await flush(next);
+    if (fs.existsSync(target)) fs.renameSync(target, old);
+    fs.renameSync(next, target);
     await syncPath(path.dirname(target));
-    await removeTree(old);
+    removeTree(old);
   } catch (cause) {
-    await removeTree(next).catch(() => {});
+    if (fs.existsSync(next)) removeTree(next);
     throw new SwarmError(
       "denied",
       `cannot copy ${source} to ${target}: ${messageOf(cause)}. When its cause is gone, run this command again`,
@@ -59,18 +64,17 @@ export async function copyBundle(source: string, target: string): Promise<void> 
 }
 
 /** Removes a directory with its content, if it exists. */
-export function removeTree(directory: string): Promise<void> {
-  return fs.rm(directory, { recursive: true, force: true });
+export function removeTree(directory: string): void {
+  fs.rmSync(directory, { recursive: true, force: true });
 }
 
-/** Modes are set anew, because those of `source` depend on the umask of whoever unpacked it. */
-async function copyTree(source: string, target: string): Promise<void> {
-  const stat = await fs.stat(source);
+/** Owner and modes are not copied, because they depend on whoever unpacked `source`. */
+function copyTree(source: string, target: string): void {
+  const stat = fs.statSync(source);
   if (stat.isDirectory()) {
-    await fs.mkdir(target, { recursive: true, mode: 0o755 });
-    for (const name of await fs.readdir(source))
-      await copyTree(path.join(source, name), path.join(target, name));
-  } else await fs.writeFile(target, await fs.readFile(source), { mode: 0o600 });
-  await fs.chmod(target, stat.mode & fs.constants.S_IXUSR ? 0o755 : 0o644);
-  await syncPath(target);
+    fs.mkdirSync(target, { recursive: true, mode: 0o755 });
+    for (const name of fs.readdirSync(source))
+      copyTree(path.join(source, name), path.join(target, name));
+  } else fs.writeFileSync(target, fs.readFileSync(source), { mode: 0o600 });
+  fs.chmodSync(target, stat.mode & fs.constants.S_IXUSR ? 0o755 : 0o644);
 }

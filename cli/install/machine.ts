@@ -51,17 +51,20 @@ export async function installOn(
   modules: MachineModules,
 ): Promise<void> {
   const made = MadeFiles.read(options.root);
+  const run = runner(options, modules);
   const hadUnit = made.hashAt(UNIT_FILE) !== undefined;
   if (options.bundle !== undefined) {
     const reason = `a copy of ${options.bundle}`;
     printSteps([{ path: LOCAL_BUNDLE, action: "write", reason }], options, modules);
-    if (!options.isDryRun) await copyBundle(options.bundle, join(options.root, LOCAL_BUNDLE));
+    // One call for the file system is much faster than one for each of thousands of files.
+    const flush = (directory: string): Promise<void> => run(["sync", "-f", directory]);
+    if (!options.isDryRun)
+      await copyBundle(options.bundle, join(options.root, LOCAL_BUNDLE), flush);
   }
   const steps = planInstall(files, made.files, (path) => made.hashAt(path), hashOf);
   printSteps(steps, options, modules);
   const written = steps.filter(({ action }) => action === "write");
   if (written.length > 0 && !options.isDryRun) await made.write(written);
-  const run = runner(options, modules);
   const isWritten = (part: string): boolean => written.some(({ path }) => path.includes(part));
   if (isWritten("sysctl.d")) await run(APPLY_SYSCTLS);
   if (isWritten(UNIT)) await run(["systemctl", "daemon-reload"]);
@@ -121,10 +124,7 @@ export async function uninstallFrom(
  * Removes the copy of a bundle, unless a unit of the operator stays that may start it. Call it last: this program may
  * be in that copy, and cannot load further modules then.
  */
-export async function removeBundle(
-  options: MachineOptions,
-  modules: MachineModules,
-): Promise<void> {
+export function removeBundle(options: MachineOptions, modules: MachineModules): void {
   const bundle = join(options.root, LOCAL_BUNDLE);
   if (!isBundle(bundle)) return;
   const made = MadeFiles.read(options.root);
@@ -138,7 +138,7 @@ export async function removeBundle(
       }
     : { path: LOCAL_BUNDLE, action: "remove", reason: "made by swarm install" };
   printSteps([step], options, modules);
-  if (!keepsUnit && !options.isDryRun) await removeTree(bundle);
+  if (!keepsUnit && !options.isDryRun) removeTree(bundle);
 }
 
 function printSteps(
