@@ -10,6 +10,7 @@ export interface Blocks {
 export const RUN_ELSEWHERE: readonly (Blocks & { readonly test: string })[] = [
   { page: "README.md", words: "/tmp/skep-tour", test: "test/system/quick-tour.test.ts" },
   { page: "docs/operations.md", test: "test/docker/lab/operations.test.ts" },
+  { page: "docs/install.md", test: "test/package/server.test.ts" },
 ];
 
 /** Commands for working on Skep itself. The accounting checks that each one names a script of package.json. */
