@@ -9,12 +9,12 @@ import { openMetrics } from "../node/metrics/endpoint.ts";
 import { make } from "../proto/codec.ts";
 import { TaskState } from "../proto/generated.ts";
 import { LocalRaft } from "../test/fakes/local-raft.ts";
-import { freePort } from "../test/fakes/loopback.ts";
 import { liveBytes } from "./heap.ts";
 import { watchLoop } from "./loop-delay.ts";
 import { resultOf, type CaseResult } from "./report.ts";
 import { fillStore } from "./store/tasks.ts";
 import { isWanted, type BenchModules, type BenchOptions } from "./suite.ts";
+import { reservePort } from "../test/fakes/reserve-port.ts";
 
 const TASKS = 10_000;
 const SERVICES = 1_000;
@@ -85,7 +85,7 @@ export async function metricsSuite(
   };
   const measureTasks = () => Promise.resolve({ measured: [], unmeasured: 0 });
   const member = { manager, measureTasks, saved: { clusterId: "c1", nodeId: "n1" } };
-  const port = await freePort(HOST);
+  const port = await reservePort();
   const node = { member } as unknown as LocalNode;
   const metrics = await openMetrics(`${HOST}:${port}`, node, { clock });
   const results: CaseResult[] = [];

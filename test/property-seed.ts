@@ -1,5 +1,13 @@
-// Loaded before all tests: in CI, properties are tried on the same examples each time, because an example that nobody has
-// tried should not hold up a change that has nothing to do with it. Elsewhere they are new in each run.
+// Loaded before all tests: properties get the seed of the run, and a test that fails prints it.
 import fc from "fast-check";
+import { SEED } from "./seed.ts";
 
-if (process.env["CI"] === "true") fc.configureGlobal({ seed: 1 });
+fc.configureGlobal({ seed: SEED });
+
+export const mochaHooks: Mocha.RootHookObject = {
+  afterEach(this: Mocha.Context): void {
+    const test = this.currentTest;
+    if (test?.state === "failed")
+      process.stderr.write(`"${test.title}" failed with SKEP_SEED=${SEED}\n`);
+  },
+};

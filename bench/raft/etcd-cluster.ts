@@ -4,7 +4,6 @@ import type { ChildProcess } from "node:child_process";
 import { Reader, Writer } from "protobufjs/minimal.js";
 import type { TlsMaterial } from "../../proto/node-tls.ts";
 import { end, start } from "../child.ts";
-import { freePorts } from "../ports.ts";
 import type { BenchModules } from "../suite.ts";
 import { until } from "../waiting.ts";
 import { CERTIFIED_NAME, selfSigned } from "./certificate.ts";
@@ -13,6 +12,7 @@ import type { Cluster } from "./cluster.ts";
 import { numbered } from "./numbers-machine.ts";
 import { PutClient } from "./put-client.ts";
 import { ENTRY_BYTES } from "./skep-cluster.ts";
+import { reservePort } from "../../test/fakes/reserve-port.ts";
 
 const STATUS_PATH = "/etcdserverpb.Maintenance/Status";
 const STATUS_MS = 500;
@@ -97,7 +97,7 @@ export class EtcdCluster implements Cluster {
     const home = await mkdtemp(join(directory, "etcd-"));
     await writeFile(join(home, "cert.pem"), tls.certificate);
     await writeFile(join(home, "key.pem"), tls.key, { mode: 0o600 });
-    const ports = await freePorts(hosts.length * 2);
+    const ports = await Promise.all(Array.from({ length: hosts.length * 2 }, reservePort));
     const peers = hosts.map((host, i) => `https://${host}:${ports[2 * i]}`);
     const members = hosts.map((host, i): Member => {
       const addr = `${host}:${ports[2 * i + 1]}`;

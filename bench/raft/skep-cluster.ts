@@ -3,7 +3,6 @@ import { join } from "node:path";
 import { createTestCa } from "../../test/fakes/certificates.ts";
 import type { TlsMaterial } from "../../proto/node-tls.ts";
 import type { JoinTicket } from "../../raft/shell/open-raft.ts";
-import { freePorts } from "../ports.ts";
 import type { BenchModules } from "../suite.ts";
 import { until } from "../waiting.ts";
 import type { Site } from "../site.ts";
@@ -14,6 +13,7 @@ import { numbered } from "./numbers-machine.ts";
 import { PROPOSE_PATH } from "./propose-service.ts";
 import type { MemberConfig, MemberFacts } from "./protocol.ts";
 import { PutClient } from "./put-client.ts";
+import { reservePort } from "../../test/fakes/reserve-port.ts";
 
 /** Size of an entry in bytes. */
 export const ENTRY_BYTES = 256;
@@ -56,7 +56,7 @@ export class SkepCluster implements Cluster {
     const { hosts, namespaces } = site;
     const authority = await createTestCa(CLUSTER_ID);
     const clientTls = await authority.issue({ nodeId: "client" });
-    const ports = await freePorts(hosts.length * 2);
+    const ports = await Promise.all(Array.from({ length: hosts.length * 2 }, reservePort));
     // A member would continue from the state of an earlier cluster.
     const home = await mkdtemp(join(directory, "skep-"));
     const members: Member[] = [];

@@ -4,9 +4,9 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { SWARMD_NODE_FLAGS } from "../../lib/node-flags.ts";
 import { start } from "../child.ts";
-import { freePorts } from "../ports.ts";
 import type { Site } from "../site.ts";
 import type { StartDaemon } from "./swarm.ts";
+import { reservePort } from "../../test/fakes/reserve-port.ts";
 
 /** The built `swarm` command. */
 export const SWARM = fileURLToPath(new URL("../../dist/cli/main.js", import.meta.url));
@@ -30,7 +30,7 @@ export function skepDaemons(
     const home = join(directory, `skep${index}`);
     await mkdir(home, { recursive: true });
     const socketPath = join(home, "swarm.sock");
-    const [port] = await freePorts(1);
+    const port = await reservePort();
     const args = [
       ...SWARMD_NODE_FLAGS,
       ...program(),

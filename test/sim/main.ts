@@ -1,5 +1,5 @@
 import { parseArgs } from "node:util";
-import { systemRandom } from "../../lib/random.ts";
+import { SEED } from "../seed.ts";
 import { runBatch } from "./cli/batch.ts";
 import { loadScript, profileOf, runSingle } from "./cli/single.ts";
 import { loadSwarmScript, runSwarmSingle, swarmOptionsOf } from "./cli/swarm.ts";
@@ -51,7 +51,7 @@ function run(): Promise<boolean> | undefined {
       { seed, profile: profileOf(profile ?? "swarm"), ...untilEvent },
       { shrink, print },
     );
-  const base = values.base ?? systemRandom.int(2 ** 32).toString(36);
+  const base = values.base ?? String(SEED);
   if (values.mutants)
     return huntMutants(
       {

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import fs from "node:fs";
 import path from "node:path";
-import { freePort } from "../../demo/free-port.ts";
 import { useCluster, until, type ServiceShape } from "../system/cluster.ts";
 import type { Run, SwarmProcess } from "../system/swarm-process.ts";
+import { reservePort } from "../fakes/reserve-port.ts";
 
 /** Time for a step: two samples of the tasks, the cool-down, and a busy machine. */
 const STEP_LIMIT_MS = 110_000;
@@ -11,8 +11,6 @@ const STEP_LIMIT_MS = 110_000;
 const FORM_LIMIT_MS = 240_000;
 /** Each node answers published ports at an address of its own. */
 const ADDRESSES = { m1: "127.0.82.1", w1: "127.0.82.2" } as const;
-/** Range in which a free port for a service is searched. */
-const FIRST_PORT = 18_380;
 
 interface Scaling {
   readonly Planned: number;
@@ -99,7 +97,7 @@ describe("scaling by load", () => {
 
   it("goes to zero when nobody connects, and holds the first client of any node until a task serves", async function () {
     this.timeout(4 * STEP_LIMIT_MS);
-    const port = await freePort(FIRST_PORT, Object.values(ADDRESSES));
+    const port = await reservePort();
     const program = `require("http").createServer((_, response) => response.end("hello")).listen(process.env.PORT)`;
     await cluster.create("web", {
       script: `exec "${process.execPath}" -e '${program}'`,

@@ -4,6 +4,7 @@ import fs from "node:fs";
 import { systemClock } from "../../lib/clock.ts";
 import { SeededRandom } from "../../lib/random.ts";
 import { until, useCluster, type SystemTask } from "../system/cluster.ts";
+import { SEED } from "../seed.ts";
 
 /** A release must pass with SKEP_KILLS=50; fewer are enough between two commits. */
 const KILLS = Number(process.env["SKEP_KILLS"] ?? 5);
@@ -45,8 +46,7 @@ const pids = (tasks: readonly SystemTask[]): ReadonlyMap<string, number> =>
 describe(`swarmd killed ${KILLS} times under processes`, function () {
   this.timeout(KILLS * LIMIT_MS);
   const cluster = useCluster(1, 1);
-  const seed = String(systemClock.now());
-  const random = new SeededRandom(seed);
+  const random = new SeededRandom(String(SEED));
   /** Tasks cannot move to another node, even if a slow machine makes the worker look lost. */
   const template = { Placement: { Constraints: ["node.role==worker"] } };
 
@@ -64,7 +64,7 @@ describe(`swarmd killed ${KILLS} times under processes`, function () {
       LIMIT_MS,
     );
 
-  it(`loses no task, doubles none, leaves none behind (seed ${seed})`, async () => {
+  it(`loses no task, doubles none, leaves none behind (SKEP_SEED=${SEED})`, async () => {
     const worker = cluster.node("w1");
     await cluster.create("steady", { script: "exec sleep 3600", replicas: STEADY, template });
     let known = pids(await settled({ steady: STEADY }));

@@ -4,7 +4,8 @@ import net from "node:net";
 import path from "node:path";
 import { useCluster, type NodeInfo } from "./cluster.ts";
 import { run, SWARM, SWARMD, type Run, type SwarmProcess } from "./swarm-process.ts";
-import { OWN_ADDRESS_FLAGS, freePort, OWN_ADDRESS } from "../fakes/loopback.ts";
+import { OWN_ADDRESS_FLAGS, OWN_ADDRESS } from "../fakes/loopback.ts";
+import { reservePort } from "../fakes/reserve-port.ts";
 
 /** Secret part of a token that no cluster has. */
 const FOREIGN_SECRET = "0".repeat(25);
@@ -77,7 +78,7 @@ describe("what goes wrong is said", function () {
   });
 
   it("a manager that cannot be reached", async () => {
-    const nobody = await freePort(OWN_ADDRESS);
+    const nobody = await reservePort();
     const join = ["join", ...OWN_ADDRESS_FLAGS, "--token", cluster.tokens.Worker];
     const run = await other.swarm(...join, `${OWN_ADDRESS}:${nobody}`);
     says(run, 1, new RegExp(`${OWN_ADDRESS}:${nobody}`));

@@ -2,15 +2,13 @@ import assert from "node:assert/strict";
 import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { createServer } from "node:net";
-import { freePort } from "../../demo/free-port.ts";
 import { ask, Traffic } from "../../demo/traffic.ts";
 import { systemClock } from "../../lib/clock.ts";
 import { SystemCluster, until, type ServiceShape } from "./cluster.ts";
 import type { SwarmProcess } from "./swarm-process.ts";
+import { reservePort } from "../fakes/reserve-port.ts";
 
 const TARGET_PORT = 80;
-/** Range in which a free port for a service is searched. */
-const FIRST_PORT = 18_080;
 const FORM_LIMIT_MS = 240_000;
 /** Minimum number of answers of each replica while other clients send requests too. */
 const ROUNDS = 3;
@@ -108,7 +106,7 @@ describe("published ports on nodes without root", () => {
     await cluster.init(first);
     await Promise.all(others.map((node) => cluster.join(node, "Worker")));
     await cluster.allReady();
-    port = await freePort(FIRST_PORT, addresses());
+    port = await reservePort();
   });
 
   afterEach(function () {
@@ -151,7 +149,7 @@ describe("published ports on nodes without root", () => {
   });
 
   it("UDP is answered by every node as well", async () => {
-    const udpPort = await freePort(port + 1, addresses());
+    const udpPort = await reservePort();
     await cluster.create("echo", shape(ECHO, udpPort, 2, 1, "udp"));
     await cluster.running("echo", 2);
     for (const address of addresses())
@@ -165,7 +163,7 @@ describe("published ports on nodes without root", () => {
 
   it("a port that another program has is told of as soon as the service runs", async () => {
     const [address = ""] = addresses();
-    const taken = await freePort(port + 2, addresses());
+    const taken = await reservePort();
     const squatter = createServer().listen(taken, address);
     await once(squatter, "listening");
     const args = ["--name", "late", "--publish", `${taken}:80`, "--runtime", "process"];

@@ -4,14 +4,13 @@ import { once } from "node:events";
 import fs from "node:fs";
 import os from "node:os";
 import path from "node:path";
-import { freePort } from "../../demo/free-port.ts";
+import { reservePort } from "../fakes/reserve-port.ts";
 
 const ROOT = path.join(import.meta.dirname, "..", "..");
 const SWARM = path.join(ROOT, "dist", "cli", "main.js");
 
-/** The ports that the tour publishes; the test replaces them by free ones. */
+/** The port that the tour asks; the test replaces it by a reserved one. */
 const PORT = 8080;
-const COUNTER_PORT = 8081;
 
 /** The README's tour, line by line, with its own directory and port, and the built command. */
 function tour(dir: string, port: number): readonly string[] {
@@ -59,8 +58,8 @@ describe("the README's quick tour", () => {
   it("works line by line", async function () {
     this.timeout(120_000);
     assert.ok(fs.existsSync(SWARM), "build first: npm run build");
-    const port = await freePort(PORT, ["0.0.0.0"]);
-    const counterPort = await freePort(Math.max(port + 1, COUNTER_PORT), ["0.0.0.0"]);
+    const port = await reservePort();
+    const counterPort = await reservePort();
     const lines = tour(dir, port);
     assert.ok(lines.length >= 8, "the tour is found in the README");
     const script = lines.map((line) => `echo '$ ${line.replaceAll("'", "")}'; ${line}`).join("\n");

@@ -16,6 +16,7 @@ import {
 import { aService } from "../../fakes/objects.ts";
 import type { Fate } from "../../fakes/scripted-agents.ts";
 import { Harness } from "./harness.ts";
+import { SEED } from "../../seed.ts";
 
 const SEEDS = 12;
 const STEPS = 60;
@@ -277,7 +278,7 @@ class Simulation {
 }
 
 describe("orchestrator under random traffic, faults and changes of leader", () => {
-  for (let seed = 1; seed <= SEEDS; seed++) {
+  for (let seed = SEED; seed < SEED + SEEDS; seed++) {
     it(`keeps its promises and converges (seed ${seed})`, () => new Simulation(seed).run());
   }
 });

@@ -12,14 +12,15 @@ import { TaskState, UpdateStatusState, type NetworkAttachment } from "../../../p
 import type { NodeNetworkCounts } from "../../../worker/index.ts";
 import { LocalRaft } from "../../fakes/local-raft.ts";
 import { aNode, aService, aTask } from "../../fakes/objects.ts";
-import { freePort, OWN_ADDRESS } from "../../fakes/loopback.ts";
+import { OWN_ADDRESS } from "../../fakes/loopback.ts";
+import { reservePort } from "../../fakes/reserve-port.ts";
 
 /** The values that a node with this member serves. */
 async function valuesOf(
   member: object,
   others: Partial<MetricsModules> = {},
 ): Promise<ReadonlyMap<string, number>> {
-  const port = await freePort(OWN_ADDRESS);
+  const port = await reservePort();
   const node = { member } as unknown as LocalNode;
   const metrics = await openMetrics(`${OWN_ADDRESS}:${port}`, node, {
     clock: systemClock,

@@ -6,8 +6,9 @@ import { parse } from "yaml";
 import type { Swarmd } from "../../../node/swarmd.ts";
 import { call } from "../../../demo/api.ts";
 import { openLocalSwarmd } from "../../fakes/local-swarmd.ts";
-import { freePort, OWN_ADDRESS } from "../../fakes/loopback.ts";
+import { OWN_ADDRESS } from "../../fakes/loopback.ts";
 import { boardQueries } from "./board-queries.ts";
+import { reservePort } from "../../fakes/reserve-port.ts";
 
 const ROOT = path.join(import.meta.dirname, "..", "..", "..");
 /** Opening a manager from its sources takes long on a busy machine. */
@@ -37,7 +38,7 @@ describe("the files for Prometheus and Grafana", () => {
 
   before(async () => {
     dir = await mkdtemp(path.join(tmpdir(), "skep-metrics-"));
-    const metricsAddr = `${OWN_ADDRESS}:${await freePort(OWN_ADDRESS)}`;
+    const metricsAddr = `${OWN_ADDRESS}:${await reservePort()}`;
     swarmd = await openLocalSwarmd(dir, {
       metricsAddr,
       backups: {

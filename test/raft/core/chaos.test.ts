@@ -4,6 +4,7 @@ import type { Message } from "../../../raft/core/message.ts";
 import type { ConfChangeStep, Entry, Id } from "../../../raft/core/types.ts";
 import { bytes, conf, Member } from "./member.ts";
 import type { Options } from "./member.ts";
+import { SEED } from "../../seed.ts";
 
 /** Steps per run. Many short runs are best, because most bugs need few steps. */
 const STEPS = 1200;
@@ -279,7 +280,7 @@ describe("a group under random faults", () => {
   ];
   for (const [name, options] of modes) {
     it(`stays safe and recovers, ${name}`, () => {
-      for (let seed = 1; seed <= SEEDS; seed++) {
+      for (let seed = SEED; seed < SEED + SEEDS; seed++) {
         try {
           new Chaos(seed, options).run();
         } catch (error) {

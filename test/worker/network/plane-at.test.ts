@@ -10,7 +10,8 @@ import { eventually } from "../../fakes/eventually.ts";
 import { SimClock } from "../../fakes/sim-clock.ts";
 import { WorkerFixture } from "../worker-fixture.ts";
 import { IngressMap } from "./ingress-map.ts";
-import { ask, freePort } from "../../fakes/loopback.ts";
+import { ask } from "../../fakes/loopback.ts";
+import { reservePort } from "../../fakes/reserve-port.ts";
 
 const LOOPBACK = "127.0.0.1";
 
@@ -44,7 +45,7 @@ describe("the data plane of a node that others reach at an address", () => {
 
   it("gives its ports back when its worker is closed, to the next one in the same process", async () => {
     const address = "2001:db8::1";
-    const port = await freePort(LOOPBACK);
+    const port = await reservePort();
     const { message } = new IngressMap().node("node1", address).service("web", port);
     const fixture = await WorkerFixture.make(async (options, modules) => {
       await new MapsFile(join(options.dir, "networks"), silentLog).save(message);

@@ -11,7 +11,8 @@ import { PortHolder } from "../../../worker/network/kernel/port-holder.ts";
 import { PortTroubles } from "../../../worker/network/port-troubles.ts";
 import { Tools } from "../../../worker/network/kernel/tools.ts";
 import { WrittenOverlay } from "../../fakes/written-overlay.ts";
-import { ask, freePort, serveTcp } from "../../fakes/loopback.ts";
+import { ask, serveTcp } from "../../fakes/loopback.ts";
+import { reservePort } from "../../fakes/reserve-port.ts";
 
 describe("the published ports of a node with overlays", () => {
   const warnings: string[] = [];
@@ -42,7 +43,7 @@ describe("the published ports of a node with overlays", () => {
   after(() => tools.close());
 
   it("are no other program's, until they are published no more", async () => {
-    const port = await freePort("0.0.0.0");
+    const port = await reservePort();
     await publish(port);
     await assert.rejects(
       serveTcp("0.0.0.0", () => {}, port),

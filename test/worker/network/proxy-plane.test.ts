@@ -23,8 +23,9 @@ import { eventually } from "../../fakes/eventually.ts";
 import { SimClock } from "../../fakes/sim-clock.ts";
 import { processTask } from "../runtime/tasks.ts";
 import { IngressMap, DELTAS } from "./ingress-map.ts";
-import { ask, dial, freePort, serveTcp, serveUdp } from "../../fakes/loopback.ts";
+import { ask, dial, serveTcp, serveUdp } from "../../fakes/loopback.ts";
 import { sendFromPortZero } from "./port-zero.ts";
+import { reservePort } from "../../fakes/reserve-port.ts";
 
 /** Addresses of the node under test and of its neighbour. */
 const HERE = "127.0.70.1";
@@ -51,7 +52,7 @@ describe("the proxy of a node without overlays", () => {
     lines = [];
     plane = open();
     ingress = new IngressMap().node("here", HERE).node("there", THERE);
-    port = await freePort(HERE);
+    port = await reservePort();
     ingress.service("web", port);
   });
 
@@ -167,7 +168,7 @@ describe("the proxy of a node without overlays", () => {
 
   it("asks the next task when one refuses, and closes the connection when there is none", async () => {
     await using program = await serveTcp(THERE, (socket) => socket.end("up"));
-    const deaf = await freePort(HERE);
+    const deaf = await reservePort();
     ingress.task("deaf", "web", "here", deaf).task("up", "web", "there", program.port);
     await follow();
     for (let i = 0; i < 4; i++) assert.equal(await ask(HERE, port), "up");
@@ -255,7 +256,7 @@ describe("the proxy of a node without overlays", () => {
   });
 
   it("tells of a port that is taken, serves the others, and takes it when it is free", async () => {
-    const other = await freePort(HERE);
+    const other = await reservePort();
     await using program = await serveTcp(THERE, (socket) => socket.end("up"));
     const squatter = await serveTcp(HERE, (socket) => socket.end("mine"), port);
     ingress.service("api", other);
@@ -444,7 +445,7 @@ describe("the proxy of a node without overlays", () => {
 
     it("sends what a task refused to the next one", async () => {
       await using up = await serveUdp(THERE, (text) => `up ${text}`);
-      const deaf = await freePort(HERE);
+      const deaf = await reservePort();
       ingress.task("deaf", "web", "here", deaf).task("up", "web", "there", up.port);
       await follow();
       const clients = [client, createSocket("udp4")];

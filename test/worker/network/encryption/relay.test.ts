@@ -15,8 +15,8 @@ import { Relay } from "../../../../worker/network/kernel/encryption/relay.ts";
 import { createTestCa, type TestCa } from "../../../fakes/certificates.ts";
 import { eventually } from "../../../fakes/eventually.ts";
 import { SimClock } from "../../../fakes/sim-clock.ts";
-import { freePort } from "../../../fakes/loopback.ts";
 import { largePacket, readSegment } from "./large-packets.ts";
+import { reservePort } from "../../../fakes/reserve-port.ts";
 
 const VXLAN_PORT = 4790;
 const ONE = { nodeId: "one", address: "127.0.0.2" };
@@ -89,7 +89,7 @@ describe("relays of encrypted overlays", () => {
   });
   beforeEach(async () => {
     clock = new SimClock();
-    port = await freePort("0.0.0.0");
+    port = await reservePort();
     one = new Node(ONE.address, port, await ca.issue(ONE), clock);
     two = new Node(TWO.address, port, await ca.issue(TWO), clock);
     for (const { relay } of [one, two]) await relay.listen();

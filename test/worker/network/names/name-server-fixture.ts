@@ -6,7 +6,7 @@ import { silentLog, type Logger } from "../../../../lib/log.ts";
 import { SeededRandom, systemRandom } from "../../../../lib/random.ts";
 import { OverlayNameServer } from "../../../../worker/network/names/name-server.ts";
 import { mapsOf, OverlayFixture } from "./overlay-fixture.ts";
-import { freePort } from "../../../fakes/loopback.ts";
+import { reservePort } from "../../../fakes/reserve-port.ts";
 
 const NODE = "here";
 
@@ -57,7 +57,7 @@ export class NameServerFixture {
 
   /** Opens the server without any overlay. */
   async prepare(): Promise<void> {
-    this.#port = await freePort(this.addresses.at(1));
+    this.#port = await reservePort();
     const options = {
       nodeId: NODE,
       port: this.#port,

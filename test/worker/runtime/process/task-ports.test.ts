@@ -7,7 +7,6 @@ import { systemClock } from "../../../../lib/clock.ts";
 import { silentLog } from "../../../../lib/log.ts";
 import { make } from "../../../../proto/codec.ts";
 import { PortProtocol, PublishMode, type PortConfig } from "../../../../proto/generated.ts";
-import { freePort } from "../../../../worker/runtime/process/node-ports.ts";
 import { openProcessRuntime } from "../../../../worker/runtime/process/process-runtime.ts";
 import { hasPortsOnNode } from "../../../../worker/runtime/process/task-ports.ts";
 import {
@@ -17,6 +16,7 @@ import {
 } from "../../../../worker/runtime/runtime.ts";
 import { noFiles, processTask } from "../tasks.ts";
 import { eventually, linesOf } from "../wait.ts";
+import { reservePort } from "../../../fakes/reserve-port.ts";
 
 const NODE = { nodeId: "node1", hostname: "host-a", architecture: "x86_64", os: "linux" };
 const { signal } = new AbortController();
@@ -84,10 +84,7 @@ describe("ports of the node that lead to a process", () => {
 
   it("are noticed before the runtime is open, as long as the task runs", async () => {
     assert.equal(hasPortsOnNode(dir), false);
-    const controller = await start(
-      [published(await freePort([PortProtocol.TCP], new Set()))],
-      ["sleep", "600"],
-    );
+    const controller = await start([published(await reservePort())], ["sleep", "600"]);
     assert.equal(hasPortsOnNode(dir), true);
     await controller.shutdown(signal, 0);
     assert.equal(hasPortsOnNode(dir), false);
@@ -122,14 +119,14 @@ describe("ports of the node that lead to a process", () => {
     await told.remove(signal);
     assert.deepEqual(await told.facts(signal), null);
 
-    const own = await freePort([PortProtocol.TCP], new Set());
+    const own = await reservePort();
     const knows = await start([published(own)], [process.execPath, "-e", SERVER, String(own)]);
     assert.deepEqual(await portsOf(knows), [{ ...published(own), publishedPort: own }]);
     assert.equal(await ask(own), `at ${own}`);
   });
 
   it("lead to it though it listens late, on a port of its own; and the same ones after a restart", async () => {
-    const own = await freePort([PortProtocol.TCP], new Set());
+    const own = await reservePort();
     const file = join(dir, "go");
     const controller = await start(
       [published(own)],
