@@ -114,11 +114,13 @@ describe("signer", () => {
     const requests = await Promise.all([1, 2, 3].map(() => request("n1")));
     for (const node of requests) store.set(node);
     const csr = requests.at(-1)?.certificate?.csr;
+    let answered = "";
     for await (const { certificate } of store.watchNodes("n1", scope.signal)) {
       if (certificate?.state !== IssuanceState.ISSUED) continue;
-      assert.equal(certificate.csr, csr);
+      answered = certificate.csr;
       break;
     }
+    assert.equal(answered, csr);
   });
 
   it("leaves nodes alone that are not accepted, or have what they asked for", async () => {

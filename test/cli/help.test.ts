@@ -34,6 +34,7 @@ describe("help", () => {
       command.action(() => void (ran = name));
       if (!name.includes("__")) names.push(name);
     }
+    assert.ok(names.includes("swarm service create"), names.join());
     for (const name of names)
       assert.ok(examplesOf(name).length > 0, `add an example of "${name}" to cli/examples.ts`);
     const lines = [...FIRST_STEPS, ...examplesOf("swarm")].map(([line]) => line);

@@ -186,7 +186,7 @@ describe("the stacks of a swarm", () => {
     ]);
     const done = shop([db, of("migrate", "complete", job), of("web", "running")]);
     assert.equal(done.waitsFor, "");
-    assert.ok(done.gates.every((text) => text.startsWith("open")));
+    assert.deepEqual(new Set(done.gates.map((text) => text.split(":")[0])), new Set(["open"]));
   });
 
   it("do not wait for a gate that closes after the tasks have started", () => {

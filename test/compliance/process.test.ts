@@ -11,6 +11,7 @@ import type { ProcessSpec } from "../../proto/generated.ts";
 import { openProcessRuntime } from "../../worker/runtime/process/process-runtime.ts";
 import { sandboxRefusal } from "../../worker/runtime/process/sandbox.ts";
 import { describeInOwnNetwork } from "../own-network.ts";
+import { skipWhere } from "../skip-where.ts";
 import { processTask } from "../worker/runtime/tasks.ts";
 import { shellProgram } from "./programs.ts";
 import { ASK, networkCompliance, type NetworkedMachine } from "./network.ts";
@@ -45,9 +46,12 @@ async function processMachine(sandbox: boolean): Promise<Machine> {
 }
 
 runtimeCompliance("process runtime without namespaces", () => processMachine(false));
-// Without root only the first one runs.
-if (sandboxRefusal() === "")
+describe("as root", () => {
+  before(function () {
+    skipWhere(this, sandboxRefusal());
+  });
   runtimeCompliance("process runtime with namespaces", () => processMachine(true));
+});
 
 describeInOwnNetwork("networks of processes", import.meta.url, sandboxRefusal, () => {
   networkCompliance("process runtime", async (): Promise<NetworkedMachine> => ({

@@ -70,7 +70,8 @@ describe("request JSON", () => {
         let read: Uint8Array | undefined;
         try {
           read = of({ data: text }).bytes("data");
-        } catch {
+        } catch (error) {
+          assert.match(String(error), /illegal base64 data/);
           return;
         }
         // Only line breaks and unused bits of the last digit may differ from the canonical form.

@@ -66,10 +66,12 @@ describe("local connection", () => {
   });
 
   it("has each call checked by the node's certificate, whoever the caller says it is", async () => {
+    let first = "";
     for await (const { id } of api().listenSubscriptions({ sessionId: "" }, call())) {
-      assert.equal(id, "s1");
+      first = id;
       break;
     }
+    assert.equal(first, "s1");
     assert.equal(caller, PROVEN);
     const [{ certificate, addr, path } = assert.fail("no call was checked")] = incoming;
     assert.deepEqual([certificate, addr], [CERTIFICATE, "10.0.0.1"]);

@@ -13,19 +13,14 @@ describe("swarmd started again", function () {
   const cluster = useCluster(3, 2);
   let known: Pids = new Map();
 
-  /**
-   * Every current task has exactly one process, and none has failed. A node that was away for longer than its grace
-   * period, on a busy machine, may have lost tasks to others.
-   */
+  /** The same tasks run in the same processes as at first, and none has failed. */
   const adopted = async (): Promise<void> => {
     await cluster.allReady(3);
     const now = pidsOf(await cluster.running("web", REPLICAS));
-    for (const [id, pid] of now)
-      if (known.has(id)) assert.equal(pid, known.get(id), `task ${id} has another process`);
+    assert.deepEqual(now, known, "processes by task");
     const failed = (await cluster.tasks("web")).filter((task) => task.Status.State === "failed");
     assert.deepEqual(failed, []);
     await cluster.processCount(REPLICAS);
-    known = now;
   };
 
   before(async () => {

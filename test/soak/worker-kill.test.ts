@@ -67,7 +67,7 @@ describe(`swarmd killed ${KILLS} times under processes`, function () {
   it(`loses no task, doubles none, leaves none behind (SKEP_SEED=${SEED})`, async () => {
     const worker = cluster.node("w1");
     await cluster.create("steady", { script: "exec sleep 3600", replicas: STEADY, template });
-    let known = pids(await settled({ steady: STEADY }));
+    const known = pids(await settled({ steady: STEADY }));
     for (let kill = 0; kill < KILLS; kill++) {
       const name = `passing-${kill}`;
       // Half of the kills happen while tasks start, the others while they are stopped.
@@ -87,11 +87,9 @@ describe(`swarmd killed ${KILLS} times under processes`, function () {
         await cluster.removeService(name);
       }
       const now = pids(await settled({ steady: STEADY }));
-      for (const [id, pid] of now)
-        if (known.has(id)) assert.equal(pid, known.get(id), `task ${id} was started again`);
+      assert.deepEqual(now, known, `processes by task after kill ${kill}`);
       const failed = (await cluster.tasks("steady")).filter((t) => t.Status.State === "failed");
       assert.deepEqual(failed, []);
-      known = now;
     }
     await cluster.removeService("steady");
     await cluster.noProcesses();

@@ -71,6 +71,7 @@ export class ClusterVolumeScenario {
   async described(): Promise<void> {
     await until("the nodes name their plugins", async () => {
       const nodes = await (await this.#cluster.manager()).get<NodeWithCsi[]>("/nodes");
+      assert.notEqual(nodes.length, 0);
       for (const { Description } of nodes)
         assert.deepEqual(Description.CSIInfo, [
           {

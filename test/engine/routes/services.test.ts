@@ -223,7 +223,7 @@ describe("/services", () => {
     assert.equal(bad.message(), "invalid filter 'foo': use id, label, mode, name, runtime");
 
     const plain = (await rig.get("/services")).json() as object[];
-    assert.ok(plain.every((service) => !("ServiceStatus" in service)));
+    assert.ok(plain.length > 0 && plain.every((service) => !("ServiceStatus" in service)));
     const counted = (await rig.get(`/services?status=True&filters={"name":["web"]}`)).json();
     assert.deepEqual(counted[0]["ServiceStatus"], {
       RunningTasks: 1,
@@ -232,7 +232,7 @@ describe("/services", () => {
     });
     assert.equal((await rig.get("/services?status=maybe")).status, 400);
     const old = (await rig.get("/v1.40/services?status=true")).json() as object[];
-    assert.ok(old.every((service) => !("ServiceStatus" in service)));
+    assert.ok(old.length > 0 && old.every((service) => !("ServiceStatus" in service)));
   });
 
   it("drops fields that the client's API version did not have", async () => {

@@ -78,6 +78,7 @@ describe("revisions of a service", () => {
     await write({ rollbackTo: 1 });
     const { spec, revisions } = stored();
     assert.equal(spec?.task?.runtime === "container" && spec.task.container.registryAuth, "now");
+    assert.equal(revisions.length, 3);
     for (const revision of revisions) assert.ok(!Buffer.from(revision.spec).includes("now"));
   });
 

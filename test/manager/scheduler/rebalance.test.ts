@@ -168,7 +168,13 @@ describe("planning moves", () => {
   });
 
   it("comes to an end, breaks no filter on the way and leaves at most one correction", () => {
-    const property = fc.property(fc.array(service, { maxLength: 4 }), (wishes) => {
+    const unlimited = service.map((one) => ({ ...one, strategy: SPREAD, cpus: 0, maxReplicas: 0 }));
+    const lists = fc.oneof(
+      fc.array(service, { maxLength: 4 }),
+      fc.array(unlimited, { minLength: 1, maxLength: 4 }),
+    );
+    let evened = 0;
+    const property = fc.property(lists, (wishes) => {
       const nodes = ["a", "a", "b", "b", "c"].map((zone, at) => labelled(`n${at}`, zone));
       const services = wishes.map(({ cpus, maxReplicas, strategy, homes, prefers }, at) => {
         const preferences = prefers ? [{ spreadDescriptor: "node.labels.zone" }] : [];
@@ -188,6 +194,7 @@ describe("planning moves", () => {
       const spread = wishes.every(({ strategy }) => strategy === SPREAD);
       const roomy = wishes.every(({ cpus, maxReplicas }) => cpus === 0 && maxReplicas === 0);
       if (!spread || !roomy) return;
+      evened++;
       // A task moves once in a plan. The moves of another service may then make a third node the best one for it.
       let settled = services.map((tasks) => after(tasks, moves));
       settled = settled.map((tasks) => after(tasks, plan(nodes, settled)));
@@ -197,6 +204,7 @@ describe("planning moves", () => {
         if (!prefers) assert(Math.max(...counts) - Math.min(...counts) <= 1);
       });
     });
-    fc.assert(property, { numRuns: 300 });
+    fc.assert(property, { numRuns: 600 });
+    assert.ok(evened > 100, "some examples are spread without limits");
   });
 });

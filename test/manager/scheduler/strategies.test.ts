@@ -234,6 +234,7 @@ describe("affinities", () => {
       const placed = placeAll(nodes, [...tasksOf(cache, 2), ...tasksOf(web, 8)]);
       const homes = new Set(placed.filter((p) => p.task.serviceId === "cache").map(nodeOf));
       assert.equal(homes.size, 2);
+      assert.equal(placed.length, 10);
       for (const each of placed) assert.ok(homes.has(each.nodeId));
     });
 

@@ -20,21 +20,28 @@ const step: fc.Arbitrary<ConfChangeStep> = fc.record({
 });
 const steps = fc.array(step, { maxLength: 8 });
 
+/** The result of `change`; undefined if it would remove the last voter, which is the only refusal allowed here. */
+function unlessLastVoter<T>(change: () => T): T | undefined {
+  try {
+    return change();
+  } catch (error) {
+    if (error instanceof ConfChangeError && /removed all voters/.test(error.message))
+      return undefined;
+    throw error;
+  }
+}
+
 /** A configuration reached by changes from a single voter, together with its tracker. */
 const reachable = fc.array(steps, { maxLength: 4 }).map((rounds) => {
   const tracker = new Tracker(limits);
   tracker.adopt(conf([1]), 1);
-  rounds.forEach((round, i) => {
-    try {
-      for (const result of [() => enterJoint(tracker.config, false, round)].map((f) => f())) {
-        tracker.adopt(result.config, i + 2, result.restarted);
-      }
-      const left = leaveJoint(tracker.config);
-      tracker.adopt(left.config, i + 2, left.restarted);
-    } catch (error) {
-      assert.ok(error instanceof ConfChangeError);
-    }
-  });
+  for (const [i, round] of rounds.entries()) {
+    const joint = unlessLastVoter(() => enterJoint(tracker.config, false, round));
+    if (!joint) continue;
+    tracker.adopt(joint.config, i + 2, joint.restarted);
+    const left = leaveJoint(tracker.config);
+    tracker.adopt(left.config, i + 2, left.restarted);
+  }
   return tracker;
 });
 
@@ -59,15 +66,12 @@ describe("configuration changes", () => {
   it("reach by one joint change what simple changes reach one after the other", () => {
     fc.assert(
       fc.property(reachable, steps, (tracker, list) => {
-        let simple = tracker.config;
-        try {
-          for (const one of list) simple = simpleChange(simple, [one]).config;
-          const joint = enterJoint(tracker.config, true, list).config;
-          assert.deepEqual(leaveJoint(joint).config, simple);
-        } catch (error) {
-          // The last voter may be removed in between, which ends either sequence.
-          assert.ok(error instanceof ConfChangeError);
-        }
+        const simple = unlessLastVoter(() =>
+          list.reduce((config, one) => simpleChange(config, [one]).config, tracker.config),
+        );
+        fc.pre(simple !== undefined);
+        const joint = enterJoint(tracker.config, true, list).config;
+        assert.deepEqual(leaveJoint(joint).config, simple);
       }),
     );
   });
@@ -76,15 +80,12 @@ describe("configuration changes", () => {
     fc.assert(
       fc.property(reachable, steps, fc.boolean(), (tracker, list, autoLeave) => {
         assertSound(tracker.config);
-        try {
-          const { config } = enterJoint(tracker.config, autoLeave, list);
-          assertSound(config);
-          assert.deepEqual(config.votersOutgoing, tracker.config.voters);
-          assert.equal(config.autoLeave, autoLeave);
-          assertSound(leaveJoint(config).config);
-        } catch (error) {
-          assert.ok(error instanceof ConfChangeError);
-        }
+        const config = unlessLastVoter(() => enterJoint(tracker.config, autoLeave, list))?.config;
+        fc.pre(config !== undefined);
+        assertSound(config);
+        assert.deepEqual(config.votersOutgoing, tracker.config.voters);
+        assert.equal(config.autoLeave, autoLeave);
+        assertSound(leaveJoint(config).config);
       }),
     );
   });
@@ -92,12 +93,9 @@ describe("configuration changes", () => {
   it("track exactly the members, in ascending order, each known as what it is", () => {
     fc.assert(
       fc.property(reachable, steps, (tracker, list) => {
-        try {
-          const { config, restarted } = enterJoint(tracker.config, true, list);
-          tracker.adopt(config, 9, restarted);
-        } catch (error) {
-          assert.ok(error instanceof ConfChangeError);
-        }
+        const joint = unlessLastVoter(() => enterJoint(tracker.config, true, list));
+        fc.pre(joint !== undefined);
+        tracker.adopt(joint.config, 9, joint.restarted);
         const { voters, votersOutgoing, learners } = tracker.config;
         const members = new Set([...voters, ...votersOutgoing, ...learners]);
         const tracked = tracker.peers.map((peer) => peer.id);

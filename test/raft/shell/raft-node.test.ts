@@ -196,6 +196,10 @@ describe("a Raft group", () => {
       const all = await readdir(directory, { recursive: true });
       return all.every((name) => !name.endsWith(".partial")) && all;
     });
+    assert.ok(
+      names.some((name) => name.startsWith("snapshots/")),
+      names.join(),
+    );
     for (const name of names) {
       const path = join(directory, name);
       if ((await stat(path)).isDirectory()) continue;

@@ -68,6 +68,7 @@ describe("frames", () => {
   });
 
   it("with anything in them are read or refused, and end", () => {
+    const outcomes = new Set<string>();
     fc.assert(
       fc.property(
         fc.array(message, { maxLength: 2 }),
@@ -78,13 +79,16 @@ describe("frames", () => {
           const from = at % frame.length;
           const changed = Buffer.concat([frame.subarray(0, from), junk, frame.subarray(from + 3)]);
           try {
-            decodeRequest(changed);
+            outcomes.add(decodeRequest(changed).kind);
           } catch (error) {
-            assert.ok(error instanceof Error);
+            assert.ok(error instanceof Error, String(error));
+            outcomes.add("refused");
           }
         },
       ),
+      { numRuns: 500 },
     );
+    assert.ok(outcomes.has("frame") && outcomes.has("refused"), [...outcomes].join());
   });
 
   it("keep what they know of a message with fields and types of a later version", () => {

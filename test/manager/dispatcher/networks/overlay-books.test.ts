@@ -335,7 +335,7 @@ describe("the leader's network maps", () => {
         const stage = await settled();
         const receivers = new Map(NODES.map((id) => [id, new Receiver(id)]));
         for (const step of steps) {
-          await stage.change((tx) => apply(tx, step)).catch(() => {}); // an address may be taken
+          await stage.change((tx) => apply(tx, step));
           if (step.kind === "read") receivers.get(step.nodeId)!.take(stage.used(step.nodeId));
         }
         for (const [id, receiver] of receivers) {

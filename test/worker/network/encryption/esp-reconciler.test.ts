@@ -74,10 +74,11 @@ describe("keys and policies of ESP in the kernel", () => {
     await esp.reconcile(overlays(0, 1, 2));
     assert.equal(kernel.states.size, 8);
     const before = [...kernel.policies.values()];
-    assert.ok(before.every((rule) => rule.startsWith("tmpl ")));
+    assert.ok(before.length > 0 && before.every((rule) => rule.startsWith("tmpl ")));
     esp.use(keys(2, 3, 4));
     await esp.reconcile(overlays(0, 1, 2));
     assert.equal(kernel.states.size, 8);
+    assert.equal(kernel.policies.size, before.length);
     assert.ok([...kernel.policies.values()].every((rule) => !before.includes(rule)));
     await esp.reconcile(overlays(0, 1));
     assert.equal(kernel.states.size, 4);

@@ -83,11 +83,15 @@ describe("control groups of version 2, as the kernel has them", () => {
     return child;
   }
 
-  it("are found, and a limit that they do not offer is refused by the name of its controller", () => {
+  it("are found", () => {
+    assert.equal(openCgroups({ root, name })?.version, "v2");
+  });
+
+  it("refuse a limit that they do not offer, by the name of its controller", function () {
+    // Nothing is wrong with a machine that offers all controllers, so this is no error in CI.
+    if (CONTROLLERS.every((one) => offered.includes(one))) this.skip();
     const groups = openCgroups({ root, name });
-    assert.equal(groups?.version, "v2");
-    const [missing] = CONTROLLERS.filter((one) => !offered.includes(one));
-    if (missing === undefined) return;
+    assert.ok(groups);
     const limits = make("Resources", { nanoCpus: 1e9, memoryBytes: 1 << 30, pids: 10 });
     const requirements = make("ResourceRequirements", { limits });
     assert.throws(

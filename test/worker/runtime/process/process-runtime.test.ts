@@ -404,23 +404,29 @@ for (const sandbox of [true, false])
       assert.equal(existsSync(taskFileDirOf(dir)), false);
     });
 
-    it("runs as another user, who alone can read the secrets, where it is set apart", async () => {
-      if (!sandbox) return;
-      const target = make("FileTarget", { name: "a", mode: 0o400, uid: "nobody", gid: "nogroup" });
-      const task = processTask("t1", {
-        command: ["sh", "-c", "echo $(id -un):$(id -gn) $(cat $SKEP_SECRETS_DIR/a); exit 4"],
-        user: "nobody:nogroup",
-        secrets: [make("SecretReference", { secretId: "s1", file: target })],
+    // Without a sandbox, all tasks run as swarmd's user.
+    if (sandbox)
+      it("runs as another user, who alone can read the secrets", async () => {
+        const target = make("FileTarget", {
+          name: "a",
+          mode: 0o400,
+          uid: "nobody",
+          gid: "nogroup",
+        });
+        const task = processTask("t1", {
+          command: ["sh", "-c", "echo $(id -un):$(id -gn) $(cat $SKEP_SECRETS_DIR/a); exit 4"],
+          user: "nobody:nogroup",
+          secrets: [make("SecretReference", { secretId: "s1", file: target })],
+        });
+        const spec = make("SecretSpec", { data: Buffer.from("pass") });
+        const files: TaskFiles = { ...noFiles, secret: (id) => make("Secret", { id, spec }) };
+        const controller = runtime.controller(task, files);
+        started.push(controller);
+        await controller.prepare(signal);
+        await controller.start(signal);
+        assert.equal((await controller.wait(signal)).code, 4);
+        assert.deepEqual(await linesOf(controller), ["stdout nobody:nogroup pass"]);
       });
-      const spec = make("SecretSpec", { data: Buffer.from("pass") });
-      const files: TaskFiles = { ...noFiles, secret: (id) => make("Secret", { id, spec }) };
-      const controller = runtime.controller(task, files);
-      started.push(controller);
-      await controller.prepare(signal);
-      await controller.start(signal);
-      assert.equal((await controller.wait(signal)).code, 4);
-      assert.deepEqual(await linesOf(controller), ["stdout nobody:nogroup pass"]);
-    });
 
     it("waits for a secret that has not come yet", async () => {
       const secrets = [
