@@ -63,8 +63,10 @@ describe("request JSON", () => {
         assert.deepEqual(new Uint8Array(of({ data: text }).bytes("Data")), bytes);
       }),
     );
+    const almost = fc.string({ unit: fc.constantFrom("A", "B", "z", "=", "\n"), maxLength: 8 });
+    let accepted = 0;
     fc.assert(
-      fc.property(fc.string({ maxLength: 12 }), (text) => {
+      fc.property(fc.oneof(fc.string({ maxLength: 12 }), almost), (text) => {
         const canonical = Buffer.from(text, "base64").toString("base64") === text;
         if (canonical) return;
         let read: Uint8Array | undefined;
@@ -77,7 +79,10 @@ describe("request JSON", () => {
         // Only line breaks and unused bits of the last digit may differ from the canonical form.
         const again = Buffer.from(read).toString("base64");
         assert.equal(again.length, text.replace(/[\r\n]/g, "").length);
+        accepted++;
       }),
+      { numRuns: 1_000 },
     );
+    assert.ok(accepted > 0, "some texts are read though they are not canonical");
   });
 });

@@ -73,7 +73,7 @@ describe("an address range", () => {
 describe("the plan of a network", () => {
   it("takes a subnet that nobody has addresses of, as long as there is one", () => {
     const subnet = fc
-      .record({ at: fc.integer({ min: 0, max: 63 }), bits: fc.integer({ min: 26, max: 32 }) })
+      .record({ at: fc.integer({ min: 0, max: 63 }), bits: fc.integer({ min: 24, max: 32 }) })
       .map(({ at, bits }) => parseSubnet(`10.5.0.${at * 4}/${bits}`)!);
     fc.assert(
       fc.property(fc.array(subnet, { maxLength: 12 }), (taken) => {
