@@ -1,5 +1,7 @@
 import { execFileSync } from "node:child_process";
-import { chromium, type Browser } from "playwright-core";
+import { chromium, type Browser, type Page } from "playwright-core";
+import type { RunningCommand } from "../system/swarm-process.ts";
+import { until } from "../system/until.ts";
 
 /** Keeps the browser from asking anybody for updates. */
 const QUIET = ["--disable-background-networking", "--disable-component-update", "--disable-sync"];
@@ -20,4 +22,14 @@ export function chromiumPath(): string {
 export function openBrowser(executablePath: string): Promise<Browser> {
   const chromiumSandbox = process.getuid?.() !== 0;
   return chromium.launch({ executablePath, args: QUIET, chromiumSandbox });
+}
+
+/** The link that a running `swarm dashboard --url` prints. */
+export async function linkOf(command: RunningCommand): Promise<string> {
+  return until("the link is printed", async () => /http:\S+/.exec(command.text())?.[0]);
+}
+
+/** Resolves when the page shows what happens as it happens. */
+export function isLive(page: Page): Promise<void> {
+  return page.getByText("live", { exact: true }).waitFor();
 }

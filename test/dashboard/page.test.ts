@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import axe from "axe-core";
-import type { Browser, Page } from "playwright-core";
+import type { Browser, BrowserContext, Page } from "playwright-core";
 import { readPage } from "../../client/dashboard/page-files.ts";
 import { skipWhere } from "../skip-where.ts";
-import { until, useCluster, type SystemService } from "../system/cluster.ts";
+import { useCluster, type SystemService } from "../system/cluster.ts";
 import type { RunningCommand } from "../system/swarm-process.ts";
-import { chromiumPath, openBrowser } from "./open-browser.ts";
+import { chromiumPath, isLive, linkOf, openBrowser } from "./open-browser.ts";
 
 /** Longest wait for something on the page, milliseconds; generous for a busy machine. */
 const WAIT_MS = 60_000;
@@ -15,29 +15,21 @@ const MARKUP = `<img src=x onerror="document.title='owned'">`;
 /** Addresses of the screens in the menu. */
 const SCREENS = ["", "stacks", "jobs", "networks", "managers", "history"];
 
-/** Starts `swarm dashboard --url` on a node, and returns its link. */
-async function linkOf(command: RunningCommand): Promise<string> {
-  return until("the link is printed", async () => /http:\S+/.exec(command.text())?.[0]);
-}
-
-/** Resolves when the page shows what happens as it happens. */
-function isLive(page: Page): Promise<void> {
-  return page.getByText("live", { exact: true }).waitFor();
-}
-
 describe("the dashboard in a browser", function () {
   this.timeout(4 * WAIT_MS);
   const path = chromiumPath();
   before(function () {
     skipWhere(this, path === "" ? "needs Chromium: apt-get install chromium" : "");
   });
-  const cluster = useCluster(path === "" ? 0 : 3, 0).withRealTimeouts();
+  const cluster = useCluster(path === "" ? 0 : 3, 0);
   let browser: Browser;
+  /** Holds the session of the login. Each test has a page of its own in it. */
+  let context: BrowserContext;
   let page: Page;
   let command: RunningCommand;
   /** Address of the page after its login. */
   let address = "";
-  const requests: string[] = [];
+  let requests: string[];
 
   before(async () => {
     await cluster.create("crashes", {
@@ -54,12 +46,28 @@ describe("the dashboard in a browser", function () {
       linkOf(command),
       openBrowser(path).then((opened) => (browser = opened)),
     ]);
-    page = await (await browser.newContext()).newPage();
-    page.setDefaultTimeout(WAIT_MS);
-    page.on("request", (request) => requests.push(request.url()));
-    await page.goto(link);
-    address = page.url();
+    context = await browser.newContext();
+    context.setDefaultTimeout(WAIT_MS);
+    const login = await context.newPage();
+    await login.goto(link);
+    address = login.url();
+    await login.close();
   });
+
+  beforeEach(async () => {
+    requests = [];
+    page = await context.newPage();
+    page.on("request", (request) => requests.push(request.url()));
+  });
+
+  afterEach(() => Promise.all(context.pages().map((one) => one.close())));
+
+  /** Opens the first screen, and waits until it shows the swarm. */
+  const open = async (): Promise<void> => {
+    await page.goto(address);
+    await page.getByText("crashes keeps failing").waitFor();
+    await isLive(page);
+  };
 
   after(async () => {
     await browser?.close();
@@ -67,6 +75,7 @@ describe("the dashboard in a browser", function () {
   });
 
   it("shows on its first screen what fails and what waits, with reasons and commands", async () => {
+    await open();
     const card = (text: string) => page.locator(".trouble", { hasText: text });
     await card("crashes keeps failing").getByText("non-zero exit (3)").waitFor();
     await card("crashes keeps failing").getByText("swarm logs --tail 20 crashes").waitFor();
@@ -75,6 +84,7 @@ describe("the dashboard in a browser", function () {
   });
 
   it("is at most 100 kB, and asks nobody but the command that serves it", async () => {
+    await open();
     const names = requests.map((url) => new URL(url).pathname.split("/").at(-1) || "index.html");
     const files = [...readPage()].filter(([name]) => names.includes(name));
     assert.ok(files.length > 3);
@@ -89,20 +99,19 @@ describe("the dashboard in a browser", function () {
   });
 
   it("follows a link while it is first drawn", async () => {
-    const slow = await page.context().newPage();
     // What the page does after it was drawn comes late, as on a busy machine.
-    await slow.addInitScript(`
+    await page.addInitScript(`
       const { setTimeout } = window;
       window.requestAnimationFrame = () => 0;
       window.setTimeout = (run, ms = 0) => setTimeout(run, ms + 1000);
     `);
-    await slow.goto(address);
-    await slow.goto(`${address}#/managers`);
-    await slow.locator('nav a[aria-current="page"]', { hasText: "Managers" }).waitFor();
-    await slow.close();
+    await page.goto(address);
+    await page.goto(`${address}#/managers`);
+    await page.locator('nav a[aria-current="page"]', { hasText: "Managers" }).waitFor();
   });
 
   it("measures what tasks use, when asked", async () => {
+    await open();
     await page.getByRole("button", { name: "Measure what is used" }).click();
     await page
       .getByText(/^memory .* free of .*, .*[KM]iB in use$/)
@@ -111,6 +120,7 @@ describe("the dashboard in a browser", function () {
   });
 
   it("is used with the keyboard alone, and shows markup in a log as text", async () => {
+    await open();
     await page.keyboard.press("/");
     await page.keyboard.type("crash");
     await page.locator(".services li:only-child").waitFor();
@@ -135,14 +145,18 @@ describe("the dashboard in a browser", function () {
   });
 
   it("tells who changed what, as it happens", async () => {
+    await cluster.create("changed", { script: "exec sleep 1000", replicas: 0 });
+    await cluster.update("changed", { script: "exec sleep 2000", replicas: 0 });
+    await open();
     await page.getByRole("link", { name: "History" }).click();
-    await page.getByText("update service web").first().waitFor();
+    await page.getByText("update service changed").first().waitFor();
     const manager = await cluster.manager();
     await manager.post("/configs/create", { Name: "greeting", Data: "aGk=" });
     await page.getByText("create config greeting").waitFor();
   });
 
   it("opens the gates of a stack as its services start", async () => {
+    await open();
     const labels = { "skep.runtime": "process", "com.docker.stack.namespace": "shop" };
     const db = { script: "exec sleep 1000", spec: { Labels: labels } };
     await cluster.create("shop_db", { ...db, replicas: 0 });
@@ -159,16 +173,15 @@ describe("the dashboard in a browser", function () {
   });
 
   it("is renewed for people who may not read events", async () => {
-    const limited = await page.context().newPage();
     const refusal = { status: 403, json: { message: "operators with a label get no events" } };
-    await limited.route("**/engine/events*", (route) => route.fulfill(refusal));
-    await limited.goto(address);
-    await limited.getByText("crashes keeps failing").waitFor();
-    await isLive(limited);
-    await limited.close();
+    await page.route("**/engine/events*", (route) => route.fulfill(refusal));
+    await page.goto(address);
+    await page.getByText("crashes keeps failing").waitFor();
+    await isLive(page);
   });
 
   it("runs a job again with the keyboard alone, whatever its schedule", async () => {
+    await open();
     const mode = { ReplicatedJob: { MaxConcurrent: 1, TotalCompletions: 1 } };
     const labels = { "skep.runtime": "process", "skep.schedule": "0 3 1 1 *" };
     const template = { RestartPolicy: { Condition: "none" } };
@@ -191,26 +204,23 @@ describe("the dashboard in a browser", function () {
     });
     const template = { Networks: [{ Target: Id }] };
     await cluster.create("attached", { script: "exec sleep 1000", template });
-    const networks = await page.context().newPage();
     const Cause = "the firewall drops VXLAN packets of other nodes";
     const finding = { Level: "broken", Cause, Evidence: "DROP", Next: "ufw allow 4789/udp" };
-    await networks.route("**/engine/skep/v1/nodes/*/networks*", (route) =>
+    await page.route("**/engine/skep/v1/nodes/*/networks*", (route) =>
       route.fulfill({ json: { Findings: [finding], Well: [], Peers: [] } }),
     );
-    await networks.goto(`${address}#/networks`);
-    await networks.getByRole("row", { name: "backend 10.7.0.0/28" }).waitFor();
-    await networks.getByLabel("Find an address").fill("attached.1");
-    await networks.getByRole("row", { name: /^backend 10\.7\.0\.\d+ attached\.1/ }).waitFor();
-    await networks.getByRole("button", { name: "Examine all nodes" }).click();
-    await networks.getByText("3 of 3 nodes examined, 3 faults").waitFor();
-    await networks.getByText("on m3: ufw allow 4789/udp", { exact: true }).waitFor();
-    await networks.close();
+    await page.goto(`${address}#/networks`);
+    await page.getByRole("row", { name: "backend 10.7.0.0/28" }).waitFor();
+    await page.getByLabel("Find an address").fill("attached.1");
+    await page.getByRole("row", { name: /^backend 10\.7\.0\.\d+ attached\.1/ }).waitFor();
+    await page.getByRole("button", { name: "Examine all nodes" }).click();
+    await page.getByText("3 of 3 nodes examined, 3 faults").waitFor();
+    await page.getByText("on m3: ufw allow 4789/udp", { exact: true }).waitFor();
   });
 
   it("shows markup as text on every screen", async () => {
-    const odd = await page.context().newPage();
     const replace = async (what: string, change: (one: object) => object): Promise<void> => {
-      await odd.route(`**/engine/${what}?*`, async (route) => {
+      await page.route(`**/engine/${what}?*`, async (route) => {
         const all = (await (await route.fetch()).json()) as object[];
         await route.fulfill({ json: all.map((one) => ({ ...one, ...change(one) })) });
       });
@@ -222,50 +232,30 @@ describe("the dashboard in a browser", function () {
     }));
     await replace("tasks", () => ({ Status: { State: "failed", Err: MARKUP } }));
     for (const screen of [...SCREENS, `services/${encodeURIComponent(MARKUP)}`]) {
-      await odd.goto(`${address}#/${screen}`);
-      await odd.locator("main").getByText(MARKUP).first().waitFor();
-      assert.equal(await odd.locator("img").count(), 0);
+      await page.goto(`${address}#/${screen}`);
+      await page.locator("main").getByText(MARKUP).first().waitFor();
+      assert.equal(await page.locator("img").count(), 0);
     }
-    assert.notEqual(await odd.title(), "owned");
-    await odd.unrouteAll({ behavior: "wait" });
-    await odd.close();
+    assert.notEqual(await page.title(), "owned");
+    await page.unrouteAll({ behavior: "wait" });
   });
 
   for (const colorScheme of ["light", "dark"] as const)
     it(`can be read on every screen, also on a phone (${colorScheme})`, async () => {
-      const phone = await page.context().newPage();
-      await phone.setViewportSize({ width: 360, height: 700 });
-      await phone.emulateMedia({ colorScheme });
+      await page.setViewportSize({ width: 360, height: 700 });
+      await page.emulateMedia({ colorScheme });
       for (const screen of [...SCREENS, "services/crashes"]) {
-        await phone.goto(`${address}#/${screen}`);
-        await phone.locator("h1").waitFor();
-        const width = await phone.evaluate<number>("document.documentElement.scrollWidth");
+        await page.goto(`${address}#/${screen}`);
+        await page.locator("h1").waitFor();
+        const width = await page.evaluate<number>("document.documentElement.scrollWidth");
         assert.equal(width, 360, `the width of ${screen}`);
         // Evaluated, because the page loads no scripts of others.
-        await phone.evaluate(axe.source);
-        const { violations } = await phone.evaluate<axe.AxeResults>("axe.run()");
+        await page.evaluate(axe.source);
+        const { violations } = await page.evaluate<axe.AxeResults>("axe.run()");
         const found = violations.map(({ help, nodes }) => [help, ...nodes.map(({ html }) => html)]);
         assert.deepEqual(found, [], screen);
       }
-      await phone.close();
     });
-
-  it("goes on when the leader is killed, and says that no more manager may fail", async () => {
-    const leader = await cluster.leader();
-    const manager = cluster.nodes.find((node) => node !== leader);
-    assert.ok(manager);
-    const own = manager.follow("dashboard", "--url");
-    try {
-      await page.goto(await linkOf(own));
-      await page.getByText("1 more may fail").waitFor();
-      await leader.stop("SIGKILL");
-      await page.getByText("No more manager may fail").waitFor();
-      await page.getByText(`Node ${leader.name} is down`).waitFor();
-      await isLive(page);
-    } finally {
-      await own.stop();
-    }
-  });
 
   it("opens for nobody without the link, and for nobody twice", async () => {
     const other = await browser.newContext();

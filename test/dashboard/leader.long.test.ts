@@ -1,0 +1,36 @@
+import assert from "node:assert/strict";
+import { skipWhere } from "../skip-where.ts";
+import { useCluster } from "../system/cluster.ts";
+import { chromiumPath, isLive, linkOf, openBrowser } from "./open-browser.ts";
+
+/** Longest wait for something on the page, milliseconds; generous for a busy machine. */
+const WAIT_MS = 60_000;
+
+describe("the dashboard of a swarm that loses its leader", function () {
+  this.timeout(4 * WAIT_MS);
+  const path = chromiumPath();
+  before(function () {
+    skipWhere(this, path === "" ? "needs Chromium: apt-get install chromium" : "");
+  });
+  const cluster = useCluster(path === "" ? 0 : 3, 0).withRealTimeouts();
+
+  it("goes on when the leader is killed, and says that no more manager may fail", async () => {
+    await using browser = await openBrowser(path);
+    const page = await browser.newPage();
+    page.setDefaultTimeout(WAIT_MS);
+    const leader = await cluster.leader();
+    const manager = cluster.nodes.find((node) => node !== leader);
+    assert.ok(manager);
+    const own = manager.follow("dashboard", "--url");
+    try {
+      await page.goto(await linkOf(own));
+      await page.getByText("1 more may fail").waitFor();
+      await leader.stop("SIGKILL");
+      await page.getByText("No more manager may fail").waitFor();
+      await page.getByText(`Node ${leader.name} is down`).waitFor();
+      await isLive(page);
+    } finally {
+      await own.stop();
+    }
+  });
+});
