@@ -6,25 +6,12 @@ import {
   VolumeAccessModeScope,
   VolumePublishStatusState as State,
 } from "../../../proto/generated.ts";
-import type { Volume, VolumeSpec } from "../../../proto/generated.ts";
-import { FAKE_DRIVER, type Fault } from "../../fakes/csi-storage.ts";
+import type { Volume } from "../../../proto/generated.ts";
 import { eventually } from "../../fakes/eventually.ts";
-import { VolumeWorld, type Way } from "./volume-world.ts";
+import { created, free, life, published, spec } from "./volume-life.ts";
+import { VolumeWorld } from "./volume-world.ts";
 
-const spec = (scope: VolumeAccessModeScope = VolumeAccessModeScope.SINGLE_NODE): VolumeSpec =>
-  make("VolumeSpec", {
-    annotations: make("Annotations", { name: "data" }),
-    driver: make("Driver", { name: FAKE_DRIVER }),
-    accessMode: make("VolumeAccessMode", { scope }),
-    availability: NodeAvailability.ACTIVE,
-  });
-
-const WAYS: readonly { readonly way: Way; readonly kinds: readonly Fault["kind"][] }[] = [
-  { way: "driver", kinds: ["fails", "dies"] },
-  { way: "plugin", kinds: ["fails", "dies", "crashes"] },
-];
-
-for (const { way, kinds } of WAYS)
+for (const way of ["driver", "plugin"] as const)
   describe(`a cluster volume (${way})`, () => {
     let world: VolumeWorld;
 
@@ -33,40 +20,8 @@ for (const { way, kinds } of WAYS)
     });
     afterEach(() => world.close());
 
-    const created = async (of: VolumeSpec = spec()): Promise<void> => {
-      await world.store.update((tx) => {
-        tx.create("volume", make("Volume", { id: "v1", spec: of }));
-      });
-      await eventually("the driver has made it", () => world.volume()?.volumeInfo?.volumeId);
-    };
-    const published = (nodeId: string) =>
-      eventually(`it is published on ${nodeId}`, () => world.isPublished(nodeId));
-    const free = () =>
-      eventually("no node has it", () => world.volume()?.publishStatus.length === 0);
-    const deleted = async (): Promise<void> => {
-      await world.change({ pendingDelete: true });
-      await eventually("it is gone", () => world.volume() === undefined);
-    };
-
-    /** Creates a volume, uses it on one node, moves it to another, releases it and deletes it. */
-    async function life(): Promise<void> {
-      await created();
-      await world.use("t1", "n1", TaskState.RUNNING);
-      await published("n1");
-      await world.use("t2", "n2", TaskState.ASSIGNED);
-      assert.equal(world.isPublished("n2"), false, "one node has it at a time");
-      await world.end("t1", TaskState.SHUTDOWN);
-      await published("n2");
-      assert.equal(world.isPublished("n1"), false);
-      await world.end("t2", TaskState.COMPLETE);
-      await free();
-      await deleted();
-      assert.deepEqual(world.storage.violations, []);
-      assert.ok(world.storage.isEmpty);
-    }
-
     it("is made, brought to a node, taken down before it moves, and deleted", async () => {
-      await life();
+      await life(world);
       assert.deepEqual(world.storage.calls, [
         "controller create",
         "controller attach csi-n1",
@@ -85,48 +40,37 @@ for (const { way, kinds } of WAYS)
       ]);
     });
 
-    for (const kind of kinds)
-      for (const when of ["before", "after"] as const)
-        it(`comes to the same end whichever call ${kind} ${when} its effect`, async () => {
-          for (let at = 1; at <= 14; at++) {
-            await world.close();
-            world = await VolumeWorld.open(way);
-            world.storage.fault = { at, kind, when };
-            await life();
-            assert.ok(world.storage.calls.length > 14, `call ${at} was made again`);
-          }
-        });
-
     it("is on several nodes at a time where its access mode says so", async () => {
-      await created(spec(VolumeAccessModeScope.MULTI_NODE));
+      await created(world, spec(VolumeAccessModeScope.MULTI_NODE));
       for (const id of ["n1", "n2"]) await world.use(`t${id}`, id, TaskState.RUNNING);
-      await eventually("both nodes have it", () =>
-        world.volume()?.publishStatus.every(({ state }) => state === State.PUBLISHED),
-      );
-      for (const id of ["n1", "n2"]) await published(id);
+      await eventually("both nodes have it", () => {
+        const all = world.volume()?.publishStatus ?? [];
+        return all.length === 2 && all.every(({ state }) => state === State.PUBLISHED);
+      });
+      for (const id of ["n1", "n2"]) await published(world, id);
       await world.end("tn1", TaskState.FAILED);
       await eventually("one node has it", () => world.volume()?.publishStatus.length === 1);
       assert.ok(world.isPublished("n2"));
     });
 
     it("leaves its node when it is drained, and stays with its tasks when it is paused", async () => {
-      await created();
+      await created(world);
       await world.use("t1", "n1", TaskState.RUNNING);
-      await published("n1");
+      await published(world, "n1");
       await world.change({ spec: { ...spec(), availability: NodeAvailability.PAUSE } });
       await world.restart("controller");
       assert.ok(world.isPublished("n1"));
       assert.equal(world.volume()?.publishStatus[0]?.state, State.PUBLISHED);
       await world.change({ spec: { ...spec(), availability: NodeAvailability.DRAIN } });
-      await free();
+      await free(world);
       assert.equal(world.store.view.task.get("t1")?.status?.state, TaskState.REJECTED);
       assert.deepEqual(world.storage.violations, []);
     });
 
     it("waits for a node that is away, but not for one that was removed", async () => {
-      await created();
+      await created(world);
       await world.use("t1", "n1", TaskState.RUNNING);
-      await published("n1");
+      await published(world, "n1");
       await world.unplug("n1");
       await world.use("t2", "n2", TaskState.ASSIGNED);
       await world.end("t1", TaskState.ORPHANED);
@@ -139,7 +83,7 @@ for (const { way, kinds } of WAYS)
         const node = tx.view.node.get("n1");
         if (node) tx.remove("node", node);
       });
-      await published("n2");
+      await published(world, "n2");
       assert.deepEqual(world.storage.violations, []);
       assert.ok(world.storage.calls.includes("controller detach csi-n1"));
     });
@@ -153,13 +97,13 @@ for (const { way, kinds } of WAYS)
           make("Secret", { id: "s1", spec: { ...make("SecretSpec", { data }), annotations } }),
         );
       });
-      await created({ ...spec(), secrets: [{ key: "token", secret: "s1" }] });
+      await created(world, { ...spec(), secrets: [{ key: "token", secret: "s1" }] });
       await world.use("t1", "n1", TaskState.RUNNING);
-      await published("n1");
+      await published(world, "n1");
       for (const verb of ["create", "stage", "publish"])
         assert.deepEqual(world.storage.secrets[verb], { token: "s3cret" }, verb);
       await world.end("t1", TaskState.COMPLETE);
-      await free();
+      await free(world);
       for (const verb of ["unpublish", "unstage"])
         assert.deepEqual(world.storage.secrets[verb], {}, `${verb} wants none`);
     });
@@ -193,7 +137,7 @@ for (const { way, kinds } of WAYS)
         const volume = world.volume();
         if (volume?.message) seen.push(volume);
       });
-      await created();
+      await created(world);
       stop();
       assert.match(seen[0]?.message ?? "", /there is no such tier$/);
       assert.equal(seen[0]?.maybeMade, false);
@@ -201,21 +145,21 @@ for (const { way, kinds } of WAYS)
     });
 
     it("says why a node does not get it, and gets there when the driver is well again", async () => {
-      await created();
+      await created(world);
       world.storage.fault = { at: 2, kind: "fails", when: "before" };
       const reasons = new Set<string>();
       const stop = world.store.onCommit(() => {
         for (const { message } of world.volume()?.publishStatus ?? []) reasons.add(message);
       });
       await world.use("t1", "n1", TaskState.RUNNING);
-      await published("n1");
+      await published(world, "n1");
       stop();
       assert.ok([...reasons].some((reason) => reason.endsWith("the storage is away")));
       assert.equal(world.volume()?.publishStatus[0]?.message, "");
     });
 
     it("leaves the manager at rest while a call that is made again has no answer", async () => {
-      await created();
+      await created(world);
       const { storage, store } = world;
       storage.fault = { at: 2, kind: "fails", when: "before" };
       storage.onDeath = () => {};
@@ -236,6 +180,6 @@ for (const { way, kinds } of WAYS)
       await eventually("the answer is given up", () => storage.calls.length > 3);
       const seconds = (performance.now() - from) / 1000;
       assert.ok(writes < 10 * (1 + seconds), `${writes} transactions in ${seconds} s`);
-      await published("n1");
+      await published(world, "n1");
     });
   });

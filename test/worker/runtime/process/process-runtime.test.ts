@@ -406,7 +406,7 @@ for (const sandbox of [true, false])
 
     // Without a sandbox, all tasks run as swarmd's user.
     if (sandbox)
-      it("runs as another user, who alone can read the secrets", async () => {
+      it("runs as another user, who alone can read the secrets, where it is set apart", async () => {
         const target = make("FileTarget", {
           name: "a",
           mode: 0o400,
