@@ -71,12 +71,6 @@ export async function serveUdp(
   };
 }
 
-/** A port that is currently free on `host`. */
-export async function freePort(host: string): Promise<number> {
-  await using program = await serveTcp(host, () => {});
-  return program.port;
-}
-
 /** Opens a connection; the test must handle its errors. */
 export async function dial(host: string, port: number): Promise<Socket> {
   const socket = connect({ host, port, allowHalfOpen: true });
