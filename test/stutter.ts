@@ -59,7 +59,7 @@ function pauseOneBelow(pid: number): void {
 }
 
 const [program, ...args] = process.argv.slice(2);
-if (program === undefined) throw new Error("name a command: npm run stutter -- npm run test:unit");
+if (program === undefined) throw new Error("name a command: npm run stutter -- npm test");
 const child = spawn(program, args, { stdio: "inherit" });
 child.once("spawn", () => pauseOneBelow(child.pid!));
 child.once("exit", (status) => process.exit(status ?? 1));

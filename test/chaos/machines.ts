@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import fs from "node:fs";
 import path from "node:path";
 import { LabDisk } from "../lab/disk.ts";
-import { kernelState } from "../lab/kernel-state.ts";
+import { bareHost, kernelState } from "../lab/kernel-state.ts";
 import { Lan } from "../lab/lan.ts";
 import {
   isAlive,
@@ -158,7 +158,7 @@ export class Machines {
   async unwired(): Promise<void> {
     for (const { swarmd, namespace, kernel } of this.all)
       await until(`${swarmd.name}'s kernel is as it was`, async () => {
-        assert.deepEqual(await kernelState(namespace), kernel);
+        assert.deepEqual(await kernelState(bareHost(namespace)), kernel);
         return true;
       });
   }
@@ -206,7 +206,7 @@ export class Machines {
       stateDir: path.join(disk.path, "swarm"),
     });
     disk.install(DISK_MEGABYTES);
-    const kernel = await kernelState(namespace);
+    const kernel = await kernelState(bareHost(namespace));
     const machine = { index, namespace, kernel, disk, swarmd, clock, isOff: false };
     this.all.push(machine);
     this.setClock(machine, 0);

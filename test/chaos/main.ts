@@ -3,7 +3,8 @@ import os from "node:os";
 import path from "node:path";
 import { parseArgs } from "node:util";
 import { messageOf } from "../../lib/errors.ts";
-import { SeededRandom, systemRandom } from "../../lib/random.ts";
+import { SeededRandom } from "../../lib/random.ts";
+import { SEED } from "../seed.ts";
 import { Clients } from "./clients.ts";
 import { FAULTS } from "./faults/index.ts";
 import { offence } from "./history.ts";
@@ -61,7 +62,7 @@ async function suffer(machines: Machines, plan: Plan, verdicts: Verdicts): Promi
 
   const end = new AbortController();
   const others = [clients.run(end.signal), services.run(end.signal), machines.keepUp(end.signal)];
-  await verdicts.check("every fault was mended", async () => {
+  await verdicts.check("every fault was undone", async () => {
     const unmended = await new Nemesis(machines, FAULTS, say).run(plan);
     end.abort();
     return unmended.length > 0 ? unmended.join("\n") : undefined;
@@ -133,7 +134,7 @@ if (values.help || !(minutes > 0) || chosen.length === 0) {
   say(USAGE);
   process.exitCode = values.help ? 0 : 1;
 } else {
-  const plan = planOf(values.seed ?? String(systemRandom.int(1e9)), minutes, chosen);
+  const plan = planOf(values.seed ?? String(SEED), minutes, chosen);
   say(`seed ${plan.seed}: ${plan.managers} managers, ${plan.workers} workers, ${minutes} min`);
   for (const fault of plan.faults) say(describeFault(fault));
   const missing = missingForChaos();

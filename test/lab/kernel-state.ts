@@ -15,15 +15,26 @@ const LEARNED = /\b(?:REACHABLE|STALE|DELAY|PROBE|INCOMPLETE|FAILED)\b/;
 /** Addresses and routes that every link gets automatically some time after it was first used. */
 const LINK_LOCAL = /fe80::|ff00::|33:33:ff:/;
 
-/** Runs a program in a network namespace; resolves to the lines of its output. */
-async function lines(namespace: string, ...command: readonly string[]): Promise<readonly string[]> {
-  const inside = [`--net=/run/netns/${namespace}`, ...command];
-  const { stdout } = await run("nsenter", inside, { maxBuffer: OUTPUT_MAX });
+/** A host on which commands run. A machine must use its own tools: an older `nft` crashes on newer rules. */
+export interface Host {
+  /** The command line that runs a command on it. */
+  command(...command: readonly string[]): readonly string[];
+}
+
+/** A host that is only a network namespace. */
+export function bareHost(namespace: string): Host {
+  return { command: (...command) => ["nsenter", `--net=/run/netns/${namespace}`, ...command] };
+}
+
+/** Runs a program on a host; resolves to the lines of its output. */
+async function lines(host: Host, ...command: readonly string[]): Promise<readonly string[]> {
+  const [program = "", ...args] = host.command(...command);
+  const { stdout } = await run(program, args, { maxBuffer: OUTPUT_MAX });
   return stdout.split("\n").filter(Boolean);
 }
 
 /** The network configuration of a host's kernel: links, addresses, routes, neighbours, rules. */
-export async function kernelState(namespace: string): Promise<readonly string[]> {
+export async function kernelState(host: Host): Promise<readonly string[]> {
   const tables = {
     link: ["ip", "-oneline", "link"],
     address: ["ip", "-oneline", "address"],
@@ -34,26 +45,23 @@ export async function kernelState(namespace: string): Promise<readonly string[]>
   };
   const found: string[] = [];
   for (const [kind, command] of Object.entries(tables))
-    for (const line of await lines(namespace, ...command))
+    for (const line of await lines(host, ...command))
       if (!LINK_LOCAL.test(line) && (kind !== "neighbour" || !LEARNED.test(line)))
         found.push(`${kind}: ${line.replace(PASSING, "").trim()}`);
   return found.toSorted();
 }
 
 /** Tracked connections (conntrack) with an address that begins with `prefix`. */
-export async function trackedConnections(
-  namespace: string,
-  prefix: string,
-): Promise<readonly string[]> {
-  const all = await lines(namespace, "conntrack", "--dump");
+export async function trackedConnections(host: Host, prefix: string): Promise<readonly string[]> {
+  const all = await lines(host, "conntrack", "--dump");
   return all.filter((line) => line.includes(`=${prefix}`));
 }
 
 /** Deletes the kernel's entries for other hosts' tasks, as an administrator could do by mistake. */
-export async function forgetNeighbours(namespace: string): Promise<void> {
-  await lines(namespace, "ip", "neighbour", "flush", "all", "nud", "permanent");
-  for (const line of await lines(namespace, "bridge", "fdb")) {
+export async function forgetNeighbours(host: Host): Promise<void> {
+  await lines(host, "ip", "neighbour", "flush", "all", "nud", "permanent");
+  for (const line of await lines(host, "bridge", "fdb")) {
     const [, address, device] = /^(\S+) dev (\S+) dst /.exec(line) ?? [];
-    if (address && device) await lines(namespace, "bridge", "fdb", "del", address, "dev", device);
+    if (address && device) await lines(host, "bridge", "fdb", "del", address, "dev", device);
   }
 }

@@ -5,6 +5,7 @@ import { TestSwarm, type SystemTask } from "../system/test-swarm.ts";
 import { until } from "../system/until.ts";
 import { containerMismatches, type TaskContainer } from "./container-mismatches.ts";
 import { missingForMachines } from "./image.ts";
+import { bareHost } from "./kernel-state.ts";
 import type { LanFamilies } from "./lan.ts";
 import type { Machine } from "./machine.ts";
 import { HOOK_LIMIT_MS, Site } from "./site.ts";
@@ -37,8 +38,6 @@ export interface LabOptions {
 
 /** A machine of the swarm, and its swarmd. */
 export interface Member {
-  /** Its network namespace. */
-  readonly namespace: string;
   readonly host: Machine;
   readonly swarmd: SwarmdService;
 }
@@ -61,7 +60,7 @@ export class Lab {
     for (const name of [...names("m", managers), ...names("w", workers)]) {
       const host = await site.add(name);
       const swarmd = new SwarmdService(host);
-      this.members.push({ namespace: host.namespace, host, swarmd });
+      this.members.push({ host, swarmd });
       this.cluster.nodes.push(swarmd);
     }
     await allSettled(
@@ -94,7 +93,7 @@ export class Lab {
 
   /** The command line that runs a program of this machine on that host. */
   outside(...command: readonly string[]): readonly string[] {
-    return ["nsenter", `--net=/run/netns/${this.#outside.namespace}`, ...command];
+    return bareHost(this.#outside.namespace).command(...command);
   }
 
   /** The command line that runs a command in a container. */

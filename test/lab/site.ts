@@ -4,6 +4,7 @@ import os from "node:os";
 import path from "node:path";
 import { skipWhere } from "../skip-where.ts";
 import { missingForMachines } from "./image.ts";
+import { bareHost } from "./kernel-state.ts";
 import { Lan, type LanFamilies, type LanLayout } from "./lan.ts";
 import { Machine } from "./machine.ts";
 import { REGISTRY, SiteServices } from "./site-services.ts";
@@ -68,7 +69,7 @@ export class Site {
 
   /** The command line that runs a program of this machine at the LAN's gateway, as a client from outside. */
   outside(...command: readonly string[]): readonly string[] {
-    return ["nsenter", `--net=/run/netns/${this.lan.switch}`, ...command];
+    return bareHost(this.lan.switch).command(...command);
   }
 
   /** The last lines of each machine's journal. */

@@ -48,7 +48,7 @@ describe("a leader whose main thread is blocked", function () {
       "it is free again",
       async () => {
         const { term, leaderId } = await follower.facts();
-        if (blocked) assert.deepEqual([term, leaderId], [before.term, before.id]);
+        assert.deepEqual([term, leaderId], [before.term, before.id]);
         looks++;
         return !blocked;
       },

@@ -163,7 +163,7 @@ describe("hosts with an engine each", function () {
     "is killed": (host: Machine) => host.stopService("docker", "SIGKILL"),
   };
   for (const [how, end] of Object.entries(ends))
-    it(`an engine that ${how} under the agent: its tasks are made good for, none is doubled`, async () => {
+    it(`an engine that ${how} under the agent: its tasks are replaced, none is doubled`, async () => {
       await spread(how);
       const { host, swarmd } = lab.member("w2");
       const pid = await swarmd.pid();

@@ -258,8 +258,9 @@ export function addressScenario(overlayLab: OverlayLab): void {
       });
       assert.deepEqual((await allAnswered(visitor)).sources, [lab.outsider]);
       const others = { targets: [at("m1"), at("m2")], count: 2 };
-      const { failures } = await overlayLab.sendFromOutside(others).tally();
-      assert.equal(failures.length, 2, "the other nodes refuse");
+      const { hosts, failures } = await overlayLab.sendFromOutside(others).tally();
+      assert.deepEqual(hosts, {}, "the other nodes refuse");
+      assert.deepEqual(new Set(failures.map(({ target }) => target)), new Set(others.targets));
       for (const { reason } of failures) assert.match(reason, /ECONNREFUSED/);
       await overlayLab.remove("gate");
     });
@@ -328,8 +329,9 @@ export function addressScenario(overlayLab: OverlayLab): void {
         assert.ok(one);
         const visits = { targets: [`hidden:${WHOAMI_PORT}`], count: 20 };
         await allAnswered(overlayLab.sendFrom(one, visits));
-        const { failures } = await overlayLab.sendFrom(one, { targets, count: 1 }).tally();
-        assert.equal(failures.length, 1, "a task on an internal network reaches the world");
+        const { hosts, failures } = await overlayLab.sendFrom(one, { targets, count: 1 }).tally();
+        assert.deepEqual(hosts, {}, "a task on an internal network reaches the world");
+        assert.notEqual(failures.length, 0);
       } finally {
         await endWorld();
       }

@@ -58,7 +58,7 @@ export function churnScenario(overlayLab: OverlayLab): void {
       this.timeout(ROUNDS * 4 * limit);
       const names = Array.from({ length: SERVICES }, (_, i) => `reed-${i}`);
       const look = (): Promise<(readonly string[])[]> =>
-        Promise.all(lab.members.map(({ namespace }) => kernelState(namespace)));
+        Promise.all(lab.members.map(({ host }) => kernelState(host)));
       // A node keeps its part of a network for half a minute after the last task.
       const before = await until("nothing is left of earlier networks", async () => {
         const all = await look();
@@ -89,8 +89,8 @@ export function churnScenario(overlayLab: OverlayLab): void {
           "every kernel is as it was before",
           async () => {
             assert.deepEqual(await look(), before);
-            for (const { namespace } of lab.members)
-              assert.deepEqual(await trackedConnections(namespace, MARSH), []);
+            for (const { host } of lab.members)
+              assert.deepEqual(await trackedConnections(host, MARSH), []);
             return true;
           },
           limit,

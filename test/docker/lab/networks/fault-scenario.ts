@@ -53,7 +53,8 @@ export function faultScenario(overlayLab: OverlayLab): void {
         assert.equal(all.length, size());
         for (const one of all) {
           const { "tasks.web": found } = await overlayLab.lookup(one, "tasks.web");
-          for (const address of found?.addresses ?? []) assert.ok(wanted.includes(address));
+          assert.equal(found?.addresses.length, size(), `addresses on ${one.host}`);
+          for (const address of found.addresses) assert.ok(wanted.includes(address));
           const answers = await allAnswered(overlayLab.sendFrom(one, { targets: [WEB], count }));
           assert.equal(Object.keys(answers.hosts).length, size(), `answers on ${one.host}`);
         }
@@ -114,7 +115,7 @@ export function faultScenario(overlayLab: OverlayLab): void {
     });
 
     it("forwarding entries that were lost are restored (moby/moby#52661)", async () => {
-      for (const { namespace } of lab.members) await forgetNeighbours(namespace);
+      for (const { host } of lab.members) await forgetNeighbours(host);
       await isWhole();
     });
 

@@ -1,0 +1,71 @@
+# What .ci/run and .ci/release share. They source it at the top of the checkout.
+export SKEP_CI=1 DEBIAN_FRONTEND=noninteractive PATH=$PWD/node_modules/.bin:$PATH
+passed=0
+failed=0
+scratch=$(mktemp -d)
+trap 'rm -rf "$scratch"' EXIT
+
+# Longest time for a step, unless it sets its own. A step that hangs fails, and the others still run.
+limit=15m
+
+# packages NAME…: installs the Debian packages that are missing.
+packages() {
+  local name missing=()
+  for name; do
+    [ "$(dpkg-query --show --showformat '${db:Status-Status}' "$name" 2>/dev/null)" = installed ] || missing+=("$name")
+  done
+  [ ${#missing[@]} -eq 0 ] || { apt-get update -qq && apt-get install -y -qq --no-install-recommends "${missing[@]}"; }
+}
+
+# The lab's machines and servers; overlays, also without root; the programs of test images; the dashboard; monitoring.
+install_tools() {
+  packages debootstrap systemd-container dnsmasq-base docker-registry apache2-utils openssl \
+    iproute2 nftables iptables conntrack passt curl \
+    busybox-static nginx-light redis-server python3-minimal \
+    chromium prometheus "$@"
+}
+
+# suite ARGUMENT…: runs tests that `npm test` leaves out.
+suite() {
+  mocha --forbid-only --fail-zero "$@"
+}
+export -f packages install_tools suite
+
+# sum EXPRESSION: adds the numbers that a sed expression picks out of the last step's output.
+sum() {
+  sed -nE "$1" "$scratch/log" | awk '{ total += $1 } END { print total + 0 }'
+}
+
+# step NAME COMMAND…: runs it, and notes its time and the tests that it counts. A step without tests counts as one.
+step() {
+  local name=$1 from=$SECONDS status good bad result=ok
+  shift
+  printf '\n== %s\n' "$name"
+  timeout --foreground "$limit" bash -c '"$@"' step "$@" >"$scratch/log" 2>&1 </dev/null
+  status=$?
+  good=$(sum 's/^ *([0-9]+) passing.*/\1/p; s/^([0-9]+) passed, [0-9]+ failed$/\1/p')
+  bad=$(sum 's/^ *([0-9]+) failing$/\1/p; s/^[0-9]+ passed, ([0-9]+) failed$/\1/p')
+  if [ $status -eq 0 ]; then
+    passed=$((passed + (good > 0 ? good : 1)))
+    tail -n 4 "$scratch/log" | sed 's/^/  /'
+  else
+    passed=$((passed + good))
+    failed=$((failed + (bad > 0 ? bad : 1)))
+    result="FAILED ($([ $status -eq 124 ] && echo "no end after $limit" || echo "exit code $status"))"
+    tail -n 1000 "$scratch/log" | sed 's/^/  /'
+    { echo "failed: $name" && { grep -E -m 2 -A 8 '^ *[0-9]+ failing|^FAILED' "$scratch/log" || tail -n 8 "$scratch/log"; }; } |
+      cut -c 1-200 >>"$scratch/failures"
+  fi
+  printf '%5d s  %s: %s\n' $((SECONDS - from)) "$name" "$result" | tee -a "$scratch/times"
+  return $status
+}
+
+# finish: prints the failures, the time of each step and the totals, and exits.
+finish() {
+  echo
+  [ ! -f "$scratch/failures" ] || cat "$scratch/failures"
+  cat "$scratch/times"
+  printf '%5d s  in all\n' $SECONDS
+  echo "$passed passed, $failed failed"
+  exit $((failed > 0))
+}
