@@ -16,7 +16,7 @@ import { partOf, type Mutant } from "./mutant.ts";
 const ROOT = fileURLToPath(new URL("../../../", import.meta.url));
 
 /** Parts of the repository that are copied for a mutant; the others are shared. */
-const COPIED = ["raft", "manager", "model", "test/fakes", "test/sim"];
+const COPIED = ["raft", "manager", "model", "test/fakes", "test/seed.ts", "test/sim"];
 const CODE = ["lib", "proto", "ca", "worker"];
 const SHARED = [...CODE, "node_modules", "package.json", "tsconfig.json"];
 
