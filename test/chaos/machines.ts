@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import fs from "node:fs";
 import path from "node:path";
+import { messageOf } from "../../lib/errors.ts";
 import { LabDisk } from "../lab/disk.ts";
 import { bareHost, kernelState } from "../lab/kernel-state.ts";
 import { Lan } from "../lab/lan.ts";
@@ -167,7 +168,9 @@ export class Machines {
   async leave(): Promise<readonly string[]> {
     const left: string[] = [];
     for (const { swarmd, disk } of this.all.toReversed()) {
-      await swarmd.post("/swarm/leave?force=true", undefined, LEAVE_MS);
+      await swarmd.post("/swarm/leave?force=true", undefined, LEAVE_MS).catch((cause: unknown) => {
+        throw new Error(`${swarmd.name}: ${messageOf(cause)}`, { cause });
+      });
       const entries = fs.readdirSync(disk.path, { recursive: true, withFileTypes: true });
       const files = entries.filter((entry) => !entry.isDirectory() && entry.name !== OWN_FILE);
       left.push(...files.map(({ parentPath, name }) => path.join(parentPath, name)));
