@@ -1,6 +1,6 @@
 import net from "node:net";
 import { selfCaller } from "../ca/identity.ts";
-import type { Clock } from "../lib/clock.ts";
+import { sleep, type Clock } from "../lib/clock.ts";
 import { deadline } from "../lib/deadline.ts";
 import { messageOf, SwarmError } from "../lib/errors.ts";
 import { hostPortText, splitHostPort, PORT_MAX } from "../lib/host-port.ts";
@@ -20,6 +20,8 @@ import { RAFT_TIMES } from "../raft/shell/raft-options.ts";
 const PORTS_TRIED = 8;
 /** How long to wait for the group's consent before the node leaves without it, milliseconds. */
 const LEAVE_LIMIT_MS = 5_000;
+/** Pause before the group is asked again, milliseconds. */
+const LEAVE_RETRY_MS = 100;
 
 export interface RaftMemberOptions {
   /** Raft's directory. */
@@ -140,30 +142,42 @@ export async function openRaftMember(
  */
 export async function leaveRaft(
   manager: Manager,
-  { tls, clock, log }: Omit<RaftMemberModules, "random">,
+  modules: Omit<RaftMemberModules, "random">,
   signal: AbortSignal,
 ): Promise<void> {
-  const { id, members } = manager.raft.status();
-  if (members.length <= 1) return;
+  const { clock, log } = modules;
   using limit = deadline(clock, LEAVE_LIMIT_MS, signal);
-  try {
-    if (manager.isLeading) await manager.raft.transferLeadership(limit.signal);
-    for (const member of members) {
-      if (member.id === id || !member.reachable) continue;
-      const connection = new RpcConnection({
-        addr: member.controlAddr,
-        credentials: tls.client,
-        now: () => clock.now(),
-      });
-      try {
-        const call = { signal: limit.signal, caller: selfCaller(tls.material) };
-        await connection.api(MembershipService).leaveRaft(make("LeaveRaftRequest"), call);
-        return;
-      } finally {
-        connection.close();
-      }
+  // Around a change of leader any step may fail for a moment: the successor does not take over, a follower does not
+  // know it yet, or it has not heard from the others yet.
+  for (;;) {
+    try {
+      return await askToLeave(manager, modules, limit.signal);
+    } catch (error) {
+      // The limit ends the pause early.
+      await sleep(clock, LEAVE_RETRY_MS, limit.signal).catch(() => {});
+      if (!limit.signal.aborted) continue;
+      log.warn({ reason: messageOf(error) }, "left the Raft group without its consent");
+      return;
     }
-  } catch (error) {
-    log.warn({ reason: messageOf(error) }, "left the Raft group without its consent");
+  }
+}
+
+/** Hands leadership over, and asks another manager, which passes the request on to the leader. */
+async function askToLeave(
+  manager: Manager,
+  { tls, clock }: Pick<RaftMemberModules, "tls" | "clock">,
+  signal: AbortSignal,
+): Promise<void> {
+  const { id, members, removed } = manager.raft.status();
+  const other = members.find((member) => member.id !== id && member.reachable);
+  if (removed || !other) return;
+  if (manager.isLeading) await manager.raft.transferLeadership(signal);
+  const addr = other.controlAddr;
+  const connection = new RpcConnection({ addr, credentials: tls.client, now: () => clock.now() });
+  try {
+    const call = { signal, caller: selfCaller(tls.material) };
+    await connection.api(MembershipService).leaveRaft(make("LeaveRaftRequest"), call);
+  } finally {
+    connection.close();
   }
 }
