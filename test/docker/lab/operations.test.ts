@@ -114,6 +114,9 @@ describe("docs/operations.md, on machines with ufw and without Node.js", functio
       for (const { Description, Status, ManagerStatus } of await swarm.list()) {
         assert.equal(Status.State, "ready", Description.Hostname);
         assert.notEqual(ManagerStatus?.Reachability, "unreachable", Description.Hostname);
+        // A node that restarts counts as ready for a while.
+        const sinceStart = swarm.node(Description.Hostname).log().split("swarmd answers").at(-1);
+        assert.match(sinceStart ?? "", /registered with the leader/, Description.Hostname);
         const { name, address } = site().machine(Description.Hostname);
         const urls = `http://${addresses.get(name) ?? address}:${PORT}/?[1-${2 * REPLICAS}]`;
         const curl = ["curl", "--noproxy", "*", "--fail-early", "-fsS", "--max-time", "2", urls];
