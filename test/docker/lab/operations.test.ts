@@ -76,7 +76,7 @@ describe("docs/operations.md, on machines with ufw and without Node.js", functio
   async function move(name: string, address: string): Promise<void> {
     const machine = site().machine(name);
     const edit = `sed -i 's|=${machine.address}/|=${address}/|' /etc/systemd/network/*.network`;
-    await machine.run(`${edit} && networkctl reload && networkctl reconfigure eth0`);
+    await machine.run(`${edit} && ip -4 address flush eth0 && systemctl restart systemd-networkd`);
     await until(`${name} has only its new address`, async () => {
       return (
         (await machine.run("ip -4 -brief address show eth0")).match(/\S+\/24/g)?.join() ===
