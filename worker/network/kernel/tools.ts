@@ -39,6 +39,8 @@ export interface ToolResult {
  * the large swarmd process would block it.
  */
 export class Tools {
+  /** The words before a command that is to run in the same namespaces as these programs. */
+  readonly enter: readonly string[];
   readonly #clock: Clock;
   readonly #turns = new SerialQueue({ what: "programs", max: WAITING_MAX });
   #shell: ChildProcessWithoutNullStreams | undefined;
@@ -46,7 +48,9 @@ export class Tools {
   #stderr: string[] = [];
   #onEnd: (failure?: Error) => void = () => {};
 
-  constructor(clock: Clock) {
+  /** @param enter see {@link enter}; none for this process's own namespaces */
+  constructor(clock: Clock, enter: readonly string[] = []) {
+    this.enter = enter;
     this.#clock = clock;
   }
 
@@ -97,7 +101,8 @@ export class Tools {
 
   #start(): ChildProcessWithoutNullStreams {
     // It leads its own process group, so that a program that hangs is killed with the shell.
-    const shell = spawn("/bin/sh", { env: TOOL_ENV, detached: true });
+    const [program, ...args] = [...this.enter, "/bin/sh"];
+    const shell = spawn(program, args, { env: TOOL_ENV, detached: true });
     this.#shell = shell;
     const read = (texts: () => string[]) => (text: string) => {
       if (this.#shell !== shell) return;
