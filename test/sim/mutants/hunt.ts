@@ -23,6 +23,21 @@ export const MUTANTS: readonly Mutant[] = [
   ...RELEASE_MUTANTS,
 ];
 
+/**
+ * Where the search starts for mutants that few seeds detect, by base and name. After a change to a simulator another
+ * seed may be needed: the search goes on from there, and prints the one that it finds.
+ */
+const FIRST_SEEDS: Readonly<Record<string, number>> = {
+  "release lease-during-transfer": 129,
+  "release demoted-leader-in-the-way": 137,
+  "release snapshot-of-later-members": 78,
+  "release promise-broken": 68,
+  "release update-forgets-failures": 57,
+  "release drain-stops-first": 56,
+  "release moved-to-the-cold": 63,
+  "release orphans-forgotten": 194,
+};
+
 /** Number of mutants tested in parallel. */
 const HUNTERS = 2;
 
@@ -77,8 +92,9 @@ async function hunt(mutant: Mutant, base: string, limitMs: number): Promise<Catc
   const next = (): Task | undefined => {
     if (by || elapsed() > limitMs) return undefined;
     const { plan } = mutant;
-    const seed = `${base}-${seeds}`;
-    return { seed, profile: profileFor(mutant, seeds++), twice: false, ...(plan && { plan }) };
+    const number = (FIRST_SEEDS[`${base} ${mutant.name}`] ?? 0) + seeds++;
+    const seed = `${base}-${number}`;
+    return { seed, profile: profileFor(mutant, number), twice: false, ...(plan && { plan }) };
   };
   const onResult = (result: TaskResult): void => {
     if (result.invariant !== null) by = result;

@@ -93,11 +93,27 @@ const OUTSIDE: readonly Mutant[] = [
   ),
 ];
 
+/** When one of two workers was away, the other has all replicas, so that several of a service are moved together. */
+const UNEVEN = {
+  moves: "asked",
+  managers: 1,
+  recruits: 0,
+  workers: 2,
+  loss: false,
+  removals: false,
+  outside: false,
+  networks: false,
+  releases: false,
+  faultMs: 180_000,
+  gapMs: 8_000,
+  thinkMs: 4_000,
+} as const;
+
 /** Bugs in moves of running tasks, in the removal of nodes, and with external schedulers. */
 export const MOVE_MUTANTS: readonly Mutant[] = [
   // With fewer failing tasks there is more to rebalance.
   ...MOVE.map((mutant) => ({ ...mutant, plan: { moves: "automatic", gapMs: 20_000 } as const })),
-  ...ASKED.map((mutant) => ({ ...mutant, plan: { moves: "asked", gapMs: 20_000 } as const })),
+  ...ASKED.map((mutant) => ({ ...mutant, plan: UNEVEN })),
   ...REMOVAL.map((mutant) => ({ ...mutant, plan: { removals: true, workers: 5 } })),
   ...OUTSIDE.map((mutant) => ({ ...mutant, plan: { outside: true } })),
 ];

@@ -1,6 +1,8 @@
 import { overlap, parseAddress, parseSubnet, sizeOf } from "../../../lib/subnet.ts";
 import { networkUsage } from "../../../manager/control/network-usage.ts";
 import type { StoreEvent, StoreView } from "../../../manager/store/tables.ts";
+import { usageOfPools } from "../../../model/address-pools.ts";
+import { subnetsOfNetworks, subnetsOfNodes } from "../../../model/used-subnets.ts";
 import {
   ChangeKind,
   EndpointSpecMode,
@@ -138,6 +140,14 @@ function lackingVirtualIp(view: StoreView, service: Service): readonly Network[]
   return wantingVirtualIp(view, service).filter(({ id }) => !given.includes(id));
 }
 
+/** Whether the cluster's pools have a subnet that no network or node uses. */
+function hasFreeSubnet(view: StoreView): boolean {
+  const [cluster] = view.cluster.all();
+  const taken = [...subnetsOfNetworks(view.network.all()), ...subnetsOfNodes(view.node.all())];
+  const subnets = taken.map(({ subnet }) => subnet);
+  return usageOfPools(cluster, subnets).some(({ available }) => available > 0);
+}
+
 /** Errors in the final state: missing addresses, or addresses that were not released. */
 export function addressProblem(view: StoreView): string | null {
   const able = [...view.node.all()].filter(({ description }) => description?.networking?.overlays);
@@ -147,6 +157,8 @@ export function addressProblem(view: StoreView): string | null {
     const free = usage.subnets.reduce((sum, { available }) => sum + available, 0);
     return free <= able.filter(({ attachments }) => !isOn(attachments, network)).length;
   };
+  const without = [...view.network.all()].find((network) => isOverlay(network) && !network.ipam);
+  if (without && hasFreeSubnet(view)) return `${without.spec?.annotations?.name} has no subnet`;
   for (const task of view.task.all()) {
     const waits = stateOf(task) === TaskState.NEW && isLive(task);
     const service = view.service.get(task.serviceId);
