@@ -13,7 +13,7 @@ const DIST = path.join(ROOT, "dist");
 /** The threads and processes that `swarmd` starts. It looks for them next to itself, by their file names. */
 const HELPERS = [
   "raft/shell/thread/worker.ts",
-  "worker/network/kernel/encryption/relay-thread.ts",
+  "worker/network/kernel/encryption/relay-entry.ts",
   "worker/network/rootless/plane-entry.ts",
   "worker/runtime/process/launch-entry.ts",
 ];

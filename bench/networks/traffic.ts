@@ -113,7 +113,7 @@ async function encrypted(
   const measure: Readonly<Record<System, () => Promise<number>>> = {
     async ours() {
       const plain = await ours.stream(ours.task, signal);
-      const programs = [...ours.daemons, ...startedBy(ours.daemons, "perl")];
+      const programs = [...ours.daemons, ...startedBy(ours.daemons, "skep-relay")];
       const before = cpuSeconds(programs);
       const secret = await ours.stream(ours.encrypted, signal);
       seconds.push((cpuSeconds(programs) - before) / ((secret * STREAM_SECONDS) / 1_000));

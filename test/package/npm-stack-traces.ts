@@ -25,10 +25,10 @@ const PROCESSES = [
   ["node/main.js", "node/main.ts", '"uncaughtException"'],
   ["node/launch-entry.js", "worker/runtime/process/launch-entry.ts", '"disconnect"'],
   ["node/plane-entry.js", "worker/network/rootless/plane-entry.ts", '"disconnect"'],
+  ["node/relay-entry.js", "worker/network/kernel/encryption/relay-entry.ts", '"disconnect"'],
 ] as const;
 const THREADS = [
   ["node/worker.js", "raft/shell/thread/worker.ts", "function main("],
-  ["node/relay-thread.js", "worker/network/kernel/encryption/relay-thread.ts", "= workerData"],
 ] as const;
 
 /** Checks that every stack trace names the source file and the line that failed. */

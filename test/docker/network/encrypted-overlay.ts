@@ -1,5 +1,8 @@
 import assert from "node:assert/strict";
+import ipaddr from "ipaddr.js";
 import { parseAddress } from "../../../lib/subnet.ts";
+import { LOCAL_PORT, loopbackOf, sinkOf } from "../../../worker/network/kernel/encryption/relay-path.ts";
+import { IPV4, IPV6 } from "../../../worker/network/kernel/family.ts";
 import { macOf } from "../../../worker/network/kernel/names.ts";
 import { eventually } from "../../fakes/eventually.ts";
 import { WrittenOverlay } from "../../fakes/written-overlay.ts";
@@ -25,6 +28,20 @@ const PLACES: Readonly<Record<number, readonly [number, number]>> = {
 const ECHO_PORT = 81;
 /** Data that takes many packets, and several large ones. */
 const MUCH = 4 * 2 ** 20;
+const NOBODY = 65_534;
+/** Sends a UDP packet as a user, from an address and port to another pair. A rule may refuse it. */
+const SEND = `
+import os, socket, sys
+_, uid, source, source_port, address, port, data = sys.argv
+family = socket.AF_INET6 if ":" in source else socket.AF_INET
+os.setuid(int(uid))
+sender = socket.socket(family, socket.SOCK_DGRAM)
+sender.bind((source.encode(), int(source_port)))
+try:
+    sender.sendto(bytes.fromhex(data), (address.encode(), int(port)))
+except PermissionError:
+    pass
+`;
 
 /** Frames of IP packets with this protocol and, if there is one, destination port. */
 function to(frames: readonly Buffer[], protocol: number, port?: number): readonly Buffer[] {
@@ -185,44 +202,139 @@ export function encryptedOverlaySuite(way: "relay" | "esp", families: LanFamilie
       });
     });
 
-  if (way === "relay")
+  if (way === "relay") relayTests();
+
+  function relayTests(): void {
+    const family = families.ipv4 ? IPV4 : IPV6;
+    const [sink, loopback] = [sinkOf(family), loopbackOf(family)];
+    const ip = families.ipv4 ? "ip" : "ip -6";
+    const on = (node: number, script: string): Promise<string> =>
+      fixture.run(fixture.host(node).namespace, "sh", "-ec", script);
+    const answers = (): Promise<unknown> =>
+      eventually("it answers", () => fixture.pings("secret0", secret.address(21)));
+    /** The process of a host's relay, and that of its data plane. */
+    const processesOf = async (node: number): Promise<readonly [number, number]> => {
+      const pids = `$(ip netns pids ${fixture.host(node).namespace})`;
+      const shown = await on(node, `ps -o pid=,ppid=,comm= ${pids} | grep skep-relay`);
+      const [relay, plane] = shown.trim().split(/\s+/).map(Number);
+      assert.ok(relay && plane);
+      return [relay, plane];
+    };
+    /** Runs `act` while the data plane of host 0 repairs nothing. */
+    const unattended = async (act: (relay: number) => Promise<void>): Promise<void> => {
+      const [relay, plane] = await processesOf(0);
+      process.kill(plane, "SIGSTOP");
+      await act(relay).finally(() => process.kill(plane, "SIGCONT"));
+      await answers();
+    };
+
     for (const harm of [
-      "link set ovrelay down",
-      "address flush dev ovrelay",
-      "link del ovrelay",
-      ...(families.ipv4 ? [] : ["-6 rule del oif ovrelay"]),
+      "ip link set ovsink0 down",
+      "ip link set ovsink1 down",
+      "ip link del ovsink0",
+      `${ip} route del blackhole ${sink} table local`,
+      "nft flush chain inet skep-relay sent",
     ])
-      it(`works again after ip ${harm}`, async () => {
-        const { namespace, plane } = fixture.host(0);
+      it(`works again after ${harm}`, async () => {
+        const { plane } = fixture.host(0);
         const before = await plane.call("mended", undefined);
-        await fixture.run(namespace, "ip", ...harm.split(" "));
+        await on(0, harm);
         await eventually(
           "it is repaired",
           async () => (await plane.call("mended", undefined)) > before,
         );
-        await eventually("it answers", () => fixture.pings("secret0", secret.address(21)));
+        await answers();
       });
 
-  if (way === "relay")
-    it("works again after its relay was killed", async () => {
-      const { namespace } = fixture.host(1);
-      await fixture.run(
-        namespace,
-        "sh",
-        "-c",
-        "kill -9 $(ip netns pids $0 | xargs -r ps -o pid=,comm= -p | awk '/perl/ {print $1}')",
-        namespace,
-      );
-      await eventually("it answers", () => fixture.pings("secret0", secret.address(21)));
+    it("sends nothing in plain text without its rules, nor without its interface too", () =>
+      unattended(async () => {
+        for (const harm of ["nft flush ruleset", "ip link del ovsink0"]) {
+          await on(0, harm);
+          const frames = await capture(fixture.lan.switch, async () =>
+            assert.ok(!(await fixture.pings("secret0", secret.address(21)))),
+          );
+          assert.deepEqual([...to(frames, UDP, LOCAL_PORT), ...to(frames, UDP, PORT)], [], harm);
+        }
+      }));
+
+    it("takes no packets from other users of a node, even if they may use low ports", async () => {
+      /** Whether a frame for `node`, which a user of host 0 sends, gets to that node's VXLAN interface. */
+      const arrives = async (
+        uid: number,
+        node: number,
+        [address, port, from]: readonly [string, number, number],
+      ): Promise<boolean> => {
+        const macs = [macOf(secret.address(node + 1)), macOf(secret.address(BY_HAND + 1))];
+        const vni = secret.network.vni.toString(16).padStart(6, "0");
+        const mark = "written by hand";
+        const frame = `${macs.join("").replaceAll(":", "")}88b5${Buffer.from(mark).toString("hex")}`;
+        const args = [uid, fixture.host(0).address, from, address, port, `08000000${vni}00${frame}`];
+        const frames = await capture(fixture.host(node).namespace, async () => {
+          const { namespace } = fixture.host(0);
+          await fixture.run(namespace, "python3", "-c", SEND, ...args.map(String));
+          await answers();
+        });
+        return frames.some((one) => one.readUInt16BE(12) === 0x88b5 && one.includes(mark));
+      };
+      await on(0, "echo 0 >/proc/sys/net/ipv4/ip_unprivileged_port_start");
+      for (const [node, path, isOpenToRoot] of [
+        [1, [sink, LOCAL_PORT, 0], true],
+        [1, [loopback, LOCAL_PORT, 0], false],
+        [0, [loopback, PORT, LOCAL_PORT], true],
+        [0, [loopback, PORT, 0], false],
+        [0, [fixture.host(0).address, PORT, LOCAL_PORT], false],
+      ] as const) {
+        assert.equal(await arrives(0, node, path), isOpenToRoot, `root: ${path.join()}`);
+        assert.equal(await arrives(NOBODY, node, path), false, path.join());
+      }
     });
 
+    it("leads no packets to the port of a relay that has ended", () =>
+      unattended(async (relay) => {
+        const isLed = async (): Promise<boolean> => {
+          const frames = await capture(fixture.host(0).namespace, () =>
+            fixture.pings("secret0", secret.address(21)),
+          );
+          const address = Buffer.from(ipaddr.parse(loopback).toByteArray());
+          const at = families.ipv4 ? 30 : 38;
+          return to(frames, UDP, LOCAL_PORT).some((frame) => frame.indexOf(address, at) === at);
+        };
+        assert.ok(await isLed());
+        process.kill(relay, "SIGTERM");
+        await eventually("its port is free", async () => {
+          return (await on(0, `ss -Huan sport = :${LOCAL_PORT}`)) === "";
+        });
+        assert.ok(!(await isLed()));
+      }));
+
+    it("works again after its relay was killed", async () => {
+      const [relay] = await processesOf(1);
+      process.kill(relay, "SIGKILL");
+      await answers();
+    });
+
+    it("needs no more of a firewall than its TCP port and the loopback interface", async () => {
+      const rules =
+        `ct state established,related accept; iifname "lo" accept; iifname "ovbr*" accept; ` +
+        `meta l4proto ipv6-icmp accept; tcp dport ${PORT} accept;`;
+      const chain = `chain input { type filter hook input priority 0; policy drop; ${rules} }`;
+      for (const node of HOSTS) await on(node, `nft 'table inet wall { ${chain}; }'`);
+      await ask(secret, "secret");
+      for (const node of HOSTS) await on(node, "nft delete table inet wall");
+    });
+  }
+
   it("leaves nothing when it is no longer used", async () => {
+    const show = (node: number, script: string): Promise<string> =>
+      fixture.run(fixture.host(node).namespace, "sh", "-c", script);
     await fixture.tell(plain);
     for (const node of HOSTS) {
-      const show = "ip link; ip -6 rule; ip xfrm state; ip xfrm policy";
-      const links = await fixture.run(fixture.host(node).namespace, "sh", "-c", show);
-      assert.doesNotMatch(links, /ovrelay|ovvx4101|proto esp/);
-      assert.match(links, /ovvx4102/);
+      const left = await show(node, "ip link; nft list tables; ss -lpn; ip xfrm state; ip xfrm policy");
+      assert.doesNotMatch(left, /ovsink|skep-relay|ovvx4101|proto esp/);
+      assert.match(left, /ovvx4102/);
     }
+    await fixture.tell();
+    for (const node of HOSTS)
+      assert.doesNotMatch(await show(node, "ip route show table all"), /blackhole/);
   });
 }

@@ -25,7 +25,7 @@ export async function buildPrograms(): Promise<Programs> {
     absWorkingDir: ROOT,
     entryPoints: {
       plane: "test/docker/network/plane-program.ts",
-      "relay-thread": "worker/network/kernel/encryption/relay-thread.ts",
+      "relay-entry": "worker/network/kernel/encryption/relay-entry.ts",
       peer: "test/docker/network/peer-program.ts",
     },
     outdir: directory,

@@ -108,14 +108,13 @@ describe("what a host's firewall does to overlays", () => {
 
     it("includes what carries them: the relay or ESP", () => {
       const ufw = iptables(read("ufw.txt"));
-      assert.deepEqual(commands("10.1.0.", "", ufw), ["ufw allow 4790/tcp", "ufw allow 4790/udp"]);
+      assert.deepEqual(commands("10.1.0.", "", ufw), ["ufw allow 4790/tcp"]);
       assert.deepEqual(commands("10.1.0.", "boot", iptables(...CLOSED)), [
         "iptables -I INPUT -p esp -j ACCEPT",
         "iptables -I INPUT -p udp --dport 4790 -j ACCEPT",
       ]);
       const opened = [
         "-A INPUT -p tcp -m tcp --dport 4790 -j ACCEPT",
-        "-A INPUT -i ovrelay -j ACCEPT",
       ];
       assert.deepEqual(commands("10.1.0.", "", iptables(...CLOSED, ...opened)), []);
     });
@@ -126,7 +125,6 @@ describe("what a host's firewall does to overlays", () => {
       assert.deepEqual(commands("10.1.0.", "", ip6tables), []);
       assert.deepEqual(commands("fd00::", "", ip6tables), [
         "ip6tables -I INPUT -p tcp --dport 4790 -j ACCEPT",
-        "ip6tables -I INPUT -p udp --dport 4790 -j ACCEPT",
       ]);
       const chain = { name: "in", type: "filter", hook: "input", policy: "drop" };
       const left = { payload: { protocol: "ip6", field: "saddr" } };

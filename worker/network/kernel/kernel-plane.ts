@@ -174,10 +174,12 @@ export class KernelPlane implements DataPlane {
       sockets: outside,
       troubles: this.portTroubles,
     });
-    const links = new TaskLinks(tools, clock, (overlay) => this.#devices.mtuOf(overlay));
+    const mtuOf = (overlay: LocalOverlay): number => this.#devices.mtuOf(overlay);
+    const links = new TaskLinks(tools, clock, mtuOf);
     const onLost = (): void => this.#compareSoon();
     this.#esp = new EspReconciler(tools, this.#options.encryption.esp !== "");
-    this.#encryption = [this.#esp, new RelayReconciler({ tools, log, tls, onLost })];
+    const relay = new RelayReconciler({ tools, clock, log, tls, mtuOf, onLost });
+    this.#encryption = [this.#esp, relay];
     this.#conntrack = new Conntrack(clock, families);
     this.#connectionDrain = new ConnectionDrain({ clock, log, families, tools: new Tools(clock) });
     this.#comparing = [

@@ -4,13 +4,6 @@
 export const TABLE = "skep";
 export const BRIDGE_PREFIX = "ovbr";
 export const VXLAN_PREFIX = "ovvx";
-/** The TUN interface between the encrypted overlays and the node's relay. */
-export const RELAY_DEVICE = "ovrelay";
-/** Its link-local address (RFC 3927), which is only used on the node itself. */
-export const RELAY_ADDRESS = "169.254.47.90";
-/** The same where the nodes reach each other by IPv6, and the routing table that leads to the interface then. */
-export const RELAY_IPV6 = "fe80::4790";
-export const RELAY_ROUTES = 21_328;
 
 /** The upper half of the connection mark belongs to the node; the lower half is left to others. */
 export const MARK_MASK = "0xffff0000";

@@ -35,8 +35,7 @@ describe("a node that cannot encrypt", () => {
   it("reports what it lacks", async () => {
     const lacks = async (lacking: string) =>
       encryptionCapabilities(new Host(lacking), [IPV4, IPV6]);
-    assert.match((await lacks("perl")).lacksEncryption, /^install perl/);
-    assert.match((await lacks("trial0")).lacksEncryption, /`modprobe tun` \(no such thing\)$/);
+    assert.match((await lacks("veth")).lacksEncryption, /`modprobe -a veth .* \(no such thing\)$/);
     const withoutEsp = { encryption: true, lacksEncryption: "", esp: "" };
     assert.deepEqual(await lacks("ip -batch"), withoutEsp);
     assert.match((await lacks("nothing")).esp, /^[\da-f-]{36}$/);
@@ -69,7 +68,7 @@ describe("a node that cannot encrypt", () => {
   const refused = "network net1 is encrypted, and this node cannot encrypt:";
 
   it("refuses tasks of an encrypted overlay, with the reason", () => {
-    const encryption = { encryption: false, lacksEncryption: "install perl", esp: "" };
-    assert.throws(() => join(encryption), { message: `${refused} install perl` });
+    const encryption = { encryption: false, lacksEncryption: "update the kernel", esp: "" };
+    assert.throws(() => join(encryption), { message: `${refused} update the kernel` });
   });
 });

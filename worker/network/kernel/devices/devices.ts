@@ -1,7 +1,8 @@
 import { isIPv4, isIPv6 } from "node:net";
 import { MTU_OPTION } from "../../../../model/overlay.ts";
+import { relayDestination } from "../encryption/relay-path.ts";
 import { isWithin, type LocalOverlay, type Peer, type SideSubnet } from "../local-overlay.ts";
-import { LINK_LOCAL, macOf, RELAY_DEVICE } from "../names.ts";
+import { LINK_LOCAL, macOf } from "../names.ts";
 
 /**
  * An interface with everything that belongs to it. It is built both from the maps and from the kernel's state, and
@@ -19,7 +20,7 @@ export interface Device {
   readonly neighbours: ReadonlyMap<string, string>;
   /** IPv6 addresses for which the node answers neighbour solicitations with its own MAC. */
   readonly proxied: ReadonlySet<string>;
-  /** Forwarding entries of a VXLAN interface, by MAC: the address of the node, and the interface to it if fixed. */
+  /** Forwarding entries of a VXLAN interface, by MAC: the address of the node or the relay, and the port if it is another. */
   readonly forwarding: ReadonlyMap<string, string>;
   /** Routes through the interface: the node's own address, as their packets' source, by destination. */
   readonly routes: ReadonlyMap<string, string>;
@@ -48,8 +49,8 @@ export type Devices = ReadonlyMap<string, Device>;
 const NONE: ReadonlyMap<string, string> = new Map();
 const NO_ADDRESSES: ReadonlySet<string> = new Set();
 
-/** Parameters of a VXLAN interface that neither sends nor expects UDP checksums over IPv6. */
-export const NO_IPV6_CHECKSUM = "udp6zerocsumtx udp6zerocsumrx";
+/** Parameters of a VXLAN interface that accepts packets without UDP checksums over IPv6. */
+export const NO_IPV6_CHECKSUM = "udp6zerocsumrx";
 
 const BRIDGE_OPTIONS = "type bridge forward_delay 0 mcast_snooping 0";
 
@@ -152,7 +153,7 @@ function wantedVxlan(overlay: LocalOverlay, mtu: number, { isLocal }: Underlay):
   const { vni, bridge, vxlan, vxlanPort, underlay, peers } = overlay;
   // Without an address, the interface would send to IPv4 addresses.
   const local = isLocal || isIPv6(underlay) ? ` local ${underlay}` : "";
-  // The relay changes the addresses, which a UDP checksum covers; RFC 6935 lets tunnels over IPv6 go without one.
+  // Nodes of 0.2.0 send no UDP checksum over IPv6 (RFC 6935). This one does: the relay's socket needs it.
   const unsummed = overlay.isEncrypted && isIPv6(underlay) ? ` ${NO_IPV6_CHECKSUM}` : "";
   return {
     // The inner packets have checksums; RFC 7348 (§5) asks for none in the outer UDP header.
@@ -168,9 +169,8 @@ function wantedVxlan(overlay: LocalOverlay, mtu: number, { isLocal }: Underlay):
   };
 }
 
-/** Packets for the relay leave through its interface, whatever the routes say. */
 function wayTo({ underlay, encryption }: Peer): string {
-  return encryption === "relay" ? `${underlay} via ${RELAY_DEVICE}` : underlay;
+  return encryption === "relay" ? relayDestination(underlay) : underlay;
 }
 
 /** Addresses on other nodes, each with the MAC of its node. */

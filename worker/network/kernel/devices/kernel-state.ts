@@ -24,7 +24,7 @@ interface ShownLink {
       readonly port?: number;
       readonly learning?: boolean;
       readonly udp_csum?: boolean;
-      readonly udp_zero_csum6_tx?: boolean;
+      readonly udp_zero_csum6_rx?: boolean;
     };
     readonly info_slave_data?: { readonly learning?: boolean };
   };
@@ -51,7 +51,7 @@ interface ShownForwarding {
   readonly mac: string;
   readonly ifname?: string;
   readonly dst?: string;
-  readonly viaIf?: string;
+  readonly port?: number;
   readonly master?: string;
   readonly flags: readonly string[];
   readonly state?: string;
@@ -173,9 +173,9 @@ function readForwarding(shown: readonly ShownForwarding[]): ReadonlyMap<string, 
   const known = new Set<string>();
   for (const { mac, master, state } of shown) if (master && state === "static") known.add(mac);
   const ways = new Map<string, string>();
-  for (const { mac, dst, viaIf, flags } of shown) {
+  for (const { mac, dst, port, flags } of shown) {
     if (!flags.includes("self") || !dst) continue;
-    const way = viaIf ? `${dst} via ${viaIf}` : dst;
+    const way = port ? `${dst} port ${port}` : dst;
     ways.set(mac, known.has(mac) ? way : "");
   }
   return ways;
@@ -204,7 +204,7 @@ function readKind({ address, mtu, master, flags, linkinfo }: ShownLink) {
   const local = own === "" ? "" : ` local ${own}`;
   const learning = data.learning ? "learning" : "nolearning";
   const checksum = data.udp_csum ? "udpcsum" : "noudpcsum";
-  const unsummed = data.udp_zero_csum6_tx ? ` ${NO_IPV6_CHECKSUM}` : "";
+  const unsummed = data.udp_zero_csum6_rx ? ` ${NO_IPV6_CHECKSUM}` : "";
   return {
     made: `type vxlan id ${data.id}${local} dstport ${data.port} ${learning} ${checksum}${unsummed}`,
     settings: `mtu ${mtu} master ${master} ${state}`,

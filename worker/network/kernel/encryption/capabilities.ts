@@ -3,7 +3,7 @@ import type { NodeNetworking } from "../../../../proto/generated.ts";
 import type { Family } from "../family.ts";
 import type { Tools } from "../tools.ts";
 import { REQID } from "./esp-plan.ts";
-import { PUMP } from "./pump.ts";
+import { relayTable, SINK_DEVICE, SINK_PEER } from "./relay-path.ts";
 
 /** What a node can do for encrypted overlays, as it reports it. */
 export type EncryptionCapabilities = Pick<NodeNetworking, "encryption" | "lacksEncryption" | "esp">;
@@ -17,18 +17,19 @@ function trialOf(family: Family): string {
   );
 }
 
-/** Tries the relay's interface and the kernel's ESP, for all of `families`, in temporary network namespaces. */
+/** Tries the relay's interface and table, and the kernel's ESP, for all of `families`, in temporary network namespaces. */
 export async function encryptionCapabilities(
   tools: Tools,
   families: readonly Family[],
 ): Promise<EncryptionCapabilities> {
-  const { isMissing } = await tools.try("perl", ["-e", "1"]);
-  if (isMissing)
-    return { encryption: false, lacksEncryption: "install perl (the package perl-base)", esp: "" };
-  // Ends at once, because its input is empty.
-  const relay = await tools.try("unshare", ["--net", "--", "perl", "-e", PUMP, "trial0"]);
-  if (relay.failure !== null) {
-    const lacksEncryption = `the kernel has no TUN interfaces: load the module with \`modprobe tun\` (${relay.failure})`;
+  const pair = `ip link add ${SINK_DEVICE} type veth peer name ${SINK_PEER}`;
+  const tables = families.map((family) => relayTable(family, 0, true)).join("");
+  const steps = ["--net", "--", "/bin/sh", "-c", `${pair} && nft -f -`];
+  const { failure } = await tools.try("unshare", steps, tables);
+  if (failure !== null) {
+    const lacksEncryption =
+      "the kernel lacks veth interfaces or nft tables of the family inet: load the modules with " +
+      `\`modprobe -a veth nf_tables nft_ct\`, or update the kernel (${failure.split("\n")[0]})`;
     return { encryption: false, lacksEncryption, esp: "" };
   }
   const trials = families.map(trialOf).join("");

@@ -3,7 +3,6 @@ import { parseIdentity } from "../../../../ca/identity.ts";
 import type { Cancel, Clock } from "../../../../lib/clock.ts";
 import { messageOf } from "../../../../lib/errors.ts";
 import { secureContextOf, type TlsMaterial } from "../../../../proto/node-tls.ts";
-import { finish } from "./gso.ts";
 
 /** Bytes that may wait for a node; packets beyond that are dropped, as on any full link. */
 const QUEUE_MAX = 2 ** 20;
@@ -18,29 +17,28 @@ const SILENCE_MS = 3_000;
 /** Shortest time between two attempts to connect, milliseconds. */
 const RETRY_MS = 500;
 
-/**
- * Protocol (ALPN) of a connection that carries large packets, with their headers (gso.ts). Relays of nodes whose kernel
- * has them offer it; all others carry finished packets.
- */
-export const LARGE_PACKETS = "skep-vxlan-gso";
-
 /** Another node, as the relay reaches it. */
 export interface RelayPeer {
   readonly nodeId: string;
   /** IP address for other nodes. */
   readonly address: string;
-  /** UDP ports of the VXLAN packets that it may send. @default that of encrypted overlays */
-  readonly ports?: readonly number[];
 }
 
 export interface LinkModules {
   readonly clock: Clock;
   /** The node's current certificate. */
   readonly material: () => TlsMaterial;
-  /** Whether this node's packets can be large, and have headers (gso.ts). @default false */
-  readonly isLarge?: boolean;
   /** Called with the reason when the node cannot be reached, and with an empty one when it can be again. */
   readonly onReach: (peer: RelayPeer, reason: string) => void;
+}
+
+/** The node that a certificate belongs to; empty if it is not that of a node. */
+export function nodeIdOf(certificate: Buffer): string {
+  try {
+    return parseIdentity(certificate).nodeId;
+  } catch {
+    return "";
+  }
 }
 
 /**
@@ -95,20 +93,18 @@ export class Link {
 
   #write(socket: TLSSocket, packets: Buffer, nowMs: number): void {
     if (socket.writableLength > QUEUE_MAX) return;
-    const canTake = !this.#modules.isLarge || socket.alpnProtocol === LARGE_PACKETS;
-    socket.write(canTake ? packets : finish(packets));
+    socket.write(packets);
     this.#records += Math.ceil(packets.length / RECORD_BYTES);
     this.#askedMs ??= nowMs;
   }
 
   #connect(nowMs: number): void {
-    const { clock, material, isLarge } = this.#modules;
+    const { clock, material } = this.#modules;
     this.#triedMs = nowMs;
     const socket = connect({
       ...secureContextOf(material()),
       host: this.#peer.address,
       port: this.#port,
-      ...(isLarge && { ALPNProtocols: [LARGE_PACKETS] }),
       checkServerIdentity: (_host, { raw }) => this.#refusalOf(raw),
     });
     this.#next = socket;
@@ -130,7 +126,7 @@ export class Link {
   }
 
   #refusalOf(certificate: Buffer): Error | undefined {
-    const { nodeId } = parseIdentity(certificate);
+    const nodeId = nodeIdOf(certificate);
     return nodeId === this.#peer.nodeId ? undefined : new Error(`node ${nodeId} answers there`);
   }
 

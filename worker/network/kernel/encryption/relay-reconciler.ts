@@ -1,35 +1,51 @@
-import { isIPv6 } from "node:net";
-import { Worker } from "node:worker_threads";
-import { SwarmError } from "../../../../lib/errors.ts";
+import type { Clock } from "../../../../lib/clock.ts";
 import type { Logger } from "../../../../lib/log.ts";
-import type { NodeTls } from "../../../../proto/node-tls.ts";
-import { RELAY_ADDRESS, RELAY_DEVICE, RELAY_IPV6 } from "../names.ts";
 import type { Difference } from "../difference.ts";
+import { familyOf, type Family } from "../family.ts";
+import type { LocalOverlay } from "../local-overlay.ts";
 import { concernsEncryption } from "../overlay-copy.ts";
 import type { ChangedOverlays, OverlaysInUse, Reconciler } from "../reconciler.ts";
 import type { Tools } from "../tools.ts";
-import type { RelayPeer } from "./link.ts";
-import { keepRelayInterface, removeRelayInterface } from "./relay-interface.ts";
-import type { FromRelay, RelayThreadData, ToRelay } from "./relay-thread.ts";
+import type { RelayPlace } from "./relay-entry.ts";
+import {
+  END_DIVERSION,
+  loopbackOf,
+  NO_RELAY_TABLE,
+  RELAY_TABLE,
+  relayTable,
+  SINK_DEVICE,
+} from "./relay-path.ts";
+import { RelayProcess, type RelayTls } from "./relay-process.ts";
+import type { RelayedOverlay } from "./relay.ts";
+import { keepSink, removeSinkDevice, removeSinkRoutes } from "./sink.ts";
 
-/** The node's certificate, which it shows to other relays. */
-export type RelayTls = Pick<NodeTls, "material" | "onUpdate">;
+export type { RelayTls };
 
 export interface RelayReconcilerModules {
+  /** Of the network namespace that has the VXLAN sockets. */
   readonly tools: Tools;
+  readonly clock: Clock;
   readonly log: Logger;
   readonly tls: RelayTls | undefined;
+  /** The MTU of an overlay on this node. */
+  readonly mtuOf: (overlay: LocalOverlay) => number;
   /** Called when the relay has ended by itself. */
   readonly onLost: () => void;
 }
 
-/** Keeps the relay's interface, and the thread that runs the relay while an overlay needs it. */
+/**
+ * Keeps the relay's process, its nft table and its sink (relay-path.ts) while an overlay needs them. It has to run before
+ * a forwarding entry leads to the sink, and to be cleared after the last one is gone.
+ */
 export class RelayReconciler implements Reconciler {
   readonly #modules: RelayReconcilerModules;
-  #thread: Worker | undefined;
-  #vxlanPort = 0;
-  #address = "";
-  #release: () => void = () => {};
+  #process: RelayProcess | undefined;
+  /** Resolves when the process before it has ended. */
+  #stopped: Promise<void> = Promise.resolve();
+  /** The table as `nft` listed it after it was written for this process; undefined if it was not. */
+  #table: string | undefined;
+  /** Whether the kernel may have the table or the interface, from this run or an earlier one. */
+  #isInUse = true;
 
   constructor(modules: RelayReconcilerModules) {
     this.#modules = modules;
@@ -44,93 +60,99 @@ export class RelayReconciler implements Reconciler {
     const overlays = [...all.values()].filter(({ isRelayed }) => isRelayed);
     const [first] = overlays;
     if (!first || !tls) {
-      await this.clear();
+      await this.#remove();
       return [];
     }
-    const isIpv6 = isIPv6(first.underlay);
-    const own = isIpv6 ? RELAY_IPV6 : RELAY_ADDRESS;
-    if (first.relayPort !== this.#vxlanPort || own !== this.#address) this.close();
-    const wasInUse = this.#thread !== undefined;
-    const found = await keepRelayInterface(tools, isIpv6);
-    // The relay still holds the interface that was deleted.
-    if (found === "missing") this.close();
-    this.#thread ??= await this.#start(first.relayPort, own, tls);
-    const peers = new Map<string, RelayPeer>();
-    for (const { peers: nodes, vxlanPort } of overlays)
-      for (const [nodeId, { underlay: address }] of nodes) {
-        const { ports = [] } = peers.get(nodeId) ?? {};
-        peers.set(nodeId, { nodeId, address, ports: [...new Set([...ports, vxlanPort])] });
-      }
-    this.#tell({ kind: "follow", peers: [...peers.values()] });
-    if (!wasInUse || found === "right") return [];
-    const actual = found === "changed" ? "other settings" : "";
-    return [{ part: "link", name: RELAY_DEVICE, expected: "an interface", actual }];
+    this.#isInUse = true;
+    const family = familyOf(first.underlay);
+    const place = { port: first.relayPort, loopback: loopbackOf(family) };
+    const { port, loopback } = this.#process?.place ?? place;
+    if (port !== place.port || loopback !== place.loopback) this.close();
+    const wasComplete = this.#table !== undefined;
+    const found: Difference[] = [];
+    if (await keepSink(tools, family))
+      found.push({ part: "link", name: SINK_DEVICE, expected: "an interface", actual: "" });
+    const relay = this.#process ?? (await this.#start(place, tls));
+    relay.follow(overlays.map((overlay) => this.#relayedOf(overlay)));
+    const actual = await this.#listTable();
+    if (actual !== this.#table) {
+      found.push({ part: "rule", name: `table ${RELAY_TABLE}`, expected: "a table", actual });
+      await this.#writeTable(family, relay);
+      const written = await tools.run("nft", [`list table ${RELAY_TABLE}`]);
+      if (this.#process === relay) this.#table = written;
+    }
+    return wasComplete ? found : [];
+  }
+
+  async isLost(): Promise<boolean> {
+    return this.#table !== undefined && (await this.#listTable()) !== this.#table;
   }
 
   async clear(): Promise<void> {
-    this.close();
-    await removeRelayInterface(this.#modules.tools);
+    await this.#remove();
+    await removeSinkRoutes(this.#modules.tools);
   }
 
   close(): void {
-    this.#release();
-    this.#tell({ kind: "close" });
-    this.#thread = undefined;
+    this.#stopped = this.#process?.stop() ?? this.#stopped;
+    this.#process = this.#table = undefined;
   }
 
-  /** Resolves when the relay's port is open. */
-  async #start(vxlanPort: number, address: string, tls: RelayTls): Promise<Worker> {
-    this.#vxlanPort = vxlanPort;
-    this.#address = address;
-    const options = { device: RELAY_DEVICE, address, vxlanPort };
-    const workerData: RelayThreadData = { ...options, material: tls.material };
-    const thread = new Worker(new URL("./relay-thread.js", import.meta.url), {
-      workerData,
-      execArgv: [],
-    });
-    this.#release();
-    this.#release = tls.onUpdate((material) =>
-      thread.postMessage({ kind: "renew", material } satisfies ToRelay),
-    );
-    await new Promise<void>((resolve, reject) => {
-      const fail = (reason: string): void => {
-        reject(new SwarmError("unavailable", `the relay for encrypted overlays: ${reason}`));
-        this.#lose(thread, reason);
-      };
-      thread.on("error", (error) => {
-        this.#modules.log.error({ err: error }, "the thread of the relay has failed");
-        fail(error.message);
-      });
-      thread.on("exit", () => fail("its thread has ended"));
-      thread.on("message", (message: FromRelay) => {
-        if (message.kind === "ready") resolve();
-        else if (message.kind === "failed") fail(message.reason);
-        else this.#note(message);
-      });
-    });
-    return thread;
+  /** Leaves the routes, because forwarding entries may still lead to the sink. */
+  async #remove(): Promise<void> {
+    if (!this.#isInUse) return;
+    const { tools } = this.#modules;
+    this.close();
+    await this.#stopped;
+    if ((await this.#listTable()) !== "") await tools.run("nft", ["-f", "-"], NO_RELAY_TABLE);
+    await removeSinkDevice(tools);
+    this.#isInUse = false;
   }
 
-  #lose(thread: Worker, reason: string): void {
-    if (this.#thread !== thread) return;
-    this.#thread = undefined;
-    this.#release();
+  /** Resolves when the relay has its ports. */
+  async #start(place: RelayPlace, tls: RelayTls): Promise<RelayProcess> {
+    const { tools, clock, log } = this.#modules;
+    await this.#stopped;
+    // Another program may have the port, and a relay that was killed together with swarmd has left its rule.
+    await this.#writeTable(familyOf(place.loopback));
+    const relay = new RelayProcess(place, { enter: tools.enter, clock, log, tls });
+    this.#process = relay;
+    try {
+      await relay.ready;
+    } catch (error) {
+      this.close();
+      throw error;
+    }
+    void relay.ended.then((reason) => this.#lose(relay, reason));
+    return relay;
+  }
+
+  #lose(relay: RelayProcess, reason: string): void {
+    if (this.#process !== relay) return;
+    this.close();
+    // If this fails, the next start has the same effect.
+    this.#modules.tools.try("nft", [END_DIVERSION]).catch(() => {});
     this.#modules.log.warn({ reason }, "the relay for encrypted overlays ended; restarting it");
     this.#modules.onLost();
   }
 
-  #note({ peer, reason }: Extract<FromRelay, { kind: "reach" }>): void {
-    const { log } = this.#modules;
-    const fields = { node: peer.nodeId, address: peer.address, port: this.#vxlanPort };
-    if (reason === "") log.info(fields, "the relay reaches a node again");
-    else
-      log.warn(
-        { ...fields, reason },
-        "the relay does not reach a node: does a firewall block this TCP port?",
-      );
+  /** Leads packets to the port only if `relay` still has it. */
+  async #writeTable(family: Family, relay?: RelayProcess): Promise<void> {
+    const { tools } = this.#modules;
+    const uid = Number(await tools.run("id", ["-u"]));
+    const isOpen = relay !== undefined && relay === this.#process;
+    await tools.run("nft", ["-f", "-"], relayTable(family, uid, isOpen));
   }
 
-  #tell(message: ToRelay): void {
-    this.#thread?.postMessage(message);
+  /** Empty if there is none. */
+  async #listTable(): Promise<string> {
+    return (await this.#modules.tools.try("nft", [`list table ${RELAY_TABLE}`])).out;
+  }
+
+  #relayedOf(overlay: LocalOverlay): RelayedOverlay {
+    const peers = [...overlay.peers].map(([nodeId, { underlay: address, mac }]) => {
+      return { nodeId, address, mac };
+    });
+    return { vni: overlay.vni, port: overlay.vxlanPort, mtu: this.#modules.mtuOf(overlay), peers };
   }
 }

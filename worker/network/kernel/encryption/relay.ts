@@ -1,105 +1,132 @@
 import { once } from "node:events";
-import type { AddressInfo } from "node:net";
-import type { Readable, Writable } from "node:stream";
+import { isIPv6 } from "node:net";
 import { createServer, type Server, type TLSSocket } from "node:tls";
-import { parseIdentity } from "../../../../ca/identity.ts";
 import { every } from "../../../../lib/clock.ts";
 import { secureContextOf, type TlsMaterial } from "../../../../proto/node-tls.ts";
-import { checkHeaders, GSO_HEADER, withHeaders } from "./gso.ts";
-import { LARGE_PACKETS, Link, type LinkModules, type RelayPeer } from "./link.ts";
+import { Link, nodeIdOf, type LinkModules, type RelayPeer } from "./link.ts";
+import { finish } from "./offloads.ts";
 import {
-  byDestination,
-  packetAddress,
+  destinationOf,
   PacketStream,
-  readdress,
-  type PacketAddress,
+  vniOf,
+  wrap,
+  type Carried,
+  type Datagram,
 } from "./packets.ts";
 
-/** Bytes that may wait for the interface before the senders are held back. */
-const QUEUE_MAX = 2 ** 20;
 /** Longest time until a sender learns that its packets arrive, milliseconds. */
 const ANSWER_MS = 500;
 /** Connections are closed after this time without packets, or up to twice as long, milliseconds. */
 const IDLE_MS = 600_000;
 const ANSWER = Buffer.from([0]);
 
+/** An overlay whose packets may pass the relay. */
+export interface RelayedOverlay {
+  readonly vni: number;
+  /** UDP port of its VXLAN packets. */
+  readonly port: number;
+  readonly mtu: number;
+  /** The other nodes, each with its MAC on the overlay. */
+  readonly peers: readonly (RelayPeer & { readonly mac: string })[];
+}
+
 export interface RelayOptions {
-  /** The node's own address on the interface: packets arrive there. */
-  readonly address: string;
-  /** UDP port of VXLAN traffic on encrypted overlays. */
-  readonly vxlanPort: number;
-  /** TCP port of every node's relay. @default the same number */
-  readonly port?: number;
+  /** TCP port of every node's relay. */
+  readonly port: number;
   /** @default all addresses */
   readonly host?: string;
 }
 
 export interface RelayModules extends Omit<LinkModules, "material"> {
   readonly material: TlsMaterial;
-  /** The packets that leave through the interface. */
-  readonly outbound: Readable;
-  /** Takes the packets that arrive through it. */
-  readonly inbound: Writable;
+  /** Hands a datagram of another node to the VXLAN interfaces with this UDP port. */
+  readonly deliver: (datagram: Datagram, port: number) => void;
+}
+
+/** Another node, with the way to it. */
+interface Neighbour {
+  readonly link: Link;
+  readonly address: string;
+  readonly isIpv6: boolean;
+}
+
+interface KnownOverlay extends Pick<RelayedOverlay, "port" | "mtu"> {
+  readonly nodeIds: ReadonlySet<string>;
+  readonly byMac: ReadonlyMap<number, Neighbour>;
 }
 
 /**
- * Carries VXLAN packets between an interface of this node and the relays of other nodes, over TLS with the nodes'
- * certificates. Each connection carries packets in one direction. Only nodes named by {@link follow} are connected.
+ * Carries VXLAN packets between this node and the relays of other nodes, over TLS with the nodes' certificates. Each
+ * connection carries packets in one direction. Only nodes named by {@link follow} are connected, and each reaches only
+ * the overlays that it is on.
  */
 export class Relay {
   readonly #options: RelayOptions;
   readonly #modules: RelayModules;
   readonly #server: Server;
-  /** Length of the header before each packet on this node. */
-  readonly #header: number;
   #material: TlsMaterial;
-  #peers: ReadonlyMap<string, RelayPeer> = new Map();
-  #links = new Map<PacketAddress, { readonly peer: RelayPeer; readonly link: Link }>();
+  /** By VNI. */
+  #overlays: ReadonlyMap<number, KnownOverlay> = new Map();
+  /** By node id. */
+  #neighbours: ReadonlyMap<string, Neighbour> = new Map();
   readonly #senders = new Map<TLSSocket, string>();
+  /** The datagrams of this turn of the event loop. They are encrypted and written together. */
+  readonly #batches = new Map<Neighbour, Carried[]>();
 
   constructor(options: RelayOptions, modules: RelayModules) {
     this.#options = options;
     this.#modules = modules;
     this.#material = modules.material;
-    const { outbound, inbound, isLarge } = modules;
-    this.#header = isLarge ? GSO_HEADER : 0;
-    const context = {
-      ...secureContextOf(this.#material),
-      requestCert: true,
-      ...(isLarge && { ALPNProtocols: [LARGE_PACKETS] }),
-    };
+    const context = { ...secureContextOf(this.#material), requestCert: true };
     this.#server = createServer(context, (socket) => this.#accept(socket));
     this.#server.on("tlsClientError", (_error, socket) => socket.destroy());
-    const packets = new PacketStream(this.#header);
-    outbound.on("data", (chunk: Buffer) => this.#send(packets.add(chunk)));
-    inbound.on("drain", () => {
-      for (const socket of this.#senders.keys()) socket.resume();
-    });
   }
 
-  /** Opens the port; returns its number. */
-  async listen(): Promise<number> {
-    const { vxlanPort, port = vxlanPort, host } = this.#options;
+  /** Opens the TCP port. */
+  async listen(): Promise<void> {
+    const { port, host } = this.#options;
     this.#server.listen({ port, host });
     await once(this.#server, "listening");
-    return (this.#server.address() as AddressInfo).port;
+    // A connection that cannot be accepted is tried again by its sender.
+    this.#server.on("error", () => {});
   }
 
-  /** Connects exactly these nodes from now on. */
-  follow(peers: readonly RelayPeer[]): void {
-    const { vxlanPort, port = vxlanPort } = this.#options;
-    this.#peers = new Map(peers.map((peer) => [peer.nodeId, peer]));
-    for (const [socket, nodeId] of this.#senders) if (!this.#peers.has(nodeId)) socket.destroy();
-    const before = this.#links;
-    this.#links = new Map();
-    for (const peer of peers) {
-      const key = packetAddress(peer.address);
-      const known = before.get(key);
-      const isSame = known?.peer.nodeId === peer.nodeId;
-      const modules = { ...this.#modules, material: () => this.#material };
-      this.#links.set(key, isSame ? known : { peer, link: new Link(peer, port, modules) });
-    }
-    for (const [key, entry] of before) if (this.#links.get(key) !== entry) entry.link.close();
+  /** Carries exactly these overlays from now on. */
+  follow(overlays: readonly RelayedOverlay[]): void {
+    this.#flush();
+    const before = this.#neighbours;
+    const neighbours = new Map<string, Neighbour>();
+    const modules = { ...this.#modules, material: () => this.#material };
+    const neighbourOf = ({ nodeId, address }: RelayPeer): Neighbour => {
+      const known = before.get(nodeId);
+      const kept = neighbours.get(nodeId) ?? (known?.address === address ? known : undefined);
+      const link = kept?.link ?? new Link({ nodeId, address }, this.#options.port, modules);
+      const neighbour = kept ?? { link, address, isIpv6: isIPv6(address) };
+      neighbours.set(nodeId, neighbour);
+      return neighbour;
+    };
+    this.#overlays = new Map(
+      overlays.map(({ vni, port, mtu, peers }) => {
+        const nodeIds = new Set(peers.map(({ nodeId }) => nodeId));
+        const byMac = new Map(peers.map((peer) => [numberOf(peer.mac), neighbourOf(peer)]));
+        return [vni, { port, mtu, nodeIds, byMac }];
+      }),
+    );
+    this.#neighbours = neighbours;
+    for (const [nodeId, known] of before) if (neighbours.get(nodeId) !== known) known.link.close();
+    for (const [socket, nodeId] of this.#senders) if (!neighbours.has(nodeId)) socket.destroy();
+  }
+
+  /** Sends a datagram to the node with its destination MAC, or drops it if there is none. May change `datagram`. */
+  send(datagram: Datagram): void {
+    const overlay = this.#overlayOf(datagram);
+    const neighbour = overlay?.byMac.get(destinationOf(datagram));
+    if (!overlay || !neighbour) return;
+    if (this.#batches.size === 0) setImmediate(() => this.#flush());
+    const batch = this.#batches.get(neighbour) ?? [];
+    this.#batches.set(neighbour, batch);
+    for (const part of finish(datagram, overlay.mtu))
+      batch.push({ datagram: part, port: overlay.port });
   }
 
   /** Uses another certificate for new connections. */
@@ -110,30 +137,28 @@ export class Relay {
 
   close(): void {
     this.#server.close();
-    for (const socket of this.#senders.keys()) socket.destroy();
-    for (const { link } of this.#links.values()) link.close();
+    this.follow([]);
   }
 
-  #send(packets: Buffer): void {
-    for (const [destination, run] of byDestination(packets, this.#header))
-      this.#links.get(destination)?.link.send(run);
+  #overlayOf(datagram: Datagram): KnownOverlay | undefined {
+    const vni = vniOf(datagram);
+    return vni === undefined ? undefined : this.#overlays.get(vni);
+  }
+
+  #flush(): void {
+    for (const [{ link, isIpv6 }, batch] of this.#batches) link.send(wrap(batch, isIpv6));
+    this.#batches.clear();
   }
 
   #accept(socket: TLSSocket): void {
     socket.on("error", () => socket.destroy());
     const certificate = socket.getPeerX509Certificate();
-    const peer = certificate && this.#peers.get(parseIdentity(certificate.raw).nodeId);
-    if (!peer) return void socket.destroy();
-    const { clock, inbound } = this.#modules;
-    const passage = {
-      source: packetAddress(peer.address),
-      destination: packetAddress(this.#options.address),
-    };
-    const isLarge = socket.alpnProtocol === LARGE_PACKETS;
-    const header = isLarge ? GSO_HEADER : 0;
-    const stream = new PacketStream(header);
+    const nodeId = certificate ? nodeIdOf(certificate.raw) : "";
+    if (!this.#neighbours.has(nodeId)) return void socket.destroy();
+    const { clock } = this.#modules;
+    const stream = new PacketStream();
     let isAnswering = false;
-    this.#senders.set(socket, peer.nodeId);
+    this.#senders.set(socket, nodeId);
     let isIdle = true;
     const release = every(clock, IDLE_MS, () => {
       if (isIdle) socket.destroy();
@@ -146,17 +171,10 @@ export class Relay {
     socket.on("data", (chunk: Buffer) => {
       isIdle = false;
       try {
-        const packets = stream.add(chunk);
-        if (packets.length === 0) return;
-        const { ports = [this.#options.vxlanPort] } = this.#peers.get(peer.nodeId) ?? peer;
-        readdress(packets, { ...passage, ports }, header);
-        if (isLarge) checkHeaders(packets);
-        inbound.write(header === this.#header ? packets : withHeaders(packets));
+        for (const carried of stream.add(chunk)) this.#receive(nodeId, carried);
       } catch {
-        socket.destroy();
-        return;
+        return void socket.destroy();
       }
-      if (inbound.writableLength > QUEUE_MAX) socket.pause();
       if (isAnswering) return;
       isAnswering = true;
       clock.after(ANSWER_MS, () => {
@@ -165,4 +183,14 @@ export class Relay {
       });
     });
   }
+
+  /** A packet for another overlay is no reason to end the connection: nodes get their maps at different times. */
+  #receive(nodeId: string, { datagram, port }: Carried): void {
+    const overlay = this.#overlayOf(datagram);
+    if (overlay?.port === port && overlay.nodeIds.has(nodeId)) this.#modules.deliver(datagram, port);
+  }
+}
+
+function numberOf(mac: string): number {
+  return Number.parseInt(mac.replaceAll(":", ""), 16);
 }

@@ -4,9 +4,6 @@ import {
   BALANCED_MARK,
   BRIDGE_PREFIX,
   OUTBOUND_MARK,
-  RELAY_ADDRESS,
-  RELAY_DEVICE,
-  RELAY_IPV6,
 } from "../names.ts";
 import { dropOf, type Drop, type FilterTable, type Packet } from "./packet-filter.ts";
 
@@ -64,7 +61,6 @@ function carriersTo(
     return [{ ...vxlan, name: "ESP packets", protocol: "esp", port: ANY_PORT }, vxlan];
   return [
     { ...vxlan, name: "relay connections", protocol: "tcp", port: relayPort },
-    { ...vxlan, device: RELAY_DEVICE },
   ];
 }
 
@@ -81,11 +77,10 @@ function needsOfCarrier(
   };
   const ufw = isEsp ? "proto esp from any to any" : `${port}/${protocol}`;
   const firewalld = isEsp ? "--add-protocol=esp" : `--add-port=${port}/${protocol}`;
-  const destination = device === RELAY_DEVICE ? familyOf(own).of(RELAY_ADDRESS, RELAY_IPV6) : own;
   return [
     {
       what: `${name} of other nodes`,
-      packet: { ...packet, hook: "input", from: device, to: "", source: peer, destination },
+      packet: { ...packet, hook: "input", from: device, to: "", source: peer, destination: own },
       ...open,
       ufw: `ufw allow ${ufw}`,
       firewalld: `firewall-cmd --permanent ${firewalld} && firewall-cmd --reload`,

@@ -1,10 +1,10 @@
+import { fromRelay, sinkOf } from "../encryption/relay-path.ts";
 import type { Family } from "../family.ts";
 import {
   BALANCED_MARK,
   MARK_MASK,
   MARK_OTHERS,
   OUTBOUND_MARK,
-  RELAY_DEVICE,
   TABLE,
 } from "../names.ts";
 
@@ -82,7 +82,8 @@ const SPECIAL: Readonly<Record<Family["name"], Special>> = {
  * Encrypted packets pass these chains one by one, several times. So the common packets are decided early, and an
  * interface's name, which is costly to match, comes last in the rules that they meet.
  */
-function baseChains({ name: ip }: Family): Readonly<Record<string, BaseChain>> {
+function baseChains(family: Family): Readonly<Record<string, BaseChain>> {
+  const { name: ip } = family;
   const { loopback, icmp, localClients, input, output } = SPECIAL[ip];
   const isFromPeer = `udp dport @vxlan-ports ${ip} saddr @peers`;
   return {
@@ -119,8 +120,10 @@ function baseChains({ name: ip }: Family): Readonly<Record<string, BaseChain>> {
       hook: "type filter hook output priority filter - 5",
       rules: [
         ...output,
+        `${fromRelay(family)} accept`,
         // Nothing of an encrypted overlay leaves the node in plain text, whatever else is configured wrongly.
-        `udp dport @encrypted-ports rt ipsec missing oifname != "${RELAY_DEVICE}" drop`,
+        "udp dport @encrypted-ports rt ipsec missing drop",
+        `${ip} daddr ${sinkOf(family)} drop`,
       ],
     },
     "filter-forward": {
@@ -148,7 +151,8 @@ function baseChains({ name: ip }: Family): Readonly<Record<string, BaseChain>> {
       rules: [
         ...input,
         `meta ipsec exists ${isFromPeer} accept`,
-        `udp dport @encrypted-ports iifname != "${RELAY_DEVICE}" drop`,
+        `${fromRelay(family)} iifname "lo" accept`,
+        "udp dport @encrypted-ports drop",
         // A task can send with the address of a node.
         `${isFromPeer} iifname != @overlays iifname != "${ENGINE_BRIDGE}" accept`,
         "udp dport @vxlan-ports drop",

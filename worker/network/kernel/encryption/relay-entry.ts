@@ -1,0 +1,93 @@
+/** Entry point of the process that runs the node's relay. It ends with the process that started it. */
+import { spawnSync } from "node:child_process";
+import { createSocket } from "node:dgram";
+import { once } from "node:events";
+import { systemClock } from "../../../../lib/clock.ts";
+import { messageOf } from "../../../../lib/errors.ts";
+import type { TlsMaterial } from "../../../../proto/node-tls.ts";
+import { familyOf, IPV6 } from "../family.ts";
+import type { RelayPeer } from "./link.ts";
+import { END_DIVERSION, LOCAL_PORT } from "./relay-path.ts";
+import { Relay, type RelayedOverlay } from "./relay.ts";
+
+/** Bytes that may wait in the UDP socket in each direction. The kernel may grant less. */
+const QUEUE_MAX = 2 ** 21;
+/** Longest time for `nft` at the end, milliseconds. */
+const END_MS = 5_000;
+
+/** Where a relay listens. */
+export interface RelayPlace {
+  /** TCP port of every node's relay. */
+  readonly port: number;
+  /** Address of its UDP socket. */
+  readonly loopback: string;
+}
+
+/** Messages to the process; the first one starts the relay. */
+export type ToRelay =
+  | { readonly kind: "start"; readonly place: RelayPlace; readonly material: TlsMaterial }
+  | { readonly kind: "follow"; readonly overlays: readonly RelayedOverlay[] }
+  | { readonly kind: "renew"; readonly material: TlsMaterial };
+
+/** Messages from the process. */
+export type FromRelay =
+  /** It has its ports. */
+  | { readonly kind: "ready" }
+  | { readonly kind: "failed"; readonly reason: string }
+  /** A node cannot be reached, or, without a reason, can be again. */
+  | { readonly kind: "reach"; readonly peer: RelayPeer; readonly reason: string };
+
+let relay: Relay | undefined;
+let hasPort = false;
+
+function tell(message: FromRelay): void {
+  process.send?.(message, undefined, undefined, () => {});
+}
+
+async function start({ port, loopback }: RelayPlace, material: TlsMaterial): Promise<void> {
+  const isIpv6 = familyOf(loopback) === IPV6;
+  const socket = createSocket({
+    type: isIpv6 ? "udp6" : "udp4",
+    recvBufferSize: QUEUE_MAX,
+    // The usual look-up would delay each packet by a tick.
+    lookup: (address, _options, found) => found(null, address, isIpv6 ? 6 : 4),
+  });
+  const started = new Relay(
+    { port },
+    {
+      clock: systemClock,
+      material,
+      deliver: (datagram, to) => {
+        if (socket.getSendQueueSize() < QUEUE_MAX) socket.send(datagram, to, loopback);
+      },
+      onReach: (peer, reason) => tell({ kind: "reach", peer, reason }),
+    },
+  );
+  relay = started;
+  const bound = once(socket, "listening");
+  socket.bind(LOCAL_PORT, loopback);
+  await bound;
+  hasPort = true;
+  socket.on("error", () => {}).on("message", (datagram) => started.send(datagram));
+  await started.listen();
+}
+
+/** The port stays open until no packet is led to it any more. */
+function end(): void {
+  if (hasPort) spawnSync("nft", [END_DIVERSION], { stdio: "ignore", timeout: END_MS });
+  process.exit(0);
+}
+
+process.on("disconnect", end);
+for (const signal of ["SIGTERM", "SIGINT", "SIGHUP"]) process.on(signal, end);
+process.title = "skep-relay";
+process.on("message", (message: ToRelay) => {
+  if (message.kind === "follow") relay?.follow(message.overlays);
+  else if (message.kind === "renew") relay?.renew(message.material);
+  else
+    start(message.place, message.material).then(
+      () => tell({ kind: "ready" }),
+      (error: unknown) => tell({ kind: "failed", reason: messageOf(error) }),
+    );
+});
+if (!process.connected) end();

@@ -1,0 +1,103 @@
+import type { ChildProcess } from "node:child_process";
+import { fileURLToPath } from "node:url";
+import type { Clock } from "../../../../lib/clock.ts";
+import { SwarmError } from "../../../../lib/errors.ts";
+import type { Logger } from "../../../../lib/log.ts";
+import { spawn } from "../../../../lib/spawn.ts";
+import type { NodeTls } from "../../../../proto/node-tls.ts";
+import { TOOL_ENV } from "../tools.ts";
+import type { FromRelay, RelayPlace, ToRelay } from "./relay-entry.ts";
+import { LOCAL_PORT } from "./relay-path.ts";
+import type { RelayedOverlay } from "./relay.ts";
+
+/** Time after which a process that has not started, or not ended, is killed, milliseconds. */
+const WAIT_MAX_MS = 20_000;
+
+/** The node's certificate, which it shows to other relays. */
+export type RelayTls = Pick<NodeTls, "material" | "onUpdate">;
+
+export interface RelayProcessModules {
+  /** The words before a command that is to run in the namespaces of the VXLAN sockets. */
+  readonly enter: readonly string[];
+  readonly clock: Clock;
+  readonly log: Logger;
+  readonly tls: RelayTls;
+}
+
+/** The child process that runs the relay (relay-entry.ts). */
+export class RelayProcess {
+  readonly place: RelayPlace;
+  /** Resolves when it has its ports. Rejects with `unavailable` if it ends before that. */
+  readonly ready: Promise<void>;
+  /** Resolves with the reason when it has ended. */
+  readonly ended: Promise<string>;
+  readonly #modules: RelayProcessModules;
+  readonly #child: ChildProcess;
+
+  constructor(place: RelayPlace, modules: RelayProcessModules) {
+    this.place = place;
+    this.#modules = modules;
+    const { enter, clock, tls } = modules;
+    const entry = fileURLToPath(new URL("./relay-entry.js", import.meta.url));
+    const [program, ...args] = [...enter, process.execPath, entry];
+    const child = spawn(program, args, {
+      cwd: "/",
+      env: TOOL_ENV,
+      stdio: ["ignore", "ignore", "inherit", "ipc"],
+    });
+    this.#child = child;
+    const release = tls.onUpdate((material) => this.#tell({ kind: "renew", material }));
+    this.ended = new Promise<string>((resolve) => {
+      child.on("error", ({ message }) => resolve(message));
+      child.on("exit", (code, signal) => resolve(`it ended with ${signal ?? `status ${code}`}`));
+    }).finally(release);
+    const cancel = clock.after(WAIT_MAX_MS, () => child.kill("SIGKILL"));
+    this.ready = new Promise<void>((resolve, reject) => {
+      const fail = (reason: string): void => reject(failureOf(place, reason));
+      void this.ended.then(fail);
+      child.on("message", (message: FromRelay) => {
+        if (message.kind === "ready") resolve();
+        else if (message.kind === "failed") fail(message.reason);
+        else this.#note(message);
+      });
+    }).finally(cancel);
+    this.#tell({ kind: "start", place, material: tls.material });
+  }
+
+  /** See `Relay.follow`. */
+  follow(overlays: readonly RelayedOverlay[]): void {
+    this.#tell({ kind: "follow", overlays });
+  }
+
+  /** Resolves when it has ended, and its ports are free. */
+  async stop(): Promise<void> {
+    if (this.#child.connected) this.#child.disconnect();
+    const cancel = this.#modules.clock.after(WAIT_MAX_MS, () => this.#child.kill("SIGKILL"));
+    await this.ended;
+    cancel();
+  }
+
+  #note({ peer, reason }: Extract<FromRelay, { kind: "reach" }>): void {
+    const { log } = this.#modules;
+    const fields = { node: peer.nodeId, address: peer.address, port: this.place.port };
+    if (reason === "") log.info(fields, "the relay reaches a node again");
+    else
+      log.warn(
+        { ...fields, reason },
+        "the relay does not reach a node: does a firewall block this TCP port?",
+      );
+  }
+
+  /** A message is lost only with the process. */
+  #tell(message: ToRelay): void {
+    if (this.#child.connected) this.#child.send(message, () => {});
+  }
+}
+
+function failureOf({ port }: RelayPlace, reason: string): SwarmError {
+  return new SwarmError(
+    "unavailable",
+    `the relay for encrypted overlays does not start (${reason}): it needs TCP port ${port} and ` +
+      `UDP port ${LOCAL_PORT}; \`ss -tulpn\` shows which programs have them`,
+  );
+}
