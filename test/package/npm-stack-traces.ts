@@ -27,9 +27,7 @@ const PROCESSES = [
   ["node/plane-entry.js", "worker/network/rootless/plane-entry.ts", '"disconnect"'],
   ["node/relay-entry.js", "worker/network/kernel/encryption/relay-entry.ts", '"disconnect"'],
 ] as const;
-const THREADS = [
-  ["node/worker.js", "raft/shell/thread/worker.ts", "function main("],
-] as const;
+const THREADS = [["node/worker.js", "raft/shell/thread/worker.ts", "function main("]] as const;
 
 /** Checks that every stack trace names the source file and the line that failed. */
 export async function checkStackTraces(installed: Installation): Promise<void> {

@@ -1,7 +1,12 @@
 import assert from "node:assert/strict";
 import ipaddr from "ipaddr.js";
 import { parseAddress } from "../../../lib/subnet.ts";
-import { LOCAL_PORT, loopbackOf, sinkOf } from "../../../worker/network/kernel/encryption/relay-path.ts";
+import {
+  LOCAL_PORT,
+  loopbackOf,
+  sinkOf,
+  socketAddressOf,
+} from "../../../worker/network/kernel/encryption/relay-path.ts";
 import { IPV4, IPV6 } from "../../../worker/network/kernel/family.ts";
 import { macOf } from "../../../worker/network/kernel/names.ts";
 import { eventually } from "../../fakes/eventually.ts";
@@ -36,6 +41,7 @@ _, uid, source, source_port, address, port, data = sys.argv
 family = socket.AF_INET6 if ":" in source else socket.AF_INET
 os.setuid(int(uid))
 sender = socket.socket(family, socket.SOCK_DGRAM)
+sender.setsockopt(socket.SOL_SOCKET, socket.SO_BROADCAST, 1)
 sender.bind((source.encode(), int(source_port)))
 try:
     sender.sendto(bytes.fromhex(data), (address.encode(), int(port)))
@@ -207,7 +213,7 @@ export function encryptedOverlaySuite(way: "relay" | "esp", families: LanFamilie
   function relayTests(): void {
     const family = families.ipv4 ? IPV4 : IPV6;
     const [sink, loopback] = [sinkOf(family), loopbackOf(family)];
-    const ip = families.ipv4 ? "ip" : "ip -6";
+    const socket = socketAddressOf(family);
     const on = (node: number, script: string): Promise<string> =>
       fixture.run(fixture.host(node).namespace, "sh", "-ec", script);
     const answers = (): Promise<unknown> =>
@@ -229,11 +235,16 @@ export function encryptedOverlaySuite(way: "relay" | "esp", families: LanFamilie
     };
 
     for (const harm of [
-      "ip link set ovsink0 down",
-      "ip link set ovsink1 down",
-      "ip link del ovsink0",
-      `${ip} route del blackhole ${sink} table local`,
       "nft flush chain inet skep-relay sent",
+      "nft delete table inet skep-relay",
+      ...(families.ipv4
+        ? []
+        : [
+            "ip link set ovsink0 down",
+            "ip link set ovsink1 down",
+            "ip link del ovsink0",
+            `ip -6 route del blackhole ${sink} table local`,
+          ]),
     ])
       it(`works again after ${harm}`, async () => {
         const { plane } = fixture.host(0);
@@ -248,14 +259,28 @@ export function encryptedOverlaySuite(way: "relay" | "esp", families: LanFamilie
 
     it("sends nothing in plain text without its rules, nor without its interface too", () =>
       unattended(async () => {
-        for (const harm of ["nft flush ruleset", "ip link del ovsink0"]) {
+        for (const harm of [
+          "nft flush ruleset",
+          ...(families.ipv4 ? [] : ["ip link del ovsink0"]),
+        ]) {
           await on(0, harm);
           const frames = await capture(fixture.lan.switch, async () =>
-            assert.ok(!(await fixture.pings("secret0", secret.address(21)))),
+            assert.equal(await fixture.pings("secret0", secret.address(21)), families.ipv4),
           );
           assert.deepEqual([...to(frames, UDP, LOCAL_PORT), ...to(frames, UDP, PORT)], [], harm);
         }
       }));
+
+    it("carries packets again that another firewall tracked while its table was gone", async () => {
+      await unattended(async () => {
+        const chain = "chain out { type nat hook output priority 0; tcp dport 9 redirect; }";
+        await on(0, `nft flush ruleset; conntrack -F; nft 'table inet other { ${chain}; }'`);
+        await fixture.pings("secret0", secret.address(21));
+        // Their entries must not simply expire.
+        await on(0, "conntrack -U -p udp -t 3600 -f ipv6 || true");
+      });
+      await on(0, "nft delete table inet other");
+    });
 
     it("takes no packets from other users of a node, even if they may use low ports", async () => {
       /** Whether a frame for `node`, which a user of host 0 sends, gets to that node's VXLAN interface. */
@@ -268,7 +293,14 @@ export function encryptedOverlaySuite(way: "relay" | "esp", families: LanFamilie
         const vni = secret.network.vni.toString(16).padStart(6, "0");
         const mark = "written by hand";
         const frame = `${macs.join("").replaceAll(":", "")}88b5${Buffer.from(mark).toString("hex")}`;
-        const args = [uid, fixture.host(0).address, from, address, port, `08000000${vni}00${frame}`];
+        const args = [
+          uid,
+          fixture.host(0).address,
+          from,
+          address,
+          port,
+          `08000000${vni}00${frame}`,
+        ];
         const frames = await capture(fixture.host(node).namespace, async () => {
           const { namespace } = fixture.host(0);
           await fixture.run(namespace, "python3", "-c", SEND, ...args.map(String));
@@ -295,7 +327,7 @@ export function encryptedOverlaySuite(way: "relay" | "esp", families: LanFamilie
           const frames = await capture(fixture.host(0).namespace, () =>
             fixture.pings("secret0", secret.address(21)),
           );
-          const address = Buffer.from(ipaddr.parse(loopback).toByteArray());
+          const address = Buffer.from(ipaddr.parse(socket).toByteArray());
           const at = families.ipv4 ? 30 : 38;
           return to(frames, UDP, LOCAL_PORT).some((frame) => frame.indexOf(address, at) === at);
         };
@@ -329,7 +361,10 @@ export function encryptedOverlaySuite(way: "relay" | "esp", families: LanFamilie
       fixture.run(fixture.host(node).namespace, "sh", "-c", script);
     await fixture.tell(plain);
     for (const node of HOSTS) {
-      const left = await show(node, "ip link; nft list tables; ss -lpn; ip xfrm state; ip xfrm policy");
+      const left = await show(
+        node,
+        "ip link; nft list tables; ss -lpn; ip xfrm state; ip xfrm policy",
+      );
       assert.doesNotMatch(left, /ovsink|skep-relay|ovvx4101|proto esp/);
       assert.match(left, /ovvx4102/);
     }
@@ -337,4 +372,29 @@ export function encryptedOverlaySuite(way: "relay" | "esp", families: LanFamilie
     for (const node of HOSTS)
       assert.doesNotMatch(await show(node, "ip route show table all"), /blackhole/);
   });
+
+  if (way === "relay")
+    it("ends its relay with the data plane, and leads nothing to a program that takes the port", async () => {
+      const { namespace, plane } = fixture.host(0);
+      const show = (...command: readonly string[]): Promise<string> =>
+        fixture.run(namespace, ...command);
+      const isLed = async (): Promise<boolean> =>
+        (await show("nft", "list table inet skep-relay")).includes("accept\n");
+      await fixture.host(1).peer.call("serve", { name: "other", port: LOCAL_PORT });
+      await fixture.tell(secret);
+      const refused = await fixture.run(
+        fixture.host(1).namespace,
+        "nft",
+        "list table inet skep-relay",
+      );
+      assert.match(refused, /skuid/);
+      assert.doesNotMatch(refused, /accept\n/);
+      assert.ok(await isLed());
+      await plane.kill();
+      await eventually(
+        "it has ended",
+        async () => !(await show("ss", "-lpn")).includes("skep-relay"),
+      );
+      assert.ok(!(await isLed()));
+    });
 }

@@ -113,9 +113,7 @@ describe("what a host's firewall does to overlays", () => {
         "iptables -I INPUT -p esp -j ACCEPT",
         "iptables -I INPUT -p udp --dport 4790 -j ACCEPT",
       ]);
-      const opened = [
-        "-A INPUT -p tcp -m tcp --dport 4790 -j ACCEPT",
-      ];
+      const opened = ["-A INPUT -p tcp -m tcp --dport 4790 -j ACCEPT"];
       assert.deepEqual(commands("10.1.0.", "", iptables(...CLOSED, ...opened)), []);
     });
 
@@ -132,7 +130,7 @@ describe("what a host's firewall does to overlays", () => {
       const rule = { chain: "in", handle: 4, expr: [{ match }, { accept: null }] };
       const host = nft("inet host", { chain }, { rule });
       assert.deepEqual(commands("fd00::", "", host), []);
-      assert.equal(commands("fd01::", "", host).length, 2);
+      assert.equal(commands("fd01::", "", host).length, 1);
     });
   });
 

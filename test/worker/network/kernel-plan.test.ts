@@ -53,7 +53,9 @@ describe("the plan of an overlay with a node whose swarmd does not run as root",
 
   it("reaches it through the relay", () => {
     const local = localOverlay(overlay, SELF, true);
-    assert.deepEqual(waysOf(local), ["fdb replace 02:42:0a:00:01:02 dev ovvx4097 self dst 169.254.213.2 port 4 permanent"]);
+    assert.deepEqual(waysOf(local), [
+      "fdb replace 02:42:0a:00:01:02 dev ovvx4097 self dst 127.255.255.255 port 4 permanent",
+    ]);
     assert.deepEqual([local?.isRelayed, local?.relayPort, local?.vxlanPort], [true, 4790, 4789]);
   });
 

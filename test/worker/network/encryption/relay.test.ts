@@ -1,72 +1,63 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { readFile } from "node:fs/promises";
-import { PassThrough } from "node:stream";
 import { connect } from "node:tls";
-import { parseAddress } from "../../../../lib/subnet.ts";
 import { secureContextOf, type TlsMaterial } from "../../../../proto/node-tls.ts";
-import { finish, GSO_HEADER } from "../../../../worker/network/kernel/encryption/gso.ts";
 import {
   LINK_AGE_MAX_MS,
   type RelayPeer,
 } from "../../../../worker/network/kernel/encryption/link.ts";
-import { beginnings } from "../../../../worker/network/kernel/encryption/packets.ts";
-import { Relay } from "../../../../worker/network/kernel/encryption/relay.ts";
+import { wrap } from "../../../../worker/network/kernel/encryption/packets.ts";
+import { Relay, type RelayedOverlay } from "../../../../worker/network/kernel/encryption/relay.ts";
+import { macOf } from "../../../../worker/network/kernel/names.ts";
 import { createTestCa, type TestCa } from "../../../fakes/certificates.ts";
 import { eventually } from "../../../fakes/eventually.ts";
 import { SimClock } from "../../../fakes/sim-clock.ts";
-import { largePacket, readSegment } from "./large-packets.ts";
 import { reservePort } from "../../../fakes/reserve-port.ts";
 
 const VXLAN_PORT = 4790;
 const ONE = { nodeId: "one", address: "127.0.0.2" };
 const TWO = { nodeId: "two", address: "127.0.0.3" };
 
-/** A VXLAN packet with a number in it. */
-function packet(to: string, number: number, size = 60): Buffer {
+const VNI = 4101;
+
+/** A datagram with a number in it. In these tests, a node's MAC is that of its address. */
+function packet(to: string, number: number, size = 60, vni = VNI): Buffer {
   const bytes = Buffer.alloc(size);
-  bytes.writeUInt16BE(0x4500, 0);
-  bytes.writeUInt16BE(bytes.length, 2);
-  bytes.writeUInt16BE(0x4011, 8);
-  bytes.writeUInt32BE(parseAddress(to)!, 16);
-  bytes.writeUInt16BE(VXLAN_PORT, 22);
+  bytes.writeUIntBE(vni, 4, 3);
+  bytes.write(macOf(to).replaceAll(":", ""), 8, "hex");
   bytes.writeUInt32BE(number, 56);
   return bytes;
 }
 
-class Node {
-  readonly outbound = new PassThrough();
-  readonly inbound = new PassThrough();
-  readonly reached: string[] = [];
-  readonly relay: Relay;
-  #received: Buffer[] = [];
+function overlayOf(peers: readonly RelayPeer[], vni = VNI, port = VXLAN_PORT): RelayedOverlay {
+  return {
+    vni,
+    port,
+    mtu: 1_400,
+    peers: peers.map((one) => ({ ...one, mac: macOf(one.address) })),
+  };
+}
 
-  constructor(host: string, port: number, material: TlsMaterial, clock: SimClock, isLarge = false) {
-    this.inbound.on("data", (data: Buffer) => this.#received.push(data));
+class Node {
+  readonly reached: string[] = [];
+  readonly numbers: number[] = [];
+  readonly ports: number[] = [];
+  readonly relay: Relay;
+
+  constructor(host: string, port: number, material: TlsMaterial, clock: SimClock) {
     this.relay = new Relay(
-      { host, port, vxlanPort: VXLAN_PORT, address: host },
+      { host, port },
       {
         clock,
         material,
-        outbound: this.outbound,
-        inbound: this.inbound,
-        isLarge,
+        deliver: (datagram, to) => {
+          this.numbers.push(datagram.readUInt32BE(56));
+          this.ports.push(to);
+        },
         onReach: ({ nodeId }, reason) => this.reached.push(`${nodeId}: ${reason}`),
       },
     );
-  }
-
-  get received(): Buffer {
-    return Buffer.concat(this.#received);
-  }
-
-  get numbers(): readonly number[] {
-    const { received } = this;
-    return [...beginnings(received)].map((at) => received.readUInt32BE(at + 56));
-  }
-
-  get last(): Buffer {
-    return this.received.subarray(-60);
   }
 }
 
@@ -101,24 +92,23 @@ describe("relays of encrypted overlays", () => {
   const receives = (node: Node, count: number): Promise<boolean> =>
     eventually(`${count} packets`, () => node.numbers.length === count);
 
-  it("carry packets to the node of their address, in its name", async () => {
-    one.relay.follow([TWO]);
-    two.relay.follow([ONE]);
-    for (const number of [1, 2, 3]) one.outbound.write(packet(TWO.address, number));
-    one.outbound.write(packet("127.0.0.9", 4));
+  it("carry packets to the node of their MAC", async () => {
+    one.relay.follow([overlayOf([TWO])]);
+    two.relay.follow([overlayOf([ONE])]);
+    for (const number of [1, 2, 3]) one.relay.send(packet(TWO.address, number));
+    one.relay.send(packet("127.0.0.9", 4));
     await receives(two, 3);
     assert.deepEqual(two.numbers, [1, 2, 3]);
-    assert.equal(two.last.readUInt32BE(12), parseAddress(ONE.address));
-    two.outbound.write(packet(ONE.address, 5));
+    two.relay.send(packet(ONE.address, 5));
     await receives(one, 1);
   });
 
   it("change to another connection, with other keys, without losing a packet", async () => {
-    one.relay.follow([TWO]);
-    two.relay.follow([ONE]);
+    one.relay.follow([overlayOf([TWO])]);
+    two.relay.follow([overlayOf([ONE])]);
     let sent = 0;
     const send = async (): Promise<void> => {
-      for (let at = 0; at < 100; at++) one.outbound.write(packet(TWO.address, sent++));
+      for (let at = 0; at < 100; at++) one.relay.send(packet(TWO.address, sent++));
       await receives(two, sent);
     };
     await send();
@@ -140,11 +130,11 @@ describe("relays of encrypted overlays", () => {
   });
 
   it("take nothing from other nodes, of this cluster or another", async () => {
-    one.relay.follow([TWO]);
-    one.outbound.write(packet(TWO.address, 1));
+    one.relay.follow([overlayOf([TWO])]);
+    one.relay.send(packet(TWO.address, 1));
     await eventually("it is refused", () => one.reached.length > 0);
     assert.match(one.reached[0]!, /^two: /);
-    two.relay.follow([ONE]);
+    two.relay.follow([overlayOf([ONE])]);
     const foreign = await (await createTestCa()).issue(ONE);
     for (const material of [foreign, await ca.issue({ nodeId: "three" })]) {
       const host = TWO.address;
@@ -155,7 +145,7 @@ describe("relays of encrypted overlays", () => {
         rejectUnauthorized: false,
       });
       socket.on("error", () => {});
-      socket.write(packet(TWO.address, 2));
+      socket.write(wrap([{ datagram: packet(TWO.address, 2), port: VXLAN_PORT }], false));
       await once(socket, "close");
     }
     assert.deepEqual(two.numbers, []);
@@ -163,67 +153,60 @@ describe("relays of encrypted overlays", () => {
 
   it("send nothing to a node that is not the one they mean", async () => {
     const other = { nodeId: "other", address: TWO.address };
-    one.relay.follow([other]);
-    two.relay.follow([ONE]);
-    one.outbound.write(packet(TWO.address, 1));
+    one.relay.follow([overlayOf([other])]);
+    two.relay.follow([overlayOf([ONE])]);
+    one.relay.send(packet(TWO.address, 1));
     await eventually("it is noticed", () => one.reached.length > 0);
     assert.deepEqual(one.reached, ["other: node two answers there"]);
     assert.deepEqual(two.numbers, []);
   });
 
-  it("carry large packets as they are, and cut them for a node that cannot take them", async () => {
-    const [other, another] = [
-      { nodeId: "other", address: "127.0.0.4" },
-      { nodeId: "another", address: "127.0.0.5" },
-    ];
-    const nodes: Node[] = [];
-    for (const own of [other, another]) {
-      const node = new Node(own.address, port, await ca.issue(own), clock, true);
-      await node.relay.listen();
-      node.relay.follow([ONE, other, another]);
-      nodes.push(node);
-    }
-    const [from, to] = nodes as [Node, Node];
-    one.relay.follow([other]);
-    const payload = Buffer.from(Array.from({ length: 60_000 }, (_, at) => at % 251));
-    const sent = ({ address }: RelayPeer): Buffer =>
-      largePacket({ payload, size: 1_348, to: parseAddress(address)! });
-    try {
-      from.outbound.write(Buffer.concat([sent(another), sent(ONE)]));
-      const whole = sent(another).length;
-      await eventually("it arrives whole", () => to.received.length === whole);
-      const all = finish(sent(ONE)).length;
-      await eventually("its parts arrive", () => one.received.length === all);
-      assert.deepEqual(
-        to.received.subarray(GSO_HEADER + 20),
-        sent(another).subarray(GSO_HEADER + 20),
-      );
-      const cut = [...beginnings(one.received)].map((at) =>
-        readSegment(one.received.subarray(at, at + one.received.readUInt16BE(at + 2))),
-      );
-      assert.deepEqual(Buffer.concat(cut.map((segment) => segment.payload)), payload);
-      one.outbound.write(packet(other.address, 7));
-      await eventually("it answers", () => from.received.length === GSO_HEADER + 60);
-      assert.equal(from.received.readUInt32BE(GSO_HEADER + 56), 7);
-    } finally {
-      for (const { relay } of nodes) relay.close();
-    }
+  it("reach nothing but the overlays that the nodes share", async () => {
+    one.relay.follow([1, 2, 3, 4].map((vni) => overlayOf([TWO], vni, vni === 4 ? 4789 : 4790)));
+    two.relay.follow([overlayOf([], 2), overlayOf([ONE], 3, 4789), overlayOf([ONE], 4, 4789)]);
+    for (const vni of [1, 2, 3, 4]) one.relay.send(packet(TWO.address, vni, 60, vni));
+    await eventually("the last one", () => two.numbers.includes(4));
+    assert.deepEqual([two.numbers, two.ports], [[4], [4789]]);
+  });
+
+  it("go on after bad packets, from their own node or another", async () => {
+    one.relay.follow([overlayOf([TWO])]);
+    two.relay.follow([overlayOf([ONE])]);
+    const socket = connect({
+      ...secureContextOf(await ca.issue(ONE)),
+      host: TWO.address,
+      port,
+      rejectUnauthorized: false,
+      // What relays of 0.2.0 offer on newer kernels.
+      ALPNProtocols: ["skep-vxlan-gso"],
+    });
+    await once(socket, "secureConnect");
+    assert.equal(socket.alpnProtocol, false);
+    const cut = Array.from({ length: 22 }, (_, size) => packet(TWO.address, 0).subarray(0, size));
+    const carried = [...cut, packet(TWO.address, 1)].map((datagram) => {
+      return { datagram, port: VXLAN_PORT };
+    });
+    socket.on("error", () => {}).write(wrap(carried, false));
+    await receives(two, 1);
+    socket.resume().write(Buffer.alloc(40));
+    await once(socket, "close");
+    for (const datagram of [...cut, packet(TWO.address, 2)]) one.relay.send(datagram);
+    await receives(two, 2);
+    assert.deepEqual(two.numbers, [1, 2]);
   });
 
   it("drop whole packets, and keep few, while a node takes none", async () => {
-    const [size, count, waitingMax] = [50_000, 2_000, 2 * 2 ** 20];
-    one.relay.follow([TWO]);
-    two.relay.follow([ONE]);
-    one.outbound.write(packet(TWO.address, 0));
+    const [size, count] = [50_000, 500];
+    one.relay.follow([overlayOf([TWO])]);
+    two.relay.follow([overlayOf([ONE])]);
+    one.relay.send(packet(TWO.address, 0));
     await receives(two, 1);
-    two.inbound.pause();
+    // Nothing is read during one turn of the event loop.
     for (let number = 1; number <= count; number++)
-      if (!one.outbound.write(packet(TWO.address, number, size))) await once(one.outbound, "drain");
-    assert.ok(two.inbound.writableLength < waitingMax);
-    two.inbound.resume();
+      one.relay.send(packet(TWO.address, number, size));
     const end = count + 1;
     await eventually("it takes packets again", () => {
-      one.outbound.write(packet(TWO.address, end));
+      one.relay.send(packet(TWO.address, end));
       return two.numbers.at(-1) === end;
     });
     const { numbers } = two;
@@ -235,17 +218,17 @@ describe("relays of encrypted overlays", () => {
   });
 
   it("find a node again that was restarted", async () => {
-    one.relay.follow([TWO]);
-    two.relay.follow([ONE]);
-    one.outbound.write(packet(TWO.address, 1));
+    one.relay.follow([overlayOf([TWO])]);
+    two.relay.follow([overlayOf([ONE])]);
+    one.relay.send(packet(TWO.address, 1));
     await receives(two, 1);
     two.relay.close();
     two = new Node(TWO.address, port, await ca.issue(TWO), clock);
     await two.relay.listen();
-    two.relay.follow([ONE]);
+    two.relay.follow([overlayOf([ONE])]);
     await eventually("it answers", async () => {
       await clock.advance(1_000);
-      one.outbound.write(packet(TWO.address, 2));
+      one.relay.send(packet(TWO.address, 2));
       return two.numbers.length > 0;
     });
   });

@@ -29,7 +29,7 @@ export async function encryptionCapabilities(
   if (failure !== null) {
     const lacksEncryption =
       "the kernel lacks veth interfaces or nft tables of the family inet: load the modules with " +
-      `\`modprobe -a veth nf_tables nft_ct\`, or update the kernel (${failure.split("\n")[0]})`;
+      `\`modprobe -a veth nft_ct nft_nat\`, or update the kernel (${failure.split("\n")[0]})`;
     return { encryption: false, lacksEncryption, esp: "" };
   }
   const trials = families.map(trialOf).join("");

@@ -80,7 +80,7 @@ function transportOf(datagram: Datagram): Transport | undefined {
   let protocol = datagram[INNER_IP + (isIpv6 ? IPV6_PROTOCOL_AT : PROTOCOL_AT)]!;
   let at = INNER_IP + (isIpv6 ? IPV6_HEADER : (datagram[INNER_IP]! & 0xf) * 4);
   if (isIpv6)
-    for (; IPV6_OPTIONS.includes(protocol) && at + 1 < datagram.length; ) {
+    for (; IPV6_OPTIONS.includes(protocol) && at + 1 < datagram.length;) {
       protocol = datagram[at]!;
       at += (datagram[at + 1]! + 1) * 8;
     }

@@ -5,9 +5,9 @@ import { once } from "node:events";
 import { systemClock } from "../../../../lib/clock.ts";
 import { messageOf } from "../../../../lib/errors.ts";
 import type { TlsMaterial } from "../../../../proto/node-tls.ts";
-import { familyOf, IPV6 } from "../family.ts";
+import { IPV4, IPV6 } from "../family.ts";
 import type { RelayPeer } from "./link.ts";
-import { END_DIVERSION, LOCAL_PORT } from "./relay-path.ts";
+import { CLOSE_PORT, LOCAL_PORT, loopbackOf, socketAddressOf } from "./relay-path.ts";
 import { Relay, type RelayedOverlay } from "./relay.ts";
 
 /** Bytes that may wait in the UDP socket in each direction. The kernel may grant less. */
@@ -19,8 +19,8 @@ const END_MS = 5_000;
 export interface RelayPlace {
   /** TCP port of every node's relay. */
   readonly port: number;
-  /** Address of its UDP socket. */
-  readonly loopback: string;
+  /** Whether the nodes reach each other by IPv6. */
+  readonly isIpv6: boolean;
 }
 
 /** Messages to the process; the first one starts the relay. */
@@ -44,8 +44,9 @@ function tell(message: FromRelay): void {
   process.send?.(message, undefined, undefined, () => {});
 }
 
-async function start({ port, loopback }: RelayPlace, material: TlsMaterial): Promise<void> {
-  const isIpv6 = familyOf(loopback) === IPV6;
+async function start({ port, isIpv6 }: RelayPlace, material: TlsMaterial): Promise<void> {
+  const family = isIpv6 ? IPV6 : IPV4;
+  const loopback = loopbackOf(family);
   const socket = createSocket({
     type: isIpv6 ? "udp6" : "udp4",
     recvBufferSize: QUEUE_MAX,
@@ -65,7 +66,7 @@ async function start({ port, loopback }: RelayPlace, material: TlsMaterial): Pro
   );
   relay = started;
   const bound = once(socket, "listening");
-  socket.bind(LOCAL_PORT, loopback);
+  socket.bind(LOCAL_PORT, socketAddressOf(family));
   await bound;
   hasPort = true;
   socket.on("error", () => {}).on("message", (datagram) => started.send(datagram));
@@ -74,7 +75,7 @@ async function start({ port, loopback }: RelayPlace, material: TlsMaterial): Pro
 
 /** The port stays open until no packet is led to it any more. */
 function end(): void {
-  if (hasPort) spawnSync("nft", [END_DIVERSION], { stdio: "ignore", timeout: END_MS });
+  if (hasPort) spawnSync("nft", [CLOSE_PORT], { stdio: "ignore", timeout: END_MS });
   process.exit(0);
 }
 

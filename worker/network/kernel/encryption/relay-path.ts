@@ -2,37 +2,48 @@
  * How VXLAN packets get to the node's relay, and back from it.
  *
  * The kernel gives a VXLAN packet for a local address to another VXLAN interface, never to a program. So forwarding
- * entries lead to an address that nobody has, the sink, and a rule replaces it with the loopback address. Without the
- * rule, packets follow the sink's route into an interface that leads nowhere. Both directions pass `lo`, which firewalls
- * leave open.
+ * entries lead to another kind of address, the sink. For IPv4 it is the broadcast address of `lo`, which a program can
+ * have. IPv6 has none: there the sink is routed to an interface that leads nowhere (sink.ts), and DNAT replaces it with
+ * `::1`; newer kernels allow no stateless rewriting in user namespaces. Either way, packets stay on the node without
+ * any rule, and both directions pass `lo`, which firewalls leave open.
  */
 import { familyOf, IPV6, type Family } from "../family.ts";
 
 /** The relay's nft table. */
 export const RELAY_TABLE = "inet skep-relay";
-/** The veth pair to which the sink is routed. */
+/** The veth pair to which the sink of IPv6 is routed. */
 export const SINK_DEVICE = "ovsink0";
 export const SINK_PEER = "ovsink1";
 /**
- * UDP port of the relay on the loopback address. It is unassigned, and so low that it stays reserved for root where
+ * UDP port of the relay. It is unassigned, and so low that it stays reserved for root where
  * `ip_unprivileged_port_start` lets users have ports such as 53 or 80.
  */
 export const LOCAL_PORT = 4;
 
 /** The nft command after which no packet gets to {@link LOCAL_PORT}, whoever opens it next. */
-export const END_DIVERSION = `flush chain ${RELAY_TABLE} divert`;
+export const CLOSE_PORT = `flush chain ${RELAY_TABLE} open-port`;
 
-/** The relay's own address on the node. */
+/** Where the relay sends the packets of other nodes. */
 export function loopbackOf(family: Family): string {
   return family === IPV6 ? "::1" : "127.0.0.1";
 }
 
 /**
- * A link-local address (RFC 3927), or one for discarding (RFC 6666). Each has the same sum (RFC 1071) as the loopback
- * address that replaces it: the kernel cannot adjust the UDP checksum of a packet whose inner checksum is unfinished.
+ * The address of IPv6 is one for discarding (RFC 6666), with the same sum (RFC 1071) as `::1`: the kernel cannot adjust
+ * the UDP checksum of a packet whose inner checksum is unfinished.
  */
 export function sinkOf(family: Family): string {
-  return family === IPV6 ? "100::ff00" : "169.254.213.2";
+  return family === IPV6 ? "100::ff00" : "127.255.255.255";
+}
+
+/** The address of the relay's UDP socket. */
+export function socketAddressOf(family: Family): string {
+  return family === IPV6 ? loopbackOf(family) : sinkOf(family);
+}
+
+/** Matches, in nft, the packets that the node's VXLAN interfaces send to the relay. */
+export function toSink(family: Family): string {
+  return `udp dport ${LOCAL_PORT} ${family.name} daddr ${sinkOf(family)}`;
 }
 
 /**
@@ -54,26 +65,35 @@ export function fromRelay(family: Family): string {
  * @param isOpen whether the relay has its port; no packet is led there otherwise
  */
 export function relayTable(family: Family, uid: number, isOpen: boolean): string {
-  const toSink = `${family.name} daddr ${sinkOf(family)}`;
-  const toRelay = `udp dport ${LOCAL_PORT} ${family.name} daddr ${loopbackOf(family)}`;
+  const isIpv6 = family === IPV6;
+  const toSocket = `udp dport ${LOCAL_PORT} ${family.name} daddr ${socketAddressOf(family)}`;
   // Forwarded packets of tasks have no socket, and so no user.
   const ofOthers = `meta skuid != ${uid}`;
-  const divert = `${toSink} udp dport ${LOCAL_PORT} notrack ${family.name} daddr set ${loopbackOf(family)}`;
-  const chains: Readonly<Record<string, readonly [hook: string, ...rules: string[]]>> = {
-    sent: [
-      "filter hook output priority -320",
-      `${toRelay} drop`,
-      `${toSink} ${ofOthers} drop`,
+  const hooked = (name: string, hook: string): string =>
+    `add chain ${RELAY_TABLE} ${name} { type ${hook}; policy accept; }`;
+  const rules = (chain: string, ...all: readonly string[]): readonly string[] =>
+    all.map((rule) => `add rule ${RELAY_TABLE} ${chain} ${rule}`);
+  const commands = [
+    `add chain ${RELAY_TABLE} open-port`,
+    ...(isOpen ? rules("open-port", isIpv6 ? "accept" : "notrack accept") : []),
+    hooked("sent", "filter hook output priority -320"),
+    ...rules(
+      "sent",
+      `${toSink(family)} ${ofOthers} drop`,
+      `${toSink(family)} jump open-port`,
+      `${toSink(family)} drop`,
+      ...(isIpv6 ? [`${toSocket} drop`] : []),
       `${fromRelay(family)} ${ofOthers} drop`,
       `${fromRelay(family)} notrack`,
-    ],
-    divert: ["route hook output priority -310", ...(isOpen ? [divert] : [])],
-    received: ["filter hook input priority -320", `${toRelay} iifname != "lo" drop`],
-  };
-  const commands = Object.entries(chains).flatMap(([name, [hook, ...rules]]) => [
-    `add chain ${RELAY_TABLE} ${name} { type ${hook}; policy accept; }`,
-    ...rules.map((rule) => `add rule ${RELAY_TABLE} ${name} ${rule}`),
-  ]);
+    ),
+    hooked("received", "filter hook input priority -320"),
+    ...rules("received", `${toSocket} iifname != "lo" drop`),
+  ];
+  if (isIpv6)
+    commands.push(
+      hooked("diverted", "nat hook output priority -120"),
+      ...rules("diverted", `${toSink(family)} dnat ip6 to ${loopbackOf(family)}`),
+    );
   return `${NO_RELAY_TABLE}add table ${RELAY_TABLE}\n${commands.join("\n")}\n`;
 }
 

@@ -1,23 +1,17 @@
+import { isIPv6 } from "node:net";
 import type { Clock } from "../../../../lib/clock.ts";
 import type { Logger } from "../../../../lib/log.ts";
 import type { Difference } from "../difference.ts";
-import { familyOf, type Family } from "../family.ts";
+import { IPV4, IPV6 } from "../family.ts";
 import type { LocalOverlay } from "../local-overlay.ts";
 import { concernsEncryption } from "../overlay-copy.ts";
 import type { ChangedOverlays, OverlaysInUse, Reconciler } from "../reconciler.ts";
 import type { Tools } from "../tools.ts";
 import type { RelayPlace } from "./relay-entry.ts";
-import {
-  END_DIVERSION,
-  loopbackOf,
-  NO_RELAY_TABLE,
-  RELAY_TABLE,
-  relayTable,
-  SINK_DEVICE,
-} from "./relay-path.ts";
+import { CLOSE_PORT, NO_RELAY_TABLE, RELAY_TABLE, relayTable, SINK_DEVICE } from "./relay-path.ts";
 import { RelayProcess, type RelayTls } from "./relay-process.ts";
 import type { RelayedOverlay } from "./relay.ts";
-import { keepSink, removeSinkDevice, removeSinkRoutes } from "./sink.ts";
+import { forgetSinkConnections, keepSink, removeSinkDevice, removeSinkRoute } from "./sink.ts";
 
 export type { RelayTls };
 
@@ -64,20 +58,19 @@ export class RelayReconciler implements Reconciler {
       return [];
     }
     this.#isInUse = true;
-    const family = familyOf(first.underlay);
-    const place = { port: first.relayPort, loopback: loopbackOf(family) };
-    const { port, loopback } = this.#process?.place ?? place;
-    if (port !== place.port || loopback !== place.loopback) this.close();
+    const place = { port: first.relayPort, isIpv6: isIPv6(first.underlay) };
+    const { port, isIpv6 } = this.#process?.place ?? place;
+    if (port !== place.port || isIpv6 !== place.isIpv6) this.close();
     const wasComplete = this.#table !== undefined;
     const found: Difference[] = [];
-    if (await keepSink(tools, family))
+    if (place.isIpv6 && (await keepSink(tools)))
       found.push({ part: "link", name: SINK_DEVICE, expected: "an interface", actual: "" });
     const relay = this.#process ?? (await this.#start(place, tls));
     relay.follow(overlays.map((overlay) => this.#relayedOf(overlay)));
     const actual = await this.#listTable();
     if (actual !== this.#table) {
       found.push({ part: "rule", name: `table ${RELAY_TABLE}`, expected: "a table", actual });
-      await this.#writeTable(family, relay);
+      await this.#writeTable(place, relay);
       const written = await tools.run("nft", [`list table ${RELAY_TABLE}`]);
       if (this.#process === relay) this.#table = written;
     }
@@ -90,7 +83,7 @@ export class RelayReconciler implements Reconciler {
 
   async clear(): Promise<void> {
     await this.#remove();
-    await removeSinkRoutes(this.#modules.tools);
+    await removeSinkRoute(this.#modules.tools);
   }
 
   close(): void {
@@ -98,7 +91,7 @@ export class RelayReconciler implements Reconciler {
     this.#process = this.#table = undefined;
   }
 
-  /** Leaves the routes, because forwarding entries may still lead to the sink. */
+  /** Leaves the route, because forwarding entries may still lead to the sink. */
   async #remove(): Promise<void> {
     if (!this.#isInUse) return;
     const { tools } = this.#modules;
@@ -114,7 +107,7 @@ export class RelayReconciler implements Reconciler {
     const { tools, clock, log } = this.#modules;
     await this.#stopped;
     // Another program may have the port, and a relay that was killed together with swarmd has left its rule.
-    await this.#writeTable(familyOf(place.loopback));
+    await this.#writeTable(place);
     const relay = new RelayProcess(place, { enter: tools.enter, clock, log, tls });
     this.#process = relay;
     try {
@@ -131,17 +124,18 @@ export class RelayReconciler implements Reconciler {
     if (this.#process !== relay) return;
     this.close();
     // If this fails, the next start has the same effect.
-    this.#modules.tools.try("nft", [END_DIVERSION]).catch(() => {});
+    this.#modules.tools.try("nft", [CLOSE_PORT]).catch(() => {});
     this.#modules.log.warn({ reason }, "the relay for encrypted overlays ended; restarting it");
     this.#modules.onLost();
   }
 
   /** Leads packets to the port only if `relay` still has it. */
-  async #writeTable(family: Family, relay?: RelayProcess): Promise<void> {
+  async #writeTable({ isIpv6 }: RelayPlace, relay?: RelayProcess): Promise<void> {
     const { tools } = this.#modules;
     const uid = Number(await tools.run("id", ["-u"]));
     const isOpen = relay !== undefined && relay === this.#process;
-    await tools.run("nft", ["-f", "-"], relayTable(family, uid, isOpen));
+    await tools.run("nft", ["-f", "-"], relayTable(isIpv6 ? IPV6 : IPV4, uid, isOpen));
+    if (isIpv6) await forgetSinkConnections(tools);
   }
 
   /** Empty if there is none. */

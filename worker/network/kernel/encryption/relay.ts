@@ -18,6 +18,8 @@ import {
 const ANSWER_MS = 500;
 /** Connections are closed after this time without packets, or up to twice as long, milliseconds. */
 const IDLE_MS = 600_000;
+/** Datagrams for one node after which they are written, even if more are waiting. */
+const BATCH_MAX = 32;
 const ANSWER = Buffer.from([0]);
 
 /** An overlay whose packets may pass the relay. */
@@ -127,6 +129,9 @@ export class Relay {
     this.#batches.set(neighbour, batch);
     for (const part of finish(datagram, overlay.mtu))
       batch.push({ datagram: part, port: overlay.port });
+    if (batch.length < BATCH_MAX) return;
+    neighbour.link.send(wrap(batch, neighbour.isIpv6));
+    this.#batches.delete(neighbour);
   }
 
   /** Uses another certificate for new connections. */
@@ -187,7 +192,8 @@ export class Relay {
   /** A packet for another overlay is no reason to end the connection: nodes get their maps at different times. */
   #receive(nodeId: string, { datagram, port }: Carried): void {
     const overlay = this.#overlayOf(datagram);
-    if (overlay?.port === port && overlay.nodeIds.has(nodeId)) this.#modules.deliver(datagram, port);
+    if (overlay?.port === port && overlay.nodeIds.has(nodeId))
+      this.#modules.deliver(datagram, port);
   }
 }
 

@@ -1,10 +1,6 @@
 import { familyOf } from "../family.ts";
 import type { LocalOverlay, Peer } from "../local-overlay.ts";
-import {
-  BALANCED_MARK,
-  BRIDGE_PREFIX,
-  OUTBOUND_MARK,
-} from "../names.ts";
+import { BALANCED_MARK, BRIDGE_PREFIX, OUTBOUND_MARK } from "../names.ts";
 import { dropOf, type Drop, type FilterTable, type Packet } from "./packet-filter.ts";
 
 /** Traffic of the overlays that the host's firewall drops. */
@@ -59,9 +55,7 @@ function carriersTo(
   if (encryption === null) return [vxlan];
   if (encryption !== "relay")
     return [{ ...vxlan, name: "ESP packets", protocol: "esp", port: ANY_PORT }, vxlan];
-  return [
-    { ...vxlan, name: "relay connections", protocol: "tcp", port: relayPort },
-  ];
+  return [{ ...vxlan, name: "relay connections", protocol: "tcp", port: relayPort }];
 }
 
 /** Both directions of a carrier between this node and the one at `peer`. */

@@ -1,12 +1,6 @@
-import { fromRelay, sinkOf } from "../encryption/relay-path.ts";
+import { fromRelay, toSink } from "../encryption/relay-path.ts";
 import type { Family } from "../family.ts";
-import {
-  BALANCED_MARK,
-  MARK_MASK,
-  MARK_OTHERS,
-  OUTBOUND_MARK,
-  TABLE,
-} from "../names.ts";
+import { BALANCED_MARK, MARK_MASK, MARK_OTHERS, OUTBOUND_MARK, TABLE } from "../names.ts";
 
 /** Sets and maps of the table, by name. Their elements come from the overlays (rules.ts). */
 const setsOf = ({ addressType }: Family): Readonly<Record<string, string>> => ({
@@ -123,7 +117,7 @@ function baseChains(family: Family): Readonly<Record<string, BaseChain>> {
         `${fromRelay(family)} accept`,
         // Nothing of an encrypted overlay leaves the node in plain text, whatever else is configured wrongly.
         "udp dport @encrypted-ports rt ipsec missing drop",
-        `${ip} daddr ${sinkOf(family)} drop`,
+        `${toSink(family)} oifname != "lo" drop`,
       ],
     },
     "filter-forward": {
