@@ -1,5 +1,5 @@
 import type { GenericResource } from "../../proto/generated.ts";
-import { expand, type TemplateScope } from "./template.ts";
+import { expand, type TemplateScope } from "../../model/template.ts";
 
 /**
  * Parses `KEY=value` entries and expands the templates in their values. The last entry of a key wins; an entry

@@ -12,7 +12,7 @@ import { openProcessRuntime } from "./process/process-runtime.ts";
 import { hasPortsOnNode } from "./process/task-ports.ts";
 import { RuntimeSet } from "./runtime-set.ts";
 import type { Runtime } from "./runtime.ts";
-import type { NodeScope } from "./task-scope.ts";
+import type { NodeScope } from "../../model/task-scope.ts";
 
 /** The runtime chosen for a node; `auto` uses Docker if its engine answers. */
 export type RuntimeChoice = "auto" | "docker" | "process";

@@ -17,7 +17,7 @@ import { SwarmError } from "../../lib/errors.ts";
 import type { ConfigReference, FileTarget, SecretReference } from "../../proto/generated.ts";
 import { resolveIdentity, type Identity } from "./identity.ts";
 import type { TaskFiles } from "./runtime.ts";
-import { expand, type TemplateScope } from "./template.ts";
+import { expand, type TemplateScope } from "../../model/template.ts";
 
 /** A file for a secret or config of a task, with its content. */
 export interface TaskFile {

@@ -3,7 +3,7 @@ import { basename, dirname, join, posix } from "node:path";
 import { pack } from "tar-stream";
 import { make } from "../../../proto/codec.ts";
 import { MountType, type ContainerSpec, type Mount } from "../../../proto/generated.ts";
-import { expand, type TemplateScope } from "../template.ts";
+import { expand, type TemplateScope } from "../../../model/template.ts";
 
 /** The HTTP API of this node's swarmd, for tasks that mount the socket of their engine. */
 export interface ApiSocket {

@@ -5,7 +5,7 @@ import type { ContainerSpec, HealthConfig, Task } from "../../../proto/generated
 import { slotOf, taskName } from "../../../model/task-name.ts";
 import { resourceEnv } from "../env.ts";
 import type { PlacedFile } from "../task-files.ts";
-import { expand, type TemplateScope } from "../template.ts";
+import { expand, type TemplateScope } from "../../../model/template.ts";
 import { networkMode, UNJOINED, type ContainerNetworks } from "./container-networks.ts";
 import { portBindings, toHostConfig } from "./host-config.ts";
 import { toMounts } from "./mounts.ts";

@@ -22,7 +22,7 @@ import type {
 } from "../runtime.ts";
 import type { TaskAccess } from "../task-access.ts";
 import { renderTaskFiles, type TaskFileDir, type TaskFile } from "../task-files.ts";
-import type { TemplateScope } from "../template.ts";
+import type { TemplateScope } from "../../../model/template.ts";
 import {
   archiveOf,
   placeApiSocket,

@@ -17,7 +17,7 @@ import type {
   TaskNetworking,
 } from "../runtime.ts";
 import { TaskFileDir } from "../task-files.ts";
-import { taskScope, type NodeScope } from "../task-scope.ts";
+import { taskScope, type NodeScope } from "../../../model/task-scope.ts";
 import type { ApiSocket } from "./api-socket.ts";
 import { AttachmentController } from "./attachment-controller.ts";
 import { NODE_ID_LABEL, TASK_ID_LABEL } from "./container-config.ts";

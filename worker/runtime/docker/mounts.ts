@@ -11,7 +11,7 @@ import { SwarmError } from "../../../lib/errors.ts";
 import { MountType as Type, type Mount } from "../../../proto/generated.ts";
 import { checkMount } from "../mounts.ts";
 import type { PlacedFile } from "../task-files.ts";
-import { expand, type TemplateScope } from "../template.ts";
+import { expand, type TemplateScope } from "../../../model/template.ts";
 import { askApi } from "./engine-client.ts";
 
 /** Directory for secrets and configs with a relative target. */

@@ -3,7 +3,7 @@ import type { Task } from "../../../proto/generated.ts";
 import { placeClusterMounts } from "../mounts.ts";
 import type { TaskFiles, TaskInterface } from "../runtime.ts";
 import { renderTaskFiles, type TaskFileDir, type PlacedFile } from "../task-files.ts";
-import type { TemplateScope } from "../template.ts";
+import type { TemplateScope } from "../../../model/template.ts";
 import { memoryUlimit } from "./limits.ts";
 import { planProcess, processSpec, type ProcessPlan } from "./process-plan.ts";
 import { identityOf, refuseOtherUser, refuseWithoutSandbox } from "./process-plan.ts";

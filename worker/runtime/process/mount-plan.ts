@@ -3,7 +3,7 @@ import { posix, dirname, join, resolve } from "node:path";
 import { SwarmError } from "../../../lib/errors.ts";
 import { MountType, type Mount } from "../../../proto/generated.ts";
 import { checkMount, invalidMount } from "../mounts.ts";
-import { expand, type TemplateScope } from "../template.ts";
+import { expand, type TemplateScope } from "../../../model/template.ts";
 import { Volumes } from "./volumes.ts";
 
 /** The kernel's own limit. */

@@ -19,7 +19,7 @@ import type {
   TaskNetworking,
 } from "../runtime.ts";
 import type { ExecRequest, TaskAccess } from "../task-access.ts";
-import type { TemplateScope } from "../template.ts";
+import type { TemplateScope } from "../../../model/template.ts";
 import { toHealthCheck, watchHealth, type Health, type Verdict } from "./health.ts";
 import type { Isolation, IsolationRequest } from "./isolation.ts";
 import { taskFor } from "./process-exec.ts";

@@ -14,7 +14,7 @@ import { expandEnv, resourceEnv } from "../env.ts";
 import { groupsOf, resolveGroup, resolveIdentity } from "../identity.ts";
 import type { AccountFiles, Identity } from "../identity.ts";
 import type { TaskInterface } from "../runtime.ts";
-import { expand, type TemplateScope } from "../template.ts";
+import { expand, type TemplateScope } from "../../../model/template.ts";
 import { planDevices } from "./device-plan.ts";
 import { boundingSet, sysctlFiles, ulimitOptions } from "./limits.ts";
 import type { MountEntry } from "./mount-plan.ts";

@@ -18,7 +18,7 @@ import type {
   TaskNetworking,
 } from "../runtime.ts";
 import { TaskFileDir, taskFileDirOf } from "../task-files.ts";
-import { taskScope, type NodeScope } from "../task-scope.ts";
+import { taskScope, type NodeScope } from "../../../model/task-scope.ts";
 import { openCgroups } from "./cgroups.ts";
 import { PlainIsolation, SandboxIsolation, type Isolation } from "./isolation.ts";
 import { LaunchProcess } from "./launch-process.ts";

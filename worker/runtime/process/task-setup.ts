@@ -12,7 +12,7 @@ import {
 } from "../network-files.ts";
 import type { TaskInterface } from "../runtime.ts";
 import type { TaskFileDir, PlacedFile } from "../task-files.ts";
-import type { TemplateScope } from "../template.ts";
+import type { TemplateScope } from "../../../model/template.ts";
 import { isLimited, toLimits, type Cgroups } from "./cgroups.ts";
 import { fstabLine, planMounts, pathInRoot, type MountEntry } from "./mount-plan.ts";
 import type { NetworkNamespaces } from "./network-namespaces.ts";

@@ -5,7 +5,7 @@ import { promisify } from "node:util";
 import { SwarmError } from "../../../lib/errors.ts";
 import type { MountVolumeOptions } from "../../../proto/generated.ts";
 import { invalidMount } from "../mounts.ts";
-import { expand, type TemplateScope } from "../template.ts";
+import { expand, type TemplateScope } from "../../../model/template.ts";
 import { replaceFileSync } from "../../../lib/durable-file.ts";
 
 const NAME = /^[a-zA-Z0-9][a-zA-Z0-9_.-]*$/;

@@ -10,7 +10,7 @@ import {
 } from "../../../../proto/generated.ts";
 import { graceSeconds, toContainer } from "../../../../worker/runtime/docker/container-config.ts";
 import { boundPorts } from "../../../../worker/runtime/docker/host-config.ts";
-import { taskScope } from "../../../../worker/runtime/task-scope.ts";
+import { taskScope } from "../../../../model/task-scope.ts";
 import { containerTask, processTask } from "../tasks.ts";
 
 const NODE = { nodeId: "node1", hostname: "host-a", architecture: "x86_64", os: "linux" };

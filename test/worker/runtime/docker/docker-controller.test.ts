@@ -15,7 +15,7 @@ import { traceparentOf, type Span } from "../../../../lib/tracer.ts";
 import { stepSpan } from "../../../../model/service-trace.ts";
 import type { Images } from "../../../../worker/runtime/docker/images/images.ts";
 import { TaskFileDir } from "../../../../worker/runtime/task-files.ts";
-import { taskScope } from "../../../../worker/runtime/task-scope.ts";
+import { taskScope } from "../../../../model/task-scope.ts";
 import { aService, aTask } from "../../../fakes/objects.ts";
 import { SimClock } from "../../../fakes/sim-clock.ts";
 

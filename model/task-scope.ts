@@ -1,5 +1,5 @@
-import type { Task } from "../../proto/generated.ts";
-import { slotOf, taskName } from "../../model/task-name.ts";
+import type { Task } from "../proto/generated.ts";
+import { slotOf, taskName } from "./task-name.ts";
 import type { TemplateScope } from "./template.ts";
 
 /** The node's properties that templates can use. */

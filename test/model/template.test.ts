@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
-import { isSwarmError } from "../../../lib/errors.ts";
-import { expandEnv } from "../../../worker/runtime/env.ts";
-import { taskScope } from "../../../worker/runtime/task-scope.ts";
-import { expand } from "../../../worker/runtime/template.ts";
-import { taskOf } from "./tasks.ts";
+import { isSwarmError } from "../../lib/errors.ts";
+import { expandEnv } from "../../worker/runtime/env.ts";
+import { taskScope } from "../../model/task-scope.ts";
+import { expand } from "../../model/template.ts";
+import { taskOf } from "../worker/runtime/tasks.ts";
 
 const NODE = { nodeId: "node1", hostname: "host-a", architecture: "x86_64", os: "linux" };
 const SCOPE = taskScope(taskOf("task1"), NODE);

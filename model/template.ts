@@ -1,7 +1,7 @@
-import { templateError } from "../../lib/template/error.ts";
-import { logicFunctions, type TemplateFunctions } from "../../lib/template/functions.ts";
-import { compileTemplate } from "../../lib/template/template.ts";
-import { scalarText } from "../../lib/template/value.ts";
+import { templateError } from "../lib/template/error.ts";
+import { logicFunctions, type TemplateFunctions } from "../lib/template/functions.ts";
+import { compileTemplate } from "../lib/template/template.ts";
+import { scalarText } from "../lib/template/value.ts";
 
 /** Values that a template can refer to by name. */
 export interface TemplateScope {
