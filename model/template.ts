@@ -68,6 +68,7 @@ export function expand(
   template: string,
   scope: TemplateScope,
   functions: TextFunctions = {},
+  limits: typeof LIMITS = LIMITS,
 ): string {
   if (!template.includes("{{")) return template;
   const own = Object.entries(functions).map(([name, call]) => [
@@ -77,6 +78,6 @@ export function expand(
   return compileTemplate(template, {
     functions: { ...FUNCTIONS, ...(Object.fromEntries(own) as TemplateFunctions) },
     missing: "error",
-    limits: LIMITS,
+    limits,
   })(scope);
 }

@@ -460,6 +460,15 @@ export const descriptor = JSON.parse(`{
         "exitCode": {
          "type": "int32",
          "id": 3
+        },
+        "names": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 200
+        },
+        "stopped": {
+         "type": "bool",
+         "id": 201
         }
        }
       },
@@ -6188,6 +6197,11 @@ export const descriptor = JSON.parse(`{
          "rule": "repeated",
          "type": "OverlaySubnet",
          "id": 120
+        },
+        "labels": {
+         "keyType": "string",
+         "type": "string",
+         "id": 200
         }
        }
       },
@@ -6270,6 +6284,18 @@ export const descriptor = JSON.parse(`{
         "ipv6": {
          "type": "string",
          "id": 80
+        },
+        "stopped": {
+         "type": "bool",
+         "id": 200
+        },
+        "leaving": {
+         "type": "bool",
+         "id": 201
+        },
+        "containerId": {
+         "type": "string",
+         "id": 202
         }
        }
       },
@@ -6475,6 +6501,10 @@ export const descriptor = JSON.parse(`{
         "address": {
          "type": "string",
          "id": 3
+        },
+        "mayShare": {
+         "type": "bool",
+         "id": 200
         }
        }
       },
@@ -6499,6 +6529,10 @@ export const descriptor = JSON.parse(`{
         "ipv6": {
          "type": "string",
          "id": 80
+        },
+        "shared": {
+         "type": "bool",
+         "id": 200
         }
        }
       },

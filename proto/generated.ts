@@ -486,6 +486,10 @@ export interface ContainerStatus {
   readonly containerId: string;
   readonly pid: number;
   readonly exitCode: number;
+  /** Of a container that joined a network: its current name, then its aliases there and its host name. */
+  readonly names: readonly string[];
+  /** Of a container that joined a network: it does not run, or does not exist yet. */
+  readonly stopped: boolean;
 }
 
 export interface TaskStatus {
@@ -2578,6 +2582,7 @@ export interface OverlayNetwork {
   readonly vxlanPort: number;
   /** The IPv4 subnets among `subnets`; empty if there is only one. */
   readonly ipv4Subnets: readonly OverlaySubnet[];
+  readonly labels: { readonly [key: string]: string };
 }
 
 /** A node on the overlay. On the ingress network: every node of the cluster. */
@@ -2607,7 +2612,7 @@ export interface OverlayTask {
   readonly serviceId: string;
   /** IP address on the overlay. */
   readonly address: string;
-  /** Its own names: `web.1.<task id>`, or the names of a container that joined the network. */
+  /** Its own names. The first is `web.1.<task id>`, or the name of a container that joined the network. Its aliases, its host name and the short id of its container follow. */
   readonly names: readonly string[];
   /** The task is healthy and should run: its service's address and names lead to it. A task that is to stop no longer serves, and keeps its address until it has ended. */
   readonly serves: boolean;
@@ -2619,6 +2624,12 @@ export interface OverlayTask {
   readonly onlyHere: boolean;
   /** Its IPv6 address; empty if it has none, or its node does not carry IPv6. */
   readonly ipv6: string;
+  /** A container that joined the network and does not run: it keeps its address, but its names do not resolve. */
+  readonly stopped: boolean;
+  /** It is to stop: a host name that it shares with other tasks leads to those. */
+  readonly leaving: boolean;
+  /** The short id of a container that joined the network, which is among `names`; empty until it is known. */
+  readonly containerId: string;
 }
 
 /** The share of new connections for tasks with a specification that is being released. */
@@ -2706,6 +2717,8 @@ export interface AttachRequest {
   readonly names: readonly string[];
   /** Requested IP address; empty = any. */
   readonly address: string;
+  /** If another container of the node has `address`, the two may share it. Only one of them can run at a time. */
+  readonly mayShare: boolean;
 }
 
 export interface AttachResponse {
@@ -2717,6 +2730,8 @@ export interface AttachResponse {
   readonly address: string;
   /** Its IPv6 address, as CIDR; empty if it has none. */
   readonly ipv6: string;
+  /** The task is that of another container with the address. It ends when no container has the address. */
+  readonly shared: boolean;
 }
 
 export interface DetachRequest {

@@ -1,3 +1,4 @@
+import ipaddr from "ipaddr.js";
 import { onAbort } from "../../lib/abort.ts";
 import { AutoResetEvent } from "../../lib/auto-reset-event.ts";
 import type { Clock } from "../../lib/clock.ts";
@@ -39,22 +40,45 @@ export async function attach(
 ): Promise<AttachResponse> {
   const { store, clock, random } = modules;
   const taskId = newId(random);
-  const network = await store.update((tx) => {
+  const { network, holder } = await store.update((tx) => {
     const found = tx.view.network.resolve(request.network);
     checkAttachable(found, request.network);
-    tx.create("task", taskOf(taskId, found, caller.nodeId, request, clock.now()));
-    return found;
+    const other = request.mayShare
+      ? holderOf(request.address, found, tx.view.task.by("node", caller.nodeId))
+      : undefined;
+    if (!other) tx.create("task", taskOf(taskId, found, caller.nodeId, request, clock.now()));
+    return { network: found, holder: other };
   }, signal);
+  if (holder) return { ...responseOf(holder, network), shared: true };
   try {
-    const task = await running(taskId, modules, signal);
-    const attachment = task.networks.find(({ networkId }) => networkId === network.id);
-    const networkName = network.spec?.annotations?.name ?? "";
-    const [address = "", ipv6 = ""] = attachment?.addresses ?? [];
-    return { taskId, networkId: network.id, networkName, address, ipv6 };
+    return responseOf(await running(taskId, modules, signal), network);
   } catch (error) {
     await remove(taskId, modules);
     throw error;
   }
+}
+
+function addressesOf({ networks }: Task, { id }: Network): readonly string[] {
+  return networks.find(({ networkId }) => networkId === id)?.addresses ?? [];
+}
+
+function responseOf(task: Task, network: Network): AttachResponse {
+  const networkName = network.spec?.annotations?.name ?? "";
+  const [address = "", ipv6 = ""] = addressesOf(task, network);
+  return { taskId: task.id, networkId: network.id, networkName, address, ipv6, shared: false };
+}
+
+/** The one of `tasks` that represents a container with `address` on the network. */
+function holderOf(address: string, network: Network, tasks: Iterable<Task>): Task | undefined {
+  if (!ipaddr.isValid(address)) return undefined;
+  const start = `${ipaddr.parse(address).toString()}/`;
+  for (const task of tasks) {
+    const isRunning =
+      task.status?.state === TaskState.RUNNING && task.desiredState === TaskState.RUNNING;
+    if (task.spec?.runtime !== "attachment" || !isRunning) continue;
+    if (addressesOf(task, network).some((cidr) => cidr.startsWith(start))) return task;
+  }
+  return undefined;
 }
 
 /**

@@ -24,6 +24,7 @@ import { VXLAN_IDS } from "../../store/schema.ts";
 import type { StoreView } from "../../store/tables.ts";
 import { isEncrypted, underlayOf } from "../../../model/overlay.ts";
 import { stateOf } from "../../../model/task-state.ts";
+import { namesOf, shortIdOf } from "./task-names.ts";
 
 /** An item on the map of an overlay, as it is sent to nodes. */
 export type OverlayItem =
@@ -71,6 +72,7 @@ export function networkItem(networkId: string, view: StoreView): OverlayNetwork 
     options,
     vxlanPort: cluster?.vxlanUdpPort || DEFAULTS.dataPathPort,
     ipv4Subnets: severalSubnets(network),
+    labels: spec?.annotations?.labels ?? {},
   });
 }
 
@@ -162,16 +164,20 @@ function taskOn(network: OverlayNetwork, task: Task, view: StoreView): OverlayTa
   const [address, ipv6 = ""] = attachment?.addresses ?? [];
   const state = stateOf(task);
   if (!address || state < TaskState.ASSIGNED || state > TaskState.RUNNING) return null;
-  const own = taskName(task);
+  const node = view.node.get(task.nodeId);
   const isContainer = task.spec?.runtime === "attachment";
+  const stopped = isContainer && (task.status?.container?.stopped ?? false);
   return {
     taskId: task.id,
     nodeId: task.nodeId,
     serviceId: task.serviceId,
     address: hostOf(address),
-    ipv6: carriesIpv6(network, view.node.get(task.nodeId)) ? hostOf(ipv6) : "",
-    names: isContainer ? [...new Set([own, ...(attachment?.aliases ?? [])])] : [own],
-    serves: isServing(task) && isReached(task, view),
+    ipv6: carriesIpv6(network, node) ? hostOf(ipv6) : "",
+    names: network.ingress ? [taskName(task)] : namesOf(task, attachment?.aliases ?? [], node),
+    serves: !stopped && isServing(task) && isReached(task, view),
+    stopped,
+    leaving: task.desiredState > TaskState.COMPLETE,
+    containerId: isContainer ? shortIdOf(task) : "",
     nodePorts: ingressPorts(task.status?.ports),
     specVersion: task.specVersion?.index ?? 0,
     onlyHere: task.networks.length === 1,

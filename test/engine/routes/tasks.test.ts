@@ -42,7 +42,7 @@ describe("/tasks", () => {
         timestampMs: Date.UTC(2026, 0, 2, 3, 4, 6),
         state: TaskState.RUNNING,
         message: "started",
-        container: { containerId: "abc", pid: 42, exitCode: 0 },
+        container: make("ContainerStatus", { containerId: "abc", pid: 42 }),
         ports: [make("PortConfig", { targetPort: 80, publishedPort: 8080, publishMode: 1 })],
       }),
       networks: [make("NetworkAttachment", { networkId: network.id, addresses: ["10.0.1.3/24"] })],

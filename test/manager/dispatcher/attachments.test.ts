@@ -71,11 +71,37 @@ describe("containers that are no tasks", () => {
       networkName: "open",
       address: "10.0.1.9/24",
       ipv6: "",
+      shared: false,
     });
     await assert.rejects(detach({ taskId: task.id }, callFrom("n2"), modules), /of this node/);
     await detach({ taskId: task.id }, callFrom("n1"), modules);
     assert.equal(only(), undefined);
     await detach({ taskId: task.id }, callFrom("n1"), modules);
+  });
+
+  it("share an address with a container of the same node, if they may", async () => {
+    const first = attach(request("open"), callFrom("n1"), modules);
+    await storeUntil(store, () => only() !== undefined);
+    const addresses = ["10.0.1.9/24", "fd00::9/64"];
+    const networks = [make("NetworkAttachment", { networkId: "open", addresses })];
+    await become({ networks }, TaskState.RUNNING);
+    const asked = (address: string, mayShare = true) => ({
+      ...request("open", ["new"], address),
+      mayShare,
+    });
+    for (const address of ["10.0.1.9", "FD00:0::9"])
+      assert.deepEqual(await attach(asked(address), callFrom("n1"), modules), {
+        ...(await first),
+        shared: true,
+      });
+    const others = [
+      attach(asked("10.0.1.9"), callFrom("n2"), modules),
+      attach(asked("10.0.1.9", false), callFrom("n1"), modules),
+      attach(asked(""), callFrom("n1"), modules),
+    ].map((waiting) => assert.rejects(waiting, /waited 15 s/));
+    await storeUntil(store, () => [...store.view.task.all()].length === 5);
+    await clock.advance(ATTACH_MAX_MS);
+    await Promise.all(others);
   });
 
   it("are refused in Docker's words where the network is not theirs to join", async () => {

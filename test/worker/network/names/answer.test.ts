@@ -126,6 +126,50 @@ describe("what a task is told of a name", () => {
     );
   });
 
+  it("knows such a container by its id while only one map has its new name", () => {
+    const staged = ["old", "new"].map((name) => {
+      const overlay = new OverlayFixture({ name });
+      overlay.task(name, { address: ASKER, names: [name, "0123abcd"], containerId: "0123abcd" });
+      return overlay;
+    });
+    assert.equal(directoryOf(staged).asker("old", ASKER)?.overlays.length, 2);
+  });
+
+  const OLD = "10.0.1.31";
+  const NEW = "10.0.1.32";
+  const waits = { serves: false };
+  const leaves = { serves: false, leaving: true };
+  const stopped = { serviceId: "", serves: false, stopped: true };
+  const shared: readonly (readonly [what: string, old: object, next: object, said: Answer])[] = [
+    ["both tasks while neither serves", waits, waits, to(OLD, NEW)],
+    ["the new task once the old one is to stop", leaves, waits, to(NEW)],
+    ["the old task while only it serves", {}, waits, to(OLD)],
+    ["a task that is to stop and has no successor", leaves, { names: [] }, to(OLD)],
+    ["the task that asks", {}, { ...waits, taskId: "asker", address: ASKER }, to(ASKER)],
+    ["all containers that run", { serviceId: "" }, { serviceId: "" }, to(OLD, NEW)],
+    ["no stopped container", { serviceId: "" }, stopped, to(OLD)],
+    ["nothing if all containers are stopped", stopped, stopped, FOREIGN],
+    ["a container that asks", stopped, { ...stopped, taskId: "asker", address: ASKER }, to(ASKER)],
+  ];
+  for (const [what, old, next, said] of shared)
+    it(`a shared name leads to ${what}`, () => {
+      const overlay = new OverlayFixture({ name: "Backend" });
+      overlay.task("asker", { address: ASKER });
+      const common = { serviceId: "s", names: ["own", "Peer-1"] };
+      overlay.task("old", { ...common, address: OLD, ...old });
+      overlay.task("taskId" in next ? "asker" : "new", { ...common, address: NEW, ...next });
+      assert.deepEqual(ask(directoryOf([overlay]), "peer-1"), said);
+    });
+
+  it("finds a task by a host name that its service has too, before it serves", () => {
+    const overlay = new OverlayFixture({ name: "Backend" });
+    overlay.task("asker", { address: ASKER });
+    overlay.service("etcd1", {});
+    overlay.task("t1", { serviceId: "etcd1", address: NEW, names: ["own", "etcd1"], ...waits });
+    assert.deepEqual(ask(directoryOf([overlay]), "etcd1"), to(NEW));
+    assert.deepEqual(ask(directoryOf([overlay]), "tasks.etcd1"), to());
+  });
+
   it("knows no task by an address that it has on another network", () => {
     const directory = directoryOf(overlays());
     assert.equal(directory.asker("admin", ASKER), undefined);

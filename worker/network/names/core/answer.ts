@@ -24,26 +24,27 @@ const SERVICE_LABELS = /^(?:_[^.]+\.)+/;
  * Answers a question of `asker`. Names on our overlays are never forwarded to other name servers, whatever the
  * type.
  */
-export function answer({ overlays }: Asker, { name, type }: Question): Answer {
+export function answer(asker: Asker, { name, type }: Question): Answer {
+  const { overlays } = asker;
   const reverse = REVERSE.exec(name);
   if (reverse) return reverseAnswer(overlays, reverse.slice(1, 5).map(Number), type);
   const [, digits] = REVERSE_IPV6.exec(name) ?? [];
   if (digits) return nameOf(overlays, ipv6Of(digits), type);
-  const addresses = addressesOf(overlays, name);
+  const addresses = addressesOf(asker, name);
   if (addresses) return { kind: "addresses", addresses: addresses.filter(isOfType(type)) };
   const host = name.replace(SERVICE_LABELS, "");
-  return host !== name && addressesOf(overlays, host) ? NO_DATA : { kind: "foreign" };
+  return host !== name && addressesOf(asker, host) ? NO_DATA : { kind: "foreign" };
 }
 
 /** Looks for the name as it is on each overlay, then for names that end in the name of a network. */
-function addressesOf(overlays: Asker["overlays"], name: string): readonly string[] | undefined {
+function addressesOf({ overlays, taskId }: Asker, name: string): readonly string[] | undefined {
   for (const overlay of overlays) {
-    const addresses = overlay.addressesOf(name);
+    const addresses = overlay.addressesOf(name, taskId);
     if (addresses) return addresses;
   }
   for (const overlay of overlays) {
     if (!name.endsWith(overlay.suffix)) continue;
-    const addresses = overlay.addressesOf(name.slice(0, -overlay.suffix.length));
+    const addresses = overlay.addressesOf(name.slice(0, -overlay.suffix.length), taskId);
     if (addresses) return addresses;
   }
   return undefined;

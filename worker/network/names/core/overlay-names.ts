@@ -67,15 +67,18 @@ export class OverlayNames {
 
   /**
    * Whether a task of another overlay is on this one too. A service's task has the same id on all overlays. A
-   * standalone container has one task for each of its networks: those are recognised by node and name.
+   * standalone container has one task for each of its networks: those are recognised by node and name, or by the
+   * container's id, since a new name does not reach all maps at once.
    */
-  hasSame({ taskId, nodeId, serviceId, names: [name] }: OverlayTask): boolean {
+  hasSame({ taskId, nodeId, serviceId, containerId, names: [name] }: OverlayTask): boolean {
     if (this.#tasks.has(taskId)) return true;
     if (serviceId !== "" || name === undefined) return false;
-    return this.#tasksByName.ids(lowerCase(name)).some((id) => {
-      const other = this.#tasks.get(id);
-      return other?.serviceId === "" && other.nodeId === nodeId && other.names[0] === name;
-    });
+    const isBeside = (other: OverlayTask): boolean =>
+      other.serviceId === "" && other.nodeId === nodeId;
+    return (
+      this.#tasksNamed(lowerCase(name)).some((one) => isBeside(one) && one.names[0] === name) ||
+      this.#tasksNamed(containerId).some((one) => isBeside(one) && one.containerId === containerId)
+    );
   }
 
   /** Whether an address is in one of this overlay's subnets. */
@@ -102,18 +105,24 @@ export class OverlayNames {
   /**
    * Addresses of a name, of both IP versions: undefined if it does not exist, empty if no task serves. The name of a
    * service takes precedence over aliases; an alias stands for all services that have it; the name of a task or
-   * container counts only if no service has it.
+   * container counts only if no service has an address for it. `askerId` is the task that asks.
    */
-  addressesOf(name: string): readonly string[] | undefined {
+  addressesOf(name: string, askerId = ""): readonly string[] | undefined {
     if (this.network.ingress) return undefined;
     const services = this.#servicesNamed(name);
-    if (services.length > 0) return merge(services.map((id) => this.#addressesOfService(id)));
+    const served = merge(services.map((id) => this.#addressesOfService(id)));
+    if (served.length > 0) return served;
     if (name.startsWith(TASKS_PREFIX)) {
       const owners = this.#servicesNamed(name.slice(TASKS_PREFIX.length));
       if (owners.length > 0) return merge(owners.map((id) => this.#addressesOfTasks(id)));
     }
-    const tasks = this.#tasksByName.ids(name);
-    return tasks.length === 0 ? undefined : this.#addresses(tasks);
+    const tasks = bearers(this.#tasksNamed(name), askerId);
+    if (tasks.length + services.length === 0) return undefined;
+    return this.#addresses(tasks.map(({ taskId }) => taskId));
+  }
+
+  #tasksNamed(name: string): readonly OverlayTask[] {
+    return this.#tasksByName.ids(name).flatMap((id) => this.#tasks.get(id) ?? []);
   }
 
   #servicesNamed(name: string): readonly string[] {
@@ -160,6 +169,24 @@ export class OverlayNames {
     if (after) this.#services.set(id, after);
     else this.#services.delete(id);
   }
+}
+
+/**
+ * Those of the tasks with a name to which it leads. Containers outside services count while they run; one that asks does,
+ * even if the map does not say so yet. Tasks of services share a name only as their host name, as the old and the new
+ * task of a slot do. It leads to the one that asks, or else to those that serve, or else to those that are to stay.
+ */
+function bearers(named: readonly OverlayTask[], askerId: string): readonly OverlayTask[] {
+  const tasks = named.filter(({ serviceId }) => serviceId !== "");
+  const preferred = [
+    tasks.filter(({ taskId }) => taskId === askerId),
+    tasks.filter(({ serves }) => serves),
+    tasks.filter(({ leaving }) => !leaving),
+  ].find((some) => some.length > 0);
+  const containers = named.filter(
+    ({ serviceId, stopped, taskId }) => serviceId === "" && (!stopped || taskId === askerId),
+  );
+  return [...(preferred ?? tasks), ...containers];
 }
 
 function lowerCase(name: string): string {

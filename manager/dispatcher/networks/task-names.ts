@@ -1,0 +1,49 @@
+import { isSwarmError } from "../../../lib/errors.ts";
+import { taskName } from "../../../model/task-name.ts";
+import { taskScope } from "../../../model/task-scope.ts";
+import { expand } from "../../../model/template.ts";
+import { workloadOf } from "../../../model/workload.ts";
+import type { Node, Task } from "../../../proto/generated.ts";
+
+/** Length of a container's short id, which is also its default host name. */
+const SHORT_ID_LENGTH = 12;
+
+/** The leader expands a host name at every change of its task. Both limits are far above what a valid one needs. */
+const HOST_NAME_LIMITS = { steps: 1_000, characters: 1_024 };
+
+/** The short id of the task's container; empty until its node has reported one. */
+export function shortIdOf({ status }: Task): string {
+  return status?.container?.containerId.slice(0, SHORT_ID_LENGTH) ?? "";
+}
+
+/** The host name in the task's spec, as `node` expands it; empty if there is none. */
+function hostNameOf(task: Task, node: Node | undefined): string {
+  const template = workloadOf(task.spec)?.hostname ?? "";
+  if (template === "") return "";
+  const { hostname = "", platform } = node?.description ?? {};
+  const { architecture = "", os = "" } = platform ?? {};
+  const scope = taskScope(task, { nodeId: task.nodeId, hostname, architecture, os });
+  try {
+    return expand(template, scope, {}, HOST_NAME_LIMITS);
+  } catch (error) {
+    // The node refuses the task with the reason.
+    if (isSwarmError(error)) return "";
+    throw error;
+  }
+}
+
+/**
+ * The names of a task on an overlay; the first is its own. A container that joined the network has those that its node
+ * reported last, and until then its first name and `aliases`.
+ */
+export function namesOf(
+  task: Task,
+  aliases: readonly string[],
+  node: Node | undefined,
+): readonly string[] {
+  const reported = task.status?.container?.names ?? [];
+  const joined = reported.length > 0 ? reported : [taskName(task), ...aliases];
+  const own =
+    task.spec?.runtime === "attachment" ? joined : [taskName(task), hostNameOf(task, node)];
+  return [...new Set([...own, shortIdOf(task)])].filter((name) => name !== "");
+}
