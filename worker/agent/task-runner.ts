@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from "node:util";
 import { linked, onAbort, type Linked } from "../../lib/abort.ts";
 import { InvariantError, unreachable } from "../../lib/assert.ts";
 import { AutoResetEvent } from "../../lib/auto-reset-event.ts";
@@ -206,7 +207,11 @@ export class TaskRunner {
         // Clears an earlier error: the task may have become healthy again before it was stopped.
         await this.#record({ ...this.#status, err: "" }, null);
         return exited(
-          await controller.wait(signal, (reason) => this.#stopNewConnections(reason, signal)),
+          await controller.wait(
+            signal,
+            (reason) => this.#stopNewConnections(reason, signal),
+            (facts) => this.#record(this.#status, facts),
+          ),
         );
       case "shutdown":
         if (this.#status.state === TaskState.RUNNING) await this.settle(signal);
@@ -254,14 +259,16 @@ export class TaskRunner {
   async #record(to: Progress, facts: TaskFacts | null): Promise<void> {
     const { state, message, err } = to;
     const before = this.#status;
-    if (before.state === state && before.message === message && before.err === err) return;
     const container = facts
       ? make("ContainerStatus", {
           containerId: facts.containerId,
           pid: facts.pid,
           exitCode: facts.exitCode,
+          ...facts.attached,
         })
       : before.container;
+    const isSame = before.state === state && before.message === message && before.err === err;
+    if (isSame && isDeepStrictEqual(container, before.container)) return;
     this.#status = {
       ...before,
       state,

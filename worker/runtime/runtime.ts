@@ -116,7 +116,12 @@ export interface TaskFacts {
   readonly ports: readonly PortConfig[];
   /** File that stands for the task's own network namespace; empty if it uses the node's. */
   readonly networkNamespace: string;
+  /** Of a container that is not a task: see `ContainerStatus`. */
+  readonly attached?: { readonly names: readonly string[]; readonly stopped: boolean };
 }
+
+/** Called with the facts of a running task when they may have changed; resolves when they are recorded. */
+export type OnFacts = (facts: TaskFacts) => Promise<void>;
 
 export interface LogRead {
   /** Continue with new lines until the task ends. */
@@ -155,10 +160,10 @@ export interface TaskController {
   /** Returns when the task runs and, if it has a health check, is healthy; see also {@link TaskNetworking.untilListening}. */
   start(signal: AbortSignal): Promise<void>;
   /**
-   * Returns when the task has ended, at once if it already had. A task that becomes unhealthy is stopped after
-   * `beforeStop`, as others may still send it work.
+   * Returns when the task has ended, at once if it already had. A task that becomes unhealthy or loses one of its
+   * networks is stopped after `beforeStop`, as others may still send it work.
    */
-  wait(signal: AbortSignal, beforeStop?: BeforeStop): Promise<TaskExit>;
+  wait(signal: AbortSignal, beforeStop?: BeforeStop, onFacts?: OnFacts): Promise<TaskExit>;
   /**
    * Sends the stop signal, waits for the grace period, then kills the task. Returns when nothing of it runs, also
    * if nothing did. `graceNs` overrides the grace period of the spec; with 0 the task is killed at once.

@@ -4,11 +4,20 @@ import type { Clock } from "../../../lib/clock.ts";
 import { isSwarmError } from "../../../lib/errors.ts";
 import type { Task } from "../../../proto/generated.ts";
 import type { TaskAccess } from "../task-access.ts";
-import type { LogLine, TaskController, TaskExit, TaskFacts, TaskNetworking } from "../runtime.ts";
+import type {
+  BeforeStop,
+  LogLine,
+  OnFacts,
+  TaskController,
+  TaskExit,
+  TaskFacts,
+  TaskNetworking,
+} from "../runtime.ts";
+import type { AddressHolder, AddressHolders } from "./address-holders.ts";
 import { DockerTaskAccess, type DockerTaskAccessModules } from "./docker-task-access.ts";
-import { ALL_SUBJECTS, type EngineEvents } from "./engine-events.ts";
+import type { EngineEvents } from "./engine-events.ts";
 import { engineCall } from "./engine-client.ts";
-import type { NetworkedContainer, OverlayNetworks } from "./overlay-networks.ts";
+import type { OverlayNetworks } from "./overlay-networks.ts";
 
 /** Longest wait for a container after its address was assigned. */
 export const ARRIVAL_MAX_MS = 60_000;
@@ -16,6 +25,7 @@ export const ARRIVAL_MAX_MS = 60_000;
 export interface AttachmentModules extends DockerTaskAccessModules {
   readonly clock: Clock;
   readonly overlays: OverlayNetworks;
+  readonly holders: AddressHolders;
   /** Events of containers that join or leave networks. */
   readonly membership: Pick<EngineEvents, "subscribe">;
 }
@@ -23,19 +33,24 @@ export interface AttachmentModules extends DockerTaskAccessModules {
 /**
  * Represents a container on a network of the cluster that was not created by the swarm, or is about to be. The task
  * holds the container's address and lasts as long as the container is on the network. The container is identified
- * by that address.
+ * by that address. Several containers can have it, of which the engine lets one run: that is how a container with a
+ * fixed address is replaced.
  */
 export class AttachmentController implements TaskController {
   readonly #task: Task;
   readonly #network: TaskNetworking | undefined;
   readonly #modules: AttachmentModules;
-  /** The first container that was seen with the address; it may be gone before {@link wait} looks. */
-  #arrived: NetworkedContainer | undefined;
+  readonly #address: string;
+  /** A container was seen with the address; it may be gone before {@link wait} looks. */
+  #hasArrived = false;
+  /** The address is released: a container that has it now belongs to another task. */
+  #hasEnded = false;
 
   constructor(task: Task, network: TaskNetworking | undefined, modules: AttachmentModules) {
     this.#task = task;
     this.#network = network;
     this.#modules = modules;
+    this.#address = task.networks[0]?.addresses[0]?.replace(/\/\d+$/, "") ?? "";
   }
 
   async prepare(signal: AbortSignal): Promise<void> {
@@ -48,53 +63,49 @@ export class AttachmentController implements TaskController {
     return Promise.resolve();
   }
 
-  /** Returns when the container has left the network or is gone, or when none has appeared. */
-  async wait(signal: AbortSignal): Promise<TaskExit> {
-    const { clock } = this.#modules;
+  /** Returns when no container has the address any more, or when none has appeared. */
+  async wait(signal: AbortSignal, _beforeStop?: BeforeStop, onFacts?: OnFacts): Promise<TaskExit> {
+    const { clock, holders, membership } = this.#modules;
     const lateMs = clock.monotonic() + ARRIVAL_MAX_MS;
-    const isOver = (): boolean => this.#arrived !== undefined || clock.monotonic() >= lateMs;
-    await this.#until(ALL_SUBJECTS, signal, isOver);
-    if (this.#arrived) {
-      const { containerId } = this.#arrived;
-      await this.#until(containerId, signal, (found) => found?.containerId !== containerId);
-    }
-    return { code: 0, error: "" };
-  }
-
-  /** Looks for the container now and at every event of `subject`, until `isOver`. */
-  async #until(
-    subject: string,
-    signal: AbortSignal,
-    isOver: (found: NetworkedContainer | undefined) => boolean,
-  ): Promise<void> {
-    const { clock, membership } = this.#modules;
     const wakeup = new AutoResetEvent();
     const wake = (): void => wakeup.set();
     const releases = [
-      membership.subscribe(subject, wake),
+      holders.onArrival(this.#address, wake),
       onAbort(signal, wake),
       clock.after(ARRIVAL_MAX_MS, wake),
     ];
+    const watched = new Map<string, () => void>();
     try {
-      while (!isOver(await this.#container(signal))) {
+      for (;;) {
+        const found = await this.#holders(signal);
+        if (found.length === 0 && (this.#hasArrived || clock.monotonic() >= lateMs)) break;
+        const ids = found.map(({ containerId }) => containerId);
+        for (const [id, release] of watched) if (!ids.includes(id) && watched.delete(id)) release();
+        for (const id of ids.filter((one) => !watched.has(one))) {
+          watched.set(id, membership.subscribe(id, wake));
+          // It may have changed before the subscription.
+          wake();
+        }
+        await onFacts?.(factsOf(found));
         await wakeup.wait();
         signal.throwIfAborted();
       }
     } finally {
-      for (const release of releases) release();
+      for (const release of [...releases, ...watched.values()]) release();
     }
+    this.#hasEnded = true;
+    return { code: 0, error: "" };
   }
 
-  /** Disconnects the container from the network, as its address may soon be assigned again. */
+  /** Disconnects the containers from the network, as their address may soon be assigned again. */
   async shutdown(signal: AbortSignal): Promise<void> {
-    const found = await this.#container(signal);
-    if (!found) return;
-    const network = this.#modules.docker.getNetwork(found.networkId);
-    const options = { Container: found.containerId, Force: true };
-    try {
-      await engineCall(() => network.disconnect(options), signal);
-    } catch (error) {
-      if (!isSwarmError(error, "not-found")) throw error;
+    for (const { networkId, containerId } of await this.#holders(signal)) {
+      const network = this.#modules.docker.getNetwork(networkId);
+      try {
+        await engineCall(() => network.disconnect({ Container: containerId, Force: true }), signal);
+      } catch (error) {
+        if (!isSwarmError(error, "not-found")) throw error;
+      }
     }
   }
 
@@ -103,11 +114,8 @@ export class AttachmentController implements TaskController {
     await this.#modules.overlays.release(this.#task.id, signal);
   }
 
-  async facts(signal: AbortSignal): Promise<TaskFacts | null> {
-    const found = await this.#container(signal);
-    if (!found) return null;
-    const { containerId } = found;
-    return { containerId, pid: 0, exitCode: 0, ports: [], networkNamespace: "" };
+  async facts(signal: AbortSignal): Promise<TaskFacts> {
+    return factsOf(await this.#holders(signal));
   }
 
   /** Empty: the container's owner reads its output with `docker logs`. */
@@ -117,17 +125,18 @@ export class AttachmentController implements TaskController {
     return new DockerTaskAccess(this.#task.annotations?.name ?? "", this.#modules);
   }
 
-  async #container(signal: AbortSignal): Promise<NetworkedContainer | undefined> {
+  async #holders(signal: AbortSignal): Promise<readonly AddressHolder[]> {
     const [attachment] = this.#task.networks;
-    const [address = ""] = attachment?.addresses ?? [];
-    if (!attachment || address === "") return undefined;
-    const { overlays } = this.#modules;
-    const found = await overlays.holderOf(
-      attachment.networkId,
-      address.replace(/\/\d+$/, ""),
-      signal,
-    );
-    this.#arrived ??= found;
+    if (!attachment || this.#address === "" || this.#hasEnded) return [];
+    const found = await this.#modules.holders.find(attachment.networkId, this.#address, signal);
+    this.#hasArrived ||= found.length > 0;
     return found;
   }
+}
+
+/** The facts of the first container, which is the one that runs if any does. */
+function factsOf([first]: readonly AddressHolder[]): TaskFacts {
+  const { containerId = "", names = [], isRunning = false } = first ?? {};
+  const attached = { names, stopped: !isRunning };
+  return { containerId, pid: 0, exitCode: 0, ports: [], networkNamespace: "", attached };
 }

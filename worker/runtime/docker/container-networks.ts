@@ -3,6 +3,7 @@ import type {
   EndpointsConfig,
   EndpointSettings,
   HostConfig,
+  NetworkInfo,
 } from "dockerode";
 import { make } from "../../../proto/codec.ts";
 import type { ContainerSpec, Task } from "../../../proto/generated.ts";
@@ -83,6 +84,11 @@ export function lacksAddresses(
   return Object.entries(created).some(
     ([name, { IPAMConfig }]) => IPAMConfig && !NetworkSettings.Networks?.[name]?.IPAMConfig,
   );
+}
+
+/** The IPv4 addresses of a container's endpoint: the one in use, and the one that it gets when it starts. */
+export function addressesOf(endpoint: NetworkInfo | undefined): readonly string[] {
+  return [endpoint?.IPAddress, endpoint?.IPAMConfig?.IPv4Address].filter(Boolean);
 }
 
 /** The network mode, which names the container's main network. */

@@ -49,6 +49,8 @@ export interface ContainerViewModules {
   readonly clock: Clock;
   readonly docker: Docker;
   readonly events: EngineEvents;
+  /** Events of containers that leave networks. @default they do not matter for this one */
+  readonly membership?: Pick<EngineEvents, "subscribe"> | undefined;
 }
 
 /**
@@ -64,6 +66,7 @@ export class ContainerView {
   #changes = 0;
   #changing: Promise<void> = Promise.resolve();
   #unsubscribe: (() => void) | null = null;
+  #unsubscribeNetworks: (() => void) | undefined;
 
   constructor(taskId: string, name: string, modules: ContainerViewModules) {
     this.#taskId = taskId;
@@ -89,6 +92,8 @@ export class ContainerView {
     if (this.#wakeups.size > 0) return;
     this.#unsubscribe?.();
     this.#unsubscribe = null;
+    this.#unsubscribeNetworks?.();
+    this.#unsubscribeNetworks = undefined;
     this.#seen = null;
   }
 
@@ -99,7 +104,18 @@ export class ContainerView {
     const changes = this.#changes;
     const found = await this.find(signal);
     if (changes === this.#changes) this.#seen = found;
+    if (found && this.#unsubscribe) this.#watchNetworks(found.Id);
     return found;
+  }
+
+  /** Events of networks name a container only by its id. */
+  #watchNetworks(containerId: string): void {
+    this.#unsubscribeNetworks ??= this.#modules.membership?.subscribe(containerId, (action) => {
+      if (action !== "disconnect") return;
+      this.#changes++;
+      this.#seen = null;
+      for (const wakeup of this.#wakeups) wakeup.set();
+    });
   }
 
   /** The container's current state; null if there is none. */

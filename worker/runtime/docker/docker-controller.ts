@@ -46,6 +46,7 @@ import {
 } from "./container-networks.ts";
 import { containerListensOn } from "./container-ports.ts";
 import { exitOf, unhealthyReason, ContainerView } from "./container-view.ts";
+import { disconnectedReason, type Endpoints } from "./disconnection.ts";
 import { DockerTaskAccess, type DockerTaskAccessModules } from "./docker-task-access.ts";
 import type { EngineEvents } from "./engine-events.ts";
 import { readEngineLog } from "./engine-log.ts";
@@ -60,6 +61,8 @@ import type { Stops } from "./stops.ts";
 export interface DockerModules extends DockerTaskAccessModules {
   readonly docker: Docker;
   readonly events: EngineEvents;
+  /** Events of containers that join or leave networks. */
+  readonly membership: Pick<EngineEvents, "subscribe">;
   readonly presence: EnginePresence;
   readonly images: Images;
   readonly fileDir: TaskFileDir;
@@ -108,7 +111,8 @@ export class DockerController implements TaskController {
   ) {
     containerSpec(task);
     this.#task = task;
-    this.#view = new ContainerView(task.id, containerName(task), modules);
+    const membership = task.networks.length > 0 ? modules.membership : undefined;
+    this.#view = new ContainerView(task.id, containerName(task), { ...modules, membership });
     this.#scope = scope;
     this.#files = files;
     this.#network = network;
@@ -169,16 +173,19 @@ export class DockerController implements TaskController {
   }
 
   wait(signal: AbortSignal, beforeStop?: BeforeStop): Promise<TaskExit> {
+    let earlier: Endpoints | undefined;
     return this.#view.until(signal, async () => {
       const found = await this.#existing(signal);
+      earlier ??= found.NetworkSettings.Networks ?? {};
       const exit = exitOf(found);
       const unhealthy = unhealthyReason(found);
       this.#ended = exit !== null;
       if (exit) return unhealthy ? { ...exit, error: unhealthy } : exit;
-      if (!unhealthy) return null;
-      await beforeStop?.(unhealthy);
+      const error = disconnectedReason(this.#task, found, earlier) || unhealthy;
+      if (!error) return null;
+      await beforeStop?.(error);
       await this.#stop(signal);
-      return { code: exitOf(await this.#view.inspect(signal))?.code ?? 137, error: unhealthy };
+      return { code: exitOf(await this.#view.inspect(signal))?.code ?? 137, error };
     });
   }
 

@@ -18,13 +18,14 @@ import type {
 } from "../runtime.ts";
 import { TaskFileDir } from "../task-files.ts";
 import { taskScope, type NodeScope } from "../../../model/task-scope.ts";
+import { AddressHolders } from "./address-holders.ts";
 import type { ApiSocket } from "./api-socket.ts";
 import { AttachmentController } from "./attachment-controller.ts";
 import { NODE_ID_LABEL, TASK_ID_LABEL } from "./container-config.ts";
 import { describeEngine } from "./describe-engine.ts";
 import { DockerController, type DockerModules } from "./docker-controller.ts";
 import { openEngineClient, engineCall } from "./engine-client.ts";
-import { MEMBERSHIP, EngineEvents, taskEvents } from "./engine-events.ts";
+import { MEMBERSHIP, EngineEvents, taskEvents, type EngineEventsModules } from "./engine-events.ts";
 import { EnginePresence } from "./engine-presence.ts";
 import type { CollectionRules } from "./images/collection.ts";
 import { engineDiskUse, runImageCollector } from "./images/image-collector.ts";
@@ -84,12 +85,13 @@ class DockerRuntime implements Runtime {
   readonly #modules: DockerModules & DockerRuntimeModules;
   readonly #scope: Scope;
   #described: RuntimeDescription | null = null;
-  #membership: EngineEvents | null = null;
+  readonly #holders: AddressHolders;
 
   constructor(node: NodeScope, modules: DockerModules & DockerRuntimeModules, scope: Scope) {
     this.#node = node;
     this.#modules = modules;
     this.#scope = scope;
+    this.#holders = new AddressHolders(modules, scope);
     scope.run((signal) => modules.events.run(signal));
     scope.run((signal) => modules.presence.run(signal));
   }
@@ -132,8 +134,7 @@ class DockerRuntime implements Runtime {
 
   controller(task: Task, files: TaskFiles, network?: TaskNetworking): TaskController {
     if (task.spec?.runtime === "attachment") {
-      this.#membership ??= this.#followMembership();
-      const modules = { ...this.#modules, membership: this.#membership };
+      const modules = { ...this.#modules, holders: this.#holders };
       return new AttachmentController(task, network, modules);
     }
     const scope = taskScope(task, this.#node);
@@ -149,13 +150,6 @@ class DockerRuntime implements Runtime {
     return this.#scope.close(cancelled("the docker runtime is closed"));
   }
 
-  /** Created on demand: few nodes have containers on the cluster's networks that are not tasks. */
-  #followMembership(): EngineEvents {
-    const membership = new EngineEvents(MEMBERSHIP, this.#modules);
-    this.#scope.run((signal) => membership.run(signal));
-    return membership;
-  }
-
   async #remove(id: string, signal: AbortSignal): Promise<void> {
     const container = this.#modules.docker.getContainer(id);
     try {
@@ -164,6 +158,19 @@ class DockerRuntime implements Runtime {
       if (!isSwarmError(error, "not-found", "exists")) throw error;
     }
   }
+}
+
+/** The events of {@link MEMBERSHIP}. Their stream is opened for the first listener: not every node has overlays. */
+function followMembership(modules: EngineEventsModules, scope: Scope): DockerModules["membership"] {
+  const events = new EngineEvents(MEMBERSHIP, modules);
+  let isOpen = false;
+  return {
+    subscribe: (subject, listener) => {
+      if (!isOpen) scope.run((signal) => events.run(signal));
+      isOpen = true;
+      return events.subscribe(subject, listener);
+    },
+  };
 }
 
 /** Calls `ask` with a limit of {@link ANSWER_TIMEOUT_MS}, in case the engine hangs. */
@@ -202,6 +209,7 @@ export async function openDockerRuntime(
     ...modules,
     docker,
     events,
+    membership: followMembership({ docker, ...modules }, scope),
     apiSocket,
     presence: new EnginePresence({ docker, ...modules }),
     images: new Images(images, { docker, records, ...modules }),

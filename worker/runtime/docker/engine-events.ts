@@ -15,8 +15,8 @@ const REPLAY_SECONDS = 5;
 /** An engine drops events that are not read in time, so listeners are also called at this interval. */
 const REFRESH_MS = 60_000;
 
-/** Called for every event of its subject; null = events may have been missed. */
-export type EventListener = (action: string | null) => void;
+/** Called for every event of its subject; null = events may have been missed, and `subject` is empty. */
+export type EventListener = (action: string | null, subject: string) => void;
 
 /** The object that an event is about, in the engine's format. */
 export interface EventActor {
@@ -53,12 +53,13 @@ export function taskEvents(nodeId: string): EventTopic {
 }
 
 /**
- * Events of containers that join and leave networks, including by their own end; the subject is the container's id.
+ * Events of containers that join and leave networks, including by their own start and end, or get another name; the
+ * subject is the container's id.
  */
 export const MEMBERSHIP: EventTopic = {
   filters: {
     type: ["container", "network"],
-    event: ["create", "connect", "disconnect", "destroy"],
+    event: ["create", "connect", "start", "rename", "die", "disconnect", "destroy"],
   },
   subjectOf: ({ ID: id = "", Attributes: attributes }) => attributes?.["container"] ?? id,
 };
@@ -159,12 +160,13 @@ export class EngineEvents {
   }
 
   #notify({ Action: action = "", Actor: actor }: EngineEvent): void {
-    for (const subject of new Set([this.#topic.subjectOf(actor ?? {}), ALL_SUBJECTS]))
-      for (const listener of this.#listeners.get(subject) ?? []) listener(action);
+    const subject = this.#topic.subjectOf(actor ?? {});
+    for (const key of new Set([subject, ALL_SUBJECTS]))
+      for (const listener of this.#listeners.get(key) ?? []) listener(action, subject);
   }
 
   #notifyAll(): void {
     for (const listeners of this.#listeners.values())
-      for (const listener of listeners) listener(null);
+      for (const listener of listeners) listener(null, "");
   }
 }

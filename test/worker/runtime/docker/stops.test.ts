@@ -60,7 +60,7 @@ describe("stops", () => {
     const waiting = all(ROOMS + 1);
     await clock.advance(1_000);
     assert.equal(begun().length, ROOMS, "an engine that has not sent the signals is busy");
-    listeners.get("t3")?.("kill");
+    listeners.get("t3")?.("kill", "t3");
     await clock.advance(1_000);
     assert.equal(begun().length, ROOMS + 1);
     for (const { resolve } of under.values()) resolve();
@@ -70,7 +70,7 @@ describe("stops", () => {
   it("gives an engine time to clear away what has ended, but not for ever", async () => {
     const waiting = all(ROOMS + 1);
     await setImmediate();
-    for (const listener of listeners.values()) listener("die");
+    for (const [id, listener] of listeners) listener("die", id);
     await clock.advance(1_000);
     assert.equal(begun().length, ROOMS);
     await clock.advance(10_000);
