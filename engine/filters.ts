@@ -43,6 +43,26 @@ export function readFilters(query: URLSearchParams): object {
   return value ?? {};
 }
 
+/** The values of one filter, of a request whose other filters are for the local engine. Throws 400. */
+export function filterValues(query: URLSearchParams, key: string): readonly string[] {
+  return valuesOf(key, (readFilters(query) as Readonly<Record<string, unknown>>)[key] ?? null);
+}
+
+/** `query` with other values for one filter; without the filter if there are none. */
+export function withFilter(
+  query: URLSearchParams,
+  key: string,
+  values: readonly string[],
+): URLSearchParams {
+  // The engine takes either form of values, but not both at once.
+  const others = Object.entries(readFilters(query)).filter(([name]) => name !== key);
+  const all = others.map(([name, given]) => [name, valuesOf(name, given)]);
+  const changed = new URLSearchParams(query);
+  if (values.length > 0) all.push([key, values]);
+  changed.set("filters", JSON.stringify(Object.fromEntries(all)));
+  return changed;
+}
+
 function valuesOf(key: string, values: unknown): readonly string[] {
   if (values === null) return [];
   if (Array.isArray(values) && values.every((value) => typeof value === "string")) return values;

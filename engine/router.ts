@@ -3,6 +3,7 @@ import { HEADER_BYTES_MAX } from "./listener.ts";
 import { backupRoutes, backupUpgrades } from "./routes/backup.ts";
 import { changeRoutes } from "./routes/changes.ts";
 import { configRoutes } from "./routes/configs.ts";
+import { containerReadRoutes } from "./routes/container-reads.ts";
 import { containerRoutes } from "./routes/containers.ts";
 import { dashboardRoutes } from "./routes/dashboard.ts";
 import { diskUsageRoutes } from "./routes/disk-usage.ts";
@@ -37,6 +38,7 @@ export const ROUTES: readonly Route[] = [
   ...networkRoutes,
   ...pruneNetworkRoutes,
   ...containerRoutes,
+  ...containerReadRoutes,
   ...secretRoutes,
   ...configRoutes,
   ...volumeRoutes,

@@ -6,6 +6,7 @@ import type {
   DiskReport,
   NetworkReport,
   NodeAvailability,
+  OverlayNetwork,
   ReportResponse,
 } from "../proto/generated.ts";
 import { type HostPort } from "../lib/host-port.ts";
@@ -209,6 +210,8 @@ export interface SwarmNode {
    * seconds if other nodes do not answer.
    */
   examineNetworks(isRepair: boolean, signal: AbortSignal): Promise<NetworkReport>;
+  /** The overlays that this node uses, as its network maps describe them; on workers too. */
+  overlays(): readonly OverlayNetwork[];
   /**
    * Attaches a container that is not a task to a network of the cluster, on workers too. Resolves when the node is
    * ready for the container. Throws `not-found` or `denied` when there is no such network to join.

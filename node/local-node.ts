@@ -11,6 +11,7 @@ import type {
   AttachResponse,
   DiskReport,
   NetworkReport,
+  OverlayNetwork,
 } from "../proto/generated.ts";
 import type {
   HostAddress,
@@ -320,6 +321,10 @@ export class LocalNode implements SwarmNode {
 
   examineNetworks(isRepair: boolean, signal: AbortSignal): Promise<NetworkReport> {
     return this.#requireMember().examineNetworks(isRepair, signal);
+  }
+
+  overlays(): readonly OverlayNetwork[] {
+    return this.#member?.overlays() ?? [];
   }
 
   attach(request: AttachRequest, signal: AbortSignal): Promise<AttachResponse> {

@@ -17,6 +17,7 @@ import {
   NodeRole,
   type NetworkMapsApi,
   type NetworkReport,
+  type OverlayNetwork,
   type SessionMessage,
 } from "../proto/generated.ts";
 import { NodeTls, type TlsMaterial } from "../proto/node-tls.ts";
@@ -145,6 +146,11 @@ export class Member {
   /** Counters of the node's networks; undefined before the worker runs. */
   get networkCounts(): NodeNetworkCounts | undefined {
     return this.#workerHalf.worker?.networkCounts;
+  }
+
+  /** See `SwarmNode.overlays`. */
+  overlays(): readonly OverlayNetwork[] {
+    return this.#workerHalf.worker?.overlays ?? [];
   }
 
   /** See `SwarmNode.examineNetworks`. */

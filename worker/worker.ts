@@ -14,6 +14,7 @@ import type {
   NetworkReport,
   NodeDescription,
   NodeTlsInfo,
+  OverlayNetwork,
   Secret,
   SessionMessage,
   Task,
@@ -28,8 +29,9 @@ import { TaskSet } from "./agent/task-set.ts";
 import { openTaskStore, type TaskStore } from "./agent/task-store.ts";
 import { WatchedTaskStore } from "./agent/watched-task-store.ts";
 import type { DataPlane } from "./network/data-plane.ts";
+import { ListingNetwork } from "./listing-network.ts";
 import { MapsFile } from "./network/maps-file.ts";
-import { NodeNetwork, type NodeNetworkCounts } from "./network/node-network.ts";
+import type { NodeNetwork, NodeNetworkCounts } from "./network/node-network.ts";
 import { planeAt } from "./network/open-data-plane.ts";
 import { watchListening } from "./network/watch-listening.ts";
 import { readCdi } from "./runtime/cdi.ts";
@@ -104,7 +106,7 @@ export class Worker {
   readonly #csiInfo: CsiInfo;
   #tasks: TaskSet | undefined;
   /** The networks of this run. */
-  #running: NodeNetwork | undefined;
+  #running: ListingNetwork | undefined;
   #managers: ManagerList | undefined;
   /** Volumes that the last run left published. */
   #volumesLeft: readonly VolumeAssignment[] = [];
@@ -127,6 +129,11 @@ export class Worker {
   /** Counters of the node's networks; undefined if there are none. */
   get networkCounts(): NodeNetworkCounts | undefined {
     return this.#running?.counts;
+  }
+
+  /** The overlays that this node uses. */
+  get overlays(): readonly OverlayNetwork[] {
+    return this.#running?.networks ?? [];
   }
 
   /** See {@link NodeNetwork.examine}. */
@@ -244,10 +251,14 @@ export class Worker {
     await this.#store.close();
   }
 
-  #network(signal: AbortSignal): NodeNetwork {
+  #network(signal: AbortSignal): ListingNetwork {
     const { dataPlane: plane, ...modules } = this.#modules;
     const savedMaps = new MapsFile(join(this.#options.dir, NETWORKS_FILE), modules.log);
-    return new NodeNetwork(this.#options.caller.nodeId, { ...modules, plane, savedMaps }, signal);
+    return new ListingNetwork(
+      this.#options.caller.nodeId,
+      { ...modules, plane, savedMaps },
+      signal,
+    );
   }
 
   #volumes(assignments: Assignments, signal: AbortSignal): NodeVolumes {

@@ -110,6 +110,8 @@ const TABLE: Readonly<Record<string, Right>> = {
   "DELETE /volumes/:name": ADMIN,
   "POST /volumes/prune": ADMIN,
   "POST /containers/create": ADMIN,
+  "GET /containers/json": view("everything"),
+  "GET /containers/:id/json": view("everything"),
 
   "GET /skep/v1/changes": operate("everything"),
 

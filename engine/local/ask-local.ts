@@ -62,9 +62,10 @@ export async function* streamLocal(
   request: ApiRequest,
   path: string,
   signal: AbortSignal,
+  query?: URLSearchParams,
 ): AsyncGenerator<Buffer> {
   const { passthrough } = request.modules;
-  const target = targetOf(request, path);
+  const target = targetOf(request, path, query);
   try {
     if (passthrough) yield* passthrough.stream({ method: "GET", path: target }, signal);
   } catch (error) {

@@ -202,7 +202,7 @@ async function readReply(response: IncomingMessage): Promise<LocalReply> {
   const { statusCode: status = 502 } = response;
   const text = Buffer.concat(chunks).toString("utf8");
   try {
-    return { status, body: text === "" ? undefined : JSON.parse(text) };
+    return { status, body: text === "" ? undefined : JSON.parse(text), text };
   } catch {
     // The reply comes from a proxy in front of the engine.
     const message = `a proxy blocks the container engine: ${status} ${http.STATUS_CODES[status] ?? ""}`;

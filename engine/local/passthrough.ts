@@ -16,6 +16,8 @@ export interface LocalReply {
   readonly status: number;
   /** The parsed body; undefined when there was none. */
   readonly body: unknown;
+  /** The body as the engine sent it. */
+  readonly text?: string;
 }
 
 /**

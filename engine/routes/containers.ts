@@ -2,8 +2,10 @@ import { isSwarmError } from "../../lib/errors.ts";
 import { isAddressIn } from "../../lib/subnet.ts";
 import type { AttachResponse } from "../../proto/generated.ts";
 import type { ApiRequest } from "../api-request.ts";
-import { askLocal, passOn, requireLocal } from "../local/ask-local.ts";
-import { bridgesOf, localNetwork, overlayOf, type LocalNetwork } from "../local/overlay-bridges.ts";
+import { holderOf, stillHolds } from "../local/address-holder.ts";
+import { askLocal, passOn, refuseLocal, requireLocal } from "../local/ask-local.ts";
+import { bridgesOf, localNetwork, overlayOf } from "../local/overlay-bridges.ts";
+import { overlayParts, partsOf, type OverlayPart } from "../local/overlays-here.ts";
 import type { LocalReply } from "../local/passthrough.ts";
 import { randomName } from "../random-name.ts";
 import { RequestError, toHttpError } from "../request-error.ts";
@@ -20,10 +22,19 @@ import {
 /** Number of generated names that are tried for a container without a name. */
 const NAMES_MAX = 5;
 const NO_QUERY = new URLSearchParams();
+const WITH_VOLUMES = new URLSearchParams({ v: "1" });
 
 /** A container's attachment to a network of the cluster. */
 interface Joined extends GivenAddress {
   readonly taskId: string;
+  /** Id of the container whose address and task it shares; undefined if it has its own. */
+  readonly sharedWith: string | undefined;
+}
+
+/** A request to the engine that puts a container on networks, and one that reverses it. */
+interface Work {
+  readonly run: (joined: readonly [Joined, ...Joined[]]) => Promise<LocalReply>;
+  readonly undo: (joined: Joined, reply: LocalReply) => Promise<LocalReply>;
 }
 
 /** Leaves the request to the local engine. */
@@ -41,19 +52,24 @@ function refusal(network: string, error: unknown): unknown {
   return new RequestError(status, `Could not attach to network ${network}: ${message}`);
 }
 
-/** Attaches a container to a network of the cluster; undefined when the name refers to no such network. */
+/**
+ * Attaches a container to a network of the cluster; undefined when the name refers to no such network. With `mayShare`
+ * it can have a fixed address that another container of this node has, as Compose needs to replace that one.
+ */
 async function join(
   request: ApiRequest,
-  { network, aliases, address }: RequestedNetwork,
+  requested: RequestedNetwork,
   name: string,
+  mayShare: boolean,
 ): Promise<Joined | undefined> {
+  const { network, aliases, address } = requested;
   const own = await localNetwork(request, network);
   if (own && overlayOf(own) === undefined) return undefined;
   const { node } = request.modules;
   const names = [...new Set([name, ...aliases])];
   let given: AttachResponse;
   try {
-    const wanted = { network: (own && overlayOf(own)) ?? network, names, address };
+    const wanted = { network: (own && overlayOf(own)) ?? network, names, address, mayShare };
     given = await node.attach(wanted, request.call.signal);
   } catch (error) {
     if (isSwarmError(error, "not-found")) return undefined;
@@ -68,11 +84,15 @@ async function join(
   const subnets = here?.IPAM?.Config ?? [];
   // The engine may know only the IPv4 subnet.
   const hasIpv6 = subnets.some(({ Subnet: subnet = "" }) => subnet.includes(":"));
+  const at = { name: here?.Name ?? networkName, address: host };
+  const sharedWith = given.shared ? await holderOf(request, at) : undefined;
+  // The other container is gone, and its task is about to end.
+  if (given.shared && sharedWith === undefined) return join(request, requested, name, false);
   return {
     taskId,
+    sharedWith,
     requestedAs: network,
-    name: here?.Name ?? networkName,
-    address: host,
+    ...at,
     ipv6: hasIpv6 ? (ipv6.split("/")[0] ?? "") : "",
     gateway: subnets[0]?.Gateway ?? "",
   };
@@ -82,7 +102,16 @@ async function join(
 async function leave(request: ApiRequest, joined: readonly Joined[]): Promise<void> {
   // Release them even if the client has disconnected.
   const { signal } = new AbortController();
-  for (const { taskId } of joined) await request.modules.node.detach(taskId, signal);
+  for (const { taskId, sharedWith } of joined)
+    if (sharedWith === undefined) await request.modules.node.detach(taskId, signal);
+}
+
+/** Whether the tasks of the shared addresses have lasted: one ends if its container leaves before the next has come. */
+async function isStillShared(request: ApiRequest, joined: readonly Joined[]): Promise<boolean> {
+  for (const one of joined)
+    if (one.sharedWith !== undefined && !(await stillHolds(request, one.sharedWith, one)))
+      return false;
+  return true;
 }
 
 /**
@@ -93,23 +122,27 @@ async function withNetworks(
   request: ApiRequest,
   requested: readonly RequestedNetwork[],
   name: string,
-  work: (joined: readonly [Joined, ...Joined[]]) => Promise<LocalReply>,
+  work: Work,
+  mayShare = true,
 ): Promise<LocalReply | undefined> {
   const joined: Joined[] = [];
   let isDone = false;
   try {
     for (const network of requested) {
-      const one = await join(request, network, name);
+      const one = await join(request, network, name, mayShare);
       if (one) joined.push(one);
     }
     const [first, ...others] = joined;
     if (!first) return undefined;
-    const reply = await work([first, ...others]);
+    const reply = await work.run([first, ...others]);
     isDone = reply.status < 400;
-    return reply;
+    if (!isDone || (await isStillShared(request, joined))) return reply;
+    refuseLocal(await work.undo(first, reply));
+    isDone = false;
   } finally {
     if (!isDone) await leave(request, joined);
   }
+  return withNetworks(request, requested, name, work, false);
 }
 
 /** If the image is missing, `docker run` pulls it after its first attempt fails. */
@@ -128,13 +161,19 @@ async function create(request: ApiRequest): Promise<Reply> {
     const name = given.replace(/^\//, "") || randomName(modules.random);
     const named = new URLSearchParams(query);
     named.set("name", name);
-    const reply = await withNetworks(request, requested, name, (joined) => {
-      const wanted = withAddresses(body, joined);
-      return requireLocal(
-        request,
-        { method: "POST", path: "/containers/create", body: wanted },
-        named,
-      );
+    const reply = await withNetworks(request, requested, name, {
+      run: (joined) => {
+        const call = {
+          method: "POST",
+          path: "/containers/create",
+          body: withAddresses(body, joined),
+        };
+        return requireLocal(request, call, named);
+      },
+      undo: (_, { body: created }) => {
+        const path = `/containers/${(created as { readonly Id: string }).Id}`;
+        return requireLocal(request, { method: "DELETE", path }, WITH_VOLUMES);
+      },
     });
     if (!reply) return LOCAL;
     if (reply.status !== 409 || given !== "" || attempt === NAMES_MAX) return passOn(reply);
@@ -152,11 +191,14 @@ async function connect(request: ApiRequest): Promise<Reply> {
   const { Name: name } = found.body as { readonly Name: string };
   const endpoint = body.object("EndpointConfig");
   const requested = [requestedNetwork(network, endpoint)];
-  const reply = await withNetworks(request, requested, name.replace(/^\//, ""), ([joined]) => {
-    const to = `/networks/${encodeURIComponent(joined.name)}/connect`;
-    const EndpointConfig = withAddress(endpoint, joined);
-    const wanted = { Container: container, EndpointConfig };
+  const ask = ({ name: part }: Joined, verb: string, fields: object): Promise<LocalReply> => {
+    const to = `/networks/${encodeURIComponent(part)}/${verb}`;
+    const wanted = { Container: container, ...fields };
     return requireLocal(request, { method: "POST", path: to, body: wanted });
+  };
+  const reply = await withNetworks(request, requested, name.replace(/^\//, ""), {
+    run: ([joined]) => ask(joined, "connect", { EndpointConfig: withAddress(endpoint, joined) }),
+    undo: (joined) => ask(joined, "disconnect", {}),
   });
   return reply ? passOn(reply) : LOCAL;
 }
@@ -166,26 +208,26 @@ async function disconnect(request: ApiRequest): Promise<Reply> {
   if (!isMember(request)) return LOCAL;
   const own = await localNetwork(request, ref);
   const id = own ? overlayOf(own) : ref;
-  const parts = id === undefined ? [] : await bridgesOf(request, id);
+  const parts = id === undefined ? [] : partsOf(await overlayParts(request), id);
   const [first] = parts;
   if (!first || (own && parts.length === 1)) return LOCAL;
   const part = parts.length === 1 ? first : ((await partWith(request, parts)) ?? first);
-  const path = `/networks/${encodeURIComponent(part.Name)}/disconnect`;
+  const path = `/networks/${encodeURIComponent(part.localName)}/disconnect`;
   return passOn(await requireLocal(request, { method: "POST", path, body: request.body.source }));
 }
 
 /** The part of an overlay that the container in the request's body is connected to. */
 async function partWith(
   request: ApiRequest,
-  parts: readonly LocalNetwork[],
-): Promise<LocalNetwork | undefined> {
+  parts: readonly OverlayPart[],
+): Promise<OverlayPart | undefined> {
   const path = `/containers/${encodeURIComponent(request.body.text("Container"))}/json`;
   const found = await askLocal(request, { method: "GET", path }, NO_QUERY);
   if (found?.status !== 200) return undefined;
   const { NetworkSettings: settings } = found.body as {
     readonly NetworkSettings: { readonly Networks: object };
   };
-  return parts.find(({ Name: name }) => name in settings.Networks);
+  return parts.find(({ localName }) => localName in settings.Networks);
 }
 
 /** Operations of the engine on containers have no time limit. */

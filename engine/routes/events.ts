@@ -4,9 +4,10 @@ import { make } from "../../proto/codec.ts";
 import { preferredType } from "../accept.ts";
 import type { ApiRequest } from "../api-request.ts";
 import type { TimedEvent } from "../event-log.ts";
-import { parseFilters, type Filters } from "../filters.ts";
+import { filterValues, parseFilters, withFilter, type Filters } from "../filters.ts";
 import { streamLocal } from "../local/ask-local.ts";
 import { merged, type Source } from "../local/merged.ts";
+import { OverlayEvents } from "../local/overlay-events.ts";
 import { badRequest, RequestError } from "../request-error.ts";
 import type { Reply, Route } from "../route.ts";
 import { can } from "../version-changes.ts";
@@ -132,13 +133,20 @@ function isSwarmOnly(filters: Filters): boolean {
 
 /** Yields the events of the local engine. Throws when one is too long or cut off. */
 async function* printLocal(request: ApiRequest, signal: AbortSignal): AsyncGenerator<string> {
-  const reader = new ByteReader(streamLocal(request, "/events", signal));
+  const networks = filterValues(request.query, "network");
+  const query = networks.length > 0 ? withFilter(request.query, "network", []) : request.query;
+  const overlays = new OverlayEvents(request, networks);
+  // Beside the stream, so that it starts without delay.
+  const learned = overlays.learn();
+  const reader = new ByteReader(streamLocal(request, "/events", signal, query));
   try {
     for (;;) {
       const line = await reader.line(EVENT_BYTES_MAX);
       if (line === undefined && (await reader.take(1)).length === 0) return;
       if (line === undefined) throw new RequestError(502, "the local engine sent half an event");
-      if (line !== "") yield localEventText(line, request.version);
+      await learned;
+      const shown = line === "" ? undefined : await overlays.shown(line);
+      if (shown !== undefined) yield localEventText(shown, request.version);
     }
   } finally {
     await reader.close();

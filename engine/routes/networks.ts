@@ -1,20 +1,13 @@
 import { abortable } from "../../lib/abort.ts";
 import { assert } from "../../lib/assert.ts";
 import { isSwarmError, SwarmError } from "../../lib/errors.ts";
-import { make } from "../../proto/codec.ts";
 import type { GetNetworkResponse, Network, NetworkSpec } from "../../proto/generated.ts";
 import type { ApiRequest } from "../api-request.ts";
 import { labelFilters, matchesLabels, parseFilters, type Filters } from "../filters.ts";
 import { badRequest, nodeError, RequestError } from "../request-error.ts";
 import { askLocal, listLocal, passOn } from "../local/ask-local.ts";
-import {
-  bridgeOf,
-  joinedParts,
-  overlayBridges,
-  overlayOf,
-  type LocalNetwork,
-} from "../local/overlay-bridges.ts";
-import type { LocalReply } from "../local/passthrough.ts";
+import { bridgeOf, overlayOf, type LocalNetwork } from "../local/overlay-bridges.ts";
+import { overlayHere, overlaysHere } from "../local/overlays-here.ts";
 import { strictFlag } from "../query.ts";
 import { empty, json, param, type Reply, type Route } from "../route.ts";
 import type { Json } from "../translate/common.ts";
@@ -83,29 +76,6 @@ function matches(network: Network, filters: Filters): boolean {
 /** Whether `network` is a placeholder for a network that exists on every node. */
 export function isPredefined(network: Network): boolean {
   return network.spec?.annotations?.labels[PREDEFINED_LABEL] === "true";
-}
-
-/**
- * The networks of the cluster that a worker knows: those used by its tasks, derived from the networks of its
- * engine. Empty outside a cluster.
- */
-async function overlaysHere(request: ApiRequest): Promise<readonly Network[]> {
-  const overlays = [...(await overlayBridges(request)).values()];
-  return overlays.flatMap((parts) => joinedParts(parts) ?? []).map(overlayFrom);
-}
-
-/** An overlay with the fields that the corresponding network of the local engine provides. */
-function overlayFrom(bridge: LocalNetwork): Network {
-  const { Name: name, Created: created = "", Internal: internal = false, IPAM: ipam } = bridge;
-  const configs = (ipam?.Config ?? []).map(({ Subnet: subnet = "" }) =>
-    make("IpamConfig", { subnet }),
-  );
-  return make("Network", {
-    id: overlayOf(bridge) ?? "",
-    meta: make("Meta", { createdAtMs: Date.parse(created) || 0 }),
-    spec: make("NetworkSpec", { annotations: make("Annotations", { name }), internal }),
-    ipam: make("IpamOptions", { configs }),
-  });
 }
 
 async function listAll(request: ApiRequest): Promise<Reply> {
@@ -192,30 +162,17 @@ async function inspect(request: ApiRequest): Promise<Reply> {
     return details(request, found);
   const path = `/networks/${encodeURIComponent(ref)}`;
   const local = await askLocal(request, { method: "GET", path });
-  const bridge = await bridgeFor(request, ref, local);
-  if (bridge && mayBeSwarms) {
-    const network = overlayFrom(bridge);
-    return details(request, (await findNetwork(request, network.id)) ?? { ...NO_USE, network });
+  const id = local?.status === 200 ? overlayOf(local.body as LocalNetwork) : undefined;
+  // A worker knows only the networks that it uses.
+  const isUnknown = (!local || local.status === 404) && !request.modules.control();
+  if (mayBeSwarms && (id !== undefined || isUnknown)) {
+    const network = await overlayHere(request, id ?? ref);
+    if (network)
+      return details(request, (await findNetwork(request, network.id)) ?? { ...NO_USE, network });
   }
-  if (local && local.status !== 404 && !bridge) return passOn(local);
+  if (local && local.status !== 404 && id === undefined) return passOn(local);
   if (found) return json(networkJson(found.network));
   throw new RequestError(404, `network ${ref} not found`);
-}
-
-/**
- * The local engine's network for an overlay, if `ref` refers to one: by the engine's id, which containers report,
- * or on a worker, which knows no other networks of the cluster.
- */
-async function bridgeFor(
-  request: ApiRequest,
-  ref: string,
-  local: LocalReply | undefined,
-): Promise<LocalNetwork | undefined> {
-  if (local?.status === 200) {
-    const network = local.body as LocalNetwork;
-    return overlayOf(network) === undefined ? undefined : network;
-  }
-  return local?.status === 404 && !request.modules.control() ? bridgeOf(request, ref) : undefined;
 }
 
 /** A name conflict is a plain 409 as in Docker, unlike other errors of the control API. */

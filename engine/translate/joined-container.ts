@@ -66,22 +66,29 @@ export function requestedNetworks(body: JsonObject): readonly RequestedNetwork[]
     .map(([name, endpoint]) => requestedNetwork(name, endpoint));
 }
 
-/** Sets the field `key` of `object`, replacing it in any letter case. */
-function withField(object: object, key: string, value: unknown): Json {
-  const others = Object.entries(object).filter(
-    ([name]) => name.toLowerCase() !== key.toLowerCase(),
+/** Removes the field `key` of `object`, in any letter case. */
+function withoutField(object: object, key: string): Json {
+  return Object.fromEntries(
+    Object.entries(object).filter(([name]) => name.toLowerCase() !== key.toLowerCase()),
   );
-  return { ...Object.fromEntries(others), [key]: value };
 }
 
-/** Adds the allocated addresses to an `EndpointSettings`. */
+/** Sets the field `key` of `object`, replacing it in any letter case. */
+function withField(object: object, key: string, value: unknown): Json {
+  return { ...withoutField(object, key), [key]: value };
+}
+
+/**
+ * Adds the allocated addresses to an `EndpointSettings`. One that was copied from an inspected container has the swarm's
+ * id of the network, which the engine does not know.
+ */
 export function withAddress(
   endpoint: JsonObject | undefined,
   { address, ipv6 }: Pick<GivenAddress, "address" | "ipv6">,
 ): Json {
   const ipv4 = withField(endpoint?.object("IPAMConfig")?.raw ?? {}, "IPv4Address", address);
   const ipam = ipv6 === "" ? ipv4 : withField(ipv4, "IPv6Address", ipv6);
-  return withField(endpoint?.raw ?? {}, "IPAMConfig", ipam);
+  return withField(withoutField(endpoint?.raw ?? {}, "NetworkID"), "IPAMConfig", ipam);
 }
 
 /**

@@ -49,7 +49,7 @@ describe("a container engine behind the HTTP API", () => {
     const made = await rig.post("/containers/create?name=x", { Image: "i" });
     assert.deepEqual(made.json(), { Id: "c2" });
     assert.equal((await rig.get("/containers/nope/json")).status, 404);
-    assert.deepEqual(engine.seen.slice(2, 5), [
+    assert.deepEqual(engine.seen.filter((line) => line.includes("/containers/")).slice(0, 3), [
       "GET /v1.41/containers/json?all=1",
       "GET /v1.30/containers/json",
       'POST /containers/create?name=x {"Image":"i"}',

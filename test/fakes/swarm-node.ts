@@ -10,6 +10,7 @@ import {
   type AttachResponse,
   type DiskReport,
   type NetworkReport,
+  type OverlayNetwork,
 } from "../../proto/generated.ts";
 import type {
   HostAddress,
@@ -35,6 +36,7 @@ export const INACTIVE: LocalState = {
 
 /** A local node that only records its calls, and reports the state in `state`. */
 export class FakeSwarmNode implements SwarmNode {
+  usedOverlays: readonly OverlayNetwork[] = [];
   state: LocalState = INACTIVE;
   addresses: readonly HostAddress[] = [
     { name: "lo", address: "127.0.0.1", internal: true },
@@ -174,6 +176,10 @@ export class FakeSwarmNode implements SwarmNode {
     this.rejoins.push(addrs);
   }
 
+  overlays(): readonly OverlayNetwork[] {
+    return this.usedOverlays;
+  }
+
   async attach(request: AttachRequest): Promise<AttachResponse> {
     const { id, name } = this.attachable;
     if (request.network === "closed")
@@ -183,7 +189,14 @@ export class FakeSwarmNode implements SwarmNode {
     this.attachments.push(request);
     const number = this.attachments.length;
     const address = `${request.address || `10.0.1.${number + 8}`}/24`;
-    return { taskId: `task${number}`, networkId: id, networkName: name, address, ipv6: "" };
+    return {
+      taskId: `task${number}`,
+      networkId: id,
+      networkName: name,
+      address,
+      ipv6: "",
+      shared: false,
+    };
   }
 
   async detach(taskId: string): Promise<void> {

@@ -1,0 +1,73 @@
+import type { ApiRequest } from "../api-request.ts";
+import { filterValues, withFilter } from "../filters.ts";
+import { passOn, requireLocal } from "../local/ask-local.ts";
+import { overlayParts, partsOf, type OverlayPart } from "../local/overlays-here.ts";
+import type { LocalReply } from "../local/passthrough.ts";
+import { rewriteJson } from "../local/rewrite-json.ts";
+import { param, type Reply, type Route } from "../route.ts";
+
+/** The fields of a listed or inspected container that name networks. */
+interface LocalContainer {
+  readonly HostConfig?: { readonly NetworkMode?: string } | null;
+  readonly NetworkSettings?: {
+    readonly Networks?: Readonly<Record<string, { readonly NetworkID?: string } | null>> | null;
+  } | null;
+}
+
+/** The container with the names and ids of the overlays in place of those of the engine's networks for them. */
+function onOverlays(container: LocalContainer, parts: readonly OverlayPart[]): LocalContainer {
+  const { HostConfig: host, NetworkSettings: settings } = container;
+  if (!settings?.Networks) return container;
+  const partNamed = (name: string | undefined): OverlayPart | undefined =>
+    parts.find(({ localName }) => localName === name);
+  const networks = Object.entries(settings.Networks).map(([name, endpoint]) => {
+    const part = partNamed(name);
+    // A container that has never run has no id there.
+    const shown = part && endpoint?.NetworkID ? { ...endpoint, NetworkID: part.id } : endpoint;
+    return [part?.name ?? name, shown];
+  });
+  const main = partNamed(host?.NetworkMode);
+  return {
+    ...container,
+    ...(main && { HostConfig: { ...host, NetworkMode: main.name } }),
+    NetworkSettings: { ...settings, Networks: Object.fromEntries(networks) },
+  };
+}
+
+function partsHere(request: ApiRequest): Promise<readonly OverlayPart[]> {
+  const isMember = request.modules.node.localState().state === "active";
+  return isMember ? overlayParts(request) : Promise.resolve([]);
+}
+
+function changed<T>(reply: LocalReply, change: (body: T) => unknown): Reply {
+  if (reply.status !== 200 || !reply.text) return passOn(reply);
+  const text = `${rewriteJson(reply.text, change)}\n`;
+  return { kind: "text", text, headers: { "Content-Type": "application/json" } };
+}
+
+async function list(request: ApiRequest): Promise<Reply> {
+  const parts = await partsHere(request);
+  if (parts.length === 0) return { kind: "local" };
+  const asked = filterValues(request.query, "network");
+  const names = asked.flatMap((ref) => partsOf(parts, ref)).map(({ localName }) => localName);
+  const query =
+    names.length > 0 ? withFilter(request.query, "network", [...asked, ...names]) : request.query;
+  const reply = await requireLocal(request, { method: "GET", path: "/containers/json" }, query);
+  return changed(reply, (all: readonly LocalContainer[] | null) =>
+    (all ?? []).map((one) => onOverlays(one, parts)),
+  );
+}
+
+async function inspect(request: ApiRequest): Promise<Reply> {
+  const parts = await partsHere(request);
+  if (parts.length === 0) return { kind: "local" };
+  const path = `/containers/${encodeURIComponent(param(request, "id"))}/json`;
+  const reply = await requireLocal(request, { method: "GET", path });
+  return changed(reply, (one: LocalContainer) => onOverlays(one, parts));
+}
+
+/** The engine's containers, as clients see them that know an overlay by the swarm's id. */
+export const containerReadRoutes: readonly Route[] = [
+  { method: "GET", path: "/containers/json", untimed: true, handle: list },
+  { method: "GET", path: "/containers/:id/json", untimed: true, handle: inspect },
+];
