@@ -56,7 +56,7 @@ describe("containers that docker run joins to an overlay", function () {
     const options = ["--name", "db", "--network", "open", "--network-alias", "store"];
     await docker("run", "-d", ...options, IMAGE, "sleep", "1000");
     assert.deepEqual(rig.node.attachments, [
-      { network: overlayId, names: ["db", "store"], address: "" },
+      { network: overlayId, names: ["db", "store"], address: "", mayShare: true },
     ]);
     const shown = await docker("inspect", "-f", "{{json .NetworkSettings.Networks}}", "db");
     const { open } = JSON.parse(shown);
