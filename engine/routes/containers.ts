@@ -94,7 +94,6 @@ async function join(
     requestedAs: network,
     ...at,
     ipv6: hasIpv6 ? (ipv6.split("/")[0] ?? "") : "",
-    gateway: subnets[0]?.Gateway ?? "",
   };
 }
 

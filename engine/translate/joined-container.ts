@@ -23,8 +23,6 @@ export interface GivenAddress {
   readonly address: string;
   /** Its IPv6 address; empty if it has none. */
   readonly ipv6: string;
-  /** The node's own address on the network, where its DNS server answers. */
-  readonly gateway: string;
 }
 
 function endpointsOf(body: JsonObject): readonly (readonly [string, JsonObject])[] {
@@ -91,10 +89,7 @@ export function withAddress(
   return withField(withoutField(endpoint?.raw ?? {}, "NetworkID"), "IPAMConfig", ipam);
 }
 
-/**
- * The body of `POST /containers/create` for the engine: with the allocated addresses, and with the node as the
- * first DNS server.
- */
+/** The body of `POST /containers/create` for the engine, with the allocated addresses. */
 export function withAddresses(body: JsonObject, given: readonly GivenAddress[]): Json {
   const known = new Map(given.map((one) => [one.requestedAs, one]));
   const host = body.object("HostConfig") ?? new JsonObject({});
@@ -106,12 +101,7 @@ export function withAddresses(body: JsonObject, given: readonly GivenAddress[]):
     const one = known.get(name);
     return one ? [one.name, withAddress(endpoint, one)] : [name, endpoint.raw];
   });
-  const servers = [...new Set([...given.map(({ gateway }) => gateway), ...host.texts("Dns")])];
-  const hostConfig = withField(
-    withField(host.raw, "NetworkMode", known.get(mode)?.name ?? mode),
-    "Dns",
-    servers.filter((server) => server !== ""),
-  );
+  const hostConfig = withField(host.raw, "NetworkMode", known.get(mode)?.name ?? mode);
   const networking = body.object("NetworkingConfig")?.raw ?? {};
   return withField(
     withField(body.raw, "HostConfig", hostConfig),

@@ -61,7 +61,7 @@ describe("containers that docker run joins to an overlay", function () {
     const shown = await docker("inspect", "-f", "{{json .NetworkSettings.Networks}}", "db");
     const { open } = JSON.parse(shown);
     assert.deepEqual([open.IPAddress, open.Gateway], ["10.0.1.9", "10.0.1.2"]);
-    assert.equal(await docker("inspect", "-f", "{{.HostConfig.Dns}}", "db"), "[10.0.1.2]");
+    assert.equal(await docker("inspect", "-f", "{{.HostConfig.Dns}}", "db"), "[]");
     const asked = ["run", "-d", "--network", overlayId, "--ip", "10.0.1.77", IMAGE];
     const id = await docker(...asked, "sleep", "1000");
     const [, second] = rig.node.attachments;
