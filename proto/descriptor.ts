@@ -444,6 +444,11 @@ export const descriptor = JSON.parse(`{
         "publishMode": {
          "type": "PublishMode",
          "id": 5
+        },
+        "hostAddresses": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 210
         }
        }
       },

@@ -480,6 +480,8 @@ export interface PortConfig {
   readonly targetPort: number;
   readonly publishedPort: number;
   readonly publishMode: PublishMode;
+  /** Where a node publishes the port: IP addresses, subnets and names of interfaces, which each node matches to its own addresses. Empty = on all. In a task's status: the addresses that were bound. */
+  readonly hostAddresses: readonly string[];
 }
 
 export interface ContainerStatus {

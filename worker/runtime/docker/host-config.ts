@@ -89,6 +89,7 @@ function portOf(key: string, publishedPort: number, publishMode: PublishMode): P
     targetPort: Number(target),
     publishedPort,
     publishMode,
+    hostAddresses: [],
   };
 }
 

@@ -1,0 +1,34 @@
+import type { networkInterfaces } from "node:os";
+import { isInterfaceName, isLinkLocal } from "../../lib/host-address.ts";
+import { blockOf, isAddressIn } from "../../lib/subnet.ts";
+import type { PortConfig } from "../../proto/generated.ts";
+
+/** The addresses of a node by the names of its interfaces. */
+export type NodeInterfaces = ReturnType<typeof networkInterfaces>;
+
+/**
+ * The addresses of this node at which a port is published, sorted. Null = all of them; empty = the node has no matching
+ * address and does not publish the port. Link-local IPv6 addresses never match.
+ */
+export function addressesOf(
+  { hostAddresses }: PortConfig,
+  interfaces: NodeInterfaces,
+): readonly string[] | null {
+  if (hostAddresses.length === 0) return null;
+  const found = hostAddresses.flatMap((wanted) => matching(wanted, interfaces));
+  return [...new Set(found)].filter((address) => !isLinkLocal(address)).toSorted();
+}
+
+function matching(wanted: string, interfaces: NodeInterfaces): readonly string[] {
+  const own = Object.entries(interfaces).flatMap(([label, all = []]) =>
+    // An address with a label is listed as `eth0:1`.
+    all.map(({ address }) => ({ name: label.split(":")[0], address })),
+  );
+  if (isInterfaceName(wanted))
+    return own.filter(({ name }) => name === wanted).map(({ address }) => address);
+  // Every node has all of 127.0.0.0/8, although it lists only one address.
+  if (isAddressIn(wanted, ["127.0.0.0/8"])) return [wanted];
+  const block = blockOf(wanted);
+  if (block === undefined) return [];
+  return own.map(({ address }) => address).filter((address) => isAddressIn(address, [block]));
+}
