@@ -722,6 +722,11 @@ export const descriptor = JSON.parse(`{
         "diskTrouble": {
          "type": "string",
          "id": 11
+        },
+        "features": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 210
         }
        }
       },
@@ -3360,6 +3365,11 @@ export const descriptor = JSON.parse(`{
         "traceparent": {
          "type": "string",
          "id": 24
+        },
+        "nativeNetworks": {
+         "rule": "repeated",
+         "type": "Network",
+         "id": 210
         }
        }
       },

@@ -598,6 +598,8 @@ export interface NodeDescription {
   readonly storable: string;
   /** Why the node cannot store its tasks and must get no new ones; empty when it can. */
   readonly diskTrouble: string;
+  /** Settings that it knows and version 0.2.0 would ignore (model/node-features.ts). */
+  readonly features: readonly string[];
 }
 
 export interface NodeStatus {
@@ -1621,6 +1623,8 @@ export interface Task {
   readonly blockedByPredecessor: boolean;
   /** That of the service, if the task was created for its spec and not to replace one that failed or had to move. Written only by the orchestrator. */
   readonly traceparent: string;
+  /** Its networks that are no overlays, which the node's engine creates. Not stored: the dispatcher adds them to the assignment. */
+  readonly nativeNetworks: readonly Network[];
 }
 
 export interface Network {

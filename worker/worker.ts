@@ -7,6 +7,7 @@ import type { Random } from "../lib/random.ts";
 import { Scope } from "../lib/scope.ts";
 import type { Tracer } from "../lib/tracer.ts";
 import { VERSION_LABEL } from "../lib/version.ts";
+import { NODE_FEATURES } from "../model/node-features.ts";
 import type { Caller } from "../proto/call.ts";
 import { make } from "../proto/codec.ts";
 import type {
@@ -298,6 +299,7 @@ export class Worker {
       runtimes: found.runtimes,
       diskTrouble: this.#store.trouble,
       networking: networking && { ...networking, address, portTroubles },
+      features: NODE_FEATURES,
       storable: this.#modules.storable?.() ?? "",
     });
   }

@@ -17,6 +17,7 @@ export interface LocalNetwork {
   readonly Id: string;
   readonly Name: string;
   readonly Created?: string;
+  readonly Driver?: string;
   readonly Internal?: boolean;
   readonly Labels?: Readonly<Record<string, string>> | null;
   readonly IPAM?: { readonly Config?: readonly LocalSubnet[] | null };

@@ -1,3 +1,4 @@
+import { NATIVE_LABEL } from "../../model/native-network.ts";
 import { make } from "../../proto/codec.ts";
 import type { Network, OverlayNetwork } from "../../proto/generated.ts";
 import type { ApiRequest } from "../api-request.ts";
@@ -16,7 +17,10 @@ function overlayFrom(
     id,
     meta: make("Meta", { createdAtMs: Date.parse(bridge?.Created ?? "") || 0 }),
     spec: make("NetworkSpec", { annotations: { name, labels }, internal, attachable, ingress }),
-    driverState: { name: "overlay", options },
+    driverState: {
+      name: bridge?.Labels?.[NATIVE_LABEL] ? (bridge.Driver ?? "") : "overlay",
+      options,
+    },
     ipam: make("IpamOptions", { configs: subnets.map((subnet) => make("IpamConfig", { subnet })) }),
     ipv6: subnets.some((subnet) => subnet.includes(":")),
   });

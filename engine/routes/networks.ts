@@ -66,7 +66,10 @@ function matches(network: Network, filters: Filters): boolean {
   return (
     any("id", (part) => network.id.includes(part)) &&
     any("name", (part) => annotations?.name.includes(part) ?? false) &&
-    any("driver", (driver) => driver === (network.driverState?.name || "overlay")) &&
+    any(
+      "driver",
+      (driver) => driver === ((network.driverState ?? network.spec?.driver)?.name || "overlay"),
+    ) &&
     any("type", (type) => type === "custom") &&
     any("scope", (scope) => scope === SWARM_SCOPE) &&
     matchesLabels(annotations?.labels ?? {}, labelFilters(filters, "label"))

@@ -1,3 +1,4 @@
+import { NATIVE_LABEL } from "../../model/native-network.ts";
 import { make } from "../../proto/codec.ts";
 import type {
   GetNetworkResponse,
@@ -62,6 +63,8 @@ export interface NetworkDetails extends Pick<GetNetworkResponse, "subnets" | "pe
 
 /** The containers of this node, and the node itself under Docker's name for it. */
 function containersJson({ spec }: Network, bridge: LocalNetwork): Json {
+  // The node has no address of its own on a native network.
+  if (bridge.Labels?.[NATIVE_LABEL]) return { ...bridge.Containers };
   const addresses = (bridge.IPAM?.Config ?? []).map(
     ({ Subnet: subnet = "", Gateway: gateway = "" }) => `${gateway}/${subnet.split("/")[1] ?? ""}`,
   );

@@ -9,6 +9,7 @@ import {
   type ServiceSpec,
   type TaskSpec,
 } from "../../proto/generated.ts";
+import { nativeNetworksOf, refusalOfProcess } from "../../model/native-network.ts";
 import { ingressOf, usesIngress } from "../../model/overlay.ts";
 import type { StoreView } from "../store/tables.ts";
 import { forbidden, invalid } from "./validate/check.ts";
@@ -37,6 +38,13 @@ export function resolveNetworks(view: StoreView, spec: ServiceSpec): ServiceSpec
   if (!task || task.networks.length === 0) return spec;
   const networks = task.networks.map((attachment) => resolveAttachment(view, attachment));
   return { ...spec, task: { ...task, networks } };
+}
+
+/** Refuses a process on a network that only a container engine can provide. */
+function checkNativeNetworks(view: StoreView, { task }: ServiceSpec): void {
+  if (task?.runtime !== "process") return;
+  const [native] = nativeNetworksOf(task, (id) => view.network.get(id));
+  if (native) throw invalid(refusalOfProcess(native));
 }
 
 const publishedPorts = (ports: readonly PortConfig[] | undefined): readonly PortConfig[] =>
@@ -135,6 +143,7 @@ function checkNoCycle(view: StoreView, spec: ServiceSpec): void {
  */
 export function checkReferences(view: StoreView, spec: ServiceSpec, selfId: string): ServiceSpec {
   const resolved = resolveNetworks(view, spec);
+  checkNativeNetworks(view, resolved);
   checkPorts(view, resolved, selfId);
   if (usesIngress(resolved.endpoint) && !ingressOf(view.network.all()))
     throw forbidden("service needs ingress network, but no ingress network is present");

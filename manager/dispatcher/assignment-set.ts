@@ -11,6 +11,7 @@ import {
 import { versionOf } from "../store/table.ts";
 import type { StoreView } from "../store/tables.ts";
 import { VolumeAssignments } from "./volume-assignments.ts";
+import { nativeNetworksOf } from "../../model/native-network.ts";
 import { configIds, secretIds } from "../../model/workload.ts";
 import { stateOf } from "../../model/task-state.ts";
 
@@ -31,6 +32,12 @@ function differs(sent: Task, task: Task): boolean {
     sent.volumes !== task.volumes ||
     sent.assignedGenericResources !== task.assignedGenericResources
   );
+}
+
+/** The task as its node gets it. */
+function asSent(task: Task, view: StoreView): Task {
+  const nativeNetworks = nativeNetworksOf(task.spec, (id) => view.network.get(id));
+  return nativeNetworks.length === 0 ? task : { ...task, nativeNetworks };
 }
 
 /** The secrets and configs that the task may still use. A node gets only those. */
@@ -86,7 +93,7 @@ export class AssignmentSet {
       for (const [kind, id] of dependenciesOf(task)) wanted.set(`${kind}/${id}`, [kind, id]);
       const sent = this.#tasks.get(task.id);
       if (sent && !differs(sent, task)) continue;
-      tasks.push(this.#tell(task));
+      tasks.push(this.#tell(task, view));
     }
     for (const sent of this.#tasks.values()) {
       const task = view.task.get(sent.id);
@@ -118,14 +125,14 @@ export class AssignmentSet {
       }
     }
     return [
-      ...updates.map((task) => this.#tell(task)),
+      ...updates.map((task) => this.#tell(task, view)),
       ...gone.map((sent) => this.#takeBack(sent)),
     ];
   }
 
-  #tell(task: Task): AssignmentChange {
+  #tell(task: Task, view: StoreView): AssignmentChange {
     this.#remember(task, this.#tasks.get(task.id));
-    return update({ item: "task", task });
+    return update({ item: "task", task: asSent(task, view) });
   }
 
   #takeBack(sent: Task): AssignmentChange {

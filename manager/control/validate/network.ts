@@ -132,3 +132,21 @@ export function checkNetwork(spec: NetworkSpec | null): NetworkSpec {
   checkNumbers(spec);
   return spec;
 }
+
+/** Checks that a new network with `--config-from` has no settings that would be ignored. */
+export function checkConfigFrom({ configFrom, driver, ipam, ipv6Enabled }: NetworkSpec): void {
+  if (configFrom === "") return;
+  if (isOverlayDriver(driver?.name ?? ""))
+    throw invalid(
+      "an overlay has the same settings on all nodes: replace --config-from by --subnet and --opt, or use " +
+        "another --driver",
+    );
+  const options = Object.keys({ ...driver?.options, ...ipam?.driver?.options });
+  const hasIpam =
+    (ipam?.configs.length ?? 0) > 0 || (ipam?.driver?.name ?? "default") !== "default";
+  if (options.length > 0 || hasIpam || ipv6Enabled)
+    throw invalid(
+      `a network with --config-from takes its addresses and options from ${configFrom} on each node: ` +
+        'give them to "docker network create --config-only" there',
+    );
+}

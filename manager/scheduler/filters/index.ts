@@ -1,5 +1,6 @@
 import { constraintFilter } from "./constraints.ts";
 import { deviceFilter } from "./devices.ts";
+import { featureFilter } from "./features.ts";
 import type { Filter } from "./filter.ts";
 import { diskFilter } from "./disk.ts";
 import { hostPortFilter } from "./host-port.ts";
@@ -24,6 +25,7 @@ export const FILTERS: readonly Filter[] = [
   platformFilter,
   deviceFilter,
   overlayFilter,
+  featureFilter,
   hostPortFilter,
   maxReplicasFilter,
   volumeFilter,

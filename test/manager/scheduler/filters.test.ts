@@ -155,6 +155,17 @@ function on(target: string, nodeNetwork = ""): Task {
   return { ...task, spec: task.spec && { ...task.spec, networks } };
 }
 
+describe("the version filter", () => {
+  const refused = "no suitable node (swarmd too old on 1 node)";
+  const old = described("n", { features: [] });
+
+  it("keeps tasks of native networks off nodes that would put them on the default bridge", () => {
+    assert.equal(refusal(described("n", {}), on("net3"), facts), "");
+    assert.equal(refusal(old, on("net3"), facts), refused);
+    assert.equal(refusal(old, on("net3", "bridge"), facts), "");
+  });
+});
+
 describe("the overlay filter", () => {
   const refused = "no suitable node (overlay networks not possible on 1 node)";
   const able = (overlays: boolean, lacks = "") =>

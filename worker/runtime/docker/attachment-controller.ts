@@ -15,8 +15,9 @@ import type {
 } from "../runtime.ts";
 import type { AddressHolder, AddressHolders } from "./address-holders.ts";
 import { DockerTaskAccess, type DockerTaskAccessModules } from "./docker-task-access.ts";
-import type { EngineEvents } from "./engine-events.ts";
+import { ALL_SUBJECTS, type EngineEvents } from "./engine-events.ts";
 import { engineCall } from "./engine-client.ts";
+import { nativeMember } from "./native-member.ts";
 import type { OverlayNetworks } from "./overlay-networks.ts";
 
 /** Longest wait for a container after its address was assigned. */
@@ -34,7 +35,7 @@ export interface AttachmentModules extends DockerTaskAccessModules {
  * Represents a container on a network of the cluster that was not created by the swarm, or is about to be. The task
  * holds the container's address and lasts as long as the container is on the network. The container is identified
  * by that address. Several containers can have it, of which the engine lets one run: that is how a container with a
- * fixed address is replaced.
+ * fixed address is replaced. On a native network, where the engine assigns the address, it is identified by its name.
  */
 export class AttachmentController implements TaskController {
   readonly #task: Task;
@@ -45,6 +46,8 @@ export class AttachmentController implements TaskController {
   #hasArrived = false;
   /** The address is released: a container that has it now belongs to another task. */
   #hasEnded = false;
+  /** The container that was first seen on a native network. */
+  #memberId: string | undefined;
 
   constructor(task: Task, network: TaskNetworking | undefined, modules: AttachmentModules) {
     this.#task = task;
@@ -54,6 +57,8 @@ export class AttachmentController implements TaskController {
   }
 
   async prepare(signal: AbortSignal): Promise<void> {
+    const { id, nativeNetworks: native } = this.#task;
+    if (native.length > 0) await this.#modules.overlays.holdNative(id, native, signal);
     const { interfaces = [] } = (await this.#network?.join(signal)) ?? {};
     if (interfaces.length > 0) await this.#modules.overlays.hold(this.#task.id, interfaces, signal);
   }
@@ -70,7 +75,9 @@ export class AttachmentController implements TaskController {
     const wakeup = new AutoResetEvent();
     const wake = (): void => wakeup.set();
     const releases = [
-      holders.onArrival(this.#address, wake),
+      this.#task.nativeNetworks.length > 0
+        ? membership.subscribe(ALL_SUBJECTS, wake)
+        : holders.onArrival(this.#address, wake),
       onAbort(signal, wake),
       clock.after(ARRIVAL_MAX_MS, wake),
     ];
@@ -99,6 +106,8 @@ export class AttachmentController implements TaskController {
 
   /** Disconnects the containers from the network, as their address may soon be assigned again. */
   async shutdown(signal: AbortSignal): Promise<void> {
+    // The address is the engine's, and the name may be that of another container, if the creation failed for it.
+    if (this.#task.nativeNetworks.length > 0) return;
     for (const { networkId, containerId } of await this.#holders(signal)) {
       const network = this.#modules.docker.getNetwork(networkId);
       try {
@@ -126,6 +135,14 @@ export class AttachmentController implements TaskController {
   }
 
   async #holders(signal: AbortSignal): Promise<readonly AddressHolder[]> {
+    const [native] = this.#task.nativeNetworks;
+    if (native) {
+      const ref = this.#memberId ?? this.#task.annotations?.name ?? "";
+      const member = await nativeMember(this.#modules.docker, native, ref, signal);
+      this.#memberId ??= member?.containerId;
+      this.#hasArrived ||= member !== undefined;
+      return member ? [member] : [];
+    }
     const [attachment] = this.#task.networks;
     if (!attachment || this.#address === "" || this.#hasEnded) return [];
     const found = await this.#modules.holders.find(attachment.networkId, this.#address, signal);

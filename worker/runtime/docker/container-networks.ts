@@ -10,6 +10,7 @@ import type { ContainerSpec, Task } from "../../../proto/generated.ts";
 import { overlayResolvConf, RESOLV_CONF } from "../network-files.ts";
 import { NO_NETWORK, type TaskInterface, type TaskNetwork } from "../runtime.ts";
 import type { TaskFile } from "../task-files.ts";
+import { nativeEndpoints } from "./native-network.ts";
 
 /** The first minor version of the engine's API that can create a container on several networks. */
 const API_MINOR_WITH_SEVERAL = 44;
@@ -63,7 +64,8 @@ export function containerNetworks(
     return [one.networkName, endpoint];
   });
   const own = nodeNetwork(task);
-  const all = own === undefined ? endpoints : [[own, {}] as const, ...endpoints];
+  const others = [...nativeEndpoints(task), ...endpoints];
+  const all = own === undefined ? others : [[own, {}] as const, ...others];
   const count = apiMinor >= API_MINOR_WITH_SEVERAL ? all.length : 1;
   return {
     joined,
@@ -93,7 +95,8 @@ export function addressesOf(endpoint: NetworkInfo | undefined): readonly string[
 
 /** The network mode, which names the container's main network. */
 export function networkMode(task: Task, { joined }: ContainerNetworks): HostConfig {
-  const name = nodeNetwork(task) ?? joined.interfaces[0]?.networkName;
+  const name =
+    nodeNetwork(task) ?? nativeEndpoints(task)[0]?.[0] ?? joined.interfaces[0]?.networkName;
   return name === undefined ? {} : { NetworkMode: name };
 }
 

@@ -4,6 +4,7 @@ import type { ContainerInspectInfo } from "dockerode";
 import { isSwarmError, SwarmError } from "../../../lib/errors.ts";
 import type { Limit } from "../../../lib/limit.ts";
 import type { Tracer } from "../../../lib/tracer.ts";
+import { hasNetworks } from "../../../model/overlay.ts";
 import { imageSpan } from "../../../model/service-trace.ts";
 import { make } from "../../../proto/codec.ts";
 import type { FileTarget, Mount, Task } from "../../../proto/generated.ts";
@@ -200,8 +201,8 @@ export class DockerController implements TaskController {
     await this.#delete(signal);
     this.#view.unwatch();
     this.#modules.fileDir.remove(this.#task.id);
-    const { id, networks } = this.#task;
-    if (networks.length > 0) await this.#modules.overlays.release(id, signal);
+    const { id, networks, spec } = this.#task;
+    if (networks.length > 0 || hasNetworks(spec)) await this.#modules.overlays.release(id, signal);
     this.#removed = true;
   }
 
@@ -230,12 +231,13 @@ export class DockerController implements TaskController {
 
   /** Waits until the node and its engine have set up the task's networks. */
   async #join(signal: AbortSignal): Promise<ContainerNetworks> {
-    const joined = await this.#network?.join(signal);
-    if (!joined) return UNJOINED;
+    const { overlays } = this.#modules;
+    const { id, nativeNetworks: native } = this.#task;
+    const joined = (await this.#network?.join(signal)) ?? UNJOINED.joined;
     const { interfaces } = joined;
-    if (interfaces.length === 0) return { ...UNJOINED, joined };
-    const api = await this.#modules.overlays.hold(this.#task.id, interfaces, signal);
-    return containerNetworks(this.#task, joined, api.minor);
+    let api = native.length > 0 ? await overlays.holdNative(id, native, signal) : undefined;
+    if (interfaces.length > 0) api = await overlays.hold(id, interfaces, signal);
+    return api ? containerNetworks(this.#task, joined, api.minor) : { ...UNJOINED, joined };
   }
 
   async #create(networks: ContainerNetworks, signal: AbortSignal): Promise<void> {

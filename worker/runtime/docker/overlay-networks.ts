@@ -1,5 +1,5 @@
 import type Docker from "dockerode";
-import type { NetworkInfo, NetworkInspectInfo } from "dockerode";
+import type { NetworkInspectInfo } from "dockerode";
 import { abortable } from "../../../lib/abort.ts";
 import { assert } from "../../../lib/assert.ts";
 import type { Clock } from "../../../lib/clock.ts";
@@ -7,9 +7,11 @@ import { isSwarmError, messageOf, SwarmError } from "../../../lib/errors.ts";
 import type { Logger } from "../../../lib/log.ts";
 import { OVERLAY_LABEL } from "../../../model/overlay.ts";
 import { SerialQueue } from "../../../lib/serial-queue.ts";
+import type { Network } from "../../../proto/generated.ts";
 import type { TaskInterface } from "../runtime.ts";
 import { bridgeNetwork, fitness, overlapping } from "./bridge-network.ts";
 import { askApi, engineCall, type EngineApi } from "./engine-client.ts";
+import { nameOfNetwork, nativeNetwork, refusedNetwork } from "./native-network.ts";
 import { deadline } from "../../../lib/deadline.ts";
 
 /** Longest time for an engine to create or remove a network; a busy one takes a second. */
@@ -23,15 +25,9 @@ export interface OverlayNetworksModules {
   readonly log: Logger;
 }
 
-/** A container on one of the engine's networks, by the engine's ids. */
-export interface NetworkedContainer {
-  readonly containerId: string;
-  readonly networkId: string;
-}
-
 /**
- * The engine's networks for the cluster's overlays, with the same names; an overlay with several subnets has one for
- * each. They are created for the first task that needs them and removed after the last.
+ * The engine's networks for the cluster's overlays and native networks, with the same names; an overlay with several
+ * subnets has one for each. They are created for the first task that needs them and removed after the last.
  */
 export class OverlayNetworks {
   readonly #modules: OverlayNetworksModules;
@@ -64,52 +60,27 @@ export class OverlayNetworks {
     return api;
   }
 
+  /** Like {@link hold}, for native networks. Also throws `failed-precondition` if the engine cannot create one. */
+  async holdNative(
+    taskId: string,
+    networks: readonly Network[],
+    signal: AbortSignal,
+  ): Promise<EngineApi> {
+    for (const network of networks) this.#addHolder(nameOfNetwork(network), taskId);
+    const ready = networks.map((network) =>
+      this.#shared(network.id, (inner) => this.#makeNative(network, inner)),
+    );
+    const [api] = await abortable(Promise.all(ready), signal);
+    assert(api, "a task that holds native networks has one");
+    return api;
+  }
+
   /** Called when the task has no container any more. Removes networks that no other task needs. */
   async release(taskId: string, signal: AbortSignal): Promise<void> {
     for (const tasks of this.#holders.values()) tasks.delete(taskId);
     const left = [...this.#holders].filter(([, tasks]) => tasks.size === 0);
     const removals = left.map(([name]) => this.#changes.run(() => this.#removeUnheld(name)));
     await abortable(Promise.all(removals), signal);
-  }
-
-  /** The container with `address` on an overlay, running or not. */
-  async holderOf(
-    networkId: string,
-    address: string,
-    signal: AbortSignal,
-  ): Promise<NetworkedContainer | undefined> {
-    const { docker } = this.#modules;
-    const filters = { label: [`${OVERLAY_LABEL}=${networkId}`] };
-    const networks = await engineCall(() => docker.listNetworks({ filters }), signal);
-    if (networks.length === 0) return undefined;
-    // By name, as a container that has not started yet does not list the ids of its networks.
-    const options = { all: true, filters: { network: networks.map(({ Name }) => Name) } };
-    const containers = await engineCall(() => docker.listContainers(options), signal);
-    for (const { Id: networkId, Name: name } of networks)
-      for (const { Id: containerId, NetworkSettings: settings } of containers) {
-        if (!hasAddress(settings.Networks[name], address)) continue;
-        if (hasAddress(await this.#endpointOf(containerId, name, signal), address))
-          return { containerId, networkId };
-      }
-    return undefined;
-  }
-
-  /**
-   * A container's current endpoint on a network. The engine reports that a container was disconnected before it
-   * updates its list of containers, whereas an inspection waits for the change to end.
-   */
-  async #endpointOf(
-    containerId: string,
-    name: string,
-    signal: AbortSignal,
-  ): Promise<NetworkInfo | undefined> {
-    const container = this.#modules.docker.getContainer(containerId);
-    try {
-      return (await engineCall(() => container.inspect(), signal)).NetworkSettings.Networks[name];
-    } catch (error) {
-      if (isSwarmError(error, "not-found")) return undefined;
-      throw error;
-    }
   }
 
   /**
@@ -133,12 +104,16 @@ export class OverlayNetworks {
     this.#holders.set(name, tasks.add(taskId));
   }
 
-  /** Concurrent callers share the result. */
   #ready(joined: TaskInterface): Promise<EngineApi> {
     const key = `${joined.networkId} ${joined.subnet}`;
+    return this.#shared(key, (signal) => this.#make(joined, signal));
+  }
+
+  /** Concurrent callers share the result. */
+  #shared(key: string, make: (signal: AbortSignal) => Promise<EngineApi>): Promise<EngineApi> {
     const running = this.#making.get(key);
     if (running) return running;
-    const work = (): Promise<EngineApi> => this.#inTime((signal) => this.#make(joined, signal));
+    const work = (): Promise<EngineApi> => this.#inTime(make);
     const made = this.#changes.run(work).finally(() => this.#making.delete(key));
     this.#making.set(key, made);
     return made;
@@ -163,6 +138,28 @@ export class OverlayNetworks {
       throw await this.#explainOverlap(error, joined, signal);
     }
     log.debug({ networkId, name }, "the engine has a network for an overlay");
+    return api;
+  }
+
+  async #makeNative(network: Network, signal: AbortSignal): Promise<EngineApi> {
+    const { docker } = this.#modules;
+    const name = nameOfNetwork(network);
+    const [api, found] = await Promise.all([askApi(docker, signal), this.#find(name, signal)]);
+    if (found) {
+      const owner = found.Labels?.[OVERLAY_LABEL];
+      if (owner === network.id) return api;
+      if (owner === undefined) throw nameTaken(found);
+      await this.#removeOutdated(found, signal);
+    }
+    const { configFrom = "" } = network.spec ?? {};
+    const config = configFrom === "" ? undefined : await this.#find(configFrom, signal);
+    const wanted = nativeNetwork(network, config);
+    try {
+      await engineCall(() => docker.createNetwork(wanted), signal);
+    } catch (error) {
+      const isPassing = signal.aborted || isSwarmError(error, "unavailable");
+      throw isPassing ? error : refusedNetwork(network, error);
+    }
     return api;
   }
 
@@ -262,8 +259,4 @@ function nameTaken({ Name: name, Driver: driver, Id: id }: NetworkInspectInfo): 
       `name (${driver}, ${id.slice(0, 12)}). Remove that one with "docker network rm ${id.slice(0, 12)}", ` +
       "or create the swarm's network again under another name",
   );
-}
-
-function hasAddress(endpoint: NetworkInfo | undefined, address: string): boolean {
-  return [endpoint?.IPAddress, endpoint?.IPAMConfig?.IPv4Address].includes(address);
 }

@@ -3,6 +3,7 @@ import { constants as os } from "node:os";
 import { isAbsolute } from "node:path";
 import { DEFAULTS } from "../../../lib/defaults.ts";
 import { SwarmError } from "../../../lib/errors.ts";
+import { refusalOfProcess } from "../../../model/native-network.ts";
 import {
   PortProtocol,
   PublishMode,
@@ -141,7 +142,8 @@ function checkNames(env: Readonly<Record<string, string>>): void {
 }
 
 /** Whether the task asks for networks of the cluster. Without any, or with `host`, it uses its node's network. */
-function asksForNetwork({ spec }: Task): boolean {
+function asksForNetwork({ spec, nativeNetworks: [native] }: Task): boolean {
+  if (native) throw new SwarmError("invalid", refusalOfProcess(native));
   const asked = spec?.networks ?? [];
   const [bridge] = asked.filter(({ nodeNetwork }) => !["", "host"].includes(nodeNetwork));
   if (bridge)

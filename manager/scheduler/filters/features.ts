@@ -1,0 +1,31 @@
+import { nativeNetworksOf } from "../../../model/native-network.ts";
+import { hasFeature, type NodeFeature } from "../../../model/node-features.ts";
+import { hasNetworks } from "../../../model/overlay.ts";
+import type { Task } from "../../../proto/generated.ts";
+import type { NodeInfo } from "../node-info.ts";
+import { nameOf, nodes, type Filter } from "./filter.ts";
+
+/** What each feature is for, for people. */
+const PURPOSES: Readonly<Record<NodeFeature, string>> = {
+  "native-networks": "networks that are no overlays",
+};
+
+function lackOf(task: Task, { node, facts }: NodeInfo): NodeFeature | undefined {
+  if (hasFeature(node, "native-networks")) return undefined;
+  const native = nativeNetworksOf(task.spec, (id) => facts.network(id));
+  return native.length > 0 ? "native-networks" : undefined;
+}
+
+/** Accepts nodes whose version of swarmd would ignore none of the task's settings. */
+export const featureFilter: Filter = {
+  name: "version",
+  about: "node",
+  prepare: (task) => (hasNetworks(task.spec) ? (info) => !lackOf(task, info) : undefined),
+  shortages(task, info) {
+    const lack = lackOf(task, info);
+    if (!lack) return [];
+    const change = `update swarmd on node ${nameOf(info)}`;
+    return [{ what: PURPOSES[lack], needed: "supported", available: "unknown", change, cost: 1 }];
+  },
+  explain: (count) => `swarmd too old on ${nodes(count)}`,
+};

@@ -1,0 +1,31 @@
+import type { Network, TaskSpec } from "../proto/generated.ts";
+import { isOverlay } from "./overlay.ts";
+
+/**
+ * Label that the engine's network for a native network has besides `OVERLAY_LABEL`. It tells a bridge of swarm scope
+ * from an overlay.
+ */
+export const NATIVE_LABEL = "skep.network.native";
+
+/**
+ * The native networks of a task: those of swarm scope that are no overlays, such as macvlan, ipvlan and bridge. Each
+ * node's engine implements them with its own driver, and assigns their addresses.
+ */
+export function nativeNetworksOf(
+  spec: TaskSpec | null,
+  find: (networkId: string) => Network | undefined,
+): readonly Network[] {
+  return (spec?.networks ?? []).flatMap(({ target, nodeNetwork }) => {
+    const network = nodeNetwork === "" ? find(target) : undefined;
+    return network && !isOverlay(network) ? [network] : [];
+  });
+}
+
+/** Why a process cannot be on a native network, for people. */
+export function refusalOfProcess({ spec }: Network): string {
+  const name = spec?.annotations?.name ?? "";
+  return (
+    `a process cannot be on network ${name}: its driver ${spec?.driver?.name ?? ""} is a container engine's. ` +
+    `Run the service as a container, or use an overlay instead ("swarm network create NAME")`
+  );
+}

@@ -1,0 +1,14 @@
+import type { Node } from "../proto/generated.ts";
+
+/**
+ * Settings that an older version of swarmd would ignore instead of refusing them. A node names those that it knows in
+ * its description, and gets no task with another one.
+ */
+export const NODE_FEATURES = ["native-networks"] as const;
+
+export type NodeFeature = (typeof NODE_FEATURES)[number];
+
+/** Whether the node has reported the feature. */
+export function hasFeature(node: Node | undefined, feature: NodeFeature): boolean {
+  return node?.description?.features.includes(feature) ?? false;
+}
