@@ -21,6 +21,11 @@ export function nativeNetworksOf(
   });
 }
 
+/** Whether containers on the network are directly on the LAN of one of their node's interfaces. */
+export function isOnLan({ spec }: Network): boolean {
+  return ["macvlan", "ipvlan"].includes(spec?.driver?.name ?? "");
+}
+
 /** Why a process cannot be on a native network, for people. */
 export function refusalOfProcess({ spec }: Network): string {
   const name = spec?.annotations?.name ?? "";

@@ -85,7 +85,7 @@ export function withAddress(
   { address, ipv6 }: Pick<GivenAddress, "address" | "ipv6">,
 ): Json {
   // On a native network the engine assigns the addresses.
-  if (address === "") return endpoint?.raw ?? {};
+  if (address === "") return { ...endpoint?.raw };
   const ipv4 = withField(endpoint?.object("IPAMConfig")?.raw ?? {}, "IPv4Address", address);
   const ipam = ipv6 === "" ? ipv4 : withField(ipv4, "IPv6Address", ipv6);
   return withField(withoutField(endpoint?.raw ?? {}, "NetworkID"), "IPAMConfig", ipam);

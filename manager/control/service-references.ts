@@ -9,7 +9,7 @@ import {
   type ServiceSpec,
   type TaskSpec,
 } from "../../proto/generated.ts";
-import { nativeNetworksOf, refusalOfProcess } from "../../model/native-network.ts";
+import { isOnLan, nativeNetworksOf, refusalOfProcess } from "../../model/native-network.ts";
 import { ingressOf, usesIngress } from "../../model/overlay.ts";
 import type { StoreView } from "../store/tables.ts";
 import { forbidden, invalid } from "./validate/check.ts";
@@ -40,11 +40,18 @@ export function resolveNetworks(view: StoreView, spec: ServiceSpec): ServiceSpec
   return { ...spec, task: { ...task, networks } };
 }
 
-/** Refuses a process on a network that only a container engine can provide. */
-function checkNativeNetworks(view: StoreView, { task }: ServiceSpec): void {
-  if (task?.runtime !== "process") return;
-  const [native] = nativeNetworksOf(task, (id) => view.network.get(id));
-  if (native) throw invalid(refusalOfProcess(native));
+/** Refuses a process on a network that only a container engine can provide, and ports that the engine would ignore. */
+function checkNativeNetworks(view: StoreView, { task, endpoint }: ServiceSpec): void {
+  const native = nativeNetworksOf(task, (id) => view.network.get(id));
+  const [first] = native;
+  if (!task || !first) return;
+  if (task.runtime === "process") throw invalid(refusalOfProcess(first));
+  const [port] = endpoint?.ports ?? [];
+  if (port && !usesIngress(endpoint) && native.filter(isOnLan).length === task.networks.length)
+    throw invalid(
+      `port ${port.targetPort} cannot be published in host mode: the tasks are only on macvlan or ipvlan networks, ` +
+        "where clients use their own addresses. Leave the port out, or add another --network",
+    );
 }
 
 const publishedPorts = (ports: readonly PortConfig[] | undefined): readonly PortConfig[] =>

@@ -34,7 +34,9 @@ describe("networks of swarm scope that are no overlays", function () {
   };
 
   before(async () => {
-    engine().enter("ip link add lan0 type veth peer name lan1; ip link set lan0 up");
+    engine().enter(
+      "ip link add lan0 type veth peer name lan1; ip link set lan0 up; ip link set lan1 up",
+    );
     manager = await cluster.add("m1", ["--runtime", "docker", "--docker-host", engine().host]);
     await cluster.init(manager);
     await docker("network create -d macvlan --scope swarm --attachable --config-from here lan");
@@ -70,7 +72,24 @@ describe("networks of swarm scope that are no overlays", function () {
     await gone("lan");
   });
 
-  it("refuse processes, and settings beside --config-from", async () => {
+  it("may have the driver ipvlan, and settings of their own", async () => {
+    const settings = "--subnet 198.51.100.0/24 --aux-address router=198.51.100.2 -o parent=lan1";
+    await docker(`network create -d ipvlan --scope swarm --attachable ${settings} flat`);
+    // Not started: some kernels have no ipvlan.
+    await docker(`create --name flat --network flat ${IMAGE} true`);
+    const { Driver, Options, IPAM } = await engine().docker.getNetwork("flat").inspect();
+    assert.deepEqual(
+      [Driver, Options?.["parent"], IPAM?.Config?.[0]?.AuxiliaryAddresses],
+      ["ipvlan", "lan1", { router: "198.51.100.2" }],
+    );
+    await docker("rm flat");
+  });
+
+  it("refuse processes, ports that the engine would ignore, and settings beside --config-from", async () => {
+    await assert.rejects(
+      docker(`${SERVICE} --network lan -p mode=host,target=80 ${IMAGE}`),
+      /port 80 cannot be published in host mode/,
+    );
     await assert.rejects(
       docker(`${SERVICE} --label skep.runtime=process --network lan process sleep 1`),
       /a process cannot be on network lan: its driver macvlan/,

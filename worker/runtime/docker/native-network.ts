@@ -1,6 +1,6 @@
 import type { EndpointSettings, NetworkCreateOptions, NetworkInspectInfo } from "dockerode";
 import { messageOf, SwarmError } from "../../../lib/errors.ts";
-import { NATIVE_LABEL } from "../../../model/native-network.ts";
+import { isOnLan, NATIVE_LABEL } from "../../../model/native-network.ts";
 import { OVERLAY_LABEL } from "../../../model/overlay.ts";
 import type { IpamOptions, Network, Task } from "../../../proto/generated.ts";
 
@@ -61,11 +61,11 @@ export function nativeNetwork(
 }
 
 function lacksConfig(network: Network, found: NetworkInspectInfo | undefined): SwarmError {
-  const { configFrom = "", driver } = network.spec ?? {};
+  const { configFrom = "" } = network.spec ?? {};
   const cause = found
     ? `network ${configFrom} of this node's Docker Engine is not config-only. Remove it, and create`
     : `this node's Docker Engine has no config-only network ${configFrom}. Create`;
-  const parent = /vlan$/.test(driver?.name ?? "") ? " -o parent=INTERFACE" : "";
+  const parent = isOnLan(network) ? " -o parent=INTERFACE" : "";
   return new SwarmError(
     "failed-precondition",
     `network ${nameOfNetwork(network)} cannot be joined: ${cause} it on the node with ` +
