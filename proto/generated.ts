@@ -480,7 +480,7 @@ export interface PortConfig {
   readonly targetPort: number;
   readonly publishedPort: number;
   readonly publishMode: PublishMode;
-  /** Where a node publishes the port: IP addresses, subnets and names of interfaces, which each node matches to its own addresses. Empty = on all. In a task's status: the addresses that were bound. */
+  /** Where a node publishes the port: IP addresses, subnets and names of interfaces, which each node matches to its own addresses. Empty = on all. */
   readonly hostAddresses: readonly string[];
 }
 

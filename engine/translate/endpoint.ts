@@ -1,3 +1,9 @@
+import {
+  labelledAddresses,
+  PORT_LABEL_PREFIX,
+  portLabel,
+} from "../../lib/docker-api/port-labels.ts";
+import { isRestricted } from "../../model/restricted-ports.ts";
 import { make } from "../../proto/codec.ts";
 import {
   EndpointSpecMode,
@@ -8,8 +14,14 @@ import {
   type PortConfig,
 } from "../../proto/generated.ts";
 import type { JsonObject } from "../json-object.ts";
+import { badRequest } from "../request-error.ts";
 import { some, type Json } from "./common.ts";
 import { Names } from "./names.ts";
+
+type Labels = Readonly<Record<string, string>>;
+
+/** Most labels that a refusal suggests. */
+const LABELS_NAMED = 3;
 
 const MODES = new Names<EndpointSpecMode>("resolution mode", {
   vip: EndpointSpecMode.VIP,
@@ -25,8 +37,13 @@ const PUBLISH_MODES = new Names<PublishMode>("publish mode", {
   host: PublishMode.HOST,
 });
 
-/** One published port. */
+/** One published port of an endpoint or a task. */
 export function portJson(port: PortConfig): Json {
+  return { ...wantedPortJson(port), HostAddresses: some(port.hostAddresses) };
+}
+
+/** One port of a spec, whose addresses are in the service's labels. */
+function wantedPortJson(port: PortConfig): Json {
   return {
     Name: some(port.name),
     Protocol: PROTOCOLS.word(port.protocol),
@@ -36,7 +53,37 @@ export function portJson(port: PortConfig): Json {
   };
 }
 
+function labelOf({ publishedPort, targetPort, protocol }: PortConfig): string {
+  const Protocol = PROTOCOLS.word(protocol);
+  return portLabel({ PublishedPort: publishedPort, TargetPort: targetPort, Protocol });
+}
+
+/** The labels with the addresses of the ports. */
+export function portLabelsJson(spec: EndpointSpec | null): Labels {
+  const ports = spec?.ports.filter(isRestricted) ?? [];
+  return Object.fromEntries(ports.map((port) => [labelOf(port), port.hostAddresses.join(",")]));
+}
+
+/** Gives the ports the addresses in their labels. Throws 400 for a label that belongs to no port. */
+export function withAddresses(spec: EndpointSpec | null, labels: Labels): EndpointSpec | null {
+  const known = spec?.ports.map(labelOf) ?? [];
+  const stray = Object.keys(labels).find((label) => !known.includes(label));
+  if (stray !== undefined) {
+    const others = known.length > 0 ? `, or use ${known.slice(0, LABELS_NAMED).join(" or ")}` : "";
+    throw badRequest(`label "${stray}" names no published port of the service: remove it${others}`);
+  }
+  const ports = spec?.ports.map((port) => {
+    const value = labels[labelOf(port)];
+    return value === undefined ? port : { ...port, hostAddresses: labelledAddresses(value) };
+  });
+  return spec && ports ? { ...spec, ports } : null;
+}
+
 function readPort(json: JsonObject): PortConfig {
+  if (json.has("HostAddresses"))
+    throw badRequest(
+      `HostAddresses of a port is read-only: use a label ${PORT_LABEL_PREFIX}PORT/PROTOCOL`,
+    );
   return make("PortConfig", {
     name: json.text("Name"),
     protocol: PROTOCOLS.parse(json.text("Protocol").toLowerCase(), PortProtocol.TCP),
@@ -48,7 +95,9 @@ function readPort(json: JsonObject): PortConfig {
 
 /** `EndpointSpec`; undefined for null, since Docker omits a spec that was not sent. */
 export function endpointSpecJson(spec: EndpointSpec | null): Json | undefined {
-  return spec ? { Mode: MODES.word(spec.mode), Ports: some(spec.ports.map(portJson)) } : undefined;
+  return spec
+    ? { Mode: MODES.word(spec.mode), Ports: some(spec.ports.map(wantedPortJson)) }
+    : undefined;
 }
 
 /** Reads `EndpointSpec`; null when absent. */

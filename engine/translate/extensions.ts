@@ -1,4 +1,5 @@
 import { formatDuration, parseDuration } from "../../lib/units.ts";
+import { PORT_LABEL_PREFIX } from "../../lib/docker-api/port-labels.ts";
 import { isSwarmError } from "../../lib/errors.ts";
 import { make } from "../../proto/codec.ts";
 import {
@@ -20,6 +21,7 @@ import { badRequest } from "../request-error.ts";
 import { autoscaleLabel, readAutoscale } from "./autoscale.ts";
 import { clientPolicyLabels, readClientPolicy } from "./client-policy.ts";
 import { timeText } from "./common.ts";
+import { portLabelsJson } from "./endpoint.ts";
 import { Names } from "./names.ts";
 import { readRelease, releaseLabels } from "./release.ts";
 import { workloadOf } from "../../model/workload.ts";
@@ -65,6 +67,8 @@ export interface ServiceExtensions {
   readonly clientPolicy: ClientPolicy | null;
   /** Null when only users scale the service. */
   readonly autoscale: Autoscale | null;
+  /** The labels with the addresses of published ports. */
+  readonly portLabels: Labels;
 }
 
 /** Separates the user's own labels from ours, and records which of ours have been read. */
@@ -88,6 +92,13 @@ class ExtensionLabels {
   takeList(name: string): readonly string[] {
     const words = this.take(name).split(",");
     return words.map((word) => word.trim()).filter((word) => word !== "");
+  }
+
+  /** All labels that begin with `prefix`, by their full names. */
+  takeAll(prefix: string): Labels {
+    const found = [...this.#rest].filter(([key]) => key.startsWith(prefix));
+    for (const [key] of found) this.#rest.delete(key);
+    return Object.fromEntries(found);
   }
 
   /** Throws 400 for a label of ours that has not been read. */
@@ -202,6 +213,7 @@ export function readServiceLabels(labels: Labels): {
       "session-affinity": reader.take("network.session-affinity"),
     }),
     autoscale: readAutoscale(reader.take("autoscale")),
+    portLabels: reader.takeAll(PORT_LABEL_PREFIX),
   };
   reader.finish();
   if (extensions.rootFs && extensions.runtime !== "process")
@@ -258,7 +270,7 @@ export function serviceLabelsJson(spec: ServiceSpec): Labels {
     ...within("network", clientPolicyLabels(spec.clientPolicy)),
     autoscale: autoscaleLabel(spec.autoscale),
   };
-  return { ...spec.annotations?.labels, ...prefixed(values) };
+  return { ...spec.annotations?.labels, ...prefixed(values), ...portLabelsJson(spec.endpoint) };
 }
 
 function within(group: string, values: object): Labels {

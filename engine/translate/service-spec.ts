@@ -8,7 +8,7 @@ import {
 import { badRequest } from "../request-error.ts";
 import { JsonObject } from "../json-object.ts";
 import { optional, some, type Json } from "./common.ts";
-import { endpointSpecJson, readEndpointSpec } from "./endpoint.ts";
+import { endpointSpecJson, readEndpointSpec, withAddresses } from "./endpoint.ts";
 import { readServiceLabels, serviceLabelsJson } from "./extensions.ts";
 import { Names } from "./names.ts";
 import { readNetworkTarget, readTaskSpec, runtimeWord, taskSpecJson } from "./task-spec.ts";
@@ -139,7 +139,7 @@ export function readServiceSpec(
     ...readMode(json.object("Mode") ?? new JsonObject({}), defaultReplicas),
     update: readUpdateConfig(json.object("UpdateConfig")),
     rollback: readUpdateConfig(json.object("RollbackConfig")),
-    endpoint: readEndpointSpec(json.object("EndpointSpec")),
+    endpoint: withAddresses(readEndpointSpec(json.object("EndpointSpec")), extensions.portLabels),
     schedule: extensions.schedule,
     dependsOn: extensions.dependsOn,
     release: extensions.release,

@@ -146,6 +146,8 @@ export interface Port {
   readonly TargetPort?: number;
   readonly PublishedPort?: number;
   readonly PublishMode?: string;
+  /** Skep's: where it is published; absent = on all addresses. A spec has them in labels (port-labels.ts). */
+  readonly HostAddresses?: readonly string[];
 }
 
 export interface Network {

@@ -12,6 +12,7 @@ import {
 import { isOnLan, nativeNetworksOf, refusalOfProcess } from "../../model/native-network.ts";
 import { ingressOf, usesIngress } from "../../model/overlay.ts";
 import type { StoreView } from "../store/tables.ts";
+import { checkRestrictedPorts } from "./restricted-ports.ts";
 import { forbidden, invalid } from "./validate/check.ts";
 import { PREDEFINED_LABEL } from "./validate/network.ts";
 import { workloadOf } from "../../model/workload.ts";
@@ -152,6 +153,7 @@ export function checkReferences(view: StoreView, spec: ServiceSpec, selfId: stri
   const resolved = resolveNetworks(view, spec);
   checkNativeNetworks(view, resolved);
   checkPorts(view, resolved, selfId);
+  checkRestrictedPorts(view, resolved, selfId);
   if (usesIngress(resolved.endpoint) && !ingressOf(view.network.all()))
     throw forbidden("service needs ingress network, but no ingress network is present");
   checkSecretsAndConfigs(view, resolved);

@@ -10,8 +10,10 @@ import {
 } from "../../proto/generated.ts";
 import { versionOf } from "../store/table.ts";
 import type { StoreView } from "../store/tables.ts";
+import { taskForOlderNode } from "./older-nodes.ts";
 import { VolumeAssignments } from "./volume-assignments.ts";
 import { nativeNetworksOf } from "../../model/native-network.ts";
+import { hasFeature } from "../../model/node-features.ts";
 import { configIds, secretIds } from "../../model/workload.ts";
 import { stateOf } from "../../model/task-state.ts";
 
@@ -35,7 +37,9 @@ function differs(sent: Task, task: Task): boolean {
 }
 
 /** The task as its node gets it. */
-function asSent(task: Task, view: StoreView): Task {
+function asSent(stored: Task, view: StoreView): Task {
+  const isOlder = !hasFeature(view.node.get(stored.nodeId), "port-addresses");
+  const task = isOlder ? taskForOlderNode(stored) : stored;
   const nativeNetworks = nativeNetworksOf(task.spec, (id) => view.network.get(id));
   return nativeNetworks.length === 0 ? task : { ...task, nativeNetworks };
 }

@@ -1,3 +1,4 @@
+import { refusalOfHostAddress } from "../../../lib/host-address.ts";
 import { PORT_MAX } from "../../../lib/host-port.ts";
 import { SwarmError } from "../../../lib/errors.ts";
 import { INT64_MAX } from "../../../lib/int64.ts";
@@ -106,6 +107,9 @@ function checkPlacement(placement: Placement | null, before: Placement | null): 
       throw invalid("an affinity needs a service label");
 }
 
+/** Most addresses, subnets and interfaces of one published port. */
+const HOST_ADDRESSES_MAX = 16;
+
 function checkPort(port: PortConfig): void {
   checkEnum(port.protocol, PortProtocol, "port protocol");
   checkEnum(port.publishMode, PublishMode, "publish mode");
@@ -113,6 +117,10 @@ function checkPort(port: PortConfig): void {
     throw invalid(`EndpointSpec: invalid target port ${port.targetPort}`);
   if (port.publishedPort > PORT_MAX)
     throw invalid(`EndpointSpec: invalid published port ${port.publishedPort}`);
+  if (port.hostAddresses.length > HOST_ADDRESSES_MAX)
+    throw invalid(`EndpointSpec: a port has at most ${HOST_ADDRESSES_MAX} addresses: use a subnet`);
+  const refusal = port.hostAddresses.map(refusalOfHostAddress).find((text) => text !== "");
+  if (refusal) throw invalid(`EndpointSpec: ${refusal}`);
 }
 
 /** Checks that ports are in range and unique, and that none is published in ingress mode without a virtual IP. */

@@ -1,6 +1,7 @@
 import { nativeNetworksOf } from "../../../model/native-network.ts";
 import { hasFeature, type NodeFeature } from "../../../model/node-features.ts";
 import { hasNetworks } from "../../../model/overlay.ts";
+import { hasRestrictedPort } from "../../../model/restricted-ports.ts";
 import type { Task } from "../../../proto/generated.ts";
 import type { NodeInfo } from "../node-info.ts";
 import { nameOf, nodes, type Filter } from "./filter.ts";
@@ -8,9 +9,12 @@ import { nameOf, nodes, type Filter } from "./filter.ts";
 /** What each feature is for, for people. */
 const PURPOSES: Readonly<Record<NodeFeature, string>> = {
   "native-networks": "networks that are no overlays",
+  "port-addresses": "ports on certain addresses",
 };
 
 function lackOf(task: Task, { node, facts }: NodeInfo): NodeFeature | undefined {
+  if (!hasFeature(node, "port-addresses") && hasRestrictedPort(task.endpoint))
+    return "port-addresses";
   if (hasFeature(node, "native-networks")) return undefined;
   const native = nativeNetworksOf(task.spec, (id) => facts.network(id));
   return native.length > 0 ? "native-networks" : undefined;
@@ -20,7 +24,10 @@ function lackOf(task: Task, { node, facts }: NodeInfo): NodeFeature | undefined 
 export const featureFilter: Filter = {
   name: "version",
   about: "node",
-  prepare: (task) => (hasNetworks(task.spec) ? (info) => !lackOf(task, info) : undefined),
+  prepare(task) {
+    if (!hasNetworks(task.spec) && !hasRestrictedPort(task.endpoint)) return undefined;
+    return (info) => !lackOf(task, info);
+  },
   shortages(task, info) {
     const lack = lackOf(task, info);
     if (!lack) return [];

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { traceparentOf } from "../../../lib/tracer.ts";
+import { NODE_FEATURES } from "../../../model/node-features.ts";
 import type { Call } from "../../../proto/call.ts";
 import { make, type Fields } from "../../../proto/codec.ts";
 import {
@@ -66,6 +67,29 @@ describe("control: services", () => {
     assert(response.service);
     return response.service;
   }
+
+  describe("with a port on certain addresses", () => {
+    const on = (...hostAddresses: string[]) => publishing(port(8080, { ...HOST, hostAddresses }));
+
+    it("are refused while a node would open it on all, but keep the one that they have", async () => {
+      const description = make("NodeDescription", { hostname: "new", features: NODE_FEATURES });
+      await harness.put("node", aNode("new", { description }));
+      const service = await create("web", on("lo"));
+      await harness.put("node", aNode("old"));
+      const reason = /on eth1 only: an older version of swarmd, .* runs on old\. Upgrade all nodes/;
+      await refused(create("other", on("eth1")), "failed-precondition", reason);
+      await refused(update(service, on("eth1")), "failed-precondition", reason);
+      await update(service, { ...on("lo"), ...container({ image: "other" }) });
+    });
+
+    it("are refused for an invalid address, and on the node's own network", async () => {
+      for (const address of ["", "10.0.0.256", "10.0.0.0/33", "a/b", "fe80::1%eth0"])
+        await refused(create("web", on(address)), "invalid", /cannot publish a port on/);
+      const process = make("ProcessSpec", { command: ["true"] });
+      const task = make("TaskSpec", { runtime: "process", process });
+      await refused(create("web", { ...on("lo"), task }), "invalid", /chooses where it listens/);
+    });
+  });
 
   const ingress = () =>
     harness.put(

@@ -4,6 +4,7 @@ import { systemClock } from "../../../lib/clock.ts";
 import { SeededRandom } from "../../../lib/random.ts";
 import { AssignmentSet } from "../../../manager/dispatcher/assignment-set.ts";
 import { Store } from "../../../manager/store/store.ts";
+import { NODE_FEATURES } from "../../../model/node-features.ts";
 import { make } from "../../../proto/codec.ts";
 import {
   AssignmentChangeAction,
@@ -53,6 +54,23 @@ describe("assignment set", () => {
     assert.equal(first.type, AssignmentsMessageType.COMPLETE);
     assert.deepEqual(summary(first), ["+secret/sec", "+task/t1"]);
     assert.deepEqual([first.appliesTo, first.resultsIn], [0, 1]);
+  });
+
+  it("keeps ports on certain addresses from a node that would open them on all", async () => {
+    const store = await openStore();
+    const ports = [make("PortConfig", { targetPort: 80, hostAddresses: ["lo"] })];
+    const description = make("NodeDescription", { features: NODE_FEATURES });
+    await store.update((tx) => {
+      tx.create("node", aNode("n1", { description }));
+      tx.create("node", aNode("n2"));
+      for (const id of ["t1", "elsewhere"])
+        tx.update("task", { ...tx.view.task.get(id)!, endpoint: make("Endpoint", { ports }) });
+    });
+    const told = ["n1", "n2"].map((id) => {
+      const { assignment } = new AssignmentSet(id).complete(store.view).changes.at(-1) ?? {};
+      return assignment?.item === "task" && assignment.task.endpoint?.ports;
+    });
+    assert.deepEqual(told, [ports, []]);
   });
 
   it("says nothing about an agent's own reports", async () => {

@@ -164,6 +164,13 @@ describe("the version filter", () => {
     assert.equal(refusal(old, on("net3"), facts), refused);
     assert.equal(refusal(old, on("net3", "bridge"), facts), "");
   });
+
+  it("keeps tasks with ports on certain addresses off nodes that would open them on all", () => {
+    const ports = [make("PortConfig", { targetPort: 80, hostAddresses: ["lo"] })];
+    const task = aContainerTask("t", {}, { endpoint: make("Endpoint", { ports }) });
+    assert.equal(refusal(described("n", {}), task, facts), "");
+    assert.equal(refusal(old, task, facts), refused);
+  });
 });
 
 describe("the overlay filter", () => {

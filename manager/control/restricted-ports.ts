@@ -1,0 +1,49 @@
+import { isDeepStrictEqual } from "node:util";
+import { hasFeature } from "../../model/node-features.ts";
+import { hasNetworks, usesIngress } from "../../model/overlay.ts";
+import { isRestricted } from "../../model/restricted-ports.ts";
+import type { PortConfig, ServiceSpec } from "../../proto/generated.ts";
+import type { StoreView } from "../store/tables.ts";
+import { forbidden, invalid } from "./validate/check.ts";
+
+/** Most nodes that a refusal names. */
+const NAMED_MAX = 5;
+
+function refusalOf({ publishedPort, targetPort, hostAddresses }: PortConfig): string {
+  return `port ${publishedPort || targetPort} cannot be published on ${hostAddresses.join(", ")} only`;
+}
+
+/** Whether the tasks run on their node's own network. */
+function isOnNode({ task, endpoint }: ServiceSpec): boolean {
+  if (task?.networks.some(({ nodeNetwork }) => nodeNetwork === "host")) return true;
+  return task?.runtime === "process" && !hasNetworks(task) && !usesIngress(endpoint);
+}
+
+/**
+ * Refuses ports on certain addresses where these would not hold: for tasks on the node's network, and while a node runs
+ * a version that does not know them. A service keeps the ports that it has, which such a node is not told of.
+ */
+export function checkRestrictedPorts(view: StoreView, spec: ServiceSpec, selfId: string): void {
+  const ports = spec.endpoint?.ports.filter(isRestricted) ?? [];
+  const [first] = ports;
+  if (!first) return;
+  if (isOnNode(spec))
+    throw invalid(
+      `${refusalOf(first)}: on the node's own network, the program chooses where it listens. Set the address ` +
+        "in the program, or give the service an overlay with --network",
+    );
+  const before = view.service.get(selfId)?.spec?.endpoint?.ports ?? [];
+  const added = ports.find((port) => !before.some((old) => isDeepStrictEqual(old, port)));
+  if (!added) return;
+  const older = [...view.node.all()]
+    // A node that has never connected has no version yet.
+    .filter((node) => node.description?.hostname && !hasFeature(node, "port-addresses"))
+    .map(({ description }) => description?.hostname);
+  if (older.length === 0) return;
+  const more = older.length > NAMED_MAX ? ` and ${older.length - NAMED_MAX} more` : "";
+  throw forbidden(
+    `${refusalOf(added)}: an older version of swarmd, which knows no such ports, runs on ` +
+      `${older.slice(0, NAMED_MAX).join(", ")}${more}. Upgrade all nodes, or remove those that are gone with ` +
+      '"swarm node rm", then try again',
+  );
+}
