@@ -3,6 +3,7 @@ import { systemClock } from "../../lib/clock.ts";
 import { silentLog } from "../../lib/log.ts";
 import {
   openDockerRuntime,
+  type DockerRuntimeModules,
   type ImageOptions,
 } from "../../worker/runtime/docker/docker-runtime.ts";
 import type { ApiSocket } from "../../worker/runtime/docker/api-socket.ts";
@@ -20,6 +21,7 @@ export function openEngineRuntime(
   dir: string,
   images: ImageOptions = IMAGES,
   apiSocket: ApiSocket | null = null,
+  more: Partial<DockerRuntimeModules> = {},
 ): Promise<Runtime> {
   const options = {
     dockerHost,
@@ -30,6 +32,6 @@ export function openEngineRuntime(
     apiSocket,
     isAwaited: false,
   };
-  const modules = { clock: systemClock, log: silentLog };
+  const modules = { clock: systemClock, log: silentLog, ...more };
   return openDockerRuntime(options, modules, new AbortController().signal);
 }

@@ -1,7 +1,11 @@
 import type { networkInterfaces } from "node:os";
 import { isInterfaceName, isLinkLocal } from "../../lib/host-address.ts";
 import { blockOf, isAddressIn } from "../../lib/subnet.ts";
-import type { PortConfig } from "../../proto/generated.ts";
+import { isRestricted } from "../../model/restricted-ports.ts";
+import type { OverlayTask, PortConfig } from "../../proto/generated.ts";
+
+/** How often published ports are compared with the node's addresses. */
+export const ADDRESSES_PERIOD_MS = 10_000;
 
 /** The addresses of a node by the names of its interfaces. */
 export type NodeInterfaces = ReturnType<typeof networkInterfaces>;
@@ -19,6 +23,14 @@ export function addressesOf(
   return [...new Set(found)].filter((address) => !isLinkLocal(address)).toSorted();
 }
 
+/** {@link addressesOf} for several ports. The node's addresses are read once at most, since that takes long. */
+export function addressFinder(
+  read: () => NodeInterfaces,
+): (port: PortConfig) => readonly string[] | null {
+  let interfaces: NodeInterfaces | undefined;
+  return (port) => (isRestricted(port) ? addressesOf(port, (interfaces ??= read())) : null);
+}
+
 function matching(wanted: string, interfaces: NodeInterfaces): readonly string[] {
   const own = Object.entries(interfaces).flatMap(([label, all = []]) =>
     // An address with a label is listed as `eth0:1`.
@@ -31,4 +43,15 @@ function matching(wanted: string, interfaces: NodeInterfaces): readonly string[]
   const block = blockOf(wanted);
   if (block === undefined) return [];
   return own.map(({ address }) => address).filter((address) => isAddressIn(address, [block]));
+}
+
+/**
+ * Whether no other node can lead a port's clients to the task. So it is on a node without overlays if the task's port is
+ * published on certain addresses only: the node's port that stands for it is then on 127.0.0.1.
+ */
+export function isClosedToOthers({ nodePorts }: OverlayTask, port: PortConfig): boolean {
+  return nodePorts.some(
+    (own) =>
+      isRestricted(own) && own.protocol === port.protocol && own.targetPort === port.targetPort,
+  );
 }

@@ -34,23 +34,31 @@ export interface ForwardedPort {
   close(): void;
 }
 
+export interface ForwardOptions {
+  /** Connects to the destination, for TCP. @default from this process's network namespace */
+  readonly reach?: () => Promise<Socket>;
+  /** The address to listen on. @default all */
+  readonly host?: string;
+}
+
 /**
- * Forwards a port of this node, on all its addresses; port 0 picks a free one. Throws `failed-precondition` if
+ * Forwards a port of this node; port 0 picks a free one. Throws `failed-precondition` if
  * another program listens on it.
- * @param reach connects to `to`, for TCP. @default from this process's network namespace
  */
 export async function forwardPort(
   protocol: PortProtocol,
   port: number,
   to: Destination,
   clock: Clock,
-  reach: () => Promise<Socket> = () => connectHere(to),
+  { reach = () => connectHere(to), host }: ForwardOptions = {},
 ): Promise<ForwardedPort> {
   if (protocol === PortProtocol.SCTP)
     throw new SwarmError("unimplemented", "a process on an overlay cannot publish SCTP ports");
   const isUdp = protocol === PortProtocol.UDP;
   try {
-    return await (isUdp ? forwardDatagrams(port, to, clock) : forwardConnections(port, reach));
+    return await (isUdp
+      ? forwardDatagrams(port, host, to, clock)
+      : forwardConnections(port, host, reach));
   } catch (error) {
     if (!isErrnoException(error, "EADDRINUSE", "EACCES")) throw error;
     const [name, flag] = isUdp ? ["udp", "u"] : ["tcp", "t"];
@@ -65,6 +73,7 @@ export async function forwardPort(
 
 async function forwardConnections(
   port: number,
+  host: string | undefined,
   reach: () => Promise<Socket>,
 ): Promise<ForwardedPort> {
   const open = new Set<Socket>();
@@ -86,7 +95,7 @@ async function forwardConnections(
     );
   });
   server.maxConnections = CONNECTIONS_MAX;
-  server.listen(port);
+  server.listen({ port, host });
   await once(server, "listening");
   return {
     port: (server.address() as AddressInfo).port,
@@ -105,10 +114,13 @@ interface Client {
 
 async function forwardDatagrams(
   port: number,
+  host: string | undefined,
   to: Destination,
   clock: Clock,
 ): Promise<ForwardedPort> {
-  const server = await bound(port);
+  const server = await (host === undefined
+    ? bound(port)
+    : bind(isIPv6(host) ? "udp6" : "udp4", port, host));
   /** By address and port, the longest silent first. */
   const clients = new Map<string, Client>();
   const forget = (name: string): void => {
@@ -161,9 +173,9 @@ async function bound(port: number): Promise<Datagrams> {
   }
 }
 
-async function bind(type: "udp4" | "udp6", port: number): Promise<Datagrams> {
+async function bind(type: "udp4" | "udp6", port: number, address?: string): Promise<Datagrams> {
   const socket = createSocket(type);
-  socket.bind({ port, exclusive: true });
+  socket.bind({ port, ...(address !== undefined && { address }), exclusive: true });
   try {
     await once(socket, "listening");
     return socket;

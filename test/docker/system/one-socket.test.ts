@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
-import { SystemCluster } from "../../system/cluster.ts";
+import type { Port } from "../../../lib/docker-api/types.ts";
+import { SystemCluster, until } from "../../system/cluster.ts";
 import type { SwarmProcess } from "../../system/swarm-process.ts";
 import { runDocker } from "../docker-cli.ts";
 import { IMAGE, useEngine } from "../engine.ts";
@@ -53,5 +54,32 @@ describe("the docker command on swarmd's socket", function () {
       /^active \w/,
     );
     await docker("service", "rm", "web");
+  });
+
+  it("publishes ports on the addresses in their labels, and opens no others", async () => {
+    const flags =
+      "-p mode=host,published=18080,target=80 --label skep.publish.18080/tcp=127.0.0.2 " +
+      "-p mode=host,published=18081,target=81 --label skep.publish.18081/tcp=absent0 " +
+      "-p 18082:80 --label skep.publish.18082/tcp=127.0.70.9 --stop-grace-period 0s";
+    const create = `service create -d -q --no-resolve-image --name inner ${flags} ${IMAGE} sleep 300`;
+    await docker(...create.split(" "));
+    const task = await until("the task runs", async () => {
+      const id = await docker("service", "ps", "-q", "inner");
+      const isUp = /Running\s+Running/.test(await docker("service", "ps", "inner"));
+      return isUp && id !== "" ? id : undefined;
+    });
+    const [container] = await engine().docker.listContainers({ filters: { name: ["inner."] } });
+    const bound = container?.Ports.map(({ IP }) => IP).toSorted();
+    assert.deepEqual(bound, ["127.0.0.1", "127.0.0.2"]);
+    const [{ Status }] = JSON.parse(await docker("inspect", task));
+    const reported = (Status.PortStatus.Ports as readonly Port[])
+      .map(({ PublishMode, HostAddresses }) => `${PublishMode} ${HostAddresses?.join()}`)
+      .toSorted();
+    assert.deepEqual(reported, ["host 127.0.0.2", "ingress 127.0.0.1"]);
+    await assert.rejects(
+      docker("service", "update", "-d", "--publish-rm", "81/tcp", "--publish-rm", "80", "inner"),
+      /names no published port of the service/,
+    );
+    await docker("service", "rm", "inner");
   });
 });

@@ -3,10 +3,11 @@ import { createHash } from "node:crypto";
 import { createSocket, type Socket as UdpSocket } from "node:dgram";
 import { once } from "node:events";
 import type { Socket } from "node:net";
+import type { NetworkInterfaceInfo } from "node:os";
 import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { systemClock, type Clock } from "../../../lib/clock.ts";
-import { openLog } from "../../../lib/log.ts";
+import { openLog, silentLog } from "../../../lib/log.ts";
 import { SeededRandom } from "../../../lib/random.ts";
 import { make } from "../../../proto/codec.ts";
 import {
@@ -16,6 +17,7 @@ import {
   PublishMode,
   TaskState,
 } from "../../../proto/generated.ts";
+import { ADDRESSES_PERIOD_MS } from "../../../worker/network/port-addresses.ts";
 import { HOLD_MAX_MS } from "../../../worker/network/proxy/held-clients.ts";
 import { ProxyPlane } from "../../../worker/network/proxy/proxy-plane.ts";
 import { UDP_IDLE_MS } from "../../../worker/network/proxy/udp-client.ts";
@@ -393,6 +395,61 @@ describe("the proxy of a node without overlays", () => {
     await follow();
     assert.equal(await ask(HERE, port), "up");
     await assert.rejects(ask("127.0.0.1", port), /ECONNREFUSED/);
+  });
+
+  describe("for a port on certain addresses", () => {
+    const [FIRST, SECOND] = ["127.0.70.8", "127.0.70.9"];
+    const restrict = (...hostAddresses: readonly string[]): void => {
+      const web = ingress.services.get("web")!;
+      const ports = web.ports.map((one) => ({ ...one, hostAddresses }));
+      ingress.services.set("web", { ...web, ports });
+    };
+    /** A task whose node has a port for it on 127.0.0.1. */
+    const privateTask = (id: string, nodeId: string, nodePort: number): void => {
+      const task = ingress.task(id, "web", nodeId, nodePort).tasks.get(id)!;
+      const nodePorts = task.nodePorts.map((one) => ({ ...one, hostAddresses: ["127.0.0.1"] }));
+      ingress.tasks.set(id, { ...task, nodePorts });
+    };
+
+    it("listens only there, and follows the node's addresses", async () => {
+      const clock = new SimClock();
+      let address = FIRST;
+      const interfaces = () => ({ eth1: [{ address } as NetworkInterfaceInfo] });
+      const modules = { clock, random: new SeededRandom("proxy"), log: silentLog, interfaces };
+      plane = new ProxyPlane({ nodeId: "here", lacks: "" }, modules);
+      await using program = await serveTcp("127.0.0.1", (socket) => socket.end("up"));
+      privateTask("a", "here", program.port);
+      await follow();
+      assert.equal(await ask(HERE, port), "up");
+      restrict("eth1");
+      await follow();
+      assert.equal(await ask(FIRST, port), "up");
+      for (const other of [HERE, SECOND]) await assert.rejects(ask(other, port), /ECONNREFUSED/);
+      address = SECOND;
+      await clock.advance(ADDRESSES_PERIOD_MS);
+      assert.equal(await ask(SECOND, port), "up");
+      await assert.rejects(ask(FIRST, port), /ECONNREFUSED/);
+    });
+
+    it("leads to no other node, and says so", async () => {
+      restrict(FIRST);
+      privateTask("a", "there", 1);
+      ingress.node("kernel", "127.0.70.3", "10.0.0.2/24").task("b", "web", "kernel");
+      await follow();
+      await assert.rejects(ask(FIRST, port), /ECONNREFUSED/);
+      assert.match(plane.portTroubles.list()[0]?.reason ?? "", /only lead it to tasks of its own/);
+      privateTask("c", "here", 1);
+      await follow();
+      assert.deepEqual(plane.portTroubles.list(), []);
+    });
+
+    it("reports an address at which another program has the port, and serves the others", async () => {
+      await using squatter = await serveTcp(FIRST, () => {}, port);
+      restrict(FIRST, SECOND);
+      await follow();
+      assert.equal(await ask(SECOND, squatter.port), "");
+      assert.match(plane.portTroubles.list()[0]?.reason ?? "", /another program has it/);
+    });
   });
 
   describe("over UDP", () => {

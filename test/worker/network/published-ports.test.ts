@@ -14,7 +14,7 @@ describe("the published ports of a node without overlays", () => {
   const map = (): IngressMap =>
     new IngressMap().node("me", "10.0.0.1").node("you", "10.0.0.2").service("web", 8080);
   const targets = (ingress: IngressMap): readonly string[] =>
-    (publishedPorts(ingress, "me").get("8080/tcp")?.targets ?? []).map(
+    (publishedPorts(ingress, "me", () => ({})).get("8080/tcp")?.targets ?? []).map(
       ({ taskId, host, port }) => `${taskId} ${host}:${port}`,
     );
 
@@ -53,7 +53,10 @@ describe("the published ports of a node without overlays", () => {
     ingress.services.set("web", { ...ingress.services.get("web")!, release });
     ingress.tasks.set("new", { ...ingress.tasks.get("new")!, specVersion: 9 });
     const rotation = new Rotation(new SimClock(), 0);
-    rotation.replace(publishedPorts(ingress, "me").get("8080/tcp")!, otherNodes(ingress, "me"));
+    rotation.replace(
+      publishedPorts(ingress, "me", () => ({})).get("8080/tcp")!,
+      otherNodes(ingress, "me"),
+    );
     const taken = Array.from({ length: 100 }, () => rotation.take(new Set(), "192.0.2.9")?.taskId);
     assert.equal(taken.filter((id) => id === "new").length, 10);
   });
@@ -63,8 +66,8 @@ describe("the published ports of a node without overlays", () => {
     const clientPolicy = make("ClientPolicy", { externalPolicy: ClientPolicyExternalPolicy.LOCAL });
     ingress.services.set("web", { ...ingress.services.get("web")!, clientPolicy });
     assert.deepEqual(targets(ingress), ["a 10.0.0.1:40001"]);
-    assert.equal(publishedPorts(ingress.stop("a"), "me").size, 0);
-    assert.equal(publishedPorts(ingress, "you").size, 1);
+    assert.equal(publishedPorts(ingress.stop("a"), "me", () => ({})).size, 0);
+    assert.equal(publishedPorts(ingress, "you", () => ({})).size, 1);
   });
 
   it("lead a client to the same task on every node where the service wants that", () => {
@@ -74,7 +77,7 @@ describe("the published ports of a node without overlays", () => {
     ingress.services.set("web", { ...ingress.services.get("web")!, clientPolicy });
     const tasksOf = (nodeId: string): readonly (string | undefined)[] => {
       const rotation = new Rotation(new SimClock(), 7);
-      const port = publishedPorts(ingress, nodeId).get("8080/tcp")!;
+      const port = publishedPorts(ingress, nodeId, () => ({})).get("8080/tcp")!;
       rotation.replace(port, otherNodes(ingress, nodeId));
       const clients = Array.from({ length: 40 }, (_, at) => `192.0.2.${at >> 1}`);
       return clients.map((client) => rotation.take(new Set(), client)?.taskId);
@@ -87,7 +90,7 @@ describe("the published ports of a node without overlays", () => {
 
   it("tell TCP from UDP", () => {
     const ingress = map().service("dns", 8080, PortProtocol.UDP).task("a", "dns", "you", 40_001);
-    const ports = publishedPorts(ingress, "me");
+    const ports = publishedPorts(ingress, "me", () => ({}));
     assert.deepEqual([...ports.keys()], ["8080/tcp", "8080/udp"]);
     assert.equal(ports.get("8080/udp")?.targets.length, 1);
   });
@@ -96,7 +99,10 @@ describe("the published ports of a node without overlays", () => {
     const clients = ["192.0.2.9", "10.0.0.1", "10.0.0.2", "::ffff:10.0.0.2", "fe80::1%eth0"];
     const served = (ingress: IngressMap): readonly string[] => {
       const rotation = new Rotation(new SimClock(), 0);
-      rotation.replace(publishedPorts(ingress, "me").get("8080/tcp")!, otherNodes(ingress, "me"));
+      rotation.replace(
+        publishedPorts(ingress, "me", () => ({})).get("8080/tcp")!,
+        otherNodes(ingress, "me"),
+      );
       return clients.filter((client) => rotation.take(new Set(), client));
     };
     const ingress = map().task("b", "web", "you", 8080);

@@ -1,11 +1,14 @@
 import { createSocket } from "node:dgram";
 import { once } from "node:events";
-import { createServer } from "node:net";
+import { createServer, isIPv4 } from "node:net";
+import { networkInterfaces } from "node:os";
 import { isErrnoException } from "../../../lib/errno.ts";
 import type { Logger } from "../../../lib/log.ts";
 import { PortProtocol, PublishMode } from "../../../proto/generated.ts";
+import { portName } from "../../../proto/port-name.ts";
 import { isRelayed, leadsToOwnOnly } from "../client-policy.ts";
 import type { Overlay } from "../overlays.ts";
+import { addressFinder, type NodeInterfaces } from "../port-addresses.ts";
 import type { PortTroubles } from "../port-troubles.ts";
 import { connectUpstream, relay } from "../proxy/relay.ts";
 import type { Difference } from "./difference.ts";
@@ -26,18 +29,21 @@ type Release = () => void;
 /**
  * Binds the published ports, so that no other program gets a port whose clients the kernel sends to tasks. IPv4
  * connections never reach these sockets. IPv6 connections do from ::1, and where no task has an IPv6 address: they
- * are forwarded to the same port of 127.0.0.1.
+ * are forwarded to the same port of 127.0.0.1. A port that is published on certain addresses is bound on those of IPv4
+ * only; relayed-ports.ts has the others.
  */
 export class PortHolder implements Reconciler {
   readonly #tools: Tools;
   readonly #log: Logger;
-  /** By `8080/tcp`. */
+  /** By `8080/tcp`, or `8080/tcp 127.0.0.1` for one address. */
   readonly #held = new Map<string, Release>();
   /** Ports that other programs have. */
   readonly #taken = new Set<string>();
   readonly #troubles: PortTroubles;
+  readonly #interfaces: () => NodeInterfaces;
 
-  constructor(tools: Tools, troubles: PortTroubles, log: Logger) {
+  constructor(tools: Tools, troubles: PortTroubles, log: Logger, interfaces = networkInterfaces) {
+    this.#interfaces = interfaces;
     this.#tools = tools;
     this.#troubles = troubles;
     this.#log = log;
@@ -45,15 +51,18 @@ export class PortHolder implements Reconciler {
 
   async change(changed: ChangedOverlays): Promise<void> {
     const [before, after] = (["before", "after"] as const).map((side) =>
-      publishedIn([...changed.values()].flatMap((overlay) => overlay[side] ?? [])),
+      publishedIn(
+        [...changed.values()].flatMap((overlay) => overlay[side] ?? []),
+        this.#interfaces,
+      ),
     ) as [ReadonlySet<string>, ReadonlySet<string>];
     for (const name of before) if (!after.has(name)) this.#drop(name);
     await this.#holdAll(after);
   }
 
-  /** Tries again to bind the ports that other programs had, or that were too many. */
+  /** Follows the node's addresses, and tries again to bind the ports that other programs had, or that were too many. */
   async reconcile(all: OverlaysInUse): Promise<readonly Difference[]> {
-    const wanted = publishedIn(all.values());
+    const wanted = publishedIn(all.values(), this.#interfaces);
     for (const name of [...this.#held.keys(), ...this.#taken])
       if (!wanted.has(name)) this.#drop(name);
     await this.#holdAll(wanted);
@@ -71,14 +80,18 @@ export class PortHolder implements Reconciler {
   }
 
   /** Gives up a port that swarmd is about to serve itself. */
-  free(name: string): void {
+  free(port: string): void {
+    for (const name of this.#held.keys()) if (portOf(name) === port) this.#unbind(name);
+  }
+
+  #unbind(name: string): void {
     this.#held.get(name)?.();
     this.#held.delete(name);
   }
 
   /** The port is published no more. */
   #drop(name: string): void {
-    this.free(name);
+    this.#unbind(name);
     if (this.#taken.has(name)) this.#release(name);
   }
 
@@ -88,10 +101,10 @@ export class PortHolder implements Reconciler {
   }
 
   async #hold(name: string): Promise<void> {
-    const [port, protocol] = name.split("/");
+    const [port, protocol, host] = name.split(/[/ ]/);
     try {
       const hold = protocol === "udp" ? holdUdp : holdTcp;
-      this.#held.set(name, await hold(Number(port)));
+      this.#held.set(name, await hold(Number(port), host));
       this.#release(name);
     } catch (error) {
       if (!isErrnoException(error)) throw error;
@@ -102,7 +115,7 @@ export class PortHolder implements Reconciler {
       const [, program, pid] = /\("([^"]+)",pid=(\d+)/.exec(out) ?? [];
       const holder = program ? ` (${program}, process ${pid})` : "";
       const reason = `another program${holder} uses the port too; its clients reach the service instead`;
-      this.#troubles.note(name, reason);
+      this.#troubles.note(portOf(name), reason);
       this.#log.warn({ port: name, code: error.code, reason }, "a published port is in use");
     }
   }
@@ -110,23 +123,37 @@ export class PortHolder implements Reconciler {
   /** No other program has the port any more. */
   #release(name: string): void {
     this.#taken.delete(name);
-    this.#troubles.note(name, "");
+    const port = portOf(name);
+    if (![...this.#taken].some((other) => portOf(other) === port)) this.#troubles.note(port, "");
   }
 }
 
-function publishedIn(overlays: Iterable<LocalOverlay>): ReadonlySet<string> {
+/** The name without an address. */
+function portOf(name: string): string {
+  return name.split(" ")[0] ?? name;
+}
+
+function publishedIn(
+  overlays: Iterable<LocalOverlay>,
+  interfaces: () => NodeInterfaces,
+): ReadonlySet<string> {
+  const hostsOf = addressFinder(interfaces);
   const names = new Set<string>();
   for (const { map, nodeId } of overlays) {
     if (!map.network.ingress) continue;
     for (const service of map.services.values()) {
       // The socket for IPv6 would accept clients that have to be refused.
       if (leadsToOwnOnly(service) && !hasOwnTask(map, service.serviceId, nodeId)) continue;
-      for (const { protocol, publishMode, publishedPort: port } of service.ports) {
+      for (const config of service.ports) {
+        const { protocol, publishMode, publishedPort: port } = config;
         if (publishMode !== PublishMode.INGRESS || port === 0 || port === NAMES_PORT) continue;
         // These are in use by swarmd itself (relayed-ports.ts).
         if (isRelayed(service, { protocol })) continue;
-        if (protocol === PortProtocol.TCP) names.add(`${port}/tcp`);
-        if (protocol === PortProtocol.UDP) names.add(`${port}/udp`);
+        if (protocol === PortProtocol.SCTP) continue;
+        const name = portName({ protocol, port });
+        const hosts = hostsOf(config);
+        if (hosts === null) names.add(name);
+        for (const host of hosts?.filter((one) => isIPv4(one)) ?? []) names.add(`${name} ${host}`);
       }
     }
   }
@@ -139,9 +166,9 @@ function hasOwnTask({ tasks }: Overlay, ofService: string, onNode: string): bool
   return false;
 }
 
-async function holdUdp(port: number): Promise<Release> {
+async function holdUdp(port: number, host = "0.0.0.0"): Promise<Release> {
   const socket = createSocket("udp4");
-  socket.bind({ port, exclusive: true });
+  socket.bind({ port, address: host, exclusive: true });
   try {
     await once(socket, "listening");
   } catch (error) {
@@ -152,11 +179,12 @@ async function holdUdp(port: number): Promise<Release> {
   return () => socket.close();
 }
 
-async function holdTcp(port: number): Promise<Release> {
+async function holdTcp(port: number, host?: string): Promise<Release> {
   // Two sockets: a dual-stack one would forward to itself if the nft rules were missing.
   const ipv4 = createServer((client) => client.resetAndDestroy());
-  ipv4.listen({ port, host: "0.0.0.0" });
+  ipv4.listen({ port, host: host ?? "0.0.0.0" });
   await once(ipv4, "listening");
+  if (host !== undefined) return () => ipv4.close();
   const ipv6 = createServer(SOCKET, (client) => {
     client.on("error", () => {});
     const upstream = connectUpstream(client, { port, host: "127.0.0.1", ...SOCKET });

@@ -1,9 +1,13 @@
-import { PublishMode, type OverlayService } from "../../../proto/generated.ts";
+import { isIPv6 } from "node:net";
+import { hasRestrictedPort, isRestricted } from "../../../model/restricted-ports.ts";
+import { PortProtocol, PublishMode, type OverlayService } from "../../../proto/generated.ts";
 import { portName } from "../../../proto/port-name.ts";
 import { assignBuckets } from "../client-buckets.ts";
 import { headerOf, isRelayed, isSticky, leadsToOwnOnly } from "../client-policy.ts";
 import type { NetworkCounts } from "../data-plane.ts";
+import { addressesOf, isClosedToOthers, type NodeInterfaces } from "../port-addresses.ts";
 import type { HeldClients } from "../proxy/held-clients.ts";
+import { ownSockets, type PortSockets } from "../proxy/port-sockets.ts";
 import type { PublishedPort, Target } from "../proxy/published-ports.ts";
 import { ServedPorts, type ServedPortsModules } from "../proxy/served-ports.ts";
 import { turnsOf } from "../turns.ts";
@@ -24,10 +28,14 @@ const NO_PROGRAMS: ServedPortsModules["programs"] = {
  * Relays the published ports whose services want a PROXY protocol header, which the kernel cannot write, or whose clients
  * wait while no task serves; and all of them, if clients do not reach the kernel's rules. Where no client waits, swarmd
  * does not listen while no task can be reached, so that clients are refused at once.
+ *
+ * It also listens on the IPv6 addresses of ports that are published on certain addresses, for the clients that the
+ * kernel does not lead to a task: those of ::1, and all where no task has an IPv6 address.
  */
 export class RelayedPorts implements Reconciler {
   readonly #holder: Pick<PortHolder, "free"> | undefined;
   readonly #ports: ServedPorts;
+  readonly #sockets: PortSockets;
 
   /** @param holder has the ports that the kernel serves; undefined if all are relayed */
   constructor(
@@ -36,6 +44,7 @@ export class RelayedPorts implements Reconciler {
     modules: Omit<ServedPortsModules, "programs">,
   ) {
     this.#holder = holder;
+    this.#sockets = modules.sockets ?? ownSockets;
     this.#ports = new ServedPorts({ nodeId }, { ...modules, programs: NO_PROGRAMS });
   }
 
@@ -61,7 +70,7 @@ export class RelayedPorts implements Reconciler {
     if (isConcerned) await this.#serve(all);
   }
 
-  /** Others cannot change them. */
+  /** Follows the node's addresses. Others cannot change the ports. */
   async reconcile(all: OverlaysInUse): Promise<readonly Difference[]> {
     await this.#serve(all);
     return [];
@@ -77,8 +86,12 @@ export class RelayedPorts implements Reconciler {
 
   async #serve(all: OverlaysInUse): Promise<void> {
     const ingress = [...all.values()].find(({ map }) => map.network.ingress);
-    const ports = ingress ? relayedPorts(ingress, this.#servicesOf(ingress), !this.#holder) : [];
-    for (const port of ports) this.#holder?.free(portName(port));
+    const services = ingress ? this.#servicesOf(ingress) : [];
+    const interfaces = services.some(hasRestrictedPort) ? await this.#sockets.interfaces?.() : {};
+    const ports = ingress ? relayedPorts(ingress, services, !this.#holder, interfaces ?? {}) : [];
+    for (const service of services)
+      for (const port of service.ports.filter((one) => isRelayed(service, one)))
+        this.#holder?.free(portName({ protocol: port.protocol, port: port.publishedPort }));
     await this.#ports.serve(ports, ingress?.map);
   }
 
@@ -86,7 +99,9 @@ export class RelayedPorts implements Reconciler {
   #servicesOf({ map }: LocalOverlay): readonly OverlayService[] {
     const all = [...map.services.values()];
     if (!this.#holder) return map.network.ingress ? all : [];
-    return all.filter((service) => service.ports.some((port) => isRelayed(service, port)));
+    return all.filter((service) =>
+      service.ports.some((port) => isRestricted(port) || isRelayed(service, port)),
+    );
   }
 }
 
@@ -98,6 +113,7 @@ function relayedPorts(
   overlay: LocalOverlay,
   services: readonly OverlayService[],
   isAll: boolean,
+  interfaces: NodeInterfaces,
 ): readonly PublishedPort[] {
   if (services.length === 0) return [];
   const serving = servingTasks(overlay);
@@ -106,13 +122,17 @@ function relayedPorts(
       ({ nodeId }) => !leadsToOwnOnly(service) || nodeId === overlay.nodeId,
     );
     return service.ports.flatMap((port): readonly PublishedPort[] => {
-      if (!isAll && !isRelayed(service, port)) return [];
+      const isWhole = isAll || isRelayed(service, port);
+      const addresses = addressesOf(port, interfaces);
+      if (!isWhole && (addresses === null || port.protocol === PortProtocol.SCTP)) return [];
+      const hosts = addresses?.filter((address) => isWhole || isIPv6(address)) ?? null;
       if (port.publishMode !== PublishMode.INGRESS || port.publishedPort === 0) return [];
       const reached = tasks.flatMap((task): readonly Target[] => {
+        if (isClosedToOthers(task, port)) return [];
         const backend = portBackend(overlay, task, port);
         return backend ? [{ taskId: task.taskId, ...backend, ...DIRECT }] : [];
       });
-      const { holdsClients } = service;
+      const holdsClients = isWhole && service.holdsClients;
       if (reached.length === 0 && !holdsClients) return [];
       const { protocol, publishedPort } = port;
       const { serviceId } = service;
@@ -122,6 +142,7 @@ function relayedPorts(
           serviceId,
           protocol,
           port: publishedPort,
+          hosts,
           header: headerOf(service, port),
           isSticky: isSticky(service),
           holdsClients,

@@ -1,5 +1,7 @@
 import { createSocket, type Socket as Datagrams } from "node:dgram";
 import { createServer, isIPv6, type Server, type ServerOpts, type Socket } from "node:net";
+import { networkInterfaces } from "node:os";
+import type { NodeInterfaces } from "../port-addresses.ts";
 import { noLookup } from "./udp-client.ts";
 
 /** Idle time after which TCP keepalive probes are sent, milliseconds. */
@@ -29,12 +31,14 @@ export interface TcpEvents {
   readonly onError: (error: Error) => void;
 }
 
-/** Opens the sockets of published ports. Both functions throw the system error. */
+/** Opens the sockets of published ports. `listen` and `bind` throw the system error. */
 export interface PortSockets {
   /** Resolves when the port listens, with a function that closes it; its connections stay. */
   listen(place: PortPlace, events: TcpEvents): Promise<() => void>;
   /** A UDP socket on an address; one on `::` also takes IPv4. */
   bind(place: PortPlace & { readonly host: string }): Promise<Datagrams>;
+  /** The addresses of the network namespace in which the sockets are opened. @default only 127.0.0.0/8 */
+  interfaces?(): Promise<NodeInterfaces>;
 }
 
 /** Opens them in this process's own network namespace. */
@@ -43,6 +47,8 @@ export const ownSockets: PortSockets = {
     const server = await listening(place, events, SOCKET);
     return () => server.close();
   },
+
+  interfaces: () => Promise.resolve(networkInterfaces()),
 
   bind({ port, host }) {
     const socket = createSocket({ type: isIPv6(host) ? "udp6" : "udp4", lookup: noLookup });

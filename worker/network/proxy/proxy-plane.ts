@@ -1,4 +1,5 @@
-import type { Clock } from "../../../lib/clock.ts";
+import { networkInterfaces } from "node:os";
+import type { Cancel, Clock } from "../../../lib/clock.ts";
 import type { Logger } from "../../../lib/log.ts";
 import type { Random } from "../../../lib/random.ts";
 import { stateOf } from "../../../model/task-state.ts";
@@ -20,6 +21,7 @@ import {
 } from "../data-plane.ts";
 import type { Probe } from "../doctor/probe.ts";
 import type { Overlay, OverlayDelta, OverlayMaps } from "../overlays.ts";
+import { ADDRESSES_PERIOD_MS, type NodeInterfaces } from "../port-addresses.ts";
 import { PortTroubles } from "../port-troubles.ts";
 import type { HeldClients } from "./held-clients.ts";
 import { ProgramPorts } from "./program-ports.ts";
@@ -38,6 +40,8 @@ export interface ProxyPlaneModules {
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Logger;
+  /** @default those of this process's network namespace */
+  readonly interfaces?: (() => NodeInterfaces) | undefined;
 }
 
 /**
@@ -49,10 +53,14 @@ export class ProxyPlane implements DataPlane {
   readonly portTroubles = new PortTroubles();
   readonly #programs: ProgramPorts;
   readonly #ports: ServedPorts;
+  readonly #modules: ProxyPlaneModules;
   #services: Overlay["services"] = new Map();
+  /** Cancels the next look at the node's addresses. */
+  #cancel: Cancel = () => {};
 
   constructor(options: ProxyPlaneOptions, modules: ProxyPlaneModules) {
     this.#options = options;
+    this.#modules = modules;
     this.#programs = new ProgramPorts(
       options.nodeId,
       ({ protocol, port }) => isListenedOn(protocol, port),
@@ -82,7 +90,11 @@ export class ProxyPlane implements DataPlane {
     // Until the node has an address in the map, it does not know where to listen.
     const ingress = underlay ? known : undefined;
     this.#services = ingress?.services ?? new Map();
-    const ports = ingress ? publishedPorts(ingress, nodeId).values() : [];
+    const { clock, interfaces = networkInterfaces } = this.#modules;
+    const ports = ingress ? [...publishedPorts(ingress, nodeId, interfaces).values()] : [];
+    this.#cancel();
+    if (ports.some(({ hosts }) => hosts !== null))
+      this.#cancel = clock.after(ADDRESSES_PERIOD_MS, () => void this.follow(maps, []));
     await this.#ports.serve(ports, ingress, listenAddress(underlay ?? ""));
   }
 
@@ -126,6 +138,7 @@ export class ProxyPlane implements DataPlane {
   }
 
   clear(): Promise<void> {
+    this.#cancel();
     return this.#ports.close();
   }
 

@@ -1,4 +1,5 @@
 import { BlockList, isIP, isIPv4 } from "node:net";
+import { isRestricted } from "../../../model/restricted-ports.ts";
 import type {
   ClientPolicyProxyProtocol,
   OverlayNode,
@@ -10,6 +11,7 @@ import { portName } from "../../../proto/port-name.ts";
 import { assignBuckets } from "../client-buckets.ts";
 import { headerOf, isSticky, leadsToOwnOnly } from "../client-policy.ts";
 import type { Overlay } from "../overlays.ts";
+import { addressFinder, type NodeInterfaces } from "../port-addresses.ts";
 import { turnsOf } from "../turns.ts";
 
 /** Address of a task for the connections to a published port. */
@@ -33,6 +35,10 @@ export interface PublishedPort {
   readonly serviceId: string;
   readonly protocol: PortProtocol;
   readonly port: number;
+  /** The addresses to listen on; null = all. */
+  readonly hosts: readonly string[] | null;
+  /** Why the node does not serve it, for people; absent if it does. */
+  readonly refusal?: string | undefined;
   /** The header that connections to the tasks begin with. */
   readonly header: ClientPolicyProxyProtocol;
   /**
@@ -48,10 +54,18 @@ export interface PublishedPort {
 /** Whether an address is a loopback address. */
 export const isLoopback = (address: string): boolean => /^127\.|^::1$/.test(address);
 
-/** The published ports of the ingress network by name, as a node without overlays serves them. */
+const OWN_TASKS_ONLY =
+  "it is published on certain addresses, so this node, which has no overlays, can only lead it to tasks of its own, " +
+  "and has none: run one here (--mode global, or a constraint)";
+
+/**
+ * The published ports of the ingress network by name, as a node without overlays serves them.
+ * @param interfaces called only for ports that are published on certain addresses
+ */
 export function publishedPorts(
   ingress: Overlay,
   nodeId: string,
+  interfaces: () => NodeInterfaces,
 ): ReadonlyMap<string, PublishedPort> {
   const serving = new Map<string, OverlayTask[]>();
   for (const task of ingress.tasks.values()) {
@@ -62,13 +76,16 @@ export function publishedPorts(
   }
   const isAlone = isLoopback(ingress.nodes.get(nodeId)?.underlay ?? "");
   const ports = new Map<string, PublishedPort>();
+  const hostsOf = addressFinder(interfaces);
   for (const service of ingress.services.values()) {
     const { serviceId, ports: published } = service;
     const isOwnOnly = leadsToOwnOnly(service);
     const tasks = turnsOf(service, serving.get(serviceId) ?? []).filter(
       (task) => !isOwnOnly || task.nodeId === nodeId,
     );
-    for (const { protocol, publishedPort: port, targetPort } of published) {
+    for (const config of published) {
+      const { protocol, publishedPort: port, targetPort } = config;
+      const hosts = hostsOf(config);
       const targets: Target[] = [];
       const isPublished = (own: PortConfig): boolean =>
         own.protocol === protocol && own.targetPort === targetPort && own.publishedPort === port;
@@ -82,8 +99,11 @@ export function publishedPorts(
         );
         const node = ingress.nodes.get(task.nodeId);
         // A task without a port on its node is reached through the published port of that node; but never of this
-        // node, which would connect to itself.
-        const isReached = own ?? (hasOverlays(node) && task.nodeId !== nodeId);
+        // node, which would connect to itself. A port on certain addresses is not open to other nodes.
+        const isHere = task.nodeId === nodeId;
+        const isReached = own
+          ? isHere || !isRestricted(own)
+          : hasOverlays(node) && !isHere && hosts === null;
         if (!node?.underlay || !isReached) continue;
         if (hasEnded(task)) continue;
         // The loopback address of another machine would lead to unrelated programs on this one.
@@ -92,14 +112,18 @@ export function publishedPorts(
         const mayReturn = isStandIn && at === port;
         const isCountedThere = own === undefined;
         const { taskId } = task;
-        targets.push({ taskId, host: node.underlay, port: at, mayReturn, isCountedThere });
+        const host = own?.hostAddresses[0] ?? node.underlay;
+        targets.push({ taskId, host, port: at, mayReturn, isCountedThere });
       }
       // Clients are then refused at once, so that a load balancer chooses another node.
       if (isOwnOnly && targets.length === 0) continue;
+      const isCutOff = hosts !== null && targets.length === 0 && tasks.length > 0;
       ports.set(portName({ protocol, port }), {
         serviceId,
         protocol,
         port,
+        hosts,
+        ...(isCutOff && { refusal: OWN_TASKS_ONLY }),
         header: headerOf(service, { protocol }),
         isSticky: isSticky(service),
         holdsClients: service.holdsClients,

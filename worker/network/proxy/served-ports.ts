@@ -52,9 +52,11 @@ export interface ServedPortsModules {
 /** For a port that is not served any more. */
 const NO_TARGETS = { targets: [], isSticky: false, holdsClients: false } as const;
 
-/** A published port on this node. */
+/** A published port on this node, or on one of its addresses. */
 interface ServedPort {
   readonly port: PublishedPort;
+  /** Why it does not listen, for people; empty if it does, or need not. */
+  trouble: string;
   readonly rotation: Rotation;
   readonly server: PortServer;
   isWanted: boolean;
@@ -112,16 +114,20 @@ export class ServedPorts {
 
   /**
    * Serves exactly these ports of `ingress`; resolves when each was tried once.
-   * @param host address to listen on; undefined = all
+   * @param host address to listen on for ports that name none; undefined = all
    */
   async serve(
     published: Iterable<PublishedPort>,
     ingress: Overlay | undefined,
     host?: string,
   ): Promise<void> {
-    const wanted = new Map<string, PublishedPort>();
+    const wanted = new Map<string, readonly [PublishedPort, string | undefined]>();
     for (const port of published)
-      wanted.set(`${portName(port)} ${port.header} ${host ?? "*"}`, port);
+      for (const at of port.hosts ?? [host])
+        wanted.set(`${portName(port)} ${port.header} ${at ?? "*"} ${port.refusal ?? ""}`, [
+          port,
+          at,
+        ]);
     for (const [key, served] of this.#ports) {
       if (wanted.has(key)) continue;
       served.isWanted = false;
@@ -129,7 +135,7 @@ export class ServedPorts {
       served.server.close();
       this.#lead(served, NO_TARGETS, () => false);
       this.#ports.delete(key);
-      this.#modules.troubles.note(portName(served.port), "");
+      this.#note(served, "");
     }
     this.#modules.programs.follow(ingress);
     const isOtherNode = ingress ? otherNodes(ingress, this.#nodeId) : () => false;
@@ -138,8 +144,8 @@ export class ServedPorts {
       ? otherNodes(ingress, this.#nodeId, (node) => !hasOverlays(node))
       : () => false;
     const opening: Promise<void>[] = [];
-    for (const [key, port] of wanted) {
-      const served = this.#ports.get(key) ?? this.#createPort(port, host);
+    for (const [key, [port, at]] of wanted) {
+      const served = this.#ports.get(key) ?? this.#createPort(port, at);
       // Its clients reach the program directly when they try again.
       const holdsClients = port.holdsClients && !this.#modules.programs.isOwn(port);
       this.#lead(served, { ...port, holdsClients }, isOtherNode);
@@ -191,14 +197,31 @@ export class ServedPorts {
       counts: this.#counts,
     };
     const server = isUdp ? new UdpPort(options, modules) : new TcpPort(options, modules);
-    const state = { isWanted: true, isListening: false, isOpening: false, failures: 0 };
+    const state = {
+      isWanted: true,
+      isListening: false,
+      isOpening: false,
+      failures: 0,
+      trouble: "",
+    };
     return { port, rotation, server, ...state, cancel: () => {} };
+  }
+
+  /** Records a port's trouble, which lasts while one of its addresses has any. Returns whether anything changed. */
+  #note(served: ServedPort, trouble: string): boolean {
+    if (served.trouble === "" && trouble === "") return false;
+    served.trouble = trouble;
+    const name = portName(served.port);
+    const first = [...this.#ports.values()].find(
+      (one) => one.trouble !== "" && portName(one.port) === name,
+    );
+    return this.#modules.troubles.note(name, first?.trouble ?? "");
   }
 
   /** Listens, or schedules the next attempt. */
   async #listen(served: ServedPort): Promise<void> {
     if (served.isOpening) return;
-    const { clock, random, log, programs, troubles } = this.#modules;
+    const { clock, random, log, programs } = this.#modules;
     const port = portName(served.port);
     served.cancel();
     if (programs.isAwaited(served.port, false)) {
@@ -209,6 +232,7 @@ export class ServedPorts {
     try {
       if (served.port.protocol === PortProtocol.SCTP)
         throw new SwarmError("unimplemented", "only nodes with overlays publish SCTP ports");
+      if (served.port.refusal) throw new SwarmError("failed-precondition", served.port.refusal);
       await served.server.listen();
       served.isOpening = false;
       served.failures = 0;
@@ -217,7 +241,7 @@ export class ServedPorts {
         return;
       }
       served.isListening = true;
-      if (troubles.note(port, "")) log.info({ port }, "the published port is served now");
+      if (this.#note(served, "")) log.info({ port }, "the published port is served now");
       this.#yieldToProgram(served);
     } catch (error) {
       served.isOpening = false;
@@ -225,7 +249,7 @@ export class ServedPorts {
       // If the port is taken by one of the service's own tasks, which serves it itself, there is no trouble.
       const isOwn = isErrnoException(error, "EADDRINUSE") && programs.isOwn(served.port);
       const reason = isOwn ? "" : listenFailure(error, served.port);
-      if (troubles.note(port, reason) && !isOwn)
+      if (this.#note(served, reason) && !isOwn)
         log.warn({ port, reason }, "this node does not serve a published port");
       const wait = backoffMs(RETRY, served.failures++, random);
       served.cancel = clock.after(wait, () => void this.#listen(served));

@@ -3,6 +3,7 @@ import type { ContainerCreateOptions, HealthConfig as EngineHealth } from "docke
 import { SwarmError } from "../../../lib/errors.ts";
 import type { ContainerSpec, HealthConfig, Task } from "../../../proto/generated.ts";
 import { slotOf, taskName } from "../../../model/task-name.ts";
+import type { NodeInterfaces } from "../../network/port-addresses.ts";
 import { resourceEnv } from "../env.ts";
 import type { PlacedFile } from "../task-files.ts";
 import { expand, type TemplateScope } from "../../../model/template.ts";
@@ -68,10 +69,11 @@ export function toContainer(
   scope: TemplateScope,
   files: readonly PlacedFile[],
   networks: ContainerNetworks = UNJOINED,
+  interfaces: () => NodeInterfaces = () => ({}),
 ): ContainerCreateOptions {
   const spec = containerSpec(task);
   if (spec.image === "") throw new SwarmError("invalid", "a container needs an image");
-  const ports = portBindings(task, networks.joined.nodePorts);
+  const ports = portBindings(task, networks.joined.nodePorts, interfaces);
   return {
     name: containerName(task),
     Image: spec.image,

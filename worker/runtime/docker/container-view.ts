@@ -2,7 +2,7 @@ import type Docker from "dockerode";
 import type { ContainerInspectInfo } from "dockerode";
 import { abortable, onAbort } from "../../../lib/abort.ts";
 import { AutoResetEvent } from "../../../lib/auto-reset-event.ts";
-import type { Clock } from "../../../lib/clock.ts";
+import { every, type Clock } from "../../../lib/clock.ts";
 import { isSwarmError, messageOf, SwarmError } from "../../../lib/errors.ts";
 import { quoteCheck } from "../check-output.ts";
 import type { TaskExit } from "../runtime.ts";
@@ -170,12 +170,18 @@ export class ContainerView {
     wakeup.set();
   }
 
-  /** Calls `question` now and at each event of the container until it returns an answer. */
-  async until<T>(signal: AbortSignal, question: () => Promise<T | null>): Promise<T> {
+  /** Calls `question` now, at each event of the container and every `periodMs` until it returns an answer. */
+  async until<T>(
+    signal: AbortSignal,
+    question: () => Promise<T | null>,
+    periodMs?: number,
+  ): Promise<T> {
     const wakeup = new AutoResetEvent();
     this.#wakeups.add(wakeup);
     this.watch();
     const release = onAbort(signal, () => wakeup.set());
+    const stop =
+      periodMs === undefined ? null : every(this.#modules.clock, periodMs, () => wakeup.set());
     try {
       for (;;) {
         const answer = await question();
@@ -190,6 +196,7 @@ export class ContainerView {
       }
     } finally {
       release();
+      stop?.();
       this.#wakeups.delete(wakeup);
     }
   }

@@ -5,9 +5,11 @@ import { isSwarmError, SwarmError } from "../../../lib/errors.ts";
 import type { Limit } from "../../../lib/limit.ts";
 import type { Tracer } from "../../../lib/tracer.ts";
 import { hasNetworks } from "../../../model/overlay.ts";
+import { hasRestrictedPort } from "../../../model/restricted-ports.ts";
 import { imageSpan } from "../../../model/service-trace.ts";
 import { make } from "../../../proto/codec.ts";
 import type { FileTarget, Mount, Task } from "../../../proto/generated.ts";
+import { ADDRESSES_PERIOD_MS, type NodeInterfaces } from "../../network/port-addresses.ts";
 import { expandEnv } from "../env.ts";
 import { placeClusterMounts } from "../mounts.ts";
 import { readNodeFile } from "../network-files.ts";
@@ -52,7 +54,7 @@ import { DockerTaskAccess, type DockerTaskAccessModules } from "./docker-task-ac
 import type { EngineEvents } from "./engine-events.ts";
 import { readEngineLog } from "./engine-log.ts";
 import type { EnginePresence } from "./engine-presence.ts";
-import { boundPorts } from "./host-config.ts";
+import { boundPorts, outdatedBinding } from "./host-config.ts";
 import type { Images } from "./images/images.ts";
 import { refuseSubpaths, bindSources, toMounts } from "./mounts.ts";
 import type { OverlayNetworks } from "./overlay-networks.ts";
@@ -68,6 +70,8 @@ export interface DockerModules extends DockerTaskAccessModules {
   readonly images: Images;
   readonly fileDir: TaskFileDir;
   readonly overlays: OverlayNetworks;
+  /** The node's addresses, for ports that are published on certain ones. */
+  readonly interfaces: () => NodeInterfaces;
   /** The socket that tasks get in place of the engine's; null = the engine's own. */
   readonly apiSocket: ApiSocket | null;
   /** Limits the containers created at once. */
@@ -175,19 +179,24 @@ export class DockerController implements TaskController {
 
   wait(signal: AbortSignal, beforeStop?: BeforeStop): Promise<TaskExit> {
     let earlier: Endpoints | undefined;
-    return this.#view.until(signal, async () => {
+    const ending = async (): Promise<TaskExit | null> => {
       const found = await this.#existing(signal);
       earlier ??= found.NetworkSettings.Networks ?? {};
       const exit = exitOf(found);
       const unhealthy = unhealthyReason(found);
       this.#ended = exit !== null;
       if (exit) return unhealthy ? { ...exit, error: unhealthy } : exit;
-      const error = disconnectedReason(this.#task, found, earlier) || unhealthy;
+      const error =
+        disconnectedReason(this.#task, found, earlier) ||
+        unhealthy ||
+        outdatedBinding(this.#task, found, this.#modules.interfaces);
       if (!error) return null;
       await beforeStop?.(error);
       await this.#stop(signal);
       return { code: exitOf(await this.#view.inspect(signal))?.code ?? 137, error };
-    });
+    };
+    const periodMs = hasRestrictedPort(this.#task.endpoint) ? ADDRESSES_PERIOD_MS : undefined;
+    return this.#view.until(signal, ending, periodMs);
   }
 
   shutdown(signal: AbortSignal, graceNs?: number): Promise<void> {
@@ -245,7 +254,13 @@ export class DockerController implements TaskController {
     await refuseSubpaths(containerSpec(this.#task).mounts, docker, signal);
     const files = this.#modules.fileDir.write(this.#task.id, this.#taskFiles(networks), null);
     const { mounts, links } = this.#mounts();
-    const options = toContainer(this.#with(mounts), this.#scope, files, networks);
+    const options = toContainer(
+      this.#with(mounts),
+      this.#scope,
+      files,
+      networks,
+      this.#modules.interfaces,
+    );
     const create = async (): Promise<void> => {
       this.#deleted = false;
       await this.#view.change(() => docker.createContainer(options), signal);

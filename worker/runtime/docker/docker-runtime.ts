@@ -1,4 +1,4 @@
-import { availableParallelism } from "node:os";
+import { availableParallelism, networkInterfaces } from "node:os";
 import { cancelled } from "../../../lib/abort.ts";
 import type { Clock } from "../../../lib/clock.ts";
 import { deadline } from "../../../lib/deadline.ts";
@@ -8,6 +8,7 @@ import type { Logger } from "../../../lib/log.ts";
 import { Scope } from "../../../lib/scope.ts";
 import type { Tracer } from "../../../lib/tracer.ts";
 import type { Task } from "../../../proto/generated.ts";
+import type { NodeInterfaces } from "../../network/port-addresses.ts";
 import { NetworkDialer } from "../network-dialer.ts";
 import type {
   Runtime,
@@ -75,6 +76,8 @@ export interface DockerRuntimeOptions {
 export interface DockerRuntimeModules {
   readonly clock: Clock;
   readonly log: Logger;
+  /** @default those of this process's network namespace */
+  readonly interfaces?: () => NodeInterfaces;
   /** @default no traces */
   readonly tracer?: Tracer | undefined;
 }
@@ -206,6 +209,7 @@ export async function openDockerRuntime(
   const events = new EngineEvents(taskEvents(node.nodeId), { docker, ...modules });
   const records = new ImageRecords(imageRecords, modules.log);
   const shared = {
+    interfaces: networkInterfaces,
     ...modules,
     docker,
     events,

@@ -1,4 +1,5 @@
 import type { ContainerInspectInfo, DeviceRequest, HostConfig } from "dockerode";
+import { isRestricted } from "../../../model/restricted-ports.ts";
 import { PortProtocol, PublishMode } from "../../../proto/generated.ts";
 import type {
   ContainerSpec,
@@ -8,6 +9,7 @@ import type {
   ResourceRequirements,
   Task,
 } from "../../../proto/generated.ts";
+import { addressFinder, type NodeInterfaces } from "../../network/port-addresses.ts";
 import { taskDevices } from "../devices.ts";
 
 const PROTOCOLS: Readonly<Record<PortProtocol, string>> = {
@@ -26,20 +28,67 @@ function hostPorts(task: Task): readonly PortConfig[] {
   return ports.filter(({ publishMode }) => publishMode === PublishMode.HOST);
 }
 
-type Bindings = Readonly<Record<string, readonly { readonly HostPort: string }[]>>;
+interface Binding {
+  /** Absent or empty = all addresses. */
+  readonly HostIp?: string;
+  /** Empty = any. */
+  readonly HostPort: string;
+}
+
+type Bindings = Readonly<Record<string, readonly Binding[]>>;
+
+/**
+ * The node's port for a target that is published on certain addresses only: an open one would be a way around them. `0`
+ * also means any port, and tells this binding from those in host mode.
+ */
+const PRIVATE_NODE_PORT = { HostIp: "127.0.0.1", HostPort: "0" } as const;
+
+function hostPortText({ publishedPort }: PortConfig): string {
+  return publishedPort === 0 ? "" : String(publishedPort);
+}
 
 /**
  * The port bindings of a task: ports published in host mode as the service specifies them, and for each target of
  * `nodePorts` a port of the engine's choice.
  */
-export function portBindings(task: Task, nodePorts: readonly PortConfig[]): Bindings {
-  const bindings: Record<string, { HostPort: string }[]> = {};
+export function portBindings(
+  task: Task,
+  nodePorts: readonly PortConfig[],
+  interfaces: () => NodeInterfaces,
+): Bindings {
+  const bindings: Record<string, Binding[]> = {};
+  const hostsOf = addressFinder(interfaces);
   for (const port of hostPorts(task)) {
-    const HostPort = port.publishedPort === 0 ? "" : String(port.publishedPort);
-    (bindings[portKey(port)] ??= []).push({ HostPort });
+    const HostPort = hostPortText(port);
+    const own = hostsOf(port)?.map((HostIp) => ({ HostIp, HostPort })) ?? [{ HostPort }];
+    for (const binding of own) (bindings[portKey(port)] ??= []).push(binding);
   }
-  for (const key of new Set(nodePorts.map(portKey))) (bindings[key] ??= []).push({ HostPort: "" });
+  const open = new Set(nodePorts.filter((port) => !isRestricted(port)).map(portKey));
+  for (const key of new Set(nodePorts.map(portKey)))
+    (bindings[key] ??= []).push(open.has(key) ? { HostPort: "" } : PRIVATE_NODE_PORT);
   return bindings;
+}
+
+/**
+ * Why the container has to be replaced; empty if it need not. The engine cannot change its bindings, so it must be when a
+ * port in host mode is bound to none of the addresses that the node now has for it.
+ */
+export function outdatedBinding(
+  task: Task,
+  container: Pick<PublishedPorts, "HostConfig">,
+  interfaces: () => NodeInterfaces,
+): string {
+  const asked = container.HostConfig.PortBindings as Bindings | null | undefined;
+  const hostsOf = addressFinder(interfaces);
+  for (const port of hostPorts(task)) {
+    const wanted = hostsOf(port) ?? [];
+    const isBound = asked?.[portKey(port)]?.some(
+      ({ HostIp = "", HostPort }) => HostPort === hostPortText(port) && wanted.includes(HostIp),
+    );
+    if (wanted.length > 0 && !isBound)
+      return `the node's addresses have changed: only a new container can publish ${portKey(port)} on ${wanted.join(", ")}`;
+  }
+  return "";
 }
 
 /** The fields of an inspected container that list its ports. */
@@ -62,14 +111,47 @@ export function boundPorts(task: Task, container: PublishedPorts): readonly Port
   return Object.entries(container.NetworkSettings.Ports ?? {}).flatMap(([key, bound]) => {
     const own = hostPorts(task).filter((port) => portKey(port) === key);
     const hosts = bound ?? [];
-    // A port that was not published in host mode is the one to which the nodes forward.
-    const hasNodePort = (asked?.[key]?.length ?? 0) > own.length;
-    const nodePort = hasNodePort ? chosenPort(own, hosts) : undefined;
+    const places = nodePortPlaces(own, asked?.[key] ?? [], hosts);
+    const nodePort = places && chosenPort(own, places);
     const published = new Set(hosts.map(({ HostPort }) => Number(HostPort)));
     return [...published]
-      .filter((port) => port === nodePort || own.length > 0 || !hasNodePort)
-      .map((port) => portOf(key, port, port === nodePort ? PublishMode.INGRESS : PublishMode.HOST));
+      .filter((port) => port === nodePort || own.length > 0 || !places)
+      .map((port) => ({
+        ...portOf(key, port, port === nodePort ? PublishMode.INGRESS : PublishMode.HOST),
+        hostAddresses: namedAddresses(asked?.[key] ?? [], hosts, port),
+      }));
   });
+}
+
+/**
+ * Those of `hosts` among which is the port to which nodes forward: the one that was not published in host mode.
+ * Undefined if the container has none.
+ */
+function nodePortPlaces(
+  own: readonly PortConfig[],
+  asked: readonly Binding[],
+  hosts: readonly BoundPort[],
+): readonly BoundPort[] | undefined {
+  if (asked.some(({ HostPort }) => HostPort === PRIVATE_NODE_PORT.HostPort))
+    return hosts.filter(({ HostIp }) => HostIp === PRIVATE_NODE_PORT.HostIp);
+  const open = asked.filter(({ HostIp }) => !HostIp);
+  if (open.length <= own.filter((port) => !isRestricted(port)).length) return undefined;
+  return hosts.filter(({ HostIp }) => !isAsked(asked, HostIp));
+}
+
+/** The addresses at which `port` is bound, if they were asked for; otherwise none. */
+function namedAddresses(
+  asked: readonly Binding[],
+  hosts: readonly BoundPort[],
+  port: number,
+): readonly string[] {
+  return hosts
+    .filter(({ HostIp, HostPort }) => Number(HostPort) === port && isAsked(asked, HostIp))
+    .map(({ HostIp = "" }) => HostIp);
+}
+
+function isAsked(asked: readonly Binding[], address = ""): boolean {
+  return address !== "" && asked.some(({ HostIp }) => HostIp === address);
 }
 
 /** The port that the engine has chosen; for IPv6 it may be another one. */

@@ -30,7 +30,7 @@ import { ProcessTaskAccess } from "./process-task-access.ts";
 import { readLog } from "./read-log.ts";
 import type { CommandLine } from "./sandbox.ts";
 import type { TaskLogs } from "./task-logs.ts";
-import { ownPorts, withPorts, type TaskPorts } from "./task-ports.ts";
+import { ownPorts, refuseRestrictedPorts, withPorts, type TaskPorts } from "./task-ports.ts";
 
 /** How long to wait for a killed group to end before the step is tried again. */
 const KILL_WAIT_MS = 10_000;
@@ -180,7 +180,9 @@ export class ProcessController implements TaskController {
 
   /** Waits until the task's networks are set up on this node, and returns its interfaces. */
   async #join(signal: AbortSignal): Promise<TaskNetwork> {
-    return this.#networking ? this.#networking.join(signal) : NO_NETWORK;
+    const network = (await this.#networking?.join(signal)) ?? NO_NETWORK;
+    if (network.interfaces.length === 0) refuseRestrictedPorts(this.#task);
+    return network;
   }
 
   /** The managers assign the address to another task as soon as they know that this one has ended. */

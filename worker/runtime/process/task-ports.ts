@@ -1,10 +1,16 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import type { Socket } from "node:net";
+import { networkInterfaces } from "node:os";
 import { join } from "node:path";
 import { sleep, type Clock } from "../../../lib/clock.ts";
 import { replaceFileSync } from "../../../lib/durable-file.ts";
+import { SwarmError } from "../../../lib/errors.ts";
 import type { Logger } from "../../../lib/log.ts";
+import { isRestricted } from "../../../model/restricted-ports.ts";
+import { make } from "../../../proto/codec.ts";
 import { PortProtocol, PublishMode, type PortConfig, type Task } from "../../../proto/generated.ts";
+import { addressesOf, type NodeInterfaces } from "../../network/port-addresses.ts";
+import { forwardAddresses } from "../forward-addresses.ts";
 import { forwardPort, type ForwardedPort, type Destination } from "../forward-port.ts";
 import { bootId, isAlive, programOf } from "../proc.ts";
 import { freePort, listeningPorts } from "./node-ports.ts";
@@ -59,7 +65,9 @@ class PortRecords {
 /** Returns nothing if a power failure has truncated the file; the task has then ended as well. */
 function read(path: string): readonly TaskPort[] {
   try {
-    return JSON.parse(readFileSync(path, "utf8")) as readonly TaskPort[];
+    const ports = JSON.parse(readFileSync(path, "utf8")) as readonly TaskPort[];
+    // Earlier versions wrote fewer fields.
+    return ports.map(({ port, to }) => ({ port: make("PortConfig", port), to }));
   } catch (error) {
     if (error instanceof SyntaxError) return [];
     throw error;
@@ -101,6 +109,8 @@ export interface TaskPortsModules {
   readonly log: Logger;
   /** Connects to a task. */
   readonly reach: (taskId: string, to: Destination) => Promise<Socket>;
+  /** @default those of this process's network namespace */
+  readonly interfaces?: () => NodeInterfaces;
 }
 
 /**
@@ -113,12 +123,17 @@ export class TaskPorts {
   readonly #log: Logger;
   readonly #taken: Set<number>;
   readonly #reach: TaskPortsModules["reach"];
+  readonly #interfaces: () => NodeInterfaces;
   /** Forwarded ports of each running task, by the port's index in the records. */
   readonly #forwarded = new Map<string, Map<number, ForwardedPort>>();
   /** Running tasks whose ports are being maintained. */
   readonly #maintained = new Map<string, AbortController>();
 
-  constructor(dir: string, { clock, log, reach }: TaskPortsModules) {
+  constructor(
+    dir: string,
+    { clock, log, reach, interfaces = networkInterfaces }: TaskPortsModules,
+  ) {
+    this.#interfaces = interfaces;
     this.#reach = reach;
     this.#records = new PortRecords(dir);
     this.#clock = clock;
@@ -278,11 +293,29 @@ export class TaskPorts {
     const known = open.get(index);
     if (known || !to) return known?.port ?? port.publishedPort;
     const reach = (): Promise<Socket> => this.#reach(taskId, to);
-    const made = await forwardPort(port.protocol, port.publishedPort, to, this.#clock, reach);
+    const made = await this.#open(port, to, reach);
     // The task was released meanwhile.
     if (this.#forwarded.get(taskId) !== open) made.close();
     open.set(index, made);
     return made.port;
+  }
+
+  async #open(
+    port: PortConfig,
+    to: Destination,
+    reach: () => Promise<Socket>,
+  ): Promise<ForwardedPort> {
+    const { protocol, publishedPort } = port;
+    if (!isRestricted(port))
+      return forwardPort(protocol, publishedPort, to, this.#clock, { reach });
+    // The number is the same on all addresses, and known while the node has none of them.
+    const number = publishedPort || (await freePort([protocol], this.#taken));
+    return forwardAddresses(number, {
+      clock: this.#clock,
+      log: this.#log,
+      addresses: () => addressesOf(port, this.#interfaces()) ?? [],
+      forward: (host) => forwardPort(protocol, number, to, this.#clock, { reach, host }),
+    });
   }
 }
 
@@ -296,6 +329,18 @@ function placeOf(pid: number, { port, to }: TaskPort): Place {
 
 function onTarget({ port, to }: TaskPort): TaskPort {
   return { port: { ...port, publishedPort: port.targetPort }, to };
+}
+
+/** Refuses a port on certain addresses for a task on the node's network, whose program opens the port itself. */
+export function refuseRestrictedPorts({ endpoint }: Task): void {
+  const port = endpoint?.ports.find(isRestricted);
+  if (!port) return;
+  throw new SwarmError(
+    "failed-precondition",
+    `port ${port.publishedPort || port.targetPort} cannot be published on ${port.hostAddresses.join(", ")} only: ` +
+      "this node has no overlays, so a process chooses itself where it listens. See what the node lacks with " +
+      '"swarm network doctor", or run the service as a container',
+  );
 }
 
 /** The ports on which a task with its own network listens: the targets of its published ports. */
