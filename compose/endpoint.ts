@@ -1,6 +1,6 @@
 import type { EndpointSpec, NetworkAttachment } from "../lib/docker-api/service-types.ts";
 import type { Port } from "../lib/docker-api/types.ts";
-import { comparePorts, parsePort, type PortJson } from "./ports.ts";
+import { comparePorts, onAddress, parsePort, type PortJson } from "./ports.ts";
 import { filled, pick } from "./present.ts";
 import { Section } from "./section.ts";
 import type { ServiceContext } from "./service-context.ts";
@@ -61,12 +61,7 @@ export function endpointOf(
       return longPort(new Section(item, `${service.path}.ports`, problems));
     try {
       const { ports: found, address } = parsePort(item.text);
-      if (address !== "" && address !== "0.0.0.0" && address !== "::")
-        problems.warn(
-          item.at,
-          `${item.text}: a swarm listens on every address of its nodes, not on ${address} alone`,
-        );
-      return found;
+      return found.map((port) => ({ ...port, ...onAddress(address) }));
     } catch (error) {
       problems.error(item.at, (error as Error).message);
       return [];
@@ -83,8 +78,8 @@ function longPort(section: Section): readonly PortJson[] {
   const target = section.count("target");
   const mode = section.word("mode", ["ingress", "host"]);
   const protocol = section.text("protocol");
+  const address = section.parsed("host_ip", onAddress);
   section.ignore({
-    host_ip: "has no effect in a swarm: it listens on every address of its nodes",
     name: "has no effect in a swarm",
     app_protocol: "has no effect in a swarm",
   });
@@ -99,5 +94,6 @@ function longPort(section: Section): readonly PortJson[] {
     TargetPort: target,
     ...pick("PublishedPort", PublishedPort),
     ...pick("PublishMode", mode),
+    ...address,
   }));
 }

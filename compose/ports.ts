@@ -1,3 +1,4 @@
+import { refusalOfHostAddress } from "../lib/host-address.ts";
 import { PORT_MAX } from "../lib/host-port.ts";
 
 /** A port of a service in Docker's JSON. */
@@ -6,6 +7,7 @@ export interface PortJson {
   readonly TargetPort: number;
   readonly PublishedPort?: number;
   readonly PublishMode?: string;
+  readonly HostAddresses?: readonly string[];
 }
 
 const SHORT = /^(?:(\[[^\]]*\]|[^:[\]]*):)?(?:(\d*(?:-\d+)?):)?(\d+)(?:-(\d+))?(?:\/(\w+))?$/;
@@ -25,7 +27,7 @@ function rangeOf(first: string, last: string | undefined, text: string): Range {
 /** The short form of a port, `[ADDRESS:][PUBLISHED:]TARGET[/PROTOCOL]`, each part a port or a range. */
 export function parsePort(text: string): {
   readonly ports: readonly PortJson[];
-  /** The address to listen on; a swarm ignores it. */
+  /** The address to listen on; empty = all. */
   readonly address: string;
 } {
   // In `8080:80` the first part matches the address.
@@ -53,6 +55,14 @@ export function parsePort(text: string): {
     PublishMode: "ingress",
   }));
   return { ports, address: address.replace(/^\[|\]$/g, "") };
+}
+
+/** The field for a port's address, subnet or interface; none if `address` is empty. Throws if it is invalid. */
+export function onAddress(address: string): Pick<PortJson, "HostAddresses"> {
+  if (address === "") return {};
+  const refusal = refusalOfHostAddress(address);
+  if (refusal !== "") throw new Error(refusal);
+  return { HostAddresses: [address] };
 }
 
 /** Docker's order: by published port, and otherwise as in the file. */

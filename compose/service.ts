@@ -1,3 +1,5 @@
+import { withPortLabels } from "../lib/docker-api/port-labels.ts";
+import { isSwarmError } from "../lib/errors.ts";
 import type { ServiceSpec } from "../lib/docker-api/service-types.ts";
 import { containerSpec } from "./container.ts";
 import { modeOf, placementOf, resourcesOf, restartPolicy, updateConfig } from "./deploy.ts";
@@ -114,7 +116,13 @@ export function serviceSpec(key: string, service: Section, context: ServiceConte
   };
   deploy.finish();
   service.finish();
-  return spec;
+  try {
+    return withPortLabels(spec);
+  } catch (error) {
+    if (!isSwarmError(error)) throw error;
+    service.error("ports", error.message);
+    return spec;
+  }
 }
 
 function emptySection(parent: Section, key: string, { problems }: ServiceContext): Section {

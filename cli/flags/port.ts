@@ -1,10 +1,15 @@
+import { refusalOfHostAddress } from "../../lib/host-address.ts";
 import { PORT_MAX } from "../../lib/host-port.ts";
 import type { Port } from "../../lib/docker-api/types.ts";
 import { needValue, parseFields } from "./fields.ts";
 
 const PROTOCOLS = ["tcp", "udp", "sctp"];
 
-/** Parses `--publish`: `8080:80/tcp`, port ranges, or `published=8080,target=80,mode=host`. */
+/** `[ADDRESS:][PUBLISHED:]TARGET[/PROTOCOL]`; an IPv6 address is in brackets. */
+const SHORT =
+  /^(?:(?:(?:\[(?<ipv6>[^\]]+)\]:|(?<address>[^:[\]]+):)?(?<published>\d+(?:-\d+)?)?):)?(?<target>\d+(?:-\d+)?)(?:\/(?<protocol>\w+))?$/;
+
+/** Parses `--publish`: `8080:80/tcp`, `127.0.0.1:8080:80`, port ranges, or `published=8080,target=80,mode=host`. */
 export function parsePublish(text: string): readonly Port[] {
   return text.includes("=") ? [parseLongForm(text)] : parseShortForm(text);
 }
@@ -26,8 +31,11 @@ function parseLongForm(text: string): Port {
       case "published":
         port = { ...port, PublishedPort: portNumber(value) };
         break;
+      case "host_ip":
+        port = { ...port, HostAddresses: [...(port.HostAddresses ?? []), hostAddress(value)] };
+        break;
       default:
-        throw new Error(`unknown field '${key}': use target, published, protocol, mode`);
+        throw new Error(`unknown field '${key}': use target, published, protocol, mode, host_ip`);
     }
   }
   if (!port.TargetPort) throw new Error("missing mandatory field 'target'");
@@ -35,24 +43,36 @@ function parseLongForm(text: string): Port {
 }
 
 function parseShortForm(text: string): readonly Port[] {
-  const match = /^(?:(\d+(?:-\d+)?)?:)?(\d+(?:-\d+)?)(?:\/(\w+))?$/.exec(text);
-  if (!match?.[2])
+  const {
+    ipv6,
+    address = ipv6,
+    published,
+    target,
+    protocol = "tcp",
+  } = SHORT.exec(text)?.groups ?? {};
+  if (!target)
     throw new Error(
-      "use PUBLISHED:TARGET[/PROTOCOL] or published=…,target=…; " +
-        "an address of the host is not supported",
+      "use [ADDRESS:]PUBLISHED:TARGET[/PROTOCOL], with an IPv6 address in brackets, or published=…,target=…",
     );
-  const [first, last] = range(match[2]);
+  const [first, last] = range(target);
   const count = last - first + 1;
-  const [from, to] = match[1] === undefined ? [undefined, undefined] : range(match[1]);
+  const [from, to] = published === undefined ? [undefined, undefined] : range(published);
   if (from !== undefined && to - from + 1 !== count)
     throw new Error("the published and the target range differ in length");
-  const Protocol = oneOf((match[3] ?? "tcp").toLowerCase(), PROTOCOLS, "protocol");
+  const Protocol = oneOf(protocol.toLowerCase(), PROTOCOLS, "protocol");
   return Array.from({ length: count }, (_, n) => ({
     Protocol,
     TargetPort: first + n,
     ...(from === undefined ? {} : { PublishedPort: from + n }),
     PublishMode: "ingress",
+    ...(address === undefined ? {} : { HostAddresses: [hostAddress(address)] }),
   }));
+}
+
+function hostAddress(text: string): string {
+  const refusal = refusalOfHostAddress(text);
+  if (refusal !== "") throw new Error(refusal);
+  return text;
 }
 
 function range(text: string): readonly [number, number] {

@@ -22,6 +22,7 @@ export function formatPorts(ports: readonly Port[] = []): string {
 function isNext(last: Port | undefined, port: Port): boolean {
   return (
     last?.Protocol === port.Protocol &&
+    String(last?.HostAddresses) === String(port.HostAddresses) &&
     (last?.PublishedPort ?? 0) + 1 === port.PublishedPort &&
     (last?.TargetPort ?? 0) + 1 === port.TargetPort
   );
@@ -32,5 +33,8 @@ function formatRun(run: readonly Port[]): string {
   const range = (from = 0, to = 0): string => (from === to ? `${from}` : `${from}-${to}`);
   const published = range(first?.PublishedPort, last?.PublishedPort);
   const target = range(first?.TargetPort, last?.TargetPort);
-  return `*:${published}->${target}/${first?.Protocol ?? "tcp"}`;
+  return (first?.HostAddresses ?? ["*"])
+    .map((address) => (address.includes(":") ? `[${address}]` : address))
+    .map((address) => `${address}:${published}->${target}/${first?.Protocol ?? "tcp"}`)
+    .join(", ");
 }

@@ -105,8 +105,9 @@ function containerLines(container: ContainerSpec): readonly Line[] {
 }
 
 function portLine({ PublishedPort = 0, TargetPort = 0, ...port }: Port): string {
-  const { Protocol = "tcp", PublishMode = "ingress" } = port;
-  return `${PublishedPort} -> ${TargetPort}/${Protocol} (${PublishMode})`;
+  const { Protocol = "tcp", PublishMode = "ingress", HostAddresses } = port;
+  const where = HostAddresses ? ` on ${HostAddresses.join(", ")}` : "";
+  return `${PublishedPort} -> ${TargetPort}/${Protocol} (${PublishMode})${where}`;
 }
 
 function mountLine(mount: Mount): string {

@@ -1,3 +1,4 @@
+import { withPortLabels } from "../../lib/docker-api/port-labels.ts";
 import { SwarmError } from "../../lib/errors.ts";
 import type {
   ConfigReference,
@@ -61,7 +62,7 @@ export function buildServiceSpec(
     Mode: mode,
     EndpointSpec: present({ Mode: "vip", Ports: flags.publish?.flat() }),
   };
-  return checkJob(applyShared(base, flags));
+  return checkJob(applyShared(withPortLabels(base), flags));
 }
 
 function container(

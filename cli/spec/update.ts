@@ -1,3 +1,8 @@
+import {
+  joinAddresses,
+  withPortAddresses,
+  withPortLabels,
+} from "../../lib/docker-api/port-labels.ts";
 import { SwarmError } from "../../lib/errors.ts";
 import type {
   EndpointSpec,
@@ -39,13 +44,12 @@ export function updateServiceSpec(
   flags: UpdateFlags,
   lookups: UpdateLookups,
 ): ServiceSpec {
-  const shared = applyShared(spec, flags);
+  const shared = applyShared(updatePorts(spec, flags), flags);
   return {
     ...shared,
     Labels: editMap(shared.Labels, flags.labelAdd, flags.labelRm),
     TaskTemplate: updateTask(shared.TaskTemplate, flags, lookups),
     ...(shared.Mode ? { Mode: updateMode(shared.Mode, flags) } : {}),
-    EndpointSpec: updateEndpoint(shared.EndpointSpec, flags),
   };
 }
 
@@ -123,9 +127,18 @@ function updateMode(mode: ServiceMode, flags: UpdateFlags): ServiceMode {
   return { Replicated: { Replicas: flags.replicas } };
 }
 
+/** The labels with the addresses of ports come and go with them. */
+function updatePorts(spec: ServiceSpec, flags: UpdateFlags): ServiceSpec {
+  const editable = withPortAddresses(spec);
+  return withPortLabels({
+    ...editable,
+    EndpointSpec: updateEndpoint(editable.EndpointSpec, flags),
+  });
+}
+
 function updateEndpoint(endpoint: EndpointSpec | undefined, flags: UpdateFlags): EndpointSpec {
   const removed = flags.publishRm?.flat() ?? [];
-  const added = flags.publishAdd?.flat() ?? [];
+  const added = joinAddresses(flags.publishAdd?.flat() ?? []);
   return present({
     ...endpoint,
     Ports: editByKey(endpoint?.Ports, portKey, added, (port) =>

@@ -140,7 +140,7 @@ describe("swarm service create", () => {
     ["--memory-swap -2 nginx", 125, /"--memory-swap" flag: invalid size "-2"/],
     ["--memory-swappiness x nginx", 125, /"--memory-swappiness" flag: use a whole number/],
     ["--limit-cpu x nginx", 125, /"--limit-cpu" flag: invalid number of CPUs/],
-    ["-p foo nginx", 125, /"--publish" flag: use PUBLISHED:TARGET/],
+    ["-p foo nginx", 125, /"--publish" flag: use \[ADDRESS:\]PUBLISHED:TARGET/],
     ["-p target=x nginx", 125, /"--publish" flag: invalid port: x/],
     ["--mount foo nginx", 125, /"--mount" flag: invalid field 'foo'/],
     ["--mount type=bind,source=/a nginx", 125, /target is required/],

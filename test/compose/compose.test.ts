@@ -261,18 +261,37 @@ configs:
 
   it("names what a swarm ignores, and what to write instead", () => {
     assert.deepEqual(
-      warnings(
-        service(
-          "container_name: x\nprivileged: true\nports: ['127.0.0.1:80:80']\nvolumes: ['/a:/b:ro,z']",
-        ),
-      ),
+      warnings(service("container_name: x\nprivileged: true\nvolumes: ['/a:/b:ro,z']")),
       [
         "4:5 services.web.container_name: has no effect in a swarm: tasks have names of their own",
         "5:5 services.web.privileged: has no effect in a swarm: use the label skep.privileged under deploy.labels",
-        '7:15 the option "z" of a volume has no effect in a swarm',
-        "6:13 127.0.0.1:80:80: a swarm listens on every address of its nodes, not on 127.0.0.1 alone",
+        '6:15 the option "z" of a volume has no effect in a swarm',
       ],
     );
+  });
+
+  it("publishes ports on the addresses that it names", () => {
+    const ports = [
+      "'127.0.0.1:8080:80'",
+      "'[::1]:8080:80'",
+      "'0.0.0.0:8443:443'",
+      "'[::]:8443:443'",
+      "{ target: 53, protocol: udp, mode: host, host_ip: eth1 }",
+    ];
+    const [spec] = loadText(service(`ports: [${ports.join(", ")}]`)).services;
+    const labels = Object.entries(spec?.Labels ?? {}).filter(([key]) => key.startsWith("skep."));
+    assert.deepEqual(labels, [
+      ["skep.publish.target.53/udp", "eth1"],
+      ["skep.publish.8080/tcp", "127.0.0.1,::1"],
+    ]);
+    assert.deepEqual(spec?.EndpointSpec?.Ports, [
+      { Protocol: "udp", TargetPort: 53, PublishMode: "host" },
+      { Protocol: "tcp", TargetPort: 80, PublishedPort: 8080, PublishMode: "ingress" },
+      { Protocol: "tcp", TargetPort: 443, PublishedPort: 8443, PublishMode: "ingress" },
+    ]);
+    assert.match(refusal(service("ports: ['localhost:80:80']")), /write 127\.0\.0\.1/);
+    assert.match(refusal(service("ports: [{ target: 1, host_ip: 10.1.2 }]")), /on "10\.1\.2"/);
+    assert.match(refusal(service("ports: ['lo:80:80', '80:81']")), /80\/tcp is published twice/);
   });
 
   it("needs a name that can stand before those of its services", () => {
