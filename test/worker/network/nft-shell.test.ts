@@ -7,14 +7,28 @@ import { Tools } from "../../../worker/network/kernel/tools.ts";
 import { eventually } from "../../fakes/eventually.ts";
 import { SimClock } from "../../fakes/sim-clock.ts";
 
-/** Answers like `nft -i`, and notes its process id and every command. */
+/**
+ * Answers like `nft`, and notes its process id and every command. The file `cli` says how it is built. Like readline,
+ * it then breaks the repeated line at the width of the terminal.
+ */
 const PROGRAM = `#!/bin/sh
 cd "$(dirname "$0")" || exit
+read -r cli <cli
+if [ "$1" = -f ]; then
+  ! tee -a files | grep refused >&2
+  exit
+fi
 echo $$ >>started
-while read -r line; do
+echo "$PLACE" >place
+case $cli in
+no) echo "$0: interactive CLI not supported in this build" >&2 && exit 1 ;;
+readline | prompt) prompt='nft> ' ;;
+esac
+while printf %s "$prompt" && read -r line; do
+  [ "$cli" != readline ] || echo "$line" | fold -w $((\${COLUMNS:-80} - 5))
   case $line in
   describe*) echo 'payload expression, datatype inet_service (internet network service), 16 bits' ;;
-  refused*) echo 'Error: No such file or directory' >&2 ;;
+  refused*) printf '%s\\n' 'Error: No such file or directory' "$line" >&2 ;;
   hang*) echo "$line" >>commands && kill -STOP $$ ;;
   die*) echo 'out of memory' && exit 1 ;;
   *) echo "$line" >>commands ;;
@@ -25,6 +39,7 @@ echo $$ >>ended
 
 describe("the long-running nft", () => {
   let directory: string;
+  let program: string;
   let shell: NftShell;
   const clock = new SimClock();
   const tools = new Tools(clock);
@@ -32,10 +47,12 @@ describe("the long-running nft", () => {
     const text = await readFile(join(directory, name), "utf8").catch(() => "");
     return text.split("\n").slice(0, -1);
   };
+  const buildWith = (cli: string): Promise<void> => writeFile(join(directory, "cli"), `${cli}\n`);
 
   beforeEach(async () => {
     directory = await mkdtemp(join(tmpdir(), "skep-nft-"));
-    const program = join(directory, "nft");
+    program = join(directory, "nft");
+    await buildWith("editline");
     await writeFile(program, PROGRAM, { mode: 0o700 });
     shell = new NftShell(tools, clock, program);
   });
@@ -46,12 +63,39 @@ describe("the long-running nft", () => {
   });
   after(() => tools.close());
 
-  it("gets each transaction as one line, and goes on after an error", async () => {
+  for (const [cli, prints] of [
+    ["editline", "only answers"],
+    ["readline", "prompts and lines"],
+    ["prompt", "prompts"],
+  ] as const)
+    it(`gets each transaction as one line, and goes on after an error, if it prints ${prints}`, async () => {
+      await buildWith(cli);
+      const long = `add ${"x".repeat(16_380)}`;
+      await shell.run(["add one", "add two"]);
+      await assert.rejects(shell.run(["refused"]), {
+        message: "nft refused: Error: No such file or directory\nrefused",
+      });
+      await shell.run([long]);
+      assert.deepEqual(await linesOf("commands"), ["add one; add two", long]);
+      assert.equal((await linesOf("started")).length, 1);
+    });
+
+  it("is tried only once if nft has no interactive mode, and every transaction is a file", async () => {
+    await buildWith("no");
     await shell.run(["add one", "add two"]);
-    await assert.rejects(shell.run(["refused"]), /nft refused: Error: No such file or directory/);
-    await shell.run(["add three"]);
-    assert.deepEqual(await linesOf("commands"), ["add one; add two", "add three"]);
+    await assert.rejects(shell.run(["refused"]), { code: "unavailable", message: /refused$/ });
+    assert.deepEqual(await linesOf("files"), ["add one", "add two", "refused"]);
     assert.equal((await linesOf("started")).length, 1);
+  });
+
+  it("runs where the tools run, and says why it cannot get there", async () => {
+    shell = new NftShell(new Tools(clock, ["env", "PLACE=fabric"]), clock, program);
+    await shell.run(["add one"]);
+    assert.deepEqual(await linesOf("place"), ["fabric"]);
+    const closed = new Tools(clock, ["sh", "-c", "echo no namespace >&2"]);
+    await assert.rejects(new NftShell(closed, clock, program).run(["add two"]), {
+      message: "nft ended: no namespace",
+    });
   });
 
   it("is replaced when it has ended", async () => {

@@ -13,10 +13,26 @@ const ANSWER_MS = 10_000;
 /** A harmless command; its output shows that the commands before it are done. */
 const MARKER = "describe tcp dport";
 const MARKER_ANSWER = /^payload expression, datatype inet_service.*\n/m;
+/** An `nft` that is built with readline prints it, and repeats each line after it. */
+const PROMPTS = /^(?:nft> )+/gm;
+/** What an `nft` says that is built without an interactive mode. */
+const NOT_INTERACTIVE = "interactive CLI not supported";
+
+/**
+ * Without a home directory nft writes no history file. The other variables make readline repeat a line as it is, without
+ * line breaks or control characters.
+ */
+const ENV: NodeJS.ProcessEnv = {
+  ...TOOL_ENV,
+  HOME: "/dev/null",
+  INPUTRC: "/dev/null",
+  TERM: "dumb",
+  COLUMNS: `${LINE_MAX + 100}`,
+};
 
 /**
  * Changes the nft table, one transaction at a time. Small transactions go to a long-running interactive `nft`,
- * because a new process first reads all tables of the host.
+ * because a new process first reads all tables. It runs in the namespaces of the tools.
  */
 export class NftShell {
   readonly #tools: Tools;
@@ -27,8 +43,8 @@ export class NftShell {
   #output = "";
   #onOutput: () => void = () => {};
   #isIdle = true;
+  #canInteract = true;
 
-  /** @param program the interactive `nft` */
   constructor(tools: Tools, clock: Clock, program: string = "nft") {
     this.#tools = tools;
     this.#clock = clock;
@@ -42,12 +58,10 @@ export class NftShell {
   async run(commands: readonly string[]): Promise<void> {
     if (commands.length === 0) return;
     const line = commands.join("; ");
-    if (line.length > LINE_MAX) {
-      await this.#tools.run("nft", ["-f", "-"], `${commands.join("\n")}\n`);
-      return;
-    }
-    const answer = await this.#ask(line);
-    if (answer.trim() !== "") throw new SwarmError("unavailable", `nft refused: ${answer.trim()}`);
+    const answer = this.#canInteract && line.length <= LINE_MAX ? await this.#ask(line) : null;
+    if (answer === null)
+      await this.#tools.run(this.#program, ["-f", "-"], `${commands.join("\n")}\n`);
+    else if (answer !== "") throw new SwarmError("unavailable", `nft refused: ${answer}`);
   }
 
   /** Ends the `nft` process if it was not used since the last call. */
@@ -61,7 +75,8 @@ export class NftShell {
     this.#child = undefined;
   }
 
-  async #ask(line: string): Promise<string> {
+  /** Returns what `nft` says about the line; null if it has no interactive mode, and so has done nothing. */
+  async #ask(line: string): Promise<string | null> {
     if (this.#lines >= LINES_MAX) this.close();
     const child = this.#child ?? this.#start();
     this.#isIdle = false;
@@ -80,9 +95,12 @@ export class NftShell {
           fail(`nft did not answer within ${ANSWER_MS / 1000} s`),
         );
         this.#onOutput = () => {
-          const end = MARKER_ANSWER.exec(this.#output);
-          if (end) resolve(this.#output.slice(0, end.index));
-          else if (this.#child !== child) fail(`nft ended: ${this.#output.trim()}`);
+          const answer = answerIn(this.#output, line);
+          if (answer !== undefined) return resolve(answer);
+          if (this.#child === child) return;
+          this.#canInteract = !this.#output.includes(NOT_INTERACTIVE);
+          if (this.#canInteract) fail(`nft ended: ${withoutEcho(this.#output, line)}`);
+          else resolve(null);
         };
         this.#onOutput();
       });
@@ -93,10 +111,9 @@ export class NftShell {
   }
 
   #start(): ChildProcessWithoutNullStreams {
-    // Both streams are merged, so that errors precede the marker's output. Without a home directory nft writes no
-    // history file.
-    const env = { ...TOOL_ENV, HOME: "/dev/null" };
-    const child = spawn("/bin/sh", ["-c", 'exec "$0" -i 2>&1', this.#program], { env });
+    const command = [...this.#tools.enter, this.#program, "-i"];
+    // Both streams are merged, so that errors precede the marker's output.
+    const child = spawn("/bin/sh", ["-c", 'exec "$@" 2>&1', "sh", ...command], { env: ENV });
     this.#child = child;
     this.#lines = 0;
     child.stdout.setEncoding("utf8").on("data", (text: string) => {
@@ -109,11 +126,30 @@ export class NftShell {
       this.#child = undefined;
       this.#onOutput();
     };
-    child.on("exit", ended).on("error", ({ message }) => {
+    // Unlike "exit" and a failed write, "close" follows the last output.
+    child.on("close", ended).on("error", ({ message }) => {
       if (this.#child === child) this.#output += message;
       ended();
     });
-    child.stdin.on("error", ended);
+    child.stdin.on("error", () => {});
     return child;
   }
+}
+
+/** What `nft` has said about `line`; undefined until it has answered the marker. */
+function answerIn(output: string, line: string): string | undefined {
+  const text = output.replace(PROMPTS, "");
+  const end = MARKER_ANSWER.exec(text);
+  return end ? withoutEcho(text.slice(0, end.index), line) : undefined;
+}
+
+function withoutEcho(output: string, line: string): string {
+  const lines = output.replace(PROMPTS, "").split("\n");
+  // An error message quotes the line too, but not at its beginning.
+  const isEcho = (text: string, at: number): boolean =>
+    text === MARKER || (at === 0 && text === line);
+  return lines
+    .filter((text, at) => !isEcho(text, at))
+    .join("\n")
+    .trim();
 }
