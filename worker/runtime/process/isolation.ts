@@ -4,6 +4,7 @@ import { placeClusterMounts } from "../mounts.ts";
 import type { TaskFiles, TaskInterface } from "../runtime.ts";
 import { renderTaskFiles, type TaskFileDir, type PlacedFile } from "../task-files.ts";
 import type { TemplateScope } from "../../../model/template.ts";
+import type { Cover } from "./covers.ts";
 import { memoryUlimit } from "./limits.ts";
 import { planProcess, processSpec, type ProcessPlan } from "./process-plan.ts";
 import { identityOf, refuseOtherUser, refuseWithoutSandbox } from "./process-plan.ts";
@@ -51,6 +52,10 @@ export interface Isolation {
    * root
    */
   enterNetwork?(taskId: string, pid: number): readonly string[] | undefined;
+  /** The task's files that hide those of the node. */
+  covers(taskId: string): readonly Cover[];
+  /** Options of `nsenter` that give the right to mount in the task's mount namespace. */
+  enterMounter(taskId: string): readonly string[];
   /** Disconnects an ended task from its networks: its addresses may be assigned again at any time. */
   leave(taskId: string): Promise<void>;
   /** Ids of the tasks for which anything was created. */
@@ -120,6 +125,14 @@ export class SandboxIsolation implements Isolation {
 
   network(taskId: string): string {
     return this.#setup.network(taskId);
+  }
+
+  covers(taskId: string): readonly Cover[] {
+    return this.#setup.covers(taskId);
+  }
+
+  enterMounter(): readonly string[] {
+    return [];
   }
 
   leave(taskId: string): Promise<void> {
@@ -257,6 +270,14 @@ export class PlainIsolation implements Isolation {
 
   network(taskId: string): string {
     return this.#networks.path(taskId);
+  }
+
+  covers(taskId: string): readonly Cover[] {
+    return this.#networks.covers(taskId);
+  }
+
+  enterMounter(taskId: string): readonly string[] {
+    return this.#networks.enterMounter(taskId);
   }
 
   leave(taskId: string): Promise<void> {

@@ -20,6 +20,7 @@ import type {
 } from "../runtime.ts";
 import type { ExecRequest, TaskAccess } from "../task-access.ts";
 import type { TemplateScope } from "../../../model/template.ts";
+import type { CoverWatch } from "./cover-watch.ts";
 import { toHealthCheck, watchHealth, type Health, type Verdict } from "./health.ts";
 import type { Isolation, IsolationRequest } from "./isolation.ts";
 import { taskFor } from "./process-exec.ts";
@@ -54,6 +55,7 @@ export interface ProcessModules {
   readonly worker: string;
   readonly dialer: NetworkDialer;
   readonly ports: TaskPorts;
+  readonly covers: CoverWatch;
 }
 
 /** A task and what the agent provides for it. */
@@ -95,11 +97,12 @@ export class ProcessController implements TaskController {
   }
 
   async start(signal: AbortSignal): Promise<void> {
-    const { table, starts, ports } = this.#modules;
+    const { table, starts, ports, covers } = this.#modules;
     const { id } = this.#task;
     const network = table.has(id) ? NO_NETWORK : await this.#join(signal);
     try {
       if (!table.has(id)) await starts.run(() => this.#launch(network), signal);
+      covers.add(id);
       await this.#healthyStart(signal);
       await this.#networking?.untilListening?.(
         (targets) => Promise.resolve(ports.listensOn(id, table.pid(id), targets)),
@@ -112,7 +115,8 @@ export class ProcessController implements TaskController {
   }
 
   async wait(signal: AbortSignal, beforeStop?: BeforeStop): Promise<TaskExit> {
-    const { table, ports } = this.#modules;
+    const { table, ports, covers } = this.#modules;
+    covers.add(this.#task.id);
     ports.maintain(this.#task.id, () => table.pid(this.#task.id));
     const verdict = await this.#health("healthy", ["unhealthy"], signal);
     const sick = verdict?.status === "unhealthy" ? unhealthy(verdict) : "";
@@ -187,6 +191,7 @@ export class ProcessController implements TaskController {
 
   /** The managers assign the address to another task as soon as they know that this one has ended. */
   #leave(): Promise<void> {
+    this.#modules.covers.remove(this.#task.id);
     this.#modules.ports.release(this.#task.id);
     return this.#modules.isolation.leave(this.#task.id);
   }

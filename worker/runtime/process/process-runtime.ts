@@ -20,6 +20,7 @@ import type {
 import { TaskFileDir, taskFileDirOf } from "../task-files.ts";
 import { taskScope, type NodeScope } from "../../../model/task-scope.ts";
 import { openCgroups } from "./cgroups.ts";
+import { CoverWatch } from "./cover-watch.ts";
 import { PlainIsolation, SandboxIsolation, type Isolation } from "./isolation.ts";
 import { LaunchProcess } from "./launch-process.ts";
 import { directLauncher, type Launcher } from "./launch.ts";
@@ -107,6 +108,7 @@ class ProcessRuntime implements Runtime {
     this.#modules.logs.close();
     this.#modules.dialer.close();
     this.#modules.ports.close();
+    this.#modules.covers.close();
     await this.#launcher.close();
   }
 }
@@ -166,6 +168,7 @@ export async function openProcessRuntime(
     worker: dir,
     dialer,
     ports: new TaskPorts(join(dir, PORTS_DIR), { clock, log, reach }),
+    covers: new CoverWatch({ clock, log, table, isolation }),
   };
   return new ProcessRuntime(options.node, launcher, modules);
 }

@@ -143,6 +143,12 @@ export class ProcessTable {
     return entry?.end === null ? entry.record.pid : null;
   }
 
+  /** Whether {@link pid} is the task's process at this moment, and not one that has reused its number. */
+  isAlive(taskId: string): boolean {
+    const entry = this.#entries.get(taskId);
+    return entry?.end === null && isAlive(entry.record.pid, entry.record.startTime);
+  }
+
   /** How an ended task ended; null if it runs or was never started. */
   end(taskId: string): ProcessEnd | null {
     return this.#entries.get(taskId)?.end ?? null;

@@ -1,15 +1,10 @@
 import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Task } from "../../../proto/generated.ts";
-import {
-  HOSTS,
-  NAME_SERVICE_SOCKETS,
-  overlayFiles,
-  readNodeFile,
-  RESOLV_CONF,
-} from "../network-files.ts";
+import { overlayFiles, readNodeFile } from "../network-files.ts";
 import { textOf } from "../proc.ts";
 import type { TaskInterface } from "../runtime.ts";
+import { coversIn, writeCovers, type Cover } from "./covers.ts";
 import { leaveOverlays, linkCommands } from "./network-namespaces.ts";
 import { enterKeeper } from "../../network/rootless/user-namespace.ts";
 import { processSpec } from "./process-plan.ts";
@@ -26,14 +21,14 @@ const MAKE_NAMESPACES = 'exec 6</proc/self/ns/net; exec /usr/bin/unshare --net -
  * that has the bridges. The arguments before the program are the `ip` commands to run inside and outside. Errors are
  * written to descriptor 3, like those of a sandbox. The kernel removes everything with the last process.
  */
-function networkScript(mounts: readonly (readonly [source: string, target: string])[]): string {
+function networkScript(mounts: readonly Cover[]): string {
   const { uid, gid } = { uid: process.getuid?.() ?? 0, gid: process.getgid?.() ?? 0 };
   const steps = [
     // In the commands, descriptor 3 is the namespace with the bridges.
     'printf %s "$1" | ip -batch - 3<&6',
     'printf %s "$2" | nsenter --net=/proc/self/fd/6 ip -batch -',
     "echo 0 >/proc/sys/net/ipv4/ip_unprivileged_port_start",
-    ...mounts.map(([source, target]) => `mount --bind ${quoted(source)} ${quoted(target)}`),
+    ...mounts.map(({ source, target }) => `mount --bind ${quoted(source)} ${quoted(target)}`),
   ];
   const inside = [
     "exec 7>&2 2>&3",
@@ -78,16 +73,9 @@ export class RootlessNetworks {
     mkdirSync(dir, { recursive: true, mode: 0o700 });
     writeFileSync(join(dir, "keeper"), `${namespace}`, { mode: 0o600 });
     const files = overlayFiles(processSpec(task), hostname, first, readNodeFile);
-    const mounts = [HOSTS, RESOLV_CONF].map((target, i) => {
-      const source = join(dir, `${i}`);
-      writeFileSync(source, files[target as keyof typeof files] ?? "", { mode: 0o644 });
-      return [source, target] as const;
-    });
-    const hidden = NAME_SERVICE_SOCKETS.filter((path) => existsSync(path)).map(
-      (path) => ["/dev/null", path] as const,
-    );
+    const mounts = writeCovers(dir, files, true);
     const { inside, outside } = linkCommands(dir, interfaces);
-    const script = networkScript([...mounts, ...hidden]);
+    const script = networkScript(mounts);
     const making = ["/bin/sh", "-c", MAKE_NAMESPACES, "skep-make"];
     const joining = ["/bin/sh", "-c", script, "skep-network", inside, outside];
     return { ...line, argv: [...enterKeeper(namespace), ...making, ...joining, ...line.argv] };
@@ -104,6 +92,15 @@ export class RootlessNetworks {
       ...enter(user, `--net=/proc/${pid}/ns/net`, `--mount=/proc/${pid}/ns/mnt`),
       ...enter(`--user=/proc/${pid}/ns/user`),
     ];
+  }
+
+  covers(taskId: string): readonly Cover[] {
+    return coversIn(join(this.#dir, taskId));
+  }
+
+  /** The task's mount namespace belongs to the user namespace of the node's overlays. */
+  enterMounter(taskId: string): readonly string[] {
+    return [`--user=/proc/${this.#keeperOf(taskId)}/ns/user`, "--preserve-credentials"];
   }
 
   /** A file that exists while the task has a network namespace of its own; empty if it uses the node's. */

@@ -3,6 +3,7 @@ import { readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node
 import { basename, dirname, join } from "node:path";
 import { SwarmError } from "../../../lib/errors.ts";
 import type { DeviceNode } from "../devices.ts";
+import { coversIn, writeCovers, type Cover } from "./covers.ts";
 import { fstabLine, pathInRoot, type MountEntry } from "./mount-plan.ts";
 import { HOSTS, RESOLV_CONF, type NetworkFiles } from "../network-files.ts";
 import { TOOLBOX_DIR } from "./toolbox.ts";
@@ -122,22 +123,20 @@ export class TaskRoots {
 
   /** Writes the lines to a file for mount(8) and returns its path. */
   writeTab(taskId: string, name: string, lines: readonly string[]): string {
-    return this.#write(taskId, `${name}.tab`, `${lines.join("\n")}\n`, 0o600);
-  }
-
-  /** Mounts that replace the node's network files in a task without its own root. */
-  networkMounts(taskId: string, files: NetworkFiles): readonly MountEntry[] {
-    return Object.entries(files).map(([target, content]) => {
-      const source = this.#write(taskId, basename(target), content, 0o644);
-      return { source, target, type: "none", options: ["bind"], isFile: true };
-    });
-  }
-
-  #write(taskId: string, name: string, content: string, mode: number): string {
-    const path = join(this.#dir, taskId, name);
+    const path = join(this.#dir, taskId, `${name}.tab`);
     mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
-    writeFileSync(path, content, { mode });
+    writeFileSync(path, `${lines.join("\n")}\n`, { mode: 0o600 });
     return path;
+  }
+
+  /** Mounts that replace the node's network files in a task without its own root; see {@link writeCovers}. */
+  networkMounts(taskId: string, files: NetworkFiles, onOverlays: boolean): readonly MountEntry[] {
+    const covers = writeCovers(join(this.#dir, taskId), files, onOverlays);
+    return covers.map((cover) => ({ ...cover, type: "none", options: ["bind"], isFile: true }));
+  }
+
+  covers(taskId: string): readonly Cover[] {
+    return coversIn(join(this.#dir, taskId));
   }
 }
 

@@ -4,16 +4,12 @@ import { SwarmError } from "../../../lib/errors.ts";
 import type { Task } from "../../../proto/generated.ts";
 import type { DeviceNode } from "../devices.ts";
 import { HOST_ACCOUNTS, type AccountFiles } from "../identity.ts";
-import {
-  NAME_SERVICE_SOCKETS,
-  networkFiles,
-  overlayFiles,
-  readNodeFile,
-} from "../network-files.ts";
+import { networkFiles, overlayFiles, readNodeFile } from "../network-files.ts";
 import type { TaskInterface } from "../runtime.ts";
 import type { TaskFileDir, PlacedFile } from "../task-files.ts";
 import type { TemplateScope } from "../../../model/template.ts";
 import { isLimited, toLimits, type Cgroups } from "./cgroups.ts";
+import type { Cover } from "./covers.ts";
 import { fstabLine, planMounts, pathInRoot, type MountEntry } from "./mount-plan.ts";
 import type { NetworkNamespaces } from "./network-namespaces.ts";
 import { planProcess, privilegesOf, processSpec, type ProcessPlan } from "./process-plan.ts";
@@ -96,8 +92,8 @@ export class TaskSetup {
     const own = first
       ? overlayFiles(spec, plan.hostname, first, readNodeFile)
       : networkFiles(spec, readNodeFile);
-    if (image === "") mounts.push(...this.#modules.roots.networkMounts(task.id, own));
-    if (image === "" && first) mounts.push(...withoutNameService());
+    if (image === "")
+      mounts.push(...this.#modules.roots.networkMounts(task.id, own, first !== undefined));
     const root = image === "" ? null : await this.#root(of, { image, mounts, networkFiles: own });
     const sandboxPlan: SandboxPlan = {
       hostname: plan.hostname,
@@ -145,6 +141,10 @@ export class TaskSetup {
   /** File of the task's network namespace; empty if it uses the node's. */
   network(taskId: string): string {
     return this.#modules.networks.path(taskId);
+  }
+
+  covers(taskId: string): readonly Cover[] {
+    return this.#modules.roots.covers(taskId);
   }
 
   /** Disconnects an ended task from its networks. */
@@ -237,17 +237,6 @@ export class TaskSetup {
     const request = { ...files, readOnly, cwd: plan.cwd, devices: plan.devices, toolbox };
     return this.#modules.roots.make(task.id, request);
   }
-}
-
-/** Hides the sockets of the node's name services from a task that uses the node's own files. */
-function withoutNameService(): readonly MountEntry[] {
-  return NAME_SERVICE_SOCKETS.filter((path) => existsSync(path)).map((target) => ({
-    source: "/dev/null",
-    target,
-    type: "none",
-    options: ["bind"],
-    isFile: true,
-  }));
 }
 
 /** The fstab line for a mount over the node's own files. */

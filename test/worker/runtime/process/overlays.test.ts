@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
-import { execFile } from "node:child_process";
+import { execFile, spawn } from "node:child_process";
 import { createSocket } from "node:dgram";
-import { existsSync, mkdirSync, readdirSync, readFileSync } from "node:fs";
+import { existsSync, mkdirSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { mkdtemp, rm } from "node:fs/promises";
 import { connect, createServer } from "node:net";
 import { once } from "node:events";
@@ -134,6 +134,79 @@ describeInOwnNetwork("a process on an overlay", import.meta.url, sandboxRefusal,
       await output({ command }),
       NAME_SERVICE_SOCKETS.map(() => "stdout ECONNREFUSED"),
     );
+  });
+
+  describe("whose node replaces its own files", () => {
+    const command = [
+      "sh",
+      "-c",
+      "echo nameserver 10.7.7.7 >/etc/resolv.conf && echo written && exec sleep 100",
+    ];
+    const sockets = NAME_SERVICE_SOCKETS.join(" ");
+    let layers: string;
+    const sh = (script: string) => run("sh", ["-ec", script]);
+    const replace = (path: string): string => `echo new >${path}.new; mv ${path}.new ${path}`;
+
+    // The machine's /etc stays as it is.
+    beforeEach(async () => {
+      layers = await mkdtemp("/run/etc-");
+      await sh(`cd ${layers}; mkdir upper work; mount -t tmpfs tmpfs /run/nscd
+        mount -t overlay -o lowerdir=/etc,upperdir=upper,workdir=work overlay /etc
+        ${replace("/etc/resolv.conf")}; mount -t tmpfs tmpfs /run/systemd/resolve`);
+    });
+    afterEach(() => sh("umount --lazy /etc /run/nscd /run/systemd/resolve"));
+
+    /** Changes the node's files, and waits until the task has its own again. */
+    async function keepsFiles(controller: TaskController, change: string): Promise<void> {
+      await eventually(async () => (await linesOf(controller)).includes("stdout written"));
+      const root = `/proc/${(await controller.facts(signal))?.pid}/root`;
+      await sh(`${change}; ${replace("/etc/hosts")}; rm -f ${sockets}; touch ${sockets}`);
+      const seen = (path: string): string => readFileSync(root + path, "utf8");
+      await eventually(
+        () =>
+          seen("/etc/resolv.conf") === "nameserver 10.7.7.7\n" &&
+          seen("/etc/hosts").includes("localhost") &&
+          NAME_SERVICE_SOCKETS.every((path) => statSync(root + path).isCharacterDevice()),
+      );
+      assert.equal((await sh(`cat /etc/resolv.conf /etc/hosts`)).stdout, "new\nnew\n");
+      assert.ok(NAME_SERVICE_SOCKETS.every((path) => statSync(path).isFile()));
+    }
+
+    it("keeps those that it has written to, also behind a link and after a restart of swarmd", async () => {
+      const controller = await start({ command });
+      await keepsFiles(controller, replace("/etc/resolv.conf"));
+      const stub = "/run/systemd/resolve/stub-resolv.conf";
+      await keepsFiles(controller, `${replace(stub)}; ln -sf ..${stub} /etc/resolv.conf`);
+      await keepsFiles(controller, replace(stub));
+      await runtime.close();
+      await sh(replace(stub));
+      await open([`t${number}`]);
+      const again = runtime.controller(processTask(`t${number}`, { command }), noFiles, networking);
+      const waiting = again.wait(signal);
+      await keepsFiles(again, "true");
+      await again.shutdown(signal);
+      await waiting;
+    });
+
+    it("keeps them on a node without root", async () => {
+      const setUp = `ip link add ${BACK.bridge} type bridge && echo && exec cat`;
+      const keeper = spawn("unshare", ["--user", "--map-root-user", "--net", "sh", "-c", setUp]);
+      try {
+        await once(keeper.stdout, "data");
+        await runtime.close();
+        const options = { dir, node: NODE, sandbox: false };
+        runtime = await openProcessRuntime(options, { clock: systemClock, log: silentLog });
+        const network = { ...(await networking.join()), namespace: keeper.pid };
+        const task = processTask("rootless", { command });
+        const controller = runtime.controller(task, noFiles, { join: async () => network });
+        await controller.prepare(signal);
+        await controller.start(signal);
+        await keepsFiles(controller, replace("/etc/resolv.conf"));
+        await controller.remove(signal);
+      } finally {
+        keeper.stdin.end();
+      }
+    });
   });
 
   it("may listen on any port as any user, is checked and reached there, and leaves nothing", async () => {
