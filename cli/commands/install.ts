@@ -2,12 +2,15 @@ import { existsSync, readFileSync, realpathSync } from "node:fs";
 import path from "node:path";
 import { SwarmError } from "../../lib/errors.ts";
 import { packageRoot } from "../../lib/package-root.ts";
+import { readIfThere } from "../../lib/read-if-there.ts";
 import type { SwarmCommand } from "../command.ts";
 import type { Context } from "../context.ts";
 import { boolFlag, textFlag } from "../flags/option.ts";
 import { BUNDLE_BIN, DEB_BUNDLE, isBundle, LOCAL_BUNDLE } from "../install/bundle.ts";
 import {
   commandFiles,
+  GROUP_FILE,
+  groupIn,
   machineFiles,
   SYSTEMD_PATH,
   type Machine,
@@ -59,7 +62,7 @@ export function addInstall(command: SwarmCommand, context: Context): void {
       const bundle = needsCopy(source, options.root) ? source : undefined;
       const modules = modulesOf(context);
       await installOn(
-        filesFor(source, group, context),
+        filesFor(source, group ?? earlierGroup(options.root), context),
         { ...options, bundle, isUpgrade: upgrade || bundle !== undefined },
         modules,
       );
@@ -76,6 +79,11 @@ function checkGroup(group: string): void {
   const groups = readFileSync("/etc/group", "utf8").split("\n");
   if (groups.some((line) => line.startsWith(`${group}:`))) return;
   throw new SwarmError("not-found", `there is no group ${group}: groupadd --system ${group}`);
+}
+
+/** The group of an earlier installation, whose drop-in is updated like the other files. */
+function earlierGroup(root: string): string | undefined {
+  return groupIn(readIfThere(path.join(root, GROUP_FILE))?.toString() ?? "");
 }
 
 function filesFor(

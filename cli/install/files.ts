@@ -28,6 +28,9 @@ export const UNIT = "swarmd.service";
 
 export const UNIT_FILE = `/etc/systemd/system/${UNIT}`;
 
+/** The drop-in that gives the socket to a group. */
+export const GROUP_FILE = `${UNIT_FILE}.d/socket-group.conf`;
+
 /** Where systemd looks for programs by default (systemd.exec(5)). */
 export const SYSTEMD_PATH: readonly string[] = [
   "/usr/local/sbin",
@@ -52,7 +55,7 @@ export function machineFiles(machine: Machine): readonly MachineFile[] {
       ? []
       : [
           {
-            path: `${UNIT_FILE}.d/socket-group.conf`,
+            path: GROUP_FILE,
             content: socketFor(group),
             purpose: `lets the group ${group} use the socket`,
           },
@@ -93,7 +96,17 @@ function quoted(word: string): string {
   return /[\s"'\\]/.test(text) ? `"${text.replace(/["\\]/g, "\\$&")}"` : text;
 }
 
+/** The group that a {@link GROUP_FILE} of any version names. */
+export function groupIn(dropIn: string): string | undefined {
+  return /; chgrp ([\w-]+) /.exec(dropIn)?.[1];
+}
+
+/**
+ * The file may be the socket of a killed swarmd, which the new one replaces, so the command waits until the kernel lists a
+ * socket with this path. In a unit, `$$` is a dollar sign.
+ */
 function socketFor(group: string): string {
-  const change = `until [ -S ${SYSTEM_SOCKET} ]; do sleep 0.1; done; chgrp ${group} ${SYSTEM_SOCKET}`;
+  const isBound = `grep -q " ${SYSTEM_SOCKET}$$" /proc/net/unix`;
+  const change = `until ${isBound}; do kill -0 $$MAINPID || exit; sleep 0.1; done; chgrp ${group} ${SYSTEM_SOCKET}`;
   return `# Everyone in this group controls the machine, as with Docker's socket.\n[Service]\nExecStartPost=/bin/sh -c '${change}'\n`;
 }

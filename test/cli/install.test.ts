@@ -4,8 +4,9 @@ import { chmod, mkdir, mkdtemp, readdir, readFile, rm, stat, writeFile } from "n
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { promisify } from "node:util";
-import { machineFiles, type Machine } from "../../cli/install/files.ts";
+import { GROUP_FILE, machineFiles, type Machine } from "../../cli/install/files.ts";
 import { installOn, uninstallFrom, type MachineModules } from "../../cli/install/machine.ts";
+import { MadeFiles } from "../../cli/install/made.ts";
 import { skipWhere } from "../skip-where.ts";
 import { runSwarm } from "./harness.ts";
 
@@ -92,6 +93,18 @@ describe("swarm install", () => {
     assert.match(await readFile(drop, "utf8"), /chgrp two /);
     await swarm("uninstall");
     assert.deepEqual(await readdir(root), []);
+  });
+
+  it("updates the drop-in of an earlier version without being told its group again", async () => {
+    await swarm("install", "--group", "ops-1");
+    const drop = path.join(root, `${UNIT}.d/socket-group.conf`);
+    const current = await readFile(drop, "utf8");
+    const earlier = current.replace(/until .*; done;/, "until [ -S x ]; do sleep 0.1; done;");
+    await MadeFiles.read(root).write([
+      { path: GROUP_FILE, action: "write", reason: "", content: earlier },
+    ]);
+    assert.match(await swarm("install", "--upgrade"), /^write .*socket-group\.conf/m);
+    assert.equal(await readFile(drop, "utf8"), current);
   });
 
   it("starts the unit that it made, and never stops a swarmd that runs", async () => {

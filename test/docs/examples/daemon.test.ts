@@ -257,6 +257,11 @@ describe("the examples of swarmd", function () {
     for (let i = 0; i < 3; i++) await m.run(restart.next());
     await untilPrints(m, "runuser -u bob -- docker node ls", /machine1/);
     assert.match(await m.run("docker image ls"), /nginx/);
+    // A killed swarmd leaves its sockets behind.
+    await m.stopService("swarmd", "SIGKILL");
+    await m.startService("swarmd");
+    await untilPrints(m, "runuser -u bob -- docker node ls", /machine1/);
+    assert.equal(await m.run("stat -c %G /run/swarm/swarm.sock"), "swarm");
 
     await m.run(setUp.next());
     assert.equal(fs.existsSync(m.file(unit)), false);
