@@ -98,6 +98,7 @@ function filesFor(
     group,
     unit: contrib("systemd/swarmd.service"),
     sysctls: contrib("sysctl/10-skep.conf"),
+    modules: contrib("modules-load/skep.conf"),
   });
   return isArchive(source) ? [...files, ...commandFiles()] : files;
 }

@@ -22,6 +22,7 @@ export interface Machine {
   /** The files in `contrib/`. */
   readonly unit: string;
   readonly sysctls: string;
+  readonly modules: string;
 }
 
 export const UNIT = "swarmd.service";
@@ -48,7 +49,7 @@ const COMPLETIONS: Readonly<Record<string, string>> = {
 
 /** The files that set up `machine`. */
 export function machineFiles(machine: Machine): readonly MachineFile[] {
-  const { group, sysctls } = machine;
+  const { group, sysctls, modules } = machine;
   return [
     { path: UNIT_FILE, content: unitFor(machine), purpose: "starts swarmd" },
     ...(group === undefined
@@ -61,6 +62,11 @@ export function machineFiles(machine: Machine): readonly MachineFile[] {
           },
         ]),
     { path: "/etc/sysctl.d/10-skep.conf", content: sysctls, purpose: "raises kernel limits" },
+    {
+      path: "/etc/modules-load.d/skep.conf",
+      content: modules,
+      purpose: "loads conntrack before its limits are set",
+    },
     ...Object.entries(COMPLETIONS).map(([shell, file]) => ({
       path: file,
       content: COMPLETION_SCRIPTS[shell] ?? "",

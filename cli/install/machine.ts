@@ -28,7 +28,12 @@ const APPLY_SYSCTLS = [
   "/lib/systemd/systemd-sysctl",
   "--prefix=/fs/inotify/max_user_instances",
   "--prefix=/net/ipv4/neigh/default",
+  "--prefix=/net/netfilter/nf_conntrack_buckets",
+  "--prefix=/net/netfilter/nf_conntrack_max",
 ];
+
+/** Its limits exist only once it is loaded. A machine that is a container can neither load it nor set them. */
+const LOAD_CONNTRACK = ["sh", "-c", "modprobe nf_conntrack 2>/dev/null || true"];
 
 const WORDS = { write: "write", keep: "keep", remove: "remove", none: "as is" } as const;
 
@@ -66,7 +71,7 @@ export async function installOn(
   const written = steps.filter(({ action }) => action === "write");
   if (written.length > 0 && !options.isDryRun) await made.write(written);
   const isWritten = (part: string): boolean => written.some(({ path }) => path.includes(part));
-  if (isWritten("sysctl.d")) await run(APPLY_SYSCTLS);
+  if (isWritten("sysctl.d")) for (const step of [LOAD_CONNTRACK, APPLY_SYSCTLS]) await run(step);
   if (isWritten(UNIT)) await run(["systemctl", "daemon-reload"]);
   if (!options.isLive) return;
   if (options.isUpgrade && hadUnit) await restartUnit(run, modules);

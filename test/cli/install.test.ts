@@ -36,6 +36,7 @@ describe("swarm install", () => {
     assert.match(first, /^write {3}ROOT\/etc\/systemd\/system\/swarmd\.service: starts swarmd$/m);
     const files = await filesBelow();
     assert.deepEqual(files, [
+      "etc/modules-load.d/skep.conf",
       "etc/sysctl.d/10-skep.conf",
       UNIT,
       `${UNIT}.d/socket-group.conf`,
@@ -114,6 +115,7 @@ describe("swarm install", () => {
       group: undefined,
       unit: await readFile("contrib/systemd/swarmd.service", "utf8"),
       sysctls: "",
+      modules: "",
     };
     const live = { root, isLive: true, isDryRun: false };
     let ran: string[] = [];
@@ -137,6 +139,7 @@ describe("swarm install", () => {
     const install = (): Promise<readonly string[]> =>
       changes(() => installOn(machineFiles(machine), live, modules));
     assert.deepEqual(await install(), [
+      "sh -c modprobe nf_conntrack 2>/dev/null || true",
       "sysctl",
       "systemctl daemon-reload",
       "systemctl enable",
@@ -155,7 +158,13 @@ describe("swarm install", () => {
 
   it("names the program and its Node.js where systemd finds them", () => {
     const unit = "[Service]\nExecStart=/usr/local/bin/swarmd --state-dir /x\n";
-    const machine = { unit, sysctls: "", group: undefined, swarmd: "/opt/my apps/100%/swarmd" };
+    const machine = {
+      unit,
+      sysctls: "",
+      modules: "",
+      group: undefined,
+      swarmd: "/opt/my apps/100%/swarmd",
+    };
     const content = machineFiles({ ...machine, nodeDir: "/opt/node/bin" })[0]?.content ?? "";
     assert.match(content, /^Environment=PATH=\/opt\/node\/bin:\/usr\/local\/sbin:/m);
     assert.match(content, /^ExecStart="\/opt\/my apps\/100%%\/swarmd" --state-dir \/x$/m);
