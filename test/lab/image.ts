@@ -4,7 +4,8 @@ import { createHash } from "node:crypto";
 import fs from "node:fs";
 import path from "node:path";
 
-const IMAGES = process.env["SKEP_IMAGES"] ?? "/var/cache/skep-lab";
+/** Where the images are kept. */
+export const IMAGES = process.env["SKEP_IMAGES"] ?? "/var/cache/skep-lab";
 
 /** What every machine has, besides the packages of its suite. */
 const PACKAGES =
@@ -76,7 +77,7 @@ function packagesOf(engine: Engine): string {
 }
 
 /** The mirror that apt uses here; empty, for debootstrap's default, if this machine does not run Debian. */
-function debianMirror(): string {
+export function debianMirror(): string {
   const query = ["indextargets", "--format", "$(REPO_URI)", "Origin: Debian", "Label: Debian"];
   return execFileSync("apt-get", query, { encoding: "utf8" }).split("\n")[0] ?? "";
 }
