@@ -1,4 +1,4 @@
-import { existsSync, readdirSync, rmdirSync, rmSync } from "node:fs";
+import { existsSync, readdirSync, rmdirSync } from "node:fs";
 import path from "node:path";
 import { SYSTEM_SOCKET } from "../../lib/default-paths.ts";
 import { SwarmError } from "../../lib/errors.ts";
@@ -11,6 +11,7 @@ import {
   type MachineModules,
   type MachineOptions,
 } from "../install/machine.ts";
+import { mountsBelow, removeState } from "../install/remove-state.ts";
 import { machineOf, modulesOf, type MachineFlags } from "../install/running.ts";
 import { addMachineFlags } from "./install.ts";
 
@@ -65,5 +66,7 @@ async function leaveState(
       `a swarmd still runs and needs ${state}: stop it, then run this command again`,
     );
   print(`remove  ${state}: the node's state`);
-  if (!isDryRun) rmSync(state, { recursive: true });
+  for (const point of mountsBelow(state))
+    print(`keep    ${point}: is mounted. Unmount it (umount), then run this command again`);
+  if (!isDryRun) removeState(state);
 }
