@@ -54,3 +54,6 @@ export const MTU_OPTION = "com.docker.network.driver.mtu";
  * id. The runtime sets it, and the HTTP API uses it to tell these networks from the engine's own.
  */
 export const OVERLAY_LABEL = "skep.network.id";
+
+/** The Docker Engine's bridge that gives containers on overlays their way out. The engine creates it if it is missing. */
+export const GATEWAY_BRIDGE = "docker_gwbridge";

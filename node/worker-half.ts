@@ -4,7 +4,6 @@ import { SwarmError } from "../lib/errors.ts";
 import type { Logger } from "../lib/log.ts";
 import type { Random } from "../lib/random.ts";
 import type { Tracer } from "../lib/tracer.ts";
-import { workloadOf } from "../model/workload.ts";
 import type { Caller } from "../proto/call.ts";
 import type { NodeTls } from "../proto/node-tls.ts";
 import { CsiPlugin } from "../proto/csi-plugin.ts";
@@ -13,7 +12,6 @@ import {
   openDataPlane,
   openRuntime,
   openWorker,
-  OverlayNameServer,
   overlayObstacle,
   type DataPlane,
   type Runtime,
@@ -129,19 +127,17 @@ export class WorkerHalf {
     const { options, state } = this.#modules;
     const { dataPlane: choice, dockerHost, runtime } = options;
     const { nodeId } = this.caller;
-    const nameserversOf = (taskId: string): readonly string[] =>
-      workloadOf(this.#worker?.task(taskId)?.spec)?.dnsConfig?.nameservers ?? [];
-    const names = new OverlayNameServer({ nodeId }, { ...this.#modules, nameserversOf });
     return openDataPlane(
       {
         choice,
         nodeId,
         dockerHost: runtime === "process" ? "" : dockerHost,
         dir: state.join("worker/rootless"),
+        fabricDir: state.join("worker/fabric"),
         place: { address, managers },
         obstacle: overlayObstacle(this.#runtime, state.join("runtime")),
       },
-      { ...this.#modules, names, nameserversOf, tls },
+      { ...this.#modules, tls },
     );
   }
 }

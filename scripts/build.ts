@@ -14,7 +14,7 @@ const DIST = path.join(ROOT, "dist");
 const HELPERS = [
   "raft/shell/thread/worker.ts",
   "worker/network/kernel/encryption/relay-entry.ts",
-  "worker/network/rootless/plane-entry.ts",
+  "worker/network/fabric/fabric-entry.ts",
   "worker/runtime/process/launch-entry.ts",
 ];
 

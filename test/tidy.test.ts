@@ -156,7 +156,7 @@ describe("the source tree", () => {
       /^scripts\//,
       /^docs\/examples\//,
       /-thread\.ts$/,
-      /\/launch-entry\.ts$/,
+      /\/(?:launch|fabric)-entry\.ts$/,
       /^demo\/(?:counter|replica)\.ts$/,
       // In-memory versions of what is on disk, for simulations.
       /\/memory-[\w-]+\.ts$/,

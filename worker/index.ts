@@ -9,7 +9,6 @@ export { forgetManagers } from "./agent/managers.ts";
 export { csiNodes } from "./volumes/csi-node.ts";
 export type { DataPlane } from "./network/data-plane.ts";
 export type { NodeNetworkCounts } from "./network/node-network.ts";
-export { OverlayNameServer } from "./network/names/name-server.ts";
 export { openDataPlane } from "./network/open-data-plane.ts";
 export type { DataPlaneChoice } from "./network/open-data-plane.ts";
 export type { MeasuredTasks } from "./task-access/measure-tasks.ts";

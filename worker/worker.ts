@@ -18,7 +18,6 @@ import type {
   OverlayNetwork,
   Secret,
   SessionMessage,
-  Task,
   VolumeAssignment,
 } from "../proto/generated.ts";
 import { runAgent } from "./agent/agent.ts";
@@ -30,9 +29,8 @@ import { TaskSet } from "./agent/task-set.ts";
 import { openTaskStore, type TaskStore } from "./agent/task-store.ts";
 import { WatchedTaskStore } from "./agent/watched-task-store.ts";
 import type { DataPlane } from "./network/data-plane.ts";
-import { ListingNetwork } from "./listing-network.ts";
 import { MapsFile } from "./network/maps-file.ts";
-import type { NodeNetwork, NodeNetworkCounts } from "./network/node-network.ts";
+import { NodeNetwork, type NodeNetworkCounts } from "./network/node-network.ts";
 import { planeAt } from "./network/open-data-plane.ts";
 import { watchListening } from "./network/watch-listening.ts";
 import { readCdi } from "./runtime/cdi.ts";
@@ -107,7 +105,7 @@ export class Worker {
   readonly #csiInfo: CsiInfo;
   #tasks: TaskSet | undefined;
   /** The networks of this run. */
-  #running: ListingNetwork | undefined;
+  #running: NodeNetwork | undefined;
   #managers: ManagerList | undefined;
   /** Volumes that the last run left published. */
   #volumesLeft: readonly VolumeAssignment[] = [];
@@ -218,11 +216,6 @@ export class Worker {
     return this.#managers?.addrs ?? this.#options.managers;
   }
 
-  /** A task of this node. */
-  task(taskId: string): Task | undefined {
-    return this.#tasks?.get(taskId)?.task;
-  }
-
   /** What the running tasks of this node use; see {@link measureTasks}. */
   measureTasks(signal: AbortSignal): Promise<MeasuredTasks> {
     return measureTasks(this.#tasks?.runners() ?? [], signal);
@@ -252,14 +245,10 @@ export class Worker {
     await this.#store.close();
   }
 
-  #network(signal: AbortSignal): ListingNetwork {
+  #network(signal: AbortSignal): NodeNetwork {
     const { dataPlane: plane, ...modules } = this.#modules;
     const savedMaps = new MapsFile(join(this.#options.dir, NETWORKS_FILE), modules.log);
-    return new ListingNetwork(
-      this.#options.caller.nodeId,
-      { ...modules, plane, savedMaps },
-      signal,
-    );
+    return new NodeNetwork(this.#options.caller.nodeId, { ...modules, plane, savedMaps }, signal);
   }
 
   #volumes(assignments: Assignments, signal: AbortSignal): NodeVolumes {

@@ -6,7 +6,7 @@ import { readIfThere } from "../../lib/read-if-there.ts";
 import type { SwarmCommand } from "../command.ts";
 import type { Context } from "../context.ts";
 import { boolFlag, textFlag } from "../flags/option.ts";
-import { BUNDLE_BIN, DEB_BUNDLE, isBundle, LOCAL_BUNDLE } from "../install/bundle.ts";
+import { BUNDLE_BIN, BUNDLE_NODE, DEB_BUNDLE, isBundle, LOCAL_BUNDLE } from "../install/bundle.ts";
 import {
   commandFiles,
   GROUP_FILE,
@@ -97,6 +97,8 @@ function filesFor(
     ...programOf(source, context),
     group,
     unit: contrib("systemd/swarmd.service"),
+    fabricSocket: contrib("systemd/skep-fabric.socket"),
+    fabricService: contrib("systemd/skep-fabric.service"),
     sysctls: contrib("sysctl/10-skep.conf"),
     modules: contrib("modules-load/skep.conf"),
   });
@@ -114,17 +116,28 @@ function needsCopy(source: string, root: string): boolean {
   return isArchive(source) && !(existsSync(copy) && realpathSync(copy) === source);
 }
 
-/** How systemd starts the swarmd of the package at `source`. */
-function programOf(source: string, { env }: Context): Pick<Machine, "swarmd" | "nodeDir"> {
+/** How systemd starts the programs of the package at `source`. */
+function programOf(
+  source: string,
+  { env }: Context,
+): Pick<Machine, "swarmd" | "nodeDir" | "node" | "home"> {
   if (isBundle(source)) {
     const bundle = isArchive(source) ? LOCAL_BUNDLE : DEB_BUNDLE;
-    return { swarmd: path.join(bundle, BUNDLE_BIN, "swarmd"), nodeDir: undefined };
+    return {
+      swarmd: path.join(bundle, BUNDLE_BIN, "swarmd"),
+      nodeDir: undefined,
+      node: path.join(bundle, BUNDLE_NODE),
+      home: bundle,
+    };
   }
   const swarmd = path.join(source, "dist/node/main.js");
   const linked = folderOf("swarmd", swarmd, (env["PATH"] ?? "").split(path.delimiter));
+  const nodeDir = folderOf("node", process.execPath, SYSTEMD_PATH);
   return {
     swarmd: linked === undefined ? swarmd : path.join(linked, "swarmd"),
-    nodeDir: folderOf("node", process.execPath, SYSTEMD_PATH) ?? path.dirname(process.execPath),
+    nodeDir: nodeDir ?? path.dirname(process.execPath),
+    node: nodeDir === undefined ? process.execPath : path.join(nodeDir, "node"),
+    home: source,
   };
 }
 

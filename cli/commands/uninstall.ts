@@ -7,6 +7,7 @@ import type { Context } from "../context.ts";
 import { boolFlag } from "../flags/option.ts";
 import {
   removeBundle,
+  removeFabricNamespace,
   uninstallFrom,
   type MachineModules,
   type MachineOptions,
@@ -17,6 +18,8 @@ import { addMachineFlags } from "./install.ts";
 
 /** The state directory of the unit in `contrib/`. */
 const STATE = "/var/lib/skep";
+
+const FABRIC_STATE = "/var/lib/skep-fabric";
 
 /** Exists in the state directory while the node is in a swarm. */
 const MEMBERSHIP = "node.json";
@@ -36,8 +39,8 @@ export function addUninstall(command: SwarmCommand, context: Context): void {
     .action(async ({ purge = false, ...flags }: UninstallFlags) => {
       const options = machineOf(flags, context);
       const modules = modulesOf(context);
-      await uninstallFrom(options, modules);
       const isMember = existsSync(path.join(options.root, STATE, MEMBERSHIP));
+      await uninstallFrom({ ...options, keepsOverlays: isMember && !purge }, modules);
       await leaveState(purge, options, modules);
       if (isMember && !purge) modules.print(STILL_A_MEMBER);
       if (!isMember && !options.isDryRun) removeSocketDirectory(options.root);
@@ -54,19 +57,27 @@ function removeSocketDirectory(root: string): void {
 
 async function leaveState(
   isPurge: boolean,
-  { root, isLive, isDryRun }: MachineOptions,
-  { print, answers }: MachineModules,
+  options: MachineOptions,
+  modules: MachineModules,
 ): Promise<void> {
-  const state = path.join(root, STATE);
-  if (!existsSync(state)) return;
-  if (!isPurge) return print(`keep    ${state}: the node's state`);
-  if (isLive && !isDryRun && (await answers()))
+  const { root, isLive, isDryRun } = options;
+  const { print, answers } = modules;
+  const directories = [
+    { directory: path.join(root, STATE), what: "the node's state" },
+    { directory: path.join(root, FABRIC_STATE), what: "the state of its overlays" },
+  ].filter(({ directory }) => existsSync(directory));
+  if (directories.length === 0) return;
+  if (isPurge && isLive && !isDryRun && (await answers()))
     throw new SwarmError(
       "failed-precondition",
-      `a swarmd still runs and needs ${state}: stop it, then run this command again`,
+      `a swarmd still runs and needs ${STATE}: stop it, then run this command again`,
     );
-  print(`remove  ${state}: the node's state`);
-  for (const point of mountsBelow(state))
-    print(`keep    ${point}: is mounted. Unmount it (umount), then run this command again`);
-  if (!isDryRun) removeState(state);
+  if (isPurge) await removeFabricNamespace(options, modules);
+  for (const { directory, what } of directories) {
+    print(`${isPurge ? "remove" : "keep  "}  ${directory}: ${what}`);
+    if (!isPurge) continue;
+    for (const point of mountsBelow(directory))
+      print(`keep    ${point}: is mounted. Unmount it (umount), then run this command again`);
+    if (!isDryRun) removeState(directory);
+  }
 }

@@ -17,17 +17,32 @@ export interface Machine {
   readonly swarmd: string;
   /** Directory of the `node` that runs it; undefined if the program finds its own. */
   readonly nodeDir: string | undefined;
+  /** Absolute paths of the Node.js that runs `skep-fabric`, and of the package that contains it. */
+  readonly node: string;
+  readonly home: string;
   /** Group that may use the socket; undefined for root alone. */
   readonly group: string | undefined;
   /** The files in `contrib/`. */
   readonly unit: string;
+  readonly fabricSocket: string;
+  readonly fabricService: string;
   readonly sysctls: string;
   readonly modules: string;
 }
 
 export const UNIT = "swarmd.service";
 
-export const UNIT_FILE = `/etc/systemd/system/${UNIT}`;
+/** The units of the network driver and DNS server. They are enabled and disabled with {@link UNIT}. */
+export const FABRIC_SOCKET = "skep-fabric.socket";
+
+export const FABRIC_SERVICE = "skep-fabric.service";
+
+export const UNIT_DIRECTORY = "/etc/systemd/system";
+
+export const UNIT_FILE = `${UNIT_DIRECTORY}/${UNIT}`;
+
+/** The program of {@link FABRIC_SERVICE} in the package. */
+const FABRIC_ENTRY = "dist/node/fabric-entry.js";
 
 /** The drop-in that gives the socket to a group. */
 export const GROUP_FILE = `${UNIT_FILE}.d/socket-group.conf`;
@@ -52,6 +67,16 @@ export function machineFiles(machine: Machine): readonly MachineFile[] {
   const { group, sysctls, modules } = machine;
   return [
     { path: UNIT_FILE, content: unitFor(machine), purpose: "starts swarmd" },
+    {
+      path: `${UNIT_DIRECTORY}/${FABRIC_SOCKET}`,
+      content: machine.fabricSocket,
+      purpose: "lets the engine reach the network driver",
+    },
+    {
+      path: `${UNIT_DIRECTORY}/${FABRIC_SERVICE}`,
+      content: fabricFor(machine),
+      purpose: "starts the network driver and DNS server",
+    },
     ...(group === undefined
       ? []
       : [
@@ -93,6 +118,15 @@ function unitFor({ unit, swarmd, nodeDir }: Machine): string {
   return started.replace(
     /^ExecStart=/m,
     () => `Environment=${quoted(`PATH=${search}`)}\nExecStart=`,
+  );
+}
+
+/** The same for {@link FABRIC_SERVICE}. In an argument, `$` begins a variable. */
+function fabricFor({ fabricService, node, home }: Machine): string {
+  const entry = quoted(`${home}/${FABRIC_ENTRY}`).replaceAll("$", () => "$$");
+  return fabricService.replace(
+    /^ExecStart=\S+((?: --\S+)*) \S+/m,
+    (_, flags: string) => `ExecStart=${quoted(node)}${flags} ${entry}`,
   );
 }
 

@@ -1,8 +1,16 @@
+import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { SwarmError } from "../../lib/errors.ts";
 import type { Context } from "../context.ts";
 import { copyBundle, isBundle, LOCAL_BUNDLE, removeTree } from "./bundle.ts";
-import { UNIT, UNIT_FILE, type MachineFile } from "./files.ts";
+import {
+  FABRIC_SERVICE,
+  FABRIC_SOCKET,
+  UNIT,
+  UNIT_DIRECTORY,
+  UNIT_FILE,
+  type MachineFile,
+} from "./files.ts";
 import { hashOf, MadeFiles } from "./made.ts";
 import { planInstall, planUninstall, type FileStep } from "./plan.ts";
 
@@ -21,6 +29,8 @@ export interface MachineModules extends Pick<Context, "runTool"> {
   readonly print: (line: string) => void;
   /** Whether a swarmd answers on the system's socket. */
   readonly answers: () => Promise<boolean>;
+  /** Removes the Docker Engine's networks of Skep's driver, and prints each. */
+  readonly releaseEngine: (isDryRun: boolean) => Promise<void>;
 }
 
 /** Applies the limits of our file alone. Others of the machine may have been changed on purpose since its start. */
@@ -35,6 +45,10 @@ const APPLY_SYSCTLS = [
 /** Its limits exist only once it is loaded. A machine that is a container can neither load it nor set them. */
 const LOAD_CONNTRACK = ["sh", "-c", "modprobe nf_conntrack 2>/dev/null || true"];
 
+/** The network namespace and the socket that the units in `contrib/` name. */
+const FABRIC_NAMESPACE = "skep";
+const DRIVER_SOCKET = "/run/docker/plugins/skep.sock";
+
 const WORDS = { write: "write", keep: "keep", remove: "remove", none: "as is" } as const;
 
 const WORD_COLUMNS = 8;
@@ -46,6 +60,15 @@ export interface InstallOptions extends MachineOptions {
   /** If the machine has a unit already, restarts swarmd if it runs, and neither enables nor starts it. */
   readonly isUpgrade?: boolean;
 }
+
+/** Options of {@link uninstallFrom}. */
+export interface UninstallOptions extends MachineOptions {
+  /** Whether the node's tasks are to keep their overlays. */
+  readonly keepsOverlays: boolean;
+}
+
+/** In the order in which they are stopped: the socket would start the service again. */
+const FABRIC_UNITS = [FABRIC_SOCKET, FABRIC_SERVICE];
 
 type Run = (command: readonly string[]) => Promise<void>;
 
@@ -72,25 +95,31 @@ export async function installOn(
   if (written.length > 0 && !options.isDryRun) await made.write(written);
   const isWritten = (part: string): boolean => written.some(({ path }) => path.includes(part));
   if (isWritten("sysctl.d")) for (const step of [LOAD_CONNTRACK, APPLY_SYSCTLS]) await run(step);
-  if (isWritten(UNIT)) await run(["systemctl", "daemon-reload"]);
+  if (isWritten(UNIT_DIRECTORY)) await run(["systemctl", "daemon-reload"]);
   if (!options.isLive) return;
+  // A socket unit that kept running without its file, after an uninstallation, has stopped listening.
+  if (isWritten(FABRIC_SOCKET) && (await isUnit("active", modules, FABRIC_SOCKET)))
+    await run(["systemctl", "restart", FABRIC_SOCKET]);
   if (options.isUpgrade && hadUnit) await restartUnit(run, modules);
   else await startUnit(run, isWritten(UNIT), modules);
 }
 
-/** Asks systemd for the state of the unit. */
+/** Asks systemd for the state of a unit. */
 export async function isUnit(
   state: "active" | "enabled",
   { runTool }: MachineModules,
+  unit: string = UNIT,
 ): Promise<boolean> {
-  return (await runTool(["systemctl", `is-${state}`, "--quiet", UNIT])) === 0;
+  return (await runTool(["systemctl", `is-${state}`, "--quiet", unit])) === 0;
 }
 
 /** Enables and starts the unit unless it is. A running swarmd is never interrupted. */
 async function startUnit(run: Run, isChanged: boolean, modules: MachineModules): Promise<void> {
   const { answers, print } = modules;
   const isActive = await isUnit("active", modules);
-  if (!(await isUnit("enabled", modules))) await run(["systemctl", "enable", UNIT]);
+  const isEnabled =
+    (await isUnit("enabled", modules)) && (await isUnit("enabled", modules, FABRIC_SOCKET));
+  if (!isEnabled) await run(["systemctl", "enable", UNIT]);
   if (isActive && isChanged)
     print(`swarmd keeps running as it was started. To use the new unit: systemctl restart ${UNIT}`);
   else if (!isActive && (await answers()))
@@ -103,26 +132,80 @@ async function startUnit(run: Run, isChanged: boolean, modules: MachineModules):
 
 /** Restarts the unit if it is active. One that the operator has stopped or disabled stays so. */
 async function restartUnit(run: Run, modules: MachineModules): Promise<void> {
+  // Earlier versions had no units for the driver.
+  if ((await isUnit("enabled", modules)) && !(await isUnit("enabled", modules, FABRIC_SOCKET)))
+    await run(["systemctl", "enable", UNIT]);
   if (await isUnit("active", modules)) await run(["systemctl", "restart", UNIT]);
   else modules.print(`The unit is not running. To start it: systemctl enable --now ${UNIT}`);
 }
 
-/** Stops swarmd and removes the files that {@link installOn} made, except for those changed since. */
+/** Stops swarmd, then the driver, and removes the files that {@link installOn} made, except for those changed since. */
 export async function uninstallFrom(
-  options: MachineOptions,
+  options: UninstallOptions,
   modules: MachineModules,
 ): Promise<void> {
   const made = MadeFiles.read(options.root);
-  const steps = planUninstall(made.files, (path) => made.hashAt(path));
-  if (steps.length === 0) modules.print("swarm install has made nothing here.");
+  const planned = planUninstall(made.files, (path) => made.hashAt(path));
+  if (planned.length === 0) modules.print("swarm install has made nothing here.");
   const run = runner(options, modules);
-  const removed = steps.filter(({ action }) => action === "remove");
-  const removesUnit = removed.some(({ path }) => path === UNIT_FILE);
+  const removesUnit = planned.some(({ path, action }) => path === UNIT_FILE && action === "remove");
   if (removesUnit) await run(["systemctl", "disable", "--now", UNIT]);
+  const staysInUse =
+    options.isLive &&
+    !removesUnit &&
+    hasUnit(UNIT, options) &&
+    ((await isUnit("active", modules)) || (await isUnit("enabled", modules)));
+  if (options.isLive && !staysInUse) await stopFabric(run, options, modules);
+  const steps = staysInUse ? planned.map((step) => keepingFabric(step)) : planned;
   printSteps(steps, options, modules);
   const gone = steps.filter(({ action }) => action !== "keep");
   if (gone.length > 0 && !options.isDryRun) await made.remove(gone);
-  if (removesUnit) await run(["systemctl", "daemon-reload"]);
+  if (gone.some(({ path }) => path.startsWith(UNIT_DIRECTORY)))
+    await run(["systemctl", "daemon-reload"]);
+}
+
+/** systemd complains when it is asked whether a unit without a file is enabled. */
+function hasUnit(unit: string, { root }: MachineOptions): boolean {
+  return existsSync(join(root, UNIT_DIRECTORY, unit));
+}
+
+function keepingFabric(step: FileStep): FileStep {
+  const isFabric = FABRIC_UNITS.some((unit) => step.path === `${UNIT_DIRECTORY}/${unit}`);
+  if (!isFabric || step.action !== "remove") return step;
+  return { ...step, action: "keep", reason: `your ${UNIT} may need it` };
+}
+
+/** The driver runs only while overlays are in use, and the engine needs it to stop the containers on them. */
+async function stopFabric(
+  run: Run,
+  options: UninstallOptions,
+  modules: MachineModules,
+): Promise<void> {
+  const { keepsOverlays, isDryRun } = options;
+  const active: string[] = [];
+  for (const unit of FABRIC_UNITS) {
+    if (hasUnit(unit, options) && (await isUnit("enabled", modules, unit)))
+      await run(["systemctl", "disable", unit]);
+    if (await isUnit("active", modules, unit)) active.push(unit);
+  }
+  if (active.length === 0) return;
+  if (keepsOverlays && active.includes(FABRIC_SERVICE))
+    return modules.print(
+      "skep-fabric keeps running for the tasks on overlays, until the next reboot or: swarm uninstall --purge",
+    );
+  if (!keepsOverlays) await modules.releaseEngine(isDryRun);
+  await run(["systemctl", "stop", ...active]);
+  // A socket unit without its file leaves this behind.
+  if (!isDryRun) rmSync(join(options.root, DRIVER_SOCKET), { force: true });
+}
+
+/** Deletes the network namespace of the overlays, with its interfaces. Call it when the driver has stopped. */
+export async function removeFabricNamespace(
+  options: MachineOptions,
+  modules: MachineModules,
+): Promise<void> {
+  if (existsSync(join(options.root, "/run/netns", FABRIC_NAMESPACE)))
+    await runner(options, modules)(["ip", "netns", "delete", FABRIC_NAMESPACE]);
 }
 
 /**

@@ -2,9 +2,10 @@ import { existsSync, realpathSync, statSync } from "node:fs";
 import path from "node:path";
 import { sleep } from "../../lib/clock.ts";
 import { SYSTEM_SOCKET } from "../../lib/default-paths.ts";
-import { SwarmError } from "../../lib/errors.ts";
+import { messageOf, SwarmError } from "../../lib/errors.ts";
 import { parseEndpoint } from "../../client/endpoint.ts";
 import type { Context } from "../context.ts";
+import { DRIVER, removeEngineNetworks } from "./engine-networks.ts";
 import { isUnit, type MachineModules, type MachineOptions } from "./machine.ts";
 
 /** Flags of `install` and `uninstall`. */
@@ -20,6 +21,9 @@ const SYSTEMD_RUNS = "/run/systemd/system";
 const ANSWER_DEADLINE_MS = 30_000;
 
 const POLL_PERIOD_MS = 100;
+
+/** The Docker Engine's socket: where contrib/README.md moves it to, or else the usual one. */
+const ENGINE_SOCKETS = ["/run/docker-engine.sock", "/var/run/docker.sock"];
 
 /**
  * The machine that the flags name: this one, or a directory. Throws `not-found` for a directory that does not exist,
@@ -58,7 +62,29 @@ export function modulesOf(context: Context): MachineModules {
         () => false,
       );
     },
+    releaseEngine: (isDryRun) => releaseEngine(isDryRun, context),
   };
+}
+
+/** It only warns of a failure, because a broken engine must not keep Skep from being removed. */
+async function releaseEngine(
+  isDryRun: boolean,
+  { connect, signal, out, err }: Context,
+): Promise<void> {
+  const socket = ENGINE_SOCKETS.find((file) => existsSync(file));
+  if (socket === undefined) return;
+  try {
+    const engine = await connect(parseEndpoint(`unix://${socket}`), signal);
+    await removeEngineNetworks(engine, isDryRun, (name) =>
+      out.write(`remove  the engine's network ${name}: its containers are disconnected\n`),
+    );
+  } catch (error) {
+    signal.throwIfAborted();
+    err.write(
+      `The engine's overlay networks could not be removed: ${messageOf(error)}. ` +
+        `To see those that are left: docker network ls --filter driver=${DRIVER}\n`,
+    );
+  }
 }
 
 /**

@@ -1,5 +1,6 @@
 import { isSwarmError } from "../../lib/errors.ts";
 import { parseDuration, NS_PER_MS } from "../../lib/units.ts";
+import { GATEWAY_BRIDGE } from "../../model/overlay.ts";
 import type { ApiRequest } from "../api-request.ts";
 import { labelFilters, matchesLabels, parseFilters } from "../filters.ts";
 import { askLocal, listLocal } from "../local/ask-local.ts";
@@ -46,7 +47,8 @@ function readPruneFilter({
 
 /**
  * Removes the networks that no service and no container uses; removing one in use fails. The engine's networks for
- * overlays are skipped, since a task may be about to use them. They are removed automatically.
+ * overlays are skipped, since a task may be about to use them. They are removed automatically. The gateway bridge
+ * stays, as in swarm mode: an administrator may have created it with a subnet or MTU of their own.
  */
 async function prune(request: ApiRequest): Promise<Reply> {
   const { modules, call } = request;
@@ -69,7 +71,8 @@ async function prune(request: ApiRequest): Promise<Reply> {
   }
   for (const network of local) {
     const madeMs = Date.parse(network.Created ?? "") || 0;
-    if (overlayOf(network) !== undefined || !isSelected(network.Labels ?? {}, madeMs)) continue;
+    const isForOverlays = overlayOf(network) !== undefined || network.Name === GATEWAY_BRIDGE;
+    if (isForOverlays || !isSelected(network.Labels ?? {}, madeMs)) continue;
     const path = `/networks/${network.Id}`;
     const reply = await askLocal(request, { method: "DELETE", path }, NO_QUERY);
     if (reply && reply.status < 300) names.push(network.Name);

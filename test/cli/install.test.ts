@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
-import { chmod, mkdir, mkdtemp, readdir, readFile, rm, stat, writeFile } from "node:fs/promises";
+import { mkdir, mkdtemp, readdir, readFile, rm, stat, writeFile } from "node:fs/promises";
+import { readFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { promisify } from "node:util";
@@ -11,7 +12,21 @@ import { skipWhere } from "../skip-where.ts";
 import { runSwarm } from "./harness.ts";
 
 const UNIT = "etc/systemd/system/swarmd.service";
+const FABRIC = "etc/systemd/system/skep-fabric.service";
 const BASH = "usr/local/share/bash-completion/completions/swarm";
+
+const MACHINE: Machine = {
+  swarmd: "/usr/local/bin/swarmd",
+  nodeDir: "/usr/bin",
+  node: "/usr/bin/node",
+  home: "/usr/local/lib/node_modules/skep",
+  group: undefined,
+  unit: readFileSync("contrib/systemd/swarmd.service", "utf8"),
+  fabricSocket: readFileSync("contrib/systemd/skep-fabric.socket", "utf8"),
+  fabricService: readFileSync("contrib/systemd/skep-fabric.service", "utf8"),
+  sysctls: "",
+  modules: "",
+};
 
 describe("swarm install", () => {
   let root: string;
@@ -38,6 +53,8 @@ describe("swarm install", () => {
     assert.deepEqual(files, [
       "etc/modules-load.d/skep.conf",
       "etc/sysctl.d/10-skep.conf",
+      FABRIC,
+      "etc/systemd/system/skep-fabric.socket",
       UNIT,
       `${UNIT}.d/socket-group.conf`,
       BASH,
@@ -68,13 +85,21 @@ describe("swarm install", () => {
     await writeFile(own, "[Service]\n");
     await mkdir(path.join(root, "var/lib/skep"), { recursive: true });
     await writeFile(path.join(root, "var/lib/skep/node.json"), "{}");
+    await mkdir(path.join(root, "var/lib/skep-fabric"));
+    await writeFile(path.join(root, "var/lib/skep-fabric/state"), "");
     assert.match(await swarm("install"), /^keep .*swarmd\.service: was not made by swarm install/m);
     assert.equal(await readFile(own, "utf8"), "[Service]\n");
     await writeFile(path.join(root, BASH), "mine");
     const out = await swarm("uninstall");
     assert.match(out, /^keep .*completions\/swarm: .*has been changed since$/m);
     assert.match(out, /^keep .*var\/lib\/skep: the node's state/m);
-    const left = [UNIT, BASH, "usr/local/share/skep/installed.json", "var/lib/skep/node.json"];
+    const left = [
+      UNIT,
+      BASH,
+      "usr/local/share/skep/installed.json",
+      "var/lib/skep/node.json",
+      "var/lib/skep-fabric/state",
+    ];
     assert.deepEqual(await filesBelow(), left.toSorted());
     await rm(path.join(root, BASH));
     assert.match(await swarm("uninstall", "--purge"), /^remove .*var\/lib\/skep/m);
@@ -108,66 +133,115 @@ describe("swarm install", () => {
     assert.equal(await readFile(drop, "utf8"), current);
   });
 
-  it("starts the unit that it made, and never stops a swarmd that runs", async () => {
-    const machine: Machine = {
-      swarmd: "/usr/local/bin/swarmd",
-      nodeDir: "/usr/bin",
-      group: undefined,
-      unit: await readFile("contrib/systemd/swarmd.service", "utf8"),
-      sysctls: "",
-      modules: "",
-    };
-    const live = { root, isLive: true, isDryRun: false };
-    let ran: string[] = [];
-    let isOn = false;
-    let isAnswering = false;
+  describe("with systemd", () => {
+    const [SWARMD, SOCKET, SERVICE] = [
+      "swarmd.service",
+      "skep-fabric.socket",
+      "skep-fabric.service",
+    ];
+    let ran: string[];
+    /** States that hold, as `active UNIT` and `enabled UNIT`. */
+    let states: readonly string[];
+    let isAnswering: boolean;
     const modules: MachineModules = {
       print: () => {},
       answers: async () => isAnswering,
-      runTool: async (command) => {
-        const line = command.join(" ").replace(" swarmd.service", "");
-        if (line.includes(" is-")) return isOn ? 0 : 3;
-        ran.push(line.replace(/^.*systemd-sysctl .*/, "sysctl"));
+      releaseEngine: async () => void ran.push("release the engine"),
+      runTool: async ([program, verb = "", ...words]) => {
+        if (verb.startsWith("is-")) return states.includes(`${verb.slice(3)} ${words[1]}`) ? 0 : 3;
+        ran.push(program === "systemctl" ? [verb, ...words].join(" ") : "limits");
         return 0;
       },
     };
-    const changes = async (work: () => Promise<void>): Promise<readonly string[]> => {
-      ran = [];
+    const changes = async (
+      now: readonly string[],
+      work: () => Promise<void>,
+    ): Promise<readonly string[]> => {
+      [ran, states] = [[], now];
       await work();
       return ran;
     };
-    const install = (): Promise<readonly string[]> =>
-      changes(() => installOn(machineFiles(machine), live, modules));
-    assert.deepEqual(await install(), [
-      "sh -c modprobe nf_conntrack 2>/dev/null || true",
-      "sysctl",
-      "systemctl daemon-reload",
-      "systemctl enable",
-      "systemctl start",
-    ]);
-    isAnswering = true;
-    assert.deepEqual(await install(), ["systemctl enable"]);
-    isOn = true;
-    assert.deepEqual(await install(), []);
-    assert.deepEqual(await changes(() => uninstallFrom(live, modules)), [
-      "systemctl disable --now",
-      "systemctl daemon-reload",
-    ]);
-    assert.deepEqual(await changes(() => uninstallFrom(live, modules)), []);
+    const live = () => ({ root, isLive: true, isDryRun: false });
+    const install = (now: readonly string[], isUpgrade = false): Promise<readonly string[]> =>
+      changes(now, () => installOn(machineFiles(MACHINE), { ...live(), isUpgrade }, modules));
+    const uninstall = (now: readonly string[], keepsOverlays = false): Promise<readonly string[]> =>
+      changes(now, () => uninstallFrom({ ...live(), keepsOverlays }, modules));
+    const on = (...units: string[]): readonly string[] =>
+      units.flatMap((unit) => [`active ${unit}`, `enabled ${unit}`]);
+    const DRIVER_RUNS = [`active ${SOCKET}`, `active ${SERVICE}`];
+
+    beforeEach(() => void (isAnswering = false));
+
+    it("starts the unit that it made, and never stops a swarmd that runs", async () => {
+      assert.deepEqual(await install([]), [
+        "limits",
+        "limits",
+        "daemon-reload",
+        `enable ${SWARMD}`,
+        `start ${SWARMD}`,
+      ]);
+      isAnswering = true;
+      assert.deepEqual(await install([]), [`enable ${SWARMD}`]);
+      assert.deepEqual(await install(on(SWARMD, SOCKET)), []);
+      assert.deepEqual(await uninstall([]), [`disable --now ${SWARMD}`, "daemon-reload"]);
+      assert.deepEqual(await uninstall([]), []);
+    });
+
+    it("enables the driver in an upgrade if swarmd is enabled, and does not restart it", async () => {
+      await install([]);
+      assert.deepEqual(await install(on(SWARMD), true), [`enable ${SWARMD}`, `restart ${SWARMD}`]);
+      assert.deepEqual(await install(on(SWARMD, SOCKET, SERVICE), true), [`restart ${SWARMD}`]);
+      assert.deepEqual(await install([], true), []);
+    });
+
+    it("stops the driver after swarmd, when the engine no longer needs it", async () => {
+      await install([]);
+      assert.deepEqual(await uninstall(DRIVER_RUNS), [
+        `disable --now ${SWARMD}`,
+        "release the engine",
+        `stop ${SOCKET} ${SERVICE}`,
+        "daemon-reload",
+      ]);
+    });
+
+    it("leaves the driver to the tasks of a member, until it is installed again or purged", async () => {
+      await install([]);
+      assert.deepEqual(await uninstall(DRIVER_RUNS, true), [
+        `disable --now ${SWARMD}`,
+        "daemon-reload",
+      ]);
+      assert.deepEqual(await uninstall(DRIVER_RUNS), [
+        "release the engine",
+        `stop ${SOCKET} ${SERVICE}`,
+      ]);
+      assert.ok((await install(DRIVER_RUNS)).includes(`restart ${SOCKET}`));
+    });
+
+    it("leaves the driver to a swarmd whose unit the operator has changed", async () => {
+      await install([]);
+      await writeFile(path.join(root, UNIT), "# mine", { flag: "a" });
+      assert.deepEqual(await uninstall(on(SWARMD, SOCKET, SERVICE)), []);
+      assert.ok((await filesBelow()).includes(FABRIC));
+      assert.deepEqual(await uninstall([]), ["daemon-reload"]);
+      assert.ok(!(await filesBelow()).includes(FABRIC));
+    });
   });
 
-  it("names the program and its Node.js where systemd finds them", () => {
-    const unit = "[Service]\nExecStart=/usr/local/bin/swarmd --state-dir /x\n";
-    const machine = {
-      unit,
-      sysctls: "",
-      modules: "",
-      group: undefined,
+  it("names the programs and their Node.js where systemd finds them", () => {
+    const [swarmd = "", , fabric = ""] = machineFiles({
+      ...MACHINE,
       swarmd: "/opt/my apps/100%/swarmd",
-    };
-    const content = machineFiles({ ...machine, nodeDir: "/opt/node/bin" })[0]?.content ?? "";
-    assert.match(content, /^Environment=PATH=\/opt\/node\/bin:\/usr\/local\/sbin:/m);
-    assert.match(content, /^ExecStart="\/opt\/my apps\/100%%\/swarmd" --state-dir \/x$/m);
+      nodeDir: "/opt/node/bin",
+      node: "/opt/node/bin/node",
+      home: "/opt/my $apps",
+    }).map(({ content }) => content);
+    assert.match(swarmd, /^Environment=PATH=\/opt\/node\/bin:\/usr\/local\/sbin:/m);
+    assert.match(swarmd, /^ExecStart="\/opt\/my apps\/100%%\/swarmd" --state-dir /m);
+    assert.equal(
+      /^ExecStart=(.*)/m.exec(fabric)?.[1],
+      '/opt/node/bin/node --max-semi-space-size=1 --no-opt "/opt/my $$apps/dist/node/fabric-entry.js" ' +
+        "--dir /var/lib/skep-fabric --namespace /run/netns/skep",
+    );
   });
 
   it("refuses a directory that does not exist", async () => {
@@ -193,9 +267,13 @@ describe("swarm install", () => {
     // The program must exist for the check, and the unit's documentation is not installed everywhere.
     const file = path.join(root, UNIT);
     const text = (await readFile(file, "utf8")).replace(/^Documentation=.*\n/m, "");
-    await chmod(file, 0o644);
     await writeFile(file, text.replace(/^ExecStart=(?:"[^"]*"|\S+)/m, "ExecStart=/bin/true"));
-    const { stderr } = await verify("systemd-analyze", ["verify", "--man=no", file]);
-    assert.doesNotMatch(stderr, /swarmd/);
+    const { stderr } = await verify("systemd-analyze", [
+      "verify",
+      "--man=no",
+      file,
+      path.join(root, FABRIC),
+    ]);
+    assert.doesNotMatch(stderr, /swarmd|skep-fabric/);
   });
 });

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { SwarmError } from "../../lib/errors.ts";
 import { make } from "../../proto/codec.ts";
 import { PublishMode } from "../../proto/generated.ts";
+import type { FabricNamespace } from "../../worker/network/fabric/namespace.ts";
 import {
   NO_NETWORK,
   type Runtime,
@@ -9,13 +10,14 @@ import {
   type TaskInterface,
   type TaskNetwork,
 } from "../../worker/runtime/runtime.ts";
+import { FABRIC_FILE, openFabric } from "../fakes/fabric.ts";
 import { noFiles } from "../worker/runtime/tasks.ts";
 import { eventually } from "../worker/runtime/wait.ts";
 import type { Machine, Program } from "./runtime.ts";
 
-/** A machine on which the suite can create bridges. */
+/** A machine on which the suite can create a fabric. */
 export interface NetworkedMachine extends Machine {
-  /** Runs a command as root in the network namespace of the node's bridges, and returns its output. */
+  /** Runs a command as root in the node's network namespace, and returns its output. */
   onNode(file: string, ...args: readonly string[]): Promise<string>;
   /** A command available in tasks that prints what a server sends. */
   ask(host: string, port: number): readonly string[];
@@ -31,12 +33,13 @@ export const ASK = `
   socket.on("data", (data) => process.stdout.write(data));
   socket.on("error", () => {});`;
 
-/** An interface on the network `number`, whose bridge the suite creates. */
+/** An interface on the network `number`. */
 function overlay(number: number, host: number): TaskInterface {
   return {
     networkId: `net${number}`,
     networkName: `net-${number}`,
-    bridge: `ppbr${number}`,
+    fabric: FABRIC_FILE,
+    vni: 4_096 + number,
     subnet: `10.${number}.0.0/24`,
     otherSubnets: [],
     address: `10.${number}.0.${host}`,
@@ -51,24 +54,22 @@ export function networkCompliance(name: string, setUp: () => Promise<NetworkedMa
   describe(`${name}: what every runtime promises of networks`, () => {
     let machine: NetworkedMachine;
     let runtime: Runtime;
+    let fabric: FabricNamespace;
+
+    before(async () => {
+      fabric = await openFabric();
+    });
 
     beforeEach(async () => {
       machine = await setUp();
       runtime = await machine.open();
       await runtime.adopt(new Set(), signal);
-      for (const { bridge, gateway } of [overlay(1, 1), overlay(2, 1)]) {
-        await machine.onNode("ip", "link", "add", bridge, "type", "bridge", "forward_delay", "0");
-        await machine.onNode("ip", "addr", "add", `${gateway}/24`, "dev", bridge);
-        await machine.onNode("ip", "link", "set", bridge, "up");
-      }
     });
 
     afterEach(async () => {
       await runtime.adopt(new Set(), signal);
       await runtime.close();
       await machine.close();
-      for (const { bridge } of [overlay(1, 1), overlay(2, 1)])
-        await machine.onNode("ip", "link", "del", bridge);
     });
 
     function controllerOf(id: string, program: Program, network: TaskNetwork): TaskController {
@@ -155,17 +156,16 @@ export function networkCompliance(name: string, setUp: () => Promise<NetworkedMa
     });
 
     it("leaves no link on the node", async () => {
-      const before = await machine.onNode("ip", "-brief", "link");
+      const before = await fabric.links();
       const removed = await run("t1", { does: "idle" }, on(overlay(1, 11), overlay(2, 11)));
       await controllerOf("t2", { does: "idle" }, on(overlay(1, 12))).prepare(signal);
       await run("t3", { does: "idle" }, on(overlay(1, 13)));
+      assert.equal((await fabric.links()).length, before.length + 4);
       await removed.remove(signal);
       await runtime.close();
       runtime = await machine.open();
       await runtime.adopt(new Set(), signal);
-      const names = (links: string): readonly string[] =>
-        links.split("\n").map((line) => line.split(" ")[0] ?? "");
-      assert.deepEqual(names(await machine.onNode("ip", "-brief", "link")), names(before));
+      assert.deepEqual(await fabric.links(), before);
     });
 
     it("answers at a port of the node for each published one, where there are no overlays", async () => {

@@ -49,6 +49,8 @@ export interface TestEngine {
   log(): Promise<string>;
   /** Runs a command in the engine's network namespace; returns its output. */
   enter(command: string): string;
+  /** The words before a command that is to run in its network and mount namespaces, with the image's programs. */
+  inside(): readonly string[];
 }
 
 export interface EngineOptions {
@@ -141,10 +143,18 @@ class PrivateEngine implements TestEngine {
   }
 
   enter(command: string): string {
+    const enter = [`--net=/proc/${this.#pid()}/ns/net`, "/bin/sh", "-ec", command];
+    return execFileSync("nsenter", enter, { encoding: "utf8" });
+  }
+
+  inside(): readonly string[] {
+    return ["nsenter", `--target=${this.#pid()}`, "--net", "--mount", "--"];
+  }
+
+  #pid(): number {
     const pid = this.#process?.pid;
     if (pid === undefined || this.#options.onHostNetwork) throw new Error("it has no network");
-    const enter = [`--net=/proc/${pid}/ns/net`, "/bin/sh", "-ec", command];
-    return execFileSync("nsenter", enter, { encoding: "utf8" });
+    return pid;
   }
 
   async #answers(): Promise<boolean> {
@@ -193,7 +203,8 @@ export function useEngine(options: EngineOptions = {}): () => TestEngine {
   };
 }
 
-function hasEnded({ exitCode, signalCode }: ChildProcess): boolean {
+/** Whether a process has exited, or was killed. */
+export function hasEnded({ exitCode, signalCode }: ChildProcess): boolean {
   return exitCode !== null || signalCode !== null;
 }
 

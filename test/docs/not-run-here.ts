@@ -25,8 +25,7 @@ export const DEVELOPER_COMMANDS: readonly Blocks[] = [
 /** Drawings. */
 export const DIAGRAMS: readonly Blocks[] = [
   { page: "docs/architecture.md", words: "─▶ engine ─▶" },
-  { page: "docs/networks.md", words: "allocator ─▶ store" },
-  { page: "docs/networks.md", words: "─▶ pasta ─" },
+  { page: "worker/network/README.md", words: "─ docker_gwbridge ─" },
   { page: "cli/README.md", words: "─▶ program.ts" },
   { page: "engine/README.md", words: "─▶ listener ─▶" },
   { page: "manager/README.md", words: "─▶ store.update ─▶" },

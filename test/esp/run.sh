@@ -54,7 +54,7 @@ mount --bind $scratch/kernel/lib/modules /lib/modules
 for directory in /run /tmp; do mount -t tmpfs memory \$directory; done
 # In an emulator, loading them on demand takes longer than a node waits for a tool.
 modprobe -a $ciphers tun veth bridge vxlan xfrm_user esp4 esp6 gcm ghash_generic ctr seqiv drbg nf_conntrack_netlink \\
-  br_netfilter ip_vs ip_vs_rr nft_{chain_nat,compat,ct,fib_ipv4,fib_ipv6,hash,masq,nat,numgen,reject_ipv4,reject_ipv6}
+  br_netfilter ip_vs ip_vs_rr nft_{chain_nat,compat,ct,fib_ipv4,fib_ipv6,hash,masq,nat,numgen,redir,reject_ipv4,reject_ipv6}
 ip link set lo up
 cd ${PWD@Q} && ${*@Q} </dev/null 2>&1 | cat
 echo "exit status \${PIPESTATUS[0]}"

@@ -102,7 +102,8 @@ export class FakeDataPlane implements DataPlane {
       return {
         networkId,
         networkName: network.name,
-        bridge: `br-${networkId}`,
+        fabric: "",
+        vni: network.vni,
         subnet: network.subnets[0] ?? "",
         otherSubnets: [],
         address: cidr.replace(/\/.*/, ""),

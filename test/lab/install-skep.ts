@@ -11,34 +11,38 @@ const ROOT = path.join(import.meta.dirname, "..", "..");
 /** Where `swarm install` has swarmd listen. */
 export const SWARM_SOCKET = "/run/swarm/swarm.sock";
 
-let prefix = "";
+/** By checkout. */
+const prefixes = new Map<string, string>();
 
 /**
- * A prefix with the npm package of the built checkout, made once for each process. Machines reach no npm registry, so
+ * A prefix with the npm package of a built checkout, made once for each process. Machines reach no npm registry, so
  * the package is installed here and copied to them.
  */
-function installedPrefix(): string {
-  if (prefix !== "") return prefix;
+function installedPrefix(checkout: string): string {
+  const known = prefixes.get(checkout);
+  if (known) return known;
   const dir = fs.mkdtempSync(path.join(os.tmpdir(), "skep-prefix-"));
   process.once("exit", () => fs.rmSync(dir, { recursive: true }));
   const npm = (...args: readonly string[]): string =>
     execFileSync("npm", args, { cwd: dir, encoding: "utf8", stdio: "pipe" });
-  const tarball = npm("pack", ROOT, "--ignore-scripts", "--silent").trim();
+  const tarball = npm("pack", checkout, "--ignore-scripts", "--silent").trim();
   const options = ["--global", "--prefix", "usr", "--prefer-offline", "--no-audit"];
   npm("install", ...options, `./${tarball}`);
-  prefix = path.join(dir, "usr");
+  const prefix = path.join(dir, "usr");
+  prefixes.set(checkout, prefix);
   return prefix;
 }
 
 /** Puts the npm package below /usr/local, as `npm install --global` does. */
-export async function copyPackage(machine: Machine): Promise<void> {
-  const parts = ["bin", "lib"].map((part) => path.join(installedPrefix(), part));
+export async function copyPackage(machine: Machine, checkout = ROOT): Promise<void> {
+  await machine.run("rm -rf /usr/local/lib/node_modules/skep");
+  const parts = ["bin", "lib"].map((part) => path.join(installedPrefix(checkout), part));
   await machine.copy(parts, "/usr/local");
 }
 
 /** Installs the npm package and runs `swarm install`; resolves when swarmd listens. */
-export async function installSkep(machine: Machine): Promise<void> {
-  await copyPackage(machine);
+export async function installSkep(machine: Machine, checkout = ROOT): Promise<void> {
+  await copyPackage(machine, checkout);
   await machine.run("swarm install");
   await eventually(`swarmd listens on ${machine.name}`, () =>
     fs.existsSync(machine.live(SWARM_SOCKET)),

@@ -9,6 +9,8 @@ const OUTPUT_MAX = 64 << 20;
 /** Values that change although the configuration does not. */
 const PASSING =
   /^\d+: |@if\d+|\b(?:if)?index \d+|packets \d+ bytes \d+|# handle \d+|\b(?:valid_lft|preferred_lft) \w+/g;
+/** The kernel notes that an empty bridge has no carrier up to a second after its last port has gone. */
+const CARRIER = /NO-CARRIER,|,LOWER_UP| state \w+(?= mode)| linkdown/g;
 /** Neighbour entries that the kernel has learned come and go. */
 const LEARNED = /\b(?:REACHABLE|STALE|DELAY|PROBE|INCOMPLETE|FAILED)\b/;
 
@@ -24,6 +26,13 @@ export interface Host {
 /** A host that is only a network namespace. */
 export function bareHost(namespace: string): Host {
   return { command: (...command) => ["nsenter", `--net=/run/netns/${namespace}`, ...command] };
+}
+
+/** The network namespace of a machine's overlays. */
+export function fabricOf(machine: Host): Host {
+  return {
+    command: (...command) => machine.command("nsenter", "--net=/run/netns/skep", ...command),
+  };
 }
 
 /** Runs a program on a host; resolves to the lines of its output. */
@@ -47,7 +56,7 @@ export async function kernelState(host: Host): Promise<readonly string[]> {
   for (const [kind, command] of Object.entries(tables))
     for (const line of await lines(host, ...command))
       if (!LINK_LOCAL.test(line) && (kind !== "neighbour" || !LEARNED.test(line)))
-        found.push(`${kind}: ${line.replace(PASSING, "").trim()}`);
+        found.push(`${kind}: ${line.replace(PASSING, "").replace(CARRIER, "").trim()}`);
   return found.toSorted();
 }
 
@@ -58,7 +67,8 @@ export async function trackedConnections(host: Host, prefix: string): Promise<re
 }
 
 /** Deletes the kernel's entries for other hosts' tasks, as an administrator could do by mistake. */
-export async function forgetNeighbours(host: Host): Promise<void> {
+export async function forgetNeighbours(machine: Host): Promise<void> {
+  const host = fabricOf(machine);
   await lines(host, "ip", "neighbour", "flush", "all", "nud", "permanent");
   for (const line of await lines(host, "bridge", "fdb")) {
     const [, address, device] = /^(\S+) dev (\S+) dst /.exec(line) ?? [];

@@ -34,6 +34,8 @@ export interface LabOptions {
   readonly families?: LanFamilies;
   /** swarmd's `--timeout-factor`. @default 1, because most suites wait for failures to be detected */
   readonly timeoutFactor?: number;
+  /** The built checkout whose package is installed. @default this one */
+  readonly checkout?: string;
 }
 
 /** A machine of the swarm, and its swarmd. */
@@ -68,7 +70,7 @@ export class Lab {
         await host.boot();
         await importImage(host.docker, tar, image.name);
         await image.equip?.(host, site.dir);
-        await swarmd.install(timeoutFactor);
+        await swarmd.install(timeoutFactor, options.checkout);
       }),
     );
     const [first, ...others] = this.cluster.nodes;

@@ -34,9 +34,9 @@ export class SwarmdService extends TestNode {
   }
 
   /** Installs the package; resolves when swarmd answers. */
-  install(timeoutFactor: number): Promise<void> {
+  install(timeoutFactor: number, checkout?: string): Promise<void> {
     widenTimeouts(this.machine, timeoutFactor);
-    return this.#startBy(() => installSkep(this.machine));
+    return this.#startBy(() => installSkep(this.machine, checkout));
   }
 
   /** Starts it again after {@link stop}; resolves when it answers. */

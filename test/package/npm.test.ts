@@ -44,6 +44,12 @@ describe("the npm package, installed without a compiler", function () {
     const unit = await readFile(path.join(directory, "etc/systemd/system/swarmd.service"), "utf8");
     const [, program = ""] = /^ExecStart=(\S+)/m.exec(unit) ?? [];
     assert.equal(await outputOf(installed.run(program, "--version")), await installed.version());
+    const fabric = await readFile(
+      path.join(directory, "etc/systemd/system/skep-fabric.service"),
+      "utf8",
+    );
+    const [, node = "", entry = ""] = /^ExecStart=(\S+) \S+ (\S+)/m.exec(fabric) ?? [];
+    await outputOf(installed.run(node, "--check", entry));
   });
 
   it("imports exactly its dependencies, also in modules that are loaded on demand", async () => {

@@ -83,7 +83,7 @@ function npmRunPackage(...args: readonly string[]): Promise<Run> {
 
 /** All paths where an installation could leave something, without those of Docker Engine and the boot. */
 async function pathsOn(machine: Machine): Promise<ReadonlySet<string>> {
-  const places = "/etc /usr /opt /dev/shm /run/swar[m] /var/lib/ske[p]";
+  const places = "/etc /usr /opt /dev/shm /run/swar[m] /var/lib/skep* /run/netns/ske[p]";
   return new Set((await machine.run(`shopt -s nullglob; find ${places}`)).split("\n"));
 }
 
@@ -205,6 +205,14 @@ describe("the packages for servers", function () {
         assert.match(await machine.run("swarm version"), /Server/);
         assert.equal(await runtimeOn(machine), `${kind.home}/runtime/node`);
         assert.equal(await machine.run("systemctl is-enabled swarmd"), "enabled");
+        assert.equal(
+          await machine.run("systemctl is-enabled skep-fabric.socket skep-fabric.service"),
+          "enabled\nenabled",
+        );
+        // Any request starts the driver.
+        await machine.run(
+          "curl -sS -X POST --unix-socket /run/docker/plugins/skep.sock http://skep/Plugin.Activate",
+        );
         const asNobody = "setpriv --reuid nobody --regid nogroup --clear-groups";
         assert.ok((await machine.run(`${asNobody} swarm --version`)).includes(VERSION));
         assert.equal(await machine.run(`find ${kind.home} ! -user root -o -perm /022`), "");
@@ -241,7 +249,7 @@ describe("the packages for servers", function () {
       it("keeps the state and tasks of a member when it is removed, for a new installation", async () => {
         assert.match(await machine.run(kind.remove), /still in its swarm.*swarm leave/);
         assert.equal((await machine.try("systemctl is-active swarmd")).out, "inactive\n");
-        const ofTasks = /^\/(?:var\/lib\/skep|run\/swarm|dev\/shm\/)/;
+        const ofTasks = /^\/(?:var\/lib\/skep|run\/swarm|run\/netns\/skep|dev\/shm\/)/;
         assert.deepEqual(
           (await changedPaths()).filter((file) => !ofTasks.test(file)),
           [],
@@ -258,7 +266,7 @@ describe("the packages for servers", function () {
         assert.deepEqual(await changedPaths(), []);
         assert.deepEqual(await programsOn(machine), []);
         assert.equal(
-          await machine.run("docker ps -aq; systemctl list-units -q --all 'swarmd*'"),
+          await machine.run("docker ps -aq; systemctl list-units -q --all 'swarmd*' 'skep-*'"),
           "",
         );
       });

@@ -1,14 +1,12 @@
 import assert from "node:assert/strict";
-import { execFileSync } from "node:child_process";
-import fs from "node:fs";
 import path from "node:path";
 import { sleep, systemClock } from "../../lib/clock.ts";
 import { until, useCluster } from "../system/cluster.ts";
+import { buildRelease, type RELEASE_COMMITS } from "../system/releases.ts";
 import { THIS_BUILD, type Build, type SwarmProcess } from "../system/swarm-process.ts";
 
 interface Release {
-  readonly version: string;
-  readonly commit: string;
+  readonly version: keyof typeof RELEASE_COMMITS;
   readonly flags: readonly string[];
   /** What an upgraded manager says while others run this release: empty if it can store all that this version does. */
   readonly warning: RegExp;
@@ -16,8 +14,8 @@ interface Release {
 
 /** The releases from which a cluster may be upgraded. */
 const RELEASES: readonly Release[] = [
-  { version: "0.1.0", commit: "8e86ee4", flags: [], warning: /new features wait/ },
-  { version: "0.2.0", commit: "9c69cb05", flags: THIS_BUILD.flags, warning: /^$/ },
+  { version: "0.1.0", flags: [], warning: /new features wait/ },
+  { version: "0.2.0", flags: THIS_BUILD.flags, warning: /^$/ },
 ];
 
 /** How often a cluster is upgraded and downgraded again. */
@@ -27,20 +25,6 @@ const REPLICAS = 6;
 const ROUND_LIMIT_MS = 900_000;
 /** Pause of each writer after a write. */
 const WRITE_PAUSE_MS = 10;
-const ROOT = path.join(import.meta.dirname, "..", "..");
-
-/** Builds a release from the git history into `dir`, with the dependencies of its own lock file. */
-function buildRelease({ commit, flags }: Release, dir: string): Build {
-  fs.mkdirSync(dir);
-  const options = { cwd: ROOT, maxBuffer: 1 << 28 };
-  execFileSync("tar", ["x", "-C", dir], {
-    input: execFileSync("git", ["archive", commit], options),
-  });
-  const install = ["ci", "--ignore-scripts", "--prefer-offline", "--no-audit"];
-  for (const args of [install, ["run", "build"]])
-    execFileSync("npm", args, { cwd: dir, stdio: "pipe" });
-  return { swarmd: path.join(dir, "dist", "node", "main.js"), flags };
-}
 
 /** Writes through one manager continuously, and records what was acknowledged. */
 class Writer {
@@ -81,7 +65,9 @@ for (const release of RELEASES)
 
     before(function () {
       this.timeout(ROUND_LIMIT_MS);
-      released = buildRelease(release, path.join(builds.root, release.version));
+      const dir = path.join(builds.root, release.version);
+      buildRelease(release.version, dir);
+      released = { swarmd: path.join(dir, "dist", "node", "main.js"), flags: release.flags };
     });
 
     for (let round = 1; round <= UPGRADES; round++)

@@ -12,6 +12,7 @@ import { overlaysOf, type NodeNetwork } from "../network/node-network.ts";
 import type {
   Runtime,
   TaskController,
+  TaskExit,
   TaskFacts,
   TaskFiles,
   TaskNetworking,
@@ -39,7 +40,10 @@ export interface RunnerModules {
   readonly runtime: Pick<Runtime, "controller">;
   readonly files: TaskFiles;
   /** The cluster's networks. @default none */
-  readonly network?: Pick<NodeNetwork, "join" | "untilListening" | "settle" | "beforeStop">;
+  readonly network?: Pick<
+    NodeNetwork,
+    "join" | "untilListening" | "settle" | "beforeStop" | "untilLost"
+  >;
   /** Time that the task gets to stop. @default its own grace period */
   readonly graceNs?: number | undefined;
   readonly clock: Clock;
@@ -206,19 +210,46 @@ export class TaskRunner {
       case "wait":
         // Clears an earlier error: the task may have become healthy again before it was stopped.
         await this.#record({ ...this.#status, err: "" }, null);
-        return exited(
-          await controller.wait(
-            signal,
-            (reason) => this.#stopNewConnections(reason, signal),
-            (facts) => this.#record(this.#status, facts),
-          ),
-        );
+        return exited(await this.#wait(controller, signal));
       case "shutdown":
         if (this.#status.state === TaskState.RUNNING) await this.settle(signal);
         await controller.shutdown(signal, this.graceNs);
         return succeeded(kind);
       default:
         return unreachable(kind);
+    }
+  }
+
+  /** Returns when the task has ended. One that has lost its place on an overlay is stopped, so that it is replaced. */
+  async #wait(controller: TaskController, signal: AbortSignal): Promise<TaskExit> {
+    using watch = linked(signal);
+    let loss = "";
+    const stopWhenLost = async (): Promise<void> => {
+      const reason = await this.#modules.network?.untilLost(this.#task, watch.signal);
+      if (reason === undefined) return;
+      try {
+        if (!(await controller.facts(watch.signal))?.pid) return;
+        loss = reason;
+        await this.#stopNewConnections(reason, watch.signal);
+        await controller.shutdown(watch.signal, this.graceNs);
+      } catch (error) {
+        if (watch.signal.aborted) return;
+        this.#warn({ step: "shutdown", retry: true, err: error });
+        await stopWhenLost();
+      }
+    };
+    // It fails only when the watch ends.
+    const watching = overlaysOf(this.#task).length > 0 && stopWhenLost().catch(() => {});
+    try {
+      const exit = await controller.wait(
+        signal,
+        (why) => this.#stopNewConnections(why, signal),
+        (facts) => this.#record(this.#status, facts),
+      );
+      return { ...exit, error: exit.error || loss };
+    } finally {
+      watch.abort();
+      if (watching) await watching;
     }
   }
 

@@ -41,7 +41,10 @@ export interface TaskSetModules {
   readonly assignments: Assignments;
   readonly volumes: Pick<NodeVolumes, "apply" | "path">;
   /** The cluster's networks. @default none: tasks join no networks, and no other node is informed */
-  readonly network?: Pick<NodeNetwork, "join" | "untilListening" | "settle" | "beforeStop">;
+  readonly network?: Pick<
+    NodeNetwork,
+    "join" | "untilListening" | "settle" | "beforeStop" | "untilLost"
+  >;
   /** Time that every task gets to stop. @default its own grace period */
   readonly graceNs?: number | undefined;
 }

@@ -1,9 +1,9 @@
 import type { EncryptionKey, NodeNetworking, Task } from "../../proto/generated.ts";
 import type { TaskNetwork } from "../runtime/runtime.ts";
+import type { HostFacts } from "./doctor/host-facts.ts";
 import type { SendProbes } from "./doctor/probe.ts";
 import type { Difference } from "./kernel/difference.ts";
-import type { BlockedTraffic } from "./kernel/firewall/blocked-traffic.ts";
-import type { LostTask } from "./kernel/lost-tasks.ts";
+import type { LostTask, LostTasks } from "./kernel/lost-tasks.ts";
 import type { OverlayDelta, OverlayMaps } from "./overlays.ts";
 import type { PortTroubles } from "./port-troubles.ts";
 import type { HeldClients } from "./proxy/held-clients.ts";
@@ -34,6 +34,8 @@ export interface OverlayPaths {
   readonly overhead: number;
   /** The interface through which the other nodes are reached. */
   readonly device: string;
+  /** What firewalls must allow between the nodes: `4789/udp`, `esp`. */
+  readonly needs: readonly string[];
   /** The other nodes that the managers have not lost, by node id. */
   readonly peers: ReadonlyMap<string, { readonly address: string; readonly underlay: string }>;
 }
@@ -55,8 +57,9 @@ export interface Inspection {
   readonly failure: string;
   /** The last repairs that the data plane made by itself. */
   readonly mendings: readonly Mending[];
-  readonly blocked: readonly BlockedTraffic[];
   readonly lostTasks: readonly LostTask[];
+  /** The facts of each network namespace that carries overlays. */
+  readonly hosts: readonly { readonly place: string; readonly facts: HostFacts }[];
 }
 
 /** Of a node that configures nothing. */
@@ -66,8 +69,8 @@ export const NOTHING_FOUND: Inspection = {
   left: [],
   failure: "",
   mendings: [],
-  blocked: [],
   lostTasks: [],
+  hosts: [],
 };
 
 /** Carries the traffic of this node's tasks. */
@@ -76,6 +79,8 @@ export interface DataPlane {
   readonly portTroubles: PortTroubles;
   /** Clients of published ports that wait for a task. */
   readonly heldClients: Pick<HeldClients, "serviceIds" | "begun">;
+  /** Tasks that have lost an interface while they ran. @default tasks have none that they could lose */
+  readonly lostTasks?: Pick<LostTasks, "all" | "found">;
   /**
    * What the node supports of the cluster's networks; becomes part of the node's description. `address` is the one at
    * which others reach the node, if that is known.
@@ -117,18 +122,5 @@ export interface DataPlane {
   /** Removes everything that was set up, for a node that leaves its swarm. */
   clear(): Promise<void>;
   /** Stops loops and servers. Kernel state stays, so that tasks keep their networks while swarmd is down. */
-  close(): Promise<void>;
-}
-
-/** Answers the DNS queries of tasks, on port 53 of the node's own address on each of its overlays. */
-export interface NameServer {
-  /**
-   * Answers from these maps, and listens on the node's own addresses in them, which their bridges already have. One
-   * call at a time. If a port is taken, the server itself retries.
-   */
-  follow(maps: OverlayMaps, deltas: readonly OverlayDelta[]): Promise<void>;
-  /** When a node without tasks at this address last sent a query, on the monotonic clock; 0 = never. */
-  heardAt(address: string): number;
-  /** Stops answering until the next call of `follow`. */
   close(): Promise<void>;
 }

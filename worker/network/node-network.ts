@@ -11,6 +11,7 @@ import type {
   NetworkMapMessage,
   NetworkReport,
   NodeNetworking,
+  OverlayNetwork,
   Task,
 } from "../../proto/generated.ts";
 import { NO_NETWORK, type ListeningProbe, type TaskNetwork } from "../runtime/runtime.ts";
@@ -83,6 +84,11 @@ export class NodeNetwork {
   get counts(): NodeNetworkCounts | undefined {
     const { plane } = this.#modules;
     return plane && this.#doctor && { ...plane.counts, ...this.#doctor.counts };
+  }
+
+  /** The overlays that this node uses. */
+  get networks(): readonly OverlayNetwork[] {
+    return [...this.#overlays.maps.values()].map(({ network }) => network);
   }
 
   /** Whether the node takes part in the cluster's networks at all. */
@@ -194,6 +200,22 @@ export class NodeNetwork {
   /** See `TaskNetworking.untilListening`. */
   untilListening(task: Task, probe: ListeningProbe, signal: AbortSignal): Promise<void> {
     return awaitListening(heldPorts(task, this.#overlays.maps), probe, this.#modules.clock, signal);
+  }
+
+  /**
+   * Resolves with the reason when a running task has lost its interface on an overlay. Rejects when `signal` aborts.
+   * Undefined on a node where that cannot happen.
+   */
+  untilLost({ id }: Task, signal: AbortSignal): Promise<string> | undefined {
+    const lost = this.#modules.plane?.lostTasks;
+    const watch = async ({ found }: NonNullable<typeof lost>): Promise<string> => {
+      for (;;) {
+        await found.wait(signal);
+        const own = lost?.all.find(({ taskId }) => taskId === id);
+        if (own) return `the task is no longer connected to network ${own.network}`;
+      }
+    };
+    return lost && watch(lost);
   }
 
   /** See `DataPlane.beforeStop`. */

@@ -4,22 +4,19 @@ import { SwarmError } from "../../lib/errors.ts";
 import { splitHostPort } from "../../lib/host-port.ts";
 import type { Logger } from "../../lib/log.ts";
 import type { Random } from "../../lib/random.ts";
-import type { DataPlane, NameServer } from "./data-plane.ts";
+import type { DataPlane } from "./data-plane.ts";
 import type { RelayTls } from "./kernel/encryption/relay-reconciler.ts";
 import { mayAdminister } from "./kernel/requirements.ts";
-import { openKernelPlane } from "./open-kernel-plane.ts";
+import { openKernelPlane, type OpenKernelPlaneOptions } from "./open-kernel-plane.ts";
 import { ProxyPlane } from "./proxy/proxy-plane.ts";
-import { openProcessPlane, type Place } from "./rootless/open-process-plane.ts";
+import { RootlessHost, type Place } from "./rootless/rootless-host.ts";
 import { closeUserNamespace } from "./rootless/user-namespace.ts";
 
 /** How the node is to carry its tasks' traffic; `auto` uses the kernel if it can. */
 export type DataPlaneChoice = "auto" | "kernel" | "proxy";
 
-export interface OpenDataPlaneOptions {
+export interface OpenDataPlaneOptions extends Omit<OpenKernelPlaneOptions, "openRootless"> {
   readonly choice: DataPlaneChoice;
-  readonly nodeId: string;
-  /** Socket of the local engine, `unix:///path`; overlays should not overlap its networks. */
-  readonly dockerHost: string;
   /** A private directory for the networks of a node without root; created if missing. */
   readonly dir: string;
   readonly place: Place;
@@ -31,12 +28,8 @@ export interface DataPlaneModules {
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Logger;
-  /** Answers the tasks' DNS queries; closed with the data plane. */
-  readonly names: NameServer;
   /** The node's certificate, for encrypted overlays. @default none, for a node that is leaving: it has no overlays */
   readonly tls?: RelayTls | undefined;
-  /** Resolvers configured for a task (`--dns`). */
-  readonly nameserversOf: (taskId: string) => readonly string[];
 }
 
 /**
@@ -68,7 +61,7 @@ export async function openDataPlane(
 
 /** The overlays of a node without root are in a user namespace. */
 async function openRootless(
-  { nodeId, dir, place, obstacle }: OpenDataPlaneOptions,
+  { dir, place, obstacle, ...options }: OpenDataPlaneOptions,
   modules: DataPlaneModules,
 ): Promise<DataPlane | string> {
   const { tls } = modules;
@@ -78,11 +71,12 @@ async function openRootless(
     return lacks("the node is leaving");
   }
   if (obstacle !== "") return lacks(obstacle);
-  const found = await openProcessPlane({ nodeId, dir, place }, { ...modules, tls });
+  const open = (): Promise<RootlessHost> => RootlessHost.open(dir, place, modules.clock);
+  const found = await openKernelPlane({ ...options, dockerHost: "", openRootless: open }, modules);
   return typeof found === "string" ? lacks(found) : found;
 }
 
-export interface PlaceModules extends Omit<DataPlaneModules, "names" | "tls" | "nameserversOf"> {
+export interface PlaceModules extends Omit<DataPlaneModules, "tls"> {
   readonly plane: DataPlane;
 }
 

@@ -1,64 +1,88 @@
 import type { Clock } from "../../lib/clock.ts";
+import { isSwarmError } from "../../lib/errors.ts";
 import { make } from "../../proto/codec.ts";
 import type { DataPlane } from "./data-plane.ts";
+import { FabricClient } from "./fabric/fabric-client.ts";
 import { claimNetworks, type Claim } from "./kernel/claim.ts";
-import { readUnderlay } from "./kernel/devices/kernel-state.ts";
+import { readUnderlay } from "./kernel/devices/underlay.ts";
 import { encryptionCapabilities } from "./kernel/encryption/capabilities.ts";
 import { IPV6 } from "./kernel/family.ts";
 import { KernelPlane, type KernelPlaneModules } from "./kernel/kernel-plane.ts";
 import { missingRequirement, supportedFamilies } from "./kernel/requirements.ts";
 import { Tools } from "./kernel/tools.ts";
 import { readUsedSubnets } from "./kernel/used-subnets.ts";
+import type { RootlessHost } from "./rootless/rootless-host.ts";
 
 export interface OpenKernelPlaneOptions {
   readonly nodeId: string;
-  /** Socket of the local engine, `unix:///path`; overlays should not overlap its networks. */
+  /** Socket of the local engine, `unix:///path`; empty if the node runs no containers. */
   readonly dockerHost: string;
+  /** A private directory for the fabric's process; created if missing. */
+  readonly fabricDir: string;
+  /** Opens the namespaces that stand for the host on a node without root. @default the node has root */
+  readonly openRootless?: () => Promise<RootlessHost>;
 }
 
-type OpenKernelPlaneModules = Omit<KernelPlaneModules, "tools" | "families" | "claim" | "describe">;
+type OpenKernelPlaneModules = Pick<KernelPlaneModules, "clock" | "random" | "log" | "tls">;
 
-/** The data plane in the kernel of this network namespace; or why there can be none. */
+/** The data plane in the kernel; or why there can be none. */
 export async function openKernelPlane(
-  { nodeId, dockerHost }: OpenKernelPlaneOptions,
+  options: OpenKernelPlaneOptions,
   modules: OpenKernelPlaneModules,
 ): Promise<KernelPlane | string> {
-  const tools = new Tools(modules.clock);
-  const claim = await claimKernel(tools, modules.clock);
-  if (typeof claim === "string") {
-    tools.close();
-    return claim;
+  const claim = await claimHost(modules.clock);
+  if (typeof claim === "string") return claim;
+  let rootless: RootlessHost | undefined;
+  try {
+    rootless = await options.openRootless?.();
+  } catch (error) {
+    await claim.release();
+    if (!isSwarmError(error)) throw error;
+    return error.message;
   }
+  const release = (): Promise<void> => {
+    rootless?.leave();
+    return claim.release();
+  };
+  const tools = new Tools(modules.clock, rootless?.enter);
+  const lacks = await missingRequirement(tools);
+  if (lacks === "") return openPlane(options, rootless, { ...modules, tools, claim: { release } });
+  tools.close();
+  await release();
+  return lacks;
+}
+
+async function openPlane(
+  { nodeId, dockerHost, fabricDir: dir }: OpenKernelPlaneOptions,
+  rootless: RootlessHost | undefined,
+  modules: OpenKernelPlaneModules & Pick<KernelPlaneModules, "tools" | "claim">,
+): Promise<KernelPlane> {
+  const { tools, clock } = modules;
   const families = await supportedFamilies(tools);
   const able = await encryptionCapabilities(tools, families);
   // Only TCP and UDP get from there to other nodes.
-  const encryption = modules.outside ? { ...able, esp: "" } : able;
-  const ipv6 = families.includes(IPV6);
+  const encryption = rootless ? { ...able, esp: "" } : able;
+  const abilities = {
+    overlays: true,
+    ipv6: families.includes(IPV6),
+    relayed: rootless !== undefined,
+    ...encryption,
+  };
   const describe: DataPlane["describe"] = async (signal, address = "") => {
     const usedSubnets = await readUsedSubnets(tools, dockerHost, signal);
     const { mtu } = await readUnderlay(tools, address);
-    const relayed = modules.outside !== undefined;
-    return make("NodeNetworking", {
-      overlays: true,
-      ipv6,
-      usedSubnets,
-      mtu,
-      relayed,
-      ...encryption,
-    });
+    return make("NodeNetworking", { ...abilities, usedSubnets, mtu });
   };
-  const planeModules = { ...modules, tools, families, claim, describe };
-  return new KernelPlane({ nodeId, encryption }, planeModules);
-}
-
-/** The exclusive claim on this host's overlays, or why this node cannot use them. */
-async function claimKernel(tools: Tools, clock: Clock): Promise<Claim | string> {
-  const lacks = await missingRequirement(tools);
-  return lacks === "" ? claimHost(clock) : lacks;
+  const hasEngine = dockerHost !== "" && !rootless;
+  const client = new FabricClient({ dir, hasEngine, userNamespace: rootless?.pid ?? 0 }, clock);
+  return new KernelPlane(
+    { nodeId, encryption },
+    { ...modules, families, dockerHost, client, describe, outside: rootless },
+  );
 }
 
 /** The exclusive claim on the overlays of this network namespace, or who has it. */
-export async function claimHost(clock: Clock): Promise<Claim | string> {
+async function claimHost(clock: Clock): Promise<Claim | string> {
   const claim = await claimNetworks(clock);
   if (typeof claim !== "string") return claim;
   const holder = claim === "" ? "another swarmd" : `another swarmd (process ${claim})`;

@@ -1,10 +1,11 @@
 import { createSocket, type Socket as Datagrams } from "node:dgram";
 import { once } from "node:events";
-import { connect, createServer, isIPv6, type AddressInfo, type Socket } from "node:net";
+import { createServer, isIPv6, type AddressInfo, type Socket } from "node:net";
 import { every, type Clock } from "../../lib/clock.ts";
 import { isErrnoException } from "../../lib/errno.ts";
 import { SwarmError } from "../../lib/errors.ts";
 import { PortProtocol } from "../../proto/generated.ts";
+import { localSockets, type Destination, type Sockets } from "../sockets.ts";
 
 /** Most connections forwarded at once for one port. */
 const CONNECTIONS_MAX = 4_096;
@@ -13,18 +14,7 @@ const CLIENTS_MAX = 1_024;
 /** A UDP client is forgotten after one to two of these periods of silence. */
 const CLIENT_IDLE_MS = 60_000;
 const OPTIONS = { allowHalfOpen: true, noDelay: true } as const;
-
-/** Address that a port is forwarded to. */
-export interface Destination {
-  /** IP address. */
-  readonly host: string;
-  readonly port: number;
-}
-
-/** Connects from this process's network namespace. */
-export async function connectHere(to: Destination): Promise<Socket> {
-  return connect({ ...to, ...OPTIONS });
-}
+const NEVER = new AbortController().signal;
 
 /** A port of this node that is being forwarded. */
 export interface ForwardedPort {
@@ -35,8 +25,8 @@ export interface ForwardedPort {
 }
 
 export interface ForwardOptions {
-  /** Connects to the destination, for TCP. @default from this process's network namespace */
-  readonly reach?: () => Promise<Socket>;
+  /** The sockets from which the destination is reached now. @default those of this process's network namespace */
+  readonly reach?: () => Sockets;
   /** The address to listen on. @default all */
   readonly host?: string;
 }
@@ -50,14 +40,15 @@ export async function forwardPort(
   port: number,
   to: Destination,
   clock: Clock,
-  { reach = () => connectHere(to), host }: ForwardOptions = {},
+  { reach: sockets = () => localSockets, host }: ForwardOptions = {},
 ): Promise<ForwardedPort> {
+  const reach = async (): Promise<Socket> => sockets().connect(to, NEVER);
   if (protocol === PortProtocol.SCTP)
     throw new SwarmError("unimplemented", "a process on an overlay cannot publish SCTP ports");
   const isUdp = protocol === PortProtocol.UDP;
   try {
     return await (isUdp
-      ? forwardDatagrams(port, host, to, clock)
+      ? forwardDatagrams(port, host, to, clock, sockets)
       : forwardConnections(port, host, reach));
   } catch (error) {
     if (!isErrnoException(error, "EADDRINUSE", "EACCES")) throw error;
@@ -108,7 +99,8 @@ async function forwardConnections(
 
 /** The socket through which one UDP client reaches the task. */
 interface Client {
-  readonly socket: Datagrams;
+  /** Undefined if none could be opened. */
+  readonly socket: Promise<Datagrams | undefined>;
   isSilent: boolean;
 }
 
@@ -117,6 +109,7 @@ async function forwardDatagrams(
   host: string | undefined,
   to: Destination,
   clock: Clock,
+  sockets: () => Sockets,
 ): Promise<ForwardedPort> {
   const server = await (host === undefined
     ? bound(port)
@@ -124,27 +117,31 @@ async function forwardDatagrams(
   /** By address and port, the longest silent first. */
   const clients = new Map<string, Client>();
   const forget = (name: string): void => {
-    clients.get(name)?.socket.close();
+    void clients.get(name)?.socket.then((socket) => socket?.close());
     clients.delete(name);
   };
   server.on("message", (data, { address, port: from }) => {
     if (from === 0) return; // there is nothing to answer to
     const name = `${address} ${from}`;
     const known = clients.get(name);
-    const socket = known?.socket ?? createSocket(isIPv6(to.host) ? "udp6" : "udp4");
-    if (!known) {
+    const open = async (): Promise<Datagrams> => {
+      const socket = await sockets().udp(isIPv6(to.host) ? "udp6" : "udp4");
       socket.on("message", (answer) => {
         const client = clients.get(name);
-        if (client) client.isSilent = false;
+        if (!client) return;
+        client.isSilent = false;
         server.send(answer, from, address);
       });
-      socket.on("error", () => {}); // the task does not listen: the datagram is lost
+      return socket.on("error", () => {}); // the task does not listen: the datagram is lost
+    };
+    const socket = known?.socket ?? open().catch(() => void clients.delete(name));
+    if (!known) {
       const [oldest] = clients.keys();
       if (clients.size >= CLIENTS_MAX && oldest !== undefined) forget(oldest);
     }
     clients.delete(name);
     clients.set(name, { socket, isSilent: false });
-    socket.send(data, to.port, to.host);
+    void socket.then((opened) => opened?.send(data, to.port, to.host));
   });
   server.on("error", () => {}); // an answer to a client that has gone
   const cancel = every(clock, CLIENT_IDLE_MS, () => {

@@ -6,6 +6,8 @@ import type { TaskInterface } from "./runtime.ts";
 /** The files that configure name resolution. */
 export const HOSTS = "/etc/hosts";
 export const RESOLV_CONF = "/etc/resolv.conf";
+/** Where tasks on overlays send their DNS queries, as in Docker. */
+export const ENGINE_RESOLVER = "127.0.0.11";
 
 /** Content of the files that the task has of its own, by path; for the others it uses the node's. */
 export type NetworkFiles = Readonly<Partial<Record<typeof HOSTS | typeof RESOLV_CONF, string>>>;
@@ -33,7 +35,7 @@ const NDOTS = "ndots:";
 
 /**
  * The network files of a task on overlays, as an engine writes them; `first` is its first interface. The node's
- * name server on that network answers all queries, and the task's hostname, if it has one, resolves to its address
+ * DNS server answers all queries, and the task's hostname, if it has one, resolves to its address
  * there. `read` returns a file of the node, empty if it is missing.
  */
 export function overlayFiles(
@@ -45,25 +47,24 @@ export function overlayFiles(
   const own = hostname === "" ? [] : [`${first.address} ${hostname}`];
   return {
     [HOSTS]: hostsFile([...hosts, ...own], LOCALHOST),
-    [RESOLV_CONF]: overlayResolvConf(dnsConfig, first, read(RESOLV_CONF)),
+    [RESOLV_CONF]: overlayResolvConf(dnsConfig, read(RESOLV_CONF)),
   };
 }
 
 /**
- * The `resolv.conf` of a task on overlays; `first` is its first interface, `node` the node's own file. Service
+ * The `resolv.conf` of a task on overlays; `node` is the node's own file. Service
  * names have no dots and are looked up as they are first, unless the task's spec sets `ndots` itself; the node's
  * `ndots` is ignored.
  */
-export function overlayResolvConf(
-  dnsConfig: DnsConfig | null,
-  { gateway }: Pick<TaskInterface, "gateway">,
-  node: string,
-): string {
+function overlayResolvConf(dnsConfig: DnsConfig | null, node: string): string {
   const isNdots = (option: string): boolean => option.startsWith(NDOTS);
   const asked = dnsConfig?.options ?? [];
   const said = asked.length > 0 ? asked : optionsOf(node).filter((option) => !isNdots(option));
   const options = said.some(isNdots) ? said : [...said, `${NDOTS}0`];
-  return resolvConf(make("DnsConfig", { ...dnsConfig, nameservers: [gateway], options }), node);
+  return resolvConf(
+    make("DnsConfig", { ...dnsConfig, nameservers: [ENGINE_RESOLVER], options }),
+    node,
+  );
 }
 
 /**

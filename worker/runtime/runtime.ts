@@ -33,26 +33,32 @@ export interface TaskFiles {
   volume(volumeId: string): string;
 }
 
-/** A task's interface on an overlay, which is a port of the node's bridge for that network. */
+/** A task's interface on an overlay: one end of a link whose other end is in the node's fabric. */
 export interface TaskInterface {
   readonly networkId: string;
   /** Name for the engine: that of the network, with a number for each further subnet. */
   readonly networkName: string;
-  /** The node's bridge for the network. */
-  readonly bridge: string;
+  /** File that stands for the fabric, the network namespace that has the node's overlays. */
+  readonly fabric: string;
+  /** The network's VXLAN id. */
+  readonly vni: number;
   /** CIDR of the network's addresses: the subnet that the task's own is from. */
   readonly subnet: string;
-  /** The network's other IPv4 subnets, which the task reaches through the gateway. */
+  /** The network's other IPv4 subnets, which the task reaches through this interface too. */
   readonly otherSubnets: readonly string[];
   /** IP address of the task. */
   readonly address: string;
-  /** The node's own address on the network: the task's router and name server. */
+  /** The node's own address on the network: the task's router and DNS server. */
   readonly gateway: string;
+  /** If that is in another subnet than the task: the address that is reserved for a gateway in the task's. */
+  readonly furtherGateway?: string;
   /** Its IPv6 address, if it has one. */
   readonly ipv6?: Ipv6Interface;
   readonly mtu: number;
   /** Whether the network has no route to the outside. */
   readonly isInternal: boolean;
+  /** Set on the ingress network, with the target ports of the UDP ports that are published there. */
+  readonly ingress?: { readonly udpPorts: readonly number[] };
 }
 
 /** The IPv6 side of a {@link TaskInterface}. */
@@ -60,7 +66,7 @@ export interface Ipv6Interface extends Pick<TaskInterface, "subnet" | "address" 
 
 /** How a task is joined to the cluster's networks. */
 export interface TaskNetwork {
-  /** In the order of the task's networks; the first one that is not internal gets the default route. */
+  /** In the order of the task's networks, but that on the ingress network last. */
   readonly interfaces: readonly TaskInterface[];
   /**
    * Published ports for a node without overlays: every node forwards them to a port of this node. The runtime picks
@@ -68,8 +74,7 @@ export interface TaskNetwork {
    */
   readonly nodePorts: readonly PortConfig[];
   /**
-   * A process in the user and network namespaces that have the bridges of the interfaces. @default they are in this
-   * process's own
+   * A process in the fabric of a node without root, and in its user namespace. @default the node has root
    */
   readonly namespace?: number;
 }

@@ -2,15 +2,18 @@ import assert from "node:assert/strict";
 import { LocalEngine } from "../../../engine/local/local-engine.ts";
 import { silentLog } from "../../../lib/log.ts";
 import { make } from "../../../proto/codec.ts";
-import { bridgeNetwork } from "../../../worker/runtime/docker/bridge-network.ts";
+import { interfaceOn } from "../../../worker/network/fabric/task-interface.ts";
+import { engineNetwork } from "../../../worker/runtime/docker/engine-network.ts";
 import { Rig } from "../../engine/rig.ts";
 import { runDocker } from "../docker-cli.ts";
 import { IMAGE, useEngine } from "../engine.ts";
+import { useFabric } from "../engine-fabric.ts";
 
 /** The docker command on a node whose engine has the node's part of an attachable overlay, `open`. */
 describe("containers that docker run joins to an overlay", function () {
   this.timeout(60_000);
   const engine = useEngine();
+  const fabric = useFabric(engine);
   let rig: Rig;
   let overlayId: string;
 
@@ -18,26 +21,19 @@ describe("containers that docker run joins to an overlay", function () {
     rig = await Rig.open({ passthrough: new LocalEngine(engine().host, { log: silentLog }) });
     rig.node.activate();
     overlayId = rig.node.attachable.id;
-    engine().enter("ip link show ovbr1 2>/dev/null || ip link add ovbr1 type bridge");
-    engine().enter("ip addr replace 10.0.1.2/24 dev ovbr1; ip link set ovbr1 up");
-    const joined = {
-      networkId: overlayId,
-      networkName: "open",
-      bridge: "ovbr1",
-      subnet: "10.0.1.0/24",
-      otherSubnets: [],
-      address: "",
-      gateway: "10.0.1.2",
-      mtu: 1450,
-      isInternal: false,
-    };
-    await engine().docker.createNetwork(bridgeNetwork(joined, 41));
+    const subnets = ["10.0.1.0/24"];
+    const network = make("OverlayNetwork", { id: overlayId, name: "open", vni: 4097, subnets });
+    const place = { network, address: "10.0.1.2", ipv6: "", mtu: 1450 };
+    await fabric().follow({ place });
+    const joined = interfaceOn(place, { address: "10.0.1.9", ipv6: "" }, fabric().file);
+    await engine().docker.createNetwork(engineNetwork(joined));
   });
   afterEach(async () => {
     for (const { Id: id } of await engine().docker.listContainers({ all: true }))
       await engine().docker.getContainer(id).remove({ force: true });
     await engine().docker.getNetwork("open").remove();
     await rig.close();
+    assert.deepEqual(fabric().links(), []);
   });
 
   const docker = (...args: readonly string[]): Promise<string> =>
@@ -60,7 +56,12 @@ describe("containers that docker run joins to an overlay", function () {
     ]);
     const shown = await docker("inspect", "-f", "{{json .NetworkSettings.Networks}}", "db");
     const { open } = JSON.parse(shown);
-    assert.deepEqual([open.IPAddress, open.Gateway], ["10.0.1.9", "10.0.1.2"]);
+    // As in swarm mode, an overlay has no gateway: the way out is docker_gwbridge.
+    assert.deepEqual([open.IPAddress, open.Gateway], ["10.0.1.9", ""]);
+    const gateway = ["inspect", "-f", "{{(index .IPAM.Config 0).Gateway}}", "docker_gwbridge"];
+    const routes = await docker("exec", "db", "busybox", "ip", "route");
+    assert.equal(/^default via (\S+)/m.exec(routes)?.[1], await docker("network", ...gateway));
+    await docker("exec", "db", "busybox", "ping", "-c1", "-W5", "10.0.1.2");
     assert.equal(await docker("inspect", "-f", "{{.HostConfig.Dns}}", "db"), "[]");
     const asked = ["run", "-d", "--network", overlayId, "--ip", "10.0.1.77", IMAGE];
     const id = await docker(...asked, "sleep", "1000");

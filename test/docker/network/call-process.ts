@@ -13,10 +13,10 @@ export class CallProcess<C extends Calls> {
   readonly #child: ChildProcess;
   readonly #calls: ProcessCalls<C>;
 
-  constructor(program: string, namespace: string) {
+  constructor(program: string, namespace: string, env: NodeJS.ProcessEnv = process.env) {
     const args = [`--net=/run/netns/${namespace}`, process.execPath, program];
     const stdio = ["ignore", "inherit", "inherit", "ipc"] as const;
-    this.#child = spawn("nsenter", args, { stdio: [...stdio], serialization: "advanced" });
+    this.#child = spawn("nsenter", args, { env, stdio: [...stdio], serialization: "advanced" });
     this.#calls = new ProcessCalls(this.#child);
     this.#child.once("exit", () => this.#calls.end("the program has ended"));
   }

@@ -1,5 +1,6 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
+import { resolve } from "node:path";
 import { text } from "node:stream/consumers";
 
 /** Reads every frame that arrives on an interface of the namespace, until standard input ends. */
@@ -16,13 +17,16 @@ while True:
         break
 `;
 
-/** The frames on a network while `act` runs, as a namespace with an interface on it sees them. */
+/**
+ * The frames on a network while `act` runs, as a namespace with an interface on it sees them.
+ * @param namespace its name, or a file that stands for it
+ */
 export async function capture(
   namespace: string,
   act: () => Promise<unknown>,
 ): Promise<readonly Buffer[]> {
   const program = ["python3", "-c", SCRIPT];
-  const child = spawn("nsenter", [`--net=/run/netns/${namespace}`, ...program], {
+  const child = spawn("nsenter", [`--net=${resolve("/run/netns", namespace)}`, ...program], {
     stdio: ["pipe", "pipe", "inherit"],
   });
   const [ready] = await once(child.stdout, "data");

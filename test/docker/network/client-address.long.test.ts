@@ -8,6 +8,7 @@ import {
   type PortConfig,
 } from "../../../proto/generated.ts";
 import { assignBuckets, bucketOf } from "../../../worker/network/client-buckets.ts";
+import { FABRIC_END } from "../../../worker/network/kernel/names.ts";
 import { WrittenOverlay } from "../../fakes/written-overlay.ts";
 import type { Answers } from "./peer-program.ts";
 import { needOverlays, NetworkFixture, TASK_PORT, type Peer } from "./fixture.ts";
@@ -76,52 +77,45 @@ describe("the client's address, on three hosts", () => {
 
   after(() => fixture?.close());
 
-  for (const value of ["1", "0"] as const)
-    describe(`with bridge-nf-call-iptables=${value}`, () => {
-      before(async () => {
-        const path = "/proc/sys/net/bridge/bridge-nf-call-iptables";
-        for (const { namespace } of fixture.hosts)
-          await fixture.run(namespace, "sh", "-c", `test ! -e ${path} || echo ${value} > ${path}`);
-      });
-
-      it("is kept from a virtual address to tasks on other hosts", async () => {
-        const vip = { protocol: "tcp", address: red.address(10), port: SEEN_PORT } as const;
-        const seen = await peer("client0").call("ask", { ...vip, times: 30 });
-        // Tasks on the client's own host see the host.
-        assert.deepEqual(seen, { [red.address(1)]: 20, [red.address(30)]: 10 });
-        const own = await peer("web0").call("ask", { ...vip, times: 30 });
-        assert.deepEqual(own, { [red.address(1)]: 20, [red.address(20)]: 10 });
-      });
-
-      for (const [id, protocol] of [
-        ["web", "tcp"],
-        ["dns", "tcp"],
-        ["dns", "udp"],
-      ] as const)
-        it(`is kept by published ${protocol} ports of ${id}, which lead to a host's own tasks`, async () => {
-          const asked = { protocol, port: PORTS[id][protocol], times: 1 };
-          const [address, , none] = fixture.hosts.map((host) => host.address);
-          for (const [who, from, to, expected] of [
-            ["somebody outside", fixture.outsider, address, fixture.lan.gateway],
-            ["the host", fixture.host(0).peer, address, address],
-            ["another host", fixture.host(2).peer, address, none],
-            ["a task on another host", peer("client1"), address, fixture.host(1).address],
-            ["the host, at its loopback,", fixture.host(0).peer, "127.0.0.1", ingress.address(1)],
-            ["a task", peer("client0"), address, ingress.address(1)],
-            ["a task of the service", peer(`${id}0`), address, ingress.address(1)],
-            ["somebody outside", fixture.outsider, none, "ECONNREFUSED"],
-          ] as const) {
-            const seen = await from.call("ask", { ...asked, address: to! });
-            assert.deepEqual(seen, { [expected!]: asked.times }, `${who} asks ${to}`);
-          }
-        });
-
-      it("is replaced for a UDP program that may answer from another address", async () => {
-        const { address } = fixture.host(0);
-        const asked = { protocol: "udp", address, port: PORTS.web.udp, times: 4 } as const;
-        assert.deepEqual(await fixture.outsider.call("ask", asked), { [ingress.address(1)]: 4 });
-      });
+  describe("where the kernel leads the client", () => {
+    it("is kept from a virtual address to tasks on any host", async () => {
+      const vip = { protocol: "tcp", address: red.address(10), port: SEEN_PORT } as const;
+      const seen = await peer("client0").call("ask", { ...vip, times: 30 });
+      assert.deepEqual(seen, { [red.address(30)]: 30 });
+      const own = await peer("web0").call("ask", { ...vip, times: 30 });
+      // A task that reaches itself sees the virtual address.
+      assert.deepEqual(own, { [red.address(20)]: 20, [vip.address]: 10 });
     });
+
+    for (const [id, protocol] of [
+      ["web", "tcp"],
+      ["dns", "tcp"],
+      ["dns", "udp"],
+    ] as const)
+      it(`is kept by published ${protocol} ports of ${id}, which lead to a host's own tasks`, async () => {
+        const asked = { protocol, port: PORTS[id][protocol], times: 1 };
+        const [address, , none] = fixture.hosts.map((host) => host.address);
+        for (const [who, from, to, expected] of [
+          ["somebody outside", fixture.outsider, address, fixture.lan.gateway],
+          ["the host", fixture.host(0).peer, address, address],
+          ["another host", fixture.host(2).peer, address, none],
+          ["a task on another host", peer("client1"), address, fixture.host(1).address],
+          ["the host, at its loopback,", fixture.host(0).peer, "127.0.0.1", ingress.address(1)],
+          ["a task", peer("client0"), address, ingress.address(1)],
+          ["a task of the service", peer(`${id}0`), address, ingress.address(1)],
+          ["somebody outside", fixture.outsider, none, "ECONNREFUSED"],
+        ] as const) {
+          const seen = await from.call("ask", { ...asked, address: to! });
+          assert.deepEqual(seen, { [expected!]: asked.times }, `${who} asks ${to}`);
+        }
+      });
+
+    it("is replaced for a UDP program that may answer from another address", async () => {
+      const { address } = fixture.host(0);
+      const asked = { protocol: "udp", address, port: PORTS.web.udp, times: 4 } as const;
+      assert.deepEqual(await fixture.outsider.call("ask", asked), { [ingress.address(1)]: 4 });
+    });
+  });
 
   describe("in any case", () => {
     const ask = (from: Peer, address: string, port: number, times = 1): Promise<Answers> =>
@@ -138,7 +132,8 @@ describe("the client's address, on three hosts", () => {
         ["somebody outside", fixture.outsider, other!.address, `TCP4 ${outside} ${other!.address}`],
         ["the host", own!.peer, "127.0.0.1", "TCP4 127.0.0.1 127.0.0.1"],
         ["an IPv6 client", own!.peer, "::1", "TCP6 ::1 ::1"],
-        ["a task", peer("client0"), own!.address, `TCP4 ${red.address(30)} ${own!.address}`],
+        // The host knows no address of an overlay.
+        ["a task", peer("client0"), own!.address, `TCP4 ${FABRIC_END.ip} ${own!.address}`],
       ] as const) {
         const [seen = ""] = Object.keys(await ask(from, to, 8_025));
         assert.match(seen, new RegExp(`^PROXY ${addresses} \\d+ 8025\r\n$`), `${who} asks ${to}`);

@@ -50,34 +50,54 @@ describe("the doctor of a node's networks, on two hosts", () => {
     assert.equal(await fixture.host(0).plane.call("probeWhileBlocked", probes), probes.times);
   });
 
-  for (const [what, command, cause, evidence] of [
+  for (const [what, where, command, cause, evidence] of [
     [
       "a deleted neighbour",
-      "ip neigh del 10.0.1.21 dev ovbr4097",
-      /^the neighbour entry 10.0.1.21 dev ovbr4097 is missing: /,
+      "fabric",
+      "ip neigh del 10.0.1.21 dev ovvx4097",
+      /^the neighbour entry 10.0.1.21 dev ovvx4097 is missing: /,
       "found nothing, expected 02:42:0a:00:01:02",
     ],
     [
       "an interface that is down",
+      "fabric",
       "ip link set ovvx4097 down",
       /^the interface ovvx4097 was changed: tasks on its overlay are cut off$/,
       /^found type vxlan id 4097 .* down, expected type vxlan id 4097 .* up$/,
     ],
     [
+      "a foreign rule among those of the overlays",
+      "fabric",
+      "nft insert rule ip skep filter-forward drop",
+      /^the firewall rule chain filter-forward was changed: /,
+      /^found filter forward 0 accept .*"drop"/,
+    ],
+    [
+      "a link to the overlays that is down",
+      "host",
+      "ip link set skep0 down",
+      /^the address 169.254.83.1 dev skep0 is missing: /,
+      "found nothing, expected address 169.254.83.1 dev skep0",
+    ],
+    [
       "a foreign rule among the node's own",
+      "host",
       "nft insert rule ip skep filter-forward drop",
       /^the firewall rule chain filter-forward was changed: /,
       /^found filter forward -5 accept .*"drop"/,
     ],
     [
       "a FORWARD chain that drops what nobody accepts",
+      "host",
       "iptables -P FORWARD DROP",
-      /^the rule FORWARD -i ovbr\+ -o ovbr\+ -j ACCEPT is missing: the host's firewall drops packets of tasks$/,
-      "found nothing, expected -i ovbr+ -o ovbr+ -j ACCEPT",
+      /^the rule FORWARD -i skep0 -j ACCEPT is missing: the host's firewall drops packets of tasks$/,
+      "found nothing, expected -i skep0 -j ACCEPT",
     ],
   ] as const)
     it(`finds ${what}, and repairs it when told to`, async () => {
-      await on(0, "sh", "-c", command);
+      await (where === "host"
+        ? on(0, "sh", "-c", command)
+        : fixture.inFabric(0, "sh", "-c", command));
       const { findings } = await examine(0);
       const found = findings.find((one) => cause.test(one.cause));
       assert.ok(found, JSON.stringify(findings));
@@ -92,28 +112,22 @@ describe("the doctor of a node's networks, on two hosts", () => {
       assert.ok(await fixture.pings("task0", red.address(21)));
     });
 
-  it("finds a task that has lost its address", async () => {
-    red.task("lost", { node: 0, address: 30 });
+  it("finds a task of a service that has lost its address, and no container that is stopped", async () => {
+    red.task("stopped", { node: 0, address: 31 });
+    red.service("web", {}).task("lost", { node: 0, address: 30, serviceId: "web" });
     await fixture.tell(red);
-    const [found] = (await examine(0)).findings;
-    assert.equal(found?.cause, "task lost is not on network net1, although it runs");
-    red.tasks.delete("lost");
+    const causes = (await examine(0)).findings.map(({ cause }) => cause);
+    assert.deepEqual(causes, ["task lost is not on network net1, although it runs"]);
+    for (const id of ["lost", "stopped"]) red.tasks.delete(id);
     await fixture.tell(red);
   });
 
-  it("names a rule of somebody else that drops packets of tasks, and the command that removes it", async () => {
-    await on(0, "iptables", "-I", "FORWARD", "-i", "ovbr4097", "-j", "DROP");
-    assert.ok(!(await fixture.pings("task0", red.address(21))));
-    const { findings } = await examine(0, true);
-    const [found] = findings;
-    assert.equal(found?.cause, "the firewall drops packets between tasks");
-    assert.equal(
-      found.evidence,
-      'the rule "-i ovbr4097 -j DROP" of iptables FORWARD applies to them',
-    );
-    await follow(found);
-    await isWell(0);
+  it("finds nothing in a firewall that forwards nothing, which packets between tasks do not pass", async () => {
+    const chain = "chain forward { type filter hook forward priority -10; policy drop; }";
+    await on(0, "nft", `table inet wall { ${chain}; }`);
     assert.ok(await fixture.pings("task0", red.address(21)));
+    await isWell(0);
+    await on(0, "nft", "delete table inet wall");
   });
 
   it("tells a firewall that drops VXLAN one way from both ends", async () => {
@@ -132,12 +146,14 @@ describe("the doctor of a node's networks, on two hosts", () => {
     });
     assert.equal(there.cause, "node n0 does not answer over network net1");
     assert.match(there.evidence, /its own packets arrive, so those sent to it are lost/);
-    assert.equal(there.next, "swarm network doctor n0");
+    assert.equal(there.next, "ufw allow 4789/udp");
     const { findings } = await examine(0);
     const [found] = findings;
     assert.equal(findings.length, 1);
-    assert.equal(found?.cause, "the firewall drops VXLAN packets of other nodes");
-    await follow(found);
+    assert.equal(found?.cause, "node n1 does not answer over network net1");
+    assert.match(found.evidence, /nothing arrives from it\. Firewalls .* must allow 4789\/udp$/);
+    assert.equal(found.next, "ufw allow 4789/udp");
+    await on(0, "iptables", "-D", ...VXLAN_IN);
     for (const host of HOSTS) await isWell(host);
   });
 

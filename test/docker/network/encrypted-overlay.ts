@@ -133,7 +133,7 @@ export function encryptedOverlaySuite(way: "relay" | "esp", families: LanFamilie
     const mac = macOf(secret.address(2));
     const direct = ["self", "dst", fixture.host(1).address, "permanent"];
     const frames = await capture(fixture.lan.switch, async () => {
-      await fixture.run(namespace, "bridge", "fdb", "replace", mac, "dev", vxlan, ...direct);
+      await fixture.inFabric(0, "bridge", "fdb", "replace", mac, "dev", vxlan, ...direct);
       if (way === "esp") await fixture.run(namespace, "ip", "xfrm", "policy", "flush");
       await fixture.pings("secret0", secret.address(21));
     });
@@ -162,7 +162,7 @@ export function encryptedOverlaySuite(way: "relay" | "esp", families: LanFamilie
       await from("ip", "address", "add", `${own}/24`, "dev", "hand");
       await from("ip", "link", "set", "hand", "up");
       await from("ip", "neigh", "add", task, "lladdr", macOf(overlay.address(2)), "dev", "hand");
-      const frames = await capture(fixture.host(1).namespace, () =>
+      const frames = await capture(await fixture.fabricOf(1), () =>
         from("busybox", "ping", "-c", "1", "-W", "1", task).catch(() => {}),
       );
       await from("ip", "link", "del", "hand");
@@ -301,7 +301,7 @@ export function encryptedOverlaySuite(way: "relay" | "esp", families: LanFamilie
           port,
           `08000000${vni}00${frame}`,
         ];
-        const frames = await capture(fixture.host(node).namespace, async () => {
+        const frames = await capture(await fixture.fabricOf(node), async () => {
           const { namespace } = fixture.host(0);
           await fixture.run(namespace, "python3", "-c", SEND, ...args.map(String));
           await answers();
@@ -347,7 +347,7 @@ export function encryptedOverlaySuite(way: "relay" | "esp", families: LanFamilie
 
     it("needs no more of a firewall than its TCP port and the loopback interface", async () => {
       const rules =
-        `ct state established,related accept; iifname "lo" accept; iifname "ovbr*" accept; ` +
+        `ct state established,related accept; iifname "lo" accept; ` +
         `meta l4proto ipv6-icmp accept; tcp dport ${PORT} accept;`;
       const chain = `chain input { type filter hook input priority 0; policy drop; ${rules} }`;
       for (const node of HOSTS) await on(node, `nft 'table inet wall { ${chain}; }'`);
@@ -365,8 +365,9 @@ export function encryptedOverlaySuite(way: "relay" | "esp", families: LanFamilie
         node,
         "ip link; nft list tables; ss -lpn; ip xfrm state; ip xfrm policy",
       );
-      assert.doesNotMatch(left, /ovsink|skep-relay|ovvx4101|proto esp/);
-      assert.match(left, /ovvx4102/);
+      assert.doesNotMatch(left, /ovsink|skep-relay|:4790 |proto esp/);
+      const links = await fixture.inFabric(node, "ip", "link");
+      assert.deepEqual(links.match(/ovvx\d+/g), ["ovvx4102"]);
     }
     await fixture.tell();
     for (const node of HOSTS)
@@ -380,6 +381,7 @@ export function encryptedOverlaySuite(way: "relay" | "esp", families: LanFamilie
         fixture.run(namespace, ...command);
       const isLed = async (): Promise<boolean> =>
         (await show("nft", "list table inet skep-relay")).includes("accept\n");
+      // The data plane of this host logs that its relay does not start.
       await fixture.host(1).peer.call("serve", { name: "other", port: LOCAL_PORT });
       await fixture.tell(secret);
       const refused = await fixture.run(

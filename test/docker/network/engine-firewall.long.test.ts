@@ -11,6 +11,13 @@ const PORTS = { swarm: 8080, engine: 9090 } as const;
 const ten = { protocol: "tcp", times: 10 } as const;
 const EVENLY = { web0: 5, web1: 5 };
 const NOBODY = { timeout: 1 };
+/** The addresses of the host and of its container on the engine's network that leads containers out. */
+const [GATEWAY, CONTAINER] = ["172.18.0.1", "172.18.0.2"];
+const GATEWAY_NETWORK: EngineNetwork = {
+  bridge: "docker_gwbridge",
+  subnet: "172.18.0.0/16",
+  ports: [{ published: PORTS.engine, address: CONTAINER, target: TASK_PORT }],
+};
 
 for (const backend of FIREWALL_BACKENDS)
   describe(`overlays under the firewall of a Docker Engine with ${backend}`, () => {
@@ -23,22 +30,18 @@ for (const backend of FIREWALL_BACKENDS)
     const tasks = new Map<string, Peer>();
     const vip = { address: red.address(10), port: TASK_PORT };
 
-    const networks = (node: number): readonly EngineNetwork[] =>
-      overlays.map(({ network, tasks: all }) => {
-        const address = network === red.network ? (all.get(`web${node}`)?.address ?? "") : "";
-        const port = { published: PORTS.engine, address, target: TASK_PORT };
-        return {
-          bridge: `ovbr${network.vni}`,
-          subnet: network.subnets[0] ?? "",
-          isInternal: network.internal,
-          ports: address === "" ? [] : [port],
-        };
-      });
-
     /** Sets up the engine's rules, as its start does. */
     const startEngine = async (node: number): Promise<void> => {
-      const script = engineFirewall(backend, networks(node));
+      const script = engineFirewall(backend, [GATEWAY_NETWORK]);
       await fixture.run(fixture.host(node).namespace, "sh", "-c", script);
+    };
+
+    /** Published ports and the processes' way out need these rules, which come back with the next comparison. */
+    const untilForwarded = async (): Promise<void> => {
+      for (const { namespace } of backend === "iptables" ? fixture.hosts : [])
+        await eventually("the plane has added its rules", async () =>
+          (await fixture.run(namespace, "iptables", "-S", "FORWARD")).includes("-o skep0"),
+        );
     };
 
     const startTasks = async (node: number): Promise<void> => {
@@ -49,6 +52,19 @@ for (const backend of FIREWALL_BACKENDS)
         ["inner", inner],
       ] as const)
         tasks.set(`${name}${node}`, await fixture.start(`${name}${node}`, ...on));
+      // The tasks of `web` get their way out as containers do; the others as processes.
+      const { bridge } = GATEWAY_NETWORK;
+      const container = fixture.namespaceOf(`web${node}`);
+      const onHost = `
+        ip link show ${bridge} || ip link add ${bridge} up type bridge
+        ip address replace ${GATEWAY}/16 dev ${bridge}
+        ip link add up master ${bridge} type veth peer name out netns ${container}`;
+      await fixture.run(fixture.host(node).namespace, "sh", "-ec", onHost);
+      const inside = `
+        ip link set out up
+        ip address add ${CONTAINER}/16 dev out
+        ip route replace default via ${GATEWAY}`;
+      await fixture.run(container, "sh", "-ec", inside);
     };
 
     const ask = (task: string, target: { address: string; port: number; times?: number }) =>
@@ -67,6 +83,7 @@ for (const backend of FIREWALL_BACKENDS)
           fixture.pings("client0", red.address(21)),
           fixture.pings("inner0", inner.address(21)),
           fixture.pings("client0", lan.gateway),
+          fixture.pings("web0", lan.gateway),
         ]),
         Promise.all([
           fixture.pings("inner0", lan.gateway),
@@ -74,16 +91,22 @@ for (const backend of FIREWALL_BACKENDS)
           fixture.pings("client0", blue.address(21)),
         ]),
       ]);
-      assert.deepEqual(open, [true, true, true], "to other hosts, and out");
+      assert.deepEqual(open, [true, true, true, true], "to other hosts, and out");
       assert.deepEqual(closed, [false, false, false], "out of an internal overlay, to others");
       assert.deepEqual(await ask("client0", vip), EVENLY, "virtual address");
       assert.deepEqual(await ask("web0", vip), EVENLY, "a task asks its own service");
       assert.deepEqual(await outside(one, PORTS.swarm), EVENLY, "published port, from outside");
       assert.deepEqual(await outside(other, PORTS.swarm), EVENLY, "the same on the other host");
-      assert.deepEqual(await ask("client0", { address: other, ...swarm }), EVENLY, "from a task");
+      for (const task of ["client0", "web0"])
+        for (const address of [one, other]) {
+          const what = `${task} asks ${address}`;
+          assert.deepEqual(await ask(task, { address, ...swarm }), EVENLY, what);
+        }
       const local = { ...ten, address: "127.0.0.1", ...swarm };
       assert.deepEqual(await fixture.host(0).peer.call("ask", local), EVENLY, "from the host");
       assert.deepEqual(await outside(one, PORTS.engine), { web0: 10 }, "a port of the engine's");
+      const ofEngine = { address: one, port: PORTS.engine };
+      assert.deepEqual(await ask("client0", ofEngine), { web0: 10 }, "the same, from a process");
       const routed = { ...ten, ...once, address: red.address(20) };
       assert.deepEqual(await outsider.call("ask", routed), NOBODY, "routed from outside");
     };
@@ -123,7 +146,9 @@ for (const backend of FIREWALL_BACKENDS)
       for (const node of HOSTS) {
         await fixture.run(fixture.host(node).namespace, "sh", "-c", empty);
         await startEngine(node);
+        assert.deepEqual(await ask("client0", vip), EVENLY, "between tasks, at once");
       }
+      await untilForwarded();
       await checkTraffic();
     });
 
@@ -137,18 +162,14 @@ for (const backend of FIREWALL_BACKENDS)
           return (await plane.call("mended", undefined)) > before;
         });
       }
+      await untilForwarded();
       await checkTraffic();
     });
 
     it("do so after a reboot, where the engine starts first", async () => {
       for (const name of ["web", "client", "blue", "inner"]) await fixture.kill(`${name}0`);
-      await fixture.reboot(0, async () => {
-        const { namespace } = fixture.host(0);
-        // The engine makes the bridges of its networks again: with other MAC addresses, and without IP addresses.
-        for (const { network } of overlays)
-          await fixture.run(namespace, "ip", "link", "add", `ovbr${network.vni}`, "type", "bridge");
-        await startEngine(0);
-      });
+      await fixture.run(fixture.host(0).namespace, "ip", "link", "del", GATEWAY_NETWORK.bridge);
+      await fixture.reboot(0, () => startEngine(0));
       await fixture.tell(...overlays);
       await startTasks(0);
       await checkTraffic();

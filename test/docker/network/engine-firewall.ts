@@ -1,7 +1,7 @@
 /**
  * The firewall rules that Docker Engine 28.2 and later keeps for its bridge networks, so that the data plane can be
  * tried under them without such an engine. Written after moby 29 (`daemon/libnetwork/drivers/bridge/internal/iptabler`
- * and `…/nftabler`), for networks without masquerading, as the nodes create them (`bridge-network.ts`).
+ * and `…/nftabler`), for networks with the default gateway mode, `nat`.
  */
 
 export const FIREWALL_BACKENDS = ["iptables", "nftables"] as const;
@@ -17,9 +17,6 @@ export interface EnginePort {
 export interface EngineNetwork {
   readonly bridge: string;
   readonly subnet: string;
-  readonly isInternal: boolean;
-  /** Gateway mode `nat`: what is not published is dropped. Otherwise it is `nat-unprotected`. */
-  readonly isProtected?: boolean;
   readonly ports?: readonly EnginePort[];
 }
 
@@ -27,8 +24,6 @@ export interface EngineNetwork {
 const DEFAULT_NETWORK: EngineNetwork = {
   bridge: "docker0",
   subnet: "172.17.0.0/16",
-  isInternal: false,
-  isProtected: true,
 };
 
 /** A shell script that does what a starting engine does. Rules of others stay as they are. */
@@ -51,17 +46,15 @@ const JUMPS = [
 function forIptables(networks: readonly EngineNetwork[]): string {
   const filter: string[] = [];
   const nat: string[] = [];
-  for (const { bridge, subnet, isInternal, isProtected, ports = [] } of networks) {
-    if (isInternal) {
+  const masquerades: string[] = [];
+  for (const { bridge, subnet, ports = [] } of networks) {
+    masquerades.push(`POSTROUTING -t nat -s ${subnet} ! -o ${bridge} -j MASQUERADE`);
+    for (const { address, target } of ports)
       filter.push(
-        `-A DOCKER-INTERNAL ! -s ${subnet} -o ${bridge} -j DROP`,
-        `-A DOCKER-INTERNAL ! -d ${subnet} -i ${bridge} -j DROP`,
-        `-A DOCKER-FORWARD -i ${bridge} -o ${bridge} -j ACCEPT`,
+        `-A DOCKER -d ${address} ! -i ${bridge} -o ${bridge} -p tcp --dport ${target} -j ACCEPT`,
       );
-      continue;
-    }
     filter.push(
-      `-A DOCKER ! -i ${bridge} -o ${bridge} -j ${isProtected ? "DROP" : "ACCEPT"}`,
+      `-A DOCKER ! -i ${bridge} -o ${bridge} -j DROP`,
       `-A DOCKER-BRIDGE -o ${bridge} -j DOCKER`,
       `-A DOCKER-CT -o ${bridge} -m conntrack --ctstate RELATED,ESTABLISHED -j ACCEPT`,
       `-A DOCKER-FORWARD -i ${bridge} -j ACCEPT`,
@@ -85,22 +78,24 @@ function forIptables(networks: readonly EngineNetwork[]): string {
     "COMMIT",
     "END",
     "iptables -N DOCKER-USER 2>/dev/null",
-    ...JUMPS.map((rule) => `iptables -C ${rule} 2>/dev/null || iptables -I ${rule} || exit`),
+    ...[...JUMPS, ...masquerades].map(
+      (rule) => `iptables -C ${rule} 2>/dev/null || iptables -I ${rule} || exit`,
+    ),
   ].join("\n");
 }
 
 function forNftables(networks: readonly EngineNetwork[]): string {
   const established = "ct state established,related counter accept";
-  const chains = networks.flatMap(({ bridge, isInternal, isProtected }) => [
+  const chains = networks.flatMap(({ bridge, ports = [] }) => [
     `chain filter-forward-in__${bridge} {`,
     established,
-    ...(isInternal
-      ? [`iifname != "${bridge}" counter drop`, "counter accept"]
-      : [`iifname "${bridge}" counter accept`, `counter ${isProtected ? "drop" : "accept"}`]),
+    `iifname "${bridge}" counter accept`,
+    ...ports.map(({ address, target }) => `ip daddr ${address} tcp dport ${target} counter accept`),
+    "counter drop",
     "}",
     `chain filter-forward-out__${bridge} {`,
     established,
-    isInternal ? `oifname != "${bridge}" counter drop` : "counter accept",
+    "counter accept",
     "}",
   ]);
   const jumps = (way: "in" | "out"): string => {
@@ -132,6 +127,12 @@ function forNftables(networks: readonly EngineNetwork[]): string {
     "chain nat-OUTPUT {",
     "type nat hook output priority -100; policy accept;",
     "ip daddr != 127.0.0.0/8 fib daddr type local counter jump nat-prerouting-and-output",
+    "}",
+    "chain nat-POSTROUTING {",
+    "type nat hook postrouting priority srcnat; policy accept;",
+    ...networks.map(
+      ({ bridge, subnet }) => `oifname != "${bridge}" ip saddr ${subnet} counter masquerade`,
+    ),
     "}",
     "chain nat-PREROUTING {",
     "type nat hook prerouting priority dstnat; policy accept;",

@@ -1,11 +1,15 @@
 import { execFile } from "node:child_process";
+import { mkdtemp, rm } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { promisify } from "node:util";
 import { systemClock } from "../../../lib/clock.ts";
 import { make } from "../../../proto/codec.ts";
 import { missingRequirement } from "../../../worker/network/kernel/requirements.ts";
 import { Tools } from "../../../worker/network/kernel/tools.ts";
 import type { OverlayDelta, OverlayMaps } from "../../../worker/network/overlays.ts";
-import type { TaskInterface } from "../../../worker/runtime/runtime.ts";
+import { findMarked, signalProcess } from "../../../worker/runtime/proc.ts";
+import { joinScript } from "../../../worker/runtime/process/overlay-links.ts";
 import type { WrittenOverlay } from "../../fakes/written-overlay.ts";
 import { createTestCa } from "../../fakes/certificates.ts";
 import { Lan, type LanFamilies } from "../../lab/lan.ts";
@@ -14,6 +18,7 @@ import { CallProcess } from "./call-process.ts";
 import type { PeerCalls } from "./peer-program.ts";
 import type { PlaneCalls, PlaneSettings } from "./plane-program.ts";
 import { buildPrograms, type Programs } from "./programs.ts";
+import { toolsPath } from "./tools-path.ts";
 
 const run = promisify(execFile);
 
@@ -74,7 +79,8 @@ export class NetworkFixture {
     for (let number = 0; number < count; number++) {
       const namespace = await lan.plug();
       const nodeId = `n${number}`;
-      const settings = { nodeId, material: await ca.issue({ nodeId }), reconcileMs };
+      const dir = await mkdtemp(join(tmpdir(), "skep-fabric-"));
+      const settings = { nodeId, material: await ca.issue({ nodeId }), dir, reconcileMs };
       const plane = await openPlane(programs, namespace, settings);
       const peer = new CallProcess<PeerCalls>(programs.peer, namespace);
       hosts.push({
@@ -119,11 +125,21 @@ export class NetworkFixture {
     const nodeId = overlays[0]?.tasks.get(id)?.nodeId ?? "";
     const host = this.host(Number(nodeId.slice(1)));
     const networks = attachments.map((one) => make("NetworkAttachment", one));
-    const joined = await host.plane.call("join", make("Task", { id, networks }));
+    const ports = overlays.flatMap(
+      ({ services, tasks }) => services.get(tasks.get(id)?.serviceId ?? "")?.ports ?? [],
+    );
+    const task = make("Task", { id, networks, endpoint: make("Endpoint", { ports }) });
+    const { interfaces } = await host.plane.call("join", task);
     const namespace = `${host.namespace}t${this.#started++}`;
     await run("ip", ["netns", "add", namespace]);
-    for (const [at, one] of joined.interfaces.entries())
-      await this.#plug(host.namespace, namespace, `eth${at}`, one);
+    await this.run(
+      namespace,
+      "env",
+      `PATH=${toolsPath()}`,
+      "sh",
+      "-ec",
+      joinScript(namespace, interfaces, interfaces[0]?.fabric ?? ""),
+    );
     const peer = new CallProcess<PeerCalls>(this.#programs.peer, namespace);
     this.#tasks.set(id, { namespace, peer });
     await peer.call("serve", { name: id, port: TASK_PORT });
@@ -150,12 +166,21 @@ export class NetworkFixture {
     const host = this.host(number);
     const { namespace } = host;
     await host.plane.kill();
+    await endFabric(host);
     for (const { ifname } of JSON.parse(await this.run(namespace, "ip", "-json", "link")))
-      if (ifname.startsWith("ov")) await this.run(namespace, "ip", "link", "del", ifname);
+      if (/^ovsink0|^skep0/.test(ifname))
+        await this.run(namespace, "ip", "link", "del", ifname).catch(() => {});
     const forget = "nft flush ruleset; conntrack -F; echo 0 > /proc/sys/net/ipv4/ip_forward";
     await this.run(namespace, "sh", "-c", `(${forget}) 2>&1`);
     await startEngine();
-    const plane = await openPlane(this.#programs, namespace, host.settings);
+    await this.restart(number);
+  }
+
+  /** Replaces the data plane of a host by a new one, which knows no maps. */
+  async restart(number: number): Promise<void> {
+    const host = this.host(number);
+    await host.plane.kill();
+    const plane = await openPlane(this.#programs, host.namespace, host.settings);
     this.hosts[number] = { ...host, plane };
     this.#told.delete(host);
   }
@@ -170,6 +195,16 @@ export class NetworkFixture {
   async run(namespace: string, ...command: readonly string[]): Promise<string> {
     const { stdout } = await run("nsenter", [`--net=/run/netns/${namespace}`, ...command]);
     return stdout;
+  }
+
+  /** A file that stands for the fabric of a host. */
+  async fabricOf(number: number): Promise<string> {
+    return (await this.host(number).plane.call("fabric", undefined)).namespace;
+  }
+
+  /** Runs a program of the machine in the fabric of a host; returns its output. */
+  async inFabric(number: number, ...command: readonly string[]): Promise<string> {
+    return (await run("nsenter", [`--net=${await this.fabricOf(number)}`, ...command])).stdout;
   }
 
   /** The MTU of a task's interfaces, in the order of its networks. */
@@ -208,34 +243,20 @@ export class NetworkFixture {
 
   async close(): Promise<void> {
     for (const id of this.#tasks.keys()) await this.kill(id);
-    for (const { plane, peer } of this.hosts) await Promise.all([plane.kill(), peer.kill()]);
+    for (const host of this.hosts) {
+      await Promise.all([host.plane.kill(), host.peer.kill()]);
+      await endFabric(host);
+      await rm(host.settings.dir, { recursive: true, force: true });
+    }
     await this.outsider.kill();
     await this.lan.close();
     await this.#programs.remove();
   }
+}
 
-  /** As a runtime does it. */
-  async #plug(host: string, task: string, name: string, joined: TaskInterface): Promise<void> {
-    const { mtu, bridge, address, subnet, gateway, ipv6, isInternal } = joined;
-    const port = `v${task.slice(-8)}${name.slice(-1)}`;
-    await batch(host, [
-      `link add ${port} mtu ${mtu} type veth peer name ${name} mtu ${mtu} netns ${task}`,
-      `link set ${port} master ${bridge} up`,
-    ]);
-    const routes = [gateway, ...(ipv6 ? [ipv6.gateway] : [])].map(
-      (via) => `route append default via ${via} dev ${name}`,
-    );
-    // As the Docker Engine does it for a network without IPv6.
-    const setting = `/proc/sys/net/ipv6/conf/${name}/disable_ipv6`;
-    if (!ipv6) await this.run(task, "sh", "-c", `[ ! -e ${setting} ] || echo 1 >${setting}`);
-    await batch(task, [
-      "link set lo up",
-      `address add ${address}/${subnet.split("/")[1]} dev ${name}`,
-      ...(ipv6 ? [`address add ${ipv6.address}/64 dev ${name} nodad`] : []),
-      `link set ${name} up`,
-      ...(isInternal ? [] : routes),
-    ]);
-  }
+/** Kills the fabric's process and the one that keeps its namespace. */
+async function endFabric({ settings }: Host): Promise<void> {
+  for (const { pid } of await findMarked(settings.dir)) signalProcess(pid, "SIGKILL");
 }
 
 async function openPlane(
@@ -243,13 +264,10 @@ async function openPlane(
   namespace: string,
   settings: PlaneSettings,
 ): Promise<Host["plane"]> {
-  const plane = new CallProcess<PlaneCalls>(programs.plane, namespace);
+  const plane = new CallProcess<PlaneCalls>(programs.plane, namespace, {
+    ...process.env,
+    PATH: toolsPath(),
+  });
   await plane.call("open", settings);
   return plane;
-}
-
-async function batch(namespace: string, lines: readonly string[]): Promise<void> {
-  const done = run("ip", ["-n", namespace, "-batch", "-"]);
-  done.child.stdin?.end(`${lines.join("\n")}\n`);
-  await done;
 }

@@ -175,4 +175,11 @@ describe("the kernel's data plane, with IPv6", () => {
     await fixture.tell(...overlays);
     assert.equal(await client(1).call("say", { id }), "ECONNRESET");
   });
+
+  it("has found nothing to repair", async () => {
+    for (const { plane } of fixture.hosts) {
+      await plane.call("examine", { isRepair: true });
+      assert.deepEqual(await plane.call("repairs", undefined), []);
+    }
+  });
 });

@@ -67,51 +67,38 @@ describe("the kernel's data plane, on three hosts", () => {
 
   after(() => fixture?.close());
 
-  for (const [is, value] of [
-    ["filters", "1"],
-    ["does not filter", "0"],
-  ] as const)
-    describe(`where the kernel ${is} bridged packets`, () => {
-      before(async () => {
-        const path = "/proc/sys/net/bridge/bridge-nf-call-iptables";
-        for (const { namespace } of fixture.hosts)
-          await fixture.run(namespace, "sh", "-c", `test ! -e ${path} || echo ${value} > ${path}`);
-      });
-
-      it("carries pings between tasks on any two hosts", async () => {
-        for (const from of HOSTS)
-          for (const to of HOSTS)
-            assert.ok(
-              await fixture.pings(`client${from}`, red.address(20 + to)),
-              `${from} to ${to}`,
-            );
-      });
-
-      it("spreads connections to a virtual address evenly over the tasks", async () => {
-        const answers = await client(1).call("ask", { ...vip, times: 300, parallel: 10 });
-        assert.deepEqual(answers, { web0: 100, web1: 100, web2: 100 });
-      });
-
-      it("leads a task to itself when it calls its own service", async () => {
-        assert.deepEqual(await webs[0]!.call("ask", { ...vip, ...thirty }), EVENLY);
-      });
-
-      for (const protocol of ["tcp", "udp"] as const)
-        it(`answers published ${protocol} ports on every host, whoever asks`, async () => {
-          const asked = { protocol, port: WEB[protocol], ...thirty };
-          for (const { address, peer } of fixture.hosts)
-            for (const [who, from, to] of [
-              ["somebody outside", fixture.outsider, address],
-              ["the host, at its loopback,", peer, "127.0.0.1"],
-              ["the host", peer, address],
-              ["a task", client(0), address],
-              ["a task of the service", webs[1]!, address],
-            ] as const) {
-              const answers = await from.call("ask", { ...asked, address: to });
-              assert.deepEqual(answers, EVENLY, `${who} asks ${to}`);
-            }
-        });
+  describe("with all tasks serving", () => {
+    it("carries pings between tasks on any two hosts", async () => {
+      for (const from of HOSTS)
+        for (const to of HOSTS)
+          assert.ok(await fixture.pings(`client${from}`, red.address(20 + to)), `${from} to ${to}`);
     });
+
+    it("spreads connections to a virtual address evenly over the tasks", async () => {
+      const answers = await client(1).call("ask", { ...vip, times: 300, parallel: 10 });
+      assert.deepEqual(answers, { web0: 100, web1: 100, web2: 100 });
+    });
+
+    it("leads a task to itself when it calls its own service", async () => {
+      assert.deepEqual(await webs[0]!.call("ask", { ...vip, ...thirty }), EVENLY);
+    });
+
+    for (const protocol of ["tcp", "udp"] as const)
+      it(`answers published ${protocol} ports on every host, whoever asks`, async () => {
+        const asked = { protocol, port: WEB[protocol], ...thirty };
+        for (const { address, peer } of fixture.hosts)
+          for (const [who, from, to] of [
+            ["somebody outside", fixture.outsider, address],
+            ["the host, at its loopback,", peer, "127.0.0.1"],
+            ["the host", peer, address],
+            ["a task", client(0), address],
+            ["a task of the service", webs[1]!, address],
+          ] as const) {
+            const answers = await from.call("ask", { ...asked, address: to });
+            assert.deepEqual(answers, EVENLY, `${who} asks ${to}`);
+          }
+      });
+  });
 
   describe("in any case", () => {
     it("refuses at once what no task serves", async () => {
@@ -139,6 +126,46 @@ describe("the kernel's data plane, on three hosts", () => {
         ["inner0", fixture.host(0).address],
       ] as const)
         assert.ok(!(await fixture.pings(task, address)), `${task} reaches ${address}`);
+    });
+
+    it("carries nothing but published ports on the ingress network", async () => {
+      const once = { protocol: "tcp", port: TASK_PORT, times: 1 } as const;
+      const route = ["ip", "route", "add", `${ingress.address(0)}/24`, "dev", "eth1"];
+      await fixture.run(fixture.namespaceOf("web0"), ...route);
+      const answers = await webs[0]!.call("ask", { ...once, address: ingress.address(21) });
+      await fixture.run(fixture.namespaceOf("web0"), ...route.with(2, "del"));
+      assert.deepEqual(answers, { timeout: 1 });
+    });
+
+    it("hides no machine from the host, nor from tasks that are not on the overlay with its address", async () => {
+      // The node's own addresses on ingress and on another overlay, and that of a task there.
+      const addresses = [ingress.address(1), blue.address(1), blue.address(20)];
+      const onSwitch = (line: string) => fixture.run(fixture.lan.switch, "sh", "-ec", line);
+      const { namespace, peer, address: node } = fixture.host(0);
+      await fixture.outsider.call("serve", { name: "outside", port: 81 });
+      for (const address of addresses) {
+        await onSwitch(`ip address add ${address}/32 dev lo`);
+        await fixture.run(
+          namespace,
+          "ip",
+          "route",
+          "add",
+          address,
+          "via",
+          fixture.lan.address(-10),
+        );
+        const asked = { protocol: "tcp", address, port: 81, times: 1 } as const;
+        for (const from of [peer, webs[0]!])
+          assert.deepEqual(await from.call("ask", asked), { outside: 1 }, address);
+        const published = { ...asked, address: node, port: WEB.tcp, from: address };
+        assert.match(
+          Object.keys(await fixture.outsider.call("ask", published)).join(),
+          /^web\d$/,
+          address,
+        );
+        await fixture.run(namespace, "ip", "route", "del", address);
+        await onSwitch(`ip address del ${address}/32 dev lo`);
+      }
     });
 
     it("lets no task get into another overlay by VXLAN packets of its own", async () => {
@@ -322,7 +349,7 @@ describe("the kernel's data plane, on three hosts", () => {
     it("resets connections that it has forgotten, instead of choosing tasks for them", async () => {
       const held = [];
       while (held.length < HOSTS.length) held.push(await client(1).call("hold", vip));
-      await fixture.run(fixture.host(1).namespace, "conntrack", "-F");
+      await fixture.inFabric(1, "conntrack", "-F");
       // In this order, each would have its own task's turn.
       for (const one of held) assert.equal(await client(1).call("say", one), "ECONNRESET");
     });
@@ -344,7 +371,6 @@ describe("the kernel's data plane, on three hosts", () => {
     });
 
     it("forgets every connection to a task that is gone, also while others of them end", async () => {
-      const { namespace } = fixture.host(0);
       const gone = red.address(45);
       red.task("gone", { node: 1, address: 45 });
       await fixture.tell(...overlays);
@@ -353,8 +379,7 @@ describe("the kernel's data plane, on three hosts", () => {
           { length: 2_000 },
           (_, i) => `-I -p udp -s 10.9.0.1 -d ${gone} --sport ${i + 1} --dport ${port} -t 100`,
         ).join("\n");
-      const inKernel = (script: string): Promise<string> =>
-        fixture.run(namespace, "sh", "-c", script);
+      const inKernel = (script: string): Promise<string> => fixture.inFabric(0, "sh", "-c", script);
       await inKernel(`conntrack -R - <<end\n${entries(80)}\nend`);
       const counted = `conntrack -L -p udp --reply-src ${gone} --orig-port-dst`;
       const left = (): Promise<string> => inKernel(`${counted} 80 2>/dev/null | wc -l`);
@@ -392,7 +417,7 @@ describe("the kernel's data plane, on three hosts", () => {
       await iptables("-P FORWARD DROP");
       // The last rule that the plane adds.
       await eventually("the plane has added its rules", async () =>
-        (await iptables("-S FORWARD")).includes("--mark 0x53580000"),
+        (await iptables("-S FORWARD")).includes("-o skep0"),
       );
       // Lost datagrams are not sent again, unlike the packets of a TCP connection.
       const asked = { protocol: "udp", address, port: WEB.udp, ...thirty } as const;
@@ -407,23 +432,38 @@ describe("the kernel's data plane, on three hosts", () => {
 
     it("mends what others have changed", async () => {
       const { namespace, plane } = fixture.host(0);
+      const onHost = (...command: string[]) => fixture.run(namespace, ...command);
+      const inFabric = (...command: string[]) => fixture.inFabric(0, ...command);
       const changes = [
-        ["nft", "flush", "ruleset"],
-        ["ip", "link", "del", "ovvx4097"],
-        ["ip", "link", "set", "ovbr4097", "address", "02:00:00:00:00:01"],
-        ["ip", "neigh", "del", red.address(21), "dev", "ovbr4097"],
-        ["nft", "flush", "chain", "ip", "skep", "filter-forward"],
-      ];
+        [onHost, "nft flush ruleset"],
+        [onHost, "ip link del skep0"],
+        [inFabric, "nft flush ruleset"],
+        [inFabric, "ip link del ovvx4097"],
+        [inFabric, "ip link set ovvx4097 address 02:00:00:00:00:01"],
+        [inFabric, `ip neigh del ${red.address(21)} dev ovvx4097`],
+        [inFabric, "ip rule del pref 10"],
+        [inFabric, "nft flush chain ip skep filter-forward"],
+      ] as const;
+      const published = {
+        protocol: "tcp",
+        port: WEB.tcp,
+        address: fixture.host(0).address,
+      } as const;
       // Repairs what earlier tests have changed, which would be counted below.
       await plane.call("examine", { isRepair: true });
-      for (const change of changes) {
+      for (const [where, change] of changes) {
         const before = await plane.call("mended", undefined);
-        await fixture.run(namespace, ...change);
+        await where(...change.split(" "));
         await eventually("the plane has mended it", async () => {
           return (await plane.call("mended", undefined)) > before;
         });
         const answers = await client(0).call("ask", { ...vip, ...thirty });
-        assert.deepEqual(answers, { web0: 15, web1: 15 }, change.join(" "));
+        assert.deepEqual(answers, { web0: 15, web1: 15 }, change);
+        assert.deepEqual(
+          await fixture.outsider.call("ask", { ...published, ...thirty }),
+          answers,
+          change,
+        );
       }
     });
   });

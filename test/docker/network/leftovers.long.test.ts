@@ -1,12 +1,15 @@
 import assert from "node:assert/strict";
 import { isDeepStrictEqual } from "node:util";
 import { make } from "../../../proto/codec.ts";
+import { findMarked } from "../../../worker/runtime/proc.ts";
 import { eventually } from "../../fakes/eventually.ts";
 import { WrittenOverlay } from "../../fakes/written-overlay.ts";
 import { needOverlays, NetworkFixture, TASK_PORT } from "./fixture.ts";
 
 const SERVICES = 200;
 const ROUNDS = 50;
+/** Much shorter than the life of a tracked connection. */
+const END_MS = 10_000;
 
 /** Everything that a data plane could have left on a host. */
 const TRACES = [
@@ -21,20 +24,27 @@ const TRACES = [
   ["conntrack", "-L"],
 ];
 
-/** The kernel reports multicast groups when a bridge is up; the tracked report expires by itself. */
-const MULTICAST_REPORT = /^.* dst=224\.0\.0\.22 .*\n/gm;
-
 describe("the kernel's data plane, on a host", () => {
   let fixture: NetworkFixture;
   const traces = async (): Promise<readonly string[]> => {
-    const { namespace } = fixture.host(0);
-    const all = await Promise.all(TRACES.map((command) => fixture.run(namespace, ...command)));
-    return all.map((text) => text.replace(MULTICAST_REPORT, ""));
+    const { namespace, settings } = fixture.host(0);
+    const processes = (await findMarked(settings.dir)).map(({ pid }) => pid).join();
+    const all = TRACES.map((command) => fixture.run(namespace, ...command));
+    return [processes, ...(await Promise.all(all))];
+  };
+  const inFabric = (...command: readonly string[]): Promise<string> =>
+    fixture.inFabric(0, ...command);
+  /** Processes take a moment to end. */
+  const nothingIsLeft = async (before: readonly string[]): Promise<void> => {
+    const isEqual = async (): Promise<boolean> => isDeepStrictEqual(await traces(), before);
+    await eventually("nothing is left", isEqual, END_MS).catch(async () =>
+      assert.deepEqual(await traces(), before),
+    );
   };
 
   before(async function () {
     await needOverlays(this);
-    fixture = await NetworkFixture.open(1);
+    fixture = await NetworkFixture.open(1, undefined, { ipv4: true, ipv6: true });
   });
 
   after(() => fixture?.close());
@@ -62,13 +72,16 @@ describe("the kernel's data plane, on a host", () => {
     };
     const giveBack = (): Promise<string> => fixture.run(namespace, "ip", "link", "del", "foreign0");
     const has = async (device: string): Promise<boolean> =>
-      (await fixture.run(namespace, "ip", "-brief", "link")).includes(`${device} `);
+      (await inFabric("ip", "-brief", "link")).includes(device);
+    const table = (): Promise<string> => inFabric("nft", "list", "table", "ip", "skep");
     const [late, never] = [5, 6].map((number) => new WrittenOverlay(number).node(0, address));
     assert.ok(late && never);
     await take("4101");
     let isTold = false;
     const told = fixture.tell(late).then(() => (isTold = true));
-    await eventually("the other half is there", () => has("ovbr4101"));
+    await eventually("its rules are there", async () =>
+      (await table().catch(() => "")).includes("10.0.5.1"),
+    );
     assert.deepEqual([await has("ovvx4101"), isTold], [false, false]);
     await giveBack();
     await told;
@@ -83,37 +96,36 @@ describe("the kernel's data plane, on a host", () => {
     const deltas = [{ networkId: late.network.id, isWhole: true, changes: [] }];
     await plane.call("follow", { maps, deltas });
     assert.equal(await has("ovvx4102"), false);
-    const table = await fixture.run(namespace, "nft", "list", "table", "ip", "skep");
-    assert.match(table, /service-4101-10\.0\.5\.12/);
+    assert.match(await table(), /service-4101-10\.0\.5\.12/);
     await giveBack();
     await fixture.tell();
   });
 
   it("counts a repair that the kernel has refused at first", async () => {
-    const { namespace, address, plane } = fixture.host(0);
+    const { address, plane } = fixture.host(0);
     await fixture.tell(new WrittenOverlay(1).node(0, address));
     // Under another name, the interface still holds the overlay's id.
-    const rename = "ip link set ovvx4097 down nomaster && ip link set ovvx4097 name foreign0";
-    await fixture.run(namespace, "sh", "-c", rename);
+    const rename = "ip link set ovvx4097 down && ip link set ovvx4097 name foreign0";
+    await inFabric("sh", "-c", rename);
     await plane.call("examine", { isRepair: true });
     const before = await plane.call("mended", undefined);
-    await fixture.run(namespace, "ip", "link", "del", "foreign0");
+    await inFabric("ip", "link", "del", "foreign0");
     await plane.call("examine", { isRepair: true });
     assert.ok((await plane.call("mended", undefined)) > before);
     await fixture.tell();
   });
 
   it("mends a rule that others have replaced by another", async () => {
-    const { namespace, address, plane } = fixture.host(0);
+    const { address, plane } = fixture.host(0);
     await fixture.tell(new WrittenOverlay(1).node(0, address));
     const list = (): Promise<string> =>
-      fixture.run(namespace, "nft", "-a", "list", "chain", "ip", "skep", "filter-forward");
-    const [, handle = ""] = /iifname @internal drop # handle (\d+)/.exec(await list()) ?? [];
+      inFabric("nft", "-a", "list", "chain", "ip", "skep", "filter-forward");
+    const [, handle = ""] = /\tdrop # handle (\d+)/.exec(await list()) ?? [];
     const before = await plane.call("mended", undefined);
     const chain = ["ip", "skep", "filter-forward"];
-    const other = ["handle", handle, "iifname", "@internal", "accept"];
-    await fixture.run(namespace, "nft", "replace", "rule", ...chain, ...other);
-    await eventually("it is mended", async () => /@internal drop/.test(await list()));
+    const other = ["handle", handle, "accept"];
+    await inFabric("nft", "replace", "rule", ...chain, ...other);
+    await eventually("it is mended", async () => /\tdrop #/.test(await list()));
     await eventually("it is counted", async () => {
       return (await plane.call("mended", undefined)) === before + 1;
     });
@@ -138,7 +150,7 @@ describe("the kernel's data plane, on a host", () => {
 
   it("leaves nothing of an overlay with IPv6", async () => {
     const before = await traces();
-    const { address, peer, plane } = fixture.host(0);
+    const { address, ipv6, peer, plane } = fixture.host(0);
     const dual = (number: number, fields: object): WrittenOverlay => {
       const subnets = [`10.0.${number}.0/24`, `fd00:${number}::/64`];
       return new WrittenOverlay(number, { subnets, ...fields })
@@ -153,11 +165,11 @@ describe("the kernel's data plane, on a host", () => {
     const asked = { protocol: "tcp", times: 2 } as const;
     const virtual = { ...asked, address: "fd00:1::9", port: TASK_PORT };
     assert.deepEqual(await web.call("ask", virtual), { web: 2 });
-    const published = { ...asked, address: "fd00:2::1", port: 8_080 };
+    const published = { ...asked, address: ipv6, port: 8_080 };
     assert.deepEqual(await peer.call("ask", published), { web: 2 });
     await fixture.kill("web");
     await plane.call("clear", undefined);
-    await eventually("nothing is left", async () => isDeepStrictEqual(await traces(), before));
+    await nothingIsLeft(before);
   });
 
   it(`leaves nothing of ${SERVICES} services that came and went ${ROUNDS} times`, async () => {
@@ -169,7 +181,12 @@ describe("the kernel's data plane, on a host", () => {
     await fixture.tell(overlay, ingress);
     const target = { protocol: "tcp", address: overlay.address(251), port: TASK_PORT } as const;
     const client = await fixture.start("web", overlay);
-    const idle = await traces();
+    /** Without the tracked connections. */
+    const settings = async (): Promise<readonly string[]> => [
+      ...(await traces()).slice(0, -1),
+      ...(await Promise.all(TRACES.slice(0, -1).map((command) => inFabric(...command)))),
+    ];
+    const idle = await settings();
     for (let round = 0; round < ROUNDS; round++) {
       for (let at = 2; at < SERVICES + 2; at++) {
         const serviceId = `service${at}`;
@@ -187,9 +204,9 @@ describe("the kernel's data plane, on a host", () => {
     assert.deepEqual(await client.call("ask", { ...target, times: 5 }), { web: 5 });
     // The chains of the last overlays are deleted with the next change.
     await fixture.tell(overlay, ingress);
-    assert.deepEqual((await traces()).slice(0, -1), idle.slice(0, -1));
+    assert.deepEqual(await settings(), idle);
     await fixture.kill("web");
     await fixture.host(0).plane.call("clear", undefined);
-    assert.deepEqual(await traces(), before);
+    await nothingIsLeft(before);
   }).timeout(180_000);
 });

@@ -116,4 +116,11 @@ describe("overlays that change while tasks run on them", () => {
     await become("old0", 1_450, 1_300);
     assert.deepEqual(await ask("old0", red.address(21)), { old1: 1 });
   });
+
+  it("have found nothing to repair", async () => {
+    for (const { plane } of fixture.hosts) {
+      await plane.call("examine", { isRepair: true });
+      assert.deepEqual(await plane.call("repairs", undefined), []);
+    }
+  });
 });

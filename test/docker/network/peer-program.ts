@@ -1,5 +1,6 @@
 /** Runs in the network namespace of a task or a host: answers with its name, and asks other programs for theirs. */
 import { createSocket } from "node:dgram";
+import { Resolver } from "node:dns/promises";
 import { once } from "node:events";
 import { connect, createServer, type Socket } from "node:net";
 import { buffer } from "node:stream/consumers";
@@ -108,6 +109,13 @@ const calls = {
     };
     await Promise.all(Array.from({ length: input.parallel ?? 1 }, worker));
     return answers;
+  },
+
+  /** The IPv4 addresses that the resolver at 127.0.0.11 has for a name, or the error. */
+  lookUp(name: string): Promise<string> {
+    const resolver = new Resolver({ timeout: ANSWER_MS, tries: 1 });
+    resolver.setServers(["127.0.0.11"]);
+    return resolver.resolve4(name).then((found) => found.join(), failureOf);
   },
 
   /** Sends data to a server that echoes it; returns whether it came back unchanged. */

@@ -10,13 +10,14 @@ import { encryptionCapabilities } from "../../../worker/network/kernel/encryptio
 import { IPV4, IPV6 } from "../../../worker/network/kernel/family.ts";
 import { KernelPlane } from "../../../worker/network/kernel/kernel-plane.ts";
 import { Tools } from "../../../worker/network/kernel/tools.ts";
-import type { NameServer } from "../../../worker/network/data-plane.ts";
+import { FabricClient } from "../../../worker/network/fabric/fabric-client.ts";
 import { openDataPlane, type DataPlaneChoice } from "../../../worker/network/open-data-plane.ts";
 import type { OverlayDelta, OverlayMaps } from "../../../worker/network/overlays.ts";
 import type { TaskNetwork } from "../../../worker/runtime/runtime.ts";
 import { NetworkDoctor } from "../../../worker/network/doctor/network-doctor.ts";
 import { PROBE_BYTES_MIN, sendProbes } from "../../../worker/network/doctor/probe.ts";
-import { OverlayNameServer } from "../../../worker/network/names/name-server.ts";
+import { NamespaceSockets } from "../../../worker/namespace-sockets.ts";
+import { enterNetwork } from "../../../worker/network/fabric/run-script.ts";
 import { serveCalls } from "./call-process.ts";
 
 /** Short enough for a test, and long enough for an answer on a busy machine. */
@@ -24,14 +25,9 @@ const DOCTOR_ROUND_MS = 600;
 /** Long enough for another node to answer on a very busy machine. */
 const BLOCKED_MS = 3_000;
 
-const NO_NAMES: NameServer = {
-  follow: () => Promise.resolve(),
-  heardAt: () => 0,
-  close: () => Promise.resolve(),
-};
-
 let plane: KernelPlane | undefined;
 let doctor: NetworkDoctor | undefined;
+let client: FabricClient | undefined;
 let maps: OverlayMaps = new Map();
 
 function opened(): KernelPlane {
@@ -44,6 +40,8 @@ export interface PlaneSettings {
   readonly nodeId: string;
   /** The node's certificate. */
   readonly material: TlsMaterial;
+  /** The directory of the fabric's process. */
+  readonly dir: string;
   /** @default 500 */
   readonly reconcileMs?: number | undefined;
 }
@@ -52,10 +50,9 @@ const calls = {
   /** Opens it like swarmd does; returns the node's description, or the error. */
   async openFor(choice: DataPlaneChoice): Promise<NodeNetworking | string> {
     const place = { address: "", managers: [] };
-    const node = { nodeId: "n0", dockerHost: "", dir: "", place, obstacle: "" };
+    const node = { nodeId: "n0", dockerHost: "", dir: "", fabricDir: "", place, obstacle: "" };
     const options = { choice, ...node };
-    const common = { clock: systemClock, random: systemRandom, log: silentLog };
-    const modules = { ...common, names: NO_NAMES, nameserversOf: () => [] };
+    const modules = { clock: systemClock, random: systemRandom, log: silentLog };
     try {
       const opened = await openDataPlane(options, modules);
       return await opened.describe(new AbortController().signal);
@@ -64,13 +61,13 @@ const calls = {
     }
   },
 
-  async open({ nodeId, material, reconcileMs = 500 }: PlaneSettings): Promise<void> {
+  async open({ nodeId, material, dir, reconcileMs = 500 }: PlaneSettings): Promise<void> {
     const log = openLog({
       level: process.env["SKEP_TEST_LOG"] ? "trace" : "error",
       format: "text",
     });
     const modules = { clock: systemClock, random: systemRandom, log };
-    const names = new OverlayNameServer({ nodeId }, { ...modules, nameserversOf: () => [] });
+    client = new FabricClient({ dir, hasEngine: false, userNamespace: 0 }, systemClock);
     const tools = new Tools(systemClock);
     const encryption = await encryptionCapabilities(tools, [IPV4, IPV6]);
     const options = { nodeId, reconcileMs, comparingShareMax: Infinity, encryption };
@@ -79,7 +76,8 @@ const calls = {
       tools,
       families: [IPV4, IPV6],
       tls: new NodeTls(material),
-      names,
+      client,
+      dockerHost: "",
       claim: { release: () => Promise.resolve() },
       describe: () => Promise.reject(new Error("not asked for here")),
     });
@@ -119,7 +117,27 @@ const calls = {
     );
   },
 
-  join(task: Task): TaskNetwork {
+  /** What the fabric's process says of itself. */
+  async fabric(): Promise<{ readonly namespace: string; readonly pid: number }> {
+    const { namespace, run } = await client!.call("hello", null);
+    return { namespace, pid: Number.parseInt(run, 10) };
+  },
+
+  /** Why the node's networks are incomplete; empty if they are not. */
+  async failure(): Promise<string> {
+    return (await opened().inspect(false)).failure;
+  },
+
+  /** The names of the entries that were repaired lately. */
+  async repairs(): Promise<readonly string[]> {
+    return (await opened().inspect(false)).mendings.flatMap(({ names }) => names);
+  },
+
+  lostTasks(): readonly string[] {
+    return opened().lostTasks.all.map(({ taskId }) => taskId);
+  },
+
+  join(task: Task): Promise<TaskNetwork> {
     return opened().join(task, maps);
   },
 
@@ -146,8 +164,15 @@ const calls = {
       return systemClock.after(ms, fire);
     };
     const probes = Array.from({ length: times }, () => ({ address, bytes: PROBE_BYTES_MIN }));
-    const modules = { clock: { ...systemClock, after }, random: systemRandom };
+    const sockets = new NamespaceSockets(
+      enterNetwork((await calls.fabric()).namespace),
+      systemClock,
+    );
+    const socket = await sockets.udp("udp4");
+    sockets.close();
+    const modules = { clock: { ...systemClock, after }, random: systemRandom, socket };
     const answers = await sendProbes(probes, 1, modules, new AbortController().signal);
+    socket.close();
     return answers.filter((ms) => ms !== undefined).length;
   },
 

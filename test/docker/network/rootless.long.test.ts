@@ -16,8 +16,30 @@ const TEST_LIMIT_MS = 120_000;
 /** The user `nobody` and its group. */
 const NOBODY = 65_534;
 const PORT = 8_080;
-/** Answers every request with the name of its service. */
-const SERVER = `exec ${process.execPath} -e 'require("http").createServer((_, to) => to.end(process.env.WHO)).listen(80)'`;
+/** UDP port in host mode. */
+const HOST_PORT = 5_300;
+/** Answers every request and every datagram with the name of its service. */
+const SERVER = `exec ${process.execPath} -e '
+  require("http").createServer((_, to) => to.end(process.env.WHO)).listen(80);
+  const udp = require("dgram").createSocket("udp4").bind(81);
+  udp.on("message", (_, from) => udp.send(process.env.WHO, from.port, from.address))'`;
+/** Prints the answer to a datagram for an address and a port. */
+const SEND = [
+  process.execPath,
+  "-e",
+  `const udp = require("dgram").createSocket("udp4");
+  udp.connect(Number(process.argv[2]), process.argv[1], () => udp.send("?"));
+  udp.on("message", (answer) => process.stdout.write(answer, () => process.exit()));
+  setTimeout(process.exit, 2000, 1)`,
+];
+/** Prints the addresses that the resolver at 127.0.0.11 has for a name. */
+const LOOK_UP = [
+  process.execPath,
+  "-e",
+  `const dns = require("dns").promises;
+  dns.setServers(["127.0.0.11"]);
+  dns.resolve4(process.argv[1]).then((found) => process.stdout.write(found.join()))`,
+];
 /** Prints what a URL answers. Its name is looked up as by any program. */
 const GET = [
   process.execPath,
@@ -71,7 +93,14 @@ describe("a node without root", function () {
           Networks: [{ Target: "meadow" }],
           Placement: { Constraints: [`node.hostname==${node.name}`] },
         },
-        spec: { EndpointSpec: { Ports: [{ TargetPort: 80, PublishedPort: PORT + at }] } },
+        spec: {
+          EndpointSpec: {
+            Ports: [
+              { TargetPort: 80, PublishedPort: PORT + at },
+              { TargetPort: 81, PublishedPort: HOST_PORT, Protocol: "udp", PublishMode: "host" },
+            ],
+          },
+        },
       });
     for (const { name } of [root, user]) await cluster.running(`on-${name}`, 1);
   });
@@ -122,11 +151,28 @@ describe("a node without root", function () {
       }
   };
 
+  const hostPortsAnswer = async (): Promise<void> => {
+    for (const { address, name } of [root, user]) {
+      const send = ["netns", "exec", lan.switch, ...SEND, address, `${HOST_PORT}`];
+      await answered(() => run("ip", send), `on-${name}`);
+    }
+  };
+
   it("connects its tasks with those of other nodes, in both directions and by name", async () => {
     for (const from of ["on-root", "on-user"])
       for (const to of ["on-root", "on-user"])
         for (const name of [to, `tasks.${to}`])
           await answered(() => inTask(from, ...GET, `http://${name}/`), to);
+  });
+
+  it("answers its tasks' queries at 127.0.0.11", async () => {
+    for (const name of ["on-root", "tasks.on-user"]) {
+      const [expected, found] = await Promise.all(
+        ["on-root", "on-user"].map((from) => inTask(from, ...LOOK_UP, name)),
+      );
+      assert.match(found!.out, /^10\.0\.\d+\.\d+$/, found!.err);
+      assert.equal(found!.out, expected!.out);
+    }
   });
 
   it("gives its tasks the rights of its user, and no more", async () => {
@@ -135,6 +181,8 @@ describe("a node without root", function () {
   });
 
   it("answers published ports, its own and those of others", allPortsAnswer);
+
+  it("answers a UDP port in host mode", hostPortsAnswer);
 
   it("takes its networks over after a restart", async () => {
     const [before] = await findMarked(namespaceDir());
@@ -146,12 +194,15 @@ describe("a node without root", function () {
     assert.equal(after?.pid, before.pid);
     await cluster.running("on-user", 1);
     await allPortsAnswer();
+    await hostPortsAnswer();
   });
 
   it("leaves nothing behind", async () => {
+    const fabricDir = join(user.dir, "worker/fabric");
+    assert.notDeepEqual(await findMarked(fabricDir), []);
     await user.post("/swarm/leave?force=1");
     await until("its namespace has ended", async () => {
-      assert.deepEqual(await findMarked(namespaceDir()), []);
+      for (const dir of [namespaceDir(), fabricDir]) assert.deepEqual(await findMarked(dir), []);
       return true;
     });
   });

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { streamDecode, streamEncode } from "dns-packet";
 import type { NetworkInspectInfo } from "dockerode";
 import { isSwarmError } from "../../../lib/errors.ts";
 import { make, type Fields } from "../../../proto/codec.ts";
@@ -9,8 +10,12 @@ import {
   PublishMode,
   type ContainerSpec,
   type NetworkAttachment,
+  type OverlayNetwork,
   type PortConfig,
 } from "../../../proto/generated.ts";
+import type { OverlayPlace } from "../../../worker/network/fabric/protocol.ts";
+import { interfaceOn } from "../../../worker/network/fabric/task-interface.ts";
+import { engineNetwork } from "../../../worker/runtime/docker/engine-network.ts";
 import type {
   Runtime,
   TaskController,
@@ -19,27 +24,42 @@ import type {
 } from "../../../worker/runtime/runtime.ts";
 import { containerTask, noFiles } from "../../worker/runtime/tasks.ts";
 import { eventually, linesOf } from "../../worker/runtime/wait.ts";
+import { runDocker } from "../docker-cli.ts";
 import { IMAGE, useEngine } from "../engine.ts";
+import { useFabric } from "../engine-fabric.ts";
 import { openEngineRuntime } from "../engine-runtime.ts";
 
 const signal = new AbortController().signal;
 /** Ends at once, as the program ignores signals. */
 const AT_ONCE = { stopGracePeriodNs: { value: 0 } };
 
-/** An overlay on which this node has the address .2. */
-function overlay(name: string, third: number, host: number, isInternal = false): TaskInterface {
-  return {
-    networkId: `id-of-${name}`,
-    networkName: name,
-    bridge: `ovbr${third}`,
-    subnet: `10.9.${third}.0/24`,
-    otherSubnets: [],
-    address: `10.9.${third}.${host}`,
-    gateway: `10.9.${third}.2`,
-    mtu: 1450,
-    isInternal,
-  };
+/** An overlay in 10.9.`third`.0/24, on which this node has the address .2. */
+function overlay(name: string, third: number, more: Fields<OverlayNetwork> = {}): OverlayPlace {
+  const subnets = [`10.9.${third}.0/24`];
+  const fields = { id: `id-of-${name}`, name, vni: 4096 + third, subnets, ...more };
+  const network = make("OverlayNetwork", fields);
+  const ipv6 = network.subnets.includes(`fd09:${third}::/64`) ? `fd09:${third}::2` : "";
+  return { network, address: `10.9.${third}.2`, ipv6, mtu: 1450 };
 }
+
+const BACK = overlay("back", 1, { internal: true });
+const FRONT = overlay("front", 2);
+const INGRESS = overlay("ingress", 3, { ingress: true, subnets: ["10.9.3.0/24", "fd09:3::/64"] });
+/** It has IPv6 and a further subnet. */
+const LARGE = overlay("large", 4, {
+  subnets: ["10.9.4.0/24", "10.9.5.0/24", "fd09:4::/64"],
+  ipv4Subnets: [4, 5].map((third) =>
+    make("OverlaySubnet", { subnet: `10.9.${third}.0/24`, gateway: `10.9.${third}.1` }),
+  ),
+});
+/** A service on {@link FRONT}. */
+const DB = make("OverlayService", { serviceId: "db", name: "db", virtualIp: "10.9.2.100" });
+const DB_TASK = make("OverlayTask", {
+  taskId: "db1",
+  serviceId: "db",
+  address: "10.9.2.101",
+  serves: true,
+});
 
 /** The addresses that the managers assigned to a task. */
 function attachmentsOf(interfaces: readonly TaskInterface[]): readonly NetworkAttachment[] {
@@ -48,20 +68,45 @@ function attachmentsOf(interfaces: readonly TaskInterface[]): readonly NetworkAt
   );
 }
 
+/** A command that prints `reached ADDRESS` if that answers. */
+function ping(address: string): string {
+  return `busybox ping -c1 -W5 ${address} && echo reached ${address}`;
+}
+
+/** Repeats a command until it succeeds, for at most 10 s. */
+function soon(command: string): string {
+  return `for try in $(seq 200); do ${command} && break; sleep 0.05; done`;
+}
+
+/** A command that asks for the IPv4 addresses of a name. */
+function askByUdp(name: string): string {
+  return `busybox nslookup -type=a ${name}. 127.0.0.11`;
+}
+
+/** Like {@link askByUdp}, but it prints the response in hexadecimal. */
+function askByTcp(name: string): string {
+  const query = streamEncode({ id: 1, questions: [{ type: "A", name }] }).toString("hex");
+  return `echo ${query} | busybox xxd -r -p | busybox nc 127.0.0.11 53 | busybox xxd -p -c 512`;
+}
+
+/** The addresses in the output of {@link askByUdp} or {@link askByTcp}. */
+function addressesIn(output: string): readonly string[] {
+  if (!/^[\da-f]+\s*$/.test(output))
+    return [...output.matchAll(/^Address: ([\d.]+)$/gm)].map(([, address = ""]) => address);
+  const { answers = [] } = streamDecode(Buffer.from(output.trim(), "hex"));
+  return answers.flatMap((answer) => (answer.type === "A" ? [answer.data] : []));
+}
+
 describe("containers on overlays", function () {
   this.timeout(60_000);
   const engine = useEngine();
+  const fabric = useFabric(engine);
   let dir: string;
   let runtime: Runtime;
   let number = 0;
 
-  /** Creates the node's bridge, as the data plane does before a task joins. */
-  const bridge = ({ bridge: name, gateway }: TaskInterface): void => {
-    engine().enter(
-      `ip link show ${name} >/dev/null 2>&1 || ip link add ${name} type bridge forward_delay 0
-       ip addr flush dev ${name}; ip addr add ${gateway}/24 dev ${name}; ip link set ${name} up`,
-    );
-  };
+  const on = (place: OverlayPlace, address: string, ipv6 = ""): TaskInterface =>
+    interfaceOn(place, { address, ipv6 }, fabric().file);
 
   const controller = (
     network: Partial<TaskNetwork>,
@@ -69,7 +114,6 @@ describe("containers on overlays", function () {
     ports: readonly PortConfig[] = [],
   ): TaskController => {
     const interfaces = network.interfaces ?? [];
-    for (const one of interfaces) bridge(one);
     const joined = { interfaces, nodePorts: network.nodePorts ?? [] };
     const fields = { endpoint: make("Endpoint", { ports }), networks: attachmentsOf(interfaces) };
     const task = containerTask(`t${++number}`, { image: IMAGE, ...AT_ONCE, ...spec }, fields);
@@ -83,12 +127,31 @@ describe("containers on overlays", function () {
     return started;
   };
 
+  /** The output of a container that runs a script. */
+  const outputOf = async (
+    interfaces: readonly TaskInterface[],
+    script: string,
+    spec: Fields<ContainerSpec> = {},
+  ): Promise<string> => {
+    const command = ["sh", "-c", `exec 2>&1; ${script}`];
+    const task = await run({ interfaces }, { command, ...spec });
+    await task.wait(signal);
+    return (await linesOf(task)).map((line) => line.replace(/^stdout /, "")).join("\n");
+  };
+
   const engineNetworks = async (): Promise<readonly NetworkInspectInfo[]> =>
     (await engine().docker.listNetworks()).filter(
       ({ Labels }) => "skep.network.id" in (Labels ?? {}),
     );
 
+  before(() => {
+    // The data plane does this.
+    fabric().enter("for ip in ipv4 ipv6; do echo 1 >/proc/sys/net/$ip/conf/all/forwarding; done");
+  });
+
   beforeEach(async () => {
+    const front = { place: FRONT, services: [DB], tasks: [DB_TASK] };
+    await fabric().follow(front, { place: BACK }, { place: INGRESS }, { place: LARGE });
     dir = await mkdtemp(join(tmpdir(), "skep-overlay-"));
     runtime = await openEngineRuntime(engine().host, dir);
   });
@@ -98,46 +161,180 @@ describe("containers on overlays", function () {
     await runtime.close();
     await rm(dir, { recursive: true });
     assert.deepEqual(await engineNetworks(), []);
+    assert.deepEqual(fabric().links(), []);
+    assert.doesNotMatch(engine().enter("ip -oneline link"), /^\d+: sc[\da-f]{12}/m);
+    assert.equal(fabric().takeLog(), "");
   });
 
-  it("have their addresses, and their way out by the first network that is not internal", async () => {
-    const interfaces = [overlay("back", 1, 7, true), overlay("front", 2, 8)];
-    const look = "busybox ip -o -4 addr show; busybox ip route; busybox ping -c1 -W2 10.9.2.2";
-    const task = await run({ interfaces }, { command: ["sh", "-c", `${look} 2>&1`] });
-    await task.wait(signal);
-    const output = (await linesOf(task)).join("\n");
+  it("have their addresses, and a way out by docker_gwbridge unless all networks are internal", async () => {
+    const look = "busybox ip -o link; busybox ip -o -4 addr; busybox ip route";
+    const [output, inner] = await Promise.all([
+      outputOf([on(BACK, "10.9.1.7"), on(FRONT, "10.9.2.8")], `${look}; ${ping("10.9.2.2")}`),
+      outputOf([on(BACK, "10.9.1.8")], `${look}; ${ping("10.9.1.2")}`),
+    ]);
     assert.match(output, /eth\d.* 10\.9\.1\.7\/24/);
     assert.match(output, /eth\d.* 10\.9\.2\.8\/24/);
-    assert.match(output, /default via 10\.9\.2\.2 /);
-    assert.match(output, /1 packets received/);
+    assert.equal(output.match(/ mtu 1450 /g)?.length, 2, output);
+    const { IPAM } = await engine().docker.getNetwork("docker_gwbridge").inspect();
+    assert.deepEqual(output.match(/^default via \S+/gm), [
+      `default via ${IPAM?.Config?.[0]?.Gateway}`,
+    ]);
+    assert.match(output, /^reached 10\.9\.2\.2$/m);
+    assert.match(inner, /^reached 10\.9\.1\.2$/m);
+    assert.doesNotMatch(inner, /^default /m);
   });
 
-  it("ask the node's name server, with the search domains and options of the service", async () => {
-    const command = ["cat", "/etc/resolv.conf"];
-    const plain = await run({ interfaces: [overlay("front", 2, 8)] }, { command });
-    await plain.wait(signal);
-    const lines = await linesOf(plain);
-    assert.equal(lines[0], "stdout nameserver 10.9.2.2");
-    assert.equal(lines.at(-1), "stdout options ndots:0");
+  it("ask the engine's address for names, with the search domains and options of the service", async () => {
+    const script = "busybox grep '^[a-z]' /etc/resolv.conf";
     const dnsConfig = { nameservers: ["192.0.2.1"], search: ["a.test"], options: ["ndots:2"] };
-    const own = await run({ interfaces: [overlay("front", 2, 9)] }, { command, dnsConfig });
-    await own.wait(signal);
-    assert.deepEqual(await linesOf(own), [
-      "stdout nameserver 10.9.2.2",
-      "stdout search a.test",
-      "stdout options ndots:2",
+    const [plain, own] = await Promise.all([
+      outputOf([on(FRONT, "10.9.2.8")], script),
+      outputOf([on(FRONT, "10.9.2.9")], script, { dnsConfig }),
     ]);
+    assert.deepEqual(plain.match(/^nameserver .*/gm), ["nameserver 127.0.0.11"]);
+    assert.match(plain, /^options .*ndots:0/m);
+    assert.deepEqual(own.split("\n").toSorted(), [
+      "nameserver 127.0.0.11",
+      "options ndots:2",
+      "search a.test",
+    ]);
+  });
+
+  it("get the overlay's names by UDP and TCP from their first instruction on", async () => {
+    const [udp, tcp] = await Promise.all([
+      outputOf([on(FRONT, "10.9.2.8")], askByUdp("db")),
+      outputOf([on(FRONT, "10.9.2.9")], askByTcp("db")),
+    ]);
+    assert.deepEqual(addressesIn(udp), [DB.virtualIp], udp);
+    assert.deepEqual(addressesIn(tcp), [DB.virtualIp], tcp);
+  });
+
+  it("get other names from the engine, which knows those on its own networks", async () => {
+    const { docker } = engine();
+    const IPAM = { Config: [{ Subnet: "10.8.0.0/24" }] };
+    const own = await docker.createNetwork({ Name: "own", IPAM });
+    const neighbour = await docker.createContainer({
+      name: "neighbour",
+      Image: IMAGE,
+      Cmd: ["sleep", "1000"],
+      HostConfig: { NetworkMode: "own" },
+      NetworkingConfig: { EndpointsConfig: { own: { IPAMConfig: { IPv4Address: "10.8.0.7" } } } },
+    });
+    const { attachment, container, over } = await attach("both", on(FRONT, "10.9.2.5"));
+    const ask = async (script: string): Promise<readonly string[]> =>
+      addressesIn(await runDocker(engine().host, ["exec", container.id, "sh", "-c", script]));
+    try {
+      await own.connect({ Container: container.id });
+      await Promise.all([neighbour.start(), container.start()]);
+      const scripts = [askByUdp("neighbour"), askByTcp("neighbour"), askByUdp("db")];
+      assert.deepEqual(await Promise.all(scripts.map(ask)), [
+        ["10.8.0.7"],
+        ["10.8.0.7"],
+        [DB.virtualIp],
+      ]);
+      // Without an overlay, the engine gets the queries directly again.
+      await docker.getNetwork("front").disconnect({ Container: container.id });
+      assert.deepEqual(await ask(askByUdp("neighbour")), ["10.8.0.7"]);
+    } finally {
+      await Promise.all([neighbour, container].map((one) => one.remove({ force: true })));
+      await own.remove();
+      await over;
+      await attachment.remove(signal);
+    }
+  });
+
+  it("keep their names when they change overlays, and after a restart", async () => {
+    const { docker } = engine();
+    const networks = await Promise.all(
+      [on(BACK, "10.9.1.5"), on(FRONT, "10.9.2.5")].map((one) =>
+        docker.createNetwork(engineNetwork(one)),
+      ),
+    );
+    const say = (line: string): Promise<string> => runDocker(engine().host, line.split(" "));
+    const ask = async (): Promise<readonly string[]> =>
+      addressesIn(await say(`exec mover ${askByUdp("db")}`));
+    try {
+      await say(`run -d --name mover --network back --ip 10.9.1.5 ${IMAGE} sleep 1000`);
+      await say("network connect --ip 10.9.2.5 front mover");
+      assert.deepEqual(await ask(), [DB.virtualIp]);
+      await say("network disconnect back mover");
+      assert.deepEqual(await ask(), [DB.virtualIp]);
+      await say("restart -t 0 mover");
+      assert.deepEqual(await ask(), [DB.virtualIp]);
+      assert.equal(fabric().links().length, 1);
+    } finally {
+      await say("rm -f mover");
+      for (const network of networks) await network.remove();
+    }
+  });
+
+  it("reach each other by IPv4 and IPv6, also from a further subnet", async () => {
+    const [first, further] = [
+      on(LARGE, "10.9.4.7", "fd09:4::7"),
+      on(LARGE, "10.9.5.8", "fd09:4::8"),
+    ];
+    const tasks = [first, further].map(({ address, ipv6 }) =>
+      make("OverlayTask", { taskId: address, address, ipv6: ipv6?.address ?? "" }),
+    );
+    await fabric().follow({ place: LARGE, tasks });
+    await run({ interfaces: [first] }, { command: ["sleep", "1000"] });
+    // The driver sets up IPv6 while the container starts.
+    const look = "busybox ip -6 route | busybox grep default";
+    const script = `${ping("10.9.4.7")}; ${soon(look)}; ${ping("fd09:4::7")}; busybox ip -o addr`;
+    const output = await outputOf([further], script);
+    assert.match(output, /eth\d.* 10\.9\.5\.8\/24/);
+    assert.match(output, /eth\d.* fd09:4::8\//);
+    assert.match(output, /^default via fd09:4::2 /m);
+    assert.deepEqual(output.match(/^reached .*/gm), ["reached 10.9.4.7", "reached fd09:4::7"]);
+    const names = (await engineNetworks()).map(({ Name }) => Name);
+    assert.deepEqual(names.toSorted(), ["large", "large.2"]);
+  });
+
+  it("are on the ingress network without a network of the engine, unless they need one for a way out", async () => {
+    const script = (host: number): string =>
+      `busybox ip -o -4 addr; busybox ip route; busybox ip route get 192.0.2.1 from 10.9.3.${host}
+       ${soon("busybox ip -o -6 addr | busybox grep fd09")}; busybox sed 's/^/hosts /' /etc/hosts`;
+    const ingress = (host: number): TaskInterface =>
+      on(INGRESS, `10.9.3.${host}`, `fd09:3::${host}`);
+    const isPublished = (output: string, host: number): void => {
+      assert.match(output, new RegExp(`ingress +inet 10\\.9\\.3\\.${host}/`));
+      assert.match(output, new RegExp(`ingress +inet6 fd09:3::${host}/`));
+      assert.match(output, /^192\.0\.2\.1 from \S+ via 10\.9\.3\.2 dev ingress/m);
+      assert.match(output, /^default via \S+ dev eth\d/m);
+    };
+    const output = await outputOf([on(FRONT, "10.9.2.7"), ingress(7)], script(7));
+    isPublished(output, 7);
+    assert.deepEqual(output.match(/^hosts (10\.9\.|fd09)\S+/gm), ["hosts 10.9.2.7"]);
+    assert.deepEqual(
+      (await engineNetworks()).map(({ Name }) => Name),
+      ["front"],
+    );
+    const tasks = [8, 9].map((host) =>
+      make("OverlayTask", {
+        taskId: `p${host}`,
+        address: `10.9.3.${host}`,
+        ipv6: `fd09:3::${host}`,
+      }),
+    );
+    await fabric().follow({ place: INGRESS, tasks });
+    const [alone, inner] = await Promise.all([
+      outputOf([ingress(8)], script(8)),
+      outputOf([on(BACK, "10.9.1.9"), ingress(9)], script(9)),
+    ]);
+    isPublished(alone, 8);
+    isPublished(inner, 9);
   });
 
   it("share one network of the engine, which goes with the last of them", async () => {
     const tasks = [5, 6, 7, 8].map((host) =>
-      controller({ interfaces: [overlay("front", 2, host)] }, { command: ["sleep", "1000"] }),
+      controller({ interfaces: [on(FRONT, `10.9.2.${host}`)] }, { command: ["sleep", "1000"] }),
     );
     await Promise.all(tasks.map((task) => task.prepare(signal)));
     await Promise.all(tasks.map((task) => task.start(signal)));
     const [network, ...others] = await engineNetworks();
     assert.deepEqual(others, []);
-    assert.equal(network?.Name, "front");
+    assert.deepEqual([network?.Name, network?.Driver], ["front", "skep"]);
+    assert.equal(fabric().links().length, 4);
     const found = await engine().docker.getNetwork("front").inspect();
     assert.equal(Object.keys(found.Containers ?? {}).length, 4);
     const [last, ...rest] = tasks;
@@ -145,14 +342,13 @@ describe("containers on overlays", function () {
     assert.equal((await engineNetworks()).length, 1);
     await last?.remove(signal);
     assert.deepEqual(await engineNetworks(), []);
-    assert.match(engine().enter("ip -o link show ovbr2"), /ovbr2/);
+    assert.deepEqual(fabric().links(), []);
   });
 
   it("are found again by the next swarmd, and their network with them", async () => {
-    const interfaces = [overlay("front", 2, 5)];
+    const interfaces = [on(FRONT, "10.9.2.5")];
     const spec = { image: IMAGE, command: ["sleep", "1000"], ...AT_ONCE };
     const task = containerTask("found", spec, { networks: attachmentsOf(interfaces) });
-    bridge(interfaces[0]!);
     const network = { join: () => Promise.resolve({ interfaces, nodePorts: [] }) };
     const first = runtime.controller(task, noFiles, network);
     await first.prepare(signal);
@@ -171,7 +367,7 @@ describe("containers on overlays", function () {
   it("are made again if the engine ended before it had saved their addresses", async () => {
     const { docker } = engine();
     const command = ["busybox", "ip", "-o", "-4", "addr", "show"];
-    const task = controller({ interfaces: [overlay("front", 2, 5)] }, { command });
+    const task = controller({ interfaces: [on(FRONT, "10.9.2.5")] }, { command });
     await task.prepare(signal);
     const filters = { network: ["front"] };
     const [{ Id } = assert.fail("no container")] = await docker.listContainers({
@@ -191,7 +387,6 @@ describe("containers on overlays", function () {
 
   /** Starts a task for a container that the swarm does not create; resolves when the container has left. */
   const attach = async (id: string, front: TaskInterface) => {
-    bridge(front);
     const task = make("Task", {
       id,
       spec: make("TaskSpec", { runtime: "attachment", attachment: make("AttachmentSpec") }),
@@ -213,7 +408,7 @@ describe("containers on overlays", function () {
   };
 
   it("that are no tasks keep their address and the network until they leave it", async () => {
-    const { attachment, container, over } = await attach("attached", overlay("front", 2, 5));
+    const { attachment, container, over } = await attach("attached", on(FRONT, "10.9.2.5"));
     let isOver = false;
     void over.then(() => {
       isOver = true;
@@ -223,7 +418,7 @@ describe("containers on overlays", function () {
     await container.stop({ t: 0 });
     assert.equal((await attachment.facts(signal))?.containerId, container.id);
     // Another task ends. The stopped container must find its network when it starts again.
-    const other = await run({ interfaces: [overlay("front", 2, 6)] }, { command: ["true"] });
+    const other = await run({ interfaces: [on(FRONT, "10.9.2.6")] }, { command: ["true"] });
     await other.remove(signal);
     await runtime.adopt(new Set(["attached"]), signal);
     await container.start();
@@ -235,13 +430,13 @@ describe("containers on overlays", function () {
   });
 
   it("that are no tasks are seen to come and go on a node with nothing else", async () => {
-    const { attachment, container, over } = await attach("quick", overlay("front", 2, 5));
+    const { attachment, container, over } = await attach("quick", on(FRONT, "10.9.2.5"));
     // This also holds for a container that has never started.
     await eventually(async () => (await attachment.facts(signal))?.containerId === container.id);
     await container.remove({ force: true });
     await over;
     await attachment.remove(signal);
-    const second = await attach("second", overlay("front", 2, 5));
+    const second = await attach("second", on(FRONT, "10.9.2.5"));
     await second.container.start();
     // When the task is removed, the container is disconnected from the network.
     await second.attachment.remove(signal);
@@ -252,12 +447,13 @@ describe("containers on overlays", function () {
   });
 
   it("get a new network when the node has another address, or the engine has lost it", async () => {
-    const before = overlay("front", 2, 5);
-    await (await run({ interfaces: [before] }, { command: ["true"] })).wait(signal);
-    const interfaces = [{ ...before, address: "10.9.2.6", gateway: "10.9.2.3" }];
-    const task = await run({ interfaces }, { command: ["busybox", "ip", "route"] });
-    await task.wait(signal);
-    assert.match((await linesOf(task)).join("\n"), /default via 10\.9\.2\.3 /);
+    await outputOf([on(FRONT, "10.9.2.5")], "true");
+    const place = { ...FRONT, address: "10.9.2.3" };
+    await fabric().follow({ place });
+    const interfaces = [on(place, "10.9.2.6")];
+    assert.match(await outputOf(interfaces, ping("10.9.2.3")), /^reached 10\.9\.2\.3$/m);
+    const [network] = await engineNetworks();
+    assert.equal(network?.IPAM?.Config?.[0]?.Gateway, "10.9.2.3");
     await engine().docker.getNetwork("front").remove();
     await run({ interfaces }, { command: ["sleep", "1000"] });
     assert.equal((await engineNetworks()).length, 1);
@@ -266,7 +462,7 @@ describe("containers on overlays", function () {
   it("are refused with the reason where the engine has such a network of its own", async () => {
     const { docker } = engine();
     const taken = await docker.createNetwork({ Name: "front" });
-    const front = controller({ interfaces: [overlay("front", 2, 5)] });
+    const front = controller({ interfaces: [on(FRONT, "10.9.2.5")] });
     await assert.rejects(front.prepare(signal), (error) => {
       assert.ok(isSwarmError(error, "failed-precondition"), String(error));
       assert.match(

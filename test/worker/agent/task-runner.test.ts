@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import pino from "pino";
+import { Condition } from "../../../lib/condition.ts";
 import { SwarmError } from "../../../lib/errors.ts";
 import { silentLog } from "../../../lib/log.ts";
 import { make } from "../../../proto/codec.ts";
@@ -19,6 +20,7 @@ describe("a task's runner", () => {
     const network = {
       join: () => Promise.resolve(NO_NETWORK),
       untilListening: () => Promise.resolve(),
+      untilLost: () => undefined,
       settle: ({ id }: Task) => Promise.resolve(void runtime.steps.push(`settle ${id}`)),
       beforeStop: ({ id }: Task) => Promise.resolve(void runtime.steps.push(`beforeStop ${id}`)),
     };
@@ -88,6 +90,7 @@ describe("a task's runner", () => {
       },
       settle: () => Promise.resolve(),
       untilListening: () => Promise.resolve(),
+      untilLost: () => undefined,
       beforeStop: () => Promise.resolve(),
     };
     let way: TaskNetworking | undefined;
@@ -141,5 +144,71 @@ describe("a task's runner", () => {
     end.abort();
     await clock.advance(1_000);
     await running;
+  });
+});
+
+describe("a running task that loses its link to an overlay", () => {
+  const LOSS = "the task is no longer connected to network front";
+
+  /** Runs a task until it is RUNNING. `end` gives the steps from then on, and its last status. */
+  async function running() {
+    const [runtime, clock, lost] = [new FakeRuntime(), new SimClock(), new Condition()];
+    let status = make("TaskStatus", { state: TaskState.ASSIGNED });
+    const task = aTask("t1", aService("web"), { status, networks: [on("front", "10.1.1.1")] });
+    const none = () => assert.fail("the task has none");
+    const files = { secret: none, config: none, volume: none };
+    const network = {
+      join: () => Promise.resolve(NO_NETWORK),
+      untilListening: () => Promise.resolve(),
+      untilLost: (_: Task, signal: AbortSignal) => lost.wait(signal).then(() => LOSS),
+      settle: () => Promise.resolve(void runtime.steps.push("settle t1")),
+      beforeStop: () => Promise.resolve(),
+    };
+    const record = (_: Task, next: TaskStatus) => Promise.resolve(void (status = next));
+    const stop = new AbortController();
+    const modules = { runtime, files, network, clock, log: silentLog, record };
+    const ran = new TaskRunner({ task, status }, modules).run(stop.signal).catch(() => {});
+    await clock.advance(1_000);
+    assert.equal(status.state, TaskState.RUNNING);
+    runtime.steps.length = 0;
+    const lose = async (): Promise<void> => {
+      lost.notifyAll();
+      await clock.advance(1_000);
+    };
+    const end = async () => {
+      await clock.advance(1_000);
+      stop.abort();
+      await ran;
+      return { steps: runtime.steps, state: status.state, err: status.err };
+    };
+    return { runtime, lose, end };
+  }
+
+  it("gets no new connections, is stopped, and fails with the reason", async () => {
+    const { lose, end } = await running();
+    await lose();
+    const { steps, state, err } = await end();
+    assert.deepEqual([steps, state], [["settle t1", "shutdown t1"], TaskState.FAILED]);
+    assert.ok(err.includes(LOSS), err);
+  });
+
+  it("is stopped at the next notice if the first attempt fails", async () => {
+    const { runtime, lose, end } = await running();
+    runtime.hook = () => {
+      throw new SwarmError("unavailable", "the engine is not there");
+    };
+    await lose();
+    assert.deepEqual(runtime.running(), ["t1"]);
+    runtime.hook = () => {};
+    await lose();
+    assert.equal((await end()).state, TaskState.FAILED);
+  });
+
+  it("keeps its own result if it has ended, which the runtime has not reported yet", async () => {
+    const { runtime, lose, end } = await running();
+    runtime.of("t1").exit = { code: 0, error: "" };
+    await lose();
+    runtime.finish("t1");
+    assert.deepEqual(await end(), { steps: [], state: TaskState.COMPLETE, err: "" });
   });
 });

@@ -19,13 +19,13 @@ async function drained(table: Table, addresses = ["10.0.0.5"]) {
   const now = () => clock.monotonic() - began;
   let passes = 0;
   class Scripted extends Tools {
-    override async try(
-      _program: string,
-      _args: readonly string[],
-      input = "",
-    ): Promise<ToolResult> {
+    override async try(): Promise<ToolResult> {
       passes++;
-      const out = input.replaceAll(/\S+/g, (at) => [at, ...table(now(), at)].join(" "));
+      const lines = [...addresses, "10.0.0.99"].map((address) => {
+        const [closed, open] = table(now(), address);
+        return `6 TIME_WAIT ${address} ${closed}\n6 ESTABLISHED ${address} ${open}\n`;
+      });
+      const out = lines.join("");
       return { out, failure: null, isMissing: false };
     }
   }

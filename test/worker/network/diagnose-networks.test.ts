@@ -20,11 +20,12 @@ const RED: OverlayPaths = {
   mtu: 1_450,
   overhead: 50,
   device: "eth0",
+  needs: ["4789/udp"],
   peers: new Map([["n1", { address: "10.0.1.2", underlay: "192.168.0.11" }]]),
 };
 const NEIGHBOUR: Difference = {
   part: "neighbour",
-  name: "neigh 10.0.1.2 dev ovbr4097",
+  name: "neigh 10.0.1.2 dev ovvx4097",
   expected: "02:42:0a:00:01:02",
   actual: "",
 };
@@ -61,7 +62,7 @@ describe("the diagnosis of a node's networks", () => {
     assert.deepEqual(findings, []);
     assert.deepEqual(well, [
       "links, addresses, entries and rules",
-      "firewall",
+      "the engine's firewall rules, connection tracking",
       "names",
       "addresses of tasks",
       "ways to other nodes (1, up to 0.4 ms)",
@@ -88,7 +89,7 @@ describe("the diagnosis of a node's networks", () => {
 
   it("tells what is still wrong from what was mended", () => {
     const cause =
-      "the neighbour entry 10.0.1.2 dev ovbr4097 is missing: this node and its tasks do not reach that address";
+      "the neighbour entry 10.0.1.2 dev ovvx4097 is missing: this node and its tasks do not reach that address";
     const next = "swarm network doctor n0 --fix";
     assert.deepEqual(found({ found: [NEIGHBOUR], left: [NEIGHBOUR] }), [`0 ${cause}: ${next}`]);
     const { findings, well } = diagnose({ found: [NEIGHBOUR], left: [] });
@@ -116,7 +117,7 @@ describe("the diagnosis of a node's networks", () => {
     assert.deepEqual(once.findings, []);
     assert.match(once.well.join(), /changes by others \(repairs within an hour: 1\)/);
     const often = diagnose({ mendings: [1, 2, 3].map(mending) }).findings;
-    assert.equal(often[0]?.cause, "another program keeps changing neigh 10.0.1.2 dev ovbr4097");
+    assert.equal(often[0]?.cause, "another program keeps changing neigh 10.0.1.2 dev ovvx4097");
     assert.equal(often[0].level, FindingLevel.WARNING);
   });
 
@@ -124,8 +125,8 @@ describe("the diagnosis of a node's networks", () => {
     const [deaf] = diagnose({}, { measured: [SILENT], isHeard: () => true }).findings;
     assert.match(deaf?.evidence ?? "", /its own packets arrive, so those sent to it are lost/);
     const [silent] = diagnose({}, { measured: [SILENT] }).findings;
-    assert.match(silent?.evidence ?? "", /nothing arrives from it$/);
-    assert.equal(silent?.next, "swarm network doctor n1");
+    assert.match(silent?.evidence ?? "", /nothing arrives from it\./);
+    assert.equal(silent?.next, "ufw allow 4789/udp");
   });
 
   it("names a node once, with the networks over which it does not answer", () => {
@@ -138,17 +139,13 @@ describe("the diagnosis of a node's networks", () => {
     assert.ok(!well.join().includes("ways to other nodes"));
   });
 
-  it("takes this node's own firewall for the cause of every silence", () => {
-    const drop = { table: "iptables", chain: "INPUT", rule: "" };
-    const open = "ufw allow 4789/udp";
-    const blocked = [{ what: "VXLAN packets of other nodes", isBetweenNodes: true, drop, open }];
-    const { findings } = diagnose({ blocked }, { measured: [SILENT, SILENT, measured()] });
+  it("names what firewalls must allow for the networks over which a node does not answer", () => {
+    const blue = { ...RED, network: "blue", needs: ["4790/udp", "esp"] };
+    const silent = { ...SILENT, path: { ...SILENT.path, network: "blue" } };
+    const { findings } = diagnose({}, { overlays: [RED, blue], measured: [measured(), silent] });
     assert.equal(findings.length, 1);
-    assert.equal(findings[0]?.next, open);
-    assert.equal(
-      findings[0]?.evidence,
-      "the policy of iptables INPUT applies to them; 2 of 3 probed paths fail",
-    );
+    assert.match(findings[0]?.evidence ?? "", /must allow 4790\/udp, esp$/);
+    assert.equal(findings[0]?.next, "ufw allow 4790/udp && ufw allow proto esp from any");
   });
 
   it("finds small MTUs, loss, silent name servers and ports with a fault", () => {
@@ -159,7 +156,7 @@ describe("the diagnosis of a node's networks", () => {
       "1 packets to node n1 are lost: ping -i 0.2 -c 50 192.168.0.11",
     ]);
     assert.deepEqual(found({}, { mute: new Set(["10.0.1.1"]) }), [
-      "0 tasks on network red get no answers to names: ss -lunp sport = :53",
+      "0 tasks on network red get no answers to names: journalctl -u skep-fabric -u swarmd",
     ]);
     const lostTasks = [{ taskId: "t1", network: "red", address: "10.0.1.20" }];
     assert.deepEqual(found({ lostTasks }), [

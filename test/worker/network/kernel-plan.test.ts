@@ -1,25 +1,31 @@
 import assert from "node:assert/strict";
+import { OVERLAY_LABEL } from "../../../model/overlay.ts";
 import { make } from "../../../proto/codec.ts";
 import {
   ClientPolicyExternalPolicy,
   ClientPolicyProxyProtocol,
   ClientPolicySessionAffinity,
   PortProtocol,
+  PublishMode,
   type ClientPolicy,
+  type OverlayService,
 } from "../../../proto/generated.ts";
 import { planDevices } from "../../../worker/network/kernel/devices/device-plan.ts";
-import { wantedDevices, type Devices } from "../../../worker/network/kernel/devices/devices.ts";
+import { wantedVxlan, type Devices } from "../../../worker/network/kernel/devices/devices.ts";
 import { IPV4, IPV6, type Family } from "../../../worker/network/kernel/family.ts";
 import { planIptables } from "../../../worker/network/kernel/iptables.ts";
 import { taskInterfaces } from "../../../worker/network/kernel/task-interfaces.ts";
 import { localOverlay, type LocalOverlay } from "../../../worker/network/kernel/local-overlay.ts";
 import { planRules } from "../../../worker/network/kernel/nft/rule-plan.ts";
-import { commonRules, overlayRules } from "../../../worker/network/kernel/nft/rules.ts";
+import type { Rules } from "../../../worker/network/kernel/nft/rules.ts";
+import { FABRIC_TABLE } from "../../../worker/network/kernel/nft/fabric-table.ts";
+import { HOST_TABLE } from "../../../worker/network/kernel/nft/host-table.ts";
 import { usedSubnets } from "../../../worker/network/kernel/used-subnets.ts";
 import { WrittenOverlay } from "../../fakes/written-overlay.ts";
 
 const SELF = "n0";
 const UNDERLAY = { device: "eth0", mtu: 1_500, isLocal: true };
+const NODE = { nodeId: SELF, fabric: "/run/netns/skep", mtuOf: () => 1_450 };
 const NOTHING: Devices = new Map();
 
 /** Two nodes, and a service with a task on each. */
@@ -36,6 +42,21 @@ function seen(overlay: WrittenOverlay): LocalOverlay {
   const local = localOverlay(overlay, SELF);
   assert.ok(local);
   return local;
+}
+
+function wantedDevices(overlay: LocalOverlay, underlay: typeof UNDERLAY): Devices {
+  return new Map([[overlay.vxlan, wantedVxlan(overlay, underlay)]]);
+}
+
+function overlayRules(overlay: LocalOverlay, family: Family = IPV4): Rules {
+  return FABRIC_TABLE.rulesOf(overlay, family);
+}
+
+/** The elements of each set. */
+function setsOf(rules: Rules | undefined): Readonly<Record<string, readonly string[]>> {
+  return Object.fromEntries(
+    [...(rules?.elements ?? [])].map(([set, all]) => [set, [...all.keys()]]),
+  );
 }
 
 function devices(overlay: WrittenOverlay): Devices {
@@ -86,32 +107,23 @@ function dual(): WrittenOverlay {
 }
 
 describe("the plan of an overlay with IPv6", () => {
-  it("reaches nodes at addresses of its own version, and answers for all IPv6 addresses", () => {
-    const { ip, bridge, sysctls } = planDevices(devices(dual()), NOTHING);
+  it("reaches nodes at addresses of its own version, and knows the IPv6 addresses on them", () => {
+    const { created, ip, bridge } = planDevices(devices(dual()), NOTHING);
+    assert.deepEqual(created, [
+      ["ovvx4097", "type vxlan id 4097 local 2001:db8::10 dstport 4789 nolearning noudpcsum"],
+    ]);
     assert.deepEqual(ip, [
-      "link add ovbr4097 type bridge",
-      "link set ovbr4097 address 02:42:0a:00:01:01 mtu 1430 up",
-      "link set ovbr4097 type bridge forward_delay 0 mcast_snooping 0",
-      "address replace 10.0.1.1/24 dev ovbr4097",
-      "address replace fd00:1::1/64 dev ovbr4097 nodad",
-      "address replace fe80::1/64 dev ovbr4097 nodad",
-      "neigh replace 10.0.1.2 dev ovbr4097 lladdr 02:42:0a:00:01:02 nud permanent",
-      "neigh replace fd00:1::2 dev ovbr4097 lladdr 02:42:0a:00:01:02 nud permanent",
-      "neigh replace 10.0.1.21 dev ovbr4097 lladdr 02:42:0a:00:01:02 nud permanent",
-      "neigh replace fd00:1::21 dev ovbr4097 lladdr 02:42:0a:00:01:02 nud permanent",
-      "neigh replace proxy fd00:1::2 dev ovbr4097",
-      "neigh replace proxy fd00:1::20 dev ovbr4097",
-      "neigh replace proxy fd00:1::21 dev ovbr4097",
-      "neigh replace proxy fd00:1::10 dev ovbr4097",
-      "link add ovvx4097 type vxlan id 4097 local 2001:db8::10 dstport 4789 nolearning noudpcsum",
-      "link set ovvx4097 mtu 1430 master ovbr4097 up",
-      "link set ovvx4097 type bridge_slave learning off",
+      "link set ovvx4097 address 02:42:0a:00:01:01 mtu 1430 group 4097 up",
+      "address replace 10.0.1.1/24 dev ovvx4097",
+      "address replace fd00:1::1/64 dev ovvx4097 nodad",
+      "neigh replace 10.0.1.2 dev ovvx4097 lladdr 02:42:0a:00:01:02 nud permanent",
+      "neigh replace fd00:1::2 dev ovvx4097 lladdr 02:42:0a:00:01:02 nud permanent",
+      "neigh replace 10.0.1.21 dev ovvx4097 lladdr 02:42:0a:00:01:02 nud permanent",
+      "neigh replace fd00:1::21 dev ovvx4097 lladdr 02:42:0a:00:01:02 nud permanent",
     ]);
     assert.deepEqual(bridge, [
       "fdb replace 02:42:0a:00:01:02 dev ovvx4097 self dst 2001:db8::11 permanent",
-      "fdb replace 02:42:0a:00:01:02 dev ovvx4097 master static",
     ]);
-    assert.equal(sysctls.get("ipv6/conf/ovbr4097/disable_ipv6"), "0");
   });
 
   it("has rules in the table of each version, and none for IPv6 where there is no such address", () => {
@@ -122,39 +134,38 @@ describe("the plan of an overlay with IPv6", () => {
     assert.match(commands(dual(), IPV4), /mod 2 map \{ 0 : 10\.0\.1\.20, 1 : 10\.0\.1\.21 \}/);
     const ipv6 = commands(dual(), IPV6);
     assert.match(ipv6, /mod 2 map \{ 0 : fd00:1::20, 1 : fd00:1::21 \}/);
-    assert.match(ipv6, /services \{ ovbr4097 \. fd00:1::10 : goto service-4097-fd00-1--10 \}/);
+    assert.match(ipv6, /services \{ 4097 \. fd00:1::10 : goto service-4097-fd00-1--10 \}/);
     assert.doesNotMatch(ipv6, / ip skep |10\.0\.1/);
     assert.equal(commands(web(), IPV6), "");
   });
 
   it("lets only nodes of the overlay send to its VXLAN port", () => {
-    const peers = (family: Family) => [
-      ...(commonRules([seen(dual())], family).elements.get("peers") ?? []),
-    ];
-    assert.deepEqual(peers(IPV6), [["2001:db8::11", ""]]);
-    assert.deepEqual(peers(IPV4), []);
+    const sets = (family: Family) => setsOf(HOST_TABLE.commonRules?.([seen(dual())], family));
+    assert.deepEqual(sets(IPV6), { "vxlan-ports": ["4789"], peers: ["2001:db8::11"] });
+    assert.deepEqual(sets(IPV4), {});
   });
 });
 
 describe("the plan of an overlay's interfaces", () => {
-  it("makes a bridge and a VXLAN port, with the ways to other nodes", () => {
-    const { ip, bridge, sysctls } = planDevices(devices(web()), NOTHING);
+  it("makes a VXLAN interface, with the ways to other nodes", () => {
+    const { created, ip, bridge } = planDevices(devices(web()), NOTHING);
+    assert.deepEqual(created, [
+      ["ovvx4097", "type vxlan id 4097 local 192.168.0.10 dstport 4789 nolearning noudpcsum"],
+    ]);
     assert.deepEqual(ip, [
-      "link add ovbr4097 type bridge",
-      "link set ovbr4097 address 02:42:0a:00:01:01 mtu 1450 up",
-      "link set ovbr4097 type bridge forward_delay 0 mcast_snooping 0",
-      "address replace 10.0.1.1/24 dev ovbr4097",
-      "neigh replace 10.0.1.2 dev ovbr4097 lladdr 02:42:0a:00:01:02 nud permanent",
-      "neigh replace 10.0.1.21 dev ovbr4097 lladdr 02:42:0a:00:01:02 nud permanent",
-      "link add ovvx4097 type vxlan id 4097 local 192.168.0.10 dstport 4789 nolearning noudpcsum",
-      "link set ovvx4097 mtu 1450 master ovbr4097 up",
-      "link set ovvx4097 type bridge_slave learning off",
+      "link set ovvx4097 address 02:42:0a:00:01:01 mtu 1450 group 4097 up",
+      "address replace 10.0.1.1/24 dev ovvx4097",
+      "neigh replace 10.0.1.2 dev ovvx4097 lladdr 02:42:0a:00:01:02 nud permanent",
+      "neigh replace 10.0.1.21 dev ovvx4097 lladdr 02:42:0a:00:01:02 nud permanent",
     ]);
     assert.deepEqual(bridge, [
       "fdb replace 02:42:0a:00:01:02 dev ovvx4097 self dst 192.168.0.11 permanent",
-      "fdb replace 02:42:0a:00:01:02 dev ovvx4097 master static",
     ]);
-    assert.equal(sysctls.get("ipv4/conf/ovbr4097/route_localnet"), "0");
+  });
+
+  it("adds a route for a further subnet", () => {
+    const { ip } = planDevices(devices(web().grow(7)), devices(web()));
+    assert.deepEqual(ip, ["route replace 10.0.7.0/24 dev ovvx4097 src 10.0.1.1 proto 83"]);
   });
 
   it("is empty when nothing has changed, and one line when one task has", () => {
@@ -162,12 +173,12 @@ describe("the plan of an overlay's interfaces", () => {
     assert.deepEqual(planDevices(devices(web()), before).ip, []);
     const after = devices(web().task("web.2", { node: 0, address: 21, serviceId: "web" }));
     const { ip, bridge, differences } = planDevices(after, before);
-    assert.deepEqual(ip, ["neigh del 10.0.1.21 dev ovbr4097"]);
+    assert.deepEqual(ip, ["neigh del 10.0.1.21 dev ovvx4097"]);
     assert.deepEqual(bridge, []);
     assert.deepEqual(differences, [
       {
         part: "neighbour",
-        name: "neigh 10.0.1.21 dev ovbr4097",
+        name: "neigh 10.0.1.21 dev ovvx4097",
         expected: "",
         actual: "02:42:0a:00:01:02",
       },
@@ -178,46 +189,43 @@ describe("the plan of an overlay's interfaces", () => {
     const narrow = wantedDevices(seen(web()), { ...UNDERLAY, mtu: 1_450 });
     const { ip, differences } = planDevices(narrow, devices(web()));
     assert.deepEqual(ip, [
-      "link set ovbr4097 address 02:42:0a:00:01:01 mtu 1400 up",
-      "neigh replace 10.0.1.2 dev ovbr4097 lladdr 02:42:0a:00:01:02 nud permanent",
-      "neigh replace 10.0.1.21 dev ovbr4097 lladdr 02:42:0a:00:01:02 nud permanent",
-      "link set ovvx4097 mtu 1400 master ovbr4097 up",
+      "link set ovvx4097 address 02:42:0a:00:01:01 mtu 1400 group 4097 up",
+      "neigh replace 10.0.1.2 dev ovvx4097 lladdr 02:42:0a:00:01:02 nud permanent",
+      "neigh replace 10.0.1.21 dev ovvx4097 lladdr 02:42:0a:00:01:02 nud permanent",
     ]);
     assert.deepEqual(
       differences.map(({ name }) => name),
-      ["ovbr4097", "ovvx4097"],
+      ["ovvx4097"],
     );
   });
 
   it("makes an interface anew whose kind of VXLAN is another", () => {
-    const { ip } = planDevices(devices(web({ vxlanPort: 4_790 })), devices(web()));
-    assert.deepEqual(ip.slice(0, 2), [
-      "link del ovvx4097",
-      "link add ovvx4097 type vxlan id 4097 local 192.168.0.10 dstport 4790 nolearning noudpcsum",
+    const { deleted, created } = planDevices(devices(web({ vxlanPort: 4_790 })), devices(web()));
+    assert.deepEqual(deleted, ["ovvx4097"]);
+    assert.deepEqual(created, [
+      ["ovvx4097", "type vxlan id 4097 local 192.168.0.10 dstport 4790 nolearning noudpcsum"],
     ]);
   });
 
   it("takes interfaces away with all that they hold", () => {
-    const { ip, bridge } = planDevices(NOTHING, devices(web()));
-    assert.deepEqual(ip, ["link del ovbr4097", "link del ovvx4097"]);
-    assert.deepEqual(bridge, []);
+    const { deleted, ip, bridge } = planDevices(NOTHING, devices(web()));
+    assert.deepEqual([deleted, ip, bridge], [["ovvx4097"], [], []]);
   });
 });
 
-describe("the plan of the nft table", () => {
+describe("the plan of the fabric's nft table", () => {
   it("leads a virtual address to the tasks that serve, one after the other", () => {
     assert.deepEqual(planRules(undefined, overlayRules(seen(web()))).commands, [
       "add chain ip skep service-4097-10.0.1.10",
-      "add rule ip skep service-4097-10.0.1.10 ct mark set ct mark and 0x0000ffff or 0x53570000 dnat to numgen inc mod 2 map { 0 : 10.0.1.20, 1 : 10.0.1.21 }",
-      "add rule ip skep service-4097-10.0.1.10 ct mark set ct mark and 0x0000ffff or 0x53570000 dnat to 10.0.1.20",
-      "add element ip skep overlays { ovbr4097 }",
-      "add element ip skep same-overlay { ovbr4097 . ovbr4097 }",
-      "add element ip skep node-addresses { 10.0.1.1 }",
-      "add element ip skep gateways { ovbr4097 . 10.0.1.1 }",
-      "add element ip skep sources { ovbr4097 : 10.0.1.1 }",
-      "add element ip skep own-tasks { 10.0.1.20 }",
-      "add element ip skep services { ovbr4097 . 10.0.1.10 : goto service-4097-10.0.1.10 }",
-      "add element ip skep virtual-addresses { ovbr4097 . 10.0.1.10 }",
+      "add rule ip skep service-4097-10.0.1.10 dnat to numgen inc mod 2 map { 0 : 10.0.1.20, 1 : 10.0.1.21 }",
+      "add rule ip skep service-4097-10.0.1.10 dnat to 10.0.1.20",
+      "add element ip skep gateways { 4097 . 10.0.1.1 }",
+      "add element ip skep same-overlay { 4097 . 4097 }",
+      "add element ip skep own-overlay { 4097 . 4097 }",
+      "add element ip skep subnets { 10.0.1.0/24 : 4097 }",
+      "add element ip skep own-tasks { 10.0.1.20 . 10.0.1.20 }",
+      "add element ip skep services { 4097 . 10.0.1.10 : goto service-4097-10.0.1.10 }",
+      "add element ip skep virtual-addresses { 4097 . 10.0.1.10 }",
     ]);
   });
 
@@ -232,17 +240,16 @@ describe("the plan of the nft table", () => {
     const nodePorts = [make("PortConfig", { targetPort: 80, publishedPort: 30_001 })];
     ingress.task("web.3", { node: 9, address: 22, serviceId: "web", nodePorts });
     const { commands } = planRules(undefined, overlayRules(seen(ingress)));
-    const mark = "ct mark set ct mark and 0x0000ffff or 0x53570000 dnat";
-    const choice = `${mark} ip addr . port to numgen inc`;
+    const choice = `dnat ip addr . port to numgen inc`;
     assert.deepEqual(
       commands.filter((line) => /rule|ports/.test(line)),
       [
         `add rule ip skep port-tcp-8080 meta l4proto 6 ${choice} mod 3 map { 0 : 10.0.1.20 . 80, 1 : 10.0.1.21 . 80, 2 : 192.168.0.19 . 30001 }`,
-        `add rule ip skep port-tcp-8080 meta l4proto 6 ${mark} to 10.0.1.20:80`,
+        `add rule ip skep port-tcp-8080 meta l4proto 6 dnat to 10.0.1.20:80`,
         `add rule ip skep port-udp-53 meta l4proto 17 ${choice} mod 2 map { 0 : 10.0.1.20 . 53, 1 : 10.0.1.21 . 53 }`,
-        `add rule ip skep port-udp-53 meta l4proto 17 ${mark} to 10.0.1.20:53`,
+        `add rule ip skep port-udp-53 meta l4proto 17 dnat to 10.0.1.20:53`,
         `add rule ip skep port-sctp-99 meta l4proto 132 ${choice} mod 2 map { 0 : 10.0.1.20 . 99, 1 : 10.0.1.21 . 99 }`,
-        `add rule ip skep port-sctp-99 meta l4proto 132 ${mark} to 10.0.1.20:99`,
+        `add rule ip skep port-sctp-99 meta l4proto 132 dnat to 10.0.1.20:99`,
         "add element ip skep ports { 6 . 8080 : goto port-tcp-8080, 17 . 53 : goto port-udp-53, 132 . 99 : goto port-sctp-99 }",
       ],
     );
@@ -257,26 +264,22 @@ describe("the plan of the nft table", () => {
       const clientPolicy = make("ClientPolicy", policy);
       const ingress = web({ ingress: true }).service("web", { ports, clientPolicy });
       return planRules(undefined, overlayRules(seen(ingress))).commands.filter((line) =>
-        /add rule|published|sees-client/.test(line),
+        /add rule|sees-client/.test(line),
       );
     };
-    const mark = "ct mark set ct mark and 0x0000ffff or 0x53570000 dnat";
-    const published = "add element ip skep published { 6 . 8080, 17 . 53 }";
     assert.deepEqual(rulesFor({ externalPolicy: ClientPolicyExternalPolicy.LOCAL }), [
-      `add rule ip skep port-tcp-8080 meta l4proto 6 ${mark} to 10.0.1.20:80`,
-      `add rule ip skep port-udp-53 meta l4proto 17 ${mark} to 10.0.1.20:53`,
+      `add rule ip skep port-tcp-8080 meta l4proto 6 dnat to 10.0.1.20:80`,
+      `add rule ip skep port-udp-53 meta l4proto 17 dnat to 10.0.1.20:53`,
       "add element ip skep sees-client { 6 . 10.0.1.20, 132 . 10.0.1.20 }",
-      published,
     ]);
     const [tcp = "", , , , ...others] = rulesFor({
       sessionAffinity: ClientPolicySessionAffinity.CLIENT_ADDRESS,
     });
     assert.match(tcp, / to jhash ip saddr mod 512 seed 21335 map \{ 0 : 10\.0\.1\.2[01] \. 80, /);
-    assert.deepEqual(others, [published]);
+    assert.deepEqual(others, []);
     assert.deepEqual(rulesFor({ proxyProtocol: ClientPolicyProxyProtocol.V2 }), [
-      `add rule ip skep port-udp-53 meta l4proto 17 ${mark} ip addr . port to numgen inc mod 2 map { 0 : 10.0.1.20 . 53, 1 : 10.0.1.21 . 53 }`,
-      `add rule ip skep port-udp-53 meta l4proto 17 ${mark} to 10.0.1.20:53`,
-      "add element ip skep published { 17 . 53 }",
+      `add rule ip skep port-udp-53 meta l4proto 17 dnat ip addr . port to numgen inc mod 2 map { 0 : 10.0.1.20 . 53, 1 : 10.0.1.21 . 53 }`,
+      `add rule ip skep port-udp-53 meta l4proto 17 dnat to 10.0.1.20:53`,
     ]);
   });
 
@@ -286,7 +289,7 @@ describe("the plan of the nft table", () => {
     const drained = overlayRules(seen(one));
     assert.deepEqual(planRules(before, drained).commands, [
       "flush chain ip skep service-4097-10.0.1.10",
-      "add rule ip skep service-4097-10.0.1.10 ct mark set ct mark and 0x0000ffff or 0x53570000 dnat to 10.0.1.20",
+      "add rule ip skep service-4097-10.0.1.10 dnat to 10.0.1.20",
     ]);
     const none = one.task("web.1", { node: 0, address: 20, serviceId: "web", serves: false });
     assert.deepEqual(planRules(drained, overlayRules(seen(none))).commands, [
@@ -297,10 +300,9 @@ describe("the plan of the nft table", () => {
   it("writes a chain's rules as one block where nft takes that", () => {
     const one = web().task("web.2", { node: 1, address: 21, serviceId: "web", serves: false });
     const [before, after] = [one, web()].map((overlay) => overlayRules(seen(overlay)));
-    const dnat = "ct mark set ct mark and 0x0000ffff or 0x53570000 dnat to";
     assert.deepEqual(planRules(before, after, IPV4, "block").commands, [
       "flush chain ip skep service-4097-10.0.1.10",
-      `add chain ip skep service-4097-10.0.1.10 { ${dnat} numgen inc mod 2 map { 0 : 10.0.1.20, 1 : 10.0.1.21 }; ${dnat} 10.0.1.20; }`,
+      `add chain ip skep service-4097-10.0.1.10 { dnat to numgen inc mod 2 map { 0 : 10.0.1.20, 1 : 10.0.1.21 }; dnat to 10.0.1.20; }`,
     ]);
   });
 
@@ -310,8 +312,8 @@ describe("the plan of the nft table", () => {
     overlay.services.clear();
     assert.deepEqual(planRules(before, overlayRules(seen(overlay))), {
       commands: [
-        "delete element ip skep services { ovbr4097 . 10.0.1.10 : goto service-4097-10.0.1.10 }",
-        "delete element ip skep virtual-addresses { ovbr4097 . 10.0.1.10 }",
+        "delete element ip skep services { 4097 . 10.0.1.10 : goto service-4097-10.0.1.10 }",
+        "delete element ip skep virtual-addresses { 4097 . 10.0.1.10 }",
         "flush chain ip skep service-4097-10.0.1.10",
       ],
       retired: ["chain service-4097-10.0.1.10"],
@@ -326,18 +328,21 @@ describe("the plan of the nft table", () => {
     const start = "add rule ip skep service-4097-10.0.1.10";
     const begin = planRules(before, counted);
     assert.equal(begin.commands[0], "add counter ip skep connections-4097-web");
-    assert.ok(
-      begin.commands[2]?.startsWith(`${start} counter name "connections-4097-web" ct mark`),
-    );
+    assert.ok(begin.commands[2]?.startsWith(`${start} counter name "connections-4097-web" dnat`));
     assert.deepEqual(begin.retired, []);
     const end = planRules(counted, before);
-    assert.ok(end.commands[1]?.startsWith(`${start} ct mark`));
+    assert.ok(end.commands[1]?.startsWith(`${start} dnat`));
     assert.deepEqual(end.retired, ["counter connections-4097-web"]);
   });
 
-  it("lets peers alone send VXLAN", () => {
-    const { elements } = commonRules([seen(web())]);
-    assert.deepEqual([...(elements.get("peers")?.keys() ?? [])], ["192.168.0.11"]);
+  it("has no virtual addresses on ingress, and lets only nodes send to its tasks", () => {
+    const rules = overlayRules(seen(web({ ingress: true })));
+    assert.equal(rules.chains.size, 0);
+    assert.deepEqual(setsOf(rules), {
+      gateways: ["4097 . 10.0.1.1"],
+      sources: ["4097"],
+      "ingress-nodes": ["4097 . 4097 . 10.0.1.2"],
+    });
   });
 
   it("has nothing of what people named", () => {
@@ -348,12 +353,56 @@ describe("the plan of the nft table", () => {
   });
 });
 
+describe("the plan of the host's nft table", () => {
+  const http = make("PortConfig", { targetPort: 80, publishedPort: 8_080 });
+  const udp = (publishedPort: number) =>
+    make("PortConfig", { targetPort: 53, publishedPort, protocol: PortProtocol.UDP });
+  /** @param id `web` has tasks, others have none */
+  const setsFor = (id: string, service: Partial<OverlayService>, family: Family = IPV4) => {
+    const ingress = web({ ingress: true, subnets: ["10.0.1.0/24", "fd00:1::/64"] });
+    return setsOf(HOST_TABLE.rulesOf(seen(ingress.service(id, service)), family));
+  };
+
+  it("leads published ports into the fabric, and has nothing of other overlays", () => {
+    const ports = [http, udp(53), { ...udp(54), publishMode: PublishMode.HOST }];
+    for (const family of [IPV4, IPV6])
+      assert.deepEqual(setsFor("web", { ports }, family), { forwarded: ["6 . 8080", "17 . 53"] });
+    assert.deepEqual(setsOf(HOST_TABLE.rulesOf(seen(web().service("web", { ports })), IPV4)), {});
+  });
+
+  it("refuses those without a task, except port 53 and those that swarmd may take", () => {
+    const ports = [http, udp(53), udp(5_353)];
+    assert.deepEqual(setsFor("idle", { ports }), { refused: ["6 . 8080", "17 . 5353"] });
+    assert.deepEqual(setsFor("idle", { ports }, IPV6), { refused: ["17 . 5353"] });
+  });
+
+  it("leaves ports with a PROXY header to swarmd", () => {
+    const clientPolicy = make("ClientPolicy", { proxyProtocol: ClientPolicyProxyProtocol.V2 });
+    assert.deepEqual(setsFor("web", { ports: [http, udp(53)], clientPolicy }), {
+      forwarded: ["17 . 53"],
+    });
+  });
+
+  it("leads a restricted port there only at the node's addresses that it names", () => {
+    const at = (...hostAddresses: readonly string[]) => ({ ports: [{ ...http, hostAddresses }] });
+    assert.deepEqual(setsFor("web", at("127.0.0.1")), { "forwarded-at": ["127.0.0.1 . 6 . 8080"] });
+    assert.deepEqual(setsFor("web", at("127.0.0.1"), IPV6), {});
+    assert.deepEqual(setsFor("web", at("no-such-link")), {});
+    assert.deepEqual(setsFor("idle", at("127.0.0.1")), {});
+  });
+
+  it("lets peers alone send VXLAN, and knows the port of encrypted overlays", () => {
+    const overlays = [web(), web({ options: { encrypted: "" } })].map(seen);
+    assert.deepEqual(setsOf(HOST_TABLE.commonRules?.(overlays, IPV4)), {
+      "vxlan-ports": ["4789", "4790"],
+      "encrypted-ports": ["4790"],
+      peers: ["192.168.0.11"],
+    });
+  });
+});
+
 describe("what a host's iptables are told", () => {
-  const own = [
-    "-i ovbr+ -o ovbr+ -j ACCEPT",
-    "-m connmark --mark 0x53570000/0xffff0000 -j ACCEPT",
-    "-m connmark --mark 0x53580000/0xffff0000 -j ACCEPT",
-  ];
+  const own = ["-i skep0 -j ACCEPT", "-o skep0 -j ACCEPT"];
   const text = (lines: readonly string[]): readonly string[] =>
     planIptables(lines.join("\n"), true).map((words) => words.join(" "));
 
@@ -361,14 +410,13 @@ describe("what a host's iptables are told", () => {
     assert.deepEqual(text(["-P INPUT ACCEPT", "-P FORWARD ACCEPT", "-P OUTPUT ACCEPT"]), []);
   });
 
-  it("comes after the administrator's rules, and before the engine's way out", () => {
+  it("comes after the administrator's rules and the engine's", () => {
     const engine = ["-P FORWARD DROP", "-N DOCKER-USER", "-A FORWARD -j DOCKER-USER"];
     const user = ["-A DOCKER-USER -i eth1 -j DROP", "-A DOCKER-USER -j RETURN"];
-    assert.deepEqual(text([...engine, ...user]), [
-      `-I DOCKER-USER 2 ${own[0]}`,
-      `-I DOCKER-USER 3 ${own[1]}`,
-      ...own.map((rule) => `-A FORWARD ${rule}`),
-    ]);
+    assert.deepEqual(
+      text([...engine, ...user]),
+      own.map((rule) => `-A FORWARD ${rule}`),
+    );
   });
 
   it("is the same while the engine moves the jump to the administrator's rules", () => {
@@ -376,7 +424,6 @@ describe("what a host's iptables are told", () => {
       "-P FORWARD DROP",
       "-N DOCKER-USER",
       ...own.map((rule) => `-A FORWARD ${rule}`),
-      ...own.slice(0, 2).map((rule) => `-A DOCKER-USER ${rule}`),
       "-A DOCKER-USER -j RETURN",
     ];
     assert.deepEqual(text(there), []);
@@ -390,15 +437,31 @@ describe("what a host's iptables are told", () => {
     );
   });
 
-  it("lets tasks ask the node for names where the host is closed", () => {
-    assert.deepEqual(text(["-P INPUT DROP", "-P FORWARD ACCEPT"]), [
-      "-A INPUT -i ovbr+ -p udp -m udp --dport 53 -j ACCEPT",
-      "-A INPUT -i ovbr+ -p tcp -m tcp --dport 53 -j ACCEPT",
+  it("is nothing where only the host itself is closed", () => {
+    assert.deepEqual(text(["-P INPUT DROP", "-P FORWARD ACCEPT"]), []);
+  });
+
+  it("replaces the rules of version 0.2.0, and no others", () => {
+    const between = "-i ovbr+ -o ovbr+ -j ACCEPT";
+    const marked = (mark: string) => `-m connmark --mark ${mark}/0xffff0000 -j ACCEPT`;
+    const old = [
+      ...[between, marked("0x53570000")].map((rule) => `DOCKER-USER ${rule}`),
+      ...[between, marked("0x53570000"), marked("0x53580000")].map((rule) => `FORWARD ${rule}`),
+      ...["udp", "tcp"].map((one) => `INPUT -i ovbr+ -p ${one} -m ${one} --dport 53 -j ACCEPT`),
+    ];
+    const others = [
+      `FORWARD ${marked("0x53590000")}`,
+      "FORWARD -i ovbr0 -j ACCEPT",
+      "FORWARD -j DROP",
+    ];
+    assert.deepEqual(text([...old, ...others].map((rule) => `-A ${rule}`)), [
+      ...old.slice(0, 5).map((rule) => `-D ${rule}`),
+      ...own.map((rule, i) => `-I FORWARD ${i + 3} ${rule}`),
+      ...old.slice(5).map((rule) => `-D ${rule}`),
     ]);
   });
 
   const REJECT = "-j REJECT --reject-with icmp-host-prohibited";
-  const names = ["udp", "tcp"].map((one) => `-i ovbr+ -p ${one} -m ${one} --dport 53 -j ACCEPT`);
   for (const [policy, last] of [
     ["ACCEPT", REJECT],
     ["ACCEPT", "-j DROP"],
@@ -413,20 +476,20 @@ describe("what a host's iptables are told", () => {
         `-A INPUT ${last}`,
         `-A FORWARD ${last}`,
       ];
-      assert.deepEqual(text(lines), [
-        ...own.map((rule, i) => `-I FORWARD ${i + 1} ${rule}`),
-        ...names.map((rule, i) => `-I INPUT ${i + 2} ${rule}`),
-      ]);
+      assert.deepEqual(
+        text(lines),
+        own.map((rule, i) => `-I FORWARD ${i + 1} ${rule}`),
+      );
     });
 
   it("is moved from behind such a rule, and stays before it", () => {
-    const behind = [`-A INPUT ${REJECT}`, ...names.map((rule) => `-A INPUT ${rule}`)];
-    assert.deepEqual(text(["-P INPUT DROP", ...behind]), [
-      ...names.map((rule) => `-D INPUT ${rule}`),
-      ...names.map((rule, i) => `-I INPUT ${i + 1} ${rule}`),
+    const behind = [`-A FORWARD ${REJECT}`, ...own.map((rule) => `-A FORWARD ${rule}`)];
+    assert.deepEqual(text(["-P FORWARD DROP", ...behind]), [
+      ...own.map((rule) => `-D FORWARD ${rule}`),
+      ...own.map((rule, i) => `-I FORWARD ${i + 1} ${rule}`),
     ]);
-    const before = [...names.map((rule) => `-A INPUT ${rule}`), `-A INPUT ${REJECT}`];
-    assert.deepEqual(text(["-P INPUT ACCEPT", ...before]), []);
+    const before = [...own.map((rule) => `-A FORWARD ${rule}`), `-A FORWARD ${REJECT}`];
+    assert.deepEqual(text(["-P FORWARD ACCEPT", ...before]), []);
   });
 
   it("is nothing where a last rule lets all through", () => {
@@ -449,6 +512,8 @@ describe("what a node says of itself and its tasks", () => {
       { dst: "192.168.0.0/24", dev: "eth0" },
       { dst: "172.17.0.0/16", dev: "docker0" },
       { dst: "10.8.0.5", dev: "wg0" },
+      { dst: "169.254.83.2", dev: "skep0" },
+      // A bridge of version 0.2.0.
       { dst: "10.0.1.0/24", dev: "ovbr4097" },
       // Routes to whole private ranges, through a router or a VPN, and the wide network of an interface itself.
       { dst: "10.0.0.0/8", dev: "eth0" },
@@ -456,10 +521,9 @@ describe("what a node says of itself and its tasks", () => {
       { dst: "172.16.0.0/12", dev: "eth1", protocol: "kernel" },
     ];
     const ipam = (subnet: string) => ({ Config: [{ Subnet: subnet }] });
-    const options = { "com.docker.network.bridge.name": "ovbr4097" };
     const networks = [
       { Name: "bridge", IPAM: ipam("172.17.0.0/16") },
-      { Name: "red", IPAM: ipam("10.0.1.0/24"), Options: options },
+      { Name: "red", IPAM: ipam("10.0.1.0/24"), Labels: { [OVERLAY_LABEL]: "net1" } },
       { Name: "host", IPAM: { Config: null } },
     ];
     assert.deepEqual(
@@ -484,14 +548,14 @@ describe("what a node says of itself and its tasks", () => {
       make("NetworkAttachment", { networkId: "host" }),
       make("NetworkAttachment", { networkId: "net1", addresses: ["10.0.1.20/24"] }),
     ];
-    const joined = taskInterfaces(make("Task", { networks }), maps, SELF, () => 1_450);
-    const common = { mtu: 1_450, otherSubnets: [] };
+    const joined = taskInterfaces(make("Task", { networks }), maps, NODE);
+    const common = { fabric: NODE.fabric, mtu: 1_450, otherSubnets: [] };
     assert.deepEqual(joined, [
       {
         ...common,
         networkId: "net2",
         networkName: "net2",
-        bridge: "ovbr4098",
+        vni: 4_098,
         subnet: "10.0.2.0/24",
         address: "10.0.2.7",
         gateway: "10.0.2.1",
@@ -501,12 +565,42 @@ describe("what a node says of itself and its tasks", () => {
         ...common,
         networkId: "net1",
         networkName: "net1",
-        bridge: "ovbr4097",
+        vni: 4_097,
         subnet: "10.0.1.0/24",
         address: "10.0.1.20",
         gateway: "10.0.1.1",
         isInternal: false,
       },
     ]);
+  });
+
+  it("gives it that on ingress last, with the UDP ports that are published there", () => {
+    const maps = new Map([
+      ["net1", web({ ingress: true })],
+      ["net2", new WrittenOverlay(2).node(0, "192.168.0.10").grow(7)],
+    ]);
+    const networks = [
+      make("NetworkAttachment", { networkId: "net1", addresses: ["10.0.1.20/24"] }),
+      make("NetworkAttachment", { networkId: "net2", addresses: ["10.0.7.7/24"] }),
+    ];
+    const udp = make("PortConfig", { targetPort: 53, protocol: PortProtocol.UDP });
+    const ports = [
+      udp,
+      { ...udp, targetPort: 54, publishMode: PublishMode.HOST },
+      make("PortConfig", { targetPort: 80 }),
+    ];
+    const task = make("Task", { networks, endpoint: make("Endpoint", { ports }) });
+    assert.deepEqual(
+      taskInterfaces(task, maps, NODE).map((one) => [
+        one.networkName,
+        one.furtherGateway,
+        one.otherSubnets,
+        one.ingress,
+      ]),
+      [
+        ["net2.2", "10.0.7.254", ["10.0.2.0/24"], undefined],
+        ["net1", undefined, [], { udpPorts: [53] }],
+      ],
+    );
   });
 });

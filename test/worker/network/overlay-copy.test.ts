@@ -3,10 +3,12 @@ import { SeededRandom } from "../../../lib/random.ts";
 import { make } from "../../../proto/codec.ts";
 import { PortProtocol, type OverlayChange } from "../../../proto/generated.ts";
 import { planDevices } from "../../../worker/network/kernel/devices/device-plan.ts";
-import { wantedDevices, type Devices } from "../../../worker/network/kernel/devices/devices.ts";
+import { wantedVxlan, type Devices } from "../../../worker/network/kernel/devices/devices.ts";
+import { IPV4 } from "../../../worker/network/kernel/family.ts";
 import { localOverlay, type LocalOverlay } from "../../../worker/network/kernel/local-overlay.ts";
+import { FABRIC_TABLE } from "../../../worker/network/kernel/nft/fabric-table.ts";
+import { HOST_TABLE } from "../../../worker/network/kernel/nft/host-table.ts";
 import { planRules } from "../../../worker/network/kernel/nft/rule-plan.ts";
-import { overlayRules, type Rules } from "../../../worker/network/kernel/nft/rules.ts";
 import { OverlayCopy } from "../../../worker/network/kernel/overlay-copy.ts";
 import type { Overlay } from "../../../worker/network/overlays.ts";
 import { WrittenOverlay } from "../../fakes/written-overlay.ts";
@@ -18,16 +20,19 @@ const STEPS = 300;
 /** Everything that a data plane would do to get from one overlay to the other, in any order. */
 function commands(before: LocalOverlay | null, after: LocalOverlay | null): readonly string[] {
   const devices = (overlay: LocalOverlay | null): Devices =>
-    overlay ? wantedDevices(overlay, UNDERLAY) : new Map();
-  const rules = (overlay: LocalOverlay | null): Rules | undefined =>
-    overlay ? overlayRules(overlay) : undefined;
-  const { ip, bridge, sysctls } = planDevices(devices(after), devices(before));
-  const nft = planRules(rules(before), rules(after));
-  const elements = nft.commands.flatMap((line) => {
-    const [, head = "", list] = /^((?:add|delete) element .*?) \{ (.*) \}$/.exec(line) ?? [];
-    return list ? list.split(", ").map((element) => `${head} ${element}`) : line;
+    overlay ? new Map([[overlay.vxlan, wantedVxlan(overlay, UNDERLAY)]]) : new Map();
+  const { deleted, created, ip, bridge } = planDevices(devices(after), devices(before));
+  const plans = [FABRIC_TABLE, HOST_TABLE].map((table) => {
+    const [from, to] = [before, after].map((one) => (one ? table.rulesOf(one, IPV4) : undefined));
+    return planRules(from, to);
   });
-  return [...ip, ...bridge, ...sysctls.keys(), ...elements, ...nft.retired].toSorted();
+  const elements = plans
+    .flatMap((plan) => [...plan.commands, ...plan.retired])
+    .flatMap((line) => {
+      const [, head = "", list] = /^((?:add|delete) element .*?) \{ (.*) \}$/.exec(line) ?? [];
+      return list ? list.split(", ").map((element) => `${head} ${element}`) : line;
+    });
+  return [...deleted, ...created.flat(), ...ip, ...bridge, ...elements].toSorted();
 }
 
 function snapshotOf({ network, nodes, tasks, services }: Overlay): Overlay {

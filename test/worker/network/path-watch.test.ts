@@ -16,7 +16,14 @@ function overlays(count: number, self = 0, ...networks: readonly string[]): Over
   const peers = new Map(
     nodes.map((node) => [idOf(node), { address: `10.0.0.${node}`, underlay: `192.168.0.${node}` }]),
   );
-  const common = { address: "10.0.0.0", mtu: 1_450, overhead: 50, device: "eth0", peers };
+  const common = {
+    address: "10.0.0.0",
+    mtu: 1_450,
+    overhead: 50,
+    device: "eth0",
+    needs: [],
+    peers,
+  };
   return (networks.length > 0 ? networks : ["red"]).map((network) => {
     return { networkId: network, network, ...common };
   });

@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { make, type Fields } from "../../../proto/codec.ts";
 import type { ProcessSpec } from "../../../proto/generated.ts";
-import { resolverFile } from "../../../worker/runtime/docker/container-networks.ts";
 import { networkFiles, overlayFiles } from "../../../worker/runtime/network-files.ts";
 import type { TaskInterface } from "../../../worker/runtime/runtime.ts";
 
@@ -53,7 +52,8 @@ describe("the network files of a process on overlays", () => {
   const first: TaskInterface = {
     networkId: "n1",
     networkName: "back",
-    bridge: "br1",
+    fabric: "",
+    vni: 4_097,
     subnet: "10.0.1.0/24",
     otherSubnets: [],
     address: "10.0.1.21",
@@ -68,24 +68,16 @@ describe("the network files of a process on overlays", () => {
     const dnsConfig = make("DnsConfig", { nameservers: ["9.9.9.9"], search: ["own.example"] });
     assert.equal(
       own({ dnsConfig })["/etc/resolv.conf"],
-      "nameserver 10.0.1.3\nsearch own.example\noptions rotate ndots:0\n",
+      "nameserver 127.0.0.11\nsearch own.example\noptions rotate ndots:0\n",
     );
   });
 
   it("ask for plain names as they are first, unless the task's spec wants it otherwise", () => {
     const said = (options: readonly string[]) =>
       own({ dnsConfig: make("DnsConfig", { options }) }, "", {})["/etc/resolv.conf"];
-    assert.equal(said([]), "nameserver 10.0.1.3\noptions ndots:0\n");
-    assert.equal(said(["rotate"]), "nameserver 10.0.1.3\noptions rotate ndots:0\n");
-    assert.equal(said(["ndots:3"]), "nameserver 10.0.1.3\noptions ndots:3\n");
-  });
-
-  it("are the same for containers, with the node's other options", () => {
-    for (const options of [[], ["timeout:1"], ["ndots:3"]]) {
-      const dnsConfig = make("DnsConfig", { options });
-      const file = resolverFile({ dnsConfig }, [first], (path) => NODE[path] ?? "");
-      assert.equal(String(file?.data), own({ dnsConfig })["/etc/resolv.conf"]);
-    }
+    assert.equal(said([]), "nameserver 127.0.0.11\noptions ndots:0\n");
+    assert.equal(said(["rotate"]), "nameserver 127.0.0.11\noptions rotate ndots:0\n");
+    assert.equal(said(["ndots:3"]), "nameserver 127.0.0.11\noptions ndots:3\n");
   });
 
   it("know localhost, the hosts asked for, and the task by a host name of its own", () => {

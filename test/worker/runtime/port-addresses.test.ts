@@ -11,9 +11,9 @@ import {
   type NodeInterfaces,
 } from "../../../worker/network/port-addresses.ts";
 import { outdatedBinding, portBindings } from "../../../worker/runtime/docker/host-config.ts";
-import { connectHere } from "../../../worker/runtime/forward-port.ts";
 import { openProcessRuntime } from "../../../worker/runtime/process/process-runtime.ts";
 import { TaskPorts } from "../../../worker/runtime/process/task-ports.ts";
+import { localSockets } from "../../../worker/sockets.ts";
 import { ask, serveTcp } from "../../fakes/loopback.ts";
 import { SimClock } from "../../fakes/sim-clock.ts";
 import { noFiles, processTask } from "./tasks.ts";
@@ -84,7 +84,7 @@ describe("a process's port on certain addresses", () => {
     const ports = new TaskPorts(dir, {
       clock,
       log: silentLog,
-      reach: (_, to) => connectHere(to),
+      reach: () => localSockets,
       interfaces: () => interfaces,
     });
     try {

@@ -7,6 +7,7 @@ import {
 } from "../../../proto/generated.ts";
 import type { Inspection, OverlayPaths } from "../data-plane.ts";
 import type { Difference, KernelPart } from "../kernel/difference.ts";
+import { hostFindings } from "./host-findings.ts";
 import type { MeasuredPath } from "./measure-paths.ts";
 
 /** Findings of one kind that are listed one by one; a last one counts the others. */
@@ -37,6 +38,7 @@ const NOUNS: Readonly<Record<KernelPart, readonly [noun: string, consequence: st
   address: ["address", "tasks on its overlay have no way out and no names"],
   neighbour: ["neighbour entry", "this node and its tasks do not reach that address"],
   forwarding: ["forwarding entry", "this node does not reach another one"],
+  route: ["route", "packets of tasks are lost or go astray"],
   setting: ["kernel setting", "packets of tasks are lost or go astray"],
   rule: ["firewall rule", "connections to services are lost or go astray"],
   firewall: ["rule", "the host's firewall drops packets of tasks"],
@@ -48,7 +50,7 @@ interface Checked {
   readonly findings: readonly NetworkFinding[];
 }
 
-const CHECKS = [drift, firewall, names, tasks, paths, ports, meddlers];
+const CHECKS = [drift, host, names, tasks, paths, ports, meddlers];
 
 /** Judges the facts. The most severe findings come first. */
 export function diagnoseNetworks(facts: NetworkFacts): NetworkReport {
@@ -105,7 +107,7 @@ function drift({ inspection, node }: NetworkFacts): Checked {
 
 function causeOf({ part, name, expected, actual }: Difference): string {
   const [noun, consequence] = NOUNS[part];
-  const what = `${noun} ${shortened(name.replace(/^(?:neigh|fdb|address|iptables -\w) /, ""))}`;
+  const what = `${noun} ${shortened(name.replace(/^(?:neigh|fdb|address|route|iptables -\w) /, ""))}`;
   if (expected === "") return `the ${what} does not belong here`;
   return `the ${what} ${actual === "" ? "is missing" : "was changed"}: ${consequence}`;
 }
@@ -119,15 +121,9 @@ function shortened(text: string): string {
   return text.length <= VALUE_CHARS_MAX ? text : `${text.slice(0, VALUE_CHARS_MAX)}…`;
 }
 
-function firewall({ inspection, measured }: NetworkFacts): Checked {
-  const silent = measured.filter(({ mtu }) => mtu === 0).length;
-  const findings = inspection.blocked.map(({ what, isBetweenNodes, drop, open }) => {
-    const where = drop.rule === "" ? "the policy" : `the rule "${shortened(drop.rule)}"`;
-    const effect = isBetweenNodes ? `; ${silent} of ${measured.length} probed paths fail` : "";
-    const evidence = `${where} of ${drop.table} ${drop.chain} applies to them${effect}`;
-    return finding(FindingLevel.BROKEN, `the firewall drops ${what}`, evidence, open);
-  });
-  return { well: "firewall", findings };
+function host({ inspection }: NetworkFacts): Checked {
+  const findings = inspection.hosts.flatMap(({ facts, place }) => hostFindings(facts, place));
+  return { well: "the engine's firewall rules, connection tracking", findings };
 }
 
 function names({ overlays, mute }: NetworkFacts): Checked {
@@ -136,8 +132,8 @@ function names({ overlays, mute }: NetworkFacts): Checked {
     finding(
       FindingLevel.BROKEN,
       `tasks on network ${network} get no answers to names`,
-      `the node's name server does not answer at ${address}, port 53`,
-      "ss -lunp sport = :53",
+      `the node's DNS server does not answer at ${address}`,
+      "journalctl -u skep-fabric -u swarmd",
     ),
   );
   return { well: "names", findings };
@@ -148,32 +144,34 @@ function tasks({ inspection }: NetworkFacts): Checked {
     finding(
       FindingLevel.BROKEN,
       `task ${taskId} is not on network ${network}, although it runs`,
-      `nothing on this node has its address ${address}`,
+      `this node has no link to its address ${address}; it is being replaced`,
       `swarm task inspect ${taskId}`,
     ),
   );
   return { well: "addresses of tasks", findings };
 }
 
-function paths({ measured, inspection, isHeard }: NetworkFacts): Checked {
-  // The node's own firewall explains every silence.
-  const isClosed = inspection.blocked.some(({ isBetweenNodes }) => isBetweenNodes);
+function paths({ measured, overlays, isHeard }: NetworkFacts): Checked {
   const silent = measured.filter(({ mtu }) => mtu === 0);
   const narrow = measured.filter(({ mtu, path }) => mtu > 0 && mtu < path.mtu);
   const lossy = measured.filter(({ lost, mtu }) => lost > 0 && mtu > 0);
   const findings = [
-    ...listed(isClosed ? [] : byNode(silent), ([first, ...others]) => {
+    ...listed(byNode(silent), ([first, ...others]) => {
       const { nodeId, address, underlay } = first.path;
       const all = [first, ...others];
       const isOneWay = all.some(({ path }) => isHeard(path.address));
       const direction = isOneWay
         ? "its own packets arrive, so those sent to it are lost on the way or by its firewall"
         : "nothing arrives from it";
+      const affected = overlays.filter(({ network }) =>
+        all.some(({ path }) => path.network === network),
+      );
+      const needs = [...new Set(affected.flatMap((overlay) => overlay.needs))];
       return finding(
         FindingLevel.BROKEN,
         `node ${nodeId} does not answer over ${networksOf(all)}`,
-        `${first.sent} packets to ${address} at ${underlay} were lost; ${direction}`,
-        `swarm network doctor ${nodeId}`,
+        `${first.sent} packets to ${address} at ${underlay} were lost; ${direction}; firewalls must allow ${needs.join(", ")}`,
+        openingOf(needs),
       );
     }),
     ...listed(byNode(narrow), ([first, ...others]) => {
@@ -197,6 +195,12 @@ function paths({ measured, inspection, isHeard }: NetworkFacts): Checked {
   const slowest = Math.max(0, ...measured.map(({ latencyMs }) => latencyMs));
   const well = `ways to other nodes (${measured.length}, up to ${slowest.toFixed(1)} ms)`;
   return { well: measured.length === 0 || silent.length > 0 ? "" : well, findings };
+}
+
+/** The commands that open ufw, as an example for any firewall. */
+function openingOf(needs: readonly string[]): string {
+  const rules = needs.map((need) => (need.includes("/") ? need : `proto ${need} from any`));
+  return rules.map((rule) => `ufw allow ${rule}`).join(" && ");
 }
 
 type Paths = readonly [MeasuredPath, ...MeasuredPath[]];

@@ -1,5 +1,4 @@
-import { createSocket, type Socket } from "node:dgram";
-import { once } from "node:events";
+import type { RemoteInfo, Socket } from "node:dgram";
 import dnsPacket from "dns-packet";
 import { linked } from "../../../lib/abort.ts";
 import { sleep, type Clock } from "../../../lib/clock.ts";
@@ -26,6 +25,8 @@ export interface Probe {
 export interface ProbeModules {
   readonly clock: Clock;
   readonly random: Random;
+  /** A UDP socket in the fabric; it stays open. */
+  readonly socket: Socket;
 }
 
 /**
@@ -63,36 +64,32 @@ function queryOf(id: number, padding: number): Buffer {
 /** Size of the smallest probe as an IP packet. */
 export const PROBE_BYTES_MIN = queryOf(0, 0).length + HEADER_BYTES;
 
-/** Sends probes from this process's network namespace; see {@link SendProbes}. */
+/** Sends probes from a socket; see {@link SendProbes}. */
 export async function sendProbes(
   probes: readonly Probe[],
   waitMs: number,
-  { clock, random }: ProbeModules,
+  { clock, random, socket }: ProbeModules,
   signal: AbortSignal,
 ): Promise<readonly (number | undefined)[]> {
   const times = probes.map((): number | undefined => undefined);
   if (probes.length === 0) return times;
-  const socket = createSocket("udp4");
   const first = random.int(IDS);
   const queries = probes.map(({ bytes }, at) =>
     queryOf((first + at) % IDS, Math.max(0, bytes - PROBE_BYTES_MIN)),
   );
   using over = linked(signal);
   let left = probes.length;
+  const began = clock.monotonic();
+  const take = (answer: Buffer, from: RemoteInfo): void => {
+    const at = ((((answer.length > 1 ? answer.readUInt16BE(0) : 0) - first) % IDS) + IDS) % IDS;
+    const query = queries[at];
+    if (!query || times[at] !== undefined || from.address !== probes[at]?.address) return;
+    if (!isResponseTo(answer, query)) return;
+    times[at] = clock.monotonic() - began;
+    if (--left === 0) over.abort();
+  };
+  socket.on("message", take);
   try {
-    socket.bind();
-    await once(socket, "listening", { signal });
-    // A probe that cannot even be sent counts as lost.
-    socket.on("error", () => {});
-    const began = clock.monotonic();
-    socket.on("message", (answer, from) => {
-      const at = ((((answer.length > 1 ? answer.readUInt16BE(0) : 0) - first) % IDS) + IDS) % IDS;
-      const query = queries[at];
-      if (!query || times[at] !== undefined || from.address !== probes[at]?.address) return;
-      if (!isResponseTo(answer, query)) return;
-      times[at] = clock.monotonic() - began;
-      if (--left === 0) over.abort();
-    });
     for (const [at, { address }] of probes.entries()) send(socket, queries[at]!, address);
     await sleep(clock, waitMs, over.signal).catch(() => {}); // all are answered, or the caller has left
     // After this process was held up, the timer fires before the answers that wait in the socket are read.
@@ -104,10 +101,14 @@ export async function sendProbes(
     signal.throwIfAborted();
     return times;
   } finally {
-    socket.close();
+    socket.off("message", take);
   }
 }
 
 function send(socket: Socket, query: Buffer, address: string): void {
-  socket.send(query, PORT, address, () => {});
+  try {
+    socket.send(query, PORT, address, () => {});
+  } catch {
+    // The socket was closed with the last overlay: the probe counts as lost.
+  }
 }

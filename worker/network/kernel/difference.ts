@@ -1,7 +1,7 @@
 /** A difference between what the network maps say and what the kernel has. */
 export interface Difference {
   readonly part: KernelPart;
-  /** As in the commands of the kernel's tools: `neigh 10.0.1.5 dev ovbr4097`. */
+  /** As in the commands of the kernel's tools: `neigh 10.0.1.5 dev ovvx4097`. */
   readonly name: string;
   /** Empty = it should not exist. */
   readonly expected: string;
@@ -15,6 +15,7 @@ export type KernelPart =
   | "address"
   | "neighbour"
   | "forwarding"
+  | "route"
   | "setting"
   | "rule"
   | "firewall";

@@ -1,25 +1,20 @@
-import { SwarmError } from "../../../lib/errors.ts";
 import type { Difference } from "./difference.ts";
 import type { Family } from "./family.ts";
-import { BALANCED_MARK, BRIDGE_PREFIX, MARK_MASK, OUTBOUND_MARK } from "./names.ts";
-import type { ComparingReconciler, OverlaysInUse } from "./reconciler.ts";
+import { HOST_END } from "./names.ts";
+import type { LocalOverlay } from "./local-overlay.ts";
+import type { ChangedOverlays, ComparingReconciler, OverlaysInUse } from "./reconciler.ts";
 import type { Tools } from "./tools.ts";
 
 /** A rule as `iptables -S` prints it, without its chain. */
 type IptablesRule = string;
 
-const SAME_OVERLAY: IptablesRule = `-i ${BRIDGE_PREFIX}+ -o ${BRIDGE_PREFIX}+ -j ACCEPT`;
-const BALANCED: IptablesRule = `-m connmark --mark ${BALANCED_MARK}/${MARK_MASK} -j ACCEPT`;
-const OUTBOUND: IptablesRule = `-m connmark --mark ${OUTBOUND_MARK}/${MARK_MASK} -j ACCEPT`;
-const FORWARDED: readonly IptablesRule[] = [SAME_OVERLAY, BALANCED, OUTBOUND];
-/** DNS queries of tasks to the node. */
-const NAMES: readonly IptablesRule[] = ["udp", "tcp"].map(
-  (protocol) => `-i ${BRIDGE_PREFIX}+ -p ${protocol} -m ${protocol} --dport 53 -j ACCEPT`,
+/** Clients of published ports, and what tasks send to the outside through the fabric. */
+const FORWARDED: readonly IptablesRule[] = ["-i", "-o"].map(
+  (way) => `${way} ${HOST_END.device} -j ACCEPT`,
 );
-const OWN: readonly IptablesRule[] = [...FORWARDED, ...NAMES];
-
-/** The Docker Engine's chain for the administrator's rules; the engine does not change what is in it. */
-const USER_CHAIN = "DOCKER-USER";
+/** The rules of version 0.2.0, and the chains that may have them. */
+const OLD_RULE = /^(?:-i ovbr\+ |-m connmark --mark 0x535[78]0000\/)/;
+const CHAINS = ["DOCKER-USER", "FORWARD", "INPUT"];
 
 /** Matches a rule that decides on every packet, with or without a comment. */
 const LAST_WORD =
@@ -33,24 +28,15 @@ type Command = readonly string[];
  * that table's chain: where the Docker Engine or a firewall drops what no rule accepts, accept rules are needed in
  * their own chains too.
  *
- * In DOCKER-USER they come after the administrator's rules. Traffic that leaves the overlays is accepted at the end
- * of FORWARD, after the engine has isolated its own networks. The other rules are there as well: whenever the engine
- * creates a network, it takes the jump to DOCKER-USER out of FORWARD for a moment. A chain may be closed by its
+ * They go to the end of FORWARD, after the administrator's rules and the engine's. A chain may be closed by its
  * policy, or by a last rule that drops or rejects the rest; rules after that one are never reached.
  *
  * @param listing output of `iptables -S`
  */
 export function planIptables(listing: string, isWanted: boolean): readonly Command[] {
   const lines = listing.split("\n");
-  const inUserChain =
-    isWanted && lines.includes(`-N ${USER_CHAIN}`) ? [SAME_OVERLAY, BALANCED] : [];
-  const inForward = isWanted && isClosed(lines, "FORWARD") ? FORWARDED : [];
-  const inInput = isWanted && isClosed(lines, "INPUT") ? NAMES : [];
-  return [
-    ...planChain(lines, USER_CHAIN, inUserChain),
-    ...planChain(lines, "FORWARD", inForward),
-    ...planChain(lines, "INPUT", inInput),
-  ];
+  const wanted = isWanted && isClosed(lines, "FORWARD") ? FORWARDED : [];
+  return CHAINS.flatMap((chain) => planChain(lines, chain, chain === "FORWARD" ? wanted : []));
 }
 
 interface Chain {
@@ -86,9 +72,10 @@ function planChain(
   wanted: readonly IptablesRule[],
 ): readonly Command[] {
   const { reached, end, unreached } = chainOf(lines, chain);
-  const there = OWN.filter((rule) => reached.includes(rule));
+  const isOwn = (rule: IptablesRule): boolean => FORWARDED.includes(rule) || OLD_RULE.test(rule);
+  const there = reached.filter(isOwn);
   const gone = there.filter((rule) => !wanted.includes(rule));
-  const useless = OWN.filter((rule) => unreached.includes(rule) && !there.includes(rule));
+  const useless = unreached.filter((rule) => isOwn(rule) && !there.includes(rule));
   const missing = wanted.filter((rule) => !there.includes(rule));
   // Rule numbers start at 1. This is the number of the rule that ends the chain, after the deletions.
   const last = reached.length - gone.length + 1;
@@ -106,15 +93,18 @@ function planChain(
 export class IptablesRules implements ComparingReconciler {
   readonly #tools: Tools;
   readonly #family: Family;
+  #wasWanted = false;
 
   constructor(tools: Tools, family: Family) {
     this.#tools = tools;
     this.#family = family;
   }
 
-  /** The rules are the same for all overlays. */
-  change(): Promise<void> {
-    return Promise.resolve();
+  /** The rules are the same for all overlays with this IP version. */
+  async change(changed: ChangedOverlays, all: OverlaysInUse): Promise<void> {
+    const isFirst =
+      !this.#wasWanted && [...changed.values()].some(({ after }) => after && this.#uses(after));
+    if (isFirst) await this.reconcile(all);
   }
 
   async compare(all: OverlaysInUse): Promise<readonly Difference[]> {
@@ -123,6 +113,7 @@ export class IptablesRules implements ComparingReconciler {
 
   async reconcile(all: OverlaysInUse): Promise<readonly Difference[]> {
     const commands = await this.#plan(all);
+    this.#wasWanted = [...all.values()].some((overlay) => this.#uses(overlay));
     for (const command of commands)
       await this.#tools.run(this.#family.iptables, ["-w", ...command]);
     return commands.map((command) => this.#differenceOf(command));
@@ -134,25 +125,24 @@ export class IptablesRules implements ComparingReconciler {
 
   close(): void {}
 
-  async #plan(all: OverlaysInUse): Promise<readonly Command[]> {
-    const { of } = this.#family;
-    const isWanted = [...all.values()].some(({ address, ipv6 }) => of(address, ipv6) !== "");
-    return planIptables(await this.#list(), isWanted);
+  #uses({ address, ipv6 }: LocalOverlay): boolean {
+    return this.#family.of(address, ipv6) !== "";
   }
 
-  async #list(): Promise<string> {
-    const { out, failure, isMissing } = await this.#tools.try(this.#family.iptables, ["-w", "-S"]);
-    if (failure === null || isMissing) return out;
-    throw new SwarmError(
-      "unavailable",
-      `the host's ${this.#family.iptables} cannot be read: ${failure}`,
+  async #plan(all: OverlaysInUse): Promise<readonly Command[]> {
+    const { out, failure } = await this.#tools.try(this.#family.iptables, ["-w", "-S"]);
+    // The program is missing, or cannot read a table with rules of `nft`. The engine cannot use it then either.
+    if (failure !== null) return [];
+    return planIptables(
+      out,
+      [...all.values()].some((overlay) => this.#uses(overlay)),
     );
   }
 
   /** The difference that a command removes. */
   #differenceOf(command: Command): Difference {
     const rule = command
-      .slice(command.findIndex((word) => word === "-i" || word === "-m"))
+      .slice(command.findIndex((word) => ["-i", "-o", "-m"].includes(word)))
       .join(" ");
     const isExtra = command[0] === "-D";
     return {

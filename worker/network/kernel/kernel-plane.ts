@@ -1,51 +1,32 @@
-import { sleep, type Cancel, type Clock } from "../../../lib/clock.ts";
+import { sleep, type Cancel } from "../../../lib/clock.ts";
+import { Condition } from "../../../lib/condition.ts";
 import { deadline } from "../../../lib/deadline.ts";
 import { messageOf, SwarmError } from "../../../lib/errors.ts";
-import { Condition } from "../../../lib/condition.ts";
-import type { Logger } from "../../../lib/log.ts";
-import type { Random } from "../../../lib/random.ts";
 import { SerialQueue } from "../../../lib/serial-queue.ts";
 import { isEncrypted } from "../../../model/overlay.ts";
 import type { EncryptionKey, NodeNetworking, Task } from "../../../proto/generated.ts";
 import type { TaskNetwork } from "../../runtime/runtime.ts";
-import type {
-  DataPlane,
-  Inspection,
-  Mending,
-  NameServer,
-  NetworkCounts,
-  OverlayPaths,
-} from "../data-plane.ts";
+import type { DataPlane, Inspection, NetworkCounts, OverlayPaths } from "../data-plane.ts";
 import { sendProbes, type SendProbes } from "../doctor/probe.ts";
+import { Fabric } from "../fabric/fabric.ts";
 import type { Overlay, OverlayDelta, OverlayMaps } from "../overlays.ts";
 import { PortTroubles } from "../port-troubles.ts";
 import type { HeldClients } from "../proxy/held-clients.ts";
-import type { PortSockets } from "../proxy/port-sockets.ts";
-import { BridgePorts } from "./bridge-ports.ts";
 import type { Claim } from "./claim.ts";
-import { ConnectionDrain } from "./conntrack/connection-drain.ts";
-import { Conntrack } from "./conntrack/conntrack.ts";
-import { DeviceReconciler } from "./devices/device-reconciler.ts";
-import { overheadOf } from "./devices/devices.ts";
+import { readHostState } from "./devices/underlay.ts";
 import type { Difference } from "./difference.ts";
 import type { EncryptionCapabilities } from "./encryption/capabilities.ts";
-import { EspReconciler } from "./encryption/esp-reconciler.ts";
-import { RelayReconciler, type RelayTls } from "./encryption/relay-reconciler.ts";
-import { blockedTraffic } from "./firewall/blocked-traffic.ts";
-import { readFirewall } from "./firewall/host-firewall.ts";
-import type { Family } from "./family.ts";
-import { IptablesRules } from "./iptables.ts";
+import { compareAll, NAMED_MAX, pathsOf, readHosts, Repairs } from "./inspection.ts";
 import { hostOf, type LocalOverlay } from "./local-overlay.ts";
-import { callTasks, lostTasks } from "./lost-tasks.ts";
+import { LOST_AFTER_MS, LostTasks, lostTasks } from "./lost-tasks.ts";
+import { HOST_END, isVxlan } from "./names.ts";
 import { readConnections } from "./nft/connection-counts.ts";
-import { RuleReconciler } from "./nft/rule-reconciler.ts";
-import { OverlayCopy, type ChangedOverlay } from "./overlay-copy.ts";
-import { PortHolder } from "./port-holder.ts";
-import type { ComparingReconciler, Reconciler } from "./reconciler.ts";
-import { RelayedPorts } from "./relayed-ports.ts";
+import { removeOldLayout, resumeClients } from "./old-layout.ts";
+import { OverlayCopies } from "./overlay-copies.ts";
+import type { ChangedOverlay } from "./overlay-copy.ts";
+import { FabricParts, HostParts, type PartsModules } from "./parts.ts";
+import type { Reconciler } from "./reconciler.ts";
 import { taskInterfaces } from "./task-interfaces.ts";
-import { TaskLinks } from "./task-links.ts";
-import { Tools } from "./tools.ts";
 
 /** Interval between comparisons of the kernel with the maps, milliseconds. */
 const RECONCILE_MS = 10_000;
@@ -54,10 +35,7 @@ const RECONCILE_MS = 10_000;
  * are made less often.
  */
 const COMPARING_SHARE_MAX = 0.02;
-/**
- * Delay of the comparison after one of the node's interfaces was deleted, milliseconds: several are often deleted
- * together.
- */
+/** Delay of the comparison after something has ended or may have changed, milliseconds. */
 const REVIEW_MS = 100;
 /** Delay before a failed change is retried, milliseconds. */
 const RETRY_MS = 1_000;
@@ -66,16 +44,19 @@ const RETRY_MS = 1_000;
  * The changes of all networks are applied one after the other: one that keeps failing must not block the others.
  */
 const SYNC_MAX_MS = 5_000;
-/** Entries that are named in one log message. */
-const NAMED_MAX = 10;
-/** How long a task may take to answer for its address, milliseconds. */
-const CALL_MS = 500;
-/** Repairs that are remembered for {@link KernelPlane.inspect}. */
-const MENDINGS_MAX = 100;
 /** Calls that may wait in the queue. */
 const WAITING_MAX = 100;
 
 const NEVER = new AbortController().signal;
+
+/**
+ * - `unread`: an earlier run may have left anything in the kernel
+ * - `idle`: no overlay is in use, and the kernel has nothing of one
+ * - `applied`: the kernel was configured as the maps say
+ * - `retrying`: a step has failed, so everything is compared again soon; `follow` waits for that
+ * - `stuck`: the same, but `follow` has waited in vain and no longer does
+ */
+type State = "unread" | "idle" | "applied" | "retrying" | "stuck";
 
 export interface KernelPlaneOptions {
   readonly nodeId: string;
@@ -87,76 +68,50 @@ export interface KernelPlaneOptions {
   readonly encryption?: EncryptionCapabilities;
 }
 
-export interface KernelPlaneModules {
-  /** Closed with the plane. */
-  readonly tools: Tools;
-  /** The IP versions that the host supports. */
-  readonly families: readonly Family[];
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly log: Logger;
-  /** Answers the tasks' DNS queries. */
-  readonly names: NameServer;
+export interface KernelPlaneModules extends PartsModules {
+  /** Socket of the local engine, `unix:///path`; empty if the node runs no containers. */
+  readonly dockerHost: string;
   /** What the node currently supports of the cluster's networks. */
   readonly describe: DataPlane["describe"];
   /** The exclusive claim on this network namespace; released when the data plane is closed. */
   readonly claim: Claim;
-  /** The node's certificate, for encrypted overlays. @default none: it has no such overlays */
-  readonly tls?: RelayTls | undefined;
-  /**
-   * Opens published ports where clients reach them, if that is another network namespace than this one: swarmd then
-   * relays them all. @default clients reach this one
-   */
-  readonly outside?: PortSockets | undefined;
 }
 
 /**
- * Carries the tasks' traffic in the kernel alone: with a bridge and a VXLAN interface for each overlay, and one nft
- * table. A change updates only what it concerns; changes by other programs are found and repaired at an interval.
- * While no overlay is in use, the host's configuration is left alone.
+ * Carries the tasks' traffic in the kernel, through the fabric (../README.md). A change updates only what it concerns;
+ * changes by other programs are found and repaired at an interval. While no overlay is in use, the host's configuration
+ * is left alone.
  */
 export class KernelPlane implements DataPlane {
+  readonly portTroubles = new PortTroubles();
+  readonly lostTasks = new LostTasks();
   readonly #options: Required<KernelPlaneOptions>;
   readonly #modules: KernelPlaneModules;
-  readonly #devices: DeviceReconciler;
-  readonly #relayed: RelayedPorts;
-  readonly #conntrack: Conntrack;
-  readonly #connectionDrain: ConnectionDrain;
-  readonly #esp: EspReconciler;
-  /** Always first, so that no interface can send what is to be encrypted before it is. */
-  readonly #encryption: readonly Reconciler[];
-  /** In the order in which a change is applied: a path exists before anything leads to it. */
-  readonly #reconcilers: readonly Reconciler[];
-  /** Those of them that others' changes are noticed by. */
-  readonly #comparing: readonly ComparingReconciler[];
+  readonly #copies: OverlayCopies;
+  readonly #host: HostParts;
+  /** Undefined until an overlay is in use. */
+  #parts: FabricParts | undefined;
   readonly #turns = new SerialQueue({ what: "changes of the node's networks", max: WAITING_MAX });
-  /** All overlays in the node's maps, by network id. */
-  readonly #copies = new Map<string, OverlayCopy>();
-  /** Overlays in use here, by network id. */
-  readonly #overlays = new Map<string, LocalOverlay>();
-  /** The kernel state has been read, and no change has failed since. */
-  #isKnown = false;
-  /** The current maps were applied in full, so any difference is the work of others. A failed repair does not reset it. */
-  #isApplied = false;
-  /** The kernel has something of an overlay. */
-  #hasOverlays = false;
-  #isClosed = false;
+  #state: State = "unread";
+  /** Notified when the state changes. */
+  readonly #changed = new Condition();
+  readonly #closing = new AbortController();
+  /** The current maps were once applied in full, so any difference is the work of others. */
+  #wasApplied = false;
+  /** Whether the host was checked for the layout of version 0.2.0. */
+  #isUpgraded = false;
+  /** Whether the kernel is known to have something of an overlay. */
+  #hasLeftovers = false;
+  /** Whether the end of the fabric's process is being waited for. */
+  #isWatching = false;
   /** When the regular comparison of a part is due again, in monotonic milliseconds. */
   readonly #restsUntil = new Map<Reconciler, number>();
   #cancelTimer: Cancel = () => {};
-  readonly portTroubles = new PortTroubles();
-  #repaired = 0;
-  #mendings: readonly Mending[] = [];
-  /** No failed change is waiting to be retried. */
-  #isInSync = true;
-  /** Struck when that becomes true again. */
-  readonly #inSync = new Condition();
-  /**
-   * A call of `follow` has waited for the retries until its timeout. Later ones do not wait until a retry succeeds.
-   */
-  #hasTimedOut = false;
-  /** The failure that was logged last; the same one is not logged again. */
-  #lastFailure = "";
+  readonly #repairs = new Repairs();
+  /** The failures of the last attempt; they are not logged again. */
+  #failures: readonly string[] = [];
+  /** When other nodes were last heard, by address. */
+  #heard: ReadonlyMap<string, number> = new Map();
 
   constructor(options: KernelPlaneOptions, modules: KernelPlaneModules) {
     this.#options = {
@@ -166,45 +121,21 @@ export class KernelPlane implements DataPlane {
       ...options,
     };
     this.#modules = modules;
-    const { tools, clock, log, tls, families, outside } = modules;
-    this.#devices = new DeviceReconciler(tools);
-    const holder = outside ? undefined : new PortHolder(tools, this.portTroubles, log);
-    this.#relayed = new RelayedPorts(options.nodeId, holder, {
-      ...modules,
-      sockets: outside,
-      troubles: this.portTroubles,
-    });
-    const mtuOf = (overlay: LocalOverlay): number => this.#devices.mtuOf(overlay);
-    const links = new TaskLinks(tools, clock, mtuOf);
-    const onLost = (): void => this.#compareSoon();
-    this.#esp = new EspReconciler(tools, this.#options.encryption.esp !== "");
-    const relay = new RelayReconciler({ tools, clock, log, tls, mtuOf, onLost });
-    this.#encryption = [this.#esp, relay];
-    this.#conntrack = new Conntrack(clock, families);
-    this.#connectionDrain = new ConnectionDrain({ clock, log, families, tools: new Tools(clock) });
-    this.#comparing = [
-      this.#devices,
-      ...families.map((family) => new RuleReconciler(clock, family)),
-      ...families.map((family) => new IptablesRules(tools, family)),
-    ];
-    this.#reconcilers = [
-      ...this.#encryption,
-      ...this.#comparing,
-      new BridgePorts(tools, { onLost, onJoined: () => links.joined() }),
-      links,
-      this.#conntrack,
-      this.#relayed,
-      ...(holder ? [holder] : []),
-    ];
+    const { nodeId, encryption } = this.#options;
+    this.#copies = new OverlayCopies(nodeId, this.#hasRelay);
+    const mtuOf = (overlay: LocalOverlay): number => this.#parts?.devices.mtuOf(overlay) ?? 0;
+    const events = { fabric: () => this.#parts?.fabric, mtuOf, onLost: () => this.review() };
+    const own = { nodeId, hasEsp: encryption.esp !== "", troubles: this.portTroubles };
+    this.#host = new HostParts({ ...own, ...events }, modules);
   }
 
   get heldClients(): HeldClients {
-    return this.#relayed.heldClients;
+    return this.#host.relayed.heldClients;
   }
 
   get counts(): NetworkCounts {
     const { size: portTroubles } = this.portTroubles;
-    return { ...this.#relayed.counts, mended: this.#repaired, portTroubles };
+    return { ...this.#host.relayed.counts, mended: this.#repairs.count, portTroubles };
   }
 
   describe(signal: AbortSignal, address?: string): Promise<NodeNetworking> {
@@ -213,18 +144,19 @@ export class KernelPlane implements DataPlane {
 
   async follow(maps: OverlayMaps, deltas: readonly OverlayDelta[]): Promise<void> {
     await this.#turns.run(() => this.#follow(maps, deltas));
-    await this.#modules.names.follow(maps, deltas);
-    await this.#untilInSync();
+    await this.#untilApplied();
   }
 
   async connections(): Promise<ReadonlyMap<string, number>> {
-    const { tools, families } = this.#modules;
     const counts = new Map<string, number>();
-    for (const { map } of this.#overlays.values())
+    for (const { map } of this.#copies.inUse.values())
       for (const { serviceId, counted } of map.services.values())
-        if (counted) counts.set(serviceId, this.#relayed.connections.get(serviceId) ?? 0);
-    if (counts.size === 0) return counts;
-    for (const [serviceId, count] of await readConnections(tools, families)) {
+        if (counted) counts.set(serviceId, this.#host.relayed.connections.get(serviceId) ?? 0);
+    if (counts.size === 0 || !this.#parts) return counts;
+    for (const [serviceId, count] of await readConnections(
+      this.#parts.tools,
+      this.#modules.families,
+    )) {
       const relayed = counts.get(serviceId);
       if (relayed !== undefined) counts.set(serviceId, relayed + count);
     }
@@ -232,78 +164,97 @@ export class KernelPlane implements DataPlane {
   }
 
   useKeys(keys: readonly EncryptionKey[]): void {
-    if (this.#esp.use(keys)) this.#compareSoon();
+    if (this.#host.esp.use(keys)) this.review();
   }
 
   review(): void {
-    this.#compareSoon();
+    this.#restsUntil.clear();
+    if (this.#copies.inUse.size > 0) this.#schedule(REVIEW_MS);
   }
 
   paths(): readonly OverlayPaths[] {
-    return [...this.#overlays].map(([networkId, overlay]) => {
-      const { address, map, peers } = overlay;
-      const known = [...peers].filter(([nodeId]) => !map.nodes.get(nodeId)?.down);
-      const { name: network } = map.network;
-      const { device } = this.#devices.underlay(overlay.underlay);
-      const mtu = this.#devices.mtuOf(overlay);
-      const common = { networkId, network, address, device, mtu, overhead: overheadOf(overlay) };
-      return { ...common, peers: new Map(known) };
-    });
+    return this.#parts ? pathsOf(this.#parts, this.#copies.inUse) : [];
   }
 
   heardAt(address: string): number {
-    return this.#modules.names.heardAt(address);
+    return this.#heard.get(address) ?? 0;
   }
 
-  probe(...[probes, waitMs, signal]: Parameters<SendProbes>): ReturnType<SendProbes> {
-    return sendProbes(probes, waitMs, this.#modules, signal);
+  async probe(...[probes, waitMs, signal]: Parameters<SendProbes>): ReturnType<SendProbes> {
+    const { clock, client } = this.#modules;
+    if (!this.#parts || probes.length === 0) return probes.map(() => undefined);
+    const socket = await this.#parts.fabric.probeSocket();
+    const answers = await sendProbes(probes, waitMs, { ...this.#modules, socket }, signal);
+    const peers = this.paths().flatMap((overlay) =>
+      [...overlay.peers.values()].map(({ address }) => address),
+    );
+    // A process that does not answer has heard nobody; the probes of the node's own addresses report it.
+    const heard = await client.call("heard", peers).catch(() => ({}));
+    this.#heard = new Map(
+      Object.entries<number>(heard).map(([from, agoMs]) => [from, clock.monotonic() - agoMs]),
+    );
+    return answers;
   }
 
   inspect(isRepair: boolean): Promise<Inspection> {
     return this.#turns.run(async () => {
-      await callTasks(this.#modules.tools, this.#overlays.values());
-      const found = await this.#compare();
+      const { inUse } = this.#copies;
+      const found = await compareAll(this.#parts, inUse);
       this.#restsUntil.clear();
       if (isRepair) await this.#reconcile();
-      const left = isRepair ? await this.#compare() : found;
-      const blocked = await this.#blocked();
-      const lost = await this.#lostTasks();
-      const state = { failure: this.#lastFailure, mendings: this.#mendings };
-      return { ...state, lacks: "", found, left, blocked, lostTasks: lost };
+      const left = isRepair ? await compareAll(this.#parts, inUse) : found;
+      if (await this.#checkTasks()) {
+        await sleep(this.#modules.clock, LOST_AFTER_MS + 1, NEVER);
+        await this.#checkTasks();
+      }
+      const history = { failure: this.#failures.join("; "), mendings: this.#repairs.recent };
+      const hosts = this.#parts ? await readHosts(this.#parts, this.#modules) : [];
+      return { ...history, lacks: "", found, left, hosts, lostTasks: this.lostTasks.all };
     });
   }
 
-  join(task: Task, maps: OverlayMaps): TaskNetwork {
-    const mtuOf = (overlay: LocalOverlay): number => {
-      const lacks = this.#lackOf(overlay.map);
+  async join(task: Task, maps: OverlayMaps): Promise<TaskNetwork> {
+    for (const { networkId } of task.networks) {
+      const lacks = this.#lackOf(maps.get(networkId));
       if (lacks !== "") throw new SwarmError("failed-precondition", lacks);
-      return this.#devices.mtuOf(overlay);
-    };
-    return { interfaces: taskInterfaces(task, maps, this.#options.nodeId, mtuOf), nodePorts: [] };
+    }
+    const parts = this.#parts;
+    if (!parts)
+      throw new SwarmError(
+        "unavailable",
+        `this node's networks are not set up: ${this.#failures.join("; ")}`,
+      );
+    const { client, outside } = this.#modules;
+    if (task.spec?.runtime !== "process" && client.driverRefusal !== "")
+      throw new SwarmError("failed-precondition", client.driverRefusal);
+    const { file: fabric, keeper } = parts.fabric;
+    const mtuOf = (overlay: LocalOverlay): number => parts.devices.mtuOf(overlay);
+    const interfaces = taskInterfaces(task, maps, { nodeId: this.#options.nodeId, fabric, mtuOf });
+    const servers =
+      task.spec?.runtime === "process" ? (task.spec.process.dnsConfig?.nameservers ?? []) : [];
+    if (servers.length > 0) await client.call("resolvers", { taskId: task.id, servers });
+    return { interfaces, nodePorts: [], ...(outside && { namespace: keeper }) };
   }
 
   async beforeStop({ spec, networks }: Task, signal: AbortSignal): Promise<void> {
-    if (spec?.runtime !== "container" || this.#isClosed) return;
+    if (spec?.runtime !== "container" || this.#closing.signal.aborted) return;
     const cidrs = networks.flatMap(({ addresses }) => addresses);
-    await this.#connectionDrain.drain(cidrs.map(hostOf), signal);
+    await this.#parts?.drain.drain(cidrs.map(hostOf), signal);
   }
 
-  async clear(): Promise<void> {
-    await this.#modules.names.close();
-    await this.#turns.run(async () => {
+  clear(): Promise<void> {
+    return this.#turns.run(() => {
       this.#copies.clear();
-      this.#overlays.clear();
-      await this.#removeAll();
+      return this.#removeAll();
     });
   }
 
   async close(): Promise<void> {
-    this.#isClosed = true;
-    this.#inSync.notifyAll();
+    this.#closing.abort();
+    this.#changed.notifyAll();
     this.#cancelTimer();
     await this.#turns.settled();
     this.#endHelpers();
-    await this.#modules.names.close();
     await this.#modules.claim.release();
   }
 
@@ -311,197 +262,196 @@ export class KernelPlane implements DataPlane {
     return this.#options.encryption.encryption && this.#modules.tls !== undefined;
   }
 
-  /** Why the overlay cannot be on this node; empty if it can. */
-  #lackOf({ network }: Overlay): string {
-    if (!isEncrypted(network.options) || this.#hasRelay) return "";
+  /** Why an overlay cannot be on this node; empty if it can. */
+  #lackOf(map: Overlay | undefined): string {
+    if (!map || !isEncrypted(map.network.options) || this.#hasRelay) return "";
     const { lacksEncryption } = this.#options.encryption;
-    return `network ${network.name} is encrypted, and this node cannot encrypt: ${lacksEncryption}`;
+    return `network ${map.network.name} is encrypted, and this node cannot encrypt: ${lacksEncryption}`;
   }
 
-  /** They are started again when needed. */
+  /** Those of the host are started again when needed. */
   #endHelpers(): void {
-    for (const reconciler of this.#reconcilers) reconciler.close();
-    this.#connectionDrain.close();
+    this.#parts?.close();
+    this.#parts = undefined;
+    for (const reconciler of this.#host.all) reconciler.close();
     this.#modules.tools.close();
   }
 
   async #follow(maps: OverlayMaps, deltas: readonly OverlayDelta[]): Promise<void> {
     const changed = new Map<string, ChangedOverlay>();
     for (const delta of deltas) {
-      const overlay = this.#take(maps.get(delta.networkId), delta);
+      const map = maps.get(delta.networkId);
+      const overlay = this.#copies.take(this.#lackOf(map) === "" ? map : undefined, delta);
       if (overlay.before || overlay.after) changed.set(delta.networkId, overlay);
     }
-    if (changed.size > 0) this.#isApplied = false;
-    if (this.#overlays.size === 0 && (changed.size > 0 || !this.#isKnown)) return this.#removeAll();
-    // A host without overlays is not watched, so the first overlay requires a full comparison.
-    if (!this.#isKnown || (changed.size > 0 && !this.#hasOverlays)) {
+    if (changed.size === 0 && (this.#state === "applied" || this.#state === "idle")) return;
+    const { inUse } = this.#copies;
+    if (changed.size > 0) this.#wasApplied = false;
+    if (this.#state !== "applied" || inUse.size === 0) {
+      // These two keep state of their own, which a comparison does not bring up to date.
+      this.#parts?.names.forget();
       await this.#reconcile();
-      return this.#conntrack.change(changed);
+      return this.#parts?.conntrack.change(changed);
     }
-    if (changed.size === 0) return;
-    await this.#each((reconciler) => reconciler.change(changed, this.#overlays));
-    this.#isApplied = this.#isKnown;
-    if (!this.#isKnown) this.#schedule(RETRY_MS);
-  }
-
-  async #compare(): Promise<readonly Difference[]> {
-    if (this.#overlays.size === 0) return [];
-    const found = this.#comparing.map((reconciler) => reconciler.compare(this.#overlays));
-    return (await Promise.all(found)).flat();
-  }
-
-  /** Tasks that do not answer get some time, because the machine may be busy. */
-  async #lostTasks(): Promise<Inspection["lostTasks"]> {
-    const { tools, clock } = this.#modules;
-    const lost = await lostTasks(tools, this.#overlays.values());
-    if (lost.length === 0) return lost;
-    await sleep(clock, CALL_MS, NEVER);
-    return lostTasks(tools, this.#overlays.values());
-  }
-
-  async #blocked(): Promise<Inspection["blocked"]> {
-    const [first] = this.#overlays.values();
-    if (!first) return [];
-    const { device } = this.#devices.underlay(first.underlay);
-    const { tools, families } = this.#modules;
-    return blockedTraffic(this.#overlays.values(), device, await readFirewall(tools, families));
-  }
-
-  /** Takes over what changed in an overlay. Without a map, it is not used here any more. */
-  #take(told: Overlay | undefined, delta: OverlayDelta): ChangedOverlay {
-    const map = told && this.#lackOf(told) === "" ? told : undefined;
-    const { networkId, changes } = delta;
-    const known = this.#copies.get(networkId);
-    if (map && known?.canFollow(delta)) {
-      const changed = known.follow(map, changes);
-      this.#use(networkId, known);
-      return changed;
-    }
-    const copy = map && new OverlayCopy(map, this.#options.nodeId, this.#hasRelay);
-    this.#use(networkId, copy);
-    return { before: known?.local ?? null, after: copy?.local ?? null, isOfNodes: true };
-  }
-
-  #use(networkId: string, copy: OverlayCopy | undefined): void {
-    if (copy) this.#copies.set(networkId, copy);
-    else this.#copies.delete(networkId);
-    if (copy?.local) this.#overlays.set(networkId, copy.local);
-    else this.#overlays.delete(networkId);
+    const changes = (this.#parts?.all ?? []).map((part) => () => part.change(changed, inUse));
+    this.#conclude(await attempt(changes), "applied");
   }
 
   /** Compares everything with the kernel, repairs differences, and schedules the next comparison. */
   async #reconcile(): Promise<void> {
-    if (this.#overlays.size === 0) return this.#removeAll();
-    const wasApplied = this.#isApplied;
-    if (!this.#isKnown || !this.#hasOverlays) this.#restsUntil.clear();
-    this.#isKnown = true;
-    this.#hasOverlays = true;
+    if (this.#copies.inUse.size === 0) return this.#removeAll();
+    const { clock, log, tools } = this.#modules;
+    if (this.#state !== "applied") this.#restsUntil.clear();
+    let hasPaused = false;
+    const failures = await attempt([() => this.#openFabric()]);
+    // The old layout carries the traffic until the new one can be set up.
+    if (this.#parts)
+      failures.push(...(await attempt([async () => void (hasPaused = await this.#upgrade())])));
     const names: string[] = [];
-    const repair = (...some: readonly Reconciler[]): Promise<void> =>
-      this.#each(async (reconciler) => {
-        for (const { name } of await this.#repair(reconciler)) names.push(name);
-      }, some);
-    await repair(...this.#encryption);
-    const others = this.#reconcilers.filter((one) => !this.#encryption.includes(one));
-    await Promise.all(others.map((one) => repair(one)));
-    this.#schedule(this.#isKnown ? this.#options.reconcileMs : RETRY_MS);
-    if (this.#isKnown) this.#markInSync();
-    this.#isApplied ||= this.#isKnown;
-    if (!wasApplied || names.length === 0) return;
-    this.#repaired += names.length;
-    const mending = { atMs: this.#modules.clock.now(), names: names.slice(0, NAMED_MAX) };
-    this.#mendings = [...this.#mendings, mending].slice(-MENDINGS_MAX);
-    this.#modules.log.warn(
-      { entries: names.slice(0, NAMED_MAX), count: names.length },
-      "others had changed this node's networks; repaired",
-    );
+    const repairs = (this.#parts?.all ?? []).map((part) => async () => {
+      for (const { name } of await this.#repair(part)) names.push(name);
+    });
+    let isSuspect = false;
+    const last = [
+      async () => void (isSuspect = await this.#checkTasks()),
+      ...(hasPaused ? [() => resumeClients(tools)] : []),
+    ];
+    failures.push(...(await attempt([...repairs, ...last])));
+    if (this.#wasApplied && names.length > 0) {
+      this.#repairs.add(names, clock.now());
+      const fields = { entries: names.slice(0, NAMED_MAX), count: names.length };
+      log.warn(fields, "others had changed this node's networks; repaired");
+    }
+    this.#schedule(Math.min(this.#options.reconcileMs, isSuspect ? LOST_AFTER_MS : Infinity));
+    this.#conclude(failures, "applied");
+  }
+
+  /** Starts the fabric's process if necessary, and takes the fabric that it serves. */
+  async #openFabric(): Promise<void> {
+    const { client, clock } = this.#modules;
+    this.#hasLeftovers = true;
+    const greeting = await client.open();
+    if (!this.#parts?.fabric.isOf(greeting)) {
+      this.#parts?.close();
+      this.#parts = undefined;
+      this.#parts = new FabricParts(new Fabric(greeting, clock), this.#host, this.#modules);
+      this.#restsUntil.clear();
+    }
+    if (this.#isWatching) return;
+    this.#isWatching = true;
+    void client.ended(this.#closing.signal).then(() => {
+      this.#isWatching = false;
+      this.review();
+    });
+  }
+
+  /** Removes the layout of version 0.2.0. Returns whether there was one. */
+  async #upgrade(): Promise<boolean> {
+    if (this.#isUpgraded) return false;
+    const { tools, clock, log } = this.#modules;
+    const links = await this.#hostLinks();
+    const isOld = links.some(isVxlan);
+    if (isOld) {
+      log.info(
+        {},
+        "moving this node's overlays out of the host; tasks that are still on them are replaced",
+      );
+      await removeOldLayout(tools, links, clock);
+    }
+    this.#isUpgraded = true;
+    return isOld;
+  }
+
+  async #hostLinks(): Promise<readonly string[]> {
+    return (await readHostState(this.#modules.tools)).addresses.map(({ ifname }) => ifname);
   }
 
   /** Compares and repairs one part, unless it was compared a short time ago in relation to what that cost. */
   async #repair(reconciler: Reconciler): Promise<readonly Difference[]> {
     const { clock } = this.#modules;
+    const { inUse } = this.#copies;
     const began = clock.monotonic();
     const isResting = began < (this.#restsUntil.get(reconciler) ?? 0);
-    if (isResting && !(await reconciler.isLost?.(this.#overlays))) return [];
-    const differences = await reconciler.reconcile(this.#overlays);
+    if (isResting && !(await reconciler.isLost?.(inUse))) return [];
+    const differences = await reconciler.reconcile(inUse);
     const ended = clock.monotonic();
     this.#restsUntil.set(reconciler, ended + (ended - began) / this.#options.comparingShareMax);
     return differences;
   }
 
-  /**
-   * Removes all overlays from the kernel when none is in use here any more. The interfaces go last, because a later
-   * run recognises by them whether anything is left.
-   */
-  async #removeAll(): Promise<void> {
-    this.#cancelTimer();
-    this.#isKnown = true;
-    if (!this.#hasOverlays)
-      await this.#each(
-        async () => void (this.#hasOverlays = await this.#devices.exist()),
-        [this.#devices],
-      );
-    if (this.#hasOverlays)
-      await this.#each((reconciler) => reconciler.clear(), this.#reconcilers.toReversed());
-    this.#endHelpers();
-    if (!this.#isKnown) return this.#schedule(RETRY_MS);
-    this.#hasOverlays = false;
-    this.#markInSync();
+  /** See {@link LostTasks.note}. */
+  async #checkTasks(): Promise<boolean> {
+    const lost = this.#parts ? await lostTasks(this.#parts.tools, this.#copies.inUse.values()) : [];
+    return this.lostTasks.note(lost, this.#modules.clock.monotonic());
   }
 
-  /** Calls all reconcilers, even if one fails; after a failure everything is compared again soon. */
-  async #each(
-    act: (reconciler: Reconciler) => Promise<void>,
-    reconcilers = this.#reconcilers,
-  ): Promise<void> {
-    for (const reconciler of reconcilers) {
-      try {
-        await act(reconciler);
-      } catch (error) {
-        this.#isKnown = false;
-        this.#isInSync = false;
-        const reason = messageOf(error);
-        if (reason === this.#lastFailure) continue;
-        this.#lastFailure = reason;
+  /** Removes everything from the kernel. A later run sees by the link to the fabric whether there is anything. */
+  async #removeAll(): Promise<void> {
+    this.#cancelTimer();
+    if (this.#state === "idle") return;
+    const { client, tools } = this.#modules;
+    const remove = async (): Promise<void> => {
+      const wasOld = await this.#upgrade();
+      if (wasOld) await resumeClients(tools);
+      this.#hasLeftovers ||= wasOld || (await this.#hostLinks()).includes(HOST_END.device);
+      if (!this.#hasLeftovers) return;
+      await this.#parts?.conntrack.clear();
+      this.#parts?.close();
+      this.#parts = undefined;
+      // First, so that no interface is left to send what was to be encrypted.
+      await client.remove();
+      for (const part of this.#host.all.toReversed()) await part.clear();
+      this.#hasLeftovers = false;
+    };
+    const failures = await attempt([remove]);
+    this.#endHelpers();
+    this.#conclude(failures, "idle");
+  }
+
+  /** Enters `state`, or plans a retry if a step has failed. */
+  #conclude(failures: readonly string[], state: "applied" | "idle"): void {
+    for (const reason of failures)
+      if (!this.#failures.includes(reason))
         this.#modules.log.warn({ reason }, "this node's networks are incomplete; retrying");
-      }
-    }
+    this.#failures = failures;
+    if (failures.length > 0) this.#schedule(RETRY_MS);
+    else this.#wasApplied = state === "applied";
+    this.#state = failures.length === 0 ? state : this.#state === "stuck" ? "stuck" : "retrying";
+    this.#changed.notifyAll();
   }
 
   /** Returns when no failed change is left, or after a timeout. */
-  async #untilInSync(): Promise<void> {
-    if (this.#hasTimedOut || this.#isClosed) return;
-    using link = deadline(this.#modules.clock, SYNC_MAX_MS, NEVER);
+  async #untilApplied(): Promise<void> {
+    const { clock, log } = this.#modules;
+    const isRetrying = (): boolean => this.#state === "retrying" && !this.#closing.signal.aborted;
+    if (!isRetrying()) return;
+    using link = deadline(clock, SYNC_MAX_MS, NEVER);
     try {
-      while (!this.#isInSync && !this.#isClosed) await this.#inSync.wait(link.signal);
+      while (isRetrying()) await this.#changed.wait(link.signal);
     } catch (error) {
       if (!link.signal.aborted) throw error;
-      this.#hasTimedOut = true;
-      this.#modules.log.error(
-        { reason: this.#lastFailure },
+      if (isRetrying()) this.#state = "stuck";
+      const fields = { reason: this.#failures.join("; ") };
+      log.error(
+        fields,
         "this node's networks are still incomplete: it now counts as up to date, and goes on retrying",
       );
     }
   }
 
-  /** The kernel now matches the maps. */
-  #markInSync(): void {
-    this.#lastFailure = "";
-    this.#isInSync = true;
-    this.#hasTimedOut = false;
-    this.#inSync.notifyAll();
-  }
-
-  #compareSoon(): void {
-    this.#restsUntil.clear();
-    if (this.#overlays.size > 0) this.#schedule(REVIEW_MS);
-  }
-
   #schedule(ms: number): void {
     this.#cancelTimer();
-    if (this.#isClosed) return;
+    const { signal } = this.#closing;
+    if (signal.aborted) return;
     this.#cancelTimer = this.#modules.clock.after(ms, () => {
-      void this.#turns.run(() => (this.#isClosed ? Promise.resolve() : this.#reconcile()));
+      void this.#turns.run(() => (signal.aborted ? Promise.resolve() : this.#reconcile()));
     });
   }
+}
+
+/** Runs all steps in order, even if some fail. Returns the reasons of those. */
+async function attempt(steps: readonly (() => Promise<void>)[]): Promise<string[]> {
+  const failures: string[] = [];
+  for (const step of steps) await step().catch((error: unknown) => failures.push(messageOf(error)));
+  return failures;
 }

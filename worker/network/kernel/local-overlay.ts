@@ -1,17 +1,15 @@
 import { isIP, isIPv4, isIPv6 } from "node:net";
 import { DEFAULTS } from "../../../lib/defaults.ts";
-import { parseAddress, parseSubnet, sizeOf } from "../../../lib/subnet.ts";
 import { isEncrypted } from "../../../model/overlay.ts";
-import type { OverlayNetwork, OverlayNode } from "../../../proto/generated.ts";
+import type { OverlayNode } from "../../../proto/generated.ts";
 import type { Overlay } from "../overlays.ts";
-import { bridgeOf, macOf, vxlanOf } from "./names.ts";
+import { macOf, vxlanOf } from "./names.ts";
 
 /** An overlay from this node's point of view. */
 export interface LocalOverlay {
   readonly map: Overlay;
   readonly nodeId: string;
   readonly vni: number;
-  readonly bridge: string;
   readonly vxlan: string;
   /** This node's own address on the overlay, as CIDR and without the prefix length. */
   readonly cidr: string;
@@ -33,21 +31,6 @@ export interface LocalOverlay {
   readonly peers: ReadonlyMap<string, Peer>;
   /** The smallest MTU of the interfaces through which those nodes are reached; Infinity if none is known. */
   readonly peersMtu: number;
-  /** The subnets of the overlay in which this node has no address. */
-  readonly sides: readonly SideSubnet[];
-}
-
-/**
- * A further subnet of an overlay. Its tasks on this node have a bridge of their own, because a bridge network of the
- * Docker Engine has only one subnet. The node routes between its bridges; packets from and to other nodes pass the
- * overlay's main bridge, whatever their subnet.
- */
-export interface SideSubnet {
-  /** CIDR. */
-  readonly subnet: string;
-  readonly bridge: string;
-  /** Address of the bridge. It is the same on every node, as only the node's own tasks can reach it. */
-  readonly gateway: string;
 }
 
 /** Another node on an overlay. */
@@ -103,7 +86,6 @@ export function localOverlay(map: Overlay, nodeId: string, hasRelay = false): Lo
     map,
     nodeId,
     vni,
-    bridge: bridgeOf(vni),
     vxlan: vxlanOf(vni),
     cidr: self.address,
     address,
@@ -117,33 +99,7 @@ export function localOverlay(map: Overlay, nodeId: string, hasRelay = false): Lo
     isRelayed: isSecret || isAnyRelayed,
     peers,
     peersMtu,
-    sides: sideSubnets(map.network, address),
   };
-}
-
-/** The subnets without `address`, which is the node's own. */
-export function sideSubnets(
-  { ipv4Subnets: all }: Pick<OverlayNetwork, "ipv4Subnets">,
-  address: string,
-): readonly SideSubnet[] {
-  const main = all.find(({ subnet }) => isWithin(address, subnet));
-  const [first] = all;
-  return all
-    .filter((one) => one !== main)
-    .map(({ subnet, gateway, vni }) => {
-      // The main bridge is named after the first subnet, so the first subnet's takes the name that is left.
-      const name = vni === first?.vni && main ? main.vni : vni;
-      return { subnet, gateway, bridge: bridgeOf(name) };
-    });
-}
-
-/** Whether a subnet (CIDR) contains an IPv4 address. */
-export function isWithin(address: string, subnet: string): boolean {
-  const range = parseSubnet(subnet);
-  const at = parseAddress(address);
-  return (
-    range !== undefined && at !== undefined && at >= range.first && at < range.first + sizeOf(range)
-  );
 }
 
 /** Empty if the node cannot be on overlays. */

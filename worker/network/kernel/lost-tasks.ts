@@ -1,62 +1,61 @@
 import { isIPv4 } from "node:net";
+import { Condition } from "../../../lib/condition.ts";
 import type { LocalOverlay } from "./local-overlay.ts";
+import { isTaskLink } from "./names.ts";
 import type { Tools } from "./tools.ts";
 
-/** Tasks that are looked at; nodes rarely have more. */
-const TASKS_MAX = 500;
-/** States of a neighbour that has answered (`ip neigh`). */
-const ANSWERED = new Set(["REACHABLE", "STALE", "DELAY", "PERMANENT", "NOARP"]);
-
-/** A serving task of this node whose address on an overlay nobody has. */
+/** A serving task of this node that has no link on one of its overlays. */
 export interface LostTask {
   readonly taskId: string;
   readonly network: string;
   readonly address: string;
 }
 
-interface ShownNeighbour {
-  readonly dst: string;
-  readonly dev: string;
-  readonly state?: readonly string[];
-}
-
-interface LocalTask extends LostTask {
-  readonly bridge: string;
-}
-
-function localTasks(overlays: Iterable<LocalOverlay>): readonly LocalTask[] {
-  const tasks: LocalTask[] = [];
-  for (const { map, nodeId, bridge } of overlays)
-    for (const { taskId, address, nodeId: holder, serves } of map.tasks.values())
-      if (holder === nodeId && serves && isIPv4(address))
-        tasks.push({ taskId, network: map.network.name, address, bridge });
-  return tasks.slice(0, TASKS_MAX);
-}
-
-/** Makes the kernel ask for the addresses of this node's tasks (ARP). No packet reaches the tasks' programs. */
-export async function callTasks(tools: Tools, overlays: Iterable<LocalOverlay>): Promise<void> {
-  const lines = localTasks(overlays).flatMap(({ address, bridge }) => [
-    `neigh replace ${address} dev ${bridge} use`,
-    // Asks again for an address that has answered before; for others it fails.
-    `neigh change ${address} dev ${bridge} nud probe`,
-  ]);
-  if (lines.length > 0) await tools.try("ip", ["-force", "-batch", "-"], `${lines.join("\n")}\n`);
-}
-
-/** The tasks that have not answered {@link callTasks}. */
+/**
+ * The node's serving tasks to which the fabric has no route. One that has just ended is among them until the managers
+ * know. Containers outside services are left out: their owner starts and stops them.
+ */
 export async function lostTasks(
-  tools: Tools,
+  fabric: Tools,
   overlays: Iterable<LocalOverlay>,
 ): Promise<readonly LostTask[]> {
-  const tasks = localTasks(overlays);
+  const tasks: LostTask[] = [];
+  for (const { map, nodeId } of overlays)
+    for (const { taskId, serviceId, address, nodeId: holder, serves } of map.tasks.values())
+      if (holder === nodeId && serves && serviceId !== "" && isIPv4(address))
+        tasks.push({ taskId, network: map.network.name, address });
   if (tasks.length === 0) return [];
-  const shown: readonly ShownNeighbour[] = JSON.parse(
-    (await tools.run("ip", ["-4", "-json", "neigh", "show"])) || "[]",
-  );
-  const answered = new Set(
-    shown
-      .filter(({ state = [] }) => state.some((one) => ANSWERED.has(one)))
-      .map(({ dst, dev }) => `${dst} ${dev}`),
-  );
-  return tasks.filter(({ address, bridge }) => !answered.has(`${address} ${bridge}`));
+  const shown = await fabric.run("ip", ["-4", "-json", "route", "show"]);
+  const routes = JSON.parse(shown || "[]") as readonly {
+    readonly dst: string;
+    readonly dev?: string;
+  }[];
+  const linked = new Set(routes.flatMap(({ dst, dev = "" }) => (isTaskLink(dev) ? dst : [])));
+  return tasks.filter(({ address }) => !linked.has(address));
+}
+
+/** Time for which a task has to be without its link, milliseconds: one that ends loses it first. */
+export const LOST_AFTER_MS = 2_000;
+
+/** The tasks that have been without a link for a while, as after a manual disconnection, or with a new fabric. */
+export class LostTasks {
+  /** Notified when there are such tasks. */
+  readonly found = new Condition();
+  #confirmed: readonly LostTask[] = [];
+  /** When each task was first seen without a link, by task id. */
+  #since: ReadonlyMap<string, number> = new Map();
+
+  get all(): readonly LostTask[] {
+    return this.#confirmed;
+  }
+
+  /** Takes the result of {@link lostTasks}. Returns whether it has to be asked again after {@link LOST_AFTER_MS}. */
+  note(tasks: readonly LostTask[], nowMs: number): boolean {
+    const before = this.#since;
+    const since = ({ taskId }: LostTask): number => before.get(taskId) ?? nowMs;
+    this.#since = new Map(tasks.map((task) => [task.taskId, since(task)]));
+    this.#confirmed = tasks.filter((task) => nowMs - since(task) >= LOST_AFTER_MS);
+    if (this.#confirmed.length > 0) this.found.notifyAll();
+    return this.#confirmed.length < tasks.length;
+  }
 }

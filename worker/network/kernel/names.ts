@@ -1,43 +1,58 @@
-/** Everything that the node configures in the kernel is recognised by the names and marks in this file. */
+/** Everything that the node configures in the kernel is recognised by the names and addresses in this file. */
 
-/** The name of the nft tables, one for each IP version (family.ts). */
+/** The name of the nft tables: in the host's namespace, in the fabric and in tasks, one for each IP version. */
 export const TABLE = "skep";
-export const BRIDGE_PREFIX = "ovbr";
 export const VXLAN_PREFIX = "ovvx";
 
-/** The upper half of the connection mark belongs to the node; the lower half is left to others. */
-export const MARK_MASK = "0xffff0000";
-export const MARK_OTHERS = "0x0000ffff";
-/** Connections that were load-balanced to a task (DNAT); the node's address replaces the client's. */
-export const BALANCED_MARK = "0x53570000";
-/** Connections from a task to destinations outside the overlays. */
-export const OUTBOUND_MARK = "0x53580000";
+/** One end of the link between the host's namespace and the fabric. No packet leaves the node with its addresses. */
+export interface UplinkEnd {
+  readonly device: string;
+  readonly mac: string;
+  readonly ip: string;
+  readonly ip6: string;
+}
+
+/** The end in the host's namespace. */
+export const HOST_END: UplinkEnd = {
+  device: "skep0",
+  mac: "02:53:00:00:00:01",
+  ip: "169.254.83.1",
+  ip6: "fd73:6b65:7000::1",
+};
+
+/** The end in the fabric. */
+export const FABRIC_END: UplinkEnd = {
+  device: "uplink",
+  mac: "02:53:00:00:00:02",
+  ip: "169.254.83.2",
+  ip6: "fd73:6b65:7000::2",
+};
+
+/** Packets in the fabric with this mark are routed to the host, whatever their destination. No VXLAN id is that large. */
+export const TO_HOST_MARK = "0x1000000";
+
+/** Prefixes of the fabric's links to tasks. A task may reach the world outside through a link with the first. */
+export const LINK_PREFIXES = { external: "se", internal: "si" } as const;
 
 /** Routes are told from those of other programs by the number of the protocol that they are from. */
 export const ROUTE_ORIGIN = "proto 83";
 
-/**
- * Link-local address of the bridges of overlays with IPv6, from which the node looks for tasks that others send to.
- * The Docker Engine gives this one to its own bridges.
- */
-export const LINK_LOCAL = "fe80::1";
-
-/** The node's bridge for an overlay; its tasks are attached to it. */
-export function bridgeOf(vni: number): string {
-  return `${BRIDGE_PREFIX}${vni}`;
-}
-
-/** The VXLAN interface of that bridge, which leads to the other nodes. */
+/** The VXLAN interface of an overlay, which leads to the other nodes. */
 export function vxlanOf(vni: number): string {
   return `${VXLAN_PREFIX}${vni}`;
 }
 
-/** Whether an interface belongs to the node's overlays. */
-export function isOwnDevice(name: string): boolean {
-  return /^ov(?:br|vx)\d+$/.test(name);
+/** Whether an interface is the VXLAN interface of an overlay. */
+export function isVxlan(name: string): boolean {
+  return /^ovvx\d+$/.test(name);
 }
 
-/** The MAC address of the bridge with this IP address. Every node can derive it. */
+/** Whether an interface of the fabric leads to a task. */
+export function isTaskLink(name: string): boolean {
+  return Object.values(LINK_PREFIXES).some((prefix) => name.startsWith(prefix));
+}
+
+/** The MAC address of the node or task with this IPv4 address on an overlay. Every node can derive it. */
 export function macOf(address: string): string {
   const bytes = address.split(".").map((byte) => Number(byte).toString(16).padStart(2, "0"));
   return ["02", "42", ...bytes].join(":");

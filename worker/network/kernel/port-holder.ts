@@ -20,7 +20,7 @@ import type { Tools } from "./tools.ts";
 const PORTS_MAX = 1_000;
 /** IPv6 connections that one port forwards at once. */
 const CONNECTIONS_MAX = 1_000;
-/** In use by the node's name server on the node's overlay addresses. */
+/** Not held: the host's own resolver may have it on one address, or want it when it restarts. */
 const NAMES_PORT = 53;
 const SOCKET = { allowHalfOpen: true, noDelay: true } as const;
 

@@ -13,7 +13,7 @@ import { ServedPorts, type ServedPortsModules } from "../proxy/served-ports.ts";
 import { turnsOf } from "../turns.ts";
 import type { Difference } from "./difference.ts";
 import type { LocalOverlay } from "./local-overlay.ts";
-import { portBackend, servingTasks } from "./nft/rules.ts";
+import { portBackend, servingTasks } from "./nft/spreads.ts";
 import type { PortHolder } from "./port-holder.ts";
 import type { ChangedOverlays, OverlaysInUse, Reconciler } from "./reconciler.ts";
 
@@ -87,8 +87,8 @@ export class RelayedPorts implements Reconciler {
   async #serve(all: OverlaysInUse): Promise<void> {
     const ingress = [...all.values()].find(({ map }) => map.network.ingress);
     const services = ingress ? this.#servicesOf(ingress) : [];
-    const interfaces = services.some(hasRestrictedPort) ? await this.#sockets.interfaces?.() : {};
-    const ports = ingress ? relayedPorts(ingress, services, !this.#holder, interfaces ?? {}) : [];
+    const interfaces = services.some(hasRestrictedPort) ? await this.#sockets.interfaces() : {};
+    const ports = ingress ? relayedPorts(ingress, services, !this.#holder, interfaces) : [];
     for (const service of services)
       for (const port of service.ports.filter((one) => isRelayed(service, one)))
         this.#holder?.free(portName({ protocol: port.protocol, port: port.publishedPort }));

@@ -1,5 +1,7 @@
 import { existsSync, readFileSync } from "node:fs";
 import { IPV4, IPV6, type Family } from "./family.ts";
+import { FABRIC_TABLE } from "./nft/fabric-table.ts";
+import { HOST_TABLE } from "./nft/host-table.ts";
 import { planTable } from "./nft/rule-plan.ts";
 import type { RuleParts } from "./nft/rules.ts";
 import type { Tools } from "./tools.ts";
@@ -13,6 +15,8 @@ const PACKAGES: Packages = {
   bridge: "iproute2",
   nft: "nftables",
   conntrack: "conntrack",
+  nsenter: "util-linux",
+  unshare: "util-linux",
 };
 
 /** Number of the capability CAP_NET_ADMIN. */
@@ -25,9 +29,9 @@ const TRIAL_RULES: RuleParts = new Map([
     {
       elements: new Map(),
       chains: new Map([
-        ["service", { protocol: null, isSticky: true, backends: ["10.0.0.2"] }],
+        ["service-1", { protocol: null, isSticky: true, backends: ["10.0.0.2"] }],
         [
-          "port",
+          "port-1",
           {
             protocol: { name: "tcp", number: 6 },
             isSticky: false,
@@ -42,8 +46,8 @@ const TRIAL_RULES: RuleParts = new Map([
 /** Tried one after the other in a temporary network namespace. */
 const TRIALS = [
   {
-    command: "ip link add trial0 type bridge",
-    lacks: "the kernel cannot create bridges: load the module with `modprobe bridge`",
+    command: "ip link add trial0 type veth peer name trial2",
+    lacks: "the kernel has no virtual Ethernet interfaces: load the module with `modprobe veth`",
   },
   {
     command: "ip link add trial1 type vxlan id 1 dstport 4789",
@@ -52,9 +56,18 @@ const TRIALS = [
   {
     command: "nft -f -",
     lacks:
-      "nftables lacks features that overlays need (nat, numgen, hash, fib, reject): update the kernel",
+      "the kernel or nft lacks features that overlays need (nat, numgen, hash, fib, reject): use Linux 5.10 and nft 0.9.8 or later",
   },
 ] as const;
+
+/** Input for `nft` that loads the host's table, and then the fabric's in its place. */
+function trialOf(rules: RuleParts, family: Family): string {
+  const commands = [
+    ...planTable(HOST_TABLE, new Map(), family),
+    ...planTable(FABRIC_TABLE, rules, family),
+  ];
+  return `${commands.join("\n")}\n`;
+}
 
 /** What to install for overlays, with what else the caller needs; empty if all of it is there. */
 export async function missingPrograms(tools: Tools, others: Packages = {}): Promise<string> {
@@ -74,7 +87,7 @@ export async function missingRequirement(tools: Tools): Promise<string> {
   const tried = await tools.try(
     "unshare",
     ["--net", "--", "/bin/sh", "-c", steps],
-    `${planTable(TRIAL_RULES).join("\n")}\n`,
+    trialOf(TRIAL_RULES, IPV4),
   );
   if (tried.failure === null) return "";
   const lacks =
@@ -90,8 +103,7 @@ const IPV6_SWITCH = "/proc/sys/net/ipv6/conf/all/disable_ipv6";
 export async function supportedFamilies(tools: Tools): Promise<readonly Family[]> {
   if (!existsSync(IPV6_SWITCH) || readFileSync(IPV6_SWITCH, "utf8").trim() !== "0") return [IPV4];
   const trial = ["--net", "--", "nft", "-f", "-"];
-  const rules = `${planTable(new Map(), IPV6).join("\n")}\n`;
-  const { failure } = await tools.try("unshare", trial, rules);
+  const { failure } = await tools.try("unshare", trial, trialOf(new Map(), IPV6));
   return failure === null ? [IPV4, IPV6] : [IPV4];
 }
 

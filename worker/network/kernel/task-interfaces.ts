@@ -1,56 +1,53 @@
 import { isIPv4, isIPv6 } from "node:net";
 import { SwarmError } from "../../../lib/errors.ts";
-import { isAddressIn, parseSubnet } from "../../../lib/subnet.ts";
-import type { Task } from "../../../proto/generated.ts";
+import { PortProtocol, PublishMode, type Task } from "../../../proto/generated.ts";
 import type { TaskInterface } from "../../runtime/runtime.ts";
+import { interfaceOn } from "../fabric/task-interface.ts";
 import type { OverlayMaps } from "../overlays.ts";
-import { localOverlay, type LocalOverlay } from "./local-overlay.ts";
+import { hostOf, localOverlay, type LocalOverlay } from "./local-overlay.ts";
+
+/** The node on which a task runs. */
+export interface TaskNode {
+  readonly nodeId: string;
+  /** File that stands for its fabric. */
+  readonly fabric: string;
+  readonly mtuOf: (overlay: LocalOverlay) => number;
+}
 
 /**
- * The interfaces of a task, in the order of its networks. Networks of the host itself are no overlays and are left
- * out. Throws `unavailable` if the task or this node has no address on an overlay.
+ * The interfaces of a task, in the order of its networks, but that on the ingress network last. Networks of the host
+ * itself are no overlays and are left out. Throws `unavailable` if the task or this node has no address on an overlay.
  */
 export function taskInterfaces(
-  { networks }: Task,
+  { networks, endpoint }: Task,
   maps: OverlayMaps,
-  nodeId: string,
-  mtuOf: (overlay: LocalOverlay) => number,
+  { nodeId, fabric, mtuOf }: TaskNode,
 ): readonly TaskInterface[] {
-  return networks.flatMap(({ networkId, addresses }) => {
+  const udpPorts = (endpoint?.ports ?? [])
+    .filter(
+      ({ protocol, publishMode }) =>
+        protocol === PortProtocol.UDP && publishMode === PublishMode.INGRESS,
+    )
+    .map(({ targetPort }) => targetPort);
+  const interfaces = networks.flatMap(({ networkId, addresses }) => {
     const map = maps.get(networkId);
     if (!map) return [];
-    const { name, internal, subnets } = map.network;
     const overlay = localOverlay(map, nodeId);
-    const given = addresses.map((cidr) => cidr.split("/")[0] ?? "");
+    const given = addresses.map(hostOf);
     const address = given.find((ip) => isIPv4(ip));
-    const ipv6 = given.find((ip) => isIPv6(ip));
-    const subnetOf = (ip: string): string => subnets.find((one) => isAddressIn(ip, [one])) ?? "";
     if (!overlay || !address)
       throw new SwarmError(
         "unavailable",
-        `network ${name} is not ready: ${overlay ? "the task" : "this node"} has no address on it yet`,
+        `network ${map.network.name} is not ready: ${overlay ? "the task" : "this node"} has no address on it yet`,
       );
-    const subnet = subnetOf(address);
-    const side = overlay.sides.find((one) => one.subnet === subnet);
-    return [
-      {
-        networkId,
-        // Names of overlays have no dots.
-        networkName: side ? `${name}.${subnets.indexOf(subnet) + 1}` : name,
-        bridge: side?.bridge ?? overlay.bridge,
-        subnet,
-        otherSubnets: subnets.filter((one) => one !== subnet && parseSubnet(one)),
-        address,
-        gateway: side?.gateway ?? overlay.address,
-        // Tasks in a further subnet get theirs afterwards (task-links.ts).
-        ...(ipv6 &&
-          overlay.ipv6 !== "" &&
-          !side && {
-            ipv6: { subnet: subnetOf(ipv6), address: ipv6, gateway: overlay.ipv6 },
-          }),
-        mtu: mtuOf(overlay),
-        isInternal: internal,
-      },
-    ];
+    const place = {
+      network: map.network,
+      address: overlay.address,
+      ipv6: overlay.ipv6,
+      mtu: mtuOf(overlay),
+    };
+    const ipv6 = given.find((ip) => isIPv6(ip)) ?? "";
+    return interfaceOn(place, { address, ipv6, udpPorts }, fabric);
   });
+  return interfaces.toSorted((a, b) => Number(Boolean(a.ingress)) - Number(Boolean(b.ingress)));
 }

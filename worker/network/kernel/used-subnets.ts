@@ -1,8 +1,10 @@
 import { get, type RequestOptions } from "node:http";
 import { text } from "node:stream/consumers";
+import { OVERLAY_LABEL } from "../../../model/overlay.ts";
 import { make } from "../../../proto/codec.ts";
 import type { UsedSubnet } from "../../../proto/generated.ts";
-import { BRIDGE_PREFIX, isOwnDevice } from "./names.ts";
+import { HOST_END } from "./names.ts";
+import { isOldDevice } from "./old-layout.ts";
 import type { Tools } from "./tools.ts";
 
 /** A route as `ip -json route` prints it. */
@@ -16,7 +18,7 @@ export interface ShownRoute {
 /** A network of the local Docker Engine, as its API describes it. */
 export interface EngineNetwork {
   readonly Name: string;
-  readonly Options?: Readonly<Record<string, string>> | null;
+  readonly Labels?: Readonly<Record<string, string>> | null;
   readonly IPAM?: {
     readonly Config?: readonly { readonly Subnet?: string }[] | null;
   };
@@ -39,15 +41,16 @@ export function usedSubnets(
   networks: readonly EngineNetwork[],
 ): readonly UsedSubnet[] {
   const users = new Map<string, string>();
-  for (const { Name: name, Options: options, IPAM: ipam } of networks) {
-    if (options?.["com.docker.network.bridge.name"]?.startsWith(BRIDGE_PREFIX)) continue;
+  for (const { Name: name, Labels: labels, IPAM: ipam } of networks) {
+    if (labels?.[OVERLAY_LABEL] !== undefined) continue;
     for (const { Subnet: subnet } of ipam?.Config ?? [])
       if (subnet && isRange(subnet)) users.set(subnet, `docker network ${name}`);
   }
   for (const { dst, dev = "", protocol } of routes) {
     const subnet = dst.includes("/") ? dst : `${dst}/${dst.includes(":") ? 128 : 32}`;
     if (protocol !== "kernel" && Number(subnet.split("/")[1]) <= WIDE_BITS) continue;
-    if (isRange(subnet) && !isOwnDevice(dev) && !users.has(subnet)) users.set(subnet, dev);
+    const isOwn = dev === HOST_END.device || isOldDevice(dev);
+    if (isRange(subnet) && !isOwn && !users.has(subnet)) users.set(subnet, dev);
   }
   return [...users].map(([subnet, user]) => make("UsedSubnet", { subnet, user }));
 }

@@ -1,10 +1,11 @@
 import { createSocket } from "node:dgram";
-import { connect, isIPv6 } from "node:net";
+import { isIPv6 } from "node:net";
 import { onAbort } from "../../../lib/abort.ts";
 import type { Clock } from "../../../lib/clock.ts";
 import { deadline } from "../../../lib/deadline.ts";
 import type { Logger } from "../../../lib/log.ts";
 import type { Random } from "../../../lib/random.ts";
+import { localSockets, type Sockets } from "../../sockets.ts";
 import {
   emptyResponse,
   isTruncated,
@@ -41,7 +42,8 @@ export interface ForwarderModules {
 export interface ForwardedQuery {
   readonly query: Buffer;
   readonly question: Question;
-  readonly taskId: string;
+  /** Address of the task that asks. */
+  readonly client: string;
   /** The query came by TCP, so the response may have any length. */
   readonly isStream: boolean;
 }
@@ -62,47 +64,43 @@ export class Forwarder {
   async forward(
     forwarded: ForwardedQuery,
     resolvers: readonly Resolver[],
+    ask: AskResolver,
     signal: AbortSignal,
   ): Promise<Buffer> {
-    const { query, question, taskId } = forwarded;
+    const { query, question, client } = forwarded;
     let response = emptyResponse(query, Rcode.SERVER_FAILURE, question);
-    if (!this.#quota.take(taskId)) {
-      this.#modules.log.debug({ taskId }, "too many queries wait for resolvers");
+    if (!this.#quota.take(client)) {
+      this.#modules.log.debug({ client }, "too many queries wait for resolvers");
       return response;
     }
     try {
       const tried = resolvers.slice(0, RESOLVERS_MAX);
       for (const resolver of tried) {
-        const answer = await this.#ask(
-          forwarded,
-          resolver,
-          ANSWER_WITHIN_MS / tried.length,
-          signal,
-        );
+        const withinMs = ANSWER_WITHIN_MS / tried.length;
+        const answer = await this.#ask(forwarded, { resolver, ask, withinMs }, signal);
         if (answer) response = answer;
         if (answer && !NO_HELP.has(rcodeOf(answer))) break;
       }
       return withId(response, query.readUInt16BE(0));
     } finally {
-      this.#quota.release(taskId);
+      this.#quota.release(client);
     }
   }
 
   /** The response of one resolver; undefined if it does not answer in time, or cannot be reached. */
   async #ask(
     { query, isStream }: ForwardedQuery,
-    resolver: Resolver,
-    withinMs: number,
+    { resolver, ask, withinMs }: { resolver: Resolver; ask: AskResolver; withinMs: number },
     signal: AbortSignal,
   ): Promise<Buffer | undefined> {
     const { clock, random, log } = this.#modules;
     using limit = deadline(clock, withinMs, signal);
     const sent = withId(query, random.int(2 ** 16));
     try {
-      const response = await askByUdp(sent, resolver, limit.signal);
+      const response = await ask(sent, resolver, false, limit.signal);
       // A client that asked by UDP has no room for more either, and will ask again by TCP.
       if (!isStream || !isTruncated(response)) return response;
-      return await askByTcp(sent, resolver, limit.signal);
+      return await ask(sent, resolver, true, limit.signal);
     } catch (error) {
       signal.throwIfAborted();
       log.debug({ resolver: resolver.address, err: error }, "a resolver does not answer");
@@ -116,6 +114,18 @@ export interface Resolver {
   readonly address: string;
   readonly port: number;
 }
+
+/** Sends a query to a resolver, by TCP or UDP, and returns its response. Throws if there is none. */
+export type AskResolver = (
+  query: Buffer,
+  resolver: Resolver,
+  isStream: boolean,
+  signal: AbortSignal,
+) => Promise<Buffer>;
+
+/** Asks from this process's network namespace. */
+export const askDirectly: AskResolver = (query, resolver, isStream, signal) =>
+  isStream ? askByTcp(query, resolver, localSockets, signal) : askByUdp(query, resolver, signal);
 
 /**
  * Queries a resolver by UDP from a random port. Messages that do not answer the query are ignored. Throws if the
@@ -147,12 +157,13 @@ function askByUdp(
 }
 
 /** Queries a resolver by TCP. Throws if the connection breaks, or ends without a response. */
-async function askByTcp(
+export async function askByTcp(
   query: Buffer,
   { address, port }: Resolver,
+  sockets: Sockets,
   signal: AbortSignal,
 ): Promise<Buffer> {
-  const socket = connect({ host: address, port });
+  const socket = await sockets.connect({ host: address, port }, signal);
   const release = onAbort(signal, () => socket.destroy());
   try {
     socket.write(withLength(query));

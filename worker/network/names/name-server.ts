@@ -3,165 +3,124 @@ import { BoundedMap } from "../../../lib/bounded-map.ts";
 import type { Clock } from "../../../lib/clock.ts";
 import type { Logger } from "../../../lib/log.ts";
 import type { Random } from "../../../lib/random.ts";
-import { SerialQueue } from "../../../lib/serial-queue.ts";
-import type { NameServer } from "../data-plane.ts";
-import { sideSubnets } from "../kernel/local-overlay.ts";
-import type { OverlayDelta, OverlayMaps } from "../overlays.ts";
 import { answer } from "./core/answer.ts";
-import { Directory, type Asker } from "./core/directory.ts";
+import type { Asker, Directory } from "./core/directory.ts";
 import {
   addressResponse,
   emptyResponse,
   nameResponse,
   Rcode,
   readQuestion,
-  type Question,
 } from "./core/message.ts";
-import { Forwarder } from "./forwarder.ts";
-import { Listener, type Respond, type Sender } from "./listener.ts";
+import { askDirectly, Forwarder, type AskResolver, type ForwardedQuery } from "./forwarder.ts";
+import type { Respond } from "./listener.ts";
 import { NodeResolvers } from "./node-resolvers.ts";
-import { Quota } from "./quota.ts";
 
 export interface NameServerOptions {
-  readonly nodeId: string;
-  /** @default 53 */
-  readonly port?: number;
   /** Port of the resolvers to which other names are forwarded. @default 53 */
   readonly resolverPort?: number;
   /** File that lists the node's resolvers. @default "/etc/resolv.conf" */
   readonly resolvConf?: string;
 }
 
+/** The node's containers on overlays. */
+export interface Containers {
+  /** All addresses on overlays of the container that has this one; empty if it is not a container's. */
+  addressesOf(address: string): readonly string[];
+  /** Asks the Docker Engine's resolver in the container with the resolver's address. */
+  readonly ask: AskResolver;
+}
+
 export interface NameServerModules {
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Logger;
-  /** Resolvers configured for a task (`--dns`); empty if it uses those of the node. */
-  readonly nameserversOf: (taskId: string) => readonly string[] | Promise<readonly string[]>;
-  /** Asks the resolvers. @default from this process's network namespace */
-  readonly forwarder?: Pick<Forwarder, "forward">;
+  readonly directory: Directory;
+  readonly containers: Containers;
+  /** Asks a resolver on an overlay, which the host's namespace cannot reach. @default like any other */
+  readonly askOnOverlay?: AskResolver;
+  /** Resolvers configured for a process (`--dns`); empty if it uses those of the node. */
+  readonly nameserversOf: (taskId: string) => readonly string[];
 }
 
-const PORT = 53;
+/** The port of DNS. */
+export const DNS_PORT = 53;
 const RESOLV_CONF = "/etc/resolv.conf";
-/** Open connections: in total, and for each client address. Further ones are closed at once. */
-const CONNECTIONS_MAX = { all: 1_000, each: 50 };
 /** Senders without a task that are remembered. The other nodes are among them, which probe each other this way. */
 const HEARD_MAX = 10_000;
-/** Calls that may wait in the queue; there are two if the server is closed during `follow`. */
-const CHANGES_MAX = 10;
-
-type Received = Sender & { readonly query: Buffer };
 
 /**
- * The name server of a node. It recognises a task by the source address of the query, and answers from the overlays
- * that the task is on. Other names are forwarded to the resolvers of the task or of the node.
+ * The DNS server of a node. It recognises a task by the source address of the query, and answers from the overlays
+ * that the task is on. Other names of a container go to the Docker Engine's resolver in it, those of a process to its
+ * own resolvers or to the node's.
  */
-export class OverlayNameServer implements NameServer {
-  readonly #options: Required<NameServerOptions>;
+export class OverlayNameServer {
+  readonly #resolverPort: number;
   readonly #modules: NameServerModules;
-  #directory = new Directory();
-  readonly #forwarder: Pick<Forwarder, "forward">;
+  readonly #forwarder: Forwarder;
   readonly #nodeResolvers: NodeResolvers;
-  readonly #connections = new Quota(CONNECTIONS_MAX);
-  /** Keeps the order of calls: a server that is closed during `follow` must end up closed. */
-  readonly #turns = new SerialQueue({ what: "changes of names", max: CHANGES_MAX });
-  /** By network id and address. */
-  readonly #listeners = new Map<string, Listener>();
   /** When each sender without a task was last heard, by address. */
   readonly #heard = new BoundedMap<string, number>(HEARD_MAX);
 
-  constructor(options: NameServerOptions, modules: NameServerModules) {
-    this.#options = { port: PORT, resolverPort: PORT, resolvConf: RESOLV_CONF, ...options };
+  constructor(
+    { resolverPort = DNS_PORT, resolvConf = RESOLV_CONF }: NameServerOptions,
+    modules: NameServerModules,
+  ) {
+    this.#resolverPort = resolverPort;
     this.#modules = modules;
-    this.#forwarder = modules.forwarder ?? new Forwarder(modules);
-    this.#nodeResolvers = new NodeResolvers(this.#options.resolvConf, modules);
+    this.#forwarder = new Forwarder(modules);
+    this.#nodeResolvers = new NodeResolvers(resolvConf, modules);
   }
 
-  follow(maps: OverlayMaps, deltas: readonly OverlayDelta[]): Promise<void> {
-    return this.#turns.run(async () => {
-      this.#directory.follow(maps, deltas);
-      await this.#listenOn(maps);
-    });
-  }
-
+  /** When a sender without a task at this address last sent a query, on the monotonic clock; 0 = never. */
   heardAt(address: string): number {
     return this.#heard.get(address) ?? 0;
   }
 
-  close(): Promise<void> {
-    return this.#turns.run(async () => {
-      await this.#listenOn(new Map());
-      this.#directory = new Directory();
-    });
-  }
-
-  /** Starts and stops listeners, so that there is one on each of this node's addresses on each overlay. */
-  async #listenOn(maps: OverlayMaps): Promise<void> {
-    const own = new Map<string, readonly [networkId: string, address: string]>();
-    for (const [networkId, { network, nodes }] of maps) {
-      const address = nodes.get(this.#options.nodeId)?.address.split("/")[0];
-      if (!address) continue;
-      for (const at of [address, ...sideSubnets(network, address).map(({ gateway }) => gateway)])
-        own.set(`${networkId} ${at}`, [networkId, at]);
-    }
-    const outdated = [...this.#listeners].filter(([key]) => !own.has(key));
-    for (const [key] of outdated) this.#listeners.delete(key);
-    await Promise.all(outdated.map(([, listener]) => listener.close()));
-    for (const [key, [networkId, address]] of own)
-      if (!this.#listeners.has(key)) this.#listeners.set(key, this.#listen(networkId, address));
-    await Promise.all([...this.#listeners.values()].map((listener) => listener.tried()));
-  }
-
-  #listen(networkId: string, address: string): Listener {
-    const respond: Respond = (query, sender, signal) =>
-      this.#respond(networkId, { query, ...sender }, signal);
-    const modules = { ...this.#modules, respond, connections: this.#connections };
-    return new Listener({ address, port: this.#options.port }, modules);
-  }
-
-  #respond(networkId: string, received: Received, signal: AbortSignal): ReturnType<Respond> {
-    const { query, address } = received;
+  readonly respond: Respond = (query, { address, isStream }, signal) => {
+    const { directory, containers, clock, random } = this.#modules;
     const question = readQuestion(query);
     if (question === undefined) return undefined;
     if (typeof question === "number") return emptyResponse(query, question);
-    const asker = this.#directory.asker(networkId, address);
+    const addresses = containers.addressesOf(address);
+    const isContainer = addresses.length > 0;
+    const asker = isContainer ? directory.container(addresses) : directory.asker(address);
     if (!asker) {
-      this.#heard.set(address, this.#modules.clock.monotonic());
+      this.#heard.set(address, clock.monotonic());
       return emptyResponse(query, Rcode.REFUSED, question);
     }
     const found = answer(asker, question);
-    switch (found.kind) {
-      case "addresses":
-        return addressResponse(query, question, found.addresses, {
-          isStream: received.isStream,
-          random: this.#modules.random,
-        });
-      case "name":
-        return nameResponse(query, question, found.name);
-      case "none":
-        return emptyResponse(query, Rcode.NO_SUCH_NAME, question);
-      case "foreign":
-        return asker.isInternal
-          ? emptyResponse(query, Rcode.NO_SUCH_NAME, question)
-          : this.#forward(asker, question, received, signal);
-    }
-  }
+    if (found.kind === "addresses")
+      return addressResponse(query, question, found.addresses, { isStream, random });
+    if (found.kind === "name") return nameResponse(query, question, found.name);
+    if (found.kind === "none" || asker.isInternal)
+      return emptyResponse(query, Rcode.NO_SUCH_NAME, question);
+    const forwarded = { query, question, client: address, isStream };
+    if (!isContainer) return this.#forward(asker, forwarded, signal);
+    return this.#forwarder.forward(
+      forwarded,
+      [{ address, port: DNS_PORT }],
+      containers.ask,
+      signal,
+    );
+  };
 
   async #forward(
-    { taskId }: Asker,
-    question: Question,
-    { query, address, isStream }: Received,
+    { taskId, overlays }: Asker,
+    forwarded: ForwardedQuery,
     signal: AbortSignal,
   ): Promise<Buffer> {
-    const configured = await this.#modules.nameserversOf(taskId);
-    const given = configured.filter((server) => isIP(server) !== 0);
+    const { nameserversOf, askOnOverlay = askDirectly } = this.#modules;
+    const given = nameserversOf(taskId).filter((server) => isIP(server) !== 0);
     const servers = given.length > 0 ? given : await this.#nodeResolvers.addresses();
-    // Forwarding to this server or back to the asking task would cause a loop.
-    const asking = new Set([address, ...[...this.#listeners.values()].map((own) => own.address)]);
-    const resolvers = servers
-      .filter((server) => !asking.has(server))
-      .map((server) => ({ address: server, port: this.#options.resolverPort }));
-    return this.#forwarder.forward({ query, question, taskId, isStream }, resolvers, signal);
+    // Forwarding back to the asking task would cause a loop.
+    const others = servers.filter((address) => address !== forwarded.client);
+    const resolvers = others.map((address) => ({ address, port: this.#resolverPort }));
+    const isOnOverlay = (address: string): boolean =>
+      given.length > 0 &&
+      overlays.some((names) => !names.network.ingress && names.contains(address));
+    const ask: AskResolver = (query, resolver, ...rest) =>
+      (isOnOverlay(resolver.address) ? askOnOverlay : askDirectly)(query, resolver, ...rest);
+    return this.#forwarder.forward(forwarded, resolvers, ask, signal);
   }
 }

@@ -1,6 +1,7 @@
 import type { Clock } from "../../../lib/clock.ts";
 import type { Logger } from "../../../lib/log.ts";
 import type { ClientPolicyProxyProtocol } from "../../../proto/generated.ts";
+import type { Sockets } from "../../sockets.ts";
 import type { HeldClients } from "./held-clients.ts";
 import type { OpenConnections } from "./open-connections.ts";
 import type { PortSockets } from "./port-sockets.ts";
@@ -21,6 +22,8 @@ export interface PortModules {
   readonly clock: Clock;
   readonly log: Logger;
   readonly sockets: PortSockets;
+  /** Opens the connections to tasks. @default in this process's network namespace */
+  readonly upstream?: Sockets | undefined;
   readonly connections: OpenConnections;
   readonly held: HeldClients;
   /** Connections that no task accepted. */

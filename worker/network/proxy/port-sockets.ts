@@ -37,8 +37,8 @@ export interface PortSockets {
   listen(place: PortPlace, events: TcpEvents): Promise<() => void>;
   /** A UDP socket on an address; one on `::` also takes IPv4. */
   bind(place: PortPlace & { readonly host: string }): Promise<Datagrams>;
-  /** The addresses of the network namespace in which the sockets are opened. @default only 127.0.0.0/8 */
-  interfaces?(): Promise<NodeInterfaces>;
+  /** The addresses of the network namespace in which the sockets are opened. */
+  interfaces(): Promise<NodeInterfaces>;
 }
 
 /** Opens them in this process's own network namespace. */

@@ -1,4 +1,7 @@
 import { connect, type Socket, type TcpNetConnectOpts } from "node:net";
+import type { Cancel } from "../../../lib/clock.ts";
+import type { Destination, Sockets } from "../../sockets.ts";
+import { SOCKET } from "./port-sockets.ts";
 
 /** Limits of the buffer for data from a task, bytes: it grows with the amount of data, and shrinks again. */
 const BUFFER_MIN = 8 * 1024;
@@ -27,6 +30,43 @@ export function connectUpstream(client: Socket, options: TcpNetConnectOpts): Soc
   return upstream;
 }
 
+/** The outcome of {@link dialUpstream}; one of the two is called, unless it is cancelled. */
+export interface UpstreamEvents {
+  /** The task's data is already written to the client. */
+  readonly onConnect: (upstream: Socket) => void;
+  readonly onError: () => void;
+}
+
+/**
+ * Connects to a task for a client. Returns a function that gives up the attempt.
+ * @param sockets those of another network namespace, if the task is reached from there
+ */
+export function dialUpstream(
+  client: Socket,
+  { host, port }: Destination,
+  { onConnect, onError }: UpstreamEvents,
+  sockets: Sockets | undefined,
+): Cancel {
+  if (!sockets) {
+    const upstream = connectUpstream(client, { host, port, ...SOCKET });
+    upstream.on("error", () => {}).once("error", onError);
+    upstream.once("connect", () => onConnect(upstream.off("error", onError)));
+    return () => void upstream.off("error", onError).destroy();
+  }
+  const attempt = new AbortController();
+  sockets.connect({ host, port }, attempt.signal).then(
+    (upstream) => {
+      if (attempt.signal.aborted) return void upstream.destroy();
+      upstream
+        .setKeepAlive(SOCKET.keepAlive, SOCKET.keepAliveInitialDelay)
+        .pipe(client, { end: false });
+      onConnect(upstream);
+    },
+    () => attempt.signal.aborted || onError(),
+  );
+  return () => attempt.abort();
+}
+
 /** The buffer for the next read, after one that returned `length` bytes. */
 function fitting(buffer: Buffer, length: number): Buffer {
   if (length === buffer.length && length < BUFFER_MAX) return Buffer.allocUnsafeSlow(length * 2);
@@ -37,7 +77,7 @@ function fitting(buffer: Buffer, length: number): Buffer {
 /**
  * Forwards data in both directions, each as fast as its receiver accepts it. The end of one direction closes only
  * that direction; if one connection breaks, the other is reset.
- * @param upstream made by {@link connectUpstream}
+ * @param upstream made by {@link connectUpstream} or {@link dialUpstream}
  */
 export function relay(client: Socket, upstream: Socket): void {
   client.pipe(upstream);

@@ -47,6 +47,8 @@ export interface ServedPortsModules {
   readonly programs: Pick<ProgramPorts, "follow" | "isAwaited" | "isOwn">;
   /** @default those of this process's network namespace */
   readonly sockets?: PortSockets | undefined;
+  /** See {@link PortModules.upstream}. */
+  readonly upstream?: PortModules["upstream"];
 }
 
 /** For a port that is not served any more. */
@@ -192,6 +194,7 @@ export class ServedPorts {
       clock,
       log,
       sockets,
+      upstream: this.#modules.upstream,
       connections,
       held: this.heldClients,
       counts: this.#counts,

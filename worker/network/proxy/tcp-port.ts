@@ -1,9 +1,8 @@
 import type { Socket } from "node:net";
 import { ClientPolicyProxyProtocol, PortProtocol } from "../../../proto/generated.ts";
-import { SOCKET } from "./port-sockets.ts";
 import type { PortModules, PortOptions, PortServer } from "./port-server.ts";
 import { hasProxyHeader, proxyHeader } from "./proxy-header.ts";
-import { connectUpstream, relay } from "./relay.ts";
+import { dialUpstream, relay } from "./relay.ts";
 import { placeOf } from "./rotation.ts";
 
 /** Timeout for connecting to a task's node, milliseconds; allows for one lost packet. */
@@ -102,33 +101,27 @@ export class TcpPort implements PortServer {
       client.destroy();
       return;
     }
-    const { host, port } = target;
-    const upstream = connectUpstream(client, { host, port, ...SOCKET });
-    upstream.on("error", () => {});
     const settle = (): void => {
       cancel();
       client.off("close", giveUp);
-      upstream.off("error", fail);
     };
     const giveUp = (): void => {
       settle();
-      upstream.destroy();
+      abandon();
     };
     const next = (): void => {
       giveUp();
       tried.add(placeOf(target));
       this.#connect(client, header, tried);
     };
-    const fail = (): void => {
+    const onError = (): void => {
       rotation.avoid(target);
       next();
     };
-    const cancel = clock.after(CONNECT_LIMIT_MS, fail);
-    client.once("close", giveUp);
-    upstream.once("error", fail);
-    upstream.once("connect", () => {
+    const onConnect = (upstream: Socket): void => {
       // The task was told to stop in the meantime and must get nothing new.
       if (!rotation.has(target)) {
+        upstream.unpipe().destroy();
         next();
         return;
       }
@@ -137,6 +130,9 @@ export class TcpPort implements PortServer {
       rotation.count(target);
       if (header.length > 0) upstream.write(header);
       relay(client, upstream);
-    });
+    };
+    const abandon = dialUpstream(client, target, { onConnect, onError }, this.#modules.upstream);
+    const cancel = clock.after(CONNECT_LIMIT_MS, onError);
+    client.once("close", giveUp);
   }
 }

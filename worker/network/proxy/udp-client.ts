@@ -1,6 +1,7 @@
 import { createSocket, type Socket, type SocketOptions } from "node:dgram";
 import { isIPv6 } from "node:net";
 import type { Cancel, Clock } from "../../../lib/clock.ts";
+import type { Destination, Sockets } from "../../sockets.ts";
 import { isLoopback, type Target } from "./published-ports.ts";
 import { placeOf, type Rotation } from "./rotation.ts";
 
@@ -17,6 +18,8 @@ export const noLookup: SocketOptions["lookup"] = (host, _options, found) =>
 export interface UdpClientModules {
   readonly clock: Clock;
   readonly rotation: Rotation;
+  /** Opens the socket to the task. @default in this process's network namespace */
+  readonly upstream?: Sockets | undefined;
   /** IP address of the client. */
   readonly address: string;
   /** Sends a task's answer to the client. */
@@ -56,7 +59,7 @@ export class UdpClient {
     this.#activeAt = this.#modules.clock.monotonic();
     if (this.#isConnected) this.#send(data);
     else if (this.#waiting.length < WAITING_MAX) this.#waiting.push(data);
-    if (!this.#upstream) this.#open();
+    if (!this.#target) this.#open();
   }
 
   destroy(isUnreachable = false): void {
@@ -92,8 +95,19 @@ export class UdpClient {
   }
 
   #connect(target: Target, host = target.host, refused = () => this.#refused(target)): void {
+    const type = isIPv6(host) ? "udp6" : "udp4";
+    const use = (upstream: Socket): void =>
+      this.#use(upstream, { ...target, host }, target, refused);
+    const { upstream: sockets } = this.#modules;
+    if (!sockets) return use(createSocket({ type, lookup: noLookup }));
+    sockets.udp(type).then(
+      (upstream) => (this.#isForgotten ? void upstream.close() : use(upstream)),
+      () => this.destroy(true),
+    );
+  }
+
+  #use(upstream: Socket, { host, port }: Destination, target: Target, refused: () => void): void {
     const { clock, answer } = this.#modules;
-    const upstream = createSocket({ type: isIPv6(host) ? "udp6" : "udp4", lookup: noLookup });
     this.#upstream = upstream;
     upstream.on("message", (data) => {
       this.#activeAt = clock.monotonic();
@@ -108,7 +122,7 @@ export class UdpClient {
       this.#last = null;
       refused();
     });
-    upstream.connect(target.port, host, () => {
+    upstream.connect(port, host, () => {
       if (upstream !== this.#upstream) return;
       this.#isConnected = true;
       if (!this.#isCounted) this.#modules.rotation.count(target);

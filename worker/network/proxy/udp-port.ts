@@ -53,9 +53,10 @@ export class UdpPort implements PortServer {
   }
 
   #begin(name: string, { address, port }: RemoteInfo): UdpClient | null {
-    const { connections, counts, clock } = this.#modules;
+    const { connections, counts, clock, upstream } = this.#modules;
     const client = new UdpClient({
       clock,
+      upstream,
       rotation: this.#options.rotation,
       address,
       answer: (data) => this.#server?.send(data, port, address),

@@ -1,40 +1,18 @@
-import { spawn, type ChildProcess } from "node:child_process";
-import {
-  accessSync,
-  closeSync,
-  constants,
-  existsSync,
-  mkdirSync,
-  openSync,
-  readdirSync,
-} from "node:fs";
+import { accessSync, constants, existsSync, mkdirSync, readdirSync } from "node:fs";
 import { join } from "node:path";
-import { sleep, type Clock } from "../../../lib/clock.ts";
+import type { Clock } from "../../../lib/clock.ts";
 import { SwarmError } from "../../../lib/errors.ts";
-import {
-  findMarked,
-  isAlive,
-  readStat,
-  signalProcess,
-  textOf,
-  WORKER_MARK,
-  type ProcessStat,
-} from "../../runtime/proc.ts";
+import { isAlive, signalProcess, textOf, type ProcessStat } from "../../runtime/proc.ts";
+import { Detached, findKeeper, startKeeper } from "../keeper.ts";
 import type { Underlay } from "../kernel/devices/devices.ts";
-import { BRIDGE_PREFIX } from "../kernel/names.ts";
-import { TOOL_ENV } from "../kernel/tools.ts";
+import { HOST_END, VXLAN_PREFIX } from "../kernel/names.ts";
 
 /** The namespace's only way out: a TAP interface whose other end is a program on the node's own network. */
 const UPLINK = "uplink";
 /** The device that it needs. */
 const TUN = "/dev/net/tun";
-/** Longest time until the namespace and its uplink are there, milliseconds, and the time between two looks. */
-const START_MAX_MS = 5_000;
-const LOOK_MS = 20;
 /** The uplink's log is started anew at this size. */
 const LOG_BYTES_MAX = 65_536;
-/** Longest part of its output that goes into an error message, characters. */
-const FAILURE_MAX = 300;
 
 /** Settings that forbid ordinary users to have user namespaces: the forbidding value, and the command that allows them. */
 const FORBIDDEN: readonly (readonly [path: string, value: string, allowed: string])[] = [
@@ -118,7 +96,7 @@ export class UserNamespace {
 
   /** Whether any overlay is set up there, by this swarmd or an earlier one. */
   get hasOverlays(): boolean {
-    return this.#hasDevice(BRIDGE_PREFIX);
+    return this.#hasDevice(HOST_END.device) || this.#hasDevice(VXLAN_PREFIX);
   }
 
   /** Connects the namespace with the node's network. Throws `failed-precondition` if that is not possible. */
@@ -143,7 +121,7 @@ export class UserNamespace {
     const known = this.#uplinks();
     if (known.some(({ words }) => args.every((word) => words.includes(word)))) return;
     this.#disconnect();
-    const uplink = new Started("pasta", args, this.#dir);
+    const uplink = new Detached(["pasta", ...args], this.#dir);
     const isUp = (): boolean =>
       ["route", "ipv6_route"].some((name) =>
         textOf(`/proc/${this.pid}/net/${name}`).includes(UPLINK),
@@ -190,61 +168,9 @@ export async function closeUserNamespace(dir: string, clock: Clock): Promise<voi
   if (keeper) new UserNamespace(keeper, dir, clock).close();
 }
 
-async function findKeeper(dir: string): Promise<ProcessStat | undefined> {
-  return (await findMarked(dir)).find(({ pid }) => isKeeper(pid));
-}
-
-function isKeeper(pid: number): boolean {
-  return textOf(`/proc/${pid}/comm`).trim() === "sleep";
-}
-
 async function keep(dir: string, clock: Clock, signal: AbortSignal): Promise<ProcessStat> {
-  const words = ["--user", "--map-root-user", "--net", "--", "sleep", "infinity"];
-  const keeper = new Started("unshare", words, dir);
-  const { pid } = keeper;
-  const failure = await keeper.until(() => isKeeper(pid), clock, signal);
-  const stat = readStat(pid);
-  if (failure === "" && stat) return stat;
-  throw new SwarmError("failed-precondition", userNamespaceRefusal(failure));
-}
-
-/** A process that outlives swarmd. Its error output is in a file, because nobody reads it later. */
-class Started {
-  readonly #child: ChildProcess;
-  readonly #errors: string;
-  #isOver = false;
-
-  constructor(program: string, args: readonly string[], dir: string) {
-    this.#errors = join(dir, `${program}.errors`);
-    const errors = openSync(this.#errors, "w", 0o600);
-    this.#child = spawn(program, args, {
-      cwd: "/",
-      env: { PATH: TOOL_ENV["PATH"], [WORKER_MARK]: dir },
-      detached: true,
-      stdio: ["ignore", "ignore", errors],
-    });
-    closeSync(errors);
-    this.#child.unref();
-    const end = (): void => void (this.#isOver = true);
-    this.#child.once("error", end).once("exit", end);
-  }
-
-  get pid(): number {
-    return this.#child.pid ?? 0;
-  }
-
-  /** Waits for `isReady`. Returns why it will not be, and then ends the process; empty if it is. */
-  async until(isReady: () => boolean, clock: Clock, signal: AbortSignal): Promise<string> {
-    const began = clock.monotonic();
-    while (!isReady()) {
-      const isLate = clock.monotonic() - began > START_MAX_MS;
-      if (this.#isOver || isLate) {
-        this.#child.kill("SIGKILL");
-        const said = textOf(this.#errors).trim().slice(-FAILURE_MAX);
-        return said || (isLate ? "it takes too long" : "it has ended");
-      }
-      await sleep(clock, LOOK_MS, signal);
-    }
-    return "";
-  }
+  const unshare = ["unshare", "--user", "--map-root-user", "--net", "--"];
+  const keeper = await startKeeper(unshare, dir, clock, signal);
+  if (typeof keeper !== "string") return keeper;
+  throw new SwarmError("failed-precondition", userNamespaceRefusal(keeper));
 }

@@ -5,17 +5,14 @@ import type {
   HostConfig,
   NetworkInfo,
 } from "dockerode";
-import { make } from "../../../proto/codec.ts";
-import type { ContainerSpec, Task } from "../../../proto/generated.ts";
-import { overlayResolvConf, RESOLV_CONF } from "../network-files.ts";
+import type { Task } from "../../../proto/generated.ts";
+import { INGRESS_OPTION, type IngressOption } from "../../network/fabric/protocol.ts";
 import { NO_NETWORK, type TaskInterface, type TaskNetwork } from "../runtime.ts";
-import type { TaskFile } from "../task-files.ts";
+import { enginesIpv6 } from "./engine-network.ts";
 import { nativeEndpoints } from "./native-network.ts";
 
 /** The first minor version of the engine's API that can create a container on several networks. */
 const API_MINOR_WITH_SEVERAL = 44;
-/** The first that lets the default route be chosen; earlier ones use the first network by name. */
-const API_MINOR_WITH_GATEWAYS = 48;
 
 /** How a container is connected to networks. */
 export interface ContainerNetworks {
@@ -38,8 +35,24 @@ function nodeNetwork({ spec }: Task): string | undefined {
   return (spec?.networks ?? []).find((one) => one.nodeNetwork !== "")?.nodeNetwork;
 }
 
-/** The client's types lack this field. */
-type Endpoint = EndpointSettings & { readonly GwPriority?: number };
+/**
+ * The interfaces for which the container joins a network of the engine. The driver adds that on the ingress network to
+ * another one, so that the container's own name does not stand for its address there; but a container needs one network
+ * that is not internal to get a way out.
+ */
+export function enginesInterfaces({ interfaces }: TaskNetwork): readonly TaskInterface[] {
+  const overlays = interfaces.filter(({ ingress }) => !ingress);
+  return overlays.some(({ isInternal }) => !isInternal) ? overlays : interfaces;
+}
+
+function ingressOption({ address, ipv6, ingress }: TaskInterface): string {
+  const option: IngressOption = {
+    address,
+    ipv6: ipv6?.address ?? "",
+    udpPorts: ingress?.udpPorts ?? [],
+  };
+  return JSON.stringify(option);
+}
 
 /** The task's endpoints, for an engine whose API has the minor version `apiMinor`. */
 export function containerNetworks(
@@ -47,19 +60,20 @@ export function containerNetworks(
   joined: TaskNetwork,
   apiMinor: number,
 ): ContainerNetworks {
-  const { interfaces } = joined;
-  const exit = interfaces.find(({ isInternal }) => !isInternal);
-  const hasPriority = apiMinor >= API_MINOR_WITH_GATEWAYS && interfaces.length > 1;
-  const endpoints = interfaces.map((one): readonly [string, Endpoint] => {
+  const interfaces = enginesInterfaces(joined);
+  const ingress = joined.interfaces.find((one) => one.ingress);
+  const carrier = interfaces.find(({ isInternal }) => !isInternal);
+  const endpoints = interfaces.map((one): readonly [string, EndpointSettings] => {
     const found = task.networks.find(({ networkId }) => networkId === one.networkId);
-    const options = found?.driverOpts ?? {};
+    const { [INGRESS_OPTION]: _reserved, ...asked } = found?.driverOpts ?? {};
+    const options = {
+      ...asked,
+      ...(ingress && one === carrier && { [INGRESS_OPTION]: ingressOption(ingress) }),
+    };
+    const ipv6 = enginesIpv6(one);
     const endpoint = {
-      IPAMConfig: {
-        IPv4Address: one.address,
-        ...(one.ipv6 && { IPv6Address: one.ipv6.address }),
-      },
-      ...(Object.keys(options).length > 0 && { DriverOpts: { ...options } }),
-      ...(hasPriority && one === exit && { GwPriority: 1 }),
+      IPAMConfig: { IPv4Address: one.address, ...(ipv6 && { IPv6Address: ipv6.address }) },
+      ...(Object.keys(options).length > 0 && { DriverOpts: options }),
     };
     return [one.networkName, endpoint];
   });
@@ -98,20 +112,4 @@ export function networkMode(task: Task, { joined }: ContainerNetworks): HostConf
   const name =
     nodeNetwork(task) ?? nativeEndpoints(task)[0]?.[0] ?? joined.interfaces[0]?.networkName;
   return name === undefined ? {} : { NetworkMode: name };
-}
-
-/**
- * The task's `/etc/resolv.conf`. It names the node's name server, which resolves the names on the task's networks
- * and forwards other queries to the servers in the spec. `read` returns a file of the node. Null for a task that is
- * on none of the cluster's networks.
- */
-export function resolverFile(
-  { dnsConfig }: Pick<ContainerSpec, "dnsConfig">,
-  [first]: readonly TaskInterface[],
-  read: (path: string) => string,
-): TaskFile | null {
-  if (!first) return null;
-  const text = overlayResolvConf(dnsConfig, first, read(RESOLV_CONF));
-  const target = make("FileTarget", { name: RESOLV_CONF, uid: "0", gid: "0", mode: 0o444 });
-  return { kind: "config", target, data: Buffer.from(text) };
 }

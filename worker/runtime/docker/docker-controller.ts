@@ -8,11 +8,10 @@ import { hasNetworks } from "../../../model/overlay.ts";
 import { hasRestrictedPort } from "../../../model/restricted-ports.ts";
 import { imageSpan } from "../../../model/service-trace.ts";
 import { make } from "../../../proto/codec.ts";
-import type { FileTarget, Mount, Task } from "../../../proto/generated.ts";
+import type { Mount, Task } from "../../../proto/generated.ts";
 import { ADDRESSES_PERIOD_MS, type NodeInterfaces } from "../../network/port-addresses.ts";
 import { expandEnv } from "../env.ts";
 import { placeClusterMounts } from "../mounts.ts";
-import { readNodeFile } from "../network-files.ts";
 import type {
   BeforeStop,
   LogLine,
@@ -42,8 +41,8 @@ import {
 } from "./container-config.ts";
 import {
   containerNetworks,
+  enginesInterfaces,
   lacksAddresses,
-  resolverFile,
   UNJOINED,
   type ContainerNetworks,
 } from "./container-networks.ts";
@@ -243,7 +242,7 @@ export class DockerController implements TaskController {
     const { overlays } = this.#modules;
     const { id, nativeNetworks: native } = this.#task;
     const joined = (await this.#network?.join(signal)) ?? UNJOINED.joined;
-    const { interfaces } = joined;
+    const interfaces = enginesInterfaces(joined);
     let api = native.length > 0 ? await overlays.holdNative(id, native, signal) : undefined;
     if (interfaces.length > 0) api = await overlays.hold(id, interfaces, signal);
     return api ? containerNetworks(this.#task, joined, api.minor) : { ...UNJOINED, joined };
@@ -252,7 +251,7 @@ export class DockerController implements TaskController {
   async #create(networks: ContainerNetworks, signal: AbortSignal): Promise<void> {
     const { docker } = this.#modules;
     await refuseSubpaths(containerSpec(this.#task).mounts, docker, signal);
-    const files = this.#modules.fileDir.write(this.#task.id, this.#taskFiles(networks), null);
+    const files = this.#modules.fileDir.write(this.#task.id, this.#taskFiles(), null);
     const { mounts, links } = this.#mounts();
     const options = toContainer(
       this.#with(mounts),
@@ -279,17 +278,11 @@ export class DockerController implements TaskController {
     await this.#connect(networks, signal);
   }
 
-  /** The task's secrets, configs and resolv.conf. */
-  #taskFiles({ joined }: ContainerNetworks): readonly TaskFile[] {
-    const spec = containerSpec(this.#task);
-    const { secrets, configs, env, mounts } = spec;
+  /** The task's secrets and configs. */
+  #taskFiles(): readonly TaskFile[] {
+    const { secrets, configs, env } = containerSpec(this.#task);
     const scope = this.#scope;
-    const request = { secrets, configs, scope, env: expandEnv(env, scope) };
-    const own = renderTaskFiles(request, this.#files);
-    const resolver = resolverFile(spec, joined.interfaces, readNodeFile);
-    // The user's own file or mount takes precedence.
-    const taken = new Set([...own, ...mounts].map(({ target }) => nameOf(target)));
-    return resolver === null || taken.has(resolver.target.name) ? own : [...own, resolver];
+    return renderTaskFiles({ secrets, configs, scope, env: expandEnv(env, scope) }, this.#files);
   }
 
   /** The container that an earlier attempt has created. Throws if the existing one is not this task's. */
@@ -421,8 +414,4 @@ export class DockerController implements TaskController {
       if (!isSwarmError(error, "not-found", "exists")) throw error;
     }
   }
-}
-
-function nameOf(target: FileTarget | string): string {
-  return typeof target === "string" ? target : target.name;
 }

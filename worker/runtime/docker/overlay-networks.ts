@@ -9,8 +9,8 @@ import { OVERLAY_LABEL } from "../../../model/overlay.ts";
 import { SerialQueue } from "../../../lib/serial-queue.ts";
 import type { Network } from "../../../proto/generated.ts";
 import type { TaskInterface } from "../runtime.ts";
-import { bridgeNetwork, fitness, overlapping } from "./bridge-network.ts";
 import { askApi, engineCall, type EngineApi } from "./engine-client.ts";
+import { engineNetwork, isFitting, overlapping } from "./engine-network.ts";
 import { nameOfNetwork, nativeNetwork, refusedNetwork } from "./native-network.ts";
 import { deadline } from "../../../lib/deadline.ts";
 
@@ -123,20 +123,15 @@ export class OverlayNetworks {
     const { docker, log } = this.#modules;
     const { networkId, networkName: name } = joined;
     const [api, found] = await Promise.all([askApi(docker, signal), this.#find(name, signal)]);
-    const wanted = bridgeNetwork(joined, api.minor);
+    const wanted = engineNetwork(joined);
     if (found) {
       if (found.Labels?.[OVERLAY_LABEL] === undefined) throw nameTaken(found);
-      const fit = fitness(found, wanted);
-      const isShared = (this.#holders.get(name)?.size ?? 0) > 1;
-      if (fit === "fits" || (fit === "works" && isShared)) return api;
+      if (isFitting(found, wanted)) return api;
       log.info({ networkId, name }, "the engine's network for an overlay is replaced");
       await this.#removeOutdated(found, signal);
     }
-    try {
-      await engineCall(() => docker.createNetwork(wanted), signal);
-    } catch (error) {
-      throw await this.#explainOverlap(error, joined, signal);
-    }
+    await this.#refuseOverlap(joined, signal);
+    await engineCall(() => docker.createNetwork(wanted), signal);
     log.debug({ networkId, name }, "the engine has a network for an overlay");
     return api;
   }
@@ -220,24 +215,17 @@ export class OverlayNetworks {
     return similar.find(({ Name }) => Name === name);
   }
 
-  /** Explains a failed creation by naming the network that is in the way. */
-  async #explainOverlap(
-    error: unknown,
-    joined: TaskInterface,
-    signal: AbortSignal,
-  ): Promise<unknown> {
-    // "Pool overlaps with other one on this address space", "networks have overlapping IPv4".
-    if (!/overlap/.test(messageOf(error))) return error;
+  /** The engine does not look for overlaps itself if a network has an address range and is not a bridge. */
+  async #refuseOverlap(joined: TaskInterface, signal: AbortSignal): Promise<void> {
     const { subnet, networkName: name } = joined;
     const all = await engineCall(() => this.#modules.docker.listNetworks(), signal);
     const other = overlapping(all, subnet);
-    if (!other) return error;
-    return new SwarmError(
+    if (!other) return;
+    throw new SwarmError(
       "failed-precondition",
       `network ${name} (${subnet}) cannot be joined: this node's Docker Engine uses ${other.subnet} ` +
         `for its own network ${other.name}. Remove that one with "docker network rm ${other.name}", ` +
         "or create the swarm's network again with another --subnet",
-      { cause: error },
     );
   }
 

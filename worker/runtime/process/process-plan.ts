@@ -4,12 +4,7 @@ import { isAbsolute } from "node:path";
 import { DEFAULTS } from "../../../lib/defaults.ts";
 import { SwarmError } from "../../../lib/errors.ts";
 import { refusalOfProcess } from "../../../model/native-network.ts";
-import {
-  PortProtocol,
-  PublishMode,
-  type ProcessSpec,
-  type Task,
-} from "../../../proto/generated.ts";
+import { type ProcessSpec, type Task } from "../../../proto/generated.ts";
 import type { DeviceNode } from "../devices.ts";
 import { expandEnv, resourceEnv } from "../env.ts";
 import { groupsOf, resolveGroup, resolveIdentity } from "../identity.ts";
@@ -81,7 +76,6 @@ export function refuseWithoutSandbox(
     [interfaces.length > 0 && !isJoined, `an address on the network ${interfaces[0]?.networkName}`],
     [spec.hosts.length > 0 && !isJoined, "hosts of its own"],
     [hasDns(spec.dnsConfig) && !isJoined, "a DNS configuration of its own"],
-    [isJoined && hasHostDatagrams(task), "a UDP port in host mode beside its networks"],
     [(limits?.nanoCpus ?? 0) > 0, "a CPU limit"],
     [(limits?.pids ?? 0) > 0, "a limit of processes"],
   ];
@@ -94,13 +88,6 @@ export function refuseWithoutSandbox(
           "engine.labels.skep.process.isolation==namespaces",
       );
   }
-}
-
-function hasHostDatagrams({ endpoint }: Task): boolean {
-  return (endpoint?.ports ?? []).some(
-    ({ publishMode, protocol }) =>
-      publishMode === PublishMode.HOST && protocol !== PortProtocol.TCP,
-  );
 }
 
 /** Throws `denied` if a task asks for a user other than the one that swarmd runs as. */

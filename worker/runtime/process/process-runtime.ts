@@ -1,15 +1,16 @@
 import { createHash } from "node:crypto";
 import { existsSync, mkdirSync, realpathSync } from "node:fs";
-import type { Socket } from "node:net";
 import { join } from "node:path";
 import type { Clock } from "../../../lib/clock.ts";
+import { SwarmError } from "../../../lib/errors.ts";
 import { Limit } from "../../../lib/limit.ts";
 import type { Logger } from "../../../lib/log.ts";
 import type { Task } from "../../../proto/generated.ts";
+import { localSockets, type Sockets } from "../../sockets.ts";
 import { CDI_DIRS } from "../cdi.ts";
 import { hostArchitecture, hostResources } from "../describe-host.ts";
-import { connectHere, type Destination } from "../forward-port.ts";
 import { NetworkDialer } from "../network-dialer.ts";
+import { innerProcess } from "../proc.ts";
 import type {
   Runtime,
   RuntimeDescription,
@@ -38,7 +39,6 @@ import { TaskSetup } from "./task-setup.ts";
 import { Toolbox } from "./toolbox.ts";
 import { Volumes } from "./volumes.ts";
 
-const NEVER = new AbortController().signal;
 /** Starts in progress at once. More of them cost the kernel more CPU and gain nothing (docs/benchmarks.md). */
 const STARTS_MAX = 2;
 /** Log bytes kept per task and stream. */
@@ -153,11 +153,13 @@ export async function openProcessRuntime(
     { clock, log, launcher, onEnded },
   );
   const dialer = new NetworkDialer(clock);
-  /** The overlays of a node without root are in another network namespace than swarmd. */
-  const reach = (taskId: string, to: Destination): Promise<Socket> => {
-    const pid = table.pid(taskId) ?? 0;
-    const enter = pid === 0 ? undefined : isolation.enterNetwork?.(taskId, pid);
-    return enter ? dialer.dial(pid, to.port, NEVER, enter) : connectHere(to);
+  /** The host has no route to a task on overlays, so such a task is reached from its own network namespace. */
+  const reach = (taskId: string): Sockets => {
+    if (isolation.network(taskId) === "") return localSockets;
+    const leader = table.pid(taskId);
+    if (leader === null) throw new SwarmError("unavailable", "the task does not run");
+    const pid = innerProcess(leader);
+    return dialer.socketsOf(pid, isolation.enterNetwork?.(taskId, pid));
   };
   const modules: ProcessModules = {
     clock,

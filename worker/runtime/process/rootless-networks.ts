@@ -5,7 +5,7 @@ import { overlayFiles, readNodeFile } from "../network-files.ts";
 import { textOf } from "../proc.ts";
 import type { TaskInterface } from "../runtime.ts";
 import { coversIn, writeCovers, type Cover } from "./covers.ts";
-import { leaveOverlays, linkCommands } from "./network-namespaces.ts";
+import { joinScript, removeLinks } from "./overlay-links.ts";
 import { enterKeeper } from "../../network/rootless/user-namespace.ts";
 import { processSpec } from "./process-plan.ts";
 import { quoted, type CommandLine } from "./sandbox.ts";
@@ -18,15 +18,14 @@ const MAKE_NAMESPACES = 'exec 6</proc/self/ns/net; exec /usr/bin/unshare --net -
 
 /**
  * Shell script that gives the task's program a network namespace with its interfaces, as the root of the user namespace
- * that has the bridges. The arguments before the program are the `ip` commands to run inside and outside. Errors are
+ * that has the fabric. The argument before the program is the script that connects it. Errors are
  * written to descriptor 3, like those of a sandbox. The kernel removes everything with the last process.
  */
 function networkScript(mounts: readonly Cover[]): string {
   const { uid, gid } = { uid: process.getuid?.() ?? 0, gid: process.getgid?.() ?? 0 };
   const steps = [
-    // In the commands, descriptor 3 is the namespace with the bridges.
-    'printf %s "$1" | ip -batch - 3<&6',
-    'printf %s "$2" | nsenter --net=/proc/self/fd/6 ip -batch -',
+    // The task's own variables must not change what the script does.
+    'env -i PATH=$PATH sh -ec "$1"',
     "echo 0 >/proc/sys/net/ipv4/ip_unprivileged_port_start",
     ...mounts.map(({ source, target }) => `mount --bind ${quoted(source)} ${quoted(target)}`),
   ];
@@ -34,7 +33,7 @@ function networkScript(mounts: readonly Cover[]): string {
     "exec 7>&2 2>&3",
     `own=$PATH; PATH=${BIN}`,
     ...steps.map((step) => `${step} || { echo 125 >&3; exit 125; }`),
-    "exec 2>&7 6<&- 7>&-; shift 2",
+    "exec 2>&7 6<&- 7>&-; shift",
     "PATH=$own",
     // The program sees its own user, and has none of root's rights.
     `exec /usr/bin/unshare --user --map-user=${uid} --map-group=${gid} -- "$@"`,
@@ -45,7 +44,7 @@ function networkScript(mounts: readonly Cover[]): string {
 /** A task's place on overlays. */
 export interface RootlessNetwork {
   readonly interfaces: readonly TaskInterface[];
-  /** A process in the namespaces that have the bridges. */
+  /** A process in the fabric. */
   readonly namespace: number;
 }
 
@@ -73,17 +72,16 @@ export class RootlessNetworks {
     mkdirSync(dir, { recursive: true, mode: 0o700 });
     writeFileSync(join(dir, "keeper"), `${namespace}`, { mode: 0o600 });
     const files = overlayFiles(processSpec(task), hostname, first, readNodeFile);
-    const mounts = writeCovers(dir, files, true);
-    const { inside, outside } = linkCommands(dir, interfaces);
-    const script = networkScript(mounts);
+    const connecting = joinScript(dir, interfaces, "/proc/self/fd/6");
+    const script = networkScript(writeCovers(dir, files, true));
     const making = ["/bin/sh", "-c", MAKE_NAMESPACES, "skep-make"];
-    const joining = ["/bin/sh", "-c", script, "skep-network", inside, outside];
+    const joining = ["/bin/sh", "-c", script, "skep-network", connecting];
     return { ...line, argv: [...enterKeeper(namespace), ...making, ...joining, ...line.argv] };
   }
 
   /**
    * The words before a command that is to run beside a process of the task; undefined if it is on the node's network.
-   * The task's network belongs to the user namespace with the bridges, and its own one is below that.
+   * The task's network belongs to the user namespace of the fabric, and its own one is below that.
    */
   enter(taskId: string, pid: number): readonly string[] | undefined {
     if (this.path(taskId) === "") return undefined;
@@ -116,7 +114,7 @@ export class RootlessNetworks {
   /** Disconnects an ended task from its networks. */
   async leave(taskId: string): Promise<void> {
     if (this.path(taskId) !== "")
-      await leaveOverlays(join(this.#dir, taskId), this.#keeperOf(taskId));
+      await removeLinks(join(this.#dir, taskId), this.#keeperOf(taskId));
   }
 
   async remove(taskId: string): Promise<void> {
@@ -124,7 +122,7 @@ export class RootlessNetworks {
     rmSync(join(this.#dir, taskId), { recursive: true, force: true });
   }
 
-  /** A process in the namespaces that have the bridges of the task's networks. */
+  /** A process in the fabric that the task is connected to. */
   #keeperOf(taskId: string): number {
     return Number(textOf(this.path(taskId)));
   }

@@ -1,5 +1,4 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync } from "node:fs";
-import type { Socket } from "node:net";
 import { networkInterfaces } from "node:os";
 import { join } from "node:path";
 import { sleep, type Clock } from "../../../lib/clock.ts";
@@ -10,8 +9,9 @@ import { isRestricted } from "../../../model/restricted-ports.ts";
 import { make } from "../../../proto/codec.ts";
 import { PortProtocol, PublishMode, type PortConfig, type Task } from "../../../proto/generated.ts";
 import { addressesOf, type NodeInterfaces } from "../../network/port-addresses.ts";
+import type { Destination, Sockets } from "../../sockets.ts";
 import { forwardAddresses } from "../forward-addresses.ts";
-import { forwardPort, type ForwardedPort, type Destination } from "../forward-port.ts";
+import { forwardPort, type ForwardedPort } from "../forward-port.ts";
 import { bootId, isAlive, programOf } from "../proc.ts";
 import { freePort, listeningPorts } from "./node-ports.ts";
 import { processSpec } from "./process-plan.ts";
@@ -107,8 +107,8 @@ type Place = "assigned" | "target" | "nowhere";
 export interface TaskPortsModules {
   readonly clock: Clock;
   readonly log: Logger;
-  /** Connects to a task. */
-  readonly reach: (taskId: string, to: Destination) => Promise<Socket>;
+  /** The sockets from which a task is reached. */
+  readonly reach: (taskId: string) => Sockets;
   /** @default those of this process's network namespace */
   readonly interfaces?: () => NodeInterfaces;
 }
@@ -292,19 +292,14 @@ export class TaskPorts {
     this.#forwarded.set(taskId, open);
     const known = open.get(index);
     if (known || !to) return known?.port ?? port.publishedPort;
-    const reach = (): Promise<Socket> => this.#reach(taskId, to);
-    const made = await this.#open(port, to, reach);
+    const made = await this.#open(port, to, () => this.#reach(taskId));
     // The task was released meanwhile.
     if (this.#forwarded.get(taskId) !== open) made.close();
     open.set(index, made);
     return made.port;
   }
 
-  async #open(
-    port: PortConfig,
-    to: Destination,
-    reach: () => Promise<Socket>,
-  ): Promise<ForwardedPort> {
+  async #open(port: PortConfig, to: Destination, reach: () => Sockets): Promise<ForwardedPort> {
     const { protocol, publishedPort } = port;
     if (!isRestricted(port))
       return forwardPort(protocol, publishedPort, to, this.#clock, { reach });

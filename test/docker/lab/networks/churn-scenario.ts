@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { FABRIC_END } from "../../../../worker/network/kernel/names.ts";
 import { kernelState, trackedConnections } from "../../../lab/kernel-state.ts";
 import { allAnswered, WHOAMI_PORT, type OverlayLab } from "../../../lab/overlay-lab.ts";
 import { until } from "../../../system/cluster.ts";
@@ -62,7 +63,7 @@ export function churnScenario(overlayLab: OverlayLab): void {
       // A node keeps its part of a network for half a minute after the last task.
       const before = await until("nothing is left of earlier networks", async () => {
         const all = await look();
-        return all.flat().some((line) => /\bov(br|vx)\d/.test(line)) ? undefined : all;
+        return all.flat().some((line) => /\bskep0\b/.test(line)) ? undefined : all;
       });
       for (let round = 0; round < ROUNDS; round++) {
         await overlayLab.network("marsh", MARSH_IPAM);
@@ -89,8 +90,10 @@ export function churnScenario(overlayLab: OverlayLab): void {
           "every kernel is as it was before",
           async () => {
             assert.deepEqual(await look(), before);
-            for (const { host } of lab.members)
-              assert.deepEqual(await trackedConnections(host, MARSH), []);
+            for (const { host } of lab.members) {
+              assert.deepEqual(await trackedConnections(host, FABRIC_END.ip), []);
+              assert.doesNotMatch(await host.run("ip netns list"), /skep/);
+            }
             return true;
           },
           limit,

@@ -119,7 +119,7 @@ export function faultScenario(overlayLab: OverlayLab): void {
       await isWhole();
     });
 
-    it("a firewall in the way: other nodes say who does not answer, and that one names the rule", async () => {
+    it("a firewall in the way: other nodes say who does not answer, and which port to open", async () => {
       const { host, swarmd } = lab.member("w1");
       const rule = "INPUT -p udp -m udp --dport 4789 -j DROP";
       const manager = await cluster.manager();
@@ -128,10 +128,7 @@ export function faultScenario(overlayLab: OverlayLab): void {
         const { code, out } = await manager.swarm("network", "doctor");
         assert.equal(code, 2);
         assert.match(out, /^ {2}broken {3}node w1 does not answer over networks? .*farm/m);
-        assert.match(
-          out,
-          /the firewall drops VXLAN packets of other nodes: .*Next: on w1: iptables -D INPUT/,
-        );
+        assert.match(out, /must allow 4789\/udp.*Next: on w1: ufw allow 4789\/udp/);
       } finally {
         await host.run(`iptables -D ${rule}`);
       }

@@ -3,7 +3,7 @@ import path from "node:path";
 import { allAnswered, type OverlayLab } from "../../../lab/overlay-lab.ts";
 import { until } from "../../../system/cluster.ts";
 
-const STACK_FILES = ["stack.yml", "nginx.conf"].map((name) =>
+const STACK_FILES = ["stack.yml", "nginx.conf", "etcd.yml"].map((name) =>
   path.join(import.meta.dirname, "../../../lab/app", name),
 );
 const SERVICES = { proxy: 2, page: 2, redis: 1 } as const;
@@ -96,6 +96,28 @@ export function stackScenario(overlayLab: OverlayLab): void {
       for (const name of Object.keys(SERVICES)) await lab.cleared(`shop_${name}`);
       const names = await overlayLab.docker(["network", "ls", "--format", "{{.Name}}"]);
       assert.doesNotMatch(names, /^shop_/m);
+    });
+  });
+
+  describe("a stack of three etcd members", () => {
+    it("finds its peers by host name, and every node answers its port", async () => {
+      await lab.member("m1").host.copy(STACK_FILES);
+      await overlayLab.docker(["stack", "deploy", "--compose-file", "etcd.yml", "store"], "m1");
+      await lab.settled("store_etcd", 3);
+      const call = async (at: number, what: string, body: object) => {
+        const { host } = lab.members[at]!;
+        const url = `http://${host.address}:2379/v3/${what}`;
+        return JSON.parse(await host.run(`curl -fsS -m 10 -d '${JSON.stringify(body)}' ${url}`));
+      };
+      const { members } = await call(0, "cluster/member/list", {});
+      const names = members.map(({ name }: { name: string }) => name).toSorted();
+      assert.deepEqual(names, ["etcd-1", "etcd-2", "etcd-3"]);
+      const entry = { key: btoa("key"), value: btoa("value") };
+      await call(0, "kv/put", entry);
+      for (const at of lab.members.keys())
+        assert.equal((await call(at, "kv/range", { key: entry.key })).kvs[0].value, entry.value);
+      await overlayLab.docker(["stack", "rm", "store"]);
+      await lab.cleared("store_etcd");
     });
   });
 }

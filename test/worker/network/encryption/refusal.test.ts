@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { silentLog } from "../../../../lib/log.ts";
 import { SeededRandom } from "../../../../lib/random.ts";
 import { make } from "../../../../proto/codec.ts";
+import type { FabricClient } from "../../../../worker/network/fabric/fabric-client.ts";
 import {
   encryptionCapabilities,
   type EncryptionCapabilities,
@@ -42,7 +43,7 @@ describe("a node that cannot encrypt", () => {
   });
 
   /** Joins a task to an encrypted overlay. */
-  const join = (encryption: EncryptionCapabilities): TaskNetwork => {
+  const join = (encryption: EncryptionCapabilities): Promise<TaskNetwork> => {
     const clock = new SimClock();
     const overlay = new WrittenOverlay(1, { options: { encrypted: "" } });
     overlay.node(0, "10.77.0.11").task("t1", { node: 0, address: 20 });
@@ -55,7 +56,8 @@ describe("a node that cannot encrypt", () => {
         tools: new Host("everything"),
         families: [IPV4, IPV6],
         log: silentLog,
-        names: { follow: never, close: never, heardAt: () => 0 },
+        client: { call: never } as unknown as FabricClient,
+        dockerHost: "",
         describe: never,
         claim: { release: never },
       },
@@ -67,8 +69,8 @@ describe("a node that cannot encrypt", () => {
   };
   const refused = "network net1 is encrypted, and this node cannot encrypt:";
 
-  it("refuses tasks of an encrypted overlay, with the reason", () => {
+  it("refuses tasks of an encrypted overlay, with the reason", async () => {
     const encryption = { encryption: false, lacksEncryption: "update the kernel", esp: "" };
-    assert.throws(() => join(encryption), { message: `${refused} update the kernel` });
+    await assert.rejects(join(encryption), { message: `${refused} update the kernel` });
   });
 });

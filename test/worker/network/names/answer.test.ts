@@ -51,7 +51,7 @@ function directoryOf(staged: readonly OverlayFixture[]): Directory {
 }
 
 function ask(directory: Directory, name: string, type = "A"): Answer {
-  const asker = directory.asker("Backend", ASKER);
+  const asker = directory.asker(ASKER);
   assert(asker);
   const said = answer(asker, { name, type, end: 0, udpBytesMax: 512, hasEdns: false });
   return said.kind === "addresses" ? { ...said, addresses: said.addresses.toSorted() } : said;
@@ -119,7 +119,7 @@ describe("what a task is told of a name", () => {
     back.task("a2", { nodeId, address: "10.0.2.9", names: ["shell"] });
     others.task("a3", { nodeId: "n2", address: "10.0.3.9", names: ["shell"] });
     others.task("a4", { nodeId, serviceId: "s", address: "10.0.3.8", names: ["shell"] });
-    const found = directoryOf([front, back, others]).asker("front", "10.0.1.9")?.overlays ?? [];
+    const found = directoryOf([front, back, others]).asker("10.0.1.9")?.overlays ?? [];
     assert.deepEqual(
       found.map(({ network }) => network.name),
       ["back", "front"],
@@ -132,7 +132,7 @@ describe("what a task is told of a name", () => {
       overlay.task(name, { address: ASKER, names: [name, "0123abcd"], containerId: "0123abcd" });
       return overlay;
     });
-    assert.equal(directoryOf(staged).asker("old", ASKER)?.overlays.length, 2);
+    assert.equal(directoryOf(staged).asker(ASKER)?.overlays.length, 2);
   });
 
   const OLD = "10.0.1.31";
@@ -170,11 +170,12 @@ describe("what a task is told of a name", () => {
     assert.deepEqual(ask(directoryOf([overlay]), "tasks.etcd1"), to());
   });
 
-  it("knows no task by an address that it has on another network", () => {
+  it("knows a task by each of its addresses, and nobody by others", () => {
     const directory = directoryOf(overlays());
-    assert.equal(directory.asker("admin", ASKER), undefined);
-    assert.equal(directory.asker("gone", ASKER), undefined);
-    assert.equal(directory.asker("Backend", "10.0.1.1"), undefined);
+    for (const address of [ASKER, "10.0.2.9", "10.0.0.9"])
+      assert.equal(directory.asker(address)?.taskId, "asker");
+    for (const address of ["10.0.1.1", "10.0.1.2", "192.0.2.1"])
+      assert.equal(directory.asker(address), undefined);
   });
 
   it("looks on networks that lead outside first, then by their names", () => {
@@ -184,7 +185,7 @@ describe("what a task is told of a name", () => {
       overlay.task("asker", { address: ASKER });
       return overlay;
     });
-    const asker = directoryOf(staged).asker("c", ASKER);
+    const asker = directoryOf(staged).asker(ASKER);
     assert.deepEqual(
       asker?.overlays.map(({ network }) => network.name),
       ["b", "c", "a"],

@@ -164,15 +164,6 @@ describe("names that the overlays do not have", () => {
     assert.deepEqual(await fixture.resolver().resolve4("example.com"), ["192.0.2.2"]);
   });
 
-  it("never come back to the name server itself, or to the one who asks", async () => {
-    const asker = new FakeResolver(says("192.0.2.1"));
-    resolvers.push(asker);
-    await asker.open(fixture.asker, fixture.port);
-    await nodeUses([fixture.addresses.at(1), fixture.asker]);
-    await assert.rejects(fixture.resolver().resolve4("example.com"), { code: "ESERVFAIL" });
-    assert.deepEqual(asker.asked, []);
-  });
-
   it("do not exist for a task that is on internal networks only", async () => {
     await nodeUses(await setUp(says("192.0.2.1")));
     const { overlay, addresses } = fixture;
@@ -180,11 +171,9 @@ describe("names that the overlays do not have", () => {
     inside.node("here", addresses.at(5));
     inside.task("closed", { address: addresses.at(6) });
     inside.task("asker", { address: addresses.at(7) });
-    await fixture.server.follow(mapsOf([overlay, inside]), [inside.whole()]);
+    fixture.directory.follow(mapsOf([overlay, inside]), [inside.whole()]);
     const closed = fixture.resolver(addresses.at(6));
     const open = fixture.resolver(addresses.at(7));
-    for (const resolver of [closed, open])
-      resolver.setServers([`${addresses.at(5)}:${fixture.port}`]);
     await assert.rejects(closed.resolve4("example.com"), { code: "ENOTFOUND" });
     assert.deepEqual(resolvers[0]?.asked, []);
     assert.deepEqual(await open.resolve4("example.com"), ["192.0.2.1"]);
@@ -195,7 +184,7 @@ describe("names that the overlays do not have", () => {
     await nodeUses(await setUp(slow));
     const { overlay, addresses } = fixture;
     const other = overlay.task("other", { address: addresses.at(3) });
-    await fixture.server.follow(mapsOf([overlay]), [overlay.delta([other])]);
+    fixture.directory.follow(mapsOf([overlay]), [overlay.delta([other])]);
     const waiting = Array.from({ length: 100 }, () => fixture.send(question("slow")));
     await eventually("all wait", () => resolvers[0]?.asked.length === 100);
     assert.equal((await fixture.send(question("example.com")))[3]! & 15, SERVFAIL);

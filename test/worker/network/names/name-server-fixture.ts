@@ -1,14 +1,24 @@
 import { createSocket } from "node:dgram";
 import { Resolver } from "node:dns/promises";
 import { once } from "node:events";
+import { createServer } from "node:net";
 import { systemClock, type Clock } from "../../../../lib/clock.ts";
-import { silentLog, type Logger } from "../../../../lib/log.ts";
+import { silentLog } from "../../../../lib/log.ts";
 import { SeededRandom, systemRandom } from "../../../../lib/random.ts";
-import { OverlayNameServer } from "../../../../worker/network/names/name-server.ts";
+import { Directory } from "../../../../worker/network/names/core/directory.ts";
+import { Listener } from "../../../../worker/network/names/listener.ts";
+import {
+  OverlayNameServer,
+  type Containers,
+} from "../../../../worker/network/names/name-server.ts";
 import { mapsOf, OverlayFixture } from "./overlay-fixture.ts";
 import { reservePort } from "../../../fakes/reserve-port.ts";
 
 const NODE = "here";
+const NO_CONTAINERS: Containers = {
+  addressesOf: () => [],
+  ask: () => Promise.reject(new Error("there is no container")),
+};
 
 /** Loopback addresses of one test; those of other tests differ in the middle bytes. */
 export class Addresses {
@@ -25,7 +35,7 @@ export class Addresses {
 
 export interface NameServerFixtureOptions {
   readonly clock?: Clock;
-  readonly log?: Logger;
+  readonly containers?: Containers;
   readonly resolvConf?: string;
   readonly nameserversOf?: (taskId: string) => readonly string[];
 }
@@ -35,8 +45,10 @@ export class NameServerFixture {
   readonly addresses = new Addresses();
   readonly overlay = new OverlayFixture({ name: "backend", subnets: [this.addresses.subnet] });
   readonly asker = this.addresses.at(2);
+  readonly directory = new Directory();
   readonly #options: NameServerFixtureOptions;
   #port = 0;
+  #listener: Listener | undefined;
   #server: OverlayNameServer | undefined;
 
   constructor(options: NameServerFixtureOptions = {}) {
@@ -55,35 +67,37 @@ export class NameServerFixture {
     return this.#server;
   }
 
-  /** Opens the server without any overlay. */
-  async prepare(): Promise<void> {
-    this.#port = await reservePort();
-    const options = {
-      nodeId: NODE,
-      port: this.#port,
-      resolverPort: this.#port,
-      resolvConf: this.#options.resolvConf ?? "/dev/null",
-    };
-    this.#server = new OverlayNameServer(options, {
-      clock: this.#options.clock ?? systemClock,
-      random: new SeededRandom("names"),
-      log: this.#options.log ?? silentLog,
-      nameserversOf: this.#options.nameserversOf ?? (() => []),
-    });
-  }
-
-  /** Passes the whole overlay to the server. */
-  async follow(): Promise<void> {
-    await this.server.follow(mapsOf([this.overlay]), [this.overlay.whole()]);
-  }
-
   async open(): Promise<void> {
-    await this.prepare();
-    await this.follow();
+    const {
+      clock = systemClock,
+      resolvConf = "/dev/null",
+      containers = NO_CONTAINERS,
+      nameserversOf = () => [],
+    } = this.#options;
+    const { directory, overlay, addresses } = this;
+    this.#port = await reservePort();
+    directory.follow(mapsOf([overlay]), [overlay.whole()]);
+    this.#server = new OverlayNameServer(
+      { resolverPort: this.#port, resolvConf },
+      {
+        clock,
+        random: new SeededRandom("names"),
+        log: silentLog,
+        directory,
+        containers,
+        nameserversOf,
+      },
+    );
+    const udp = createSocket("udp4").bind(this.#port, addresses.at(1));
+    const tcp = createServer().listen(this.#port, addresses.at(1));
+    await Promise.all([once(udp, "listening"), once(tcp, "listening")]);
+    this.#listener = new Listener({ clock, respond: this.#server.respond });
+    this.#listener.serveUdp(udp);
+    this.#listener.serveTcp(tcp);
   }
 
   async close(): Promise<void> {
-    await this.#server?.close();
+    await this.#listener?.close();
   }
 
   /** A resolver as a program of the task at `from` uses it. */

@@ -3,15 +3,16 @@ import { execFile } from "node:child_process";
 import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { existsSync } from "node:fs";
-import { connect, createServer } from "node:net";
+import { connect } from "node:net";
 import { promisify } from "node:util";
 import dnsPacket from "dns-packet";
 import fc from "fast-check";
 import { systemClock } from "../../../../lib/clock.ts";
-import { openLog } from "../../../../lib/log.ts";
 import { TCP_BYTES_MAX, TTL_S } from "../../../../worker/network/names/core/message.ts";
+import type { AskResolver } from "../../../../worker/network/names/forwarder.ts";
 import { eventually } from "../../../fakes/eventually.ts";
 import { sendFromPortZero } from "../port-zero.ts";
+import { addressFor } from "./fake-resolver.ts";
 import { NameServerFixture } from "./name-server-fixture.ts";
 import { mapsOf, OverlayFixture } from "./overlay-fixture.ts";
 import { skipWhere } from "../../../skip-where.ts";
@@ -69,7 +70,7 @@ describe("the name server of a node", () => {
       overlay.removeTask("w1"),
       overlay.task("w3", { serviceId: "web", address: addresses.at(13) }),
     ];
-    await fixture.server.follow(mapsOf([overlay]), [overlay.delta(changes)]);
+    fixture.directory.follow(mapsOf([overlay]), [overlay.delta(changes)]);
     const tasks = await resolver.resolve4("tasks.web");
     assert.deepEqual(tasks.toSorted(), [addresses.at(12), addresses.at(13)]);
   });
@@ -92,7 +93,7 @@ describe("the name server of a node", () => {
       }),
     );
     changes.push(overlay.service("many", {}));
-    await fixture.server.follow(mapsOf([overlay]), [overlay.delta(changes)]);
+    fixture.directory.follow(mapsOf([overlay]), [overlay.delta(changes)]);
     const found = await fixture.resolver().resolve4("tasks.many");
     const head = question("tasks.many").length;
     assert.equal(found.length, Math.floor((TCP_BYTES_MAX - head) / 16));
@@ -104,7 +105,7 @@ describe("the name server of a node", () => {
     const changes = Array.from({ length: 90 }, (_, at) =>
       overlay.task(`many-${at}`, { serviceId: "web", address: addresses.at(150 + at) }),
     );
-    await fixture.server.follow(mapsOf([overlay]), [overlay.delta(changes)]);
+    fixture.directory.follow(mapsOf([overlay]), [overlay.delta(changes)]);
     const plain = await fixture.send(question("tasks.web"));
     assert(plain.length <= 512 && plain.length > 512 - 16);
     assert(dnsPacket.decode(plain).flag_tc);
@@ -193,70 +194,89 @@ describe("the name server of a node", () => {
     const { overlay, addresses, port } = fixture;
     // Default source address of queries.
     const change = overlay.task("local", { address: "127.0.0.1" });
-    await fixture.server.follow(mapsOf([overlay]), [overlay.delta([change])]);
+    fixture.directory.follow(mapsOf([overlay]), [overlay.delta([change])]);
     const args = ["nslookup", "web.backend", `${addresses.at(1)}:${port}`];
     const { stdout } = await promisify(execFile)(BUSYBOX, args);
     assert(stdout.includes(`Address: ${addresses.at(100)}`), stdout);
   });
 });
 
-describe("where the name server listens", () => {
+describe("the queries of a container", () => {
   let fixture: NameServerFixture;
+  /** The last numbers of the container's addresses; those from 129 are on the internal overlay. */
+  let own: readonly number[];
+  /** What the engine's resolver was asked: name, resolver and transport. */
+  let asked: string[];
+
+  beforeEach(async () => {
+    asked = [];
+    const addressesOf = (address: string): readonly string[] => {
+      const all = own.map((last) => at(last));
+      return all.includes(address) ? all : [];
+    };
+    const ask: AskResolver = async (query, { address, port }, isStream) => {
+      const name = dnsPacket.decode(query).questions?.[0]?.name;
+      asked.push(`${name} ${address}:${port} ${isStream ? "tcp" : "udp"}`);
+      if (name === "broken.example") throw new Error("the container has ended");
+      const isCut = name === "long.example" && !isStream;
+      return isCut
+        ? addressFor(query, "", dnsPacket.TRUNCATED_RESPONSE)
+        : addressFor(query, "192.0.2.1");
+    };
+    fixture = new NameServerFixture({ containers: { addressesOf, ask } });
+    await fixture.open();
+    const outside = new OverlayFixture({ name: "outside", subnets: [`${at(0)}/25`] });
+    outside.service("web", { virtualIp: at(100) });
+    const inside = new OverlayFixture({
+      name: "inside",
+      subnets: [`${at(128)}/25`],
+      internal: true,
+    });
+    inside.service("db", { virtualIp: at(200) });
+    inside.task("of-service", { serviceId: "db", address: at(130) });
+    inside.task("standalone", { address: at(131) });
+    fixture.directory.follow(
+      mapsOf([outside, inside]),
+      [fixture.overlay, outside, inside].map((one) => one.whole()),
+    );
+  });
 
   afterEach(() => fixture.close());
 
-  it("is this node's address on each overlay in use", async () => {
-    fixture = new NameServerFixture();
-    await fixture.open();
-    const { overlay, addresses } = fixture;
-    const second = new OverlayFixture({ name: "second" });
-    second.node("here", `${addresses.at(5)}/24`);
-    await fixture.server.follow(mapsOf([overlay, second]), [second.whole()]);
-    const isOpen = async (address: string): Promise<boolean> => {
-      const socket = connect(fixture.port, address);
-      try {
-        await once(socket, "connect");
-        return true;
-      } catch {
-        return false;
-      } finally {
-        socket.destroy();
-      }
-    };
-    const open = async (): Promise<readonly boolean[]> =>
-      Promise.all([1, 5, 9].map((last) => isOpen(addresses.at(last))));
-    assert.deepEqual(await open(), [true, true, false]);
-    await fixture.server.follow(mapsOf([second]), [overlay.whole()]);
-    assert.deepEqual(await open(), [false, true, false]);
-    const moved = second.node("here", `${addresses.at(9)}/24`);
-    await fixture.server.follow(mapsOf([second]), [second.delta([moved])]);
-    assert.deepEqual(await open(), [false, false, true]);
+  const at = (last: number): string => fixture.addresses.at(last);
+  const resolve = (name: string): Promise<string[]> =>
+    fixture.resolver(at(own[0] ?? 0)).resolve4(name);
+
+  it("are answered from the overlays that it has joined, before the maps know it", async () => {
+    own = [50, 150];
+    assert.deepEqual([await resolve("web"), await resolve("db")], [[at(100)], [at(200)]]);
+    assert.deepEqual(asked, []);
   });
 
-  it("is nowhere after it was closed, and there again for the next maps", async () => {
-    fixture = new NameServerFixture();
-    fixture.overlay.service("web", { virtualIp: "10.0.0.1" });
-    await fixture.prepare();
-    await Promise.all([fixture.follow(), fixture.close()]);
-    await fixture.close();
-    await assert.rejects(once(connect(fixture.port, fixture.addresses.at(1)), "connect"));
-    await fixture.follow();
-    assert.deepEqual(await fixture.resolver().resolve4("web"), ["10.0.0.1"]);
+  it("go to the engine's resolver in it for other names, and for those of other overlays", async () => {
+    own = [50];
+    assert.deepEqual(await resolve("db"), ["192.0.2.1"]);
+    assert.deepEqual(asked, [`db ${at(50)}:53 udp`]);
+    await assert.rejects(resolve("broken.example"), { code: "ESERVFAIL" });
   });
 
-  it("is tried again while something else does, and that is told once", async () => {
-    const lines: string[] = [];
-    const log = openLog({ destination: { write: (line) => void lines.push(line) } });
-    fixture = new NameServerFixture({ log });
-    await fixture.prepare();
-    const other = createServer().listen(fixture.port, fixture.addresses.at(1));
-    await once(other, "listening");
-    await fixture.follow();
-    fixture.overlay.service("web", { virtualIp: "10.0.0.1" });
-    await fixture.follow();
-    other.close();
-    await eventually("it listens", () => lines.some((line) => line.includes("server listens")));
-    assert.deepEqual(await fixture.resolver().resolve4("web"), ["10.0.0.1"]);
-    assert.equal(lines.filter((line) => line.includes("EADDRINUSE")).length, 1);
+  it("go there by TCP if the response is too long for UDP", async () => {
+    own = [50];
+    const socket = connect({ host: at(1), port: fixture.port, localAddress: at(50) });
+    socket.end(dnsPacket.streamEncode({ id: 1, questions: [{ type: "A", name: "long.example" }] }));
+    const [response] = await once(socket, "data");
+    assert.equal(dnsPacket.streamDecode(response).answers?.length, 1);
+    assert.deepEqual(
+      asked,
+      ["udp", "tcp"].map((way) => `long.example ${at(50)}:53 ${way}`),
+    );
+  });
+
+  it("find no other names if it is a service's task on internal overlays only", async () => {
+    own = [130];
+    await assert.rejects(resolve("example.com"), { code: "ENOTFOUND" });
+    assert.deepEqual(asked, []);
+    // The first is also on an overlay that leads outside; the second may be on networks of the engine.
+    for (own of [[130, 50], [131]]) assert.deepEqual(await resolve("example.com"), ["192.0.2.1"]);
   });
 });

@@ -1,17 +1,18 @@
 import assert from "node:assert/strict";
 import { make } from "../../../../proto/codec.ts";
-import { bridgeNetwork, fitness } from "../../../../worker/runtime/docker/bridge-network.ts";
 import {
   containerNetworks,
   networkMode,
 } from "../../../../worker/runtime/docker/container-networks.ts";
+import { engineNetwork, isFitting } from "../../../../worker/runtime/docker/engine-network.ts";
 import type { TaskInterface } from "../../../../worker/runtime/runtime.ts";
 import { containerTask } from "../tasks.ts";
 
 const on = (name: string, isInternal = false): TaskInterface => ({
   networkId: name,
   networkName: name,
-  bridge: `ovbr-${name}`,
+  fabric: "",
+  vni: 4_097,
   subnet: "10.0.1.0/24",
   otherSubnets: [],
   address: "10.0.1.9",
@@ -23,21 +24,18 @@ const on = (name: string, isInternal = false): TaskInterface => ({
 describe("a container's networks", () => {
   const joined = { interfaces: [on("back", true), on("front"), on("more")], nodePorts: [] };
 
-  it("are all in its creation where the engine takes several, and its way out is chosen", () => {
+  it("are all in its creation where the engine takes several", () => {
     const task = containerTask("t1", { image: "i" });
-    const [old, several, newest] = [43, 44, 48].map((minor) =>
-      containerNetworks(task, joined, minor),
-    );
+    const [old, several] = [43, 44].map((minor) => containerNetworks(task, joined, minor));
     assert.deepEqual(Object.keys(old?.created ?? {}), ["back"]);
     assert.deepEqual(Object.keys(old?.connected ?? {}), ["front", "more"]);
-    assert.deepEqual(Object.keys(several?.created ?? {}), ["back", "front", "more"]);
     const IPAMConfig = { IPv4Address: "10.0.1.9" };
-    assert.deepEqual(newest?.created, {
+    assert.deepEqual(several?.created, {
       back: { IPAMConfig },
-      front: { IPAMConfig, GwPriority: 1 },
+      front: { IPAMConfig },
       more: { IPAMConfig },
     });
-    assert.deepEqual(newest.connected, {});
+    assert.deepEqual(several.connected, {});
   });
 
   it("come beside the node's own network that the service names", () => {
@@ -50,16 +48,55 @@ describe("a container's networks", () => {
     assert.equal(Object.keys(found.connected).length, 3);
   });
 
-  it("are made as the engine's version needs it, and replaced when they do not serve", () => {
-    const mode = "com.docker.network.bridge.gateway_mode_ipv4";
-    const [old, newer] = [47, 48].map((minor) => bridgeNetwork(on("front"), minor));
-    assert.equal(old?.Options?.[mode], undefined);
-    assert.equal(newer?.Options?.[mode], "nat-unprotected");
-    const found = { ...old, Internal: false } as Parameters<typeof fitness>[0];
-    assert(old && newer);
-    assert.equal(fitness(found, old), "fits");
-    assert.equal(fitness(found, newer), "works");
-    const moved = bridgeNetwork({ ...on("front"), gateway: "10.0.1.3" }, 47);
-    assert.equal(fitness(found, moved), "useless");
+  it("have the node's driver, and are replaced when they do not serve", () => {
+    const wanted = engineNetwork(on("front"));
+    const fits = (found: object): boolean =>
+      isFitting(found as Parameters<typeof isFitting>[0], wanted);
+    assert.equal(wanted.Driver, "skep");
+    assert.ok(fits(engineNetwork({ ...on("front"), address: "10.0.1.10", mtu: 1_400 })));
+    assert.ok(!fits({ ...wanted, Driver: "bridge" }));
+    for (const other of [{ gateway: "10.0.1.3" }, { isInternal: true }, { networkId: "earlier" }])
+      assert.ok(!fits(engineNetwork({ ...on("front"), ...other })), JSON.stringify(other));
+  });
+
+  describe("with a published port", () => {
+    const ingress = { ...on("ingress"), address: "10.0.0.9", ingress: { udpPorts: [53] } };
+    const option = { "skep.ingress": '{"address":"10.0.0.9","ipv6":"","udpPorts":[53]}' };
+    /** The driver options of each endpoint, if the service asks for `driverOpts` on every network. */
+    const optionsOn = (interfaces: readonly TaskInterface[], driverOpts = {}) => {
+      const networks = interfaces.map(({ networkId }) =>
+        make("NetworkAttachment", { networkId, driverOpts }),
+      );
+      const task = containerTask("t1", { image: "i" }, { networks });
+      const { created } = containerNetworks(task, { interfaces, nodePorts: [] }, 44);
+      return Object.fromEntries(
+        Object.entries(created).map(([name, { DriverOpts }]) => [name, DriverOpts]),
+      );
+    };
+
+    it("have ingress as an option of the first one that leads outside", () => {
+      assert.deepEqual(optionsOn([...joined.interfaces, ingress]), {
+        back: undefined,
+        front: option,
+        more: undefined,
+      });
+    });
+
+    it("include ingress if no other one leads outside", () => {
+      assert.deepEqual(optionsOn([ingress]), { ingress: option });
+      assert.deepEqual(optionsOn([on("back", true), ingress]), {
+        back: undefined,
+        ingress: option,
+      });
+    });
+
+    it("never take that option from the service", () => {
+      const asked = { "skep.ingress": '{"address":"10.0.0.66","ipv6":"","udpPorts":[]}', own: "1" };
+      assert.deepEqual(optionsOn([on("front")], asked), { front: { own: "1" } });
+      assert.deepEqual(optionsOn([on("front"), on("more"), ingress], asked), {
+        front: { own: "1", ...option },
+        more: { own: "1" },
+      });
+    });
   });
 });

@@ -54,7 +54,8 @@ class NetworksOfEngine {
 const BACKEND: TaskInterface = {
   networkId: "n1",
   networkName: "backend",
-  bridge: "ovbr4097",
+  fabric: "",
+  vni: 4_097,
   subnet: "10.0.1.0/24",
   otherSubnets: [],
   address: "10.0.1.5",

@@ -1,20 +1,23 @@
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { once } from "node:events";
-import { closeSync, mkdtempSync, openSync, rmSync } from "node:fs";
-import { createServer, type AddressInfo } from "node:net";
+import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
+import { systemClock } from "../../../../lib/clock.ts";
+import { NamespaceSockets } from "../../../../worker/namespace-sockets.ts";
+import type { FabricNamespace } from "../../../../worker/network/fabric/namespace.ts";
+import { enterNetwork, runScript } from "../../../../worker/network/fabric/run-script.ts";
+import { isTaskLink } from "../../../../worker/network/kernel/names.ts";
+import { NetworkNamespaces } from "../../../../worker/runtime/process/network-namespaces.ts";
 import { sandboxRefusal } from "../../../../worker/runtime/process/sandbox.ts";
-import {
-  joinOverlays,
-  leaveOverlays,
-} from "../../../../worker/runtime/process/network-namespaces.ts";
 import type { TaskInterface } from "../../../../worker/runtime/runtime.ts";
+import { FABRIC_FILE, openFabric } from "../../../fakes/fabric.ts";
 import { describeInOwnNetwork } from "../../../own-network.ts";
 import { eventually } from "../wait.ts";
 
+const TASK = "$(task) 1";
 const run = promisify(execFile);
 
 /** A link in the output of `ip -json`. */
@@ -22,16 +25,16 @@ interface Link {
   readonly ifname: string;
   readonly address: string;
   readonly mtu: number;
-  readonly master?: string;
-  readonly operstate: string;
-  readonly linkinfo?: { readonly info_slave_data?: { readonly hairpin?: boolean } };
+  readonly ifindex: number;
+  readonly group: string;
   readonly addr_info: readonly { readonly local: string; readonly prefixlen: number }[];
 }
 
 const face = (number: number, more: Partial<TaskInterface> = {}): TaskInterface => ({
   networkId: `net${number}`,
   networkName: `net-${number}`,
-  bridge: `ppbr${number}`,
+  fabric: FABRIC_FILE,
+  vni: 4_096 + number,
   subnet: `10.${number}.0.0/16`,
   otherSubnets: [],
   address: `10.${number}.1.21`,
@@ -47,51 +50,34 @@ describeInOwnNetwork(
   sandboxRefusal,
   () => {
     let dir: string;
-    let namespace: string;
+    let fabric: FabricNamespace;
+    let namespaces: NetworkNamespaces;
 
-    const inside = async (...command: readonly string[]): Promise<string> =>
-      (await run("nsenter", [`--net=${namespace}`, ...command])).stdout;
-    const links = async (): Promise<readonly Link[]> =>
-      JSON.parse((await run("ip", ["-json", "-details", "addr"])).stdout) as Link[];
-    const own = async (): Promise<readonly Link[]> =>
-      (await links()).filter(({ ifname }) => ifname.startsWith("sv"));
-
-    /** Connects from inside the namespace to a server at an address of the node. */
-    const reach = async (host: string): Promise<void> => {
-      const server = createServer((socket) => socket.end()).listen(0, host);
-      await once(server, "listening");
-      const { port } = server.address() as AddressInfo;
-      const script =
-        "const [host, port] = process.argv.slice(1); require('net').connect(port, host).resume()";
-      await inside(process.execPath, "-e", script, host, String(port));
-      server.close();
+    const inside = (...command: readonly string[]): Promise<string> =>
+      runScript(enterNetwork(namespaces.path(TASK)), command.join(" "));
+    /** The fabric's links to tasks. */
+    const own = async (): Promise<readonly Link[]> => {
+      const links = JSON.parse(await runScript(fabric.enter, "ip -json addr")) as readonly Link[];
+      return links.filter(({ ifname }) => isTaskLink(ifname));
     };
 
     before(async () => {
-      for (const { bridge, gateway } of [face(1), face(2)]) {
-        await run("ip", ["link", "add", bridge, "type", "bridge", "forward_delay", "0"]);
-        await run("ip", ["addr", "add", `${gateway}/16`, "dev", bridge]);
-        await run("ip", ["link", "set", bridge, "up"]);
-      }
+      fabric = await openFabric();
     });
 
-    beforeEach(async () => {
+    beforeEach(() => {
       // A path must never be interpreted as part of a command.
       dir = mkdtempSync(join(tmpdir(), "skep 'join\n\" "));
-      namespace = join(dir, "$(task) 1");
-      closeSync(openSync(namespace, "w"));
-      await run("unshare", [`--net=${namespace}`, "true"]);
+      namespaces = new NetworkNamespaces(dir);
     });
 
     afterEach(async () => {
-      // The kernel would take a while to delete them, and the next test would take them for its own.
-      await leaveOverlays(namespace);
-      await run("umount", ["--lazy", namespace]);
+      await namespaces.remove(TASK);
       rmSync(dir, { recursive: true });
     });
 
     it("has an interface for each, the default route by the first that leads outside", async () => {
-      await joinOverlays(namespace, [face(1, { isInternal: true }), face(2)]);
+      await namespaces.open(TASK, [face(1, { isInternal: true }), face(2)]);
       const found = JSON.parse(await inside("ip", "-json", "addr")) as readonly Link[];
       assert.deepEqual(
         found.map(({ ifname, address, mtu, addr_info }) => [
@@ -109,58 +95,79 @@ describeInOwnNetwork(
       const routes = (await inside("ip", "route")).split("\n");
       assert.deepEqual(
         routes.filter((route) => route.startsWith("default")).map((route) => route.trim()),
-        ["default via 10.2.0.3 dev eth1"],
+        ["default via 10.2.0.3 dev eth1 onlink"],
       );
       assert.deepEqual(
-        (await own()).map(({ master, linkinfo }) => [master, linkinfo?.info_slave_data?.hairpin]),
+        (await own()).map(({ ifname, group, mtu }) => [ifname.slice(0, 2), group, mtu]),
         [
-          ["ppbr1", true],
-          ["ppbr2", true],
+          ["si", "4097", 1_401],
+          ["se", "4098", 1_402],
         ],
       );
-      for (const { gateway } of [face(1), face(2)]) await reach(gateway);
     });
 
-    it("is made where its file is none yet, with loopback alone when it is on none", async () => {
-      await run("umount", ["--lazy", namespace]);
-      await joinOverlays(namespace, []);
+    it("asks the node at 127.0.0.11, with its own address as the source", async () => {
+      const path = await namespaces.open(TASK, [face(1), face(2)]);
+      const node = new NamespaceSockets(fabric.enter, systemClock);
+      const task = new NamespaceSockets(enterNetwork(path), systemClock);
+      const [server, client] = await Promise.all([node.udp("udp4", 53), task.udp("udp4")]);
+      for (const sockets of [node, task]) sockets.close();
+      try {
+        server.on("message", (_, { address, port }) => server.send(address, port, address));
+        client.send("who am I", 53, "127.0.0.11");
+        const [data, from] = await once(client, "message");
+        assert.deepEqual([String(data), from.address], ["10.1.1.21", "127.0.0.11"]);
+      } finally {
+        for (const socket of [server, client]) socket.close();
+      }
+    });
+
+    it("uses the ingress network only for answers to clients of published ports", async () => {
+      await namespaces.open(TASK, [face(1), face(2, { ingress: { udpPorts: [53] } })]);
+      const deviceFor = async (packet: string): Promise<string | undefined> =>
+        /dev (\S+)/.exec(await inside("ip route get", packet))?.[1];
+      assert.equal(await deviceFor("10.2.0.9"), "eth0");
+      assert.equal(await deviceFor("10.2.0.9 from 10.2.1.21"), "eth1");
+      assert.equal(await deviceFor("10.2.0.9 ipproto 17 sport 53"), "eth1");
+      assert.equal(await deviceFor("10.1.0.9 ipproto 17 sport 53"), "eth0");
+    });
+
+    it("has loopback alone when it is on none", async () => {
+      await namespaces.open(TASK, []);
       assert.match(await inside("ip", "-oneline", "link"), /^1: lo: <LOOPBACK,UP,LOWER_UP>.*\n$/);
     });
 
-    it("has no default route where every network is internal, and may be on none", async () => {
-      await joinOverlays(namespace, []);
-      await joinOverlays(namespace, [face(1, { isInternal: true })]);
+    it("has no default route where every network is internal", async () => {
+      await namespaces.open(TASK, [face(1, { isInternal: true })]);
       assert.doesNotMatch(await inside("ip", "route"), /default/);
     });
 
-    it("is joined once, however often that is asked, and comes back to a bridge that was made anew", async () => {
-      await joinOverlays(namespace, [face(1)]);
-      const [before] = await own();
-      await run("ip", ["link", "set", before?.ifname ?? "", "nomaster"]);
-      await joinOverlays(namespace, [face(1)]);
-      assert.deepEqual(
-        (await own()).map(({ ifname, master }) => [ifname, master]),
-        [[before?.ifname, "ppbr1"]],
-      );
-      await reach(face(1).gateway);
+    it("is joined once, however often that is asked, and a restarted swarmd completes its links", async () => {
+      const interfaces = [face(1), face(2, { ingress: { udpPorts: [53] } })];
+      await namespaces.open(TASK, interfaces);
+      const links = async () => (await own()).map(({ ifindex, group }) => [ifindex, group]);
+      const [before, rules] = [await links(), await inside("ip rule")];
+      await runScript(fabric.enter, `ip link set ${(await own())[0]?.ifname} group 0`);
+      await new NetworkNamespaces(dir).open(TASK, interfaces);
+      assert.deepEqual([await links(), await inside("ip rule")], [before, rules]);
     });
 
     it("leaves at once when told, and nothing on the node when it ends", async () => {
-      await joinOverlays(namespace, [face(1), face(2)]);
-      await leaveOverlays(namespace);
+      await namespaces.open(TASK, [face(1), face(2)]);
+      await namespaces.leave(TASK);
       assert.deepEqual(await own(), []);
-      await leaveOverlays(namespace);
-      await joinOverlays(namespace, [face(1)]);
-      await run("umount", ["--lazy", namespace]);
+      await namespaces.leave(TASK);
+      await run("umount", ["--lazy", await namespaces.open(TASK, [face(1)])]);
       await eventually(async () => (await own()).length === 0);
-      await run("unshare", [`--net=${namespace}`, "true"]);
     });
 
-    it("is told to try again while a bridge is missing, and which one", async () => {
-      await assert.rejects(joinOverlays(namespace, [face(1), face(3)]), {
+    it("is told to try again while the fabric is missing", async () => {
+      await assert.rejects(namespaces.open(TASK, [face(1, { fabric: "/run/netns/gone" })]), {
         code: "unavailable",
-        message: /no bridge ppbr3 of the network net-3 at the moment: .*ppbr3.*ip -brief link$/,
+        message: /overlays are not set up at the moment: .*gone.*swarm network doctor"$/,
       });
+      await namespaces.open(TASK, [face(1)]);
+      assert.equal((await own()).length, 1);
     });
   },
 );

@@ -13,6 +13,8 @@ import { silentLog } from "../../../../lib/log.ts";
 import { make, type Fields } from "../../../../proto/codec.ts";
 import { PortProtocol, PublishMode } from "../../../../proto/generated.ts";
 import type { PortConfig, ProcessSpec, Task } from "../../../../proto/generated.ts";
+import type { FabricNamespace } from "../../../../worker/network/fabric/namespace.ts";
+import { isTaskLink } from "../../../../worker/network/kernel/names.ts";
 import { NAME_SERVICE_SOCKETS } from "../../../../worker/runtime/network-files.ts";
 import { openProcessRuntime } from "../../../../worker/runtime/process/process-runtime.ts";
 import { sandboxRefusal } from "../../../../worker/runtime/process/sandbox.ts";
@@ -22,6 +24,7 @@ import {
   type TaskController,
   type TaskInterface,
 } from "../../../../worker/runtime/runtime.ts";
+import { FABRIC_FILE, openFabric } from "../../../fakes/fabric.ts";
 import { describeInOwnNetwork } from "../../../own-network.ts";
 import { noFiles, processTask } from "../tasks.ts";
 import { eventually, linesOf } from "../wait.ts";
@@ -32,7 +35,8 @@ const { signal } = new AbortController();
 const BACK: TaskInterface = {
   networkId: "n1",
   networkName: "back",
-  bridge: "ppback",
+  fabric: FABRIC_FILE,
+  vni: 4_097,
   subnet: "10.0.1.0/24",
   otherSubnets: [],
   address: "10.0.1.21",
@@ -46,14 +50,12 @@ const SERVER = 'require("net").createServer((socket) => socket.end("hello")).lis
 describeInOwnNetwork("a process on an overlay", import.meta.url, sandboxRefusal, () => {
   let dir: string;
   let runtime: Runtime;
+  let fabric: FabricNamespace;
   let number = 0;
 
   before(async () => {
-    await run("ip", ["link", "add", BACK.bridge, "type", "bridge", "forward_delay", "0"]);
-    await run("ip", ["addr", "add", `${BACK.gateway}/24`, "dev", BACK.bridge]);
-    await run("ip", ["link", "set", BACK.bridge, "up"]);
+    fabric = await openFabric();
     // Gives the test a name service, whether this machine runs one or not.
-    await run("mount", ["-t", "tmpfs", "tmpfs", "/run"]);
     for (const path of NAME_SERVICE_SOCKETS) {
       mkdirSync(dirname(path), { recursive: true });
       const server = createServer((socket) => socket.end("the node's")).listen(path);
@@ -116,7 +118,7 @@ describeInOwnNetwork("a process on an overlay", import.meta.url, sandboxRefusal,
       "stdout ::1\tlocalhost ip6-localhost ip6-loopback",
       "stdout 10.9.9.9\tlegacy",
       "stdout 10.0.1.21\tbox-3",
-      "stdout nameserver 10.0.1.3",
+      "stdout nameserver 127.0.0.11",
       "stdout search a.example",
       "stdout options ndots:1",
     ]);
@@ -189,7 +191,7 @@ describeInOwnNetwork("a process on an overlay", import.meta.url, sandboxRefusal,
     });
 
     it("keeps them on a node without root", async () => {
-      const setUp = `ip link add ${BACK.bridge} type bridge && echo && exec cat`;
+      const setUp = "echo && exec cat";
       const keeper = spawn("unshare", ["--user", "--map-root-user", "--net", "sh", "-c", setUp]);
       try {
         await once(keeper.stdout, "data");
@@ -309,6 +311,37 @@ describeInOwnNetwork("a process on an overlay", import.meta.url, sandboxRefusal,
       await assert.rejects(connected(8_080), { code: "ECONNREFUSED" });
     });
 
+    it("answers there by TCP and UDP on a node without root", async () => {
+      const keeper = spawn("unshare", [
+        "--user",
+        "--map-root-user",
+        "--net",
+        "sh",
+        "-c",
+        "echo && exec cat",
+      ]);
+      try {
+        await once(keeper.stdout, "data");
+        await runtime.close();
+        const options = { dir, node: NODE, sandbox: false };
+        runtime = await openProcessRuntime(options, { clock: systemClock, log: silentLog });
+        const network = { ...(await networking.join()), namespace: keeper.pid };
+        const endpoint = endpointOf(
+          onHost(80, 8_080, PortProtocol.TCP),
+          onHost(53, 8_053, PortProtocol.UDP),
+        );
+        const task = processTask("rootless", { command }, endpoint);
+        const controller = runtime.controller(task, noFiles, { join: async () => network });
+        await controller.prepare(signal);
+        await controller.start(signal);
+        await eventually(async () => (await connected(8_080).catch(() => "")) === "hello");
+        assert.equal(await echoed(8_053), "HELLO");
+        await controller.remove(signal);
+      } finally {
+        keeper.stdin.end();
+      }
+    });
+
     it("is refused a port that another program has, and told how to find it", async () => {
       const other = createServer().listen(8_080);
       await once(other, "listening");
@@ -331,7 +364,7 @@ describeInOwnNetwork("a process on an overlay", import.meta.url, sandboxRefusal,
       { command: ["sleep", "1000"], healthcheck: sick },
     ]) {
       await assert.rejects(start(spec));
-      assert.doesNotMatch((await run("ip", ["-brief", "link"])).stdout, /^sv/m);
+      assert.deepEqual((await fabric.links()).filter(isTaskLink), []);
     }
   });
 

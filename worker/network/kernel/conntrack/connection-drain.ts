@@ -3,7 +3,7 @@ import { messageOf } from "../../../../lib/errors.ts";
 import type { Logger } from "../../../../lib/log.ts";
 import type { Family } from "../family.ts";
 import type { Tools } from "../tools.ts";
-import { deleteClosed, type ConnectionTally } from "./delete-entries.ts";
+import { tallyEntries, type ConnectionTally } from "./entries.ts";
 
 /** Pause between two passes over the connection table for the same container. */
 const PAUSE_MS = 200;
@@ -15,7 +15,7 @@ export const DRAIN_MAX_MS = 10_000;
 export interface ConnectionDrainModules {
   readonly clock: Clock;
   readonly log: Logger;
-  /** Closed with the drain. */
+  /** Run in the fabric; closed with the drain. */
   readonly tools: Tools;
   readonly families: readonly Family[];
 }
@@ -23,9 +23,8 @@ export interface ConnectionDrainModules {
 type Tallies = readonly ConnectionTally[];
 
 /**
- * Lets the short connections of a container end before it stops, and deletes their entries. A stopping server drops
- * connections whose request it has not read yet. And the Docker Engine deletes the entries that are left from a list
- * that is up to seconds old, which breaks the connection of every client that has used such a port again.
+ * Lets the short connections of a container end before it stops: a stopping server drops connections whose request it
+ * has not read yet.
  */
 export class ConnectionDrain {
   readonly #modules: ConnectionDrainModules;
@@ -60,24 +59,26 @@ export class ConnectionDrain {
   }
 
   /** Addresses that arrive during a pass over the table share the next one. */
-  async #pass(addresses: readonly string[]): Promise<Omit<ConnectionTally, "address">> {
-    if (this.#waiting.size === 0) this.#passing = this.#passing.then(() => this.#deleteClosed());
+  async #pass(
+    addresses: readonly string[],
+  ): Promise<{ readonly closed: number; readonly open: number }> {
+    if (this.#waiting.size === 0) this.#passing = this.#passing.then(() => this.#tally());
     for (const address of addresses) this.#waiting.add(address);
     const own = (await this.#passing).filter(({ address }) => addresses.includes(address));
-    return {
-      closed: own.reduce((sum, { closed }) => sum + closed, 0),
-      open: own.reduce((sum, { open }) => sum + open, 0),
-    };
+    const sum = (isWanted: boolean): number =>
+      own.reduce((total, { isClosed, count }) => total + (isClosed === isWanted ? count : 0), 0);
+    return { closed: sum(true), open: sum(false) };
   }
 
-  async #deleteClosed(): Promise<Tallies> {
+  async #tally(): Promise<Tallies> {
     const { tools, families, log } = this.#modules;
     const addresses = [...this.#waiting];
     this.#waiting.clear();
     const tallies: ConnectionTally[] = [];
     try {
       for (const family of families)
-        tallies.push(...(await deleteClosed(tools, family, addresses)));
+        if (addresses.some((address) => family.of(address, address) !== ""))
+          tallies.push(...(await tallyEntries(tools, family, ["-p", "tcp"])));
     } catch (error) {
       log.warn(
         { addresses, reason: messageOf(error) },

@@ -1,15 +1,15 @@
 import { BlockList, isIP, isIPv4, isIPv6 } from "node:net";
 import { sleep, type Clock } from "../../../../lib/clock.ts";
 import { PortProtocol } from "../../../../proto/generated.ts";
-import { readAddresses } from "../devices/kernel-state.ts";
 import type { Difference } from "../difference.ts";
-import { familyOf, type Family } from "../family.ts";
+import { familyOf, IPV4, type Family } from "../family.ts";
 import type { LocalOverlay } from "../local-overlay.ts";
-import { BALANCED_MARK, isOwnDevice, MARK_MASK, OUTBOUND_MARK } from "../names.ts";
+import { FABRIC_END } from "../names.ts";
 import { PROTOCOLS } from "../nft/rules.ts";
+import { publishedPorts } from "../nft/spreads.ts";
 import type { ChangedOverlays, Reconciler, OverlaysInUse } from "../reconciler.ts";
 import { Tools } from "../tools.ts";
-import { deleteAnsweredBy, deleteEntries } from "./delete-entries.ts";
+import { deleteEntries, deleteOpen, tallyEntries } from "./entries.ts";
 
 /**
  * Time in which a task answers a new connection, milliseconds. What is unanswered for longer is repeated by the client
@@ -22,7 +22,7 @@ const ANSWER_MS = 100;
  * - `10.0.1.5`: the address of a task; it may have an IPv6 address too
  * - `new 10.0.1.5`: the address of a serving task, for connections that it has not answered yet
  * - `192.168.0.5 17 30001`: the port of a task on a node without overlays, by address, protocol and port
- * - `* 17 5353`: a published UDP port; its owner is the service
+ * - `* 17 5353`: a published UDP port with a task that serves; its owner is the service
  * - `from 10.0.1.2`: this node itself as the client
  */
 type Ends = ReadonlyMap<string, string>;
@@ -40,18 +40,26 @@ const NO_ENDS: Ends = new Map();
  */
 export class Conntrack implements Reconciler {
   readonly #clock: Clock;
+  /** Run in the fabric, and on the host. */
   readonly #tools: Tools;
+  readonly #host: Tools;
   readonly #families: readonly Family[];
   /** Ends whose connections are still to be deleted. */
   readonly #outdated = new Set<string>();
   #deleting: Promise<void> | undefined;
   /** Ends the wait before a deletion. */
-  #closing = new AbortController();
+  readonly #closing = new AbortController();
   #isSwept = false;
 
-  constructor(clock: Clock, families: readonly Family[]) {
+  /** @param enter the words before a command that is to run in the fabric, and on the host */
+  constructor(
+    enter: { readonly fabric: readonly string[]; readonly host: readonly string[] },
+    families: readonly Family[],
+    clock: Clock,
+  ) {
     this.#clock = clock;
-    this.#tools = new Tools(clock);
+    this.#tools = new Tools(clock, enter.fabric);
+    this.#host = new Tools(clock, enter.host);
     this.#families = families;
   }
 
@@ -75,21 +83,17 @@ export class Conntrack implements Reconciler {
     return [];
   }
 
+  /** The fabric's entries go with it. */
   async clear(): Promise<void> {
     await this.#deleting;
-    for (const mark of [BALANCED_MARK, OUTBOUND_MARK])
-      for (const family of this.#families)
-        await this.#delete(family, "--mark", `${mark}/${MARK_MASK}`);
-    for (const { ifname, addr_info: addresses } of await readAddresses(this.#tools))
-      for (const { local = "", prefixlen } of addresses)
-        if (isOwnDevice(ifname))
-          await this.#delete(familyOf(local), "--orig-src", `${local}/${prefixlen}`);
+    for (const family of this.#families)
+      await deleteEntries(this.#host, family, ["--reply-src", FABRIC_END[family.name]]);
   }
 
   close(): void {
     this.#closing.abort();
-    this.#closing = new AbortController();
     this.#tools.close();
+    this.#host.close();
   }
 
   #startDeleting(): void {
@@ -138,47 +142,37 @@ export class Conntrack implements Reconciler {
   }
 
   async #deleteEnds(ends: readonly string[]): Promise<void> {
+    const outdated = new Set(ends);
     const words = ends.map((end) => end.split(" "));
-    const draining = words.flatMap(([first, ip = ""]) => (first === "new" ? ip : []));
-    const gone = ends.filter((end) => isIP(end) !== 0);
-    const answeredBy = async (
-      addresses: readonly string[],
-      ...filter: readonly string[]
-    ): Promise<void> => {
-      for (const family of this.#families)
-        await deleteAnsweredBy(this.#tools, family, addresses, filter);
-    };
-    await answeredBy(draining, "-p", "tcp", "--state", "SYN_SENT");
-    await answeredBy(gone);
-    for (const [first = "", second = "", port] of words) {
-      if (first === "from") await this.#delete(familyOf(second), "--orig-src", second);
-      if (port === undefined) continue;
-      if (first !== "*") await answeredBy([first], "-p", second, "--reply-port-src", port);
-      else
-        for (const family of this.#families)
-          await this.#delete(family, "-p", "udp", "--orig-port-dst", port);
-    }
-  }
-
-  #delete(family: Family, ...filter: readonly string[]): Promise<void> {
-    return deleteEntries(this.#tools, family, filter);
-  }
-
-  /** Every address that answers a connection of this host. */
-  async #answeringAddresses(): Promise<ReadonlySet<string>> {
-    const found = new Set<string>();
-    for (const { tracked } of this.#families) {
-      const { out } = await this.#tools.try("conntrack", ["-L", "-f", tracked]);
-      for (const line of out.split("\n")) {
-        const at = line.lastIndexOf(" src=") + " src=".length;
-        if (at >= " src=".length) found.add(line.slice(at, line.indexOf(" ", at)));
+    for (const family of this.#families) {
+      for (const tally of await tallyEntries(this.#tools, family)) {
+        const { address, protocol, state } = tally;
+        if (outdated.has(address) || (state === "SYN_SENT" && outdated.has(`new ${address}`)))
+          await deleteOpen(this.#tools, family, tally);
+        for (const [first, second, port] of words)
+          if (first === address && second === protocol && port !== undefined)
+            await deleteOpen(this.#tools, family, tally, ["--reply-port-src", port]);
+      }
+      for (const [first, second = "", port = ""] of words) {
+        if (first === "from" && familyOf(second) === family)
+          await deleteEntries(this.#tools, family, ["--reply-dst", second]);
+        for (const tools of first === "*" ? [this.#tools, this.#host] : [])
+          await deleteEntries(tools, family, ["-p", "udp", "--orig-port-dst", port]);
       }
     }
+  }
+
+  /** Every address that answers a connection in the fabric. */
+  async #answeringAddresses(): Promise<ReadonlySet<string>> {
+    const found = new Set<string>();
+    for (const family of this.#families)
+      for (const { address } of await tallyEntries(this.#tools, family)) found.add(address);
     return found;
   }
 }
 
-function endsOf({ map, address: own, ipv6: ownIpv6 }: LocalOverlay): Ends {
+function endsOf(overlay: LocalOverlay): Ends {
+  const { map, address: own, ipv6: ownIpv6 } = overlay;
   const ends = new Map([[`from ${own}`, ""]]);
   if (ownIpv6 !== "") ends.set(`from ${ownIpv6}`, "");
   for (const { address, ipv6, taskId, nodeId, nodePorts, serves } of map.tasks.values()) {
@@ -194,9 +188,9 @@ function endsOf({ map, address: own, ipv6: ownIpv6 }: LocalOverlay): Ends {
         ends.set(`${underlay} ${PROTOCOLS.get(protocol)?.number} ${publishedPort}`, taskId);
   }
   if (!map.network.ingress) return ends;
-  for (const { ports, serviceId } of map.services.values())
-    for (const { protocol, publishedPort } of ports)
-      if (protocol === PortProtocol.UDP) ends.set(`* 17 ${publishedPort}`, serviceId);
+  for (const { service, port, spread } of publishedPorts(overlay, IPV4))
+    if (port.protocol === PortProtocol.UDP && spread.backends.length > 0)
+      ends.set(`* 17 ${port.publishedPort}`, service.serviceId);
   return ends;
 }
 

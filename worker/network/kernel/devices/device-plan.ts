@@ -4,12 +4,14 @@ import type { Device, Devices } from "./devices.ts";
 
 /** The commands that turn the actual interfaces into the wanted ones. */
 export interface DevicePlan {
-  /** Lines for `ip -batch`; they run first. */
+  /** The names of interfaces that are deleted first. */
+  readonly deleted: readonly string[];
+  /** Interfaces that are created then, each with its parameters. */
+  readonly created: readonly (readonly [name: string, made: string])[];
+  /** Lines for `ip -batch`. */
   readonly ip: readonly string[];
-  /** Lines for `bridge -batch`. */
+  /** Lines for `bridge -batch`; they run last. */
   readonly bridge: readonly string[];
-  /** Values by path below /proc/sys/net. */
-  readonly sysctls: ReadonlyMap<string, string>;
   readonly differences: readonly Difference[];
 }
 
@@ -17,13 +19,13 @@ const PARTS: Readonly<Record<string, KernelPart>> = {
   address: "address",
   neigh: "neighbour",
   fdb: "forwarding",
+  route: "route",
 };
 
 /** A new interface. */
 const EMPTY = {
   addresses: new Set<string>(),
   neighbours: new Map<string, string>(),
-  proxied: new Set<string>(),
   forwarding: new Map<string, string>(),
   routes: new Map<string, string>(),
 };
@@ -39,13 +41,14 @@ export function planDevices(wanted: Devices, actual: Devices): DevicePlan {
 class PlanWriter implements DevicePlan {
   readonly ip: string[] = [];
   readonly bridge: string[] = [];
-  readonly sysctls = new Map<string, string>();
+  readonly deleted: string[] = [];
+  readonly created: (readonly [string, string])[] = [];
   readonly differences: Difference[] = [];
   /** Whether entries are listed as differences. Those of a new interface are not: they would be too many. */
   #isNamed = false;
 
   remove(name: string): void {
-    this.ip.push(`link del ${name}`);
+    this.deleted.push(name);
     this.differences.push({ part: "link", name, expected: "", actual: "an interface" });
   }
 
@@ -53,16 +56,11 @@ class PlanWriter implements DevicePlan {
     // The creation parameters of an interface cannot be changed. Deleting it also deletes everything that belongs
     // to it.
     const actual = found?.made === wanted.made ? found : undefined;
-    if (found && !actual) this.ip.push(`link del ${name}`);
-    if (!actual) this.ip.push(`link add ${name} ${wanted.made}`);
-    if (actual?.settings !== wanted.settings) this.ip.push(`link set ${name} ${wanted.settings}`);
-    if (actual?.options !== wanted.options) this.ip.push(`link set ${name} ${wanted.options}`);
-    if (actual?.settings !== wanted.settings || actual.options !== wanted.options)
+    if (found && !actual) this.deleted.push(name);
+    if (!actual) this.created.push([name, wanted.made]);
+    if (actual?.settings !== wanted.settings) {
+      this.ip.push(`link set ${name} ${wanted.settings}`);
       this.#differ("link", name, textOf(wanted), found ? textOf(found) : "");
-    for (const [path, value] of wanted.sysctls) {
-      if (actual?.sysctls.get(path) === value) continue;
-      this.sysctls.set(path, value);
-      if (actual) this.#differ("setting", path, value, actual.sysctls.get(path) ?? "");
     }
     const held = actual ?? EMPTY;
     this.#isNamed = actual !== undefined;
@@ -91,28 +89,16 @@ class PlanWriter implements DevicePlan {
       const before = held.neighbours.get(address) ?? "";
       if (before !== mac) this.#differIn("neigh", address, name, { expected: mac, actual: before });
     }
-    const proxied = isSet ? EMPTY.proxied : held.proxied;
-    for (const address of proxied)
-      if (!wanted.proxied.has(address)) {
-        this.#put("neigh del proxy", address, name);
-        this.#differIn("neigh", address, name, { expected: "", actual: "proxy" });
-      }
-    for (const address of wanted.proxied) {
-      if (!proxied.has(address)) this.#put("neigh replace proxy", address, name);
-      if (!held.proxied.has(address))
-        this.#differIn("neigh", address, name, { expected: "proxy", actual: "" });
-    }
     this.#forwarding(name, wanted.forwarding, held.forwarding);
     for (const to of held.routes.keys())
       if (!wanted.routes.has(to)) this.#put("route del", to, name, ROUTE_ORIGIN);
     for (const [to, source] of wanted.routes)
-      if (held.routes.get(to) !== source)
+      if (held.routes.get(to) !== source) {
         this.#put("route replace", to, name, `src ${source} ${ROUTE_ORIGIN}`);
+        this.#differIn("route", to, name, { expected: source, actual: held.routes.get(to) ?? "" });
+      }
   }
 
-  /**
-   * The bridge needs an entry for the MAC that leads to the VXLAN port, and the port one that leads to the node.
-   */
   #forwarding(
     device: string,
     wanted: ReadonlyMap<string, string>,
@@ -121,7 +107,6 @@ class PlanWriter implements DevicePlan {
     for (const [mac, actual] of held) {
       if (wanted.has(mac)) continue;
       this.#put("fdb del", mac, device, "self");
-      this.#put("fdb del", mac, device, "master");
       this.#differIn("fdb", mac, device, { expected: "", actual });
     }
     for (const [mac, underlay] of wanted) {
@@ -129,7 +114,6 @@ class PlanWriter implements DevicePlan {
       if (actual === underlay) continue;
       this.#differIn("fdb", mac, device, { expected: underlay, actual });
       this.#put("fdb replace", mac, device, `self dst ${underlay} permanent`);
-      this.#put("fdb replace", mac, device, "master static");
     }
   }
 

@@ -1,7 +1,7 @@
 import type { Family } from "../family.ts";
 import { TABLE } from "../names.ts";
 import type { Tools } from "../tools.ts";
-import { serviceOfCounter } from "./rules.ts";
+import { serviceOfCounter } from "./spreads.ts";
 
 /** The fields in use of the output of `nft -j list counters`. */
 interface ShownCounters {

@@ -2,7 +2,7 @@ import type { Difference } from "../difference.ts";
 import type { RuleParts, Spread } from "./rules.ts";
 
 /**
- * The nft table as facts that can be compared: `element services ovbr4097 . 10.0.1.10` → `goto
+ * The nft table as facts that can be compared: `element services 4097 . 10.0.1.10` → `goto
  * service-4097-10.0.1.10`, `chain service-4097-10.0.1.10` → its backends.
  */
 export type TableFacts = ReadonlyMap<string, string>;
@@ -110,6 +110,10 @@ function backendsOf(rule: readonly ShownExpression[] = []): readonly string[] {
 function wordsOf(shown: unknown): string {
   if (typeof shown !== "object" || shown === null) return String(shown);
   if ("concat" in shown && Array.isArray(shown.concat)) return shown.concat.join(" . ");
+  if ("prefix" in shown) {
+    const { addr, len } = shown.prefix as { readonly addr: string; readonly len: number };
+    return `${addr}/${len}`;
+  }
   if ("goto" in shown) return `goto ${(shown.goto as { readonly target: string }).target}`;
   return JSON.stringify(shown);
 }

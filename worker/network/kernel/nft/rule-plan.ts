@@ -1,8 +1,8 @@
 import { BUCKET_SEED, BUCKETS } from "../../client-buckets.ts";
 import { IPV4, type Family } from "../family.ts";
-import { BALANCED_MARK, MARK_OTHERS, TABLE } from "../names.ts";
-import { emptyTable } from "./base-table.ts";
-import type { RuleParts, Rules, Spread } from "./rules.ts";
+import { TABLE } from "../names.ts";
+import { NO_RULES, type RuleParts, type Rules, type Spread } from "./rules.ts";
+import { emptyTable, type Table } from "./table.ts";
 
 /** The commands that turn one state of the nft table into another. */
 export interface RulePlan {
@@ -25,8 +25,6 @@ export type RuleSyntax = "rule" | "block";
 const clientBucket = (ip: Family["name"]): string =>
   `jhash ${ip} saddr mod ${BUCKETS} seed ${BUCKET_SEED}`;
 
-const NO_RULES: Rules = { elements: new Map(), chains: new Map() };
-
 /** The chains and counters of `rules`, as `chain NAME` and `counter NAME`. */
 export function objectsOf({ chains }: Rules): ReadonlySet<string> {
   const names = new Set<string>();
@@ -44,10 +42,14 @@ export function objectIn(object: string, { name: family }: Family): string {
 }
 
 /** Replaces the whole table of `family`. */
-export function planTable(parts: RuleParts, family: Family = IPV4): readonly string[] {
+export function planTable(
+  table: Table,
+  parts: RuleParts,
+  family: Family = IPV4,
+): readonly string[] {
   const batch = new RuleBatch(family, "rule");
   for (const rules of parts.values()) batch.change(NO_RULES, rules);
-  return [...emptyTable(family), ...batch.commands];
+  return [...emptyTable(table, family), ...batch.commands];
 }
 
 /** Changes one part of the table of `family`. */
@@ -150,13 +152,12 @@ function rulesOf(
   if (first === undefined) return [];
   const match = protocol ? `meta l4proto ${protocol.number} ` : "";
   const count = counter === undefined ? "" : `counter name "${counter}" `;
-  const mark = `ct mark set ct mark and ${MARK_OTHERS} or ${BALANCED_MARK}`;
   const [address = "", port] = first.split(" . ");
   const single = port ? `${ip === "ip6" ? `[${address}]` : address}:${port}` : address;
-  const fixed = `${mark} dnat to ${single}`;
+  const fixed = `dnat to ${single}`;
   if (backends.length === 1) return [`${match}${count}${fixed}`];
   const targets = backends.map((backend, at) => `${at} : ${backend}`).join(", ");
   const to = protocol ? `dnat ${ip} addr . port to` : "dnat to";
   const choice = isSticky ? clientBucket(ip) : `numgen inc mod ${backends.length}`;
-  return [`${match}${count}${mark} ${to} ${choice} map { ${targets} }`, `${match}${fixed}`];
+  return [`${match}${count}${to} ${choice} map { ${targets} }`, `${match}${fixed}`];
 }

@@ -6,17 +6,18 @@ import type { LocalOverlay } from "../local-overlay.ts";
 import { TABLE } from "../names.ts";
 import type { ChangedOverlays, ComparingReconciler, OverlaysInUse } from "../reconciler.ts";
 import { Tools } from "../tools.ts";
-import { emptyTable } from "./base-table.ts";
 import { NftShell } from "./nft-shell.ts";
 import { differences, readFacts, wantedFacts, type TableFacts } from "./read-rules.ts";
 import { objectIn, objectsOf, planRules, planTable, type RuleSyntax } from "./rule-plan.ts";
-import { commonRules, overlayRules, type RuleParts, type Rules } from "./rules.ts";
+import { NO_RULES, type RuleParts, type Rules } from "./rules.ts";
+import { addSets, emptyTable, type Table } from "./table.ts";
 
 /** Key, among the network ids, of the rules that all overlays share. */
 const COMMON = "common";
 
-/** Keeps the nft table of one IP version. It exists while an overlay or the nodes between them use that version. */
+/** Keeps an nft table of one IP version. It exists while an overlay or the nodes between them use that version. */
 export class RuleReconciler implements ComparingReconciler {
+  readonly #table: Table;
   readonly #family: Family;
   readonly #list: readonly string[];
   /** The table exists, as far as this process knows. */
@@ -31,6 +32,8 @@ export class RuleReconciler implements ComparingReconciler {
    */
   #checked = "";
   #checkedFor: OverlaysInUse = new Map();
+  /** See {@link Table.circumstances}; undefined until they are first read. */
+  #circumstances: string | undefined;
   /** The table without any overlay as the host's `nft` lists it, which differs from how it is written. */
   #base: TableFacts | undefined;
   /** What the host's `nft` understands; undefined until the table is first changed. */
@@ -38,10 +41,12 @@ export class RuleReconciler implements ComparingReconciler {
   /** Empty chains and unused counters that are still to be deleted: `chain NAME`, `counter NAME`. */
   readonly #retired = new Set<string>();
 
-  constructor(clock: Clock, family: Family) {
+  /** @param enter the words before a command that is to run in the table's namespace */
+  constructor(table: Table, family: Family, enter: readonly string[], clock: Clock) {
+    this.#table = table;
     this.#family = family;
     this.#list = ["-n", "-j", "list", "table", family.name, TABLE];
-    this.#tools = new Tools(clock);
+    this.#tools = new Tools(clock, enter);
     this.#shell = new NftShell(this.#tools, clock);
   }
 
@@ -57,21 +62,21 @@ export class RuleReconciler implements ComparingReconciler {
       for (const object of after ? objectsOf(after) : []) this.#retired.delete(object);
     };
     const rulesOf = (overlay: LocalOverlay | null): Rules | undefined =>
-      overlay ? overlayRules(overlay, this.#family) : undefined;
+      overlay ? this.#table.rulesOf(overlay, this.#family) : undefined;
     for (const { before, after } of changed.values()) take(rulesOf(before), rulesOf(after));
     if ([...changed.values()].some(({ isOfNodes }) => isOfNodes)) {
-      const common = commonRules(all.values(), this.#family);
+      const common = this.#commonRules(all);
       take(this.#common, common);
       this.#common = common;
     }
     if (!this.#isNeeded(all)) return this.#remove();
-    if (!this.#exists) return this.#load(partsOf(all, this.#family));
+    if (!this.#exists || this.#hasOtherCircumstances(all)) return this.#load(this.#partsOf(all));
     try {
       await this.#shell.run(commands);
       await this.#deleteRetired();
     } catch {
       // The table is not as it was configured: another program has changed it.
-      return this.#load(partsOf(all, this.#family));
+      return this.#load(this.#partsOf(all));
     }
     for (const object of retired) this.#retired.add(object);
   }
@@ -79,16 +84,18 @@ export class RuleReconciler implements ComparingReconciler {
   async compare(all: OverlaysInUse): Promise<readonly Difference[]> {
     const { out, failure } = await this.#listTable();
     if (out !== "" && out === this.#checked && isSame(all, this.#checkedFor)) return [];
-    const parts = partsOf(all, this.#family);
+    const parts = this.#partsOf(all);
     return this.#compare(all, parts, failure === null ? out : null);
   }
 
   async reconcile(all: OverlaysInUse): Promise<readonly Difference[]> {
     this.#shell.rest();
+    if (this.#hasOtherCircumstances(all) && this.#isNeeded(all))
+      await this.#load(this.#partsOf(all));
     const { out, failure } = await this.#listTable();
     this.#exists = failure === null;
     if (out !== "" && out === this.#checked && isSame(all, this.#checkedFor)) return [];
-    const parts = partsOf(all, this.#family);
+    const parts = this.#partsOf(all);
     this.#common = parts.get(COMMON);
     const different = await this.#compare(all, parts, failure === null ? out : null);
     if (!this.#isNeeded(all)) {
@@ -107,8 +114,8 @@ export class RuleReconciler implements ComparingReconciler {
   /** Adds a set that exists already, which fails only if the table does not. */
   async isLost(all: OverlaysInUse): Promise<boolean> {
     if (!this.#isNeeded(all)) return false;
-    const command = `add set ${this.#family.name} ${TABLE} overlays { type ifname; }`;
-    return this.#shell.run([command]).then(
+    if ((this.#table.circumstances?.(all.values()) ?? "") !== this.#circumstances) return true;
+    return this.#shell.run(addSets(this.#table, this.#family).slice(0, 1)).then(
       () => false,
       () => true,
     );
@@ -137,7 +144,7 @@ export class RuleReconciler implements ComparingReconciler {
     parts: RuleParts,
     listing: string | null,
   ): Promise<readonly Difference[]> {
-    const table = { part: "rule", name: this.#name } as const;
+    const table = { part: "rule", name: `${this.#name} in ${this.#table.place}` } as const;
     if (!this.#isNeeded(all))
       return listing === null ? [] : [{ ...table, expected: "", actual: "a table" }];
     if (listing === null) return [{ ...table, expected: "a table", actual: "" }];
@@ -165,7 +172,7 @@ export class RuleReconciler implements ComparingReconciler {
   }
 
   async #baseFacts(): Promise<TableFacts> {
-    this.#base ??= await this.#tryOut(emptyTable(this.#family));
+    this.#base ??= await this.#tryOut(emptyTable(this.#table, this.#family));
     return this.#base;
   }
 
@@ -190,7 +197,7 @@ export class RuleReconciler implements ComparingReconciler {
   async #load(parts: RuleParts): Promise<void> {
     this.#checked = "";
     this.#retired.clear();
-    await this.#shell.run(planTable(parts, this.#family));
+    await this.#shell.run(planTable(this.#table, parts, this.#family));
     this.#exists = true;
   }
 
@@ -200,12 +207,23 @@ export class RuleReconciler implements ComparingReconciler {
     );
     this.#retired.clear();
   }
-}
 
-function partsOf(all: OverlaysInUse, family: Family): RuleParts {
-  const parts = new Map<string, Rules>();
-  for (const [networkId, overlay] of all) parts.set(networkId, overlayRules(overlay, family));
-  return parts.set(COMMON, commonRules(all.values(), family));
+  /** Whether they have changed since the last call. What that makes of the table is no change by others. */
+  #hasOtherCircumstances(all: OverlaysInUse): boolean {
+    const before = this.#circumstances;
+    this.#circumstances = this.#table.circumstances?.(all.values()) ?? "";
+    return before !== undefined && before !== this.#circumstances;
+  }
+
+  #commonRules(all: OverlaysInUse): Rules {
+    return this.#table.commonRules?.(all.values(), this.#family) ?? NO_RULES;
+  }
+
+  #partsOf(all: OverlaysInUse): RuleParts {
+    const parts = new Map<string, Rules>();
+    for (const [id, overlay] of all) parts.set(id, this.#table.rulesOf(overlay, this.#family));
+    return parts.set(COMMON, this.#commonRules(all));
+  }
 }
 
 /** An overlay that has changed is a different object. */

@@ -1,3 +1,4 @@
+import type { OverlayTask } from "../../../../proto/generated.ts";
 import type { OverlayDelta, OverlayMaps } from "../../overlays.ts";
 import { OverlayNames } from "./overlay-names.ts";
 
@@ -28,14 +29,36 @@ export class Directory {
     this.#overlays = new Map([...overlays].toSorted(([, a], [, b]) => inOrder(a, b)));
   }
 
-  /** The task with an address on an overlay; undefined if no task has it. */
-  asker(networkId: string, address: string): Asker | undefined {
-    const names = this.#overlays.get(networkId);
-    const taskId = names?.taskAt(address) ?? "";
-    const task = names?.task(taskId);
+  /** The task with an address; undefined if no task has it. The overlays of a cluster never overlap. */
+  taskAt(address: string): OverlayTask | undefined {
+    for (const names of this.#overlays.values()) {
+      const taskId = names.taskAt(address);
+      if (taskId !== undefined) return names.task(taskId);
+    }
+    return undefined;
+  }
+
+  /** The task with an address, as the maps know it; undefined if no task has it. */
+  asker(address: string): Asker | undefined {
+    const task = this.taskAt(address);
     if (!task) return undefined;
     const overlays = [...this.#overlays.values()].filter((other) => other.hasSame(task));
-    return { taskId, overlays, isInternal: overlays.every(({ network }) => network.internal) };
+    return {
+      taskId: task.taskId,
+      overlays,
+      isInternal: overlays.every(({ network }) => network.internal),
+    };
+  }
+
+  /** A container with these addresses. The maps need not know it yet. */
+  container(addresses: readonly string[]): Asker {
+    const overlays = [...this.#overlays.values()].filter((names) =>
+      addresses.some((address) => names.contains(address)),
+    );
+    const { taskId = "", serviceId = "" } = this.taskAt(addresses[0] ?? "") ?? {};
+    // A container outside services may be on networks of the engine too.
+    const isInternal = serviceId !== "" && overlays.every(({ network }) => network.internal);
+    return { taskId, overlays, isInternal };
   }
 }
 

@@ -1,0 +1,43 @@
+import { segment, type Engine } from "../../client/engine.ts";
+
+/** The name of Skep's network driver in the Docker Engine. */
+export const DRIVER = "skep";
+
+interface Network {
+  readonly Id: string;
+  readonly Name: string;
+  readonly Driver: string;
+}
+
+interface Container {
+  readonly Id: string;
+  readonly NetworkSettings?: { readonly Networks?: Readonly<Record<string, unknown>> | null };
+}
+
+/**
+ * Disconnects all containers from the engine's networks of Skep's driver, and removes those. Without the driver, the engine
+ * would wait for it whenever it starts or stops such a container. `tell` gets the name of each network first.
+ */
+export async function removeEngineNetworks(
+  engine: Engine,
+  isDryRun: boolean,
+  tell: (name: string) => void,
+): Promise<void> {
+  const networks = await engine.request<readonly Network[]>({ method: "GET", path: "/networks" });
+  for (const { Id: id, Name: name } of networks.filter(({ Driver }) => Driver === DRIVER)) {
+    tell(name);
+    if (isDryRun) continue;
+    const path = `/networks/${segment(id)}`;
+    const containers = await engine.request<readonly Container[]>({
+      method: "GET",
+      path: "/containers/json",
+      query: { all: true },
+    });
+    for (const { Id, NetworkSettings } of containers) {
+      if (!Object.hasOwn(NetworkSettings?.Networks ?? {}, name)) continue;
+      const body = { Container: Id, Force: true };
+      await engine.request({ method: "POST", path: `${path}/disconnect`, body });
+    }
+    await engine.request({ method: "DELETE", path });
+  }
+}

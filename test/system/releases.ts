@@ -1,0 +1,21 @@
+import { execFileSync } from "node:child_process";
+import fs from "node:fs";
+import path from "node:path";
+
+const ROOT = path.join(import.meta.dirname, "..", "..");
+
+/** The commits of the releases. */
+export const RELEASE_COMMITS = { "0.1.0": "8e86ee4", "0.2.0": "9c69cb05" } as const;
+
+/** Builds a release from the git history in the new directory `dir`, with the dependencies of its own lock file. */
+export function buildRelease(version: keyof typeof RELEASE_COMMITS, dir: string): void {
+  fs.mkdirSync(dir);
+  const input = execFileSync("git", ["archive", RELEASE_COMMITS[version]], {
+    cwd: ROOT,
+    maxBuffer: 1 << 28,
+  });
+  execFileSync("tar", ["x", "-C", dir], { input });
+  const install = ["ci", "--ignore-scripts", "--prefer-offline", "--no-audit"];
+  for (const args of [install, ["run", "build"]])
+    execFileSync("npm", args, { cwd: dir, stdio: "pipe" });
+}

@@ -1,0 +1,57 @@
+/** The path at which the Docker Engine looks for its network driver. */
+import { lstatSync, mkdirSync, readlinkSync, rmSync, symlinkSync } from "node:fs";
+import { connect } from "node:net";
+import { dirname } from "node:path";
+import { isErrnoException } from "../../../lib/errno.ts";
+import { messageOf } from "../../../lib/errors.ts";
+import { DRIVER_SOCKET } from "./protocol.ts";
+
+/** Removes what {@link linkDriver} has made. */
+export function unlinkDriver(socket: string): void {
+  if (linkedDriver() === socket) rmSync(DRIVER_SOCKET);
+}
+
+/** Leads the engine to `socket`, unless another node's process is its driver. Returns why it does not; empty if it does. */
+export async function linkDriver(socket: string): Promise<string> {
+  if (linkedDriver() === socket) return "";
+  if (isSystemdSocket() || (await isListening(DRIVER_SOCKET)))
+    return (
+      `${DRIVER_SOCKET} belongs to another swarmd of this machine: stop that one, or give this one and its Docker ` +
+      "Engine a /run/docker of their own"
+    );
+  try {
+    mkdirSync(dirname(DRIVER_SOCKET), { recursive: true, mode: 0o700 });
+    rmSync(DRIVER_SOCKET, { force: true });
+    symlinkSync(socket, DRIVER_SOCKET);
+    return "";
+  } catch (error) {
+    return `the network driver cannot be offered to the Docker Engine: ${messageOf(error)}`;
+  }
+}
+
+function isListening(path: string): Promise<boolean> {
+  return new Promise((resolve) => {
+    const socket = connect(path).once("error", () => resolve(false));
+    socket.once("connect", () => resolve(Boolean(socket.destroy())));
+  });
+}
+
+/** Whether systemd has the socket: swarmd only ever puts a symbolic link there. */
+export function isSystemdSocket(): boolean {
+  try {
+    return lstatSync(DRIVER_SOCKET).isSocket();
+  } catch (error) {
+    if (isErrnoException(error)) return false;
+    throw error;
+  }
+}
+
+/** The target of the link at the driver's path; empty if there is none. */
+function linkedDriver(): string {
+  try {
+    return readlinkSync(DRIVER_SOCKET);
+  } catch (error) {
+    if (isErrnoException(error)) return "";
+    throw error;
+  }
+}

@@ -1,0 +1,83 @@
+import { SwarmError } from "../../../lib/errors.ts";
+import type { IngressOption } from "./protocol.ts";
+import type { StateFile } from "./state-file.ts";
+
+/** Most endpoints; far more than a node has containers. */
+const ENDPOINTS_MAX = 10_000;
+
+/** A container's place on one of the engine's networks with this driver. */
+export interface Endpoint {
+  /** The engine's id. */
+  readonly id: string;
+  readonly address: string;
+  /** Empty if the engine has none for it. */
+  readonly ipv6: string;
+  /** Empty unless the engine or the user has chosen one. */
+  readonly mac: string;
+  /** The container's place on the ingress network, which comes and goes with this endpoint. */
+  readonly ingress: IngressOption | null;
+  /** File of the container's network namespace; empty unless it has joined. */
+  readonly sandbox: string;
+  /** The fabric's links for it. */
+  readonly links: readonly string[];
+  /** It has joined, and part of its connection is still to be set up. */
+  readonly isPending?: boolean;
+}
+
+/** What is stored of the endpoints. */
+export interface StoredEndpoints {
+  /** The identity of the fabric that has them. */
+  readonly fabric: string;
+  readonly endpoints: readonly Endpoint[];
+}
+
+/** The endpoints of the engine, in the order of their creation. The engine does not repeat them to a new process. */
+export class Endpoints {
+  readonly #file: StateFile<StoredEndpoints>;
+  readonly #fabric: string;
+  readonly #byId = new Map<string, Endpoint>();
+
+  /** @param fabric the fabric's identity: endpoints of another one are gone with it */
+  constructor(file: StateFile<StoredEndpoints>, fabric: string) {
+    this.#file = file;
+    this.#fabric = fabric;
+    file.load((stored) => {
+      for (const endpoint of stored.fabric === fabric ? stored.endpoints : [])
+        this.#byId.set(endpoint.id, endpoint);
+    });
+  }
+
+  get all(): readonly Endpoint[] {
+    return [...this.#byId.values()];
+  }
+
+  get(id: string): Endpoint | undefined {
+    return this.#byId.get(id);
+  }
+
+  /** The endpoints of the container that has joined with an address; empty if none has. */
+  ofContainerAt(address: string): readonly Endpoint[] {
+    const found = this.all.findLast((one) => one.address === address && one.sandbox !== "");
+    return found ? this.inSandbox(found.sandbox) : [];
+  }
+
+  inSandbox(sandbox: string): readonly Endpoint[] {
+    return this.all.filter((one) => one.sandbox === sandbox);
+  }
+
+  /** Throws `exhausted` if there are too many. */
+  put(endpoint: Endpoint): void {
+    if (!this.#byId.has(endpoint.id) && this.#byId.size >= ENDPOINTS_MAX)
+      throw new SwarmError("exhausted", `this node has ${ENDPOINTS_MAX} endpoints on overlays`);
+    this.#byId.set(endpoint.id, endpoint);
+    this.#save();
+  }
+
+  delete(id: string): void {
+    if (this.#byId.delete(id)) this.#save();
+  }
+
+  #save(): void {
+    this.#file.save({ fabric: this.#fabric, endpoints: this.all }, false);
+  }
+}

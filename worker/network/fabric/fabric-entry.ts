@@ -1,0 +1,98 @@
+/**
+ * Entry point of the fabric's process: the node's DNS server and the Docker Engine's network driver (README.md). systemd
+ * starts it with its socket; otherwise swarmd does, and it outlives swarmd.
+ */
+import { existsSync, mkdirSync, openSync, rmSync } from "node:fs";
+import { createServer } from "node:http";
+import { join } from "node:path";
+import { parseArgs } from "node:util";
+import { every, systemClock as clock } from "../../../lib/clock.ts";
+import { messageOf } from "../../../lib/errors.ts";
+import { openLog } from "../../../lib/log.ts";
+import { systemRandom as random } from "../../../lib/random.ts";
+import { openFabricProcess } from "./fabric-process.ts";
+import { serveRequest } from "./fabric-server.ts";
+import { CALL_PREFIX, SOCKET_NAME } from "./protocol.ts";
+
+/** Time between two checks whether the process is still needed, milliseconds. */
+const CHECK_MS = 2_000;
+/** Time without overlays and requests after which it ends, milliseconds. */
+const IDLE_MS = 30_000;
+/** Longest wait for calls that are under way when it is to end, milliseconds. */
+const EXIT_MAX_MS = 5_000;
+/** The first descriptor that systemd passes, see sd_listen_fds(3). */
+const ACTIVATED_FD = 3;
+
+const { values: flags } = parseArgs({
+  options: {
+    dir: { type: "string", default: "/var/lib/skep-fabric" },
+    namespace: { type: "string", default: "" },
+    "user-namespace": { type: "string", default: "0" },
+  },
+});
+const { dir } = flags;
+const log = openLog({ format: "text" });
+const isActivated = process.env["LISTEN_PID"] === `${process.pid}`;
+/** Requests that are being answered, and when the last one arrived. */
+const requests = { open: 0, lastMs: clock.monotonic() };
+let isExiting = false;
+
+mkdirSync(dir, { recursive: true, mode: 0o700 });
+const options = { dir, file: flags.namespace, userNamespace: Number(flags["user-namespace"]) };
+const fabric = await openFabricProcess(options, { clock, random, log, exit }).catch(
+  (error: unknown) => {
+    log.error(
+      { reason: messageOf(error) },
+      "the network namespace of the overlays cannot be opened",
+    );
+    process.exit(1);
+  },
+);
+
+const server = createServer({ requestTimeout: 0 }, (request, response) => {
+  requests.lastMs = clock.monotonic();
+  if (request.url !== `${CALL_PREFIX}wait`) {
+    requests.open++;
+    response.once("close", () => {
+      requests.open--;
+      if (isExiting) exitWhenDone();
+    });
+  }
+  void serveRequest(request, response, fabric);
+});
+if (isActivated) server.listen({ fd: ACTIVATED_FD });
+else {
+  rmSync(join(dir, SOCKET_NAME), { force: true });
+  // The path of a socket is limited to 107 bytes, which that of the directory may exceed.
+  server.listen(`/proc/self/fd/${openSync(dir, "r")}/${SOCKET_NAME}`);
+}
+
+function exit(): void {
+  if (isExiting) return;
+  isExiting = true;
+  server.close();
+  clock.after(EXIT_MAX_MS, () => process.exit(0));
+  // A connection that was just accepted has not delivered its request yet.
+  setImmediate(exitWhenDone);
+}
+
+function exitWhenDone(): void {
+  if (requests.open === 0)
+    void fabric.driver.settled().then(() => requests.open === 0 && process.exit(0));
+}
+
+process.on("exit", () => fabric.save());
+for (const signal of ["SIGINT", "SIGTERM"] as const) process.on(signal, exit);
+every(clock, CHECK_MS, () => {
+  exitIfUnneeded().catch((error: unknown) =>
+    log.warn({ reason: messageOf(error) }, "the overlays' namespace cannot be checked"),
+  );
+});
+
+/** Without its directory, the node is gone. Without its keeper, the next process starts with a new fabric. */
+async function exitIfUnneeded(): Promise<void> {
+  const isQuiet = (): boolean => clock.monotonic() - requests.lastMs > IDLE_MS;
+  const isOver =
+    !existsSync(dir) || !fabric.isKept() || (isQuiet() && (await fabric.isIdle()) && isQuiet());
+  if (isOver && !isExiting) await fabric.calls.exit({ removes: fabric.isKept() });
+}

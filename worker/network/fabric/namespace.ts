@@ -1,0 +1,130 @@
+import { statfsSync, statSync } from "node:fs";
+import { basename } from "node:path";
+import type { Clock } from "../../../lib/clock.ts";
+import { isErrnoException } from "../../../lib/errno.ts";
+import { SwarmError } from "../../../lib/errors.ts";
+import { bootId, isAlive, signalProcess, type ProcessStat } from "../../runtime/proc.ts";
+import { findKeeper, startKeeper } from "../keeper.ts";
+import { FABRIC_END, isTaskLink, isVxlan } from "../kernel/names.ts";
+import { enterNetwork, runScript, withInput } from "./run-script.ts";
+
+/** File system type of namespaces, see statfs(2). */
+const NSFS = 0x6e736673;
+const NEVER = new AbortController().signal;
+
+/** The fabric's settings below /proc/sys/net. swarmd turns forwarding on, once its rules keep the overlays apart. */
+const SETTINGS = {
+  // A task can send only with its own address, which is how the DNS server knows it. The uplink has its own value.
+  "ipv4/conf/all/rp_filter": 0,
+  "ipv4/conf/default/rp_filter": 1,
+  "ipv4/conf/all/proxy_arp": 1,
+  // Traffic between tasks goes through the node on purpose.
+  "ipv4/conf/all/send_redirects": 0,
+  "ipv4/conf/default/send_redirects": 0,
+};
+const IPV6_SETTINGS = {
+  "ipv6/conf/default/accept_dad": 0,
+  "ipv6/conf/default/accept_ra": 0,
+};
+
+export interface FabricNamespaceOptions {
+  /** Marks the process that keeps the namespace. */
+  readonly dir: string;
+  /** A file in /run/netns on which it is mounted instead; empty = none. */
+  readonly file: string;
+  /** A process in the user and network namespaces of a node without root; 0 with root. */
+  readonly userNamespace: number;
+}
+
+/** Whether a file stands for a namespace. */
+export function isNamespace(file: string): boolean {
+  try {
+    return statfsSync(file).type === NSFS;
+  } catch (error) {
+    if (isErrnoException(error, "ENOENT", "ESRCH", "EACCES")) return false;
+    throw error;
+  }
+}
+
+/** The network namespace that has the node's overlays. It outlives this process. */
+export class FabricNamespace {
+  /** Stands for it. */
+  readonly file: string;
+  /** The words before a command that is to run in it. */
+  readonly enter: readonly string[];
+  /** Differs from that of any earlier fabric, also of before a reboot. */
+  readonly identity: string;
+  readonly #keeper: ProcessStat | undefined;
+
+  /** The fabric that exists, or else a new one. Throws `unavailable` if there can be none. */
+  static async open(
+    { dir, file, userNamespace }: FabricNamespaceOptions,
+    clock: Clock,
+  ): Promise<FabricNamespace> {
+    const keeper = file === "" ? await keeperOf(dir, userNamespace, clock) : undefined;
+    if (!keeper && !isNamespace(file))
+      await runScript([], `rm -f ${file}; ip netns add ${basename(file)}`);
+    const fabric = new FabricNamespace(
+      keeper ? `/proc/${keeper.pid}/ns/net` : file,
+      keeper,
+      userNamespace,
+    );
+    const write = (settings: object): string =>
+      Object.entries(settings)
+        .map(([path, value]) => `echo ${value} >/proc/sys/net/${path}`)
+        .join("\n");
+    const ipv6 = `if [ -d /proc/sys/net/ipv6 ]; then\n${write(IPV6_SETTINGS)}\nfi`;
+    await runScript(fabric.enter, `${write(SETTINGS)}\n${ipv6}\nip link set lo up`);
+    return fabric;
+  }
+
+  private constructor(file: string, keeper: ProcessStat | undefined, userNamespace: number) {
+    this.file = file;
+    this.#keeper = keeper;
+    this.enter = enterNetwork(file, userNamespace);
+    this.identity = `${bootId()} ${statSync(file).ino} ${keeper?.startTime ?? 0}`;
+  }
+
+  /** Id of the process that keeps it; 0 if it is mounted. */
+  get keeper(): number {
+    return this.#keeper?.pid ?? 0;
+  }
+
+  /** False once somebody has ended its keeper, or has unmounted it. */
+  get isKept(): boolean {
+    const keeper = this.#keeper;
+    return keeper ? isAlive(keeper.pid, keeper.startTime) : isNamespace(this.file);
+  }
+
+  /** The names of its interfaces. */
+  async links(): Promise<readonly string[]> {
+    const listed = await runScript(this.enter, "cat /proc/self/net/dev");
+    return [...listed.matchAll(/^\s*(\S+):/gm)].map(([, name = ""]) => name);
+  }
+
+  /** Deletes interfaces; those that are gone already are no failure. */
+  async deleteLinks(names: readonly string[]): Promise<void> {
+    if (names.length === 0) return;
+    const lines = names.map((name) => `link del ${name}`);
+    await runScript(this.enter, withInput("ip -force -batch -", lines)).catch(() => {});
+  }
+
+  /** Deletes the interfaces first: the kernel keeps a namespace, with its VXLAN ids, as long as it has a socket. */
+  async remove(): Promise<void> {
+    if (!this.isKept) return;
+    const isOwn = (name: string): boolean =>
+      isVxlan(name) || isTaskLink(name) || name === FABRIC_END.device;
+    await this.deleteLinks((await this.links()).filter(isOwn));
+    if (this.#keeper) signalProcess(this.#keeper.pid, "SIGKILL");
+    else await runScript([], `ip netns delete ${basename(this.file)}`);
+  }
+}
+
+async function keeperOf(dir: string, userNamespace: number, clock: Clock): Promise<ProcessStat> {
+  const enter =
+    userNamespace === 0 ? [] : enterNetwork(`/proc/${userNamespace}/ns/net`, userNamespace);
+  const unshare = [...enter, "unshare", "--net", "--"];
+  const keeper = (await findKeeper(dir)) ?? (await startKeeper(unshare, dir, clock, NEVER));
+  if (typeof keeper !== "string") return keeper;
+  throw new SwarmError("unavailable", `no network namespace can be created: ${keeper}`);
+}

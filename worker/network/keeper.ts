@@ -1,0 +1,82 @@
+import type { ChildProcess } from "node:child_process";
+import { closeSync, openSync } from "node:fs";
+import { basename, join } from "node:path";
+import { sleep, type Clock } from "../../lib/clock.ts";
+import { spawn } from "../../lib/spawn.ts";
+import { findMarked, readStat, textOf, WORKER_MARK, type ProcessStat } from "../runtime/proc.ts";
+import { TOOL_ENV } from "./kernel/tools.ts";
+
+/** Longest time until a process is ready, milliseconds, and the time between two checks. */
+const START_MAX_MS = 20_000;
+const CHECK_MS = 10;
+/** Longest part of its output that goes into an error message, characters. */
+const FAILURE_MAX = 300;
+
+/** The idle process that keeps the namespaces of `dir`, if there is one. */
+export async function findKeeper(dir: string): Promise<ProcessStat | undefined> {
+  return (await findMarked(dir)).find(({ pid }) => isKeeper(pid));
+}
+
+function isKeeper(pid: number): boolean {
+  return textOf(`/proc/${pid}/comm`).trim() === "sleep";
+}
+
+/**
+ * Starts an idle process that keeps namespaces while no other process is in them; or returns why that failed.
+ * @param unshare the words before a command that is to run in new namespaces
+ */
+export async function startKeeper(
+  unshare: readonly string[],
+  dir: string,
+  clock: Clock,
+  signal: AbortSignal,
+): Promise<ProcessStat | string> {
+  const keeper = new Detached([...unshare, "sleep", "infinity"], dir);
+  const failure = await keeper.until(() => isKeeper(keeper.pid), clock, signal);
+  return failure === "" ? (readStat(keeper.pid) ?? "it has ended") : failure;
+}
+
+/** A process that outlives the one that starts it. Its error output is in a file in `dir`, which also marks it. */
+export class Detached {
+  readonly #child: ChildProcess;
+  readonly #errors: string;
+  #isOver = false;
+
+  constructor([program = "", ...args]: readonly string[], dir: string) {
+    this.#errors = join(dir, `${basename(program)}.errors`);
+    const errors = openSync(this.#errors, "w", 0o600);
+    this.#child = spawn(program, args, {
+      cwd: "/",
+      env: { PATH: TOOL_ENV["PATH"], [WORKER_MARK]: dir },
+      detached: true,
+      stdio: ["ignore", "ignore", errors],
+    });
+    closeSync(errors);
+    this.#child.unref();
+    const end = (): void => void (this.#isOver = true);
+    this.#child.once("error", end).once("exit", end);
+  }
+
+  get pid(): number {
+    return this.#child.pid ?? 0;
+  }
+
+  /** Waits for `isReady`. Returns why it will not be, and then ends the process; empty if it is. */
+  async until(
+    isReady: () => boolean | Promise<boolean>,
+    clock: Clock,
+    signal: AbortSignal,
+  ): Promise<string> {
+    const began = clock.monotonic();
+    while (!(await isReady())) {
+      const isLate = clock.monotonic() - began > START_MAX_MS;
+      if (this.#isOver || isLate) {
+        this.#child.kill("SIGKILL");
+        const said = textOf(this.#errors).trim().slice(-FAILURE_MAX);
+        return said || (isLate ? "it takes too long" : "it has ended");
+      }
+      await sleep(clock, CHECK_MS, signal);
+    }
+    return "";
+  }
+}

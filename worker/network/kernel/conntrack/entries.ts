@@ -1,0 +1,72 @@
+import { SwarmError } from "../../../../lib/errors.ts";
+import type { Family } from "../family.ts";
+import type { Tools } from "../tools.ts";
+
+/** Attempts to delete the same entries. Each deletes those before one that has meanwhile ended by itself. */
+const ATTEMPTS_MAX = 1_000;
+/** What `conntrack -D` says when it stops at such an entry. Without any entry to delete, it fails with another text. */
+const STOPPED = /Operation failed/;
+/** States of TCP connections that have ended: a client's next SYN replaces their entry. */
+const CLOSED: ReadonlySet<string> = new Set(["TIME_WAIT", "CLOSE"]);
+
+/**
+ * Shortens the lines of `conntrack -L` to the protocol's number, the TCP state and the address that answers, and counts
+ * equal ones. A table can have hundreds of thousands of entries.
+ */
+const TALLY = String.raw`conntrack -L "$@" 2>/dev/null | awk '{
+  for (i = NF; i > 0 && substr($i, 1, 4) != "src="; i--);
+  if (i > 0) count[$2 " " ($2 == 6 ? $4 : "-") " " substr($i, 5)]++
+} END { for (kind in count) print kind, count[kind] }'`;
+
+/** The connections of one kind that an address answers. */
+export interface ConnectionTally {
+  readonly address: string;
+  /** Number of the protocol. */
+  readonly protocol: string;
+  /** The state of TCP connections; empty for other protocols. */
+  readonly state: string;
+  readonly isClosed: boolean;
+  readonly count: number;
+}
+
+/** Counts the entries of the connection table, in one pass. `filter` are options of `conntrack -L`. */
+export async function tallyEntries(
+  tools: Tools,
+  { tracked }: Family,
+  filter: readonly string[] = [],
+): Promise<readonly ConnectionTally[]> {
+  const out = await tools.run("sh", ["-c", TALLY, "sh", "-f", tracked, ...filter]);
+  return [...out.matchAll(/^(\d+) (?:-|(\w+)) (\S+) (\d+)$/gm)].map(
+    ([, protocol = "", state = "", address = "", count]) => {
+      return { address, protocol, state, isClosed: CLOSED.has(state), count: Number(count) };
+    },
+  );
+}
+
+/** Deletes the entries that `filter`, options of `conntrack`, selects. Throws `unavailable`. */
+export async function deleteEntries(
+  tools: Tools,
+  { tracked }: Family,
+  filter: readonly string[],
+): Promise<void> {
+  for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
+    const { failure } = await tools.try("conntrack", ["-D", "-f", tracked, ...filter]);
+    if (failure === null || !STOPPED.test(failure)) return;
+  }
+  throw new SwarmError("unavailable", "conntrack did not delete all connections");
+}
+
+/**
+ * Deletes the entries of a tally, unless they are closed. `conntrack` lists an entry before it deletes it by the
+ * client's port, and a busy client may have used a closed one's port again by then, for a connection to another task.
+ */
+export async function deleteOpen(
+  tools: Tools,
+  family: Family,
+  { address, protocol, state, isClosed }: ConnectionTally,
+  filter: readonly string[] = [],
+): Promise<void> {
+  if (isClosed) return;
+  const kind = state === "" ? ["-p", protocol] : ["-p", "tcp", "--state", state];
+  await deleteEntries(tools, family, ["--reply-src", address, ...kind, ...filter]);
+}

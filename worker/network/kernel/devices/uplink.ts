@@ -1,0 +1,181 @@
+import type { Difference, KernelPart } from "../difference.ts";
+import { IPV4, IPV6, type Family } from "../family.ts";
+import { FABRIC_END, HOST_END, TO_HOST_MARK } from "../names.ts";
+import type { ChangedOverlays, ComparingReconciler, OverlaysInUse } from "../reconciler.ts";
+import type { Tools } from "../tools.ts";
+
+/** The link carries whatever the host and the overlays do. */
+const MTU = 65_000;
+/** The fabric's routing table for packets with {@link TO_HOST_MARK}. */
+const TO_HOST_TABLE = 83;
+
+/** Something that a namespace has to have. */
+interface Fact {
+  readonly part: KernelPart;
+  readonly name: string;
+  /** Whether the output of {@link SHOW} has it. */
+  readonly holds: (shown: string) => boolean;
+  /** Shell command that brings it about. */
+  readonly fix: string;
+}
+
+/** Prints what the facts of a namespace are about; its arguments are the link's device and the settings. */
+const SHOW = String.raw`
+  device=$1; shift
+  ip -o link show dev $device; ip -o address show up dev $device
+  for version in 4 6; do
+    { ip -$version route show table all dev $device; ip -$version rule show; } | sed "s/^/ip -$version /"
+  done
+  cd /proc/sys/net && grep -H . "$@"; true`;
+
+/** Keeps the link between the host's namespace and the fabric, the fabric's routes to it, and forwarding on both sides. */
+export class Uplink implements ComparingReconciler {
+  readonly #host: Tools;
+  readonly #fabric: Tools;
+  readonly #fabricFile: string;
+  #hasIpv6 = false;
+
+  /** @param fabricFile stands for the fabric */
+  constructor(host: Tools, fabric: Tools, fabricFile: string) {
+    this.#host = host;
+    this.#fabric = fabric;
+    this.#fabricFile = fabricFile;
+  }
+
+  /** Only the first overlay with IPv6 needs more. */
+  async change(changed: ChangedOverlays, all: OverlaysInUse): Promise<void> {
+    if (!this.#hasIpv6 && [...changed.values()].some(({ after }) => after?.ipv6))
+      await this.reconcile(all);
+  }
+
+  compare(all: OverlaysInUse): Promise<readonly Difference[]> {
+    return this.#examine(all, false);
+  }
+
+  reconcile(all: OverlaysInUse): Promise<readonly Difference[]> {
+    return this.#examine(all, true);
+  }
+
+  /** The link goes with the fabric. Forwarding stays on, because other programs may rely on it by now. */
+  clear(): Promise<void> {
+    return Promise.resolve();
+  }
+
+  close(): void {}
+
+  async #examine(all: OverlaysInUse, isRepair: boolean): Promise<readonly Difference[]> {
+    const hasIpv6 = [...all.values()].some(({ ipv6 }) => ipv6 !== "");
+    const families = hasIpv6 ? [IPV4, IPV6] : [IPV4];
+    const sides = [
+      [this.#host, HOST_END.device, hostFacts(families, this.#fabricFile)],
+      [this.#fabric, FABRIC_END.device, fabricFacts(families)],
+    ] as const;
+    const differences: Difference[] = [];
+    for (const [tools, device, facts] of sides) {
+      const settings = facts.flatMap(({ part, name }) => (part === "setting" ? name : []));
+      const shown = await tools.run("sh", ["-c", SHOW, "sh", device, ...settings]);
+      const missing = facts.filter(({ holds }) => !holds(shown));
+      differences.push(
+        ...missing.map(({ part, name }) => ({ part, name, expected: name, actual: "" })),
+      );
+      if (isRepair && missing.length > 0)
+        await tools.run("sh", ["-e"], missing.map(({ fix }) => `${fix}\n`).join(""));
+    }
+    if (isRepair) this.#hasIpv6 = hasIpv6;
+    return differences;
+  }
+}
+
+function has(part: KernelPart, name: string, pattern: string, fix: string): Fact {
+  const expression = new RegExp(pattern, "m");
+  return { part, name, holds: (shown) => expression.test(shown), fix };
+}
+
+function setting(path: string, value: number, before = ""): Fact {
+  return has(
+    "setting",
+    path,
+    `^${path}:${value}$`,
+    `${before}echo ${value} >/proc/sys/net/${path}`,
+  );
+}
+
+function address(device: string, ip: string): Fact {
+  const cidr = ip.includes(":") ? `${ip}/126 nodad` : `${ip}/30`;
+  const fix = `ip address replace ${cidr} dev ${device}; ip link set ${device} up`;
+  return has("address", `address ${ip} dev ${device}`, ` ${ip}/`, fix);
+}
+
+/**
+ * A host that forwards IPv6 packets ignores router advertisements, and would lose a default route that it has from
+ * one, unless the interface's `accept_ra` is 2.
+ */
+const KEEP_ADVERTISED = String.raw`for name in $(ip -6 route show proto ra | grep -o ' dev [^ ]*' | cut -c 6-); do
+  echo 2 >"/proc/sys/net/ipv6/conf/$name/accept_ra"; done; `;
+
+function hostFacts(families: readonly Family[], fabric: string): readonly Fact[] {
+  const { device, mac } = HOST_END;
+  const peer = `peer name ${FABRIC_END.device} address ${FABRIC_END.mac} mtu ${MTU} netns ${fabric}`;
+  const hasIpv6 = families.includes(IPV6);
+  return [
+    has(
+      "link",
+      device,
+      `: ${device}@`,
+      `ip link add ${device} address ${mac} mtu ${MTU} type veth ${peer}`,
+    ),
+    ...(hasIpv6
+      ? [
+          setting(`ipv6/conf/${device}/disable_ipv6`, 0),
+          setting(`ipv6/conf/${device}/accept_dad`, 0),
+        ]
+      : []),
+    ...families.map(({ name }) => address(device, HOST_END[name])),
+    // Lets replies reach clients that have connected to a published port at 127.0.0.1.
+    setting(`ipv4/conf/${device}/route_localnet`, 1),
+    setting("ipv4/ip_forward", 1),
+    ...(hasIpv6 ? [setting("ipv6/conf/all/forwarding", 1, KEEP_ADVERTISED)] : []),
+  ];
+}
+
+function fabricFacts(families: readonly Family[]): readonly Fact[] {
+  const { device } = FABRIC_END;
+  return [
+    // A client's address may be one of an overlay, even the node's own.
+    setting(`ipv4/conf/${device}/rp_filter`, 0),
+    setting(`ipv4/conf/${device}/accept_local`, 1),
+    ...families.flatMap((family) => [
+      address(device, FABRIC_END[family.name]),
+      ...routeFacts(family),
+    ]),
+    setting("ipv4/ip_forward", 1),
+    ...(families.includes(IPV6) ? [setting("ipv6/conf/all/forwarding", 1)] : []),
+  ];
+}
+
+/** Marked packets go to the host, even those for the node's own addresses: their rule comes before the local table's. */
+function routeFacts(family: Family): readonly Fact[] {
+  const ip = family === IPV4 ? "ip -4" : "ip -6";
+  const way = `default via ${HOST_END[family.name]}`;
+  const add = (what: string): string =>
+    `${ip} route replace ${way} dev ${FABRIC_END.device} ${what}`;
+  const marked = `fwmark ${TO_HOST_MARK} lookup ${TO_HOST_TABLE}`;
+  const first = has("route", "", `^${ip} 0:`, "");
+  return [
+    has("route", way, `^${ip} ${way} (?!table)`, add("")),
+    has(
+      "route",
+      `${way} table ${TO_HOST_TABLE}`,
+      `^${ip} ${way} table`,
+      add(`table ${TO_HOST_TABLE}`),
+    ),
+    has("route", `${ip} rule ${marked}`, `^${ip} 10:`, `${ip} rule add pref 10 ${marked}`),
+    has("route", `${ip} rule lookup local`, `^${ip} 20:`, `${ip} rule add pref 20 lookup local`),
+    {
+      ...first,
+      name: `${ip} rule order`,
+      holds: (shown) => !first.holds(shown),
+      fix: `${ip} rule del pref 0`,
+    },
+  ];
+}

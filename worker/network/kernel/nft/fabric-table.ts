@@ -1,0 +1,177 @@
+import { IPV4, IPV6, type Family } from "../family.ts";
+import type { LocalOverlay } from "../local-overlay.ts";
+import { FABRIC_END, HOST_END, LINK_PREFIXES, TO_HOST_MARK, VXLAN_PREFIX } from "../names.ts";
+import { leadsToOwnOnly } from "../../client-policy.ts";
+import { Elements, NO_RULES, PROTOCOLS, type Rules, type Spread } from "./rules.ts";
+import { publishedPorts, serviceSpread, servingTasks } from "./spreads.ts";
+import { refuse, SKIP_MIDSTREAM, type BaseChain, type Table } from "./table.ts";
+
+/** Marks of connections: one that the host has passed in, and one from a task to the world outside its overlay. */
+const FROM_HOST = "ct mark 1";
+const TO_HOST = "ct mark 2";
+const UPLINK = `"${FABRIC_END.device}"`;
+
+/** An interface's group is the VXLAN id of its overlay. */
+function sets({ addressType: address }: Family): Readonly<Record<string, string>> {
+  return {
+    // Each overlay except ingress, paired with itself; and the overlay of each of their subnets.
+    "same-overlay": "type devgroup . devgroup;",
+    "own-overlay": "type mark . devgroup;",
+    subnets: `type ${address} : mark; flags interval;`,
+    // The node's own address on each overlay.
+    gateways: `type devgroup . ${address};`,
+    sources: `type devgroup : ${address};`,
+    "ingress-nodes": `type devgroup . devgroup . ${address};`,
+    services: `type devgroup . ${address} : verdict;`,
+    "virtual-addresses": `type devgroup . ${address};`,
+    ports: "type inet_proto . inet_service : verdict;",
+    // The node's tasks, each paired with itself; those that see the client's address at published ports.
+    "own-tasks": `type ${address} . ${address};`,
+    "sees-client": `type inet_proto . ${address};`,
+  };
+}
+
+function chains(family: Family): Readonly<Record<string, BaseChain>> {
+  const { name: ip } = family;
+  const only = (wanted: Family, rule: string): readonly string[] =>
+    family === wanted ? [rule] : [];
+  const mayLeave = `iifname "${LINK_PREFIXES.external}*"`;
+  return {
+    // Addresses outside may be those of an overlay too, so the way to the host is chosen by a mark.
+    "mangle-prerouting": {
+      hook: "filter hook prerouting priority -150",
+      rules: [
+        `${FROM_HOST} ct direction reply meta mark set ${TO_HOST_MARK} accept`,
+        `${TO_HOST} ct direction original meta mark set ${TO_HOST_MARK} accept`,
+        "ct state != new accept",
+        `iifname ${UPLINK} ${ip} daddr ${FABRIC_END[ip]} ct mark set 1 accept`,
+        SKIP_MIDSTREAM,
+        `${ip} daddr ${FABRIC_END[ip]} accept`,
+        `${mayLeave} meta mark set ${ip} daddr map @subnets`,
+        `${mayLeave} meta mark . iifgroup != @own-overlay ct mark set 2 meta mark set ${TO_HOST_MARK} accept`,
+        "meta mark set 0",
+      ],
+    },
+    "nat-prerouting": {
+      hook: "nat hook prerouting priority -100",
+      rules: [
+        SKIP_MIDSTREAM,
+        `iifgroup . ${ip} daddr vmap @services`,
+        `${FROM_HOST} meta l4proto . th dport vmap @ports`,
+        // A process that is only on the ingress network finds the DNS server there.
+        ...only(
+          IPV4,
+          `${mayLeave} ip daddr ${FABRIC_END.ip} meta l4proto { 6, 17 } th dport 53 redirect`,
+        ),
+      ],
+    },
+    // Replies must return through this node, so its address replaces the client's, unless they do so anyway.
+    "nat-postrouting": {
+      hook: "nat hook postrouting priority 100",
+      rules: [
+        `oifname ${UPLINK} masquerade`,
+        `${FROM_HOST} meta l4proto . ${ip} daddr @sees-client ${ip} saddr != ${HOST_END[ip]} accept`,
+        `${FROM_HOST} snat to oifgroup map @sources`,
+        `${ip} saddr . ${ip} daddr @own-tasks snat to ct original ${ip} daddr`,
+      ],
+    },
+    "filter-forward": {
+      hook: "filter hook forward priority 0",
+      rules: [
+        "ct state established,related accept",
+        "ct status dnat accept",
+        // No task serves the address: otherwise DNAT would have replaced it.
+        ...refuse(`iifgroup . ${ip} daddr @virtual-addresses`),
+        "iifgroup . oifgroup @same-overlay accept",
+        // The ingress network carries only what nodes forward to published ports.
+        `iifname "${VXLAN_PREFIX}*" iifgroup . oifgroup . ${ip} saddr @ingress-nodes accept`,
+        `${TO_HOST} oifname ${UPLINK} accept`,
+        "drop",
+      ],
+    },
+    "filter-input": {
+      hook: "filter hook input priority 0",
+      rules: [
+        ...only(IPV6, "icmpv6 type { nd-neighbor-solicit, nd-neighbor-advert } accept"),
+        "ct state established,related accept",
+        `iifgroup . ${ip} daddr @gateways accept`,
+        'iifname "lo" accept',
+        ...refuse(`iifname ${UPLINK}`),
+        "drop",
+      ],
+    },
+    "filter-output": {
+      hook: "filter hook output priority 0",
+      rules: [
+        // While the DNS server restarts, clients are to ask again, not to fail.
+        ...only(
+          IPV4,
+          "icmp type destination-unreachable ct original protocol 17 ct original proto-dst 53 drop",
+        ),
+        // Traffic between tasks goes through the node on purpose, and no sysctl turns redirects off as for IPv4.
+        ...only(IPV6, "icmpv6 type nd-redirect drop"),
+      ],
+    },
+  };
+}
+
+function rulesOf(overlay: LocalOverlay, family: Family): Rules {
+  const address = family.of(overlay.address, overlay.ipv6);
+  if (address === "") return NO_RULES;
+  const elements = new Elements();
+  elements.put("gateways", `${overlay.vni} . ${address}`);
+  const add = overlay.map.network.ingress ? addIngress : addOverlay;
+  return { chains: add(overlay, family, elements), elements: elements.sets };
+}
+
+/** Adds the elements of an overlay that connects tasks, and returns the chains of its virtual addresses. */
+function addOverlay(overlay: LocalOverlay, family: Family, elements: Elements): Rules["chains"] {
+  const { map, vni, nodeId } = overlay;
+  elements.put("same-overlay", `${vni} . ${vni}`);
+  elements.put("own-overlay", `${vni} . ${vni}`);
+  for (const subnet of map.network.subnets)
+    if (subnet.includes(":") === (family === IPV6)) elements.put("subnets", subnet, `${vni}`);
+  for (const task of map.tasks.values()) {
+    const own = task.nodeId === nodeId ? family.of(task.address, task.ipv6) : "";
+    if (own !== "") elements.put("own-tasks", `${own} . ${own}`);
+  }
+  const found = new Map<string, Spread>();
+  const serving = servingTasks(overlay);
+  for (const service of map.services.values()) {
+    const virtualIp = family.of(service.virtualIp, service.virtualIpv6);
+    if (virtualIp === "") continue;
+    const chain = `service-${vni}-${virtualIp.replaceAll(":", "-")}`;
+    found.set(chain, serviceSpread(overlay, service, serving, family));
+    elements.put("services", `${vni} . ${virtualIp}`, `goto ${chain}`);
+    elements.put("virtual-addresses", `${vni} . ${virtualIp}`);
+  }
+  return found;
+}
+
+/** Adds the elements of the ingress network, and returns the chains of the published ports. */
+function addIngress(overlay: LocalOverlay, family: Family, elements: Elements): Rules["chains"] {
+  const { map, vni, nodeId, peers } = overlay;
+  elements.put("sources", `${vni}`, family.of(overlay.address, overlay.ipv6));
+  for (const peer of peers.values()) {
+    const address = family.of(peer.address, peer.ipv6);
+    if (address !== "") elements.put("ingress-nodes", `${vni} . ${vni} . ${address}`);
+  }
+  for (const task of map.tasks.values()) {
+    const service = map.services.get(task.serviceId);
+    const address = family.of(task.address, task.ipv6);
+    if (task.nodeId !== nodeId || address === "" || !service || !leadsToOwnOnly(service)) continue;
+    for (const { number, name } of PROTOCOLS.values())
+      // A UDP program may answer from another address of the task, which the client would not accept.
+      if (name !== "udp" || task.onlyHere) elements.put("sees-client", `${number} . ${address}`);
+  }
+  const found = new Map<string, Spread>();
+  for (const { port, protocol, spread } of publishedPorts(overlay, family)) {
+    const chain = `port-${protocol.name}-${port.publishedPort}`;
+    found.set(chain, spread);
+    elements.put("ports", `${protocol.number} . ${port.publishedPort}`, `goto ${chain}`);
+  }
+  return found;
+}
+
+/** The table in the fabric: it keeps overlays apart, and spreads connections over the serving tasks. */
+export const FABRIC_TABLE: Table = { place: "the overlays' namespace", sets, chains, rulesOf };

@@ -1,0 +1,172 @@
+import { isIPv6 } from "node:net";
+import { networkInterfaces } from "node:os";
+import { GATEWAY_BRIDGE } from "../../../../model/overlay.ts";
+import { isRestricted } from "../../../../model/restricted-ports.ts";
+import { PortProtocol } from "../../../../proto/generated.ts";
+import { isRelayed } from "../../client-policy.ts";
+import { addressFinder } from "../../port-addresses.ts";
+import { fromRelay, toSink } from "../encryption/relay-path.ts";
+import { IPV4, IPV6, type Family } from "../family.ts";
+import type { LocalOverlay } from "../local-overlay.ts";
+import { FABRIC_END, HOST_END } from "../names.ts";
+import { Elements, NO_RULES, type Rules } from "./rules.ts";
+import { publishedPorts } from "./spreads.ts";
+import { refuse, SKIP_MIDSTREAM, type BaseChain, type Table } from "./table.ts";
+
+const FABRIC = `"${HOST_END.device}"`;
+/** The interfaces through which tasks reach the host: the fabric's, and two bridges of the Docker Engine. */
+const OF_TASKS = `{ ${FABRIC}, "docker0", "${GATEWAY_BRIDGE}" }`;
+
+function sets({ addressType: address }: Family): Readonly<Record<string, string>> {
+  return {
+    "vxlan-ports": "type inet_service;",
+    "encrypted-ports": "type inet_service;",
+    peers: `type ${address};`,
+    // Published ports with a task that serves, and those without one whose clients are refused.
+    forwarded: "type inet_proto . inet_service;",
+    refused: "type inet_proto . inet_service;",
+    // The first kind again, if they are published on certain addresses only.
+    "forwarded-at": `type ${address} . inet_proto . inet_service;`,
+  };
+}
+
+/**
+ * Each chain runs shortly before the Docker Engine's at the same hook. What is dropped here never gets there; what the
+ * engine would drop needs an accept rule there too (iptables.ts).
+ */
+function chains(family: Family): Readonly<Record<string, BaseChain>> {
+  const { name: ip } = family;
+  const loopback = family === IPV4 ? "127.0.0.0/8" : "::1";
+  const toPort = "fib daddr type local meta l4proto . th dport";
+  const forward = `${toPort} @forwarded dnat to ${FABRIC_END[ip]}`;
+  const forwardAt = `${ip} daddr . meta l4proto . th dport @forwarded-at dnat to ${FABRIC_END[ip]}`;
+  const isFromPeer = `udp dport @vxlan-ports ${ip} saddr @peers`;
+  return {
+    "raw-prerouting": {
+      hook: "filter hook prerouting priority -300",
+      rules: [
+        `${fromRelay(family)} iifname "lo" accept`,
+        // Each connection between two tasks would take two more entries of the connection table.
+        `${isFromPeer} iifname != ${OF_TASKS} notrack accept`,
+        // The fabric's link has `route_localnet`, for replies to clients at 127.0.0.1.
+        `${ip} daddr ${loopback} iifname != "lo" drop`,
+      ],
+    },
+    "raw-output": {
+      hook: "filter hook output priority -300",
+      rules: [`udp dport @vxlan-ports ${ip} daddr @peers notrack`],
+    },
+    "nat-prerouting": {
+      hook: "nat hook prerouting priority -110",
+      rules: [SKIP_MIDSTREAM, forwardAt, forward],
+    },
+    "nat-output": {
+      hook: "nat hook output priority -110",
+      rules: [
+        SKIP_MIDSTREAM,
+        // IPv6 has no `route_localnet`: replies would not reach a client at ::1.
+        ...(family === IPV6 ? ["ip6 daddr ::1 accept"] : []),
+        forwardAt,
+        // The host keeps its resolver at 127.0.0.53.
+        ...(family === IPV4
+          ? ["ip daddr 127.0.0.2-127.255.255.255 meta l4proto { 6, 17 } th dport 53 accept"]
+          : []),
+        forward,
+      ],
+    },
+    "nat-postrouting": {
+      hook: "nat hook postrouting priority 90",
+      rules: [
+        `oifname ${FABRIC} ${ip} saddr ${loopback} masquerade`,
+        `${ip} saddr ${FABRIC_END[ip]} masquerade`,
+      ],
+    },
+    "filter-output": {
+      hook: "filter hook output priority -5",
+      rules: [
+        `${fromRelay(family)} accept`,
+        // Nothing of an encrypted overlay leaves the node in plain text, whatever else is configured wrongly.
+        "udp dport @encrypted-ports rt ipsec missing drop",
+        `${toSink(family)} oifname != "lo" drop`,
+      ],
+    },
+    "filter-forward": {
+      hook: "filter hook forward priority -5",
+      rules: [
+        "ct state established,related accept",
+        // With the node's address as their source, other nodes would take them into any overlay.
+        `udp dport @vxlan-ports iifname ${OF_TASKS} drop`,
+        "ct status dnat accept",
+        `oifname ${FABRIC} drop`,
+      ],
+    },
+    "filter-input": {
+      hook: "filter hook input priority -5",
+      rules: [
+        `meta ipsec exists ${isFromPeer} accept`,
+        `${fromRelay(family)} iifname "lo" accept`,
+        "udp dport @encrypted-ports drop",
+        // A task can send with the address of a node.
+        `${isFromPeer} iifname != ${OF_TASKS} accept`,
+        "udp dport @vxlan-ports drop",
+        ...refuse(`ct state new ${toPort} @refused`),
+      ],
+    },
+  };
+}
+
+function rulesOf(overlay: LocalOverlay, family: Family): Rules {
+  if (!overlay.map.network.ingress || family.of(overlay.address, overlay.ipv6) === "")
+    return NO_RULES;
+  const elements = new Elements();
+  const addressesOf = addressFinder(networkInterfaces);
+  for (const { service, port, protocol, spread } of publishedPorts(overlay, family)) {
+    const element = `${protocol.number} . ${port.publishedPort}`;
+    const addresses = addressesOf(port);
+    if (addresses) {
+      for (const address of spread.backends.length > 0 ? addresses : [])
+        if (family.of(address, address) !== "")
+          elements.put("forwarded-at", `${address} . ${element}`);
+      continue;
+    }
+    // Where no task serves, swarmd may hold the client (relayed-ports.ts). IPv6 clients of a service whose tasks have only
+    // IPv4 addresses are forwarded by swarmd (port-holder.ts).
+    const isRefused =
+      (family === IPV4 || port.protocol !== PortProtocol.TCP) && !isRelayed(service, port);
+    if (spread.backends.length > 0) elements.put("forwarded", element);
+    // The host's own resolver may listen on port 53.
+    else if (isRefused && port.publishedPort !== 53) elements.put("refused", element);
+  }
+  return { ...NO_RULES, elements: elements.sets };
+}
+
+/** The nodes that may send VXLAN packets, and the ports for them. They are in the table of the nodes' own addresses. */
+function commonRules(overlays: Iterable<LocalOverlay>, family: Family): Rules {
+  const elements = new Elements();
+  for (const { vxlanPort, isEncrypted, peers, underlay: own } of overlays) {
+    if (isIPv6(own) !== (family === IPV6)) continue;
+    elements.put("vxlan-ports", `${vxlanPort}`);
+    if (isEncrypted) elements.put("encrypted-ports", `${vxlanPort}`);
+    for (const { underlay } of peers.values()) elements.put("peers", underlay);
+  }
+  return { ...NO_RULES, elements: elements.sets };
+}
+
+/** The node's addresses, if a port is published on some of them. */
+function circumstances(overlays: Iterable<LocalOverlay>): string {
+  const services = [...overlays].flatMap(({ map }) =>
+    map.network.ingress ? [...map.services.values()] : [],
+  );
+  const restricted = services.flatMap(({ ports }) => ports.filter(isRestricted));
+  return restricted.map(addressFinder(networkInterfaces)).join(" ");
+}
+
+/** The table in the host's namespace: it guards the VXLAN ports, and leads clients of published ports into the fabric. */
+export const HOST_TABLE: Table = {
+  place: "the host",
+  sets,
+  chains,
+  rulesOf,
+  commonRules,
+  circumstances,
+};

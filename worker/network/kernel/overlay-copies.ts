@@ -1,0 +1,50 @@
+import type { Overlay, OverlayDelta } from "../overlays.ts";
+import type { LocalOverlay } from "./local-overlay.ts";
+import { OverlayCopy, type ChangedOverlay } from "./overlay-copy.ts";
+import type { OverlaysInUse } from "./reconciler.ts";
+
+/** The data plane's copies of the node's maps. */
+export class OverlayCopies {
+  readonly #nodeId: string;
+  readonly #hasRelay: boolean;
+  /** By network id. */
+  readonly #copies = new Map<string, OverlayCopy>();
+  readonly #inUse = new Map<string, LocalOverlay>();
+
+  /** @param hasRelay whether this node can relay packets */
+  constructor(nodeId: string, hasRelay: boolean) {
+    this.#nodeId = nodeId;
+    this.#hasRelay = hasRelay;
+  }
+
+  /** Those on which the node has an address. */
+  get inUse(): OverlaysInUse {
+    return this.#inUse;
+  }
+
+  /** Takes over what changed in an overlay. Without a map, it is not used here any more. */
+  take(map: Overlay | undefined, delta: OverlayDelta): ChangedOverlay {
+    const { networkId, changes } = delta;
+    const known = this.#copies.get(networkId);
+    if (map && known?.canFollow(delta)) {
+      const changed = known.follow(map, changes);
+      this.#use(networkId, known);
+      return changed;
+    }
+    const copy = map && new OverlayCopy(map, this.#nodeId, this.#hasRelay);
+    this.#use(networkId, copy);
+    return { before: known?.local ?? null, after: copy?.local ?? null, isOfNodes: true };
+  }
+
+  clear(): void {
+    this.#copies.clear();
+    this.#inUse.clear();
+  }
+
+  #use(networkId: string, copy: OverlayCopy | undefined): void {
+    if (copy) this.#copies.set(networkId, copy);
+    else this.#copies.delete(networkId);
+    if (copy?.local) this.#inUse.set(networkId, copy.local);
+    else this.#inUse.delete(networkId);
+  }
+}

@@ -1,0 +1,149 @@
+import type { Clock } from "../../../lib/clock.ts";
+import { SwarmError } from "../../../lib/errors.ts";
+import type { Logger } from "../../../lib/log.ts";
+import type { Random } from "../../../lib/random.ts";
+import type { Sockets } from "../../sockets.ts";
+import type { FabricClient } from "../fabric/fabric-client.ts";
+import type { Fabric } from "../fabric/fabric.ts";
+import { NamesReconciler } from "../fabric/names-reconciler.ts";
+import type { PortTroubles } from "../port-troubles.ts";
+import { ConnectionDrain } from "./conntrack/connection-drain.ts";
+import { Conntrack } from "./conntrack/conntrack.ts";
+import { DeviceReconciler } from "./devices/device-reconciler.ts";
+import { Uplink } from "./devices/uplink.ts";
+import { EspReconciler } from "./encryption/esp-reconciler.ts";
+import { RelayReconciler, type RelayTls } from "./encryption/relay-reconciler.ts";
+import type { Family } from "./family.ts";
+import { IptablesRules } from "./iptables.ts";
+import type { LocalOverlay } from "./local-overlay.ts";
+import { FABRIC_TABLE } from "./nft/fabric-table.ts";
+import { HOST_TABLE } from "./nft/host-table.ts";
+import { RuleReconciler } from "./nft/rule-reconciler.ts";
+import { PortHolder } from "./port-holder.ts";
+import type { ComparingReconciler, Reconciler } from "./reconciler.ts";
+import { RelayedPorts } from "./relayed-ports.ts";
+import { TaskLinks } from "./task-links.ts";
+import { Tools } from "./tools.ts";
+
+export interface PartsModules {
+  /** Run in the host's namespace; on a node without root that is the one in its user namespace. */
+  readonly tools: Tools;
+  /** The IP versions that the host supports. */
+  readonly families: readonly Family[];
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly log: Logger;
+  readonly client: FabricClient;
+  /** The node's certificate, for encrypted overlays. @default none: it has no such overlays */
+  readonly tls?: RelayTls | undefined;
+  /**
+   * Connects the host's namespace with the node's network, on a node without root. Clients do not reach the kernel's
+   * rules there, so swarmd relays all published ports. @default they are the same
+   */
+  readonly outside?: Reconciler | undefined;
+}
+
+export interface HostPartsOptions {
+  readonly nodeId: string;
+  /** Whether the kernel has ESP. */
+  readonly hasEsp: boolean;
+  readonly troubles: PortTroubles;
+  /** The present fabric. */
+  readonly fabric: () => Fabric | undefined;
+  /** The MTU of an overlay on this node. */
+  readonly mtuOf: (overlay: LocalOverlay) => number;
+  /** Called when a part has ended by itself. */
+  readonly onLost: () => void;
+}
+
+/** The reconcilers that need no fabric. */
+export class HostParts {
+  readonly esp: EspReconciler;
+  readonly relayed: RelayedPorts;
+  /** They come first, so that no interface can send what is to be encrypted before it is. */
+  readonly underlay: readonly Reconciler[];
+  readonly rules: readonly ComparingReconciler[];
+  readonly ports: readonly Reconciler[];
+
+  constructor(
+    { nodeId, hasEsp, troubles, fabric, mtuOf, onLost }: HostPartsOptions,
+    modules: PartsModules,
+  ) {
+    const { tools, clock, log, tls, families, outside } = modules;
+    const sockets = (): Sockets => {
+      const found = fabric()?.sockets;
+      if (!found) throw new SwarmError("unavailable", "no overlay is in use here");
+      return found;
+    };
+    const upstream: Sockets = {
+      connect: async (to, signal) => sockets().connect(to, signal),
+      udp: async (type) => sockets().udp(type),
+    };
+    const holder = outside ? undefined : new PortHolder(tools, troubles, log);
+    this.relayed = new RelayedPorts(nodeId, holder, { ...modules, upstream, troubles });
+    this.esp = new EspReconciler(tools, hasEsp);
+    this.underlay = [
+      ...(outside ? [outside] : []),
+      this.esp,
+      new RelayReconciler({ tools, clock, log, tls, mtuOf, onLost }),
+    ];
+    this.rules = [
+      ...families.map((family) => new RuleReconciler(HOST_TABLE, family, tools.enter, clock)),
+      ...families.map((family) => new IptablesRules(tools, family)),
+    ];
+    this.ports = [this.relayed, ...(holder ? [holder] : [])];
+  }
+
+  get all(): readonly Reconciler[] {
+    return [...this.underlay, ...this.rules, ...this.ports];
+  }
+}
+
+/** One fabric with its reconcilers. */
+export class FabricParts {
+  readonly fabric: Fabric;
+  /** Run in the fabric. */
+  readonly tools: Tools;
+  readonly devices: DeviceReconciler;
+  readonly names: NamesReconciler;
+  readonly conntrack: Conntrack;
+  readonly drain: ConnectionDrain;
+  /** With the host's, in the order in which a change is applied: a path exists before anything leads to it. */
+  readonly all: readonly Reconciler[];
+  /** Those of them that notice changes by others. */
+  readonly comparing: readonly ComparingReconciler[];
+  readonly #own: readonly Reconciler[];
+
+  constructor(
+    fabric: Fabric,
+    host: HostParts,
+    { tools, families, clock, log, client }: PartsModules,
+  ) {
+    const { enter, file } = fabric;
+    this.fabric = fabric;
+    this.tools = new Tools(clock, enter);
+    this.devices = new DeviceReconciler(tools, this.tools, file);
+    this.conntrack = new Conntrack({ fabric: enter, host: tools.enter }, families, clock);
+    this.drain = new ConnectionDrain({ clock, log, families, tools: new Tools(clock, enter) });
+    const mtuOf = (overlay: LocalOverlay): number => this.devices.mtuOf(overlay);
+    // The uplink turns forwarding on, so it comes after the rules that keep the overlays apart.
+    const paths = [
+      this.devices,
+      ...families.map((family) => new RuleReconciler(FABRIC_TABLE, family, enter, clock)),
+      new Uplink(tools, this.tools, file),
+    ];
+    this.names = new NamesReconciler(client, mtuOf);
+    const tasks = [this.names, new TaskLinks(this.tools, mtuOf), this.conntrack];
+    this.#own = [...paths, ...tasks];
+    this.comparing = [...paths, ...host.rules];
+    this.all = [...host.underlay, ...this.comparing, ...tasks, ...host.ports];
+  }
+
+  /** Ends helper processes; kernel state stays. */
+  close(): void {
+    for (const reconciler of this.#own) reconciler.close();
+    this.drain.close();
+    this.tools.close();
+    this.fabric.close();
+  }
+}

@@ -1,0 +1,37 @@
+import { createSocket, type Socket as Datagrams, type SocketType } from "node:dgram";
+import { connect, type Socket } from "node:net";
+import { onAbort } from "../lib/abort.ts";
+
+/** An IP address with a port. */
+export interface Destination {
+  readonly host: string;
+  readonly port: number;
+}
+
+/** Opens sockets in one network namespace. A socket stays in the namespace in which it was opened. */
+export interface Sockets {
+  /** Resolves with a connection whose two directions end separately. Throws the system error, or the signal's reason. */
+  connect(to: Destination, signal: AbortSignal): Promise<Socket>;
+  /** A UDP socket that can send. */
+  udp(type: SocketType): Promise<Datagrams>;
+}
+
+/** Those of this process's own network namespace. */
+export const localSockets: Sockets = {
+  connect({ host, port }, signal) {
+    return new Promise((resolve, reject) => {
+      const socket = connect({ host, port, allowHalfOpen: true, noDelay: true });
+      const release = onAbort(signal, () => socket.destroy(signal.reason as Error));
+      socket.once("connect", () => {
+        release();
+        resolve(socket);
+      });
+      socket.once("error", (error) => {
+        release();
+        reject(error);
+      });
+    });
+  },
+
+  udp: (type) => Promise.resolve(createSocket(type)),
+};
