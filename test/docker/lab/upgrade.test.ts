@@ -1,0 +1,123 @@
+import assert from "node:assert/strict";
+import fs from "node:fs";
+import os from "node:os";
+import path from "node:path";
+import { APP_IMAGE } from "../../lab/app/app-image.ts";
+import { ENGINE } from "../../lab/image.ts";
+import { copyPackage } from "../../lab/install-skep.ts";
+import { useLab } from "../../lab/lab.ts";
+import { allAnswered, OverlayLab, WHOAMI_PORT } from "../../lab/overlay-lab.ts";
+import { buildRelease } from "../../system/releases.ts";
+import { until } from "../../system/until.ts";
+import { IDLE } from "./networks/address-scenario.ts";
+
+const PORT = 8080;
+/** The relay of 0.2.0 does not start on the machines with Engine 28, so the run with Engine 20.10 has the encrypted overlay. */
+const NETWORKS = {
+  plain: {},
+  ...(ENGINE === "20.10" && { secret: { Options: { encrypted: "" } } }),
+};
+
+/** The steps of the changelog, on a swarm whose overlays are in the hosts' own namespaces. */
+describe("the upgrade from 0.2.0, node by node", function () {
+  this.timeout(600_000);
+  const release = path.join(os.tmpdir(), `skep-release-${process.pid}`);
+  before(() => buildRelease("0.2.0", release));
+  after(() => fs.rmSync(release, { recursive: true, force: true }));
+  const lab = useLab({ managers: 1, workers: 2, image: APP_IMAGE, checkout: release });
+  const overlayLab = new OverlayLab(lab);
+  const { cluster } = lab;
+  const ports = (): readonly string[] =>
+    lab.members.map(({ swarmd }) => `${swarmd.address}:${PORT}`);
+
+  async function upgrade(name: string): Promise<void> {
+    const { host, swarmd } = lab.member(name);
+    await copyPackage(host);
+    await host.run("swarm install --upgrade");
+    await until(`${name} has moved its overlays`, async () => {
+      assert.doesNotMatch(
+        await host.run("ip -brief link; nft list tables"),
+        /ovbr|ovvx|ovrelay|skep-upgrade/,
+      );
+      assert.match(await host.run("ip -n skep -brief link"), /ovvx/);
+      return swarmd.get("/info");
+    });
+    await cluster.allReady();
+  }
+
+  /** A task on each node reaches those on all others, by name and on both overlays. */
+  async function allReachAll(): Promise<void> {
+    for (const network of Object.keys(NETWORKS)) {
+      const tasks = await overlayLab.containers(network, lab.members.length);
+      for (const task of tasks) {
+        const visits = { targets: [`${network}:${WHOAMI_PORT}`], count: 12 };
+        const { hosts } = await allAnswered(overlayLab.sendFrom(task, visits));
+        assert.equal(Object.keys(hosts).length, tasks.length, `${network} from ${task.host}`);
+      }
+    }
+  }
+
+  before(async () => {
+    // 0.2.0 needs pivot_root for any process on an overlay, and newer releases of Debian do not install it.
+    await lab
+      .member("w2")
+      .host.run(
+        "[ -e /usr/sbin/pivot_root ] || ln -s $(command -v busybox) /usr/sbin/pivot_root; systemctl restart swarmd",
+      );
+    await cluster.allReady();
+    const Ports = [{ TargetPort: WHOAMI_PORT, PublishedPort: PORT }];
+    for (const [name, more] of Object.entries(NETWORKS)) {
+      await overlayLab.network(name, more);
+      await overlayLab.create(name, { networks: [name], isGlobal: true });
+    }
+    await overlayLab.serve("web", { networks: ["plain"], replicas: 2, endpoint: { Ports } }, 2);
+    await allReachAll();
+  });
+
+  for (const name of ["m1", "w1"])
+    it(`loses no request while ${name} is drained, upgraded and activated`, async () => {
+      const { swarmd, host } = lab.member(name);
+      const visitor = overlayLab.sendFromOutside({
+        targets: ports(),
+        count: 1_000,
+        parallel: 4,
+        everyMs: 5,
+      });
+      try {
+        await cluster.changeNode(swarmd, { Availability: "drain" });
+        await until(
+          `${name} has no task`,
+          async () => (await host.run("docker ps -q")) === "",
+          120_000,
+        );
+        await upgrade(name);
+        await cluster.changeNode(swarmd, { Availability: "active" });
+        await allReachAll();
+      } finally {
+        await allAnswered(visitor);
+      }
+    });
+
+  it("replaces the tasks of a node that was not drained", async () => {
+    const constraints = ["node.hostname==w2"];
+    await overlayLab.create("process", {
+      networks: ["plain"],
+      constraints,
+      isProcess: true,
+      command: IDLE,
+    });
+    const [before] = await cluster.running("process", 1);
+    await upgrade("w2");
+    await until(
+      "the process is replaced",
+      async () => (await cluster.running("process", 1))[0]?.ID !== before?.ID,
+    );
+    await until("the containers are replaced", () => allReachAll().then(() => true), 120_000);
+    await lab.settled("web", 2);
+    await allAnswered(overlayLab.sendFromOutside({ targets: ports(), count: 30 }));
+    for (const { host } of lab.members)
+      assert.doesNotMatch(await host.run("iptables -S"), /ovbr|0x535/);
+    const { code, out } = await lab.member("m1").swarmd.swarm("network", "doctor");
+    assert.equal(code, 0, out);
+  });
+});
