@@ -7,6 +7,8 @@ export interface ChildOptions {
   readonly args: readonly string[];
   /** Network namespace to run in; null for this process's own. @default null */
   readonly namespace?: string | null;
+  /** The words before the command, which run in that namespace. @default none */
+  readonly within?: readonly string[];
   /** Variables added to the environment. @default none */
   readonly env?: Readonly<Record<string, string>>;
   /** Whether to open an IPC channel. @default false */
@@ -20,12 +22,13 @@ export function start({
   command,
   args,
   namespace = null,
+  within = [],
   env = {},
   ipc = false,
   quiet = false,
 }: ChildOptions): ChildProcess {
   const inside = namespace === null ? [] : ["nsenter", `--net=/run/netns/${namespace}`];
-  const [program, ...rest] = [...inside, command, ...args];
+  const [program, ...rest] = [...inside, ...within, command, ...args];
   const child = spawn(program as string, rest, {
     env: { ...process.env, ...env },
     stdio: ["ignore", "ignore", quiet ? "ignore" : "inherit", ...(ipc ? (["ipc"] as const) : [])],

@@ -1,4 +1,4 @@
-import { readdirSync, readFileSync } from "node:fs";
+import { readFileSync } from "node:fs";
 
 /** Linux counts CPU time in hundredths of a second for user space, on every architecture. */
 const TICKS_PER_SECOND = 100;
@@ -27,15 +27,4 @@ export function cpuSeconds(pids: readonly number[]): number {
 /** The same for the programs that this process has run to their end. */
 export function cpuSecondsOfEnded(): number {
   return secondsAt(process.pid, CHILDREN);
-}
-
-/** The processes called `name` that these have started, with their own. */
-export function startedBy(pids: readonly number[], name: string): readonly number[] {
-  return pids.flatMap((pid) => {
-    const threads = readdirSync(`/proc/${pid}/task`);
-    const lists = threads.map((id) => readFileSync(`/proc/${pid}/task/${id}/children`, "utf8"));
-    const children = lists.join(" ").split(" ").filter(Boolean);
-    const named = children.filter((id) => readFileSync(`/proc/${id}/comm`, "utf8") === `${name}\n`);
-    return [...named.map(Number), ...startedBy(named.map(Number), name)];
-  });
 }

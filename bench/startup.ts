@@ -6,7 +6,7 @@ import { outputOf } from "./output.ts";
 import { resultOf, type CaseResult } from "./report.ts";
 import { loopback } from "./site.ts";
 import { isWanted, type BenchModules, type BenchOptions } from "./suite.ts";
-import { dockerDaemons, unmountBelow } from "./writes/docker-daemon.ts";
+import { dockerDaemons } from "./writes/docker-daemon.ts";
 import { skepDaemons, SWARM } from "./writes/skep-daemon.ts";
 import { answering, Swarm, type Daemon, type StartDaemon } from "./writes/swarm.ts";
 
@@ -50,15 +50,11 @@ export async function startupSuite(
   await using network = withDocker ? await BenchNetwork.create(1) : null;
   const site = network?.site ?? loopback(1);
   const [ours, peer]: [Round[], Round[]] = [[], []];
-  try {
-    for (let round = 0; round < options.rounds; round++) {
-      const home = join(directory, `${round}`);
-      ours.push(await measure(skepDaemons(home, site), SWARM, signal));
-      if (withDocker) peer.push(await measure(dockerDaemons(home, site), "docker", signal));
-      say(`round ${round + 1} of ${options.rounds}`);
-    }
-  } finally {
-    if (withDocker) await unmountBelow(directory);
+  for (let round = 0; round < options.rounds; round++) {
+    const home = join(directory, `${round}`);
+    ours.push(await measure(skepDaemons(home, site), SWARM, signal));
+    if (withDocker) peer.push(await measure(dockerDaemons(home, site), "docker", signal));
+    say(`round ${round + 1} of ${options.rounds}`);
   }
   return CASES.filter((name) => isWanted(options, name)).map((name) => {
     const of = (rounds: readonly Round[]): readonly number[] => rounds.map((round) => round[name]);

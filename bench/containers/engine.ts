@@ -1,11 +1,15 @@
-import { spawnSync, type ChildProcess } from "node:child_process";
+import { execFileSync, spawnSync, type ChildProcess } from "node:child_process";
 import { createReadStream, existsSync, readdirSync, readFileSync, rmdirSync } from "node:fs";
 import { chmod, copyFile, mkdir, readdir, symlink, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import Docker from "dockerode";
 import { isErrnoException } from "../../lib/errno.ts";
+import { REFERENCE } from "../../test/docker/engine.ts";
+import { imageRoot } from "../../test/lab/image.ts";
+import { linkOf, textOf } from "../../worker/runtime/proc.ts";
 import { isInstalled } from "../installed.ts";
 import { end, start } from "../child.ts";
+import { PRIVATE_RUN } from "../private-run.ts";
 import { until } from "../waiting.ts";
 
 /** Debian's `busybox-static`, which needs no other files in the image. */
@@ -14,6 +18,24 @@ const IMAGE = "skep-bench:1";
 const CGROUPS = "/sys/fs/cgroup";
 /** Moves the shell into the control group given first, then executes the rest of the line. */
 const JOIN = 'mkdir -p "$0" && echo $$ >"$0/cgroup.procs"; exec "$@"';
+/**
+ * Prepares the mount namespace of a host, then executes the rest of the line. The programs are those of the Debian at
+ * `$1`, if that is not empty. The Node.js at `$2` stays available as `$3`, unless it needs libraries that this Debian
+ * lacks. Mounts are shared within the namespace, as they are under systemd.
+ */
+const PREPARE = `
+  root=$1 node=$3
+  : >"$node"
+  mount --bind "$2" "$node"
+  shift 3
+  if [ -n "$root" ]; then
+    mount --bind -o ro "$root/etc/alternatives" /etc/alternatives
+    mount --bind -o ro "$root/usr" /usr
+    PATH=/usr/sbin:/usr/bin
+    "$node" --version || mount --bind /usr/bin/node "$node"
+  fi
+  mount --make-rshared /
+  exec "$@"`;
 
 /** A Docker Engine with its containers. Killing it kills everything, like the failure of a machine. */
 export interface Engine {
@@ -21,13 +43,37 @@ export interface Engine {
   readonly process: ChildProcess;
   readonly socketPath: string;
   readonly docker: Docker;
-  /** CPU seconds used so far by the engine and its containers; NaN when they are not accounted. */
+  /**
+   * The words before a command that is to run on the engine's host: it sees the same files and processes, counts in
+   * {@link cpu}, and ends with the engine, as does everything that it starts.
+   */
+  readonly enter: readonly string[];
+  /** The Node.js on that host. */
+  readonly node: string;
+  /** CPU seconds used so far by everything on that host; NaN when they are not accounted. */
   cpu(): number;
+}
+
+/** The root of the lab's image with the reference engine; empty if it is not built. */
+function labRoot(): string {
+  return existsSync(imageRoot(REFERENCE)) ? imageRoot(REFERENCE) : "";
 }
 
 /** Whether engines can be started on this machine. */
 export function hasEngines(): boolean {
-  return existsSync(BUSYBOX) && ["dockerd", "docker-init", "unshare"].every(isInstalled);
+  const programs = ["unshare", "nsenter", ...(labRoot() === "" ? ["dockerd", "docker-init"] : [])];
+  return existsSync(BUSYBOX) && programs.every(isInstalled);
+}
+
+/** A sentence that says which engine {@link startEngine} starts. */
+export function describeEngine(): string {
+  const root = labRoot();
+  const version = execFileSync("chroot", [root || "/", "dockerd", "--version"], {
+    encoding: "utf8",
+  }).trim();
+  return root === ""
+    ? `the engines are this machine's ${version}; for Engine ${REFERENCE}: npm run lab:image -- ${REFERENCE}`
+    : `the engines are ${version}, from the lab's image`;
 }
 
 /**
@@ -62,7 +108,9 @@ export async function startEngine(
   const config = join(directory, "daemon.json");
   await writeFile(config, "{}");
   const socketPath = join(directory, "docker.sock");
-  const apart = ["--mount", "--pid", "--fork", "--kill-child=SIGKILL", "--mount-proc"];
+  const node = join(directory, "node");
+  const apart = ["unshare", "--pid", "--fork", "--kill-child=SIGKILL", "--mount-proc"];
+  const prepare = ["sh", "-ec", PREPARE, "sh", labRoot(), process.execPath, node];
   const options = [
     `--config-file=${config}`,
     `--data-root=${join(directory, "data")}`,
@@ -72,27 +120,53 @@ export async function startEngine(
     `--host=unix://${socketPath}`,
   ];
   const account = accountOf(namespace);
-  const engine = ["unshare", ...apart, "docker-init", "--", "dockerd", ...options];
+  const accounted = ["sh", "-c", JOIN, account];
   const process_ = start({
-    command: "sh",
-    args: ["-c", JOIN, account, ...engine],
+    command: "docker-init",
+    args: ["--", "dockerd", ...options],
     namespace,
+    within: [...accounted, ...PRIVATE_RUN, ...apart, ...prepare],
     quiet: true,
   });
-  const docker = new Docker({ socketPath });
-  await until(
-    "the engine answers",
-    () =>
-      docker.ping().then(
-        () => true as const,
-        () => undefined,
-      ),
-    signal,
-  );
-  return { process: process_, socketPath, docker, cpu: () => usedCpu(account) };
+  // `unshare` itself is in the new mount namespace, but only its children are in the new PID namespace.
+  const spaces = `/proc/${process_.pid}/ns`;
+  const enter = ["nsenter", `--mount=${spaces}/mnt`, `--pid=${spaces}/pid_for_children`];
+  const engine: Engine = {
+    process: process_,
+    socketPath,
+    docker: new Docker({ socketPath }),
+    enter: [...accounted, ...enter, "env", `--chdir=${process.cwd()}`],
+    node,
+    cpu: () => usedCpu(account),
+  };
+  const answers = (): Promise<true | undefined> => {
+    if (process_.exitCode !== null)
+      throw new Error(`the engine has ended with status ${process_.exitCode}`);
+    return engine.docker.ping().then(
+      () => true,
+      () => undefined,
+    );
+  };
+  try {
+    await until("the engine answers", answers, signal);
+    return engine;
+  } catch (error) {
+    await killEngine(engine, namespace, new AbortController().signal);
+    throw error;
+  }
 }
 
-/** Kills the engine with all its containers and removes their control groups. */
+/** The processes on the engine's host that have a word in their command line which ends with one of `endings`. */
+export function processesOn({ process: { pid } }: Engine, endings: readonly string[]): number[] {
+  const host = linkOf(`/proc/${pid}/ns/pid_for_children`);
+  const fits = (word: string): boolean => endings.some((ending) => word.endsWith(ending));
+  return readdirSync("/proc")
+    .filter((id) => /^\d+$/.test(id) && linkOf(`/proc/${id}/ns/pid`) === host)
+    .filter((id) => textOf(`/proc/${id}/cmdline`).split("\0").some(fits))
+    .map(Number);
+}
+
+/** Kills the engine with everything on its host, and removes their control groups. */
 export async function killEngine(
   engine: Engine,
   namespace: string,

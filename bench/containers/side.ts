@@ -1,17 +1,22 @@
 import { join } from "node:path";
-import { end } from "../child.ts";
 import type { Site } from "../site.ts";
 import type { BenchModules } from "../suite.ts";
 import { skepDaemons } from "../writes/skep-daemon.ts";
 import { Swarm, type Daemon, type StartDaemon } from "../writes/swarm.ts";
-import { killEngine, startEngine, type BenchImage, type Engine } from "./engine.ts";
+import { killEngine, processesOn, startEngine, type BenchImage, type Engine } from "./engine.ts";
 
 /** A node with its engine. */
 export interface Host {
   readonly daemon: Daemon;
   readonly engine: Engine;
-  readonly namespace: string;
 }
+
+/** Skep's own programs on a host, by the end of a word in their command lines. */
+const PROGRAMS = {
+  swarmd: "/node/main.js",
+  fabric: "/fabric-entry.js",
+  relay: "skep-relay",
+} as const;
 
 /** Starts the daemon of one host next to its engine. */
 type StartOnEngine = (index: number, engine: Engine) => Promise<Daemon>;
@@ -20,6 +25,8 @@ type StartOnEngine = (index: number, engine: Engine) => Promise<Daemon>;
 export class Side implements AsyncDisposable {
   readonly image: BenchImage;
   readonly #hosts: Host[] = [];
+  /** The engines that run, with their network namespaces. */
+  readonly #engines = new Map<Engine, string>();
   /** Cleanup continues when the run was interrupted. */
   readonly #cleaning = new AbortController().signal;
   #swarm: Swarm | undefined;
@@ -40,13 +47,19 @@ export class Side implements AsyncDisposable {
     const startHost: StartDaemon = async (index) => {
       const namespace = site.namespaces[index] ?? "";
       const engine = await startEngine(join(own, `engine${index}`), namespace, signal);
+      side.#engines.set(engine, namespace);
       await image.give(engine);
       const daemon = await startOn(index, engine);
-      side.#hosts.push({ daemon, engine, namespace });
+      side.#hosts.push({ daemon, engine });
       return daemon;
     };
-    side.#swarm = await Swarm.form(startHost, 1, signal);
-    return side;
+    try {
+      side.#swarm = await Swarm.form(startHost, 1, signal);
+      return side;
+    } catch (error) {
+      await side[Symbol.asyncDispose]();
+      throw error;
+    }
   }
 
   get swarm(): Swarm {
@@ -61,10 +74,15 @@ export class Side implements AsyncDisposable {
     return first.engine;
   }
 
-  /** CPU seconds used so far by the swarm's daemons and everything on their engines. */
+  /** CPU seconds used so far by everything on the hosts: daemons, the programs that they start, and containers. */
   cpu(): number {
-    const engines = this.#hosts.map(({ engine }) => engine.cpu());
-    return engines.reduce((sum, used) => sum + used, this.swarm.cpu());
+    return [...this.#engines.keys()].reduce((sum, engine) => sum + engine.cpu(), 0);
+  }
+
+  /** Process ids of these programs of Skep, on all hosts. */
+  pidsOf(...programs: readonly (keyof typeof PROGRAMS)[]): readonly number[] {
+    const endings = programs.map((name) => PROGRAMS[name]);
+    return [...this.#engines.keys()].flatMap((engine) => processesOn(engine, endings));
   }
 
   hostOf(daemon: Daemon): Host {
@@ -74,19 +92,20 @@ export class Side implements AsyncDisposable {
   }
 
   /** Simulates a power failure: every process of the host ends without notifying others. */
-  async kill({ daemon, engine, namespace }: Host): Promise<void> {
-    daemon.process.kill("SIGKILL");
-    await Promise.all([
-      killEngine(engine, namespace, this.#cleaning),
-      end(daemon.process, "SIGKILL"),
-    ]);
+  async kill({ daemon, engine }: Host): Promise<void> {
+    await this.#kill(engine);
     this.swarm.forget(daemon);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
+    await Promise.all([...this.#engines.keys()].map((engine) => this.#kill(engine)));
     await this.#swarm?.[Symbol.asyncDispose]();
-    for (const { engine, namespace } of this.#hosts)
-      await killEngine(engine, namespace, this.#cleaning);
+  }
+
+  async #kill(engine: Engine): Promise<void> {
+    const namespace = this.#engines.get(engine);
+    this.#engines.delete(engine);
+    if (namespace !== undefined) await killEngine(engine, namespace, this.#cleaning);
   }
 }
 
@@ -101,6 +120,5 @@ function dockerHost(site: Site): StartOnEngine {
 }
 
 function skepHost(directory: string, site: Site): StartOnEngine {
-  return (index, { socketPath }) =>
-    skepDaemons(directory, site, ["--runtime=docker", `--docker-host=unix://${socketPath}`])(index);
+  return (index, engine) => skepDaemons(directory, site, engine)(index);
 }

@@ -2,7 +2,7 @@ import { BenchNetwork } from "../network.ts";
 import { resultOf, type CaseResult } from "../report.ts";
 import type { Site } from "../site.ts";
 import { isWanted, type BenchModules, type BenchOptions } from "../suite.ts";
-import { BenchImage, hasEngines } from "./engine.ts";
+import { BenchImage, describeEngine, hasEngines } from "./engine.ts";
 import { restart, startAndRemove, update, workerKill } from "./measures.ts";
 import type { Measure, StartAndRemove } from "./measures.ts";
 import { Side } from "./side.ts";
@@ -26,7 +26,10 @@ export async function containersSuite(
   modules: BenchModules,
 ): Promise<readonly CaseResult[]> {
   if (!BenchNetwork.isPossible() || !hasEngines())
-    throw new Error("this benchmark needs root, docker.io and busybox-static");
+    throw new Error(
+      "this benchmark needs root, busybox-static, and the lab's image (npm run lab:image) or docker.io",
+    );
+  modules.say(describeEngine());
   const size = LASTING_HOSTS + options.rounds;
   await using network = await BenchNetwork.create(size * 2);
   const image = new BenchImage(modules.directory);

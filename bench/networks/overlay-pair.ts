@@ -45,15 +45,14 @@ export class OverlayPair {
   /** Address of the server's task on the encrypted overlay, if there is one. */
   readonly encrypted: Target;
 
-  /** Process ids of the nodes' daemons. */
-  readonly daemons: readonly number[];
+  readonly side: Side;
 
   private constructor(
-    { inside, daemons }: Pick<OverlayPair, "inside" | "daemons">,
+    { inside, side }: Pick<OverlayPair, "inside" | "side">,
     hosts: Readonly<Record<"task" | "virtual" | "node" | "encrypted", string>>,
   ) {
     this.inside = inside;
-    this.daemons = daemons;
+    this.side = side;
     this.task = { host: hosts.task, port: PORT };
     this.virtual = { host: hosts.virtual, port: PORT };
     this.encrypted = { host: hosts.encrypted, port: PORT };
@@ -67,13 +66,9 @@ export class OverlayPair {
     { signal }: BenchModules,
   ): Promise<OverlayPair> {
     const { client } = side.swarm;
-    const make = async (name: string, options: object): Promise<string> => {
-      const body = { Name: name, Driver: "overlay", Options: options };
-      return ((await client.call("POST", "/networks/create", body)) as { readonly Id: string }).Id;
-    };
-    const id = await make(NETWORK, {});
+    const id = await createOverlay(side, NETWORK);
     const ids = [id];
-    if (isEncrypted) ids.push(await make(ENCRYPTED_NETWORK, { encrypted: "" }));
+    if (isEncrypted) ids.push(await createOverlay(side, ENCRYPTED_NETWORK, { encrypted: "" }));
     const server = await runOn(side, "worker", { name: "server", ids, command: SERVER }, signal);
     const asker = await runOn(side, "manager", { name: "client", ids, command: CLIENT }, signal);
     const { Endpoint } = (await client.call("GET", "/services/server")) as ServiceInfo;
@@ -81,10 +76,11 @@ export class OverlayPair {
       server.NetworksAttachments?.find(({ Network }) => Network.ID === network)?.Addresses?.[0];
     const service = Endpoint.VirtualIPs?.find(({ NetworkID }) => NetworkID === id);
     const container = asker.Status.ContainerStatus?.ContainerID ?? "";
-    const host = `--host=unix://${side.engine.socketPath}`;
-    const inside = new Asker(["docker", host, "exec", container], ["node", `${SCRIPTS}/client.js`]);
+    const { enter, socketPath } = side.engine;
+    const exec = [...enter, "docker", `--host=unix://${socketPath}`, "exec", container];
+    const inside = new Asker(exec, ["node", `${SCRIPTS}/client.js`]);
     const pair = new OverlayPair(
-      { inside, daemons: side.swarm.pids },
+      { inside, side },
       {
         task: withoutPrefix(addressOn(id)),
         virtual: withoutPrefix(service?.Addr),
@@ -107,6 +103,17 @@ export class OverlayPair {
     };
     return end.sum_received.bits_per_second / 1e6;
   }
+}
+
+/** Creates an overlay and returns its id. */
+export async function createOverlay(
+  { swarm }: Side,
+  name: string,
+  options: object = {},
+): Promise<string> {
+  const body = { Name: name, Driver: "overlay", Options: options };
+  return ((await swarm.client.call("POST", "/networks/create", body)) as { readonly Id: string })
+    .Id;
 }
 
 interface OverlayTask {

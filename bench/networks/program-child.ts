@@ -1,11 +1,16 @@
 /** Runs in its own network namespace and measures how fast overlays are programmed into the kernel. */
 import { execFileSync } from "node:child_process";
-import { readFileSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
 import { systemClock } from "../../lib/clock.ts";
 import { openLog } from "../../lib/log.ts";
 import { systemRandom } from "../../lib/random.ts";
 import { make } from "../../proto/codec.ts";
 import type { OverlayTask } from "../../proto/generated.ts";
+import { FabricClient } from "../../worker/network/fabric/fabric-client.ts";
+import { Detached } from "../../worker/network/keeper.ts";
 import { IPV4, IPV6 } from "../../worker/network/kernel/family.ts";
 import { KernelPlane } from "../../worker/network/kernel/kernel-plane.ts";
 import { Tools } from "../../worker/network/kernel/tools.ts";
@@ -19,6 +24,9 @@ const CHANGES = 40;
 const NEVER_MS = 3_600_000;
 /** Address range of the nodes. */
 const UNDERLAY_PREFIX = 16;
+const FABRIC_ENTRY = fileURLToPath(
+  new URL("../../worker/network/fabric/fabric-entry.ts", import.meta.url),
+);
 
 /** Milliseconds, one value per measurement. */
 export interface ProgramTimes {
@@ -39,18 +47,29 @@ function makeUnderlay(): void {
   execFileSync("ip", ["-batch", "-"], { input: `${lines.join("\n")}\n` });
 }
 
+/** Starts the fabric's process from its source, which the client cannot. Its start is not measured. */
+async function startFabric(client: FabricClient, dir: string): Promise<void> {
+  const tsx = `--import=${import.meta.resolve("tsx")}`;
+  const started = new Detached([process.execPath, tsx, FABRIC_ENTRY, "--dir", dir], dir);
+  const answers = (): Promise<boolean> => client.call("hello", null).then(Boolean, () => false);
+  const failure = await started.until(answers, systemClock, new AbortController().signal);
+  if (failure !== "") throw new Error(`the fabric's process does not start: ${failure}`);
+}
+
 async function timed(work: () => Promise<void>): Promise<number> {
   const began = systemClock.monotonic();
   await work();
   return systemClock.monotonic() - began;
 }
 
-async function measure(shape: Shape, rounds: number): Promise<ProgramTimes> {
+async function measure(shape: Shape, rounds: number, dir: string): Promise<ProgramTimes> {
   const times = { whole: [] as number[], change: [] as number[], changeCpu: [] as number[] };
   const overlays = [fullOverlay(20, false, shape), fullOverlay(21, true, shape)];
   const maps = new Map(overlays.map((overlay) => [overlay.network.id, overlay]));
   const whole = [...maps.keys()].map((networkId) => ({ networkId, isWhole: true, changes: [] }));
   for (let round = 0; round < rounds; round++) {
+    const client = new FabricClient({ dir, hasEngine: false, userNamespace: 0 }, systemClock);
+    await startFabric(client, dir);
     const plane = new KernelPlane(
       { nodeId: SELF, reconcileMs: NEVER_MS },
       {
@@ -59,11 +78,8 @@ async function measure(shape: Shape, rounds: number): Promise<ProgramTimes> {
         tools: new Tools(systemClock),
         families: [IPV4, IPV6],
         log: openLog({ level: "warn", format: "text" }),
-        names: {
-          follow: () => Promise.resolve(),
-          heardAt: () => 0,
-          close: () => Promise.resolve(),
-        },
+        client,
+        dockerHost: "",
         describe: () => Promise.resolve(make("NodeNetworking")),
         claim: { release: () => Promise.resolve() },
       },
@@ -110,6 +126,10 @@ const taken = new Map<string, OverlayTask>();
 
 makeUnderlay();
 const [services, nodes, rounds] = process.argv.slice(2).map(Number) as [number, number, number];
-const times = await measure({ services, nodes }, rounds);
+const dir = mkdtempSync(join(tmpdir(), "skep-fabric-"));
+// Without its directory the fabric's process ends.
+const times = await measure({ services, nodes }, rounds, dir).finally(() =>
+  rmSync(dir, { recursive: true, force: true }),
+);
 process.send?.(times);
 process.disconnect?.();

@@ -4,18 +4,21 @@ import { Lan } from "../../test/lab/lan.ts";
 import { encryptionCapabilities } from "../../worker/network/kernel/encryption/capabilities.ts";
 import { IPV4 } from "../../worker/network/kernel/family.ts";
 import { Tools } from "../../worker/network/kernel/tools.ts";
-import { BenchImage, hasEngines } from "../containers/engine.ts";
+import { BenchImage, describeEngine, hasEngines } from "../containers/engine.ts";
 import { Side } from "../containers/side.ts";
 import { isInstalled } from "../installed.ts";
 import { outputOf } from "../output.ts";
 import type { CaseResult } from "../report.ts";
 import type { Site } from "../site.ts";
 import { wantsAny, type BenchModules, type BenchOptions, type Suite } from "../suite.ts";
+import { isBuilt } from "../writes/skep-daemon.ts";
 import { Asker } from "./ask.ts";
 import { firstAnswers, type Knocker } from "./first-answer.ts";
 import { mapCases } from "./map.ts";
+import { fabricMemory } from "./memory.ts";
 import { OverlayPair } from "./overlay-pair.ts";
 import { programSuite } from "./program.ts";
+import { overlayStarts } from "./start.ts";
 import { traffic, type Field } from "./traffic.ts";
 
 /** Hosts of each system: a manager, and the worker that runs the server. */
@@ -25,8 +28,9 @@ const SCRIPTS = ["server", "client", "first-answer"];
 /** Cases without hosts: the cost of computing and programming an overlay. */
 const ALONE: readonly Suite[] = [programSuite, mapCases];
 
-/** Cases between hosts, by the prefix of their names. */
-const BETWEEN_HOSTS = ["throughput/", "connections/", "latency/", "publish/"];
+/** Cases with a server and a client on an overlay, and all cases on hosts, by the prefix of their names. */
+const WITH_PAIRS = ["throughput/", "connections/", "latency/", "publish/", "memory/"];
+const BETWEEN_HOSTS = ["start/", ...WITH_PAIRS];
 
 /** Overlay networks: Skep compared with Docker's swarm mode, on engines of the same build. */
 export async function networksSuite(
@@ -37,7 +41,11 @@ export async function networksSuite(
   for (const suite of ALONE) results.push(...(await suite(options, modules)));
   if (!BETWEEN_HOSTS.some((part) => wantsAny(options, part))) return results;
   if (process.getuid?.() !== 0 || !hasEngines() || !["nft", "iperf3"].every(isInstalled))
-    throw new Error("this benchmark needs root, docker.io, busybox-static, nftables and iperf3");
+    throw new Error(
+      "this benchmark needs root, busybox-static, nftables, iperf3, and the lab's image (npm run lab:image) or docker.io",
+    );
+  if (!isBuilt()) throw new Error("this benchmark needs the built swarmd: npm run build");
+  modules.say(describeEngine());
   const lan = await Lan.open();
   try {
     results.push(...(await betweenHosts(lan, options, modules)));
@@ -73,6 +81,8 @@ async function betweenHosts(
   await using docker = await Side.form("docker", { site: other, image }, modules);
   for (const one of [side, docker]) await one.swarm.add("Worker");
   say("a manager and a worker of each system are up, each with an engine of its own");
+  const starts = await overlayStarts({ ours: side, peer: docker }, options, modules);
+  if (!WITH_PAIRS.some((part) => wantsAny(options, part))) return starts;
   const [ownNode = "", otherNode = ""] = [own, other].map(({ hosts }) => hosts[0]);
   const tools = new Tools(modules.clock);
   const { esp } = await encryptionCapabilities(tools, [IPV4]).finally(() => tools.close());
@@ -86,7 +96,9 @@ async function betweenHosts(
   say("a server and a client of each are on an overlay");
   const knocker: Knocker = { command: [...outside, node, script("first-answer")], host: ownNode };
   return [
+    ...starts,
     ...(await traffic(field, options, modules)),
+    ...(await fabricMemory(side, options, modules)),
     ...(await firstAnswers(side, knocker, options, modules)),
   ];
 }

@@ -1,15 +1,13 @@
-import { cpuSeconds, startedBy } from "../cpu-time.ts";
+import { cpuSeconds } from "../cpu-time.ts";
 import { resultOf, type CaseResult, type Rounds } from "../report.ts";
 import { isWanted, type BenchModules, type BenchOptions } from "../suite.ts";
 import type { Asker } from "./ask.ts";
 import { STREAM_SECONDS, type OverlayPair, type Target } from "./overlay-pair.ts";
 import type { ClientLoad, ClientResult } from "./programs/protocol.ts";
+import { inTurn, list, SYSTEMS, type System } from "./turns.ts";
 
 const MEASURED_MS = 2_000;
 const PARALLEL = 16;
-
-const SYSTEMS = ["ours", "peer"] as const;
-type System = (typeof SYSTEMS)[number];
 
 /**
  * Routes to the server: the address of its task, the address of its service, and from outside the port of a node
@@ -79,7 +77,9 @@ export async function traffic(
     ways: question.ways.filter((way) => isWanted(options, question.nameOf(way))),
   })).filter(({ ways }) => ways.length > 0);
   if (asked.length === 0) return results;
-  const routes = await openRoutes(field, modules);
+  // The direct route is always measured, because the others are compared with it.
+  const ways = new Set<Way>(["direct", ...asked.flatMap((question) => question.ways)]);
+  const routes = await openRoutes(field, ways, modules);
   for (const question of asked)
     results.push(...(await inTurns(question, routes, options, modules)));
   return results;
@@ -113,7 +113,7 @@ async function encrypted(
   const measure: Readonly<Record<System, () => Promise<number>>> = {
     async ours() {
       const plain = await ours.stream(ours.task, signal);
-      const programs = [...ours.daemons, ...startedBy(ours.daemons, "skep-relay")];
+      const programs = ours.side.pidsOf("swarmd", "fabric", "relay");
       const before = cpuSeconds(programs);
       const secret = await ours.stream(ours.encrypted, signal);
       seconds.push((cpuSeconds(programs) - before) / ((secret * STREAM_SECONDS) / 1_000));
@@ -146,6 +146,7 @@ interface Route {
 /** The routes that work. Docker's service addresses need a kernel with IPVS. */
 async function openRoutes(
   { outside, ...pairs }: Field,
+  ways: ReadonlySet<Way>,
   { signal, say }: BenchModules,
 ): Promise<readonly Route[]> {
   const open: Route[] = [];
@@ -156,7 +157,7 @@ async function openRoutes(
       { system, way: "vip", asker: inside, target: virtual },
       { system, way: "mesh", asker: outside, target: published },
     ];
-    for (const route of all)
+    for (const route of all.filter(({ way }) => ways.has(way)))
       if (await route.asker.answers(route.target, signal)) open.push(route);
       else say(`${system === "ours" ? "skep" : "docker"} does not answer here: ${route.way}`);
   }
@@ -170,7 +171,6 @@ async function inTurns(
   { rounds }: BenchOptions,
   { signal, say }: BenchModules,
 ): Promise<readonly CaseResult[]> {
-  // The direct route is always measured, because the others are compared with it.
   const turns = routes
     .filter(({ way }) => way === "direct" || ways.includes(way))
     .map((route) => ({ ...route, found: [] as ClientResult[] }));
@@ -194,13 +194,4 @@ async function inTurns(
       resultOf({ case: `${name}/cost`, unit: "x direct", better: "lower", ours: cost }),
     ];
   });
-}
-
-/** The order is reversed in every second round, so that no position has an advantage. */
-function inTurn<T>(all: readonly T[], round: number): readonly T[] {
-  return round % 2 === 0 ? all : all.toReversed();
-}
-
-function list(values: readonly number[]): string {
-  return values.map((value) => value.toPrecision(4)).join(", ") || "-";
 }

@@ -1,7 +1,7 @@
-import { readFileSync } from "node:fs";
 import { mkdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { run, start } from "../child.ts";
+import { start } from "../child.ts";
+import { PRIVATE_RUN } from "../private-run.ts";
 import type { Site } from "../site.ts";
 import type { StartDaemon } from "./swarm.ts";
 
@@ -26,17 +26,9 @@ export function dockerDaemons(directory: string, site: Site): StartDaemon {
       command: "dockerd",
       args: options,
       namespace: site.namespaces[index] ?? null,
+      within: PRIVATE_RUN,
       quiet: true,
     });
     return { process: process_, socketPath, addr: `${site.hosts[index]}:${SWARM_PORT}` };
   };
-}
-
-/** Unmounts what a stopped engine has left mounted below `directory`. */
-export async function unmountBelow(directory: string): Promise<void> {
-  const points = readFileSync("/proc/mounts", "utf8")
-    .split("\n")
-    .map((line) => line.split(" ")[1] ?? "")
-    .filter((point) => point.startsWith(`${directory}/`));
-  for (const point of points.toReversed()) await run("umount", ["-l", point]);
 }

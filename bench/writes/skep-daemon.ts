@@ -4,6 +4,8 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { SWARMD_NODE_FLAGS } from "../../lib/node-flags.ts";
 import { start } from "../child.ts";
+import type { Engine } from "../containers/engine.ts";
+import { withoutDockerRun } from "../private-run.ts";
 import type { Site } from "../site.ts";
 import type { StartDaemon } from "./swarm.ts";
 import { reservePort } from "../../test/fakes/reserve-port.ts";
@@ -14,18 +16,26 @@ export const SWARM = fileURLToPath(new URL("../../dist/cli/main.js", import.meta
 const BUILT = fileURLToPath(new URL("../../dist/node/main.js", import.meta.url));
 const SOURCE = fileURLToPath(new URL("../../node/main.ts", import.meta.url));
 
-/** The built swarmd, or the sources if it is not built. */
-function program(): readonly string[] {
-  return existsSync(BUILT) ? [BUILT] : ["--import=tsx", SOURCE];
+/** Whether `npm run build` has run. Only the built swarmd can start the fabric's process. */
+export function isBuilt(): boolean {
+  return existsSync(BUILT);
 }
 
-/** Starts swarmd on the hosts of `site`. `runtime` are its flags for running tasks, `env` variables to add. */
+/** The built swarmd, or the sources if it is not built. */
+function program(): readonly string[] {
+  return isBuilt() ? [BUILT] : ["--import=tsx", SOURCE];
+}
+
+/** Starts swarmd on the hosts of `site`, with the engine of its host or else for processes. `env` are variables to add. */
 export function skepDaemons(
   directory: string,
   site: Site,
-  runtime: readonly string[] = ["--runtime=process"],
+  engine?: Engine,
   env: Readonly<Record<string, string>> = {},
 ): StartDaemon {
+  const runtime = engine
+    ? ["--runtime=docker", `--docker-host=unix://${engine.socketPath}`]
+    : ["--runtime=process"];
   return async (index) => {
     const home = join(directory, `skep${index}`);
     await mkdir(home, { recursive: true });
@@ -41,10 +51,11 @@ export function skepDaemons(
       "--log-level=error",
     ];
     const process_ = start({
-      command: process.execPath,
+      command: engine?.node ?? process.execPath,
       args,
       env,
       namespace: site.namespaces[index] ?? null,
+      within: engine?.enter ?? withoutDockerRun(),
     });
     return { process: process_, socketPath, addr: `${site.hosts[index]}:${port}` };
   };

@@ -5,7 +5,7 @@ import { loopback, type Site } from "../site.ts";
 import { resultOf, type CaseResult } from "../report.ts";
 import { isWanted, type BenchModules, type BenchOptions } from "../suite.ts";
 import { timeToAssigned } from "./assignment.ts";
-import { dockerDaemons, unmountBelow } from "./docker-daemon.ts";
+import { dockerDaemons } from "./docker-daemon.ts";
 import { skepDaemons } from "./skep-daemon.ts";
 import { Swarm, type Daemon, type StartDaemon } from "./swarm.ts";
 
@@ -40,12 +40,8 @@ export async function writesSuite(
   await using network = withDocker ? await BenchNetwork.create(HOSTS) : null;
   const site = network?.site ?? loopback(HOSTS);
   const results: CaseResult[] = [];
-  try {
-    for (const managers of MANAGERS)
-      results.push(...(await withManagers(managers, { site, withDocker }, options, modules)));
-  } finally {
-    if (withDocker) await unmountBelow(modules.directory);
-  }
+  for (const managers of MANAGERS)
+    results.push(...(await withManagers(managers, { site, withDocker }, options, modules)));
   return results;
 }
 
