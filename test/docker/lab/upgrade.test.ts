@@ -115,8 +115,14 @@ describe("the upgrade from 0.2.0, node by node", function () {
     await until("the containers are replaced", () => allReachAll().then(() => true), 120_000);
     await lab.settled("web", 2);
     await allAnswered(overlayLab.sendFromOutside({ targets: ports(), count: 30 }));
-    for (const { host } of lab.members)
+    // The engine would create the bridge of a network that it still has when it starts.
+    for (const { host } of lab.members) {
       assert.doesNotMatch(await host.run("iptables -S"), /ovbr|0x535/);
+      assert.equal(
+        await host.run("docker network ls -q -f driver=bridge -f label=skep.network.id"),
+        "",
+      );
+    }
     const { code, out } = await lab.member("m1").swarmd.swarm("network", "doctor");
     assert.equal(code, 0, out);
   });
