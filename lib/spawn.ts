@@ -1,12 +1,18 @@
-import { spawn as nodeSpawn, type ChildProcess } from "node:child_process";
+import { spawn as nodeSpawn, type ChildProcess, type SpawnOptions } from "node:child_process";
 import { PassThrough } from "node:stream";
+import { withoutInheritedFiles } from "./inherited-files.ts";
 
 /**
  * Node's `spawn`, with one way to fail: the `error` event. When file descriptors run out, Node returns a child without
  * streams. Its caller would throw before it listens for the error, and the unheard error would end this process.
+ * The child gets no open file that `stdio` does not name.
  */
-export const spawn = ((...args: Parameters<typeof nodeSpawn>): ChildProcess => {
-  const child = nodeSpawn(...args);
+export const spawn = ((
+  file: string,
+  args: readonly string[] = [],
+  options: SpawnOptions = {},
+): ChildProcess => {
+  const child = nodeSpawn(file, args, { ...options, stdio: withoutInheritedFiles(options.stdio) });
   if (child.pid !== undefined) return child;
   child.stdin ??= new PassThrough().resume();
   child.stdout ??= new PassThrough().end();

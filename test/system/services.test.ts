@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
 import fs from "node:fs";
 import path from "node:path";
 import { until, useCluster, type ServiceShape, type SystemTask } from "./cluster.ts";
@@ -37,6 +38,26 @@ describe("services on a cluster", function () {
       assert.equal(UpdateStatus?.State, state, UpdateStatus?.Message);
       return UpdateStatus.Message;
     });
+
+  it("a task and a command in it have no file of the node's databases open", async () => {
+    await cluster.create("files", { script: SLEEP, mode: { Global: {} } });
+    await cluster.running("files", 3);
+    await cluster.processCount(3);
+    const manager = cluster.node("m1");
+    const { ID } = await cluster.object(manager);
+    const command = ["service", "exec", "--node", ID, "files", "--", "ls", "-l", "/proc/self/fd"];
+    const listings = [
+      (await manager.swarm(...command)).out,
+      ...cluster
+        .processes()
+        .map((pid) => execFileSync("ls", ["-l", `/proc/${pid}/fd`], { encoding: "utf8" })),
+    ];
+    for (const listing of listings) {
+      assert.match(listing, / 0 -> /);
+      assert.doesNotMatch(listing, /MANIFEST|LOCK/);
+    }
+    await remove("files");
+  });
 
   it("a drained node gives its tasks away, a paused one keeps them and gets no more", async () => {
     const worker = cluster.node("w1");

@@ -1,6 +1,7 @@
 import { fork, type ChildProcess } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { SwarmError, type ErrorCode } from "../../../lib/errors.ts";
+import { withoutInheritedFiles } from "../../../lib/inherited-files.ts";
 import type { Launched, Launcher, LaunchRequest } from "./launch.ts";
 import { WORKER_MARK } from "../proc.ts";
 import type { ProcessRecord } from "./process-record.ts";
@@ -87,7 +88,8 @@ export class LaunchProcess implements Launcher {
   #fork(): ChildProcess {
     const env = { [WORKER_MARK]: this.#worker };
     // In its own session, it does not get the signals sent to swarmd's terminal.
-    const child = fork(entryPoint(), [], { execArgv: FLAGS, env, detached: true });
+    const stdio = withoutInheritedFiles(["inherit", "inherit", "inherit", "ipc"]);
+    const child = fork(entryPoint(), [], { execArgv: FLAGS, env, detached: true, stdio });
     child.on("message", (message: FromLaunchProcess) => this.#onMessage(message));
     const gone = deferred<void>();
     this.#gone = gone.promise;

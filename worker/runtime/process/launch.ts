@@ -1,9 +1,10 @@
-import { spawn, type ChildProcess } from "node:child_process";
+import type { ChildProcess } from "node:child_process";
 import { closeSync, openSync } from "node:fs";
 import { constants } from "node:os";
 import type { Readable } from "node:stream";
 import { setImmediate } from "node:timers/promises";
 import { SwarmError } from "../../../lib/errors.ts";
+import { spawn } from "../../../lib/spawn.ts";
 import { readStat, signalGroup } from "../proc.ts";
 import { EXIT_UNKNOWN, writeRecord, type ProcessRecord } from "./process-record.ts";
 import type { CommandLine } from "./sandbox.ts";

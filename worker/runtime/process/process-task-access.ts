@@ -1,8 +1,9 @@
-import { spawn, type ChildProcess } from "node:child_process";
+import type { ChildProcess } from "node:child_process";
 import { existsSync } from "node:fs";
 import type { Duplex } from "node:stream";
 import type { Clock } from "../../../lib/clock.ts";
 import { SwarmError } from "../../../lib/errors.ts";
+import { spawn } from "../../../lib/spawn.ts";
 import type { NetworkDialer } from "../network-dialer.ts";
 import type {
   ExecRequest,

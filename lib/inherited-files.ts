@@ -1,0 +1,49 @@
+/**
+ * Keeps this process's files from its children. Node opens everything with `O_CLOEXEC`, but LevelDB does not: a task
+ * would get descriptors with which it can write to the Raft log. Node cannot close a descriptor in a child, so the
+ * child gets `/dev/null` in its place.
+ */
+import type { StdioOptions } from "node:child_process";
+import { openSync, readdirSync, readFileSync, readlinkSync } from "node:fs";
+
+const O_CLOEXEC = 0o2_000_000;
+const STANDARD_STREAMS = 3;
+
+let nothing: number | undefined;
+
+/** `stdio`, with `/dev/null` for each further file that a child would inherit. */
+export function withoutInheritedFiles(stdio: StdioOptions = "pipe"): StdioOptions {
+  const inherited = inheritedFiles();
+  if (inherited.length === 0) return stdio;
+  nothing ??= openSync("/dev/null", "r");
+  const given = typeof stdio === "string" ? [stdio, stdio, stdio] : stdio;
+  const length = Math.max(given.length, ...inherited.map((fd) => fd + 1));
+  return Array.from({ length }, (_, fd) => {
+    if (fd < STANDARD_STREAMS) return given[fd];
+    const own = given[fd] ?? "ignore";
+    return own === "ignore" && inherited.includes(fd) ? nothing : own;
+  });
+}
+
+function inheritedFiles(): readonly number[] {
+  try {
+    return readdirSync("/proc/self/fd").map(Number).filter(isInheritedFile);
+  } catch {
+    // The system has no /proc, or no descriptor is free. In the latter case no child starts either.
+    return [];
+  }
+}
+
+function isInheritedFile(fd: number): boolean {
+  if (fd < STANDARD_STREAMS) return false;
+  try {
+    // Sockets and pipes have no path.
+    if (!readlinkSync(`/proc/self/fd/${fd}`).startsWith("/")) return false;
+    const [, flags = "0"] =
+      /^flags:\s+(\d+)/m.exec(readFileSync(`/proc/self/fdinfo/${fd}`, "utf8")) ?? [];
+    return (Number.parseInt(flags, 8) & O_CLOEXEC) === 0;
+  } catch {
+    // It has been closed since.
+    return false;
+  }
+}
