@@ -3,7 +3,6 @@ import fs from "node:fs";
 import os from "node:os";
 import path from "node:path";
 import { APP_IMAGE } from "../../lab/app/app-image.ts";
-import { ENGINE } from "../../lab/image.ts";
 import { copyPackage } from "../../lab/install-skep.ts";
 import { useLab } from "../../lab/lab.ts";
 import { allAnswered, OverlayLab, WHOAMI_PORT } from "../../lab/overlay-lab.ts";
@@ -12,13 +11,11 @@ import { until } from "../../system/until.ts";
 import { IDLE } from "./networks/address-scenario.ts";
 
 const PORT = 8080;
-/** The relay of 0.2.0 does not start on the machines with Engine 28, so the run with Engine 20.10 has the encrypted overlay. */
-const NETWORKS = {
-  plain: {},
-  ...(ENGINE === "20.10" && { secret: { Options: { encrypted: "" } } }),
-};
 
-/** The steps of the changelog, on a swarm whose overlays are in the hosts' own namespaces. */
+/**
+ * The steps of the changelog, on a swarm whose overlays are in the hosts' own namespaces. No overlay is encrypted: the
+ * relay of 0.2.0 does not work on these machines.
+ */
 describe("the upgrade from 0.2.0, node by node", function () {
   this.timeout(600_000);
   const release = path.join(os.tmpdir(), `skep-release-${process.pid}`);
@@ -45,15 +42,13 @@ describe("the upgrade from 0.2.0, node by node", function () {
     await cluster.allReady();
   }
 
-  /** A task on each node reaches those on all others, by name and on both overlays. */
+  /** A task on each node reaches those on all others by name. */
   async function allReachAll(): Promise<void> {
-    for (const network of Object.keys(NETWORKS)) {
-      const tasks = await overlayLab.containers(network, lab.members.length);
-      for (const task of tasks) {
-        const visits = { targets: [`${network}:${WHOAMI_PORT}`], count: 12 };
-        const { hosts } = await allAnswered(overlayLab.sendFrom(task, visits));
-        assert.equal(Object.keys(hosts).length, tasks.length, `${network} from ${task.host}`);
-      }
+    const tasks = await overlayLab.containers("plain", lab.members.length);
+    for (const task of tasks) {
+      const visits = { targets: [`plain:${WHOAMI_PORT}`], count: 12 };
+      const { hosts } = await allAnswered(overlayLab.sendFrom(task, visits));
+      assert.equal(Object.keys(hosts).length, tasks.length, `from ${task.host}`);
     }
   }
 
@@ -66,10 +61,8 @@ describe("the upgrade from 0.2.0, node by node", function () {
       );
     await cluster.allReady();
     const Ports = [{ TargetPort: WHOAMI_PORT, PublishedPort: PORT }];
-    for (const [name, more] of Object.entries(NETWORKS)) {
-      await overlayLab.network(name, more);
-      await overlayLab.create(name, { networks: [name], isGlobal: true });
-    }
+    await overlayLab.network("plain");
+    await overlayLab.create("plain", { networks: ["plain"], isGlobal: true });
     await overlayLab.serve("web", { networks: ["plain"], replicas: 2, endpoint: { Ports } }, 2);
     await allReachAll();
   });
