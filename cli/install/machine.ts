@@ -199,13 +199,20 @@ async function stopFabric(
   if (!isDryRun) rmSync(join(options.root, DRIVER_SOCKET), { force: true });
 }
 
-/** Deletes the network namespace of the overlays, with its interfaces. Call it when the driver has stopped. */
+/**
+ * Deletes the network namespace of the overlays, with its interfaces, and the host's tables that send published ports
+ * there. Call it when the driver has stopped.
+ */
 export async function removeFabricNamespace(
   options: MachineOptions,
   modules: MachineModules,
 ): Promise<void> {
-  if (existsSync(join(options.root, "/run/netns", FABRIC_NAMESPACE)))
-    await runner(options, modules)(["ip", "netns", "delete", FABRIC_NAMESPACE]);
+  if (!existsSync(join(options.root, "/run/netns", FABRIC_NAMESPACE))) return;
+  const run = runner(options, modules);
+  // Adding a table first makes its deletion succeed if there was none.
+  for (const table of ["table ip skep", "table ip6 skep"])
+    await run(["nft", `add ${table}; delete ${table}`]);
+  await run(["ip", "netns", "delete", FABRIC_NAMESPACE]);
 }
 
 /**
