@@ -4,25 +4,44 @@
  * child gets `/dev/null` in its place.
  */
 import type { StdioOptions } from "node:child_process";
-import { openSync, readdirSync, readFileSync, readlinkSync } from "node:fs";
+import { closeSync, openSync, readdirSync, readFileSync, readlinkSync } from "node:fs";
 
 const O_CLOEXEC = 0o2_000_000;
 const STANDARD_STREAMS = 3;
 
-let nothing: number | undefined;
+let devNull = -1;
 
 /** `stdio`, with `/dev/null` for each further file that a child would inherit. */
 export function withoutInheritedFiles(stdio: StdioOptions = "pipe"): StdioOptions {
   const inherited = inheritedFiles();
   if (inherited.length === 0) return stdio;
-  nothing ??= openSync("/dev/null", "r");
   const given = typeof stdio === "string" ? [stdio, stdio, stdio] : stdio;
   const length = Math.max(given.length, ...inherited.map((fd) => fd + 1));
+  const nothing = devNullFrom(length);
   return Array.from({ length }, (_, fd) => {
     if (fd < STANDARD_STREAMS) return given[fd];
     const own = given[fd] ?? "ignore";
     return own === "ignore" && inherited.includes(fd) ? nothing : own;
   });
+}
+
+/**
+ * A descriptor of `/dev/null` that is at least `lowest`. A lower one would have to be moved before it is copied, and the
+ * libuv of Node 24 sometimes moves it onto the child's standard input.
+ */
+function devNullFrom(lowest: number): number {
+  const low: number[] = [];
+  try {
+    while (devNull < lowest) {
+      const next = openSync("/dev/null", "r");
+      if (devNull >= 0) low.push(devNull);
+      devNull = next;
+    }
+  } catch {
+    // No higher descriptor is free. The first was, since the listing has just used one.
+  }
+  for (const fd of low) closeSync(fd);
+  return devNull;
 }
 
 function inheritedFiles(): readonly number[] {
