@@ -51,7 +51,7 @@ describe("a worker that has run out of file descriptors", () => {
   it("fails a change of rules with the cause, and starts nft for the next", async () => {
     assert.deepEqual(await withoutAndWith('nft.run(["list tables"])'), [
       "nft ended: spawn /bin/sh EMFILE",
-      "nft ended: ",
+      "nft ended: exit code 1",
     ]);
   });
 });

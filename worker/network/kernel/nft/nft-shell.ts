@@ -99,7 +99,8 @@ export class NftShell {
           if (answer !== undefined) return resolve(answer);
           if (this.#child === child) return;
           this.#canInteract = !this.#output.includes(NOT_INTERACTIVE);
-          if (this.#canInteract) fail(`nft ended: ${withoutEcho(this.#output, line)}`);
+          const how = child.signalCode ?? `exit code ${child.exitCode}`;
+          if (this.#canInteract) fail(`nft ended: ${withoutEcho(this.#output, line) || how}`);
           else resolve(null);
         };
         this.#onOutput();
