@@ -104,9 +104,10 @@ describe("the examples for several machines", function () {
   });
 
   it("networks.md: a firewall that drops VXLAN", async () => {
+    // First, because the doctor also reports packets that have arrived shortly before.
+    await m1.run("ufw delete allow 4789/udp");
     await m1.run("swarm network create backend");
     await addService(m1, "web", 3, "--network backend nginx:1.26");
-    await m1.run("ufw delete allow 4789/udp");
     const doctor = example("docs/networks.md", "swarm network doctor");
     const { code, out } = await m1.try(doctor.next());
     await m1.run("ufw disable");

@@ -101,6 +101,6 @@ describe("the example of scaling to zero", function () {
   it("networks.md: a look into the namespace of a node without root", async () => {
     const look = example("docs/networks.md", "nsenter").next();
     const node = NODES.find(({ plane }) => plane === "rootless") as Node;
-    assert.match(await (machines.get(node.plane) as Machine).run(on(node, look)), /^uplink /m);
+    assert.match(await (machines.get(node.plane) as Machine).run(on(node, look)), /^uplink@/m);
   });
 });
