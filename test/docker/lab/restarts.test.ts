@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { ENGINE_MAX_MS } from "../../../worker/network/fabric/driver.ts";
 import { useLab } from "../../lab/lab.ts";
 import { OverlayLab } from "../../lab/overlay-lab.ts";
 import { until } from "../../system/until.ts";
@@ -43,20 +44,24 @@ describe("a node whose engine and fabric process restart", function () {
 
   for (const isLive of [false, true])
     it(`answers after each of ${ROUNDS / 2} rounds ${isLive ? "with" : "without"} live-restore`, async function () {
-      this.timeout(ROUNDS * 60_000);
+      this.timeout(ROUNDS * 60_000 + 3 * ENGINE_MAX_MS);
       const { host } = lab.member("m1");
       host.write("/etc/docker/daemon.json", JSON.stringify({ "live-restore": isLive }));
       for (let round = 0; round < ROUNDS / 2; round++) {
         await host.run(RESTARTS[round % RESTARTS.length]!);
         await answers(`it answers after round ${round}`);
       }
-      await until("no link of an ended container is left", async () => {
-        assert.equal(
-          (await host.run("ip -n skep -oneline link show type veth")).split("\n").length,
-          4,
-        );
-        return true;
-      });
+      await until(
+        "no link of an ended container is left",
+        async () => {
+          assert.equal(
+            (await host.run("ip -n skep -oneline link show type veth")).split("\n").length,
+            4,
+          );
+          return true;
+        },
+        2 * ENGINE_MAX_MS + 30_000,
+      );
     });
 
   it("answers after a power cut, and the engine has not waited for its driver", async () => {

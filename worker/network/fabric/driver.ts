@@ -22,7 +22,7 @@ import { interfaceOn, type TaskAddresses } from "./task-interface.ts";
 /** Scripts that run at once. */
 const SCRIPTS_MAX = 16;
 /** Longest wait for the engine to create a container's namespace or interface, milliseconds. */
-const ENGINE_MAX_MS = 120_000;
+export const ENGINE_MAX_MS = 120_000;
 /** Time between two checks for the namespace: the container's program may start soon after it exists. */
 const NAMESPACE_CHECK_MS = 2;
 /** Longest time between two checks for an interface, milliseconds. */
@@ -88,6 +88,12 @@ export class Driver {
       });
   }
 
+  /** Deletes the endpoints that the engine has forgotten. Call it every {@link ENGINE_MAX_MS}. */
+  async sweep(): Promise<void> {
+    const hasContainer = ({ sandbox }: Endpoint): boolean => sandbox !== "" && isNamespace(sandbox);
+    for (const { id } of this.#modules.endpoints.abandoned(hasContainer)) await this.#delete(id);
+  }
+
   /** Resolves when the containers that have joined so far are connected completely. */
   async settled(): Promise<void> {
     await Promise.all(this.#finishing);
@@ -112,8 +118,7 @@ export class Driver {
         await this.#leave(id);
         return {};
       case "DeleteEndpoint":
-        await this.#modules.fabric.deleteLinks(endpoints.get(id)?.links ?? []);
-        endpoints.delete(id);
+        await this.#delete(id);
         return {};
       case "EndpointOperInfo":
         return { Value: {} };
@@ -127,6 +132,12 @@ export class Driver {
       default:
         return undefined;
     }
+  }
+
+  async #delete(id: string): Promise<void> {
+    const { endpoints, fabric } = this.#modules;
+    await fabric.deleteLinks(endpoints.get(id)?.links ?? []);
+    endpoints.delete(id);
   }
 
   async #join(id: string, sandbox: string): Promise<object> {

@@ -36,6 +36,7 @@ export class Endpoints {
   readonly #file: StateFile<StoredEndpoints>;
   readonly #fabric: string;
   readonly #byId = new Map<string, Endpoint>();
+  #unused: ReadonlySet<Endpoint> = new Set();
 
   /** @param fabric the fabric's identity: endpoints of another one are gone with it */
   constructor(file: StateFile<StoredEndpoints>, fabric: string) {
@@ -63,6 +64,16 @@ export class Endpoints {
 
   inSandbox(sandbox: string): readonly Endpoint[] {
     return this.all.filter((one) => one.sandbox === sandbox);
+  }
+
+  /**
+   * The endpoints that were without a container at the last call too, and have not changed since. The engine does not
+   * repeat a `DeleteEndpoint` that failed, as it does when this process is killed while the engine stops.
+   */
+  abandoned(hasContainer: (endpoint: Endpoint) => boolean): readonly Endpoint[] {
+    const before = this.#unused;
+    this.#unused = new Set(this.all.filter((one) => !hasContainer(one)));
+    return [...this.#unused].filter((one) => before.has(one));
   }
 
   /** Throws `exhausted` if there are too many. */

@@ -10,6 +10,7 @@ import { every, systemClock as clock } from "../../../lib/clock.ts";
 import { messageOf } from "../../../lib/errors.ts";
 import { openLog } from "../../../lib/log.ts";
 import { systemRandom as random } from "../../../lib/random.ts";
+import { ENGINE_MAX_MS } from "./driver.ts";
 import { openFabricProcess } from "./fabric-process.ts";
 import { serveRequest } from "./fabric-server.ts";
 import { CALL_PREFIX, SOCKET_NAME } from "./protocol.ts";
@@ -87,6 +88,13 @@ every(clock, CHECK_MS, () => {
   exitIfUnneeded().catch((error: unknown) =>
     log.warn({ reason: messageOf(error) }, "the overlays' namespace cannot be checked"),
   );
+});
+every(clock, ENGINE_MAX_MS, () => {
+  fabric.driver
+    .sweep()
+    .catch((error: unknown) =>
+      log.warn({ reason: messageOf(error) }, "the links of ended containers cannot be deleted"),
+    );
 });
 
 /** Without its directory, the node is gone. Without its keeper, the next process starts with a new fabric. */

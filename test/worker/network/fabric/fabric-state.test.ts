@@ -278,6 +278,20 @@ describe("the fabric's process", () => {
         assert.deepEqual(logged, [warning, warning]);
       });
 
+    it("finds the endpoints that stay without a container", () => {
+      const endpoints = openEndpoints();
+      const abandoned = () =>
+        endpoints.abandoned(({ sandbox }) => sandbox !== "").map(({ id }) => id);
+      for (const id of ["left", "joins", "rejoins"])
+        endpoints.put({ ...ENDPOINT, id, sandbox: "" });
+      endpoints.put({ ...ENDPOINT, id: "runs", sandbox: "/a" });
+      assert.deepEqual(abandoned(), []);
+      endpoints.put({ ...ENDPOINT, id: "joins", sandbox: "/b" });
+      for (const sandbox of ["/c", ""]) endpoints.put({ ...ENDPOINT, id: "rejoins", sandbox });
+      assert.deepEqual(abandoned(), ["left"]);
+      assert.deepEqual(abandoned(), ["left", "rejoins"]);
+    });
+
     it("goes on from its memory while they cannot be written, and says so once", () => {
       const endpoints = new Endpoints(
         new StateFile(join(dir, "missing", "endpoints.json"), log),
