@@ -1,6 +1,6 @@
 import { runSigner } from "../ca/signer.ts";
 import { cancelled, linked, type Linked } from "../lib/abort.ts";
-import { type Clock, sleep } from "../lib/clock.ts";
+import type { Clock } from "../lib/clock.ts";
 import type { Logger } from "../lib/log.ts";
 import type { Random } from "../lib/random.ts";
 import { Scope } from "../lib/scope.ts";
@@ -13,6 +13,7 @@ import { ReplicatedCaStore } from "./ca-store.ts";
 import { createObjects, type BootstrapObject } from "./control/bootstrap.ts";
 import { Dispatcher } from "./dispatcher/dispatcher.ts";
 import { widenedTimes, type DispatcherTimes } from "./dispatcher/options.ts";
+import { runLeadership, type LeaderLoop } from "./leader-loops.ts";
 import { LogBroker } from "./logs/log-broker.ts";
 import type { AuditLog } from "./task-access/audit-log.ts";
 import { AccessBroker } from "./task-access/access-broker.ts";
@@ -27,7 +28,6 @@ import { decidedBy } from "./store/asker.ts";
 import { isLeadershipLoss, type Store } from "./store/store.ts";
 import type { ControllerDrivers } from "./volumes/controller-driver.ts";
 import { runVolumes } from "./volumes/volumes.ts";
-import { InvariantError } from "../lib/assert.ts";
 
 export interface LeaderOptions {
   readonly nodeId: string;
@@ -195,47 +195,4 @@ export class Leader {
       this.#schedulers = undefined;
     }
   }
-}
-
-/** Delay before a failed loop is restarted, milliseconds. */
-const RESTART_DELAY_MS = 1_000;
-
-/** A loop that runs only on the leader, until its signal aborts. */
-export type LeaderLoop = (signal: AbortSignal) => Promise<void>;
-
-/**
- * Keeps one loop running. Loss of leadership ends it, since the leadership's signal aborts soon after. A broken
- * invariant is rethrown. After any other failure the error is logged and the loop restarts from the store, which
- * holds all its state.
- */
-async function supervise(
-  name: string,
-  loop: LeaderLoop,
-  { clock, log }: { readonly clock: Clock; readonly log: Logger },
-  signal: AbortSignal,
-): Promise<void> {
-  while (!signal.aborted) {
-    try {
-      await loop(signal);
-      return;
-    } catch (error) {
-      if (signal.aborted) return;
-      if (error instanceof InvariantError) throw error;
-      if (isLeadershipLoss(error)) log.info({ loop: name }, "loop interrupted: leadership is lost");
-      else log.error({ loop: name, err: error }, "a leader loop failed; restarting it");
-      await sleep(clock, RESTART_DELAY_MS, signal).catch(() => {});
-    }
-  }
-}
-
-/** Runs all `loops` concurrently until `signal` aborts, and waits until every one has ended. */
-export async function runLeadership(
-  loops: Readonly<Record<string, LeaderLoop>>,
-  modules: { readonly clock: Clock; readonly log: Logger },
-  signal: AbortSignal,
-): Promise<void> {
-  const scope = new Scope(signal);
-  for (const [name, loop] of Object.entries(loops))
-    scope.run((inner) => supervise(name, loop, modules, inner));
-  await scope.join();
 }

@@ -105,6 +105,8 @@ export class Autoscaler implements Controller {
 
   init(view: StoreView, wake: () => void): void {
     this.#wake = wake;
+    // After a failure, it restarts without the events of the time in between.
+    for (const id of this.#plans.keys()) if (!view.service.get(id)) this.#forget(id);
     for (const service of view.service.all()) this.#note(service);
   }
 

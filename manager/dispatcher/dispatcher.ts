@@ -28,6 +28,7 @@ import { Sessions, type Session } from "./sessions.ts";
 import { Signals } from "./signals.ts";
 import { isReportable, StatusWriter } from "./status-writer.ts";
 import { noteUnpublished } from "./volume-assignments.ts";
+import { runLeadership, type LeaderLoop } from "../leader-loops.ts";
 import { runController } from "../store/controller.ts";
 import { DEFAULTS } from "../../lib/defaults.ts";
 
@@ -68,16 +69,20 @@ export class Dispatcher implements DispatcherApi {
     this.networkMaps = new NetworkMaps({ ...modules, sessions: this.#sessions });
   }
 
-  /** Follows the store and the nodes until `signal` aborts, then ends all sessions. */
+  /**
+   * Follows the store and the nodes until `signal` aborts, then ends all sessions. A part that fails is restarted alone,
+   * and the sessions stay.
+   */
   async run(signal: AbortSignal): Promise<void> {
     const { store } = this.#modules;
     const unsubscribe = store.onCommit(({ events }) => events.forEach((e) => this.#mark(e)));
     try {
-      await Promise.all([
-        runController(this.#health, this.#modules, signal),
-        this.#followMembers(signal),
-        this.networkMaps.run(signal),
-      ]);
+      const loops: Readonly<Record<string, LeaderLoop>> = {
+        nodeHealth: (inner) => runController(this.#health, this.#modules, inner),
+        members: (inner) => this.#followMembers(inner),
+        networkMaps: (inner) => this.networkMaps.run(inner),
+      };
+      await runLeadership(loops, this.#modules, signal);
     } finally {
       unsubscribe();
       this.#stopped = true;

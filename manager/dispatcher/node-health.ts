@@ -77,11 +77,17 @@ export class NodeHealth implements Controller {
 
   init(view: StoreView, wake: () => void): void {
     this.#wake = wake;
-    for (const node of view.node.all()) {
-      if (node.status?.state === NodeState.DOWN) this.#down.add(node.id);
+    this.#down.clear();
+    for (const { id, status } of view.node.all()) {
+      if (status?.state === NodeState.DOWN) this.#down.add(id);
       // The other nodes must find the new leader first. No state is written for them before that.
-      else this.#expect(node.id);
+      else if (!this.#isWatched(id)) this.#expect(id);
     }
+  }
+
+  /** Whether a node is connected, or its absence is noted: so it is when this controller restarts after a failure. */
+  #isWatched(nodeId: string): boolean {
+    return this.#isConnected(nodeId) || this.#grace.has(nodeId) || this.#verdicts.has(nodeId);
   }
 
   mark(event: StoreEvent): void {

@@ -14,6 +14,8 @@ export class LocalRaft implements Proposer {
   #held = false;
   term = 1;
   leading = true;
+  /** Makes proposals fail, as a full disk does. */
+  isFull = false;
   /** The members in the status. */
   members: RaftStatus["members"] = [];
 
@@ -25,6 +27,7 @@ export class LocalRaft implements Proposer {
   propose(data: Uint8Array): Promise<Proposed> {
     if (!this.leading)
       return Promise.reject(new SwarmError("not-leader", "this manager does not lead"));
+    if (this.isFull) return Promise.reject(new SwarmError("exhausted", "the disk is nearly full"));
     return new Promise((done) => {
       this.#queue.push({ data, done });
       if (!this.#held) queueMicrotask(() => this.#drain());

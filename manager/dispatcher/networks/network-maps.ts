@@ -81,7 +81,10 @@ export class NetworkMaps implements NetworkMapsApi {
         await this.#tell(books, signal);
       }
     } catch (error) {
-      if (!signal.aborted) throw error;
+      if (signal.aborted) return;
+      // This loop is restarted with new books. The nodes open new streams, which read those.
+      for (const follower of this.#followers.values()) follower.end();
+      throw error;
     } finally {
       release();
       unsubscribe();

@@ -76,6 +76,30 @@ const report = (sessionId: string, taskId: string, state: TaskState, err = "") =
   });
 
 describe("dispatcher", () => {
+  it("keeps its sessions, and takes new ones, after a write was refused", async () => {
+    const clock = new SimClock();
+    const times = { orphanAfterMs: 1_000, missedHeartbeatsMax: 1_000 };
+    const { store, raft, dispatcher, stop } = await open(times, clock);
+    const register = async (nodeId: string): Promise<string> => {
+      const stream = dispatcher.session(make("SessionRequest", { description }), callFrom(nodeId));
+      return (await stream[Symbol.asyncIterator]().next()).value.sessionId;
+    };
+    const sessionId = await register("n1");
+    const { newLeaderGraceMs, unknownGraceMs } = DISPATCHER_TIMES;
+    await clock.advance(newLeaderGraceMs + unknownGraceMs + 500);
+    assert.equal(store.view.node.get("n2")?.status?.state, NodeState.DOWN);
+    raft.isFull = true;
+    await clock.advance(5_000);
+    assert.equal(store.view.task.get("t2")?.status?.state, TaskState.ASSIGNED);
+    raft.isFull = false;
+    await clock.advance(30_000);
+    assert.equal(store.view.task.get("t2")?.status?.state, TaskState.ORPHANED);
+    await dispatcher.heartbeat(make("HeartbeatRequest", { sessionId }), callFrom("n1"));
+    await register("n2");
+    for (const { status } of store.view.node.all()) assert.equal(status?.state, NodeState.READY);
+    await stop();
+  });
+
   it("registers a node with its description and address before the session begins", async () => {
     const { store, dispatcher, stop } = await open();
     const { first } = await connect(dispatcher, "n1");

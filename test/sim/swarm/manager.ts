@@ -24,6 +24,7 @@ import { revokeViews } from "../../../manager/store/revocable-view.ts";
 import { Store } from "../../../manager/store/store.ts";
 import type { Lane } from "../raft/lane.ts";
 import type { Application, Life } from "../raft/member.ts";
+import type { refusing } from "./refusals.ts";
 import { SessionChecks } from "./session-checks.ts";
 import type { StoreWatch } from "./store-watch.ts";
 import type { Connection, Server, Wire } from "./wire.ts";
@@ -41,6 +42,8 @@ export interface ManagerWorld {
   readonly onViolation: (error: unknown) => void;
   /** The monitoring system that releases ask. */
   readonly readMetric: () => Promise<string>;
+  /** What a store writes through. */
+  readonly proposerOf: ReturnType<typeof refusing>;
 }
 
 /** One run of a manager: the parts of `Manager`, with the simulated network in place of its port. */
@@ -92,7 +95,7 @@ export class SimManager implements Application, Server {
     const { store } = this;
     this.#host = host;
     member.onEnd(() => wire.ended(this.lane));
-    store.attach(host);
+    store.attach(this.#world.proposerOf(host));
     const modules = { clock, random, log, store, raft: host };
     const local = openControl(modules);
     this.control = forwardingControl({

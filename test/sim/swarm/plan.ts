@@ -29,6 +29,8 @@ export interface SwarmPlan {
   readonly releases: boolean;
   /** Whether one manager reports half of the time that it can store only what version 0.1.0 could. */
   readonly older: boolean;
+  /** One in this many writes of the leader is refused during the faults, as by a full disk; 0 = none. */
+  readonly refusedOneIn: number;
 }
 
 /** Wall clock at the start of every run: 2026-01-01T00:00:00Z. */
@@ -47,6 +49,7 @@ export function drawSwarmPlan(random: SeededRandom): SwarmPlan {
     networks: random.split("networks").int(2) === 0,
     releases: random.split("releases").int(2) === 0,
     older: random.split("older").int(4) === 0,
+    refusedOneIn: 0,
     loss: workers > 2 && random.int(3) === 0,
     faultMs: 20_000 + random.int(40_000),
     gapMs: [700, 1_500, 3_000, 8_000][random.int(4)]!,

@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import { simulateSwarm, type SwarmResult } from "./simulation.ts";
 
+const REFUSING_RUNS = 12;
+
 const report = ({ violation, trace, objects }: SwarmResult): string =>
   [...trace, ...objects, violation?.stack ?? ""].join("\n");
 
@@ -11,6 +13,16 @@ describe("a simulated swarm", () => {
       assert.equal(result.violation, null, report(result));
       assert.ok(result.requests > 0 && result.commits > 0);
     }).timeout(300_000);
+
+  it("keeps its promises when any write of the leader may be refused", async () => {
+    const restarted = new Set<string>();
+    for (let run = 0; run < REFUSING_RUNS; run++) {
+      const result = await simulateSwarm({ seed: `refused-${run}`, plan: { refusedOneIn: 8 } });
+      assert.equal(result.violation, null, report(result));
+      for (const loop of result.restartedLoops) restarted.add(loop);
+    }
+    assert.ok(restarted.has("allocator") && restarted.has("scheduler"), [...restarted].join());
+  }).timeout(900_000);
 
   it("goes the same way twice for one seed, and another way for another", async () => {
     const [first, second, other] = [

@@ -24,6 +24,7 @@ import { DependencyChecks } from "./dependency-checks.ts";
 import { checkDrain } from "./drain-checks.ts";
 import { Operator } from "./operator.ts";
 import { Recruit } from "./recruits.ts";
+import { isPlannedRefusal, refusing } from "./refusals.ts";
 import { rolesProblem } from "./roles-problem.ts";
 import { resourcesOf } from "./machine.ts";
 import { SimManager } from "./manager.ts";
@@ -73,6 +74,8 @@ export interface SwarmResult {
   readonly commits: number;
   /** Virtual time from the last fault until the actual state equalled the desired one, ms. */
   readonly recoveryMs: number;
+  /** The leader's loops that failed with a refused write. */
+  readonly restartedLoops: readonly string[];
   readonly trace: readonly string[];
   readonly members: readonly string[];
   /** The final services and tasks as known to one of the managers, one per line. */
@@ -121,6 +124,7 @@ class SwarmSimulation {
   readonly #placedOutside = new PlacedOutside();
   readonly #outside: OutsideScheduler;
   readonly #recruits: readonly Recruit[];
+  readonly #restartedLoops = new Set<string>();
   #calm = false;
   #healedAt = 0;
   #recoveredAt = 0;
@@ -132,7 +136,10 @@ class SwarmSimulation {
     const { settings, thinkMs } = this.#plan;
     this.#faults = options.faults ?? drawSwarmFaults(random.split("faults"), this.#plan);
     const fail = (error: unknown): void => this.#run.fail(error);
-    const log = failureLog((error) => fail(asViolation(error)));
+    const log = failureLog((error, loop) => {
+      if (isPlannedRefusal(error)) this.#restartedLoops.add(loop);
+      else fail(asViolation(error));
+    });
     this.#network = new Network(this.#run.scheduler, random.split("network"));
     this.#checker = new Checker(configOf({ ...settings.core, id: 1, random: () => 0 }));
     this.#wire = new Wire(this.#network, fail);
@@ -154,6 +161,7 @@ class SwarmSimulation {
       manager: (addr: string) => this.#manager(addr.split(":")[0]!),
       onViolation: fail,
       readMetric: monitoring(random.split("monitoring"), () => this.#calm),
+      proposerOf: refusing(this.#plan.refusedOneIn, random.split("refusals"), () => this.#calm),
     };
     this.#group = new Group({
       network: this.#network,
@@ -407,6 +415,7 @@ class SwarmSimulation {
         this.#networker.done,
       commits: this.#watch.commits,
       recoveryMs: Math.max(0, this.#recoveredAt - this.#healedAt) / 1000,
+      restartedLoops: [...this.#restartedLoops],
       trace: trace.lines(),
       members: this.#group.members.map((member) => this.#group.describe(member)),
       objects: this.#objects(),
