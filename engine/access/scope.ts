@@ -29,6 +29,12 @@ export function narrowed(query: URLSearchParams, { label }: Person): URLSearchPa
   return all;
 }
 
+/** The URLs that managers read for a service. */
+function metricUrls(spec: ServiceSpec | null): readonly string[] {
+  const metrics = [spec?.release?.gateMetric, spec?.autoscale?.metric];
+  return metrics.flatMap((metric) => metric?.url || []);
+}
+
 /** Checks the objects of one request. */
 class ScopeCheck {
   readonly #person: Person;
@@ -160,8 +166,8 @@ class ScopeCheck {
   /** The tasks of `spec`, and the gates of its releases, have no more power than those of `service` now. */
   async #checkTasks(service: Service | null, spec: ServiceSpec | null): Promise<void> {
     const [before, after] = [service?.spec?.release, spec?.release];
-    const url = after?.gateMetric?.url ?? "";
-    if (url !== "" && url !== before?.gateMetric?.url)
+    const known = metricUrls(service?.spec ?? null);
+    if (metricUrls(spec).some((url) => !known.includes(url)))
       throw this.#refuse(
         "may not name a metric: the managers would read it from their own network",
       );

@@ -114,7 +114,7 @@ async function findNetwork(request: ApiRequest, ref: string): Promise<FoundNetwo
   }
 }
 
-/** The services of a network with their tasks, for `--verbose`. */
+/** The services of a network with their tasks, for `--verbose`. A person with a label sees only theirs. */
 async function servicesOn(request: ApiRequest, network: Network): Promise<Json> {
   const { consistency, call } = request;
   const all = { filter: null, page: null, consistency };
@@ -124,7 +124,14 @@ async function servicesOn(request: ApiRequest, network: Network): Promise<Json> 
     control.listTasks(all, call),
     control.listNodes(all, call),
   ]);
-  return networkServicesJson(network, { services, tasks, nodes });
+  const { label } = request.person;
+  if (label === "") return networkServicesJson(network, { services, tasks, nodes });
+  const own = services.filter(({ spec }) =>
+    matchesLabels(spec?.annotations?.labels ?? {}, [label]),
+  );
+  const ids = new Set(own.map(({ id }) => id));
+  const ownTasks = tasks.filter(({ serviceId }) => ids.has(serviceId));
+  return networkServicesJson(network, { services: own, tasks: ownTasks, nodes });
 }
 
 /**
@@ -150,7 +157,9 @@ async function bridgeInTime(request: ApiRequest, id: string): Promise<LocalNetwo
 async function details(request: ApiRequest, found: FoundNetwork): Promise<Reply> {
   const isVerbose = strictFlag(request.query, "verbose") && request.modules.control() !== undefined;
   const services = isVerbose ? await servicesOn(request, found.network) : {};
-  const bridge = await bridgeInTime(request, found.network.id);
+  // The names of containers contain those of their services.
+  const bridge =
+    request.person.label === "" ? await bridgeInTime(request, found.network.id) : undefined;
   return json(networkDetailsJson(found.network, { ...found, services, bridge }, request.version));
 }
 

@@ -14,6 +14,7 @@ import { systemClock } from "../../lib/clock.ts";
 import { silentLog } from "../../lib/log.ts";
 import { SeededRandom } from "../../lib/random.ts";
 import type { Call } from "../../proto/call.ts";
+import { make } from "../../proto/codec.ts";
 import type { TlsMaterial } from "../../proto/node-tls.ts";
 import { createTestCa, type TestCa } from "../fakes/certificates.ts";
 import { FakeControl } from "../fakes/control.ts";
@@ -249,6 +250,26 @@ describe("people over TCP", () => {
     assert.equal(await status("wendy", "DELETE /services/site"), 200);
   });
 
+  it("see only the services with their label on a network", async () => {
+    assert.equal(
+      await status("ada", "POST /networks/create", { Name: "shared", Driver: "overlay" }),
+      201,
+    );
+    const networkId = control.networks.find("shared").id;
+    const networks = [make("NetworkAttachment", { networkId, addresses: ["10.0.1.5/24"] })];
+    for (const team of ["web", "payroll"]) {
+      assert.equal(await status("ada", "POST /services/create", service(team, { team })), 201);
+      control.putTask(control.services.find(team), { networks });
+    }
+    const seen = async (who: string) => (await ask(who, "GET /networks/shared?verbose=true")).text;
+    assert.deepEqual(Object.keys(JSON.parse(await seen("vera")).Services).toSorted(), [
+      "payroll",
+      "web",
+    ]);
+    assert.deepEqual(Object.keys(JSON.parse(await seen("wendy")).Services), ["web"]);
+    assert.doesNotMatch(await seen("wendy"), /payroll/);
+  });
+
   it("get no power over a node by way of a service, but may keep what it has", async () => {
     const Mounts = [{ Type: "bind", Source: "/var/run/docker.sock", Target: "/s" }];
     const spec = service("proxy", {}, { Mounts });
@@ -272,6 +293,19 @@ describe("people over TCP", () => {
     const metric = service("other", { "skep.update.gate.metric": "http://monitoring.example < 1" });
     const { text } = await ask("otto", "POST /services/create", metric);
     assert.match(text, /may not name a metric: the managers would read it from their own network/);
+    const scaled = service("scaled", {
+      "skep.autoscale": "max=2,metric=http://monitoring.example / 1",
+    });
+    assert.match(
+      (await ask("otto", "POST /services/create", scaled)).text,
+      /may not name a metric/,
+    );
+    assert.equal(await status("ada", "POST /services/create", scaled), 201);
+    const { index } = control.services.find("scaled").meta!.version!;
+    assert.equal(
+      await status("otto", `POST /services/scaled/update?version=${index}`, scaled),
+      200,
+    );
     const root = service("root", {}, { CapabilityAdd: ["CAP_SYS_ADMIN"] });
     assert.equal(await status("ada", "POST /services/create", root), 201);
     const path = () =>
