@@ -1,6 +1,7 @@
 import os from "node:os";
 import type { Clock } from "../lib/clock.ts";
 import { SwarmError } from "../lib/errors.ts";
+import { splitHostPort } from "../lib/host-port.ts";
 import type { Logger } from "../lib/log.ts";
 import type { Random } from "../lib/random.ts";
 import type { Tracer } from "../lib/tracer.ts";
@@ -95,6 +96,7 @@ export class WorkerHalf {
         genericResources,
         devices,
         cdiDirs,
+        ownPorts: ownPortsOf(options),
         version,
       },
       {
@@ -179,4 +181,14 @@ export async function clearMembership(
   } finally {
     await half.close();
   }
+}
+
+/** The TCP ports that the options name. */
+function ownPortsOf({ hosts, metricsAddr, dashboardAddr }: SwarmdOptions): readonly number[] {
+  const addresses = [
+    ...hosts.filter((host) => host.startsWith("tcp://")),
+    metricsAddr,
+    dashboardAddr,
+  ];
+  return addresses.flatMap((address) => (address && splitHostPort(address).port) || []);
 }

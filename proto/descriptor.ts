@@ -727,6 +727,11 @@ export const descriptor = JSON.parse(`{
          "rule": "repeated",
          "type": "string",
          "id": 210
+        },
+        "ownPorts": {
+         "rule": "repeated",
+         "type": "uint32",
+         "id": 211
         }
        }
       },

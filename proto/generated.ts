@@ -600,6 +600,8 @@ export interface NodeDescription {
   readonly diskTrouble: string;
   /** Settings that it knows and version 0.2.0 would ignore (model/node-features.ts). */
   readonly features: readonly string[];
+  /** TCP ports of its HTTP API, metrics and dashboard, which no service may publish. */
+  readonly ownPorts: readonly number[];
 }
 
 export interface NodeStatus {

@@ -58,6 +58,8 @@ export interface WorkerOptions {
   readonly devices: readonly string[];
   /** Directories with CDI specifications. */
   readonly cdiDirs: readonly string[];
+  /** TCP ports on which swarmd listens, besides that of a manager. @default none */
+  readonly ownPorts?: readonly number[];
   /** Engine version to report if there is no engine. */
   readonly version: string;
   /** Control addresses of managers for the first session; those known from earlier sessions are added. */
@@ -289,6 +291,7 @@ export class Worker {
       diskTrouble: this.#store.trouble,
       networking: networking && { ...networking, address, portTroubles },
       features: NODE_FEATURES,
+      ownPorts: this.#options.ownPorts ?? [],
       storable: this.#modules.storable?.() ?? "",
     });
   }

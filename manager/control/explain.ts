@@ -131,7 +131,7 @@ async function planService(
   const wanted = withMode(checkService(request.spec, before));
   const nodes = await currentNodes(modules, new Set(), call.signal);
   const stored = request.id === "" ? undefined : store.view.service.resolve(request.id);
-  const spec = checkReferences(store.view, wanted, stored?.id ?? "");
+  const spec = checkReferences(store.view, modules.raft.status(), wanted, stored?.id ?? "");
   const name = spec.annotations?.name ?? "";
   if (!stored && store.view.service.named(name).size > 0)
     throw new SwarmError(

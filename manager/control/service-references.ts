@@ -11,8 +11,11 @@ import {
 } from "../../proto/generated.ts";
 import { isOnLan, nativeNetworksOf, refusalOfProcess } from "../../model/native-network.ts";
 import { ingressOf, usesIngress } from "../../model/overlay.ts";
+import type { RaftStatus } from "../../raft/index.ts";
 import type { StoreView } from "../store/tables.ts";
+import { checkOwnPorts } from "./own-ports.ts";
 import { checkRestrictedPorts } from "./restricted-ports.ts";
+import { checkSize } from "./size-limits.ts";
 import { forbidden, invalid } from "./validate/check.ts";
 import { PREDEFINED_LABEL } from "./validate/network.ts";
 import { workloadOf } from "../../model/workload.ts";
@@ -149,8 +152,16 @@ function checkNoCycle(view: StoreView, spec: ServiceSpec): void {
  * @param selfId the id of the service itself; empty for a new one
  * @throws SwarmError `not-found`, `invalid`, `failed-precondition`
  */
-export function checkReferences(view: StoreView, spec: ServiceSpec, selfId: string): ServiceSpec {
+export function checkReferences(
+  view: StoreView,
+  { members }: RaftStatus,
+  spec: ServiceSpec,
+  selfId: string,
+): ServiceSpec {
   const resolved = resolveNetworks(view, spec);
+  const before = view.service.get(selfId)?.spec ?? null;
+  checkSize(view, resolved, before);
+  checkOwnPorts(view, members, resolved, before);
   checkNativeNetworks(view, resolved);
   checkPorts(view, resolved, selfId);
   checkRestrictedPorts(view, resolved, selfId);

@@ -105,7 +105,7 @@ async function createService(
   const { spec: wanted } = withUserScale(withMode(checkService(request.spec)), null);
   const id = newId(random);
   const create = (tx: Transaction): Service => {
-    const spec = checkReferences(tx.view, wanted, "");
+    const spec = checkReferences(tx.view, modules.raft.status(), wanted, "");
     const service = make("Service", {
       id,
       spec,
@@ -154,7 +154,8 @@ async function updateService(
     const stored = tx.view.service.resolve(request.id);
     const timeMs = clock.now();
     const wanted = planned(stored, request, tx.view, timeMs);
-    const spec = wanted.spec && checkReferences(tx.view, wanted.spec, stored.id);
+    const spec =
+      wanted.spec && checkReferences(tx.view, modules.raft.status(), wanted.spec, stored.id);
     const revisions = withRevision(stored, spec, { timeMs, askedBy: askerOf(call) }, tx.view);
     const service: Service = { ...wanted, spec, revisions, traceparent: traceparentOf(call) };
     tx.update("service", service);

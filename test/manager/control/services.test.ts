@@ -1,10 +1,12 @@
 import assert from "node:assert/strict";
 import { traceparentOf } from "../../../lib/tracer.ts";
+import { REPLICAS_MAX, SERVICES_MAX, TASKS_MAX } from "../../../manager/control/size-limits.ts";
 import { NODE_FEATURES } from "../../../model/node-features.ts";
 import type { Call } from "../../../proto/call.ts";
 import { make, type Fields } from "../../../proto/codec.ts";
 import {
   NodeState,
+  PortProtocol,
   PublishMode,
   TaskState,
   UpdateServiceRequestRollback,
@@ -14,8 +16,8 @@ import {
   type Service,
   type ServiceSpec,
 } from "../../../proto/generated.ts";
-import { aConfig, aNode, aSecret, aTask } from "../../fakes/objects.ts";
-import { aServiceSpec, ControlHarness, refused } from "./harness.ts";
+import { aConfig, aNode, aSecret, aService, aTask } from "../../fakes/objects.ts";
+import { aMember, aServiceSpec, ControlHarness, refused } from "./harness.ts";
 
 const container = (fields: Fields<ContainerSpec>): Fields<ServiceSpec> => ({
   task: make("TaskSpec", {
@@ -102,6 +104,72 @@ describe("control: services", () => {
         }),
       }),
     );
+
+  it("refuses to publish a port of the swarm itself, in either mode", async () => {
+    const UDP = { protocol: PortProtocol.UDP };
+    await ingress();
+    const old = await create("old", publishing(port(2377)));
+    harness.members = [aMember(1, "m1")];
+    const description = make("NodeDescription", { hostname: "one", ownPorts: [2376] });
+    await harness.put("node", aNode("m1", { description }));
+    const cases = [
+      [port(2377, HOST), /^port 2377 cannot be published: nodes reach their managers at it/],
+      [port(2378), /nodes reach their managers at it/],
+      [port(2376), /swarmd listens on it on node one/],
+      [port(4789, UDP), /: overlay networks use it/],
+      [port(4790, UDP), /encrypted overlay networks use it/],
+      [port(4790), /encrypted overlay networks use it/],
+    ] as const;
+    for (const [one, text] of cases) await refused(create("web", publishing(one)), "invalid", text);
+    const web = await create("web", publishing(port(2376, UDP), port(4789)));
+    await refused(update(web, publishing(port(2376))), "invalid", /swarmd listens on it/);
+    const scaled = await update(old, { ...publishing(port(2377)), replicated: { replicas: 0 } });
+    assert.equal(scaled.spec?.endpoint?.ports[0]?.publishedPort, 2377, "a service keeps its port");
+  });
+
+  it("limits the tasks of a service and of the swarm, but lets any service shrink", async () => {
+    const replicas = (count: number) =>
+      ({ mode: "replicated", replicated: { replicas: count } }) as const;
+    const over = REPLICAS_MAX + 1;
+    const autoscale = make("Autoscale", { replicasMin: 1, replicasMax: over, cpuPerCent: 70 });
+    const job = {
+      mode: "replicatedJob",
+      replicatedJob: { maxConcurrent: 1, totalCompletions: over },
+    } as const;
+    for (const fields of [replicas(over), { autoscale }, job])
+      await refused(
+        create("huge", fields),
+        "invalid",
+        `a service can have at most 200000 tasks, not ${over}`,
+      );
+    await create("a", replicas(REPLICAS_MAX));
+    await create("b", replicas(REPLICAS_MAX));
+    const last = await create("c", replicas(TASKS_MAX - 2 * REPLICAS_MAX));
+    const full = /would have 500001 tasks, and a swarm can have at most 500000/;
+    await refused(create("d"), "failed-precondition", full);
+    await refused(update(last, replicas(100_001)), "failed-precondition", full);
+    await harness.put(
+      "service",
+      aService("old", { spec: aServiceSpec("old", replicas(10 ** 11)) }),
+    );
+    await update(harness.stored("service", "old"), replicas(10 ** 6));
+  });
+
+  it("limits the number of services", async () => {
+    const ids = Array.from({ length: SERVICES_MAX }, (_, at) => `s${at}`);
+    while (ids.length > 0)
+      await harness.store.update((tx) => {
+        for (const id of ids.splice(0, 200))
+          tx.create(
+            "service",
+            make("Service", {
+              id,
+              spec: make("ServiceSpec", { annotations: make("Annotations", { name: id }) }),
+            }),
+          );
+      });
+    await refused(create("more"), "failed-precondition", /at most 50000 services/);
+  }).timeout(30_000);
 
   it("stores a new service and finds it by id, by name and by a prefix of the id", async () => {
     const { id, meta } = await create("web");

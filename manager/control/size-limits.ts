@@ -1,0 +1,42 @@
+/** The leader holds every task in memory, so their number is limited before any is created. */
+import type { ServiceSpec } from "../../proto/generated.ts";
+import type { StoreView } from "../store/tables.ts";
+import { forbidden, invalid } from "./validate/check.ts";
+
+/** Most replicas of a service, and most completions of a job. */
+export const REPLICAS_MAX = 200_000;
+/** Most tasks that all services together may ask for. */
+export const TASKS_MAX = 500_000;
+export const SERVICES_MAX = 50_000;
+
+/** The most tasks that a service has at once. A job keeps the tasks that have completed. */
+function tasksOf(spec: ServiceSpec | null, nodes: number): number {
+  if (!spec) return 0;
+  if (spec.mode === "replicated")
+    return Math.max(spec.replicated.replicas, spec.autoscale?.replicasMax ?? 0);
+  return spec.mode === "replicatedJob" ? spec.replicatedJob.totalCompletions : nodes;
+}
+
+/**
+ * Refuses a service, or more tasks of one, beyond the limits. `before` is its stored spec; null for a new service.
+ * @throws SwarmError `invalid`, `failed-precondition`
+ */
+export function checkSize(view: StoreView, spec: ServiceSpec, before: ServiceSpec | null): void {
+  if (!before && view.service.size >= SERVICES_MAX)
+    throw forbidden(
+      `a swarm can have at most ${SERVICES_MAX} services: remove some with "swarm service rm"`,
+    );
+  const nodes = view.node.size;
+  const wanted = tasksOf(spec, nodes);
+  const added = wanted - tasksOf(before, nodes);
+  if (added <= 0) return;
+  if (wanted > REPLICAS_MAX)
+    throw invalid(`a service can have at most ${REPLICAS_MAX} tasks, not ${wanted}`);
+  let total = added;
+  for (const service of view.service.all()) total += tasksOf(service.spec, nodes);
+  if (total > TASKS_MAX)
+    throw forbidden(
+      `the services would have ${total} tasks, and a swarm can have at most ${TASKS_MAX}: scale down or remove ` +
+        'others (see "swarm service ls")',
+    );
+}
