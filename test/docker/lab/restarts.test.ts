@@ -68,8 +68,11 @@ describe("a node whose engine and fabric process restart", function () {
     const { host } = lab.member("m1");
     await host.run("sync");
     await lab.kill("m1");
+    const before = host.journal("docker").length;
     await lab.boot("m1");
     await answers("it answers after the boot");
-    assert.doesNotMatch(host.journal("docker"), /unable to (?:locate|connect to) plugin/i);
+    const sinceBoot = host.journal("docker").slice(before);
+    assert.match(sinceBoot, /Loading containers: done/);
+    assert.doesNotMatch(sinceBoot, /unable to (?:locate|connect to) plugin/i);
   });
 });
