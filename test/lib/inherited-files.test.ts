@@ -31,7 +31,8 @@ describe("a child of a process that has a database open", () => {
   it("gets /dev/null from a descriptor that need not be moved first", () => {
     const stdio = withoutInheritedFiles(["pipe", "pipe", "pipe", "ipc"]);
     assert.deepEqual(stdio.slice(0, 4), ["pipe", "pipe", "pipe", "ipc"]);
-    const sources = [...stdio].filter((one) => typeof one === "number");
+    assert.ok(Array.isArray(stdio));
+    const sources = stdio.filter((one) => typeof one === "number");
     assert.ok(sources.length > 0 && sources.every((fd) => fd >= stdio.length), sources.join());
   });
 });
