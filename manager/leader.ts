@@ -13,7 +13,7 @@ import { ReplicatedCaStore } from "./ca-store.ts";
 import { createObjects, type BootstrapObject } from "./control/bootstrap.ts";
 import { Dispatcher } from "./dispatcher/dispatcher.ts";
 import { widenedTimes, type DispatcherTimes } from "./dispatcher/options.ts";
-import { runLeadership, type LeaderLoop } from "./leader-loops.ts";
+import { runLeadership, type LeaderLoop } from "./store/leader-loops.ts";
 import { LogBroker } from "./logs/log-broker.ts";
 import type { AuditLog } from "./task-access/audit-log.ts";
 import { AccessBroker } from "./task-access/access-broker.ts";

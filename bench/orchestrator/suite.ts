@@ -2,7 +2,7 @@ import { setMaxListeners } from "node:events";
 import { abortable, cancelled } from "../../lib/abort.ts";
 import { Dispatcher } from "../../manager/dispatcher/dispatcher.ts";
 import { runAllocator } from "../../manager/allocator/allocator.ts";
-import { runLeadership, type LeaderLoop } from "../../manager/leader-loops.ts";
+import { runLeadership, type LeaderLoop } from "../../manager/store/leader-loops.ts";
 import { ORCHESTRATORS } from "../../manager/orchestrator/orchestrators.ts";
 import { runScheduler } from "../../manager/scheduler/scheduler.ts";
 import type { StoreView } from "../../manager/store/tables.ts";

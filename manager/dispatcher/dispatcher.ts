@@ -28,7 +28,7 @@ import { Sessions, type Session } from "./sessions.ts";
 import { Signals } from "./signals.ts";
 import { isReportable, StatusWriter } from "./status-writer.ts";
 import { noteUnpublished } from "./volume-assignments.ts";
-import { runLeadership, type LeaderLoop } from "../leader-loops.ts";
+import { runLeadership, type LeaderLoop } from "../store/leader-loops.ts";
 import { runController } from "../store/controller.ts";
 import { DEFAULTS } from "../../lib/defaults.ts";
 

@@ -1,8 +1,8 @@
-import { InvariantError } from "../lib/assert.ts";
-import { type Clock, sleep } from "../lib/clock.ts";
-import type { Logger } from "../lib/log.ts";
-import { Scope } from "../lib/scope.ts";
-import { isLeadershipLoss } from "./store/store.ts";
+import { InvariantError } from "../../lib/assert.ts";
+import { type Clock, sleep } from "../../lib/clock.ts";
+import type { Logger } from "../../lib/log.ts";
+import { Scope } from "../../lib/scope.ts";
+import { isLeadershipLoss } from "./store.ts";
 
 /** Delay before a failed loop is restarted, milliseconds. */
 const RESTART_DELAY_MS = 1_000;
