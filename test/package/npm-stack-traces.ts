@@ -4,10 +4,11 @@ import { readFile, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { ROOT, type Installation } from "./npm-install.ts";
 
-/** Breaks two functions of Node.js that the processes call while they start. */
+/** Breaks two functions of Node.js that the processes call while they start, and one process's arguments. */
 const FAULTS = `
 const fail = () => { throw new Error("injected fault"); };
 if (process.argv[1].endsWith("cli/main.js")) require("node:os").hostname = fail;
+if (process.argv[1].endsWith("fabric-entry.js")) process.argv.push("--unknown");
 const on = process.on;
 process.on = (event, listener) =>
   ["disconnect", "uncaughtException"].includes(event) ? fail() : on.call(process, event, listener);
@@ -24,7 +25,7 @@ const PROCESSES = [
   ["cli/main.js", "cli/main.ts", "hostname()"],
   ["node/main.js", "node/main.ts", '"uncaughtException"'],
   ["node/launch-entry.js", "worker/runtime/process/launch-entry.ts", '"disconnect"'],
-  ["node/plane-entry.js", "worker/network/rootless/plane-entry.ts", '"disconnect"'],
+  ["node/fabric-entry.js", "worker/network/fabric/fabric-entry.ts", "parseArgs({"],
   ["node/relay-entry.js", "worker/network/kernel/encryption/relay-entry.ts", '"disconnect"'],
 ] as const;
 const THREADS = [["node/worker.js", "raft/shell/thread/worker.ts", "function main("]] as const;

@@ -48,7 +48,8 @@ describe("the npm package, installed without a compiler", function () {
       path.join(directory, "etc/systemd/system/skep-fabric.service"),
       "utf8",
     );
-    const [, node = "", entry = ""] = /^ExecStart=(\S+) \S+ (\S+)/m.exec(fabric) ?? [];
+    const [, node = "", entry = ""] = /^ExecStart=(\S+) (?:--\S+ )*(\S+)/m.exec(fabric) ?? [];
+    assert.match(entry, /fabric-entry\.js$/);
     await outputOf(installed.run(node, "--check", entry));
   });
 
