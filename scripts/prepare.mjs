@@ -6,6 +6,7 @@
  * it installs no development dependencies, and replaces the package's directory with a link to the clone, which is
  * deleted afterwards. This script corrects both. Meanwhile the first npm must not unpack dependencies into that
  * directory. It waits only for a package that has `bundleDependencies`, which is why package.json lists a small one.
+ * No program loads it, because npm leaves it out without a warning if the package is packed without node_modules.
  * In a global installation of such a package, npm takes indirect optional dependencies for required ones. package.json
  * therefore repeats the one that needs a compiler, `cpu-features` (of dockerode's SSH client), as optional.
  */

@@ -68,7 +68,11 @@ describe("the npm package, installed without a compiler", function () {
     const imported = Object.values(metafile.outputs)
       .flatMap(({ imports }) => imports.map((one) => one.path))
       .filter((name) => !name.startsWith(".") && !isBuiltin(name));
-    assert.deepEqual(new Set(imported.map(packageOf)), new Set(Object.keys(manifest.dependencies)));
+    // scripts/prepare.mjs says why one is bundled, and must not be loaded.
+    const loaded = Object.keys(manifest.dependencies).filter(
+      (name) => !manifest.bundleDependencies.includes(name),
+    );
+    assert.deepEqual(new Set(imported.map(packageOf)), new Set(loaded));
   });
 
   it("has no code of other packages in its programs", async () => {
