@@ -259,14 +259,19 @@ export class Driver {
   }
 
   async #leave(id: string): Promise<void> {
-    const { endpoints } = this.#modules;
+    const { endpoints, log } = this.#modules;
     const endpoint = endpoints.get(id);
     if (!endpoint || endpoint.sandbox === "") return;
     const wasFirst = this.#firstOverlay(endpoint.sandbox)?.address === endpoint.address;
     endpoints.put({ ...endpoint, sandbox: "" });
-    // It fails if the container has ended meanwhile.
-    if (wasFirst && isNamespace(endpoint.sandbox))
-      await this.#leadNames(endpoint.sandbox).catch(() => {});
+    if (!wasFirst || !isNamespace(endpoint.sandbox)) return;
+    try {
+      await this.#leadNames(endpoint.sandbox);
+    } catch (err) {
+      // It also fails if the container has ended meanwhile.
+      if (isNamespace(endpoint.sandbox))
+        log.warn({ err, endpoint: id }, "a container's DNS queries could not be redirected");
+    }
   }
 
   /** Leads a container's queries through its first overlay, as it is when the changes before have ended. */

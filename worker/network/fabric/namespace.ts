@@ -106,7 +106,11 @@ export class FabricNamespace {
   async deleteLinks(names: readonly string[]): Promise<void> {
     if (names.length === 0) return;
     const lines = names.map((name) => `link del ${name}`);
-    await runScript(this.enter, withInput("ip -force -batch -", lines)).catch(() => {});
+    try {
+      await runScript(this.enter, withInput("ip -force -batch -", lines));
+    } catch (error) {
+      if (this.isKept && (await this.links()).some((name) => names.includes(name))) throw error;
+    }
   }
 
   /** Deletes the interfaces first: the kernel keeps a namespace, with its VXLAN ids, as long as it has a socket. */
