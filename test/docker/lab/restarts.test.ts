@@ -48,6 +48,10 @@ describe("a node whose engine and fabric process restart", function () {
       const { host } = lab.member("m1");
       host.write("/etc/docker/daemon.json", JSON.stringify({ "live-restore": isLive }));
       for (let round = 0; round < ROUNDS / 2; round++) {
+        // A new version of the service has no back-off: so many restarts in a row look like a crash loop.
+        await docker(
+          `service update -d -q --no-resolve-image --label-add round=${isLive}-${round} web`,
+        );
         await host.run(RESTARTS[round % RESTARTS.length]!);
         await answers(`it answers after round ${round}`);
       }
