@@ -151,7 +151,7 @@ describe("the doctor of a node's networks, on two hosts", () => {
     const [found] = findings;
     assert.equal(findings.length, 1);
     assert.equal(found?.cause, "node n1 does not answer over network net1");
-    assert.match(found.evidence, /nothing arrives from it\. Firewalls .* must allow 4789\/udp$/);
+    assert.match(found.evidence, /nothing arrives from it; firewalls must allow 4789\/udp$/);
     assert.equal(found.next, "ufw allow 4789/udp");
     await on(0, "iptables", "-D", ...VXLAN_IN);
     for (const host of HOSTS) await isWell(host);
