@@ -21,6 +21,7 @@ const TABLE: Readonly<Record<string, Permission>> = {
   "/skep.v1.Control/ListNodes": "manager",
   "/skep.v1.Control/UpdateNode": "manager",
   "/skep.v1.Control/RemoveNode": "manager",
+  "/skep.v1.Control/EvictNodes": "manager",
   "/skep.v1.Control/GetService": "manager",
   "/skep.v1.Control/ListServices": "manager",
   "/skep.v1.Control/CreateService": "manager",

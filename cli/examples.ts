@@ -74,6 +74,8 @@ const EXAMPLES: readonly Example[] = [
   ["swarm node activate machine4", "give a drained node tasks again"],
   ["swarm node drain --wait --deadline 10m machine4", "empty a node before it is switched off"],
   ["swarm node demote machine3", "make a manager a worker"],
+  ["swarm node evict machine4", "replace the tasks of a node that is away now"],
+  ["swarm node evict --held", "go ahead although many nodes are silent at once"],
   ["swarm node inspect self --pretty", "describe the node that was asked"],
   ["swarm node ls", "list the nodes, * marks the one that was asked"],
   ["swarm node promote machine3", "make a worker a manager"],

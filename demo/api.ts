@@ -14,7 +14,7 @@ export class ApiError extends Error {
 export interface NodeJson {
   readonly ID: string;
   readonly Description: { readonly Hostname: string };
-  readonly Status: { readonly State: string };
+  readonly Status: { readonly State: string; readonly Message?: string };
   readonly ManagerStatus?: { readonly Leader?: boolean; readonly Reachability: string };
 }
 

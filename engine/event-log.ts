@@ -4,7 +4,12 @@ import { Fanout } from "../lib/watch.ts";
 import type { Caller } from "../proto/call.ts";
 import { make } from "../proto/codec.ts";
 import type { ControlApi } from "../proto/generated.ts";
-import { EVENT_TABLES, toSwarmEvent, type SwarmEvent } from "./translate/event.ts";
+import {
+  EVENT_TABLES,
+  toLeftVolumesEvent,
+  toSwarmEvent,
+  type SwarmEvent,
+} from "./translate/event.ts";
 
 /** Number of past events kept for clients; the same as in Docker. */
 const RECENT_EVENTS_MAX = 256;
@@ -70,11 +75,14 @@ export class EventLog {
 
   async #run(control: ControlApi, link: Linked, caller: Caller): Promise<void> {
     const entries = EVENT_TABLES.map((table) => make("WatchRequestEntry", { table }));
+    const filter = make("ListFilter", { leftVolumes: true });
+    entries.push(make("WatchRequestEntry", { table: "task", filter }));
     const request = make("WatchRequest", { entries, includeOldObject: true });
     try {
       for await (const { events } of control.watch(request, { signal: link.signal, caller })) {
         for (const change of events) {
-          const event = toSwarmEvent(change);
+          const isOfTask = change.object?.object === "task";
+          const event = isOfTask ? toLeftVolumesEvent(change) : toSwarmEvent(change);
           if (event) this.#add({ event, timeMs: this.#clock.now() });
         }
       }

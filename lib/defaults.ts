@@ -19,6 +19,14 @@ export const DEFAULTS = {
   /** Number of ended tasks kept for each slot. */
   taskHistoryLimit: 5,
   heartbeatPeriodMs: 5_000,
+  /** How long a node may be silent before it is down, and stateless replicas are replaced. Also the shortest grace. */
+  statelessGraceMs: 3_000,
+  /** The same for other tasks, in heartbeat periods. Docker waits three, and then the restart delay. */
+  statefulGraceHeartbeats: 4,
+  /** How long a node keeps its tasks and their traffic after swarmd has announced its restart. */
+  restartGraceMs: 120_000,
+  /** How long tasks with data on a machine wait for it after it was shut down. */
+  rebootGraceMs: 300_000,
   certificateExpiryMs: 90 * 24 * 3_600_000,
   /** How often tasks are moved to where they would be placed now, if that is switched on. */
   rebalanceIntervalMs: 600_000,

@@ -54,6 +54,8 @@ const STOP_GRACE_MS = 2_000;
 const PING_TIMEOUT_MS = 2_000;
 
 const CHANNEL_OPTIONS = {
+  // Nothing reads these statistics, and each call would add to them.
+  "grpc.enable_channelz": 0,
   "grpc.keepalive_time_ms": 2_000,
   "grpc.keepalive_permit_without_calls": 1,
   "grpc.http2.min_ping_interval_without_data_ms": 1_000,

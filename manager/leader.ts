@@ -167,11 +167,12 @@ export class Leader {
     this.#taskAccess = taskAccess;
     const schedulers = new ExternalSchedulers(modules);
     this.#schedulers = schedulers;
+    const planning = { ...modules, clock: dispatcher.admission.planningClock };
     const loops: Record<string, LeaderLoop> = {
-      allocator: (inner) => runAllocator(modules, inner),
-      scheduler: (inner) => runScheduler({ ...modules, placements: schedulers.placements }, inner),
+      allocator: (inner) => runAllocator(planning, inner),
+      scheduler: (inner) => runScheduler({ ...planning, placements: schedulers.placements }, inner),
       externalSchedulers: (inner) => schedulers.run(inner),
-      rebalancer: (inner) => runRebalancer(modules, inner),
+      rebalancer: (inner) => runRebalancer(planning, inner),
       dispatcher: (inner) => dispatcher.run(inner),
       autoscaler: (inner) => autoscaler.run(inner),
       logs: (inner) => broker.run(inner),
@@ -184,7 +185,7 @@ export class Leader {
       signer: (inner) => runSigner({ ...modules, store: new ReplicatedCaStore(store) }, inner),
     };
     for (const [name, run] of Object.entries(ORCHESTRATORS))
-      loops[name] = (inner) => run(modules, inner);
+      loops[name] = (inner) => run(planning, inner);
     try {
       await runLeadership(loops, modules, signal);
     } finally {

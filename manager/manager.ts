@@ -176,6 +176,7 @@ export class Manager {
         raft: this.raft,
         changes: parts.changes,
         scalePlan: (serviceId) => this.#leader.autoscaler?.planOf(serviceId),
+        evict: (nodeIds, call) => this.#leader.dispatcher?.evict(nodeIds, call),
       }),
     );
     this.control = this.#forwarding(local);

@@ -1,4 +1,5 @@
 import {
+  Departure,
   NodeAvailability,
   NodeState,
   TaskState,
@@ -58,9 +59,24 @@ export function isStranded(task: Task): boolean {
   return (task.origin?.movedTaskId ?? "") !== "" && stateOf(task) < TaskState.ASSIGNED;
 }
 
-/** Whether the node is gone, and its tasks have to be replaced. */
+/** Whether the node is down or removed. Its tasks may still wait for it (`graces.ts`). */
 export function isLost(node: Node | undefined): boolean {
   return node === undefined || node.status?.state === NodeState.DOWN;
+}
+
+/** Whether the task replaces one on a lost node only if it runs before that node is back. */
+export function isStandIn({ origin }: Task): boolean {
+  return Boolean(origin?.standsInFor);
+}
+
+/** Whether the node's machine is shutting down, or has done so and is not back yet. */
+export function isShuttingDown(node: Node | undefined): boolean {
+  return node?.description?.departure === Departure.SHUTDOWN;
+}
+
+/** Whether all tasks have to leave the node. */
+export function isVacated(node: Node | undefined): boolean {
+  return isDrained(node) || isShuttingDown(node);
 }
 
 /** Whether the node is being drained. */
@@ -70,10 +86,3 @@ export function isDrained(node: Node | undefined): boolean {
 
 /** Finds a node by its id. */
 export type NodeLookup = (id: string) => Node | undefined;
-
-/** Whether `task` may still be running somewhere, or start, although it should not. */
-export function mayStillRun(task: Task, node: NodeLookup): boolean {
-  const state = stateOf(task);
-  if (state < TaskState.ASSIGNED || state > TaskState.RUNNING) return false;
-  return !isLost(node(task.nodeId));
-}

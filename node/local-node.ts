@@ -9,6 +9,7 @@ import type { BackupSummary } from "../lib/prove-backup.ts";
 import type {
   AttachRequest,
   AttachResponse,
+  Departure,
   DiskReport,
   NetworkReport,
   OverlayNetwork,
@@ -333,6 +334,11 @@ export class LocalNode implements SwarmNode {
 
   async detach(taskId: string, signal: AbortSignal): Promise<void> {
     await this.#requireMember().askNetworks((maps, call) => maps.detach({ taskId }, call), signal);
+  }
+
+  /** Tells the leader that swarmd is about to stop, unless the node is joining or leaving. See `Worker.depart`. */
+  async depart(departure: Departure): Promise<void> {
+    if (!this.#change) await this.#member?.depart(departure, this.#life.signal);
   }
 
   /** Stops the node without leaving the swarm. */

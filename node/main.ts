@@ -1,6 +1,6 @@
 import os from "node:os";
 import { cancelled } from "../lib/abort.ts";
-import { systemClock } from "../lib/clock.ts";
+import { systemClock, type Cancel } from "../lib/clock.ts";
 import { currentUser } from "../lib/current-user.ts";
 import { defaultPaths } from "../lib/default-paths.ts";
 import { exitStatus, messageOf } from "../lib/errors.ts";
@@ -8,6 +8,8 @@ import { lingerAdvice } from "../lib/advice.ts";
 import { openLog, type Logger } from "../lib/log.ts";
 import { buildVersion } from "../lib/version.ts";
 import { systemRandom } from "../lib/random.ts";
+import { Departure } from "../proto/generated.ts";
+import { isMachineStopping } from "./machine-state.ts";
 import { swarmdCommand, type SwarmdOptions } from "./options.ts";
 import { raftCommand, verifyBackupCommand } from "./subcommands.ts";
 import { Swarmd } from "./swarmd.ts";
@@ -18,17 +20,24 @@ const VERSION = buildVersion();
 /** Timeout for a clean stop. Cutting it short is safe: everything acknowledged is on disk. */
 const STOP_LIMIT_MS = 9_500;
 
-/** Resolves with the signal that asks the process to stop. A second signal ends the process immediately. */
-function stopSignal(log: Logger): Promise<NodeJS.Signals> {
+/** Ends the process after {@link STOP_LIMIT_MS}, unless cancelled. */
+function limitStop(log: Logger): Cancel {
+  return systemClock.after(STOP_LIMIT_MS, () => {
+    log.warn({}, "stopping took too long");
+    process.exit(1);
+  });
+}
+
+/**
+ * Resolves when a signal asks the process to stop, with the means to lift the limit for that. A second signal ends the
+ * process immediately.
+ */
+function stopSignal(log: Logger): Promise<Cancel> {
   return new Promise((resolve) => {
     for (const name of ["SIGTERM", "SIGINT"] as const) {
-      process.on(name, () => {
+      process.once(name, () => {
         log.info({ signal: name }, "stopping");
-        systemClock.after(STOP_LIMIT_MS, () => {
-          log.warn({}, "stopping took too long");
-          process.exit(1);
-        });
-        resolve(name);
+        resolve(limitStop(log));
         process.on(name, () => process.exit(130));
       });
     }
@@ -72,9 +81,14 @@ async function run(options: SwarmdOptions): Promise<void> {
   const resumed = swarmd.node.resume(starting.signal).catch((error: unknown) => {
     if (!starting.signal.aborted) fail(log, error);
   });
-  await stopped;
+  const liftLimit = await stopped;
   starting.abort(cancelled("swarmd stops"));
   await resumed;
+  if (await isMachineStopping(process.env)) {
+    liftLimit();
+    await swarmd.node.depart(Departure.SHUTDOWN);
+    limitStop(log);
+  } else await swarmd.node.depart(Departure.RESTART);
   await swarmd.stop();
   await tracer?.close();
   log.info({}, "stopped");

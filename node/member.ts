@@ -11,6 +11,7 @@ import type { BootstrapObject } from "../manager/control/bootstrap.ts";
 import type { Manager } from "../manager/manager.ts";
 import type { Call } from "../proto/call.ts";
 import {
+  Departure,
   IssuanceState,
   ManagersService,
   NetworkMapsService,
@@ -245,6 +246,11 @@ export class Member {
     }
   }
 
+  /** See `Worker.depart`. */
+  async depart(departure: Departure, signal: AbortSignal): Promise<void> {
+    await this.#workerHalf.worker?.depart(departure, signal);
+  }
+
   /** Stops the node, handing leadership over first. Its tasks keep running and are found again after a restart. */
   async stop(): Promise<void> {
     await this.#end(() => Promise.resolve());
@@ -261,6 +267,7 @@ export class Member {
    */
   async leave({ force }: { readonly force: boolean }, signal: AbortSignal): Promise<void> {
     await this.#role?.leaveGroup(signal);
+    await this.depart(Departure.LEAVE, signal);
     const graceNs = force ? 0 : undefined;
     await this.#end(() => this.#workerHalf.worker?.clear(signal, graceNs) ?? Promise.resolve());
   }

@@ -732,6 +732,30 @@ export const descriptor = JSON.parse(`{
          "rule": "repeated",
          "type": "uint32",
          "id": 211
+        },
+        "departure": {
+         "type": "Departure",
+         "id": 212
+        }
+       }
+      },
+      "Departure": {
+       "values": {
+        "DEPARTURE_NONE": 0,
+        "DEPARTURE_RESTART": 1,
+        "DEPARTURE_SHUTDOWN": 2,
+        "DEPARTURE_LEAVE": 3
+       }
+      },
+      "Absence": {
+       "fields": {
+        "countedMs": {
+         "type": "int64",
+         "id": 1
+        },
+        "held": {
+         "type": "bool",
+         "id": 2
         }
        }
       },
@@ -752,6 +776,10 @@ export const descriptor = JSON.parse(`{
         "sinceMs": {
          "type": "int64",
          "id": 4
+        },
+        "absence": {
+         "type": "Absence",
+         "id": 210
         }
        }
       },
@@ -1085,6 +1113,10 @@ export const descriptor = JSON.parse(`{
          "type": "bool",
          "id": 12
         },
+        "leftVolumes": {
+         "type": "bool",
+         "id": 210
+        },
         "runtimes": {
          "rule": "repeated",
          "type": "string",
@@ -1204,6 +1236,24 @@ export const descriptor = JSON.parse(`{
       },
       "RemoveNodeResponse": {
        "fields": {}
+      },
+      "EvictNodesRequest": {
+       "fields": {
+        "refs": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 1
+        }
+       }
+      },
+      "EvictNodesResponse": {
+       "fields": {
+        "nodeIds": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 1
+        }
+       }
       },
       "GetServiceRequest": {
        "fields": {
@@ -2703,6 +2753,10 @@ export const descriptor = JSON.parse(`{
          "requestType": "RemoveNodeRequest",
          "responseType": "RemoveNodeResponse"
         },
+        "EvictNodes": {
+         "requestType": "EvictNodesRequest",
+         "responseType": "EvictNodesResponse"
+        },
         "GetService": {
          "requestType": "GetServiceRequest",
          "responseType": "GetServiceResponse"
@@ -3243,6 +3297,26 @@ export const descriptor = JSON.parse(`{
         "windowUsedMs": {
          "type": "int64",
          "id": 11
+        },
+        "standsInFor": {
+         "type": "string",
+         "id": 210
+        },
+        "leftVolumes": {
+         "type": "LeftVolumes",
+         "id": 211
+        }
+       }
+      },
+      "LeftVolumes": {
+       "fields": {
+        "nodeId": {
+         "type": "string",
+         "id": 1
+        },
+        "hostname": {
+         "type": "string",
+         "id": 2
         }
        }
       },
@@ -4872,6 +4946,18 @@ export const descriptor = JSON.parse(`{
         }
        }
       },
+      "Grace": {
+       "fields": {
+        "durationNs": {
+         "type": "int64",
+         "id": 1
+        },
+        "forever": {
+         "type": "bool",
+         "id": 2
+        }
+       }
+      },
       "ServiceSpec": {
        "oneofs": {
         "mode": {
@@ -4944,6 +5030,10 @@ export const descriptor = JSON.parse(`{
         "autoscale": {
          "type": "Autoscale",
          "id": 140
+        },
+        "replaceAfter": {
+         "type": "Grace",
+         "id": 210
         }
        }
       },
@@ -5105,6 +5195,26 @@ export const descriptor = JSON.parse(`{
         }
        }
       },
+      "NodeGraces": {
+       "fields": {
+        "stateless": {
+         "type": "Grace",
+         "id": 1
+        },
+        "stateful": {
+         "type": "Grace",
+         "id": 2
+        },
+        "restart": {
+         "type": "Grace",
+         "id": 3
+        },
+        "reboot": {
+         "type": "Grace",
+         "id": 4
+        }
+       }
+      },
       "ClusterSpec": {
        "fields": {
         "annotations": {
@@ -5138,6 +5248,10 @@ export const descriptor = JSON.parse(`{
         "rebalance": {
          "type": "RebalanceConfig",
          "id": 8
+        },
+        "graces": {
+         "type": "NodeGraces",
+         "id": 210
         }
        }
       },
@@ -5638,6 +5752,10 @@ export const descriptor = JSON.parse(`{
         "countsConnections": {
          "type": "bool",
          "id": 141
+        },
+        "reconnectSpreadMs": {
+         "type": "uint32",
+         "id": 210
         }
        }
       },

@@ -80,6 +80,15 @@ export const PublishMode = {
 } as const;
 export type PublishMode = (typeof PublishMode)[keyof typeof PublishMode];
 
+/** Why swarmd is about to end. */
+export const Departure = {
+  NONE: 0,
+  RESTART: 1,
+  SHUTDOWN: 2,
+  LEAVE: 3,
+} as const;
+export type Departure = (typeof Departure)[keyof typeof Departure];
+
 export const Reachability = {
   UNKNOWN: 0,
   UNREACHABLE: 1,
@@ -602,6 +611,16 @@ export interface NodeDescription {
   readonly features: readonly string[];
   /** TCP ports of its HTTP API, metrics and dashboard, which no service may publish. */
   readonly ownPorts: readonly number[];
+  /** Set from the moment when swarmd announces its end until it registers again. */
+  readonly departure: Departure;
+}
+
+/** What the leader has concluded about a node that is away. */
+export interface Absence {
+  /** For how long a node that is DOWN has been away, without the time in which no leader could have heard from it. Written when it passes the grace period of a service. */
+  readonly countedMs: number;
+  /** The node is not DOWN only because many others are silent too. */
+  readonly held: boolean;
 }
 
 export interface NodeStatus {
@@ -610,6 +629,8 @@ export interface NodeStatus {
   readonly addr: string;
   /** When the node entered the state; the 24-hour rule for orphaned tasks counts from then. */
   readonly sinceMs: number;
+  /** On a node that is DOWN, null means that no task waits for its return. */
+  readonly absence: Absence | null;
 }
 
 /** Filled from Raft's status when read; never stored. */
@@ -738,6 +759,8 @@ export interface ListFilter {
   readonly nodeIds: readonly string[];
   readonly desiredStates: readonly TaskState[];
   readonly upToDate: boolean;
+  /** Only tasks on another node than the local volumes of their slot. */
+  readonly leftVolumes: boolean;
   /** For services and tasks: container, process, attachment or a generic kind. */
   readonly runtimes: readonly string[];
   /** For services: replicated, global, replicated-job, global-job. */
@@ -791,6 +814,15 @@ export interface RemoveNodeRequest {
 }
 
 export interface RemoveNodeResponse {}
+
+export interface EvictNodesRequest {
+  /** Nodes that are away, whose tasks are to be replaced now. Empty = release the nodes that are held because many are silent at once. */
+  readonly refs: readonly string[];
+}
+
+export interface EvictNodesResponse {
+  readonly nodeIds: readonly string[];
+}
 
 export interface GetServiceRequest {
   /** Id, or exact name, or a prefix of the id. */
@@ -1576,6 +1608,17 @@ export interface TaskOrigin {
   /** Number of restarts after failures within the restart policy's window, and the used part of the window. Back-off time is not counted: a crash loop would outlast any window. */
   readonly windowRestarts: number;
   readonly windowUsedMs: number;
+  /** The task on a lost node that this one replaces if it runs before that node is back. Cleared when it has done so. */
+  readonly standsInFor: string;
+  /** The node with the slot's local volumes, if the task or one that it restarts was allowed to run elsewhere. */
+  readonly leftVolumes: LeftVolumes | null;
+}
+
+/** The node on which a slot has left its local volumes. */
+export interface LeftVolumes {
+  readonly nodeId: string;
+  /** Kept, because the node may be removed. */
+  readonly hostname: string;
 }
 
 /** A request to move a running task to another node. Written only by the rebalancer. */
@@ -2122,6 +2165,13 @@ export interface Autoscale {
   readonly connectionsPerTask: number;
 }
 
+/** How long a node may be away. */
+export interface Grace {
+  readonly durationNs: number;
+  /** Instead of a duration. */
+  readonly forever: boolean;
+}
+
 export type ServiceSpec = {
   readonly annotations: Annotations | null;
   readonly task: TaskSpec | null;
@@ -2138,6 +2188,8 @@ export type ServiceSpec = {
   readonly clientPolicy: ClientPolicy | null;
   /** Null = only users scale the service. */
   readonly autoscale: Autoscale | null;
+  /** How long a node may be silent before the service's tasks on it are replaced. Null = as the cluster says. */
+  readonly replaceAfter: Grace | null;
 } & ({ readonly mode: "replicated"; readonly replicated: ReplicatedMode } | { readonly mode: "global"; readonly global: GlobalMode } | { readonly mode: "replicatedJob"; readonly replicatedJob: ReplicatedJobMode } | { readonly mode: "globalJob"; readonly globalJob: GlobalJobMode } | { readonly mode?: undefined });
 
 export interface NetworkSpec {
@@ -2204,6 +2256,18 @@ export interface EncryptionConfig {
   readonly autoLockManagers: boolean;
 }
 
+/** How long nodes may be away before their tasks are replaced. Null = the default (model/graces.ts). */
+export interface NodeGraces {
+  /** For one of several replicas that keep no data. */
+  readonly stateless: Grace | null;
+  /** For all other tasks. */
+  readonly stateful: Grace | null;
+  /** After swarmd has announced its restart. */
+  readonly restart: Grace | null;
+  /** After a shutdown of the machine, for tasks with data on it. */
+  readonly reboot: Grace | null;
+}
+
 export interface ClusterSpec {
   readonly annotations: Annotations | null;
   readonly orchestration: OrchestrationConfig | null;
@@ -2213,6 +2277,7 @@ export interface ClusterSpec {
   readonly taskDefaults: TaskDefaults | null;
   readonly encryption: EncryptionConfig | null;
   readonly rebalance: RebalanceConfig | null;
+  readonly graces: NodeGraces | null;
 }
 
 export interface SecretSpec {
@@ -2391,6 +2456,8 @@ export interface HeartbeatResponse {
   readonly measuredTaskIds: readonly string[];
   /** Whether to report connections too. */
   readonly countsConnections: boolean;
+  /** Over how much time the nodes are to spread their connections to the next leader. */
+  readonly reconnectSpreadMs: number;
 }
 
 export interface TaskStatusUpdate {
@@ -3331,6 +3398,7 @@ export interface Messages {
   SilentPeer: SilentPeer;
   PortTrouble: PortTrouble;
   NodeDescription: NodeDescription;
+  Absence: Absence;
   NodeStatus: NodeStatus;
   ManagerStatus: ManagerStatus;
   Certificate: Certificate;
@@ -3354,6 +3422,8 @@ export interface Messages {
   UpdateNodeResponse: UpdateNodeResponse;
   RemoveNodeRequest: RemoveNodeRequest;
   RemoveNodeResponse: RemoveNodeResponse;
+  EvictNodesRequest: EvictNodesRequest;
+  EvictNodesResponse: EvictNodesResponse;
   GetServiceRequest: GetServiceRequest;
   GetServiceResponse: GetServiceResponse;
   ListServicesRequest: ListServicesRequest;
@@ -3483,6 +3553,7 @@ export interface Messages {
   LoadScale: LoadScale;
   Service: Service;
   TaskOrigin: TaskOrigin;
+  LeftVolumes: LeftVolumes;
   TaskMove: TaskMove;
   MoveRefusal: MoveRefusal;
   Task: Task;
@@ -3544,6 +3615,7 @@ export interface Messages {
   ServiceDependency: ServiceDependency;
   ScaleMetric: ScaleMetric;
   Autoscale: Autoscale;
+  Grace: Grace;
   ServiceSpec: ServiceSpec;
   NetworkSpec: NetworkSpec;
   OrchestrationConfig: OrchestrationConfig;
@@ -3554,6 +3626,7 @@ export interface Messages {
   TaskDefaults: TaskDefaults;
   RebalanceConfig: RebalanceConfig;
   EncryptionConfig: EncryptionConfig;
+  NodeGraces: NodeGraces;
   ClusterSpec: ClusterSpec;
   SecretSpec: SecretSpec;
   ConfigSpec: ConfigSpec;
@@ -3752,6 +3825,7 @@ export interface ControlApi {
   listNodes(request: ListNodesRequest, call: Call): Promise<ListNodesResponse>;
   updateNode(request: UpdateNodeRequest, call: Call): Promise<UpdateNodeResponse>;
   removeNode(request: RemoveNodeRequest, call: Call): Promise<RemoveNodeResponse>;
+  evictNodes(request: EvictNodesRequest, call: Call): Promise<EvictNodesResponse>;
   getService(request: GetServiceRequest, call: Call): Promise<GetServiceResponse>;
   listServices(request: ListServicesRequest, call: Call): Promise<ListServicesResponse>;
   createService(request: CreateServiceRequest, call: Call): Promise<CreateServiceResponse>;
@@ -3815,6 +3889,7 @@ export const ControlService: RpcService<ControlApi> = {
     listNodes: method("skep.v1.Control/ListNodes", "ListNodesRequest", "ListNodesResponse", false, false),
     updateNode: method("skep.v1.Control/UpdateNode", "UpdateNodeRequest", "UpdateNodeResponse", false, false),
     removeNode: method("skep.v1.Control/RemoveNode", "RemoveNodeRequest", "RemoveNodeResponse", false, false),
+    evictNodes: method("skep.v1.Control/EvictNodes", "EvictNodesRequest", "EvictNodesResponse", false, false),
     getService: method("skep.v1.Control/GetService", "GetServiceRequest", "GetServiceResponse", false, false),
     listServices: method("skep.v1.Control/ListServices", "ListServicesRequest", "ListServicesResponse", false, false),
     createService: method("skep.v1.Control/CreateService", "CreateServiceRequest", "CreateServiceResponse", false, false),

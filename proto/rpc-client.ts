@@ -1,6 +1,7 @@
 import type { Writable } from "node:stream";
 import {
   Client,
+  connectivityState,
   Metadata,
   type CallOptions,
   type ChannelCredentials,
@@ -63,6 +64,7 @@ function channelOptions(options: ClientOptions): ChannelOptions {
     // Each client has its own connection, with its own credentials.
     "grpc.use_local_subchannel_pool": 1,
     "grpc.enable_retries": 0,
+    "grpc.enable_channelz": 0,
     // Nodes and plugins are connected to directly, whatever `https_proxy` says.
     "grpc.enable_http_proxy": 0,
   };
@@ -151,6 +153,11 @@ export class RpcConnection {
     const api: Record<string, unknown> = {};
     for (const [key, method] of Object.entries(service.methods)) api[key] = this.#bind(method);
     return api as Api;
+  }
+
+  /** Whether the TLS handshake is done, and the peer has answered all pings since. */
+  get isConnected(): boolean {
+    return this.#client.getChannel().getConnectivityState(false) === connectivityState.READY;
   }
 
   /** Cancels all calls of the connection. */

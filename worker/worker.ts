@@ -10,6 +10,7 @@ import { VERSION_LABEL } from "../lib/version.ts";
 import { NODE_FEATURES } from "../model/node-features.ts";
 import type { Caller } from "../proto/call.ts";
 import { make } from "../proto/codec.ts";
+import { Departure } from "../proto/generated.ts";
 import type {
   GenericResource,
   NetworkReport,
@@ -22,6 +23,7 @@ import type {
 } from "../proto/generated.ts";
 import { runAgent } from "./agent/agent.ts";
 import { Assignments } from "./agent/assignments.ts";
+import { Announcement } from "./agent/departure.ts";
 import { loadManagers, ManagerList, saveManagers } from "./agent/managers.ts";
 import { Reporter } from "./agent/reporter.ts";
 import type { AgentConnection } from "./agent/session.ts";
@@ -105,6 +107,9 @@ export class Worker {
   /** A data plane that replaces the caller's; this worker closes it. */
   readonly #ownPlane: DataPlane | undefined;
   readonly #csiInfo: CsiInfo;
+  readonly #announcement: Announcement;
+  /** The description that was made last. */
+  #described: NodeDescription | undefined;
   #tasks: TaskSet | undefined;
   /** The networks of this run. */
   #running: NodeNetwork | undefined;
@@ -124,6 +129,7 @@ export class Worker {
     this.#modules = modules;
     this.#store = new WatchedTaskStore(store);
     this.#ownPlane = ownPlane;
+    this.#announcement = new Announcement(modules.clock);
     this.#csiInfo = new CsiInfo({ ...modules, drivers: modules.csi ?? NO_DRIVERS });
   }
 
@@ -166,8 +172,21 @@ export class Worker {
     scope.run((inner) => this.#store.watch(this.#modules.clock, inner));
     const managers = new ManagerList(this.#knownManagers());
     this.#managers = managers;
-    const describe = (inner: AbortSignal): Promise<NodeDescription> =>
-      this.#describe(network, inner);
+    const announcement = this.#announcement;
+    const describe = async (inner: AbortSignal): Promise<NodeDescription> => {
+      // An announcement does not wait for the engine, which may hang.
+      if (announcement.departure === Departure.NONE || !this.#described)
+        this.#described = await this.#describe(network, inner);
+      return { ...this.#described, departure: announcement.departure };
+    };
+    const sessions = {
+      onSession: (message: SessionMessage): void => {
+        announcement.observe(message);
+        this.#modules.onSession(message);
+      },
+      onSessionEnd: (): void => announcement.sessionEnded(),
+      isDeparting: (): boolean => announcement.departure !== Departure.NONE,
+    };
     const onManagers = (addrs: readonly string[]): void => {
       try {
         saveManagers(dir, addrs);
@@ -183,10 +202,20 @@ export class Worker {
         onTlsUpdate(listener),
         plane?.portTroubles.onNews(listener),
         this.#store.onNews(listener),
+        announcement.onNews(listener),
       ];
       return () => releases.forEach((release) => release?.());
     };
-    const modules = { ...parts, tasks, managers, describe, onTlsUpdate, onNews, onManagers };
+    const modules = {
+      ...parts,
+      ...sessions,
+      tasks,
+      managers,
+      describe,
+      onTlsUpdate,
+      onNews,
+      onManagers,
+    };
     scope.run((inner) => runAgent({ caller }, modules, inner));
     const { runtime, dataPlane, clock } = this.#modules;
     if (dataPlane)
@@ -203,6 +232,21 @@ export class Worker {
       this.#volumesLeft = volumes.all;
     }
     signal.throwIfAborted();
+  }
+
+  /**
+   * Tells the leader that this worker is about to end. Before a shutdown it also waits until its tasks have moved or
+   * stopped. Both waits are limited.
+   */
+  async depart(departure: Departure, signal: AbortSignal): Promise<void> {
+    const { log } = this.#modules;
+    if (!(await this.#announcement.announce(departure, signal)))
+      return log.info({}, "no leader has confirmed that this node stops");
+    if (departure !== Departure.SHUTDOWN) return;
+    log.info({}, "the machine shuts down: waiting until its tasks have moved or stopped");
+    const isEmpty = (): boolean => this.#tasks?.isVacated ?? true;
+    if (!(await this.#announcement.untilVacated(isEmpty, signal)))
+      log.warn({}, "some tasks have not stopped in time, and end with the machine");
   }
 
   /** Adds the managers at `addrs` (`host:port` each), and connects to the first one now. */

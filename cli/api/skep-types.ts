@@ -264,6 +264,8 @@ export interface RecoveryPlan {
 export interface NodeTimes {
   readonly ID: string;
   readonly StateSince: string;
+  /** Its tasks are not replaced yet, because many nodes are silent at once. */
+  readonly Held?: boolean;
   readonly Certificate: { readonly NotBefore?: string; readonly NotAfter?: string };
 }
 

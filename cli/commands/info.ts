@@ -64,7 +64,14 @@ function clusterLines(swarm: SwarmInfo, cluster: Cluster): readonly string[] {
   ];
 }
 
-/** Settings for placement and rebalancing that differ from the defaults. */
+const GRACE_TITLES: Labels = {
+  "skep.replace-after.stateless": "Replace Stateless Tasks After",
+  "skep.replace-after.stateful": "Replace Stateful Tasks After",
+  "skep.restart-grace": "Restart Grace",
+  "skep.reboot-grace": "Reboot Grace",
+};
+
+/** Settings for placement, rebalancing and absent nodes that differ from the defaults. */
 function placementLines(labels: Labels): readonly string[] {
   const strategy = labels["skep.strategy"];
   const moves = labels["skep.rebalance.max-moves"];
@@ -75,5 +82,8 @@ function placementLines(labels: Labels): readonly string[] {
     ...(moves
       ? [`  Rebalance: up to ${moves} tasks in ${interval}, to nodes up for ${warmUp}`]
       : []),
+    ...Object.entries(GRACE_TITLES).flatMap(([label, title]) =>
+      labels[label] ? `  ${title}: ${labels[label]}` : [],
+    ),
   ];
 }

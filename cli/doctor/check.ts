@@ -4,9 +4,9 @@ import type { Facts } from "./facts.ts";
 export interface Finding {
   /**
    * `broken`: something does not work now. `warning`: something will stop working soon, or with the next failure.
-   * `mended`: it did not work, and has just been repaired.
+   * `mended`: it did not work, and has just been repaired. `note`: it works, and may be meant so.
    */
-  readonly level: "broken" | "warning" | "mended";
+  readonly level: "broken" | "warning" | "mended" | "note";
   readonly cause: string;
   /** The observation that shows the problem. */
   readonly evidence: string;

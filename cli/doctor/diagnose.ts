@@ -11,6 +11,7 @@ import {
   overlays,
   services,
 } from "./node-checks.ts";
+import { volumes } from "./volume-checks.ts";
 
 /** The results of all checks. */
 export interface Diagnosis {
@@ -34,6 +35,7 @@ const CHECKS: readonly Check[] = [
   overlays,
   services,
   addresses,
+  volumes,
   answers,
 ];
 

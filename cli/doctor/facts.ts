@@ -2,10 +2,11 @@ import { abortable } from "../../lib/abort.ts";
 import type { Clock } from "../../lib/clock.ts";
 import { deadline } from "../../lib/deadline.ts";
 import { messageOf } from "../../lib/errors.ts";
-import type { Call, Engine } from "../../client/engine.ts";
+import { filtersQuery, type Call, type Engine } from "../../client/engine.ts";
 import type { Service } from "../../lib/docker-api/service-types.ts";
 import type { AddressUsage, Host, Manager, NodeTimes } from "../api/skep-types.ts";
-import type { Info, Node, SwarmInfo } from "../../lib/docker-api/types.ts";
+import type { Info, Node, SwarmInfo, Task } from "../../lib/docker-api/types.ts";
+import { LEFT_VOLUMES_LABEL } from "../../lib/docker-api/volume-labels.ts";
 
 /** Deadline for one response of swarmd, which itself waits three seconds for other managers. */
 const ANSWER_LIMIT_MS = 8_000;
@@ -19,6 +20,8 @@ export interface Facts {
   readonly nodes: readonly Node[] | undefined;
   readonly times: readonly NodeTimes[] | undefined;
   readonly services: readonly Service[] | undefined;
+  /** The tasks that are on another node than the volumes of their slot. */
+  readonly tasksAwayFromData?: readonly Task[] | undefined;
   readonly addressUsage?: AddressUsage | undefined;
   /** Errors by request. */
   readonly failures: Readonly<Record<string, string>>;
@@ -53,20 +56,29 @@ export async function gatherFacts(
   };
   const { Swarm: swarm } = await ask<Info>("/info");
   const isManager = swarm.ControlAvailable;
-  const [host, managers, nodes, times, services, addressUsage] = await Promise.all([
-    settle("the host", ask<Host>("/skep/v1/host")),
-    settle("managers", ask<readonly Manager[]>("/skep/v1/managers")),
-    isManager ? settle("nodes", ask<readonly Node[]>("/nodes", LOCAL)) : undefined,
-    isManager
-      ? settle("the nodes' certificates", ask<readonly NodeTimes[]>("/skep/v1/nodes/times", LOCAL))
-      : undefined,
-    isManager
-      ? settle("services", ask<readonly Service[]>("/services", { ...LOCAL, status: true }))
-      : undefined,
-    isManager
-      ? settle("the networks' addresses", ask<AddressUsage>("/skep/v1/networks/usage", LOCAL))
-      : undefined,
-  ]);
+  const filters = filtersQuery({ [LEFT_VOLUMES_LABEL]: ["true"] });
+  const [host, managers, nodes, times, services, addressUsage, tasksAwayFromData] =
+    await Promise.all([
+      settle("the host", ask<Host>("/skep/v1/host")),
+      settle("managers", ask<readonly Manager[]>("/skep/v1/managers")),
+      isManager ? settle("nodes", ask<readonly Node[]>("/nodes", LOCAL)) : undefined,
+      isManager
+        ? settle(
+            "the nodes' certificates",
+            ask<readonly NodeTimes[]>("/skep/v1/nodes/times", LOCAL),
+          )
+        : undefined,
+      isManager
+        ? settle("services", ask<readonly Service[]>("/services", { ...LOCAL, status: true }))
+        : undefined,
+      isManager
+        ? settle("the networks' addresses", ask<AddressUsage>("/skep/v1/networks/usage", LOCAL))
+        : undefined,
+      // A manager of version 0.2.0 refuses the filter, and keeps no such record.
+      isManager
+        ? ask<readonly Task[]>("/tasks", { ...LOCAL, filters }).catch(() => undefined)
+        : undefined,
+    ]);
   const shared = { nowMs: clock.now(), swarm, host, managers, failures };
-  return { ...shared, nodes, times, services, addressUsage };
+  return { ...shared, nodes, times, services, addressUsage, tasksAwayFromData };
 }

@@ -3,7 +3,12 @@ import { QuietExit } from "../exit.ts";
 import type { Finding } from "./check.ts";
 
 /** Exit statuses for scripts; 0 means that no problem was found. */
-const EXIT: Readonly<Record<Finding["level"], number>> = { warning: 1, broken: 2, mended: 0 };
+const EXIT: Readonly<Record<Finding["level"], number>> = {
+  warning: 1,
+  broken: 2,
+  mended: 0,
+  note: 0,
+};
 
 /** One line for each finding, and one for what is fine. */
 export function findingsText(

@@ -1,6 +1,7 @@
 import { shellWord } from "../../lib/words.ts";
 import { formatBytes, NS_PER_MS } from "../../lib/units.ts";
 import type { Disk } from "../api/skep-types.ts";
+import { someNames } from "../node-versions.ts";
 import { humanDuration } from "../render/ago.ts";
 import { nameOf, on, type Check, type Finding } from "./check.ts";
 
@@ -100,7 +101,8 @@ export const certificates: Check = (facts) => {
 export const nodesUp: Check = (facts) => {
   const { nodes, times, nowMs } = facts;
   if (!nodes) return undefined;
-  const away = nodes.filter(({ Status }) => Status.State !== "ready");
+  const held = new Set(times?.flatMap(({ ID, Held }) => (Held ? ID : [])));
+  const away = nodes.filter(({ ID, Status }) => Status.State !== "ready" && !held.has(ID));
   const findings = away.map(({ ID, Status }): Finding => {
     const since = Date.parse(times?.find((one) => one.ID === ID)?.StateSince ?? "");
     const span =
@@ -112,6 +114,13 @@ export const nodesUp: Check = (facts) => {
       next: on(facts, ID, "swarm doctor"),
     };
   });
+  if (held.size > 0)
+    findings.unshift({
+      level: "broken",
+      cause: `${held.size} of ${nodes.length} nodes went silent together, so their tasks are replaced only slowly`,
+      evidence: `the network or the leader may be at fault (${someNames(nodes.filter(({ ID }) => held.has(ID)))})`,
+      next: "if the nodes are really gone: swarm node evict --held",
+    });
   return { well: `nodes (${nodes.length})`, findings };
 };
 

@@ -6,7 +6,15 @@ import type { SwarmCommand } from "../command.ts";
 import { STRATEGY_LABEL } from "../spec/extension-labels.ts";
 import { given, isAnyGiven } from "../spec/present.ts";
 import { needValue, parseFields } from "./fields.ts";
-import { boolFlag, choiceFlag, durationFlag, intFlag, repeatedFlag, uintFlag } from "./option.ts";
+import {
+  boolFlag,
+  choiceFlag,
+  durationFlag,
+  intFlag,
+  repeatedFlag,
+  textFlag,
+  uintFlag,
+} from "./option.ts";
 
 /** The placement strategies. Docker has only `spread`. */
 export const STRATEGIES = ["spread", "binpack", "random"];
@@ -21,6 +29,10 @@ export interface SwarmFlags {
   readonly rebalanceInterval?: number;
   readonly rebalanceMaxMoves?: number;
   readonly rebalanceWarmUp?: number;
+  readonly rebootGrace?: string;
+  readonly replaceStatefulAfter?: string;
+  readonly replaceStatelessAfter?: string;
+  readonly restartGrace?: string;
   readonly snapshotInterval?: number;
   readonly strategy?: string;
   readonly taskHistoryLimit?: number;
@@ -42,6 +54,10 @@ export function externalCaFlag(): Option {
     "Specifications of one or more certificate signing endpoints",
     parseExternalCa,
   );
+}
+
+function graceFlag(name: string, what: string, byDefault: string): Option {
+  return textFlag(name, `How long ${what}, or "never" (default ${byDefault})`, "duration");
 }
 
 /** Adds {@link SwarmFlags}. */
@@ -76,6 +92,28 @@ export function addSwarmFlags(command: SwarmCommand): SwarmCommand {
       ),
     )
     .addOption(
+      graceFlag(
+        "reboot-grace",
+        "tasks with data on a machine wait for it after its shutdown",
+        "5m",
+      ),
+    )
+    .addOption(
+      graceFlag(
+        "replace-stateful-after",
+        "a node may be silent before other tasks than stateless replicas are replaced",
+        "4 heartbeats",
+      ),
+    )
+    .addOption(
+      graceFlag(
+        "replace-stateless-after",
+        "a node may be silent before stateless replicas are replaced",
+        "3s",
+      ),
+    )
+    .addOption(graceFlag("restart-grace", "a node keeps its tasks while swarmd restarts", "2m"))
+    .addOption(
       uintFlag("snapshot-interval", "Number of log entries between Raft snapshots (default 10000)"),
     )
     .addOption(
@@ -101,6 +139,10 @@ export function hasSwarmFlags(flags: SwarmFlags): boolean {
     flags.rebalanceInterval,
     flags.rebalanceMaxMoves,
     flags.rebalanceWarmUp,
+    flags.rebootGrace,
+    flags.replaceStatefulAfter,
+    flags.replaceStatelessAfter,
+    flags.restartGrace,
     flags.snapshotInterval,
     flags.strategy,
     flags.taskHistoryLimit,
@@ -142,6 +184,10 @@ function labelsOf(flags: SwarmFlags): Readonly<Record<string, string>> {
     "skep.rebalance.max-moves": flags.rebalanceMaxMoves?.toString(),
     "skep.rebalance.interval": duration(flags.rebalanceInterval),
     "skep.rebalance.warm-up": duration(flags.rebalanceWarmUp),
+    "skep.reboot-grace": flags.rebootGrace,
+    "skep.replace-after.stateful": flags.replaceStatefulAfter,
+    "skep.replace-after.stateless": flags.replaceStatelessAfter,
+    "skep.restart-grace": flags.restartGrace,
   }) as Readonly<Record<string, string>>;
 }
 

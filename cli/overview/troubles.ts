@@ -1,3 +1,4 @@
+import { placeOf } from "../api/task-place.ts";
 import { capitalize, humanDuration } from "../render/ago.ts";
 import type { Service } from "../../lib/docker-api/service-types.ts";
 import type { Node, Task } from "../../lib/docker-api/types.ts";
@@ -18,6 +19,7 @@ import {
   type Slot,
   type Swarm,
 } from "./swarm.ts";
+import { leftVolumesText, returnCommand, volumesLeftOn } from "./volumes.ts";
 
 /** Something that is wrong now: what, why, and the command that helps or tells more. */
 export interface Trouble {
@@ -58,7 +60,10 @@ export function findTroubles(swarm: Swarm, now: number): readonly Trouble[] {
       const own = tasks.get(service.ID) ?? [];
       // Thousands of tasks are looked at again and again, and most of them just run.
       const isCalm = own.every(({ Status }) => Status.State === "running");
-      return serviceTroubles(service, isCalm ? [] : slotsOf(own), now);
+      return [
+        ...serviceTroubles(service, isCalm ? [] : slotsOf(own), now),
+        ...leftVolumes(service, own),
+      ];
     }),
   ];
   const rank = ({ level }: Trouble): number => (level === "broken" ? 0 : 1);
@@ -126,6 +131,27 @@ export function unreachedNodes(nodes: readonly Node[]): readonly Trouble[] {
       },
     ];
   });
+}
+
+/** A service with tasks that run away from their data. */
+export function leftVolumes(service: Service, tasks: readonly Task[]): readonly Trouble[] {
+  const away = tasks.filter((task) => volumesLeftOn(task) !== "");
+  const [first] = away;
+  if (!first) return [];
+  const name = serviceName(service);
+  const left = volumesLeftOn(first);
+  const others = away.length > 1 ? ` and ${away.length - 1} more` : "";
+  const isOnly = service.Spec.Mode?.Replicated?.Replicas === 1;
+  return [
+    {
+      key: `volumes ${service.ID}`,
+      level: "warning",
+      what: `${name}.${placeOf(first)}${others} left local volumes behind`,
+      why: capitalize(leftVolumesText(left)),
+      next: isOnly ? returnCommand(name, left) : `swarm service ps ${shellWord(name)}`,
+      service: name,
+    },
+  ];
 }
 
 function serviceTroubles(

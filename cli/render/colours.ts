@@ -20,6 +20,7 @@ const BY_STATE: Readonly<Record<string, Colour>> = {
   leader: green,
   mended: green,
   needs: yellow,
+  note: plain,
   ok: green,
   orphaned: red,
   pause: yellow,

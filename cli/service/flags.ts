@@ -239,6 +239,13 @@ export function addExtensionFlags(command: SwarmCommand): SwarmCommand {
       ),
     )
     .addOption(durationFlag("schedule-starting-deadline", "How late a missed run may still start"))
+    .addOption(
+      textFlag(
+        "replace-after",
+        'How long a node may be silent before the tasks on it are replaced, or "never"',
+        "duration",
+      ),
+    )
     .addOption(textFlag("schedule-time-zone", "IANA name of the schedule's time zone"))
     .addOption(textFlag("scheduler", "Name of the external scheduler that places the tasks"))
     .addOption(

@@ -11,6 +11,7 @@ export interface ExtensionFlags {
   readonly externalPolicy?: string;
   readonly privileged?: boolean;
   readonly proxyProtocol?: string;
+  readonly replaceAfter?: string;
   readonly schedule?: string;
   readonly scheduleConcurrency?: string;
   /** Nanoseconds. */
@@ -66,6 +67,7 @@ export function extensionLabels(flags: ExtensionFlags): Labels {
     "skep.network.proxy-protocol": flags.proxyProtocol,
     "skep.network.session-affinity": flags.sessionAffinity,
     "skep.privileged": flags.privileged === undefined ? undefined : flags.privileged ? "true" : "",
+    "skep.replace-after": flags.replaceAfter,
     "skep.scheduler": flags.scheduler,
     [STRATEGY_LABEL]: flags.strategy,
     [SCHEDULE_LABEL]: flags.schedule,

@@ -1,7 +1,9 @@
 import type { Stack } from "../../compose/load.ts";
+import type { Info } from "../../lib/docker-api/types.ts";
 import { SwarmError } from "../../lib/errors.ts";
 import type { Engine } from "../../client/engine.ts";
 import type { Context } from "../context.ts";
+import { STICKY, unpinnedVolumes } from "../overview/volumes.ts";
 import { deployStack, type DeployOptions, type ResolveImage } from "./deploy.ts";
 import { planStack, type StackPlan } from "./plan.ts";
 import { readStackObjects } from "./stack-objects.ts";
@@ -62,7 +64,21 @@ export async function applyStack(
     if (id !== planned) throw outdated(planned);
   }
   const deployed = await deployStack(engine, stack, present, options, context);
+  await noteUnpinned(engine, stack, context);
   if (!flags.detach) await watchStack(engine, deployed, context);
+}
+
+/** Points out the services that would leave their data behind. In a swarm of one node they cannot. */
+async function noteUnpinned(engine: Engine, { services }: Stack, { err }: Context): Promise<void> {
+  const unpinned = services.filter((spec) => unpinnedVolumes(spec).length > 0);
+  if (unpinned.length === 0) return;
+  const { Swarm } = await engine.request<Info>({ method: "GET", path: "/info" });
+  if ((Swarm.Nodes ?? 1) < 2) return;
+  for (const spec of unpinned)
+    err.write(
+      `Note: if its node is lost, ${spec.Name} starts elsewhere without the data in ${unpinnedVolumes(spec).join(", ")}. ` +
+        `To pin it, add this line to its deploy.labels: ${STICKY.key}: ${STICKY.value}\n`,
+    );
 }
 
 /** A change after this check is noticed by the version of the service. */

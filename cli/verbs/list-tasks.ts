@@ -9,8 +9,9 @@ import type { SwarmCommand } from "../command.ts";
 import type { Context } from "../context.ts";
 import { addListFlags, groupFilters, type ListFlags } from "../flags/list.ts";
 import { boolFlag } from "../flags/option.ts";
+import { leftVolumesText, volumesLeftOn } from "../overview/volumes.ts";
 import { isTableFormat, renderListing } from "../render/listing.ts";
-import { TASK_LISTING, taskRows } from "../render/task-rows.ts";
+import { TASK_LISTING, taskName, taskRows } from "../render/task-rows.ts";
 import { releaseText } from "../service/release-text.ts";
 import { PartialFailure } from "./each.ts";
 
@@ -45,6 +46,12 @@ export async function printTasks(
     now: context.clock.now(),
   });
   context.out.write(renderListing(TASK_LISTING, rows, flags));
+  if (flags.quiet || flags.format) return;
+  // On standard error: the table stays as Docker's.
+  for (const task of tasks) {
+    const left = volumesLeftOn(task);
+    if (left !== "") context.err.write(`${taskName(task, names)}: ${leftVolumesText(left)}\n`);
+  }
 }
 
 /** Prints the tasks of the named services, or of the whole swarm without names. */

@@ -22,6 +22,21 @@ tests:
               summary: Only 2 tasks of service web run
               runbook: "On a manager: swarm task why web"
 
+  - name: nodes that went silent together
+    interval: 1m
+    input_series:
+      - { series: 'swarm_manager_nodes_held{instance="m1"}', values: 0 0 40 40 }
+      - { series: 'swarm_manager_nodes_held{instance="m2"}', values: 0 0 0 40 }
+    alert_rule_test:
+      - { eval_time: 1m, alertname: SwarmManyNodesSilent, exp_alerts: [] }
+      - eval_time: 2m
+        alertname: SwarmManyNodesSilent
+        exp_alerts:
+          - exp_labels: { severity: critical }
+            exp_annotations:
+              summary: 40 nodes went silent together, so their tasks are replaced only slowly
+              runbook: "On a manager: swarm doctor"
+
   - name: managers without a leader, and one that has lost sight of it
     interval: 1m
     input_series:

@@ -36,6 +36,13 @@ groups:
           summary: "{{ $value }} nodes are down"
           runbook: "On a manager: swarm node ls"
 
+      - alert: SwarmManyNodesSilent
+        expr: max without (instance) (swarm_manager_nodes_held) > 0
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $value }} nodes went silent together, so their tasks are replaced only slowly"
+          runbook: "On a manager: swarm doctor"
+
       - alert: SwarmServiceIncomplete
         expr: >-
           max without (instance) (swarm_service_tasks_running)

@@ -48,6 +48,7 @@ const TABLE: Readonly<Record<string, Right>> = {
   "POST /nodes/:id/update": ADMIN,
   "DELETE /nodes/:id": ADMIN,
   "GET /skep/v1/nodes/what-if": view("everything"),
+  "POST /skep/v1/nodes/evict": ADMIN,
   "GET /skep/v1/nodes/times": view("common"),
   "GET /skep/v1/nodes/:id/networks": view("common"),
   "POST /skep/v1/nodes/:id/networks/repair": ADMIN,

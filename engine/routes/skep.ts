@@ -54,12 +54,20 @@ async function listMoves(request: ApiRequest): Promise<Reply> {
   return json({ Moves: moves.map(moveJson) });
 }
 
+/** Replaces the tasks of the nodes in `Nodes` now; without any, releases the nodes that are held. */
+async function evict(request: ApiRequest): Promise<Reply> {
+  const refs = request.body.texts("Nodes");
+  const { nodeIds } = await request.control().evictNodes({ refs }, request.call);
+  return json({ Nodes: nodeIds });
+}
+
 /** Operations that Docker does not have. */
 export const skepRoutes: readonly Route[] = [
   { method: "DELETE", path: "/skep/v1/tasks/:id", handle: removeTask },
   { method: "GET", path: "/skep/v1/tasks/:id/why", handle: why },
   { method: "POST", path: "/skep/v1/services/plan", handle: plan },
   { method: "GET", path: "/skep/v1/nodes/what-if", handle: whatIf },
+  { method: "POST", path: "/skep/v1/nodes/evict", handle: evict },
   { method: "POST", path: "/skep/v1/services/rebalance", handle: rebalance },
   { method: "GET", path: "/skep/v1/moves", handle: listMoves },
 ];

@@ -95,6 +95,7 @@ function timesJson({ id, status, certificate }: Node): Json {
   return {
     ID: id,
     StateSince: timeText(status?.sinceMs ?? 0),
+    Held: status?.absence?.held || undefined,
     Certificate: { NotBefore: time(validFrom), NotAfter: time(validTo) },
   };
 }

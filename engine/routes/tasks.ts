@@ -1,5 +1,6 @@
 import { assert } from "../../lib/assert.ts";
 import { BoundedMap } from "../../lib/bounded-map.ts";
+import { LEFT_VOLUMES_LABEL } from "../../lib/docker-api/volume-labels.ts";
 import { make } from "../../proto/codec.ts";
 import type { ListFilter, Network, Task } from "../../proto/generated.ts";
 import type { ApiRequest } from "../api-request.ts";
@@ -21,6 +22,7 @@ const FILTER_KEYS = [
   "desired-state",
   "_up-to-date",
   "runtime",
+  LEFT_VOLUMES_LABEL,
 ];
 
 /** Number of tasks whose JSON is cached; this takes some megabytes. */
@@ -53,6 +55,7 @@ async function readFilter(request: ApiRequest): Promise<ListFilter> {
     nodeIds,
     desiredStates: enumFilter(filters, "desired-state", TASK_STATES),
     upToDate: filters.has("_up-to-date"),
+    leftVolumes: filters.has(LEFT_VOLUMES_LABEL),
     runtimes: filters.get("runtime") ?? SHOWN_RUNTIMES,
   });
 }

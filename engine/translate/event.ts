@@ -1,5 +1,6 @@
 import {
   ChangeKind,
+  TaskState,
   UpdateStatusState,
   type Node,
   type Service,
@@ -8,6 +9,9 @@ import {
   type WatchEvent,
 } from "../../proto/generated.ts";
 import { replicasOf } from "../../model/scale.ts";
+import { leftVolumesOf } from "../../model/task-data.ts";
+import { taskName } from "../../model/task-name.ts";
+import { stateOf } from "../../model/task-state.ts";
 import type { ApiVersion } from "../api-version.ts";
 import { withoutDropped } from "../version-changes.ts";
 import type { Json } from "./common.ts";
@@ -123,6 +127,22 @@ export function toSwarmEvent({ kind, object, oldObject }: WatchEvent): SwarmEven
     id,
     attributes: { name, ...differences(oldObject, object) },
   };
+}
+
+/** The event of a service whose task has begun to run away from its slot's volumes; undefined for other changes. */
+export function toLeftVolumesEvent({ object, oldObject }: WatchEvent): SwarmEvent | undefined {
+  if (object?.object !== "task" || oldObject?.object !== "task") return undefined;
+  const { task } = object;
+  const left = leftVolumesOf(task);
+  if (!left || stateOf(task) < TaskState.RUNNING || stateOf(oldObject.task) >= TaskState.RUNNING)
+    return undefined;
+  if (!task.status?.container) return undefined;
+  const attributes = {
+    name: task.serviceAnnotations?.name ?? "",
+    task: taskName(task),
+    "volumes.left-on": left.hostname || left.nodeId,
+  };
+  return { type: "service", action: "update", id: task.serviceId, attributes };
 }
 
 /** `event` as JSON. `timeNano` exceeds 2^53, so it is inserted as text. */

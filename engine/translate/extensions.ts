@@ -1,5 +1,6 @@
 import { formatDuration, parseDuration } from "../../lib/units.ts";
 import { PORT_LABEL_PREFIX } from "../../lib/docker-api/port-labels.ts";
+import { LEFT_VOLUMES_LABEL } from "../../lib/docker-api/volume-labels.ts";
 import { isSwarmError } from "../../lib/errors.ts";
 import { make } from "../../proto/codec.ts";
 import {
@@ -9,6 +10,8 @@ import {
   type Affinity,
   type Autoscale,
   type ClientPolicy,
+  type Grace,
+  type NodeGraces,
   type Placement,
   type RebalanceConfig,
   type Release,
@@ -24,6 +27,7 @@ import { timeText } from "./common.ts";
 import { portLabelsJson } from "./endpoint.ts";
 import { Names } from "./names.ts";
 import { readRelease, releaseLabels } from "./release.ts";
+import { leftVolumesOf } from "../../model/task-data.ts";
 import { workloadOf } from "../../model/workload.ts";
 
 // docs/api.md lists the labels.
@@ -67,6 +71,8 @@ export interface ServiceExtensions {
   readonly clientPolicy: ClientPolicy | null;
   /** Null when only users scale the service. */
   readonly autoscale: Autoscale | null;
+  /** Null when the cluster's grace periods apply. */
+  readonly replaceAfter: Grace | null;
   /** The labels with the addresses of published ports. */
   readonly portLabels: Labels;
 }
@@ -136,6 +142,20 @@ function readDuration(name: string, text: string): number {
   } catch (error) {
     throw isSwarmError(error) ? badRequest(`${PREFIX}${name}: ${error.message}`) : error;
   }
+}
+
+const NEVER = "never";
+
+function readGrace(labels: ExtensionLabels, name: string): Grace | null {
+  const text = labels.take(name);
+  if (text === "") return null;
+  const forever = text === NEVER;
+  return { durationNs: forever ? 0 : readDuration(name, text), forever };
+}
+
+function graceText(grace: Grace | null | undefined): string {
+  if (!grace) return "";
+  return grace.forever ? NEVER : formatDuration(grace.durationNs);
 }
 
 function readSchedule(labels: ExtensionLabels): Schedule | null {
@@ -213,6 +233,7 @@ export function readServiceLabels(labels: Labels): {
       "session-affinity": reader.take("network.session-affinity"),
     }),
     autoscale: readAutoscale(reader.take("autoscale")),
+    replaceAfter: readGrace(reader, "replace-after"),
     portLabels: reader.takeAll(PORT_LABEL_PREFIX),
   };
   reader.finish();
@@ -269,6 +290,7 @@ export function serviceLabelsJson(spec: ServiceSpec): Labels {
     ...within("update", releaseLabels(spec.release)),
     ...within("network", clientPolicyLabels(spec.clientPolicy)),
     autoscale: autoscaleLabel(spec.autoscale),
+    "replace-after": graceText(spec.replaceAfter),
   };
   return { ...spec.annotations?.labels, ...prefixed(values), ...portLabelsJson(spec.endpoint) };
 }
@@ -288,15 +310,19 @@ function prefixed(values: Labels): Labels {
  * Labels of a task that explain why it exists, waits, moves or stays. They are read-only: clients cannot write the
  * labels of a task.
  */
-export function taskExtensionLabels({ origin, move, moveRefusal }: Task): Labels {
+export function taskExtensionLabels(task: Task): Labels {
+  const { origin, move, moveRefusal } = task;
+  const left = leftVolumesOf(task);
   const isRefused = move !== null && moveRefusal?.requestedAtMs === move.requestedAtMs;
-  return prefixed({
+  const labels = prefixed({
     reason: origin?.reason ?? "",
     restarts: origin?.restarts ? String(origin.restarts) : "",
     "not-before": origin?.notBeforeMs ? timeText(origin.notBeforeMs) : "",
     "move-to": isRefused ? "" : (move?.nodeId ?? ""),
     "move-refused": isRefused ? moveRefusal.reason : "",
+    "stands-in-for": origin?.standsInFor ?? "",
   });
+  return left ? { ...labels, [LEFT_VOLUMES_LABEL]: left.hostname || left.nodeId } : labels;
 }
 
 /** Settings in the swarm spec's labels for which Docker has no fields. */
@@ -304,6 +330,18 @@ export interface SwarmExtensions {
   readonly strategy: PlacementStrategy;
   /** Null when no label sets it: off. */
   readonly rebalance: RebalanceConfig | null;
+  /** Null when no label sets one. */
+  readonly graces: NodeGraces | null;
+}
+
+function readGraces(labels: ExtensionLabels): NodeGraces | null {
+  const graces = {
+    stateless: readGrace(labels, "replace-after.stateless"),
+    stateful: readGrace(labels, "replace-after.stateful"),
+    restart: readGrace(labels, "restart-grace"),
+    reboot: readGrace(labels, "reboot-grace"),
+  };
+  return Object.values(graces).some(Boolean) ? graces : null;
 }
 
 function readRebalance(labels: ExtensionLabels): RebalanceConfig | null {
@@ -327,19 +365,26 @@ export function readSwarmLabels(labels: Labels): {
 } {
   const reader = new ExtensionLabels(labels);
   const strategy = STRATEGIES.parse(reader.take("strategy"), PlacementStrategy.DEFAULT);
-  const extensions = { strategy, rebalance: readRebalance(reader) };
+  const extensions = { strategy, rebalance: readRebalance(reader), graces: readGraces(reader) };
   reader.finish();
   return { own: reader.own, extensions };
 }
 
 /** The swarm spec's labels as clients see them. */
-export function swarmLabelsJson(own: Labels, { strategy, rebalance }: SwarmExtensions): Labels {
+export function swarmLabelsJson(
+  own: Labels,
+  { strategy, rebalance, graces }: SwarmExtensions,
+): Labels {
   const { movesMax = 0, intervalNs = 0, warmUpNs = null } = rebalance ?? {};
   const values: Labels = {
     strategy: STRATEGIES.word(strategy),
     "rebalance.max-moves": movesMax === 0 ? "" : String(movesMax),
     "rebalance.interval": intervalNs === 0 ? "" : formatDuration(intervalNs),
     "rebalance.warm-up": warmUpNs ? formatDuration(warmUpNs.value) : "",
+    "replace-after.stateless": graceText(graces?.stateless),
+    "replace-after.stateful": graceText(graces?.stateful),
+    "restart-grace": graceText(graces?.restart),
+    "reboot-grace": graceText(graces?.reboot),
   };
   return { ...own, ...prefixed(values) };
 }

@@ -145,5 +145,6 @@ export function readServiceSpec(
     release: extensions.release,
     clientPolicy: extensions.clientPolicy,
     autoscale,
+    replaceAfter: extensions.replaceAfter,
   });
 }

@@ -47,6 +47,7 @@ export function swarmSpecJson(spec: ClusterSpec | null): Json {
     Labels: swarmLabelsJson(spec?.annotations?.labels ?? {}, {
       strategy: spec?.taskDefaults?.strategy ?? 0,
       rebalance: spec?.rebalance ?? null,
+      graces: spec?.graces ?? null,
     }),
     Orchestration: { TaskHistoryRetentionLimit: spec?.orchestration?.taskHistoryRetentionLimit },
     Raft: {
@@ -93,7 +94,7 @@ export function readSwarmSpec(json: JsonObject): ClusterSpec {
   const name = json.text("Name") || CLUSTER_NAME;
   if (name !== CLUSTER_NAME) throw badRequest(CLUSTER_NAME_REFUSAL);
   const { own, extensions } = readSwarmLabels(json.map("Labels"));
-  const { strategy, rebalance } = extensions;
+  const { strategy, rebalance, graces } = extensions;
   return make("ClusterSpec", {
     annotations: { name, labels: own },
     orchestration: {
@@ -109,5 +110,6 @@ export function readSwarmSpec(json: JsonObject): ClusterSpec {
     taskDefaults: { logDriver: readDriver(part("TaskDefaults").object("LogDriver")), strategy },
     encryption: { autoLockManagers: part("EncryptionConfig").flag("AutoLockManagers") ?? false },
     rebalance,
+    graces,
   });
 }

@@ -37,7 +37,7 @@ export interface AutoscalerModules {
 
 /** What nodes report of the load, and what they are asked for. */
 type Measured = Omit<HeartbeatRequest, "sessionId">;
-type Asked = Omit<HeartbeatResponse, "periodNs">;
+type Asked = Omit<HeartbeatResponse, "periodNs" | "reconnectSpreadMs">;
 
 const NOTHING: Asked = { measuredTaskIds: [], countsConnections: false };
 

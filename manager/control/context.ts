@@ -58,6 +58,11 @@ export interface ControlModules {
   readonly scalePlan?: (
     serviceId: string,
   ) => { readonly replicas: number; readonly reason: string } | undefined;
+  /** The leader's `Dispatcher.evict`; undefined on other managers. @default this one does not lead */
+  readonly evict?: (
+    nodeIds: readonly string[],
+    call: Call,
+  ) => Promise<readonly string[]> | undefined;
 }
 
 /** The local state, as recent as `consistency` demands. Valid until the caller next awaits. */

@@ -105,5 +105,6 @@ export function withClusterDefaults(spec: ClusterSpec | null): ClusterSpec {
     taskDefaults: overlay(base.taskDefaults, spec.taskDefaults),
     encryption: overlay(base.encryption, spec.encryption),
     rebalance: spec.rebalance,
+    graces: spec.graces,
   };
 }

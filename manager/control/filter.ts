@@ -1,4 +1,5 @@
 import type { ListFilter, Node, Service, Task } from "../../proto/generated.ts";
+import { leftVolumesOf } from "../../model/task-data.ts";
 import { taskName } from "../../model/task-name.ts";
 import { SCHEMAS, type Kind, type Objects, type Schema } from "../store/schema.ts";
 import type { Store } from "../store/store.ts";
@@ -16,7 +17,15 @@ const COMMON = ["ids", "idPrefixes", "names", "namePrefixes", "labels"] as const
 const KNOWN: { readonly [K in Kind]: readonly FilterKey[] } = {
   node: [...COMMON, "nodeLabels", "roles", "memberships"],
   service: [...COMMON, "runtimes", "modes"],
-  task: [...COMMON, "serviceIds", "nodeIds", "desiredStates", "upToDate", "runtimes"],
+  task: [
+    ...COMMON,
+    "serviceIds",
+    "nodeIds",
+    "desiredStates",
+    "upToDate",
+    "leftVolumes",
+    "runtimes",
+  ],
   network: COMMON,
   cluster: COMMON,
   secret: COMMON,
@@ -122,6 +131,7 @@ function taskTests(store: Pick<Store, "view">, filter: ListFilter): Test<Task>[]
     tests.push(({ desiredState }) => desiredStates.includes(desiredState));
   if (runtimes.length > 0) tests.push(({ spec }) => runtimes.includes(runtimeName(spec)));
   if (filter.upToDate) tests.push(upToDate(() => store.view));
+  if (filter.leftVolumes) tests.push((task) => leftVolumesOf(task) !== null);
   return tests;
 }
 

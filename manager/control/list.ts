@@ -60,9 +60,9 @@ class Collected<T extends { readonly id: string }> {
 }
 
 /**
- * Lists the objects in the current state of `view` that match the query, each as returned by `present`. Without a
- * page limit, all are returned, oldest first. With a limit they are ordered by id, so that the order stays the same
- * while objects are added and removed between pages. Long lists are processed in slices.
+ * Lists the objects in the current state of `view` that match the query, each as returned by `present`, which may
+ * leave it out. Without a page limit, all are returned, oldest first. With a limit they are ordered by id, so that the
+ * order stays the same while objects are added and removed between pages. Long lists are processed in slices.
  * @throws SwarmError `invalid` for a filter that the kind does not support
  */
 export async function listObjects<K extends Kind>(
@@ -70,7 +70,7 @@ export async function listObjects<K extends Kind>(
   view: StoreView,
   kind: K,
   { filter, page }: ListQuery,
-  present: (object: Objects[K]) => Objects[K] = (object) => object,
+  present: (object: Objects[K]) => Objects[K] | undefined = (object) => object,
 ): Promise<Listed<Objects[K]>> {
   const matches = matcher(store, kind, filter);
   const { limit = 0, after = "" } = page ?? {};
@@ -79,8 +79,10 @@ export async function listObjects<K extends Kind>(
   const all = [...candidates(view, kind, filter)];
   for (let from = 0; from < all.length; from += SLICE_OBJECTS) {
     if (from > 0) await clock.turn();
-    for (const object of all.slice(from, from + SLICE_OBJECTS))
-      if (object.id > after && matches(object)) collected.add(present(object));
+    for (const object of all.slice(from, from + SLICE_OBJECTS)) {
+      const shown = object.id > after && matches(object) && present(object);
+      if (shown) collected.add(shown);
+    }
   }
   return collected.take();
 }

@@ -1,3 +1,4 @@
+import { SwarmError } from "../../lib/errors.ts";
 import { SerialQueue } from "../../lib/serial-queue.ts";
 import type { Call } from "../../proto/call.ts";
 import {
@@ -121,6 +122,14 @@ export function nodeApi(modules: ControlModules) {
     removeNode: async (request, call) => {
       await removeNode(modules, request, call);
       return {};
+    },
+    evictNodes: async ({ refs }, call) => {
+      const evicted = modules.evict?.(
+        refs.map((ref) => modules.store.view.node.resolve(ref).id),
+        call,
+      );
+      if (!evicted) throw new SwarmError("not-leader", "this manager does not lead");
+      return { nodeIds: await evicted };
     },
   } satisfies Partial<ControlApi>;
 }

@@ -21,7 +21,7 @@ function isOnNode({ task, endpoint }: ServiceSpec): boolean {
 
 /**
  * Refuses ports on certain addresses where these would not hold: for tasks on the node's network, and while a node runs
- * a version that does not know them. A service keeps the ports that it has, which such a node is not told of.
+ * a version that does not know them. Ports that a service already has stay valid; they are not sent to such a node.
  */
 export function checkRestrictedPorts(view: StoreView, spec: ServiceSpec, selfId: string): void {
   const ports = spec.endpoint?.ports.filter(isRestricted) ?? [];

@@ -1,4 +1,7 @@
+import { hasLocalVolume } from "../../model/task-data.ts";
+import { hasEnded } from "../../model/task-state.ts";
 import type { Call } from "../../proto/call.ts";
+import { TaskState } from "../../proto/generated.ts";
 import type {
   ControlApi,
   GetTaskRequest,
@@ -7,6 +10,7 @@ import type {
   ListTasksResponse,
   RemoveTaskRequest,
   RemoveTaskResponse,
+  Task,
 } from "../../proto/generated.ts";
 import { readView, type ControlModules } from "./context.ts";
 import { listObjects } from "./list.ts";
@@ -21,13 +25,24 @@ async function getTask(
   return { task: redactTask(view.task.resolve(request.ref)) };
 }
 
+/**
+ * Whether the task is kept only to remember where the volumes of a slot are that was scaled away. Clients of Docker expect
+ * it to be gone.
+ */
+function isOnlyRecord(task: Task): boolean {
+  if (task.desiredState !== TaskState.REMOVE || !hasEnded(task)) return false;
+  return hasLocalVolume(task.spec) && !task.spec?.placement?.stickyVolumes;
+}
+
 async function listTasks(
   modules: ControlModules,
   request: ListTasksRequest,
   call: Call,
 ): Promise<ListTasksResponse> {
   const view = await readView(modules, request.consistency, call);
-  const { items, next } = await listObjects(modules, view, "task", request, redactTask);
+  const { items, next } = await listObjects(modules, view, "task", request, (task) =>
+    isOnlyRecord(task) ? undefined : redactTask(task),
+  );
   return { tasks: items, next };
 }
 

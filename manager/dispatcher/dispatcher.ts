@@ -1,6 +1,7 @@
 import { trustedRoots } from "../../ca/rotation.ts";
 import { onAbort } from "../../lib/abort.ts";
 import { isSwarmError, SwarmError } from "../../lib/errors.ts";
+import { gracesOf } from "../../model/graces.ts";
 import { isEncrypted } from "../../model/overlay.ts";
 import type { Call } from "../../proto/call.ts";
 import { make } from "../../proto/codec.ts";
@@ -21,16 +22,17 @@ import type {
 import { ChangeKind } from "../../proto/generated.ts";
 import type { StoreEvent, StoreView } from "../store/tables.ts";
 import { NetworkMaps } from "./networks/network-maps.ts";
+import { Admission, reconnectSpreadMs } from "./admission.ts";
 import { AssignmentSet } from "./assignment-set.ts";
 import { NodeHealth } from "./node-health.ts";
 import { DISPATCHER_TIMES, type DispatcherModules, type DispatcherTimes } from "./options.ts";
+import { Orphans } from "./orphans.ts";
 import { Sessions, type Session } from "./sessions.ts";
 import { Signals } from "./signals.ts";
 import { isReportable, StatusWriter } from "./status-writer.ts";
 import { noteUnpublished } from "./volume-assignments.ts";
 import { runLeadership, type LeaderLoop } from "../store/leader-loops.ts";
 import { runController } from "../store/controller.ts";
-import { DEFAULTS } from "../../lib/defaults.ts";
 
 /** Weight of a manager in the list that agents choose from. */
 const MANAGER_WEIGHT = 10;
@@ -49,6 +51,7 @@ export interface DispatcherOptions {
 export class Dispatcher implements DispatcherApi {
   /** Sends the nodes the maps of their overlay networks. */
   readonly networkMaps: NetworkMaps;
+  readonly admission: Admission;
   readonly #modules: DispatcherModules;
   readonly #times: DispatcherTimes;
   readonly #sessions: Sessions;
@@ -64,7 +67,12 @@ export class Dispatcher implements DispatcherApi {
     this.#modules = modules;
     this.#times = options.times ?? DISPATCHER_TIMES;
     this.#sessions = new Sessions({ onExpired: (nodeId) => this.#health.expired(nodeId) }, modules);
-    this.#health = new NodeHealth(this.#times, (id) => this.#sessions.has(id), modules);
+    this.admission = new Admission(modules.clock);
+    this.#health = new NodeHealth(
+      this.#times,
+      { isConnected: (id) => this.#sessions.has(id), isQueued: () => this.admission.isQueued },
+      modules,
+    );
     this.#statuses = new StatusWriter(options.nodeId, modules);
     this.networkMaps = new NetworkMaps({ ...modules, sessions: this.#sessions });
   }
@@ -79,6 +87,8 @@ export class Dispatcher implements DispatcherApi {
     try {
       const loops: Readonly<Record<string, LeaderLoop>> = {
         nodeHealth: (inner) => runController(this.#health, this.#modules, inner),
+        orphans: (inner) =>
+          runController(new Orphans(this.#times, this.#modules), this.#modules, inner),
         members: (inner) => this.#followMembers(inner),
         networkMaps: (inner) => this.networkMaps.run(inner),
       };
@@ -96,16 +106,19 @@ export class Dispatcher implements DispatcherApi {
   async *session(request: SessionRequest, call: Call): AsyncIterable<SessionMessage> {
     const session = await this.#register(request, call);
     if (!session) return;
-    const { nodeId } = call.caller;
     try {
       for await (const message of this.#messages(session, call.signal)) yield message;
       session.signal.throwIfAborted();
     } finally {
-      const reason = new SwarmError("aborted", "the session's stream ended");
-      // If the node has opened a newer session, it is still connected.
-      if (this.#sessions.end(nodeId, reason, session.id) && !this.#stopped)
-        this.#health.disconnected(nodeId);
+      this.#close(session);
     }
+  }
+
+  /** See `EvictNodesRequest`; takes ids. Returns the ids of the nodes that it concerned. */
+  async evict(nodeIds: readonly string[], call: Call): Promise<readonly string[]> {
+    if (nodeIds.length === 0) return this.#health.releaseBrake();
+    for (const nodeId of nodeIds) await this.#health.evict(nodeId, call);
+    return nodeIds;
   }
 
   heartbeat(request: HeartbeatRequest, call: Call): Promise<HeartbeatResponse> {
@@ -113,7 +126,10 @@ export class Dispatcher implements DispatcherApi {
     const { nodeId } = call.caller;
     const next = this.#sessions.beat(nodeId, request.sessionId, periodMs, expiryMs);
     const asked = this.#modules.meter?.exchange(nodeId, request) ?? {};
-    return Promise.resolve(make("HeartbeatResponse", { periodNs: next * 1e6, ...asked }));
+    const spread = { reconnectSpreadMs: reconnectSpreadMs(this.#modules.store.view.node.size) };
+    return Promise.resolve(
+      make("HeartbeatResponse", { periodNs: next * 1e6, ...spread, ...asked }),
+    );
   }
 
   async updateTaskStatus(
@@ -172,6 +188,10 @@ export class Dispatcher implements DispatcherApi {
   async #register(request: SessionRequest, call: Call): Promise<Session | undefined> {
     const { nodeId, addr } = call.caller;
     const { store, log } = this.#modules;
+    if (request.sessionId === "") {
+      await this.admission.enter();
+      call.signal.throwIfAborted();
+    }
     if (this.#stopped) throw new SwarmError("not-leader", "this manager does not lead any more");
     if (!store.view.node.get(nodeId))
       throw new SwarmError("not-found", `node ${nodeId} is not a member of this swarm`);
@@ -182,9 +202,20 @@ export class Dispatcher implements DispatcherApi {
       return undefined;
     }
     const session = this.#sessions.open(nodeId, this.#heartbeat().expiryMs);
-    await this.#health.ready(nodeId, description, addr);
+    try {
+      await this.#health.ready(nodeId, description, addr);
+    } catch (error) {
+      this.#close(session);
+      throw error;
+    }
     log.info({ nodeId, addr }, "node registered");
     return session;
+  }
+
+  #close({ nodeId, id }: Session): void {
+    const reason = new SwarmError("aborted", "the session's stream ended");
+    // If the node has opened a newer session, it is still connected.
+    if (this.#sessions.end(nodeId, reason, id) && !this.#stopped) this.#health.disconnected(nodeId);
   }
 
   async *#messages(session: Session, signal: AbortSignal): AsyncIterable<SessionMessage> {
@@ -203,6 +234,7 @@ export class Dispatcher implements DispatcherApi {
           node?.role,
           node?.certificate,
           node?.attachments,
+          node?.description?.departure,
         ]);
         if (key !== last) yield message;
         last = key;
@@ -237,8 +269,7 @@ export class Dispatcher implements DispatcherApi {
 
   #heartbeat(): { readonly periodMs: number; readonly expiryMs: number } {
     const [cluster] = this.#modules.store.view.cluster.all();
-    const configured = (cluster?.spec?.dispatcher?.heartbeatPeriodNs ?? 0) / 1e6;
-    const periodMs = configured > 0 ? configured : DEFAULTS.heartbeatPeriodMs;
+    const periodMs = gracesOf(cluster).heartbeatMs;
     return { periodMs, expiryMs: periodMs * this.#times.missedHeartbeatsMax };
   }
 

@@ -1,4 +1,5 @@
 import type { Clock } from "../../lib/clock.ts";
+import { DEFAULTS } from "../../lib/defaults.ts";
 import type { Logger } from "../../lib/log.ts";
 import type { Random } from "../../lib/random.ts";
 import type { HeartbeatRequest, HeartbeatResponse } from "../../proto/generated.ts";
@@ -11,7 +12,7 @@ export interface LoadMeter {
   exchange(
     nodeId: string,
     measured: Omit<HeartbeatRequest, "sessionId">,
-  ): Omit<HeartbeatResponse, "periodNs">;
+  ): Omit<HeartbeatResponse, "periodNs" | "reconnectSpreadMs">;
 }
 
 /** Dependencies of the dispatcher and its parts. */
@@ -27,16 +28,13 @@ export interface DispatcherModules {
 
 /** Timeouts of the dispatcher, milliseconds. The heartbeat period is in the cluster's spec. */
 export interface DispatcherTimes {
-  /**
-   * How long a node may take to reconnect after its connection broke. Long enough for a restart of swarmd or a
-   * change of address, short enough to detect a dead machine soon.
-   */
+  /** How long a node may take to reconnect after its connection broke, before its tasks get no more traffic. */
+  readonly suspectMs: number;
+  /** The same before it is DOWN. How long each task waits from then on is in `model/graces.ts`. */
   readonly brokenStreamGraceMs: number;
-  /** The maximum for nodes that were slow to reconnect before ({@link ReturnGrace}). */
-  readonly brokenStreamGraceMaxMs: number;
   /** How long nodes may take to connect to a new leader before they are UNKNOWN. */
   readonly newLeaderGraceMs: number;
-  /** How long a node may stay UNKNOWN before it is DOWN and its tasks are replaced. */
+  /** How long a node may stay UNKNOWN before it is DOWN. */
   readonly unknownGraceMs: number;
   /** Number of missed heartbeats after which a node is DOWN. */
   readonly missedHeartbeatsMax: number;
@@ -47,8 +45,8 @@ export interface DispatcherTimes {
 }
 
 export const DISPATCHER_TIMES: DispatcherTimes = {
-  brokenStreamGraceMs: 3_000,
-  brokenStreamGraceMaxMs: 15_000,
+  suspectMs: 1_000,
+  brokenStreamGraceMs: DEFAULTS.statelessGraceMs,
   newLeaderGraceMs: 5_000,
   unknownGraceMs: 5_000,
   missedHeartbeatsMax: 3,
@@ -60,8 +58,8 @@ export const DISPATCHER_TIMES: DispatcherTimes = {
 export function widenedTimes(factor: number): DispatcherTimes {
   const times = DISPATCHER_TIMES;
   return {
+    suspectMs: times.suspectMs * factor,
     brokenStreamGraceMs: times.brokenStreamGraceMs * factor,
-    brokenStreamGraceMaxMs: times.brokenStreamGraceMaxMs * factor,
     newLeaderGraceMs: times.newLeaderGraceMs * factor,
     unknownGraceMs: times.unknownGraceMs * factor,
     missedHeartbeatsMax: times.missedHeartbeatsMax * factor,

@@ -14,6 +14,9 @@ const REGISTRATION_WINDOW_MS = 8_000;
  */
 const HEARTBEAT_JITTER = 0.1;
 
+/** The time that a node may be silent is waited for in this many parts: a stall of the leader uses up only one. */
+const EXPIRY_PARTS = 3;
+
 /** A node's registration with this leader. */
 export interface Session {
   readonly id: string;
@@ -102,9 +105,10 @@ export class Sessions {
     for (const nodeId of this.#byNode.keys()) this.end(nodeId, reason);
   }
 
-  #arm(entry: Entry, expiryMs: number): void {
+  #arm(entry: Entry, expiryMs: number, partsLeft: number = EXPIRY_PARTS): void {
     entry.cancelTimer();
-    entry.cancelTimer = this.#clock.after(expiryMs, () => {
+    entry.cancelTimer = this.#clock.after(expiryMs / EXPIRY_PARTS, () => {
+      if (partsLeft > 1) return this.#arm(entry, expiryMs, partsLeft - 1);
       this.end(entry.nodeId, new SwarmError("aborted", "heartbeat failure"), entry.id);
       this.#hooks.onExpired(entry.nodeId);
     });

@@ -6,6 +6,7 @@ import { createdAt, isWanted, stateOf } from "../../model/task-state.ts";
 import { upToDate } from "../../model/up-to-date.ts";
 import { make } from "../../proto/codec.ts";
 import {
+  NodeState,
   TaskState,
   type ReachApi,
   type ReachInput,
@@ -29,7 +30,11 @@ interface CommandModules {
 function newestCurrent(service: Service, view: StoreView): Task | undefined {
   const isCurrent = upToDate(() => view);
   const running = [...view.task.by("service", service.id)].filter(
-    (task) => stateOf(task) === TaskState.RUNNING && isWanted(task) && isCurrent(task),
+    (task) =>
+      stateOf(task) === TaskState.RUNNING &&
+      isWanted(task) &&
+      isCurrent(task) &&
+      view.node.get(task.nodeId)?.status?.state !== NodeState.DOWN,
   );
   return running.toSorted((a, b) => createdAt(b, 0) - createdAt(a, 0) || (a.id < b.id ? -1 : 1))[0];
 }

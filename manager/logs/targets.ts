@@ -97,8 +97,8 @@ export function endsOfReplaced(
 
 const createdAt = ({ meta }: Task): number => meta?.createdAtMs ?? 0;
 
-/** Whether the node can answer: it is known and not down. */
+/** Whether the node can answer: it is known, and not away. */
 export function mayAnswer(view: StoreView, nodeId: string): boolean {
   const state = view.node.get(nodeId)?.status?.state;
-  return state !== undefined && state !== NodeState.DOWN;
+  return state === NodeState.READY || state === NodeState.UNKNOWN;
 }

@@ -50,7 +50,7 @@ interface Triggers {
 
 /** Runs the plans of one service mode: decides which services to plan when, and writes the changes. */
 export class ServiceController implements Controller {
-  readonly kinds = ["service", "task", "node"] as const;
+  readonly kinds = ["service", "task", "node", "cluster"] as const;
   readonly #mode: ServiceMode;
   readonly #modules: Modules;
   readonly #dirty = new WorkQueue<true>();
@@ -82,6 +82,9 @@ export class ServiceController implements Controller {
       this.#markTask(event.object, event);
     } else if (event.kind === "node") {
       this.#markNode(event);
+    } else if (event.kind === "cluster" && event.object.spec !== event.old?.spec) {
+      // The grace periods may have changed.
+      for (const service of this.#modules.store.view.service.all()) this.#markOwned(service);
     }
   }
 
@@ -181,6 +184,7 @@ export class ServiceController implements Controller {
     const { view } = this.#modules.store;
     for (const task of view.task.by("node", event.object.id)) {
       this.#tables.get(task.serviceId)?.review(task);
+      this.#markDependents(task.serviceAnnotations?.name ?? "");
       if (!this.#mode.perNode) this.#markOwned(view.service.get(task.serviceId));
     }
     if (this.#mode.perNode) for (const service of view.service.all()) this.#markOwned(service);

@@ -9,7 +9,7 @@ import { inSlices } from "../../lib/in-slices.ts";
 import type { Modules } from "./modules.ts";
 import { Draft } from "./plan/draft.ts";
 import { planReap, retentionLimit, slotOf } from "./plan/reap.ts";
-import { isSticky } from "./plan/sticky-volumes.ts";
+import { remembersNodes } from "./plan/slot-data.ts";
 import { WorkQueue } from "./work-queue.ts";
 
 /** Time in which removals are collected for one transaction. */
@@ -27,9 +27,9 @@ function keepsOthers({
   old,
   change,
 }: Extract<StoreEvent, { kind: "service" }>): boolean {
-  if (change === ChangeKind.REMOVE) return isSticky(service);
+  if (change === ChangeKind.REMOVE) return remembersNodes(service);
   if (!old) return false;
-  return isSticky(old) && !isSticky(service);
+  return remembersNodes(old) && !remembersNodes(service);
 }
 
 /** Removes finished tasks that are no longer needed. */

@@ -66,8 +66,14 @@ export async function clusterFamilies(
   const { view } = store;
   const nodes = new Map<number, number>();
   for (const { status } of view.node.all()) add(nodes, status?.state ?? NodeState.UNKNOWN);
+  const heldNodes = [...view.node.all()].filter(({ status }) => status?.absence?.held);
   return [
     gauge("swarm_manager_nodes", "Nodes by state", samplesByState(NodeState, nodes)),
+    gauge(
+      "swarm_manager_nodes_held",
+      "Silent nodes whose tasks are not replaced yet, because many are silent at once",
+      heldNodes.length,
+    ),
     gauge(
       "swarm_manager_tasks_total",
       "Tasks by observed state",

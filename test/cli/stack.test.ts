@@ -5,7 +5,6 @@ import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { call } from "../../demo/api.ts";
 import { PocketCluster } from "../engine/pocket-cluster.ts";
-
 import { RUN_TYPESCRIPT, runSwarm, type Run } from "./harness.ts";
 
 const APP = `services:
@@ -65,6 +64,22 @@ describe("swarm stack", function () {
     );
     assert.equal(services, "app_db 1/1\napp_web 2/2\n");
     assert.equal((await succeeds("stack", "ps", "-q", "app")).split("\n").length, 4);
+  });
+
+  it("names the line that pins a service with a local volume, unless there is only one node", async () => {
+    files["compose.yaml"] = `services:
+  db: { image: "pg:1", volumes: ["rows:/data"] }
+  pinned: { image: "pg:1", volumes: ["rows:/data"], deploy: { labels: { skep.volume: sticky } } }
+volumes: { rows: {} }
+`;
+    const deploy = ["stack", "deploy", "--resolve-image", "never", "-d", "app"];
+    assert.equal(
+      (await swarm(...deploy)).err,
+      "Note: if its node is lost, app_db starts elsewhere without the data in app_rows. " +
+        "To pin it, add this line to its deploy.labels: skep.volume: sticky\n",
+    );
+    await succeeds("node", "rm", "--force", "w".repeat(25));
+    assert.equal((await swarm(...deploy)).err, "");
   });
 
   it("changes nothing when nothing has changed, and says so before", async () => {

@@ -174,7 +174,12 @@ export class FakeDispatcher implements DispatcherApi, LogBrokerApi, ReachBrokerA
     this.samples.push(...samples);
     const { measuredTaskIds } = this;
     const periodNs = this.heartbeatMs * 1e6;
-    return Promise.resolve({ periodNs, measuredTaskIds, countsConnections: false });
+    return Promise.resolve({
+      periodNs,
+      measuredTaskIds,
+      countsConnections: false,
+      reconnectSpreadMs: 0,
+    });
   }
 
   updateTaskStatus({ sessionId, updates }: UpdateTaskStatusRequest) {

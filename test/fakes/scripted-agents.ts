@@ -94,7 +94,10 @@ export class ScriptedAgents implements Controller {
   #moved(task: Task, state: TaskState, now: number): Task {
     const message = Object.entries(TaskState).find(([, value]) => value === state)?.[0] ?? "";
     const err = state === TaskState.FAILED || state === TaskState.REJECTED ? "scripted" : "";
-    const status = make("TaskStatus", { state, message, err, timestampMs: now, appliedAtMs: now });
+    const container =
+      state === TaskState.RUNNING ? make("ContainerStatus") : (task.status?.container ?? null);
+    const times = { timestampMs: now, appliedAtMs: now };
+    const status = make("TaskStatus", { state, message, err, container, ...times });
     return { ...task, status };
   }
 

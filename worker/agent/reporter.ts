@@ -65,6 +65,11 @@ export class Reporter {
     this.#clock = clock;
   }
 
+  /** Whether the managers have every status. */
+  get isAcknowledged(): boolean {
+    return this.#unacknowledged.size === 0;
+  }
+
   /** Adds a status of the task to the next report. */
   report({ id, desiredState }: Task, status: TaskStatus): void {
     this.#pending.set(id, status);

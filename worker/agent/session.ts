@@ -26,12 +26,14 @@ import type { Assignments } from "./assignments.ts";
 import type { Reporter } from "./reporter.ts";
 import type { TaskSet } from "./task-set.ts";
 
-/** Timeout for a manager's answer and for the registration. */
-const RPC_TIMEOUT_MS = 5_000;
+/** How long a manager may take to accept a connection. */
+const CONNECT_TIMEOUT_MS = 5_000;
+/** How long a registration may wait for its turn at a busy leader. To give up would waste the TLS handshake. */
+const ADMISSION_TIMEOUT_MS = 60_000;
+/** Timeout for a manager's answer. One that is gone is noticed sooner, by the connection's pings. */
+const RPC_TIMEOUT_MS = 20_000;
 /** Delay of a heartbeat that is sent early because clients have begun to wait for a task, milliseconds. */
 const AWAITED_PAUSE_MS = 100;
-/** Timeout for a batch of statuses, which the manager answers after committing it. */
-const REPORT_TIMEOUT_MS = 20_000;
 /** Delay before the assignments are requested again, in case they still do not fit. */
 const REOPEN_DELAY_MS = 100;
 /**
@@ -41,7 +43,8 @@ const REOPEN_DELAY_MS = 100;
 const DESCRIPTION_PERIOD_MS = 20_000;
 
 /** The part of a connection to a manager that a session uses. */
-export type AgentConnection = Pick<RpcConnection, "api" | "close">;
+export type AgentConnection = Pick<RpcConnection, "api" | "close"> &
+  Partial<Pick<RpcConnection, "isConnected">>;
 
 export interface SessionModules {
   readonly clock: Clock;
@@ -54,8 +57,12 @@ export interface SessionModules {
   readonly describe: (signal: AbortSignal) => Promise<NodeDescription>;
   /** Registers a listener for changes of the description that must be sent at once; returns the unsubscriber. */
   readonly onNews: (listener: () => void) => () => void;
+  /** Whether the node has announced its end, perhaps while it was registering. @default it has not */
+  readonly isDeparting?: () => boolean;
   /** Called for every session message; the first one means that the node is registered. */
   readonly onMessage: (message: SessionMessage) => void;
+  /** Called with the time over which the nodes are to spread their connections to the next leader. */
+  readonly onSpread: (ms: number) => void;
 }
 
 /**
@@ -92,7 +99,11 @@ export class Session {
     const { clock, describe, onMessage } = this.#modules;
     using link = linked(signal);
     const late = new SwarmError("deadline", "the manager did not register the node in time");
-    const cancel = clock.after(RPC_TIMEOUT_MS, () => link.abort(late));
+    const giveUp = (): void => link.abort(late);
+    let cancel = clock.after(CONNECT_TIMEOUT_MS, () => {
+      if (this.#connection.isConnected) cancel = clock.after(ADMISSION_TIMEOUT_MS, giveUp);
+      else giveUp();
+    });
     try {
       const description = await describe(link.signal);
       const request = { description, sessionId: "" };
@@ -123,13 +134,16 @@ export class Session {
 
   async #heartbeats(scope: Scope, signal: AbortSignal): Promise<void> {
     const load = new LoadSamples(this.#modules);
-    const { clock, network } = this.#modules;
+    const { clock, network, onSpread } = this.#modules;
     for (;;) {
       const { awaitedServiceIds } = network;
       const request = { sessionId: this.#id, awaitedServiceIds, ...load.take() };
-      const { periodNs, ...asked } = await this.#within(RPC_TIMEOUT_MS, signal, (call) =>
-        this.#dispatcher.heartbeat(request, call),
+      const { periodNs, reconnectSpreadMs, ...asked } = await this.#within(
+        RPC_TIMEOUT_MS,
+        signal,
+        (call) => this.#dispatcher.heartbeat(request, call),
       );
+      onSpread(reconnectSpreadMs);
       scope.run((inner) => load.measure(asked, inner));
       using pause = deadline(clock, periodNs / NS_PER_MS, signal);
       try {
@@ -160,7 +174,7 @@ export class Session {
 
   #reports(signal: AbortSignal): Promise<void> {
     return this.#modules.reporter.run(async (updates) => {
-      await this.#within(REPORT_TIMEOUT_MS, signal, (call) =>
+      await this.#within(RPC_TIMEOUT_MS, signal, (call) =>
         this.#dispatcher.updateTaskStatus({ sessionId: this.#id, updates }, call),
       );
     }, signal);
@@ -169,7 +183,7 @@ export class Session {
   #volumes(signal: AbortSignal): Promise<void> {
     return this.#modules.volumes.report(async (ids) => {
       const updates = ids.map((id) => ({ id, unpublished: true }));
-      await this.#within(REPORT_TIMEOUT_MS, signal, (call) =>
+      await this.#within(RPC_TIMEOUT_MS, signal, (call) =>
         this.#dispatcher.updateVolumeStatus({ sessionId: this.#id, updates }, call),
       );
     }, signal);
@@ -189,6 +203,7 @@ export class Session {
     const wakeup = new AutoResetEvent();
     const wake = (): void => wakeup.set();
     const releases = [onNews(wake), onAbort(signal, wake)];
+    if (this.#modules.isDeparting?.()) wake();
     try {
       for (let last = sent; ;) {
         const cancel = clock.after(DESCRIPTION_PERIOD_MS, wake);

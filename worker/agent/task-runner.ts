@@ -260,6 +260,7 @@ export class TaskRunner {
     if (overlaysOf(this.#task).length === 0) return;
     const { state, message } = this.#status;
     await this.#record({ state, message, err }, null);
+    if (err === "") return;
     await this.#modules.whenAcknowledged?.(this.#task.id, signal);
     await this.settle(signal);
   }

@@ -153,6 +153,13 @@ export class TaskSet {
     return [...this.#entries.values()].map(({ runner }) => runner);
   }
 
+  /** Whether every task of a service has ended, and the managers know it. */
+  get isVacated(): boolean {
+    const isOver = ({ task, status }: TaskRunner): boolean =>
+      task.serviceId === "" || status.state > TaskState.RUNNING;
+    return this.runners().every(isOver) && this.#modules.reporter.isAcknowledged;
+  }
+
   /** Calls `listener` for every task that is new on this node from now on; returns the unsubscriber. */
   onTask(listener: (runner: TaskRunner) => void): () => void {
     this.#listeners.add(listener);

@@ -107,7 +107,10 @@ export interface TaskExit {
   readonly error: string;
 }
 
-/** Called with the reason before a running task is stopped; the stop waits until it has resolved. */
+/**
+ * Called with the reason before a running task is stopped; the stop waits until it has resolved. An empty
+ * reason says that the task runs on after all.
+ */
 export type BeforeStop = (reason: string) => Promise<void>;
 
 /** Facts about a running or finished task for users and other nodes. */

@@ -18,6 +18,13 @@ export function addNodeCommands(node: SwarmCommand, context: Context): void {
   node.later("drain", "Move all tasks away from nodes", async (command) => {
     (await import("./drain.ts")).addNodeDrain(command, context);
   });
+  node.later(
+    "evict",
+    "Replace the tasks of nodes that are away, without waiting",
+    async (command) => {
+      (await import("./evict.ts")).addNodeEvict(command, context);
+    },
+  );
   addNodeInspect(node, context);
   addNodeLs(node, context);
   addNodePromote(node, context);

@@ -6,6 +6,7 @@ import {
   type RaftConfig,
 } from "../../../proto/generated.ts";
 import { checkEnum, invalid } from "./check.ts";
+import { checkGrace } from "./grace.ts";
 import { checkNumbers } from "./numbers.ts";
 import { CLUSTER_NAME, CLUSTER_NAME_REFUSAL } from "../../../model/cluster-name.ts";
 
@@ -64,6 +65,10 @@ export function checkCluster(
   if (intervalNs < 0) throw invalid("the rebalance interval cannot be a negative duration");
   if ((warmUpNs?.value ?? 0) < 0)
     throw invalid("the rebalance warm-up cannot be a negative duration");
+  checkGrace(spec.graces?.stateless, "the time until stateless tasks are replaced");
+  checkGrace(spec.graces?.stateful, "the time until stateful tasks are replaced");
+  checkGrace(spec.graces?.restart, "the grace period for a restart");
+  checkGrace(spec.graces?.reboot, "the grace period for a reboot");
   checkNumbers(spec);
   return spec;
 }

@@ -29,6 +29,7 @@ import { invalid, checkEnum, duplicate } from "./check.ts";
 import { checkAutoscale } from "./autoscale.ts";
 import { checkClientPolicy } from "./client-policy.ts";
 import { checkContainer, checkProcess } from "./container.ts";
+import { checkGrace } from "./grace.ts";
 import { checkDnsName } from "./names.ts";
 import { checkNumbers } from "./numbers.ts";
 import { checkRelease } from "./release.ts";
@@ -255,6 +256,7 @@ export function checkService(
   if (spec.release) checkRelease(spec.release, spec.update);
   if (spec.schedule) checkSchedule(spec.schedule);
   checkDependencies(name, spec.dependsOn);
+  checkGrace(spec.replaceAfter, "the time until tasks are replaced");
   checkNumbers(spec);
   return spec;
 }

@@ -10,7 +10,7 @@ import type {
 import { overlayKey } from "../../../proto/overlay-key.ts";
 import type { StoreView } from "../../store/tables.ts";
 import { Frontier } from "./frontier.ts";
-import { itemOf, type ItemKind, type OverlayItem } from "./overlay-items.ts";
+import { itemOf, servesElsewhere, type ItemKind, type OverlayItem } from "./overlay-items.ts";
 
 /** Maximum number of changes in one update. More changes are split into several updates. */
 export const CHANGES_PER_UPDATE_MAX = 1_000;
@@ -93,13 +93,14 @@ export class OverlayBook {
   /** Updates at most `max` of the marked items from the store. Returns how many it examined. */
   catchUp(view: StoreView, max: number): number {
     const version = this.#revision + 1;
+    const elsewhere = servesElsewhere(view);
     let looked = 0;
     for (const key of this.#marked) {
       if (looked === max) return looked;
       looked++;
       this.#marked.delete(key);
       const [kind, id] = split(key);
-      this.#put(key, itemOf(kind, id, this.network, view), version);
+      this.#put(key, itemOf(kind, id, this.network, view, elsewhere), version);
     }
     this.#isWhole = true;
     return looked;

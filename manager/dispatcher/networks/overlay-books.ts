@@ -9,7 +9,15 @@ import {
 import type { StoreEvent, StoreView } from "../../store/tables.ts";
 import { underlayOf } from "../../../model/overlay.ts";
 import { OverlayBook } from "./overlay-book.ts";
-import { isBesideMesh, isDown, isPublished, networkItem, type ItemKind } from "./overlay-items.ts";
+import {
+  isBesideMesh,
+  isDoubtful,
+  isDown,
+  isPublished,
+  isServing,
+  networkItem,
+  type ItemKind,
+} from "./overlay-items.ts";
 
 type Event<K extends StoreEvent["kind"]> = Extract<StoreEvent, { readonly kind: K }>;
 
@@ -47,6 +55,10 @@ export class OverlayBooks {
   readonly #nodes = new Set<string>();
   /** Nodes whose state changed, which affects all of their tasks. */
   readonly #turned = new Set<string>();
+  /** Nodes whose tasks get traffic only while no others can serve. */
+  readonly #doubtful = new Set<string>();
+  /** Whether that may have changed. */
+  #isDoubtMarked = false;
   /** Numbers the messages to the nodes. Several nodes may be sent the same message. */
   readonly nextNumber: () => number = () => ++this.#messages;
   #messages = 0;
@@ -56,6 +68,7 @@ export class OverlayBooks {
   constructor(view: StoreView) {
     for (const service of view.service.all())
       if (isPublished(service)) this.#published.add(service.id);
+    for (const node of view.node.all()) if (isDoubtful(node)) this.#doubtful.add(node.id);
     this.#findIngress(view);
   }
 
@@ -92,6 +105,8 @@ export class OverlayBooks {
   catchUp(view: StoreView, max: number): News {
     const changed: OverlayBook[] = [];
     if (this.#networks.size > 0) this.#renew(view);
+    if (this.#isDoubtMarked) for (const id of this.#doubtful) this.#turned.add(id);
+    this.#isDoubtMarked = false;
     for (const id of this.#turned)
       for (const task of view.task.by("node", id)) this.#markOn(task.networks, "task", task.id);
     this.#turned.clear();
@@ -144,6 +159,8 @@ export class OverlayBooks {
   #markTask({ object, old }: Event<"task">): void {
     if (object.networks.length > 0) this.#markOn(object.networks, "task", object.id);
     if (old && old.networks !== object.networks) this.#markOn(old.networks, "task", object.id);
+    if (object.networks.length > 0 && old && isServing(old) !== isServing(object))
+      this.#isDoubtMarked = true;
     if (isBesideMesh(object) || (old && isBesideMesh(old)))
       this.#books.get(this.#ingressId)?.mark("service", object.serviceId);
   }
@@ -168,7 +185,13 @@ export class OverlayBooks {
     for (const { networkId } of [...attachments, ...(old?.attachments ?? [])])
       if (!kept.includes(networkId)) this.#books.get(networkId)?.frontier.leave(id);
     if (kept.length === 0) this.#books.get(this.#ingressId)?.frontier.leave(id);
-    const isTurned = change !== ChangeKind.UPDATE || old?.status?.state !== object.status?.state;
+    const wasDoubtful = this.#doubtful.delete(id);
+    if (change !== ChangeKind.REMOVE && isDoubtful(object)) this.#doubtful.add(id);
+    const isTurned =
+      change !== ChangeKind.UPDATE ||
+      old?.status?.state !== object.status?.state ||
+      wasDoubtful !== this.#doubtful.has(id);
+    this.#isDoubtMarked ||= isTurned;
     if (isTurned || old?.attachments !== attachments) this.#turned.add(id);
   }
 

@@ -1,5 +1,6 @@
 import { make } from "../../../proto/codec.ts";
 import {
+  Departure,
   NodeState,
   PublishMode,
   TaskState,
@@ -90,6 +91,7 @@ export function itemOf(
   id: string,
   network: OverlayNetwork,
   view: StoreView,
+  elsewhere: ServesElsewhere = servesElsewhere(view),
 ): OverlayItem | null {
   switch (kind) {
     case "node": {
@@ -99,7 +101,7 @@ export function itemOf(
     }
     case "task": {
       const task = view.task.get(id);
-      const found = task && taskOn(network, task, view);
+      const found = task && taskOn(network, task, view, elsewhere);
       return found ? { item: kind, task: found } : null;
     }
     case "service": {
@@ -141,25 +143,53 @@ function carriesIpv6(network: OverlayNetwork, node: Node | undefined): boolean {
 /**
  * Whether the task accepts traffic. A running task with an error is unhealthy and about to be stopped by its node.
  */
-function isServing({ status, desiredState }: Task): boolean {
+export function isServing({ status, desiredState }: Task): boolean {
   if (status?.state !== TaskState.RUNNING || status.err !== "") return false;
   return desiredState <= TaskState.COMPLETE;
 }
 
-/**
- * Whether new traffic may go to the task's node. Tasks on a node that is DOWN are being replaced. A DISCONNECTED
- * node may be lost, so its tasks get no traffic while tasks on other nodes can serve.
- */
-function isReached(task: Task, view: StoreView): boolean {
-  const stateOf = ({ nodeId }: Task): NodeState | undefined => view.node.get(nodeId)?.status?.state;
-  const state = stateOf(task);
-  if (state !== NodeState.DISCONNECTED) return state !== NodeState.DOWN;
-  for (const other of view.task.by("service", task.serviceId))
-    if (isServing(other) && stateOf(other) === NodeState.READY) return false;
-  return true;
+/** Whether the node may be lost or about to go. The tasks of a node whose swarmd restarts are as good as any. */
+export function isDoubtful({ status, description }: Node): boolean {
+  return status?.state === NodeState.DISCONNECTED && description?.departure !== Departure.RESTART;
 }
 
-function taskOn(network: OverlayNetwork, task: Task, view: StoreView): OverlayTask | null {
+/** Whether a service, by its id, has a task that serves on a node that is not in doubt. */
+export type ServesElsewhere = (serviceId: string) => boolean;
+
+/** Creates that test for one state of the store. It remembers its answers. */
+export function servesElsewhere(view: StoreView): ServesElsewhere {
+  const known = new Map<string, boolean>();
+  const find = (serviceId: string): boolean => {
+    for (const task of view.task.by("service", serviceId)) {
+      const node = view.node.get(task.nodeId);
+      if (node && isServing(task) && !isDown(node) && !isDoubtful(node)) return true;
+    }
+    return false;
+  };
+  return (serviceId) => {
+    const found = known.get(serviceId) ?? find(serviceId);
+    known.set(serviceId, found);
+    return found;
+  };
+}
+
+/** Whether new traffic may go to the task's node. A node in doubt gets some only if no other one can serve. */
+function isReached(
+  { serviceId }: Task,
+  node: Node | undefined,
+  elsewhere: ServesElsewhere,
+): boolean {
+  if (!node) return true;
+  if (isDoubtful(node)) return serviceId === "" || !elsewhere(serviceId);
+  return !isDown(node);
+}
+
+function taskOn(
+  network: OverlayNetwork,
+  task: Task,
+  view: StoreView,
+  elsewhere: ServesElsewhere,
+): OverlayTask | null {
   const attachment = task.networks.find(({ networkId }) => networkId === network.id);
   const [address, ipv6 = ""] = attachment?.addresses ?? [];
   const state = stateOf(task);
@@ -174,7 +204,7 @@ function taskOn(network: OverlayNetwork, task: Task, view: StoreView): OverlayTa
     address: hostOf(address),
     ipv6: carriesIpv6(network, node) ? hostOf(ipv6) : "",
     names: network.ingress ? [taskName(task)] : namesOf(task, attachment?.aliases ?? [], node),
-    serves: !stopped && isServing(task) && isReached(task, view),
+    serves: !stopped && isServing(task) && isReached(task, node, elsewhere),
     stopped,
     leaving: task.desiredState > TaskState.COMPLETE,
     containerId: isContainer ? shortIdOf(task) : "",

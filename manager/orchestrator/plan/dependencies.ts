@@ -1,5 +1,5 @@
 import { replicasOf } from "../../../model/scale.ts";
-import { hasEnded, indexOf, isWanted, stateOf } from "../../../model/task-state.ts";
+import { hasEnded, indexOf, isLost, isWanted, stateOf } from "../../../model/task-state.ts";
 import {
   ServiceDependencyCondition,
   TaskState,
@@ -43,9 +43,11 @@ function isMet({ serviceName, condition }: ServiceDependency, view: StoreView): 
   }
 }
 
-/** The tasks of the service; for a job, those of its current run. */
+/** The tasks of the service, without those that may run on lost nodes; for a job, those of its current run. */
 function currentTasks(service: Service, view: StoreView): readonly Task[] {
-  const tasks = [...view.task.by("service", service.id)];
+  const tasks = [...view.task.by("service", service.id)].filter(
+    (task) => task.nodeId === "" || hasEnded(task) || !isLost(view.node.get(task.nodeId)),
+  );
   if (!isJob(service.spec)) return tasks;
   const run = indexOf(service.jobStatus?.jobIteration ?? null);
   return tasks.filter((task) => indexOf(task.jobIteration) === run);

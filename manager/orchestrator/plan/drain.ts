@@ -1,4 +1,10 @@
-import { createdAt, endedByItself, indexOf, stateOf } from "../../../model/task-state.ts";
+import {
+  createdAt,
+  endedByItself,
+  indexOf,
+  isShuttingDown,
+  stateOf,
+} from "../../../model/task-state.ts";
 import { TaskState, UpdateConfigOrder, type Service, type Task } from "../../../proto/generated.ts";
 import type { Draft } from "./draft.ts";
 import { mayRestart, originAfterMove } from "./restart-policy.ts";
@@ -11,11 +17,15 @@ export const DRAIN_PLACE_WAIT_MS = 60_000;
 /** How long a drained task waits for a successor that has a node but does not run yet. */
 export const DRAIN_START_WAIT_MS = 600_000;
 
+/** The same two waits on a machine that shuts down, which holds its shutdown back for them. */
+export const SHUTDOWN_PLACE_WAIT_MS = 3_000;
+export const SHUTDOWN_START_WAIT_MS = 60_000;
+
 /** After this many failures of its successor, a drained task stops waiting. */
 export const DRAIN_ATTEMPTS_MAX = 5;
 
 /**
- * Moves running tasks away from drained nodes. `unsettled` holds those of `slots` that may have such tasks. With
+ * Moves running tasks away from nodes that are drained or shut down. `unsettled` holds those of `slots` that may have such tasks. With
  * start-first order, each task runs until its successor does, and {@link planSurplus} then ends it. With stop-first
  * order, the service keeps its last running task until another one runs. Both waits are limited, so that a drained
  * node always becomes empty.
@@ -34,7 +44,7 @@ export function planDrain(
     const task = slot.wanted.find((other) => isLeaving(ctx, other));
     if (!task || draft.full) return;
     if (startFirst) moveStartFirst(ctx, slot, task, draft);
-    else if (running > 1 || slots.length === 1 || waitedForOthers(ctx, slots, draft)) {
+    else if (running > 1 || slots.length === 1 || waitedForOthers(ctx, slots, task, draft)) {
       moveStopFirst(ctx, slot, task, draft);
       running--;
     }
@@ -61,7 +71,8 @@ function moveStartFirst(ctx: ServiceContext, slot: Slot, task: Task, draft: Draf
     if (stateOf(successor) === TaskState.RUNNING) return;
     const attempts = restartsOf(ctx, successor) - restartsOf(ctx, task);
     const hasGivenUp = attempts >= DRAIN_ATTEMPTS_MAX;
-    if (hasGivenUp || isWaitOver(ctx, successor, draft)) draft.end(slot, task, TaskState.SHUTDOWN);
+    if (hasGivenUp || isWaitOver(ctx, task, successor, draft))
+      draft.end(slot, task, TaskState.SHUTDOWN);
     return;
   }
   const isLater = (other: Task): boolean => createdAt(other, ctx.now) > createdAt(task, ctx.now);
@@ -71,7 +82,7 @@ function moveStartFirst(ctx: ServiceContext, slot: Slot, task: Task, draft: Draf
     return;
   }
   placeTask(ctx, slot, draft, originAfterMove(task, ctx.service, reasonOf(ctx, task)));
-  draft.wake(ctx.now + DRAIN_PLACE_WAIT_MS);
+  draft.wake(ctx.now + waitMs(ctx, task, false));
   draft.awaitRunning();
 }
 
@@ -88,17 +99,29 @@ function restartsOf({ service }: ServiceContext, task: Task): number {
 }
 
 /** Whether the last running task has waited long enough for another one to run. */
-function waitedForOthers(ctx: ServiceContext, slots: readonly Slot[], draft: Draft): boolean {
+function waitedForOthers(
+  ctx: ServiceContext,
+  slots: readonly Slot[],
+  last: Task,
+  draft: Draft,
+): boolean {
   const coming = slots
     .flatMap((slot) => slot.wanted)
     .filter((task) => stateOf(task) < TaskState.RUNNING);
-  return coming.every((task) => isWaitOver(ctx, task, draft));
+  return coming.every((task) => isWaitOver(ctx, last, task, draft));
 }
 
-/** Whether the wait for `coming` is over. */
-function isWaitOver(ctx: ServiceContext, coming: Task, draft: Draft): boolean {
+/** How long `leaving` waits for a task that has a node or not. */
+function waitMs({ node }: ServiceContext, leaving: Task, isPlaced: boolean): number {
+  if (isShuttingDown(node(leaving.nodeId)))
+    return isPlaced ? SHUTDOWN_START_WAIT_MS : SHUTDOWN_PLACE_WAIT_MS;
+  return isPlaced ? DRAIN_START_WAIT_MS : DRAIN_PLACE_WAIT_MS;
+}
+
+/** Whether `leaving` has waited long enough for `coming`. */
+function isWaitOver(ctx: ServiceContext, leaving: Task, coming: Task, draft: Draft): boolean {
   const placed = stateOf(coming) >= TaskState.ASSIGNED;
-  const until = createdAt(coming, ctx.now) + (placed ? DRAIN_START_WAIT_MS : DRAIN_PLACE_WAIT_MS);
+  const until = createdAt(coming, ctx.now) + waitMs(ctx, leaving, placed);
   if (ctx.now >= until) return true;
   draft.wake(until);
   draft.awaitRunning();
@@ -107,5 +130,6 @@ function isWaitOver(ctx: ServiceContext, coming: Task, draft: Draft): boolean {
 
 function reasonOf(ctx: ServiceContext, task: Task): string {
   const node = ctx.node(task.nodeId);
-  return `moved: node ${node?.description?.hostname || task.nodeId} is drained`;
+  const name = node?.description?.hostname || task.nodeId;
+  return `moved: node ${name} ${isShuttingDown(node) ? "shuts down" : "is drained"}`;
 }

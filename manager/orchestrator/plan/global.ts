@@ -1,5 +1,5 @@
 import { nodeFits } from "../../../model/constraint.ts";
-import { endedByItself, isDrained, isLost } from "../../../model/task-state.ts";
+import { endedByItself, isLost, isVacated } from "../../../model/task-state.ts";
 import { NodeAvailability, TaskState, type Node } from "../../../proto/generated.ts";
 import type { StoreView } from "../../store/tables.ts";
 import type { Draft } from "./draft.ts";
@@ -13,7 +13,7 @@ import { planSucceeded } from "./surplus.ts";
 
 /**
  * Plans a global service: one task on each node that is up, not drained and meets the constraints. Paused nodes
- * keep their tasks and start those they have prepared. Tasks of removed nodes are removed.
+ * keep their tasks and start those they have prepared; so do nodes that are down, for the service's grace period. Tasks of removed nodes are removed.
  */
 export function planGlobal(
   ctx: ServiceContext,
@@ -27,7 +27,7 @@ export function planGlobal(
     const slot = slotAt(slots, BY_NODE, node.id);
     const own = contextAt(ctx, slot);
     if (!belongsOn(own, node)) endAll(slot, draft);
-    else if (node.spec?.availability === NodeAvailability.PAUSE) {
+    else if (node.spec?.availability === NodeAvailability.PAUSE || isLost(node)) {
       planPaused(own, slot, draft);
       if (slot.wanted.length > 0) resting.push(slot);
     } else kept.push(fill(own, slot, draft));
@@ -44,8 +44,9 @@ function planPaused(ctx: ServiceContext, slot: Slot, draft: Draft): void {
 
 /** Whether the service should have a task on `node`. */
 export function belongsOn(ctx: ServiceContext, node: Node): boolean {
-  const constraints = ctx.service.spec?.task?.placement?.constraints ?? [];
-  return !isLost(node) && !isDrained(node) && nodeFits(node, constraints);
+  const spec = ctx.service.spec?.task ?? null;
+  if (isVacated(node) || ctx.isGivenUp(node.id, spec)) return false;
+  return nodeFits(node, spec?.placement?.constraints ?? []);
 }
 
 /** Creates the task of an empty slot, unless the restart policy has given the slot up. */

@@ -4,6 +4,7 @@ import {
   isDrained,
   isLost,
   isMoving,
+  isShuttingDown,
   isStranded,
   stateOf,
   stateSince,
@@ -121,6 +122,7 @@ function refusalOf(ctx: ServiceContext, slot: Slot, task: Task, draft: Draft): s
   if (failed) return errorOf(failed, "its successor ended");
   const target = ctx.node(task.move?.nodeId ?? "");
   if (isLost(target)) return "the other node is down";
+  if (isShuttingDown(target)) return "the other node shuts down";
   if (isDrained(target)) return "the other node is drained";
   // A paused update may stay paused for ever, and a successor would not have the specification of the running task.
   if (isPaused(ctx) && ctx.isDirty(task)) return "the update of its service is paused";

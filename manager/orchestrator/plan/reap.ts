@@ -4,7 +4,7 @@ import { TaskState, type Cluster, type Task } from "../../../proto/generated.ts"
 import { slotKey } from "../../store/schema.ts";
 import type { StoreView } from "../../store/tables.ts";
 import type { Draft } from "./draft.ts";
-import { isSticky, lastWithVolumes, volumeNodeOf } from "./sticky-volumes.ts";
+import { isSticky, lastWithData, remembersNodes, volumeNodeOf } from "./slot-data.ts";
 
 /**
  * Removes tasks from the store. `tasks` are those of one slot, or one task without a service. Removed are stopped
@@ -42,14 +42,15 @@ export function slotOf(view: StoreView, task: Task): Iterable<Task> {
 }
 
 /**
- * The task that records where the volumes of a sticky slot are. It stays when the service is scaled down, so that
+ * The task that records where the volumes of a slot are. It stays when the service is scaled down, so that
  * the slot finds its volumes when the service is scaled up again.
  */
 function volumeRecordOf(slot: readonly Task[], view: StoreView): Task | undefined {
   const [first] = slot;
-  if (!first || first.slot === 0 || !isSticky(view.service.get(first.serviceId))) return undefined;
-  const isKnown = volumeNodeOf(slot, (id) => view.node.get(id)) !== "";
-  return isKnown ? lastWithVolumes(slot) : undefined;
+  const service = first && first.slot !== 0 ? view.service.get(first.serviceId) : undefined;
+  if (!remembersNodes(service)) return undefined;
+  const isKnown = volumeNodeOf(slot, (id) => view.node.get(id), isSticky(service)) !== "";
+  return isKnown ? lastWithData(slot, isSticky(service)) : undefined;
 }
 
 /** Whether the task has stopped, or never started, and its record is not needed. */

@@ -1,8 +1,9 @@
 import { isDeepStrictEqual as same } from "node:util";
 import {
   hasEnded,
-  isDrained,
   isLost,
+  isStandIn,
+  isVacated,
   stateOf,
   type NodeLookup,
 } from "../../../model/task-state.ts";
@@ -12,7 +13,7 @@ import type { StoreEvent } from "../../store/tables.ts";
 /**
  * Whether a change of a task may change the plan of its service. The states before RUNNING do not matter, and
  * RUNNING only if the plan waits for it: otherwise the whole service would be planned again for each of thousands
- * of tasks. A new node matters only if it is down or drained.
+ * of tasks. A new node matters only if it is down or has to be vacated, or the task waits for it to start.
  */
 export function isTaskChange(
   { old, object: task, change }: StoreEvent & { readonly kind: "task" },
@@ -26,7 +27,7 @@ export function isTaskChange(
   if (hasEnded(task)) return !hasEnded(old);
   if (old.nodeId !== task.nodeId) {
     const host = node(task.nodeId);
-    if (isLost(host) || isDrained(host)) return true;
+    if (isLost(host) || isVacated(host) || isStandIn(task)) return true;
   }
   const runs = stateOf(task) === TaskState.RUNNING;
   return awaitsRunning && runs && stateOf(old) !== TaskState.RUNNING;
@@ -37,6 +38,7 @@ export function isNodeChange(old: Node | undefined, node: Node, change: ChangeKi
   if (change !== ChangeKind.UPDATE || !old) return true;
   return (
     old.status?.state !== node.status?.state ||
+    old.status?.absence?.countedMs !== node.status?.absence?.countedMs ||
     old.role !== node.role ||
     !same(old.spec, node.spec) ||
     !same(old.description, node.description)

@@ -4,32 +4,48 @@ import {
   isCompleted,
   isDrained,
   isLost,
+  isShuttingDown,
+  isVacated,
   stateOf,
 } from "../../../model/task-state.ts";
 import { TaskState, type Task, type TaskOrigin } from "../../../proto/generated.ts";
+import { endDataWait } from "./data-waits.ts";
 import type { Draft } from "./draft.ts";
 import { mayRestart, mayStartAt, originAfterFailure, originAfterMove } from "./restart-policy.ts";
-import { isLeaving, placeTask, type ServiceContext } from "./service-context.ts";
+import {
+  isAbandoned,
+  isLeaving,
+  originalIn,
+  placeTask,
+  type ServiceContext,
+} from "./service-context.ts";
 import { newestOf, type Slot } from "./slot.ts";
+import { beginStandIn, followStandIn } from "./stand-ins.ts";
 import { inheritUpdate, runningUpdate, updateOrigin } from "./update-origin.ts";
 
 /**
- * Replaces every wanted task that has ended or whose node is lost or drained, as far as the restart policy allows.
- * If another task of the slot already takes over, no third one is created.
+ * Replaces every wanted task that has ended, has to leave its node or has waited long enough for it, as far as the
+ * restart policy allows.
  */
 export function planRestarts(ctx: ServiceContext, slots: Iterable<Slot>, draft: Draft): void {
   for (const slot of slots) {
-    if (!slot.wanted.some((task) => mustBeReplaced(ctx, task))) continue;
     if (draft.full) return;
-    const [going, waiting] = dueAndNot(ctx, slot, draft);
-    const healthy = slot.wanted.some((task) => takesOver(ctx, task, going));
-    for (const task of going) draft.end(slot, task, TaskState.SHUTDOWN);
-    // Tasks that wait for their retry time are replaced then, with their back-off.
-    if (healthy || waiting.length > 0) continue;
-    const last = newestOf(going, (task) => !ctx.isDirty(task)) ?? newestOf(going);
-    if (!last || !mayRestart(last, ctx.service)) continue;
-    placeTask(ctx, slot, draft, originAfter(ctx, last));
+    followStandIn(ctx, slot, draft);
+    if (slot.wanted.some((task) => mustBeReplaced(ctx, slot, task))) replace(ctx, slot, draft);
+    beginStandIn(ctx, slot, draft, originAfter);
+    endDataWait(ctx, slot, draft);
   }
+}
+
+/** If another task of the slot already takes over, no third one is created. */
+function replace(ctx: ServiceContext, slot: Slot, draft: Draft): void {
+  const [going, waiting] = dueAndNot(ctx, slot, draft);
+  const healthy = slot.wanted.some((task) => takesOver(ctx, slot, task, going));
+  for (const task of going) draft.end(slot, task, TaskState.SHUTDOWN);
+  // Tasks that wait for their retry time are replaced then, with their back-off.
+  if (healthy || waiting.length > 0) return;
+  const last = newestOf(going, (task) => !ctx.isDirty(task)) ?? newestOf(going);
+  if (last && mayRestart(last, ctx.service)) placeTask(ctx, slot, draft, originAfter(ctx, last));
 }
 
 /** The tasks of `slot` to replace now, and those to replace later. */
@@ -37,7 +53,7 @@ function dueAndNot(ctx: ServiceContext, slot: Slot, draft: Draft): readonly [Tas
   const due: Task[] = [];
   const notYet: Task[] = [];
   for (const task of slot.wanted)
-    if (mustBeReplaced(ctx, task)) (isDue(ctx, task, draft) ? due : notYet).push(task);
+    if (mustBeReplaced(ctx, slot, task)) (isDue(ctx, task, draft) ? due : notYet).push(task);
   return [due, notYet];
 }
 
@@ -45,18 +61,19 @@ function dueAndNot(ctx: ServiceContext, slot: Slot, draft: Draft): readonly [Tas
  * Whether `task` takes over from the tasks that are `going`. An outdated task that runs only until its successor
  * does is no reason to give up the successor.
  */
-function takesOver(ctx: ServiceContext, task: Task, going: readonly Task[]): boolean {
-  if (mustBeReplaced(ctx, task) || isLeaving(ctx, task)) return false;
+function takesOver(ctx: ServiceContext, slot: Slot, task: Task, going: readonly Task[]): boolean {
+  if (mustBeReplaced(ctx, slot, task) || isLeaving(ctx, task)) return false;
+  if (task === originalIn(ctx, slot)) return false;
   if (stateOf(task) !== TaskState.RUNNING || !ctx.isDirty(task)) return true;
   return going.every((other) => ctx.isDirty(other));
 }
 
 /** Whether a wanted task has to be replaced at once. {@link planDrain} handles running tasks of drained nodes. */
-function mustBeReplaced(ctx: ServiceContext, task: Task): boolean {
+function mustBeReplaced(ctx: ServiceContext, slot: Slot, task: Task): boolean {
   if (hasEnded(task)) return !isCompleted(task);
   if (task.nodeId === "" || isLeaving(ctx, task)) return false;
-  const host = ctx.node(task.nodeId);
-  return isLost(host) || isDrained(host);
+  if (isVacated(ctx.node(task.nodeId))) return true;
+  return isAbandoned(ctx, task) && task !== originalIn(ctx, slot);
 }
 
 /**
@@ -83,6 +100,7 @@ function reasonToMove({ node }: ServiceContext, task: Task): string {
   const host = node(task.nodeId);
   if (!host) return "moved: its node is gone";
   const name = host.description?.hostname || host.id;
+  if (isShuttingDown(host)) return `replaced: node ${name} shuts down`;
   if (isLost(host)) return `moved: node ${name} is down`;
   return isDrained(host) ? `moved: node ${name} is drained` : "replaced after it was stopped";
 }

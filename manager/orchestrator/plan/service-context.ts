@@ -1,14 +1,17 @@
+import { gracesOf, isGivenUp } from "../../../model/graces.ts";
+import { hasData } from "../../../model/task-data.ts";
 import {
   endedByItself,
-  isDrained,
   isLost,
-  mayStillRun,
+  isShuttingDown,
+  isStandIn,
+  isVacated,
   stateOf,
-  type NodeLookup,
 } from "../../../model/task-state.ts";
 import { dirtyTest, type IsDirty } from "../../../model/up-to-date.ts";
 import { make } from "../../../proto/codec.ts";
 import { TaskState, type Service, type Task, type TaskOrigin } from "../../../proto/generated.ts";
+import { slotKey } from "../../store/schema.ts";
 import type { StoreView } from "../../store/tables.ts";
 import { heldBy } from "./dependencies.ts";
 import type { Draft } from "./draft.ts";
@@ -16,12 +19,13 @@ import { newTask, type TaskSource } from "./new-task.ts";
 import { isJob } from "../../../model/workload.ts";
 import { lastGood } from "./release.ts";
 import { newestTask, type Slot } from "./slot.ts";
-import { isSticky, volumeNodeOf } from "./sticky-volumes.ts";
+import { bindingOf, DATA_NODE_WAIT_MS, isSticky, type DataContext } from "./slot-data.ts";
 import { isForSpec } from "./update-origin.ts";
 
 /** The inputs of a plan for one service, apart from its tasks. */
-export interface ServiceContext extends TaskSource {
-  readonly node: NodeLookup;
+export interface ServiceContext extends TaskSource, DataContext {
+  /** The stored tasks of a slot by its number, from all runs of a job. */
+  readonly storedIn: (slot: number) => Iterable<Task>;
   readonly isDirty: IsDirty;
   /** Why no task of the service may start yet; empty if they may. */
   readonly held: string;
@@ -35,6 +39,7 @@ export interface ServiceContext extends TaskSource {
 export function contextOf(service: Service, view: StoreView, now: number): ServiceContext {
   const node = (id: string) => view.node.get(id);
   const [cluster] = view.cluster.all();
+  const graces = gracesOf(cluster);
   const held = heldBy(service, view);
   const refusal = (wanted: Service) => view.refusal("service", wanted)?.message ?? "";
   const about = (one: Service, heldBack?: ServiceContext): ServiceContext => ({
@@ -42,6 +47,8 @@ export function contextOf(service: Service, view: StoreView, now: number): Servi
     cluster,
     now,
     node,
+    isGivenUp: (nodeId, spec) => isGivenUp(node(nodeId), { service: one, spec }, graces),
+    storedIn: (slot) => view.task.by("slot", slotKey({ serviceId: one.id, slot, nodeId: "" })),
     isDirty: dirtyTest(one, node),
     held,
     refusal,
@@ -75,8 +82,8 @@ export function goalOf({ service }: ServiceContext): TaskState {
 }
 
 /**
- * Whether `task` runs on a drained node and may stay until its successor runs. Tasks of jobs may not stay: their
- * work would be done twice.
+ * Whether `task` runs on a node that is drained or shuts down, and may stay until its successor runs. Tasks of jobs may
+ * not stay: their work would be done twice.
  */
 export function isLeaving({ service, node }: ServiceContext, task: Task): boolean {
   if (task.nodeId === "" || isJob(service.spec) || stateOf(task) !== TaskState.RUNNING)
@@ -84,29 +91,76 @@ export function isLeaving({ service, node }: ServiceContext, task: Task): boolea
   // Sticky volumes bind the successor to the same node, so there is nothing to wait for.
   if (isSticky(service)) return false;
   const host = node(task.nodeId);
-  return isDrained(host) && !isLost(host);
+  if (isShuttingDown(host) && hasData(task.spec)) return false;
+  return isVacated(host) && !isLost(host);
+}
+
+/** Whether `task` may still be running somewhere, or start, although it should not. */
+export function mayStillRun(ctx: ServiceContext, task: Task): boolean {
+  const state = stateOf(task);
+  if (state < TaskState.ASSIGNED || state > TaskState.RUNNING) return false;
+  return !isAbandoned(ctx, task);
+}
+
+/** Whether nobody waits for the task's node any more. To drain a node that is down is to give it up. */
+export function isAbandoned(ctx: ServiceContext, { nodeId, spec }: Task): boolean {
+  const host = ctx.node(nodeId);
+  return isLost(host) && (isVacated(host) || ctx.isGivenUp(nodeId, spec));
 }
 
 /** Whether an earlier task of `slot` may still be running. */
-export function isOccupied({ node }: ServiceContext, slot: Slot): boolean {
-  return slot.past.some((task) => mayStillRun(task, node));
+export function isOccupied(ctx: ServiceContext, slot: Slot): boolean {
+  return slot.past.some((task) => mayStillRun(ctx, task));
+}
+
+/**
+ * The task that ran in `slot` when its node was lost, if a stand-in is to replace it. It stays wanted until that one
+ * runs, because a task that was told to stop can never go on.
+ */
+export function originalIn(ctx: ServiceContext, slot: Slot): Task | undefined {
+  const [task, other] = slot.wanted.filter((one) => !isStandIn(one));
+  if (!task || other || slot.slot === 0 || stateOf(task) !== TaskState.RUNNING) return undefined;
+  const host = ctx.node(task.nodeId);
+  // Without an absence the node was evicted, or an older manager could not store a stand-in either.
+  return host?.status?.absence && !isVacated(host) && isAbandoned(ctx, task) ? task : undefined;
 }
 
 /**
  * Creates a task in `slot`. It is only prepared (desired state READY) while something prevents its start: the delay
  * of its origin, its predecessor, or the dependencies of the service.
+ * @param mayLeave whether it may run on another node than the one with the slot's data, although that one is up
  */
 export function placeTask(
   ctx: ServiceContext,
   slot: Slot,
   draft: Draft,
-  origin: TaskOrigin | null = null,
+  given: TaskOrigin | null = null,
+  mayLeave = false,
 ): void {
-  const waits = (origin?.notBeforeMs ?? 0) > ctx.now || ctx.held !== "" || isOccupied(ctx, slot);
+  const tasks = [...slot.past, ...slot.wanted];
+  // A job's slot has only the tasks of the current run.
+  const earlier =
+    tasks.length === 0 && isJob(ctx.service.spec) ? [...ctx.storedIn(slot.slot)] : tasks;
+  const isRestart = !isForSpec(given);
+  const { volumeNodeId, leftVolumes } = bindingOf(ctx, slot.slot === 0 ? [] : earlier, {
+    mayLeave,
+    isRestart,
+  });
+  const standsInFor = originalIn(ctx, slot)?.id ?? "";
+  const isPlain = given === null && leftVolumes === null && standsInFor === "";
+  const origin = isPlain ? null : make("TaskOrigin", { ...given, standsInFor, leftVolumes });
+  const waits =
+    (origin?.notBeforeMs ?? 0) > ctx.now ||
+    ctx.held !== "" ||
+    standsInFor !== "" ||
+    isOccupied(ctx, slot);
   const desired = waits ? TaskState.READY : goalOf(ctx);
   const task = newTask(ctx, slot, desired, ctx.held === "" ? origin : heldOrigin(ctx, origin));
-  const traceparent = isForSpec(origin) ? traceparentOf(ctx.service) : "";
-  draft.create(slot, { ...task, volumeNodeId: boundTo(ctx, slot), traceparent });
+  const traceparent = isRestart ? "" : traceparentOf(ctx.service);
+  draft.create(slot, { ...task, volumeNodeId, traceparent });
+  if (standsInFor !== "") draft.awaitRunning();
+  // No event says that the node has no room.
+  if (volumeNodeId !== "") draft.wake(ctx.now + DATA_NODE_WAIT_MS);
 }
 
 /** What continues the trace of the latest change. The runs of a schedule are none of its consequences. */
@@ -114,14 +168,9 @@ function traceparentOf({ spec, traceparent }: Service): string {
   return spec?.schedule ? "" : traceparent;
 }
 
-/** The node that holds the volumes of the slot, where its next task has to run; empty = any node. */
-function boundTo({ service, node }: ServiceContext, slot: Slot): string {
-  if (!isSticky(service) || slot.slot === 0) return "";
-  return volumeNodeOf([...slot.past, ...slot.wanted], node);
-}
-
 /** The origin of a task that waits for the dependencies of its service, with them as the reason. */
 export function heldOrigin({ held }: ServiceContext, origin: TaskOrigin | null): TaskOrigin {
+  if (origin?.reason.includes(held)) return origin;
   const reason = origin?.reason ? `${origin.reason}; ${held}` : held;
   return make("TaskOrigin", { ...origin, reason });
 }

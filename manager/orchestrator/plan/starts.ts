@@ -1,8 +1,14 @@
-import { createdAt, hasEnded, mayStillRun } from "../../../model/task-state.ts";
+import { createdAt, hasEnded, isStandIn } from "../../../model/task-state.ts";
 import { make } from "../../../proto/codec.ts";
 import { TaskState, type Task } from "../../../proto/generated.ts";
 import type { Draft } from "./draft.ts";
-import { goalOf, heldOrigin, isOccupied, type ServiceContext } from "./service-context.ts";
+import {
+  goalOf,
+  heldOrigin,
+  isOccupied,
+  mayStillRun,
+  type ServiceContext,
+} from "./service-context.ts";
 import type { Slot } from "./slot.ts";
 import { updateOptions } from "./update-options.ts";
 import { mayStartAt } from "./restart-policy.ts";
@@ -24,6 +30,8 @@ export function planStarts(ctx: ServiceContext, slots: Iterable<Slot>, draft: Dr
     for (const task of slot.wanted) {
       if (task.desiredState !== TaskState.READY || hasEnded(task)) continue;
       if (draft.full) return;
+      // The scheduler may give it the original's node, at the moment when that is back.
+      if (isStandIn(task) && task.nodeId === "") continue;
       if (ctx.held !== "") {
         const known = task.origin?.reason.includes(ctx.held) ?? false;
         if (!known) draft.replace(slot, task, { ...task, origin: heldOrigin(ctx, task.origin) });
@@ -47,10 +55,10 @@ function startTime(ctx: ServiceContext, slot: Slot, task: Task): number {
 }
 
 /** Writes down which task blocks the start. No wake-up is needed: the end of that task is an event. */
-function explainWait({ node }: ServiceContext, slot: Slot, task: Task, draft: Draft): void {
+function explainWait(ctx: ServiceContext, slot: Slot, task: Task, draft: Draft): void {
   // The order of past tasks is not that of the next look at the slot, which must come to the same sentence.
   const [old] = slot.past
-    .filter((other) => mayStillRun(other, node))
+    .filter((other) => mayStillRun(ctx, other))
     .map(({ id }) => id)
     .toSorted();
   const reason = `waits until task ${old} has stopped`;

@@ -1,9 +1,10 @@
 import {
   indexOf,
-  isDrained,
   isLost,
   isMoving,
+  isStandIn,
   isStranded,
+  isVacated,
   stateOf,
   type NodeLookup,
 } from "../../../model/task-state.ts";
@@ -40,11 +41,11 @@ export function steadyOf({ wanted, past }: Slot, node: NodeLookup): Steady | und
   if (!task || wanted.length > 1) return undefined;
   if (task.desiredState !== TaskState.RUNNING || stateOf(task) > TaskState.RUNNING)
     return undefined;
-  if (isMoving(task) || isStranded(task)) return undefined;
+  if (isMoving(task) || isStranded(task) || isStandIn(task)) return undefined;
   if (task.nodeId !== "") {
     const host = node(task.nodeId);
-    if (isLost(host) || isDrained(host)) return undefined;
-  }
+    if (isLost(host) || isVacated(host)) return undefined;
+  } else if (task.volumeNodeId !== "") return undefined;
   const { origin } = task;
   return {
     version: indexOf(task.specVersion),

@@ -1,4 +1,4 @@
-import { isDrained, isMoving, isStranded, stateOf } from "../../../model/task-state.ts";
+import { isMoving, isStandIn, isStranded, isVacated, stateOf } from "../../../model/task-state.ts";
 import { make } from "../../../proto/codec.ts";
 import { TaskState, type Task } from "../../../proto/generated.ts";
 import type { Draft } from "./draft.ts";
@@ -11,7 +11,7 @@ import { newestOf, type Slot } from "./slot.ts";
  */
 export function planSurplus(ctx: ServiceContext, slots: Iterable<Slot>, draft: Draft): void {
   for (const slot of slots) {
-    if (slot.wanted.length < 2) continue;
+    if (slot.wanted.length < 2 || slot.wanted.some(isStandIn)) continue;
     if (draft.full) return;
     const successor = successorOf(ctx, slot);
     const runs = successor !== undefined && isRunning(successor);
@@ -56,7 +56,7 @@ export function planSucceeded(ctx: ServiceContext, slot: Slot, draft: Draft): vo
 /** The task that remains in the slot. */
 export function successorOf(ctx: ServiceContext, slot: Slot): Task | undefined {
   const current = slot.wanted.filter((task) => !ctx.isDirty(task));
-  const stays = current.filter((task) => !isDrained(ctx.node(task.nodeId)) && !isMoving(task));
+  const stays = current.filter((task) => !isVacated(ctx.node(task.nodeId)) && !isMoving(task));
   const candidates = [stays, current, slot.wanted].find((tasks) => tasks.length > 0) ?? [];
   return candidates.find(isRunning) ?? newestOf(candidates);
 }

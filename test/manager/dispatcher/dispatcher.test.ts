@@ -86,7 +86,7 @@ describe("dispatcher", () => {
     };
     const sessionId = await register("n1");
     const { newLeaderGraceMs, unknownGraceMs } = DISPATCHER_TIMES;
-    await clock.advance(newLeaderGraceMs + unknownGraceMs + 500);
+    await clock.advance(newLeaderGraceMs + unknownGraceMs + 2_500);
     assert.equal(store.view.node.get("n2")?.status?.state, NodeState.DOWN);
     raft.isFull = true;
     await clock.advance(5_000);
@@ -256,26 +256,27 @@ describe("dispatcher", () => {
     await stop();
   });
 
-  it("waits longer for a node that took its time before, which is disconnected meanwhile", async () => {
+  it("admits one registration in each round of the event loop, and plans after them", async () => {
+    const { dispatcher, stop } = await open();
+    const order: string[] = [];
+    const registered = ["n1", "n2"].map((id) => connect(dispatcher, id).then(() => order.push(id)));
+    await Promise.resolve();
+    assert.equal(dispatcher.admission.isQueued, true);
+    await dispatcher.admission.planningClock.turn();
+    assert.equal(dispatcher.admission.isQueued, false);
+    await Promise.all(registered);
+    assert.deepEqual(order, ["n1", "n2"]);
+    await stop();
+  });
+
+  it("keeps no session whose registration could not be written", async () => {
     const clock = new SimClock();
-    const { store, dispatcher, stop } = await open({ brokenStreamGraceMs: 1_000 }, clock);
-    const stateOf = (id: string): NodeState | undefined => store.view.node.get(id)?.status?.state;
-    const leave = async (nodeId: string): Promise<void> => {
-      const abort = new AbortController();
-      const { iterator } = await connect(dispatcher, nodeId, callFrom(nodeId, abort.signal));
-      const end = iterator.next();
-      abort.abort();
-      await end;
-    };
-    await leave("n1");
-    await clock.advance(2_000);
-    assert.equal(stateOf("n1"), NodeState.DOWN);
-    await leave("n1");
-    await leave("n2");
-    await clock.advance(3_000);
-    assert.deepEqual([stateOf("n1"), stateOf("n2")], [NodeState.DISCONNECTED, NodeState.DOWN]);
-    await clock.advance(1_500);
-    assert.equal(stateOf("n1"), NodeState.DOWN);
+    const { store, raft, dispatcher, stop } = await open({ newLeaderGraceMs: 600_000 }, clock);
+    raft.isFull = true;
+    await assert.rejects(connect(dispatcher, "n1"));
+    raft.isFull = false;
+    await clock.advance(DISPATCHER_TIMES.brokenStreamGraceMs + 500);
+    assert.equal(store.view.node.get("n1")?.status?.message, "connection lost");
     await stop();
   });
 

@@ -1,7 +1,13 @@
 import assert from "node:assert/strict";
 import { NODE_STATES } from "../../../engine/translate/node.ts";
+import type { Clock } from "../../../lib/clock.ts";
 import { silentLog } from "../../../lib/log.ts";
 import { SeededRandom } from "../../../lib/random.ts";
+import {
+  BRAKE_HOLD_MS,
+  BRAKE_LINGER_MS,
+  BRAKE_STEP_MS,
+} from "../../../manager/dispatcher/brake.ts";
 import { NodeHealth } from "../../../manager/dispatcher/node-health.ts";
 import {
   CHANGES_PER_TRANSACTION_MAX,
@@ -9,10 +15,11 @@ import {
   widenedTimes,
   type DispatcherTimes,
 } from "../../../manager/dispatcher/options.ts";
+import { Orphans } from "../../../manager/dispatcher/orphans.ts";
 import { runController } from "../../../manager/store/controller.ts";
 import { Store } from "../../../manager/store/store.ts";
 import { make } from "../../../proto/codec.ts";
-import { NodeState, TaskState } from "../../../proto/generated.ts";
+import { Departure, NodeState, TaskState, type NodeStatus } from "../../../proto/generated.ts";
 import { LocalRaft } from "../../fakes/local-raft.ts";
 import { aNode, aService, aTask } from "../../fakes/objects.ts";
 import { SimClock } from "../../fakes/sim-clock.ts";
@@ -31,6 +38,10 @@ class Cluster {
   readonly raft = new LocalRaft(this.store);
   /** Number of transactions since the last check. */
   commits = 0;
+  /** Whether registrations wait. */
+  isQueued = false;
+  /** How much later than asked for the leader's timers fire. */
+  lagMs = 0;
   #abort = new AbortController();
   #health: NodeHealth | undefined;
   #running: Promise<unknown> = Promise.resolve();
@@ -43,11 +54,23 @@ class Cluster {
   /** A new leader takes over. */
   async nextLeader(times: Partial<DispatcherTimes> = {}): Promise<NodeHealth> {
     await this.end();
-    const { clock, random, store, raft } = this;
+    const { random, store, raft } = this;
+    const clock: Clock = {
+      now: () => this.clock.now(),
+      monotonic: () => this.clock.monotonic(),
+      turn: () => this.clock.turn(),
+      after: (ms, fire) => this.clock.after(ms + this.lagMs, fire),
+    };
     const modules = { clock, random, store, raft, log: silentLog };
+    const all = { ...DISPATCHER_TIMES, ...times };
+    const presence = { isConnected: () => false, isQueued: () => this.isQueued };
     this.#abort = new AbortController();
-    this.#health = new NodeHealth({ ...DISPATCHER_TIMES, ...times }, () => false, modules);
-    this.#running = runController(this.#health, modules, this.#abort.signal);
+    this.#health = new NodeHealth(all, presence, modules);
+    this.#running = Promise.all(
+      [this.#health, new Orphans(all, modules)].map((one) =>
+        runController(one, modules, this.#abort.signal),
+      ),
+    );
     this.commits = 0;
     return this.#health;
   }
@@ -56,6 +79,10 @@ class Cluster {
     this.#health?.stop();
     this.#abort.abort();
     await this.#running;
+  }
+
+  status(nodeId: string): NodeStatus | undefined {
+    return this.store.view.node.get(nodeId)?.status ?? undefined;
   }
 
   states(): Readonly<Record<string, number>> {
@@ -99,29 +126,40 @@ describe("node health across leaders", () => {
     assert.deepEqual(widenedTimes(1), DISPATCHER_TIMES);
     await addNodes();
     const health = await cluster.nextLeader(widenedTimes(4));
-    await health.ready("n0", description, ADDR);
+    for (const id of ids) await health.ready(id, description, ADDR);
     health.disconnected("n0");
     await cluster.clock.advance(4 * DISPATCHER_TIMES.brokenStreamGraceMs - 1);
-    assert.deepEqual(cluster.states(), { READY: NODES });
+    assert.deepEqual(cluster.states(), { READY: NODES - 1, DISCONNECTED: 1 });
     await cluster.clock.advance(1_000);
     assert.deepEqual(cluster.states(), { READY: NODES - 1, DOWN: 1 });
   });
 
   it("waits for them, then calls the missing ones unknown and then down, in few writes", async () => {
+    const missing = 150;
     await addNodes();
     const health = await cluster.nextLeader();
-    await health.ready("n0", make("NodeDescription", { hostname: "renamed" }), ADDR);
-    assert.equal(cluster.store.view.node.get("n0")?.description?.hostname, "renamed");
+    for (const id of ids.slice(missing)) await health.ready(id, description, ADDR);
+    await health.ready("n499", make("NodeDescription", { hostname: "renamed" }), ADDR);
+    assert.equal(cluster.store.view.node.get("n499")?.description?.hostname, "renamed");
     cluster.commits = 0;
-    await cluster.clock.advance(newLeaderGraceMs - 1);
+    // The time runs from when no more nodes arrive.
+    await cluster.clock.advance(newLeaderGraceMs + 1_900);
     assert.equal(cluster.commits, 0, "nobody is written off before the time is over");
-    assert.deepEqual(cluster.states(), { READY: NODES });
     await cluster.clock.advance(1_000);
-    assert.deepEqual(cluster.states(), { READY: 1, UNKNOWN: NODES - 1 });
+    assert.deepEqual(cluster.states(), { READY: NODES - missing, UNKNOWN: missing });
     await cluster.clock.advance(newLeaderGraceMs);
-    assert.deepEqual(cluster.states(), { READY: 1, DOWN: NODES - 1 });
-    const writes = 2 * Math.ceil(NODES / CHANGES_PER_TRANSACTION_MAX);
-    assert.ok(cluster.commits <= writes + 2, `${cluster.commits} transactions`);
+    assert.deepEqual(cluster.states(), { READY: NODES - missing, DOWN: missing });
+    assert.equal(cluster.commits, 2 * Math.ceil(missing / CHANGES_PER_TRANSACTION_MAX));
+  });
+
+  it("judges no node while others are still arriving, however long that takes", async () => {
+    await addNodes();
+    const health = await cluster.nextLeader();
+    for (const id of ids) {
+      await cluster.clock.advance(200);
+      await health.ready(id, description, ADDR);
+      assert.deepEqual(cluster.status("n499"), READY);
+    }
   });
 
   it("leaves unknown nodes their tasks for as long as a restored cluster is told to", async () => {
@@ -183,5 +221,164 @@ describe("node health across leaders", () => {
     assert.deepEqual(left(), ["lost", "member", "never"]);
     await cluster.clock.advance(2 * HOUR_MS);
     assert.deepEqual(left(), ["lost", "member"]);
+  });
+});
+
+describe("node health under one leader", () => {
+  const ids = Array.from({ length: 12 }, (_, at) => `n${at}`);
+  const call = {
+    signal: new AbortController().signal,
+    caller: { nodeId: "m", role: "manager", clusterId: "c", addr: "" },
+  } as const;
+  let cluster: Cluster;
+  let health: NodeHealth;
+  const pass = (ms: number) => cluster.clock.advance(ms);
+  const counted = (id: string) => cluster.status(id)?.absence?.countedMs;
+  const held = () => ids.filter((id) => cluster.status(id)?.absence?.held).length;
+  const lead = async (away: readonly string[] = []): Promise<void> => {
+    health = await cluster.nextLeader();
+    for (const id of ids) if (!away.includes(id)) await health.ready(id, description, ADDR);
+  };
+  const depart = async (id: string, departure: Departure): Promise<void> => {
+    await health.ready(id, { ...description, departure }, ADDR);
+    health.disconnected(id);
+  };
+
+  beforeEach(async () => {
+    cluster = new Cluster();
+    await cluster.store.update((tx) => {
+      for (const id of ids) tx.create("node", aNode(id, { status: READY, description }));
+    });
+    await lead();
+    await pass(5_000);
+  });
+  afterEach(() => cluster.end());
+
+  it("doubts a silent node after 1 s, declares it down after 3 s, and notes when 20 s are over", async () => {
+    health.disconnected("n0");
+    await pass(950);
+    assert.equal(cluster.status("n0")?.state, NodeState.READY);
+    await pass(100);
+    assert.equal(cluster.status("n0")?.state, NodeState.DISCONNECTED);
+    await pass(2_000);
+    assert.deepEqual([cluster.status("n0")?.state, counted("n0")], [NodeState.DOWN, 3_000]);
+    await pass(16_900);
+    assert.equal(counted("n0"), 3_000);
+    await pass(100);
+    assert.equal(counted("n0"), 20_000);
+    await pass(1_000);
+    assert.equal(cluster.clock.pending, 1, "only the timer for orphans is left");
+  });
+
+  it("counts on for a service with a longer grace period, also one that is set later", async () => {
+    health.disconnected("n0");
+    await pass(30_000);
+    const replaceAfter = make("Grace", { durationNs: 90e9 });
+    await cluster.store.update((tx) =>
+      tx.create("service", aService("db", { spec: { replaceAfter } })),
+    );
+    await pass(75_000);
+    assert.equal(counted("n0"), 90_000);
+  });
+
+  it("counts neither a stall of the leader nor time in which registrations wait", async () => {
+    cluster.lagMs = 10_000;
+    health.disconnected("n0");
+    await pass(60_000);
+    assert.equal(cluster.status("n0")?.state, NodeState.READY);
+    cluster.lagMs = 0;
+    cluster.isQueued = true;
+    await pass(60_000);
+    assert.equal(cluster.status("n0")?.state, NodeState.DISCONNECTED);
+    cluster.isQueued = false;
+    await pass(3_000);
+    assert.equal(cluster.status("n0")?.state, NodeState.DOWN);
+  });
+
+  it("gives a node that is down three more heartbeats to find a new leader", async () => {
+    health.disconnected("n0");
+    await pass(10_000);
+    await cluster.end();
+    await pass(HOUR_MS);
+    await lead(["n0"]);
+    await pass(33_000);
+    assert.equal(counted("n0"), 3_000);
+    await pass(2_000);
+    assert.equal(counted("n0"), 20_000);
+  });
+
+  it("waits two minutes for an announced restart, also under the next leader", async () => {
+    await depart("n0", Departure.RESTART);
+    assert.equal(cluster.status("n0")?.message, "swarmd is restarting");
+    await pass(100_000);
+    await lead(["n0"]);
+    await pass(119_000);
+    assert.equal(cluster.status("n0")?.state, NodeState.DISCONNECTED);
+    await pass(2_000);
+    assert.equal(cluster.status("n0")?.message, "swarmd was stopped and has not come back");
+  });
+
+  it("counts the five minutes of a reboot, and none for a node that has left", async () => {
+    await depart("n0", Departure.SHUTDOWN);
+    await depart("n1", Departure.LEAVE);
+    assert.deepEqual(
+      [cluster.status("n1")?.state, cluster.status("n1")?.absence],
+      [NodeState.DOWN, null],
+    );
+    await pass(301_000);
+    assert.equal(counted("n0"), 300_000);
+  });
+
+  it("does not brake for a third of the nodes, nor for those that have said that they go", async () => {
+    for (const id of ids.slice(0, 4)) health.disconnected(id);
+    for (const id of ids.slice(4, 8)) await depart(id, Departure.SHUTDOWN);
+    await pass(3_200);
+    assert.deepEqual(cluster.states(), { DOWN: 8, READY: 4 });
+  });
+
+  describe("with half of the nodes silent", () => {
+    beforeEach(async () => {
+      for (const id of ids.slice(0, 6)) health.disconnected(id);
+      await pass(5_000);
+    });
+
+    it("declares none down while they come back one by one", async () => {
+      assert.equal(held(), 6);
+      for (const id of ids.slice(0, 6)) {
+        await health.ready(id, description, ADDR);
+        await pass(2_000);
+        assert.equal(cluster.states()["DOWN"], undefined);
+      }
+      health.disconnected("n0");
+      await pass(3_200);
+      assert.equal(cluster.status("n0")?.state, NodeState.DOWN, "the brake is released");
+    });
+
+    it("lets them go slowly after a minute", async () => {
+      await pass(BRAKE_HOLD_MS - 2_500);
+      assert.equal(held(), 6);
+      await pass(1_000);
+      assert.equal(held(), 5);
+      await pass(BRAKE_STEP_MS);
+      assert.equal(held(), 4);
+      await pass(BRAKE_STEP_MS + BRAKE_LINGER_MS);
+      assert.deepEqual(cluster.states(), { DOWN: 6, READY: 6 });
+    });
+
+    it("lets them go when an operator says so", async () => {
+      assert.deepEqual(health.releaseBrake(), ids.slice(0, 6));
+      await pass(200);
+      assert.deepEqual(cluster.states(), { DOWN: 6, READY: 6 });
+      assert.deepEqual(health.releaseBrake(), []);
+    });
+
+    it("gives up all tasks of one that is evicted", async () => {
+      await health.evict("n0", call);
+      await pass(30_000);
+      assert.deepEqual(
+        [cluster.status("n0")?.state, cluster.status("n0")?.absence],
+        [NodeState.DOWN, null],
+      );
+    });
   });
 });

@@ -1,6 +1,7 @@
 import { existsSync } from "node:fs";
 import type Docker from "dockerode";
 import type { ContainerInspectInfo } from "dockerode";
+import type { Cancel } from "../../../lib/clock.ts";
 import { isSwarmError, SwarmError } from "../../../lib/errors.ts";
 import type { Limit } from "../../../lib/limit.ts";
 import type { Tracer } from "../../../lib/tracer.ts";
@@ -57,6 +58,7 @@ import { boundPorts, outdatedBinding } from "./host-config.ts";
 import type { Images } from "./images/images.ts";
 import { refuseSubpaths, bindSources, toMounts } from "./mounts.ts";
 import type { OverlayNetworks } from "./overlay-networks.ts";
+import { watchOutsideStop } from "./outside-stops.ts";
 import type { Stops } from "./stops.ts";
 
 /** The modules that all containers of a node share. */
@@ -100,6 +102,8 @@ export class DockerController implements TaskController {
   readonly #modules: DockerModules;
   /** This controller has created the container and not started it yet. */
   #created = false;
+  /** This controller has asked the engine to stop the container. */
+  #stopping = false;
   /** The container is known to have ended or to be gone; it is never started again. */
   #ended = false;
   /** The engine has deleted the container, even if the caller gave up waiting for that. */
@@ -176,8 +180,9 @@ export class DockerController implements TaskController {
     await this.#network?.untilListening?.((ports) => containerListensOn(found, ports), signal);
   }
 
-  wait(signal: AbortSignal, beforeStop?: BeforeStop): Promise<TaskExit> {
+  async wait(signal: AbortSignal, beforeStop?: BeforeStop): Promise<TaskExit> {
     let earlier: Endpoints | undefined;
+    let unwatch: Cancel | undefined;
     const ending = async (): Promise<TaskExit | null> => {
       const found = await this.#existing(signal);
       earlier ??= found.NetworkSettings.Networks ?? {};
@@ -185,6 +190,7 @@ export class DockerController implements TaskController {
       const unhealthy = unhealthyReason(found);
       this.#ended = exit !== null;
       if (exit) return unhealthy ? { ...exit, error: unhealthy } : exit;
+      if (beforeStop && this.#network) unwatch ??= this.#watchStop(found, beforeStop, signal);
       const error =
         disconnectedReason(this.#task, found, earlier) ||
         unhealthy ||
@@ -195,7 +201,11 @@ export class DockerController implements TaskController {
       return { code: exitOf(await this.#view.inspect(signal))?.code ?? 137, error };
     };
     const periodMs = hasRestrictedPort(this.#task.endpoint) ? ADDRESSES_PERIOD_MS : undefined;
-    return this.#view.until(signal, ending, periodMs);
+    try {
+      return await this.#view.until(signal, ending, periodMs);
+    } finally {
+      unwatch?.();
+    }
   }
 
   shutdown(signal: AbortSignal, graceNs?: number): Promise<void> {
@@ -235,6 +245,25 @@ export class DockerController implements TaskController {
 
   taskAccess(): TaskAccess {
     return new DockerTaskAccess(containerName(this.#task), this.#modules);
+  }
+
+  /** Takes the task out of the load balancers as soon as somebody else stops its container. */
+  #watchStop(found: ContainerInspectInfo, beforeStop: BeforeStop, signal: AbortSignal): Cancel {
+    const container = {
+      taskId: this.#task.id,
+      pid: found.State.Pid,
+      stopSignal: (found.Config as { readonly StopSignal?: string }).StopSignal ?? "",
+      graceMs: graceSeconds(containerSpec(this.#task)) * 1_000,
+      isRunning: () =>
+        this.#view.inspect(signal).then(
+          ({ State }) => State.Running,
+          () => false,
+        ),
+    };
+    return watchOutsideStop(container, this.#modules, (reason) => {
+      // Nothing waits for the other nodes here, so it does not matter if that wait is cut short.
+      if (!this.#stopping) beforeStop(reason).catch(() => {});
+    });
   }
 
   /** Waits until the node and its engine have set up the task's networks. */
@@ -382,6 +411,7 @@ export class DockerController implements TaskController {
   }
 
   async #stop(signal: AbortSignal, graceNs?: number): Promise<void> {
+    this.#stopping = true;
     const spec = containerSpec(this.#task);
     const t = graceNs === undefined ? graceSeconds(spec) : Math.ceil(graceNs / 1e9);
     const stop = (): Promise<void> => this.#view.change((c) => c.stop({ t }), signal);

@@ -16,7 +16,7 @@ const REPLAY_SECONDS = 5;
 const REFRESH_MS = 60_000;
 
 /** Called for every event of its subject; null = events may have been missed, and `subject` is empty. */
-export type EventListener = (action: string | null, subject: string) => void;
+export type EventListener = (action: string | null, subject: string, actor?: EventActor) => void;
 
 /** The object that an event is about, in the engine's format. */
 export interface EventActor {
@@ -162,7 +162,7 @@ export class EngineEvents {
   #notify({ Action: action = "", Actor: actor }: EngineEvent): void {
     const subject = this.#topic.subjectOf(actor ?? {});
     for (const key of new Set([subject, ALL_SUBJECTS]))
-      for (const listener of this.#listeners.get(key) ?? []) listener(action, subject);
+      for (const listener of this.#listeners.get(key) ?? []) listener(action, subject, actor);
   }
 
   #notifyAll(): void {

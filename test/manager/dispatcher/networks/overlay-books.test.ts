@@ -9,6 +9,7 @@ import { Store } from "../../../../manager/store/store.ts";
 import type { Transaction } from "../../../../manager/store/transaction.ts";
 import { make } from "../../../../proto/codec.ts";
 import {
+  Departure,
   NodeState,
   PublishMode,
   TaskState,
@@ -235,6 +236,14 @@ describe("the leader's network maps", () => {
     await turn("n3", NodeState.DOWN);
     await turn("n2", NodeState.DISCONNECTED);
     assert.deepEqual(serving(), ["t1"]);
+    await turn("n3", NodeState.READY);
+    assert.deepEqual(serving(), ["t2"]);
+    await stage.change((tx) => {
+      const node = tx.view.node.get("n2")!;
+      const description = { ...node.description!, departure: Departure.RESTART };
+      tx.update("node", { ...node, description });
+    });
+    assert.deepEqual(serving(), ["t1", "t2"], "a node whose swarmd restarts keeps its traffic");
   });
 
   it("tells the others which nodes are lost, by changes too", async () => {

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { isLost } from "../../../../model/task-state.ts";
 import fc from "fast-check";
 import { dirtyTest } from "../../../../model/up-to-date.ts";
 import { Draft } from "../../../../manager/orchestrator/plan/draft.ts";
@@ -40,6 +41,8 @@ const contextOf = (service: Service, now = NOW): ServiceContext => {
     held: "",
     refusal: () => "",
     heldBack: undefined,
+    isGivenUp: (id: string) => isLost(node(id)),
+    storedIn: () => [],
   };
 };
 

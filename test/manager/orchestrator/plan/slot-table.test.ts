@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { isLost } from "../../../../model/task-state.ts";
 import fc from "fast-check";
 import { dirtyTest } from "../../../../model/up-to-date.ts";
 import { Draft } from "../../../../manager/orchestrator/plan/draft.ts";
@@ -150,6 +151,8 @@ describe("slot table", () => {
             held: "",
             refusal: () => "",
             heldBack: undefined,
+            isGivenUp: (id: string) => isLost(node(id)),
+            storedIn: () => [],
           };
           planReplicated(ctx, slots, draft);
           const { creates, updates, services, wakeAt, awaitsRunning } = draft;

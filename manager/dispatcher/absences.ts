@@ -1,0 +1,258 @@
+import { DEFAULTS } from "../../lib/defaults.ts";
+import type { Graces } from "../../model/graces.ts";
+import { NodeState, type NodeStatus } from "../../proto/generated.ts";
+import { Brake, type Census } from "./brake.ts";
+import type { DispatcherTimes } from "./options.ts";
+
+/** While nodes find a new leader at shorter intervals than this, the others are taken to wait behind them. */
+const ARRIVAL_GAP_MS = 2_000;
+
+/** Heartbeat periods that a node gets on top to find a new leader, before its grace periods run; as in Docker. */
+const NEW_LEADER_HEARTBEATS = 3;
+
+/** Longest absence that is not stored: the next leader counts on from what is. */
+const CHECKPOINT_MS = 60_000;
+
+/** Why the leader has no session with a node. */
+export type Cause =
+  | "connection"
+  | "heartbeat"
+  | "new-leader"
+  | "admission"
+  | "restart"
+  | "shutdown";
+
+const DOWN_MESSAGES: Readonly<Record<Cause, string>> = {
+  connection: "connection lost",
+  heartbeat: "heartbeat failure",
+  "new-leader": "not seen by the new leader",
+  admission: "the node was admitted, but has never connected",
+  restart: "swarmd was stopped and has not come back",
+  shutdown: "the machine was shut down",
+};
+
+/** A status to be written. */
+export type Verdict = Pick<NodeStatus, "state" | "message" | "absence">;
+
+const SUSPECTED: Verdict = {
+  state: NodeState.DISCONNECTED,
+  message: "connection lost for now",
+  absence: null,
+};
+const UNKNOWN: Verdict = {
+  state: NodeState.UNKNOWN,
+  message: `Node moved to "unknown" state due to leadership change in cluster`,
+  absence: null,
+};
+const HELD: Verdict = {
+  state: NodeState.DISCONNECTED,
+  message: "many nodes are silent at once, so its tasks are not replaced yet",
+  absence: { countedMs: 0, held: true },
+};
+
+/** How an absence begins. */
+export interface Beginning {
+  readonly cause: Cause;
+  /** The node's stored status. */
+  readonly status: NodeStatus | null;
+  /** Whether it counts for the brake: the node has been up, and has not said that it goes. */
+  readonly isSilent: boolean;
+}
+
+/** What the verdicts depend on, besides time. */
+export interface Circumstances {
+  readonly graces: Graces;
+  /** The absences after which some task may be replaced, milliseconds. */
+  readonly deadlines: (nodeId: string) => readonly number[];
+  /** How many nodes have been up and are not down. */
+  readonly countNodes: () => number;
+  /** Whether the node is a manager that Raft does not reach either. */
+  readonly isUnreachable: (nodeId: string) => boolean;
+}
+
+/** Readings of the three clocks by which nodes are judged, milliseconds. */
+interface Readings {
+  /** Time in which the leader was not stalled. */
+  readonly awakeMs: number;
+  /** The part of that in which no registration waited. */
+  readonly openMs: number;
+  /** The part of that in which no nodes were arriving from the previous leader. */
+  readonly calmMs: number;
+}
+
+interface Entry {
+  readonly cause: Cause;
+  readonly began: Readings;
+  /** What the store has, or is about to get. */
+  verdict: Verdict | null;
+  isSilent: boolean;
+  /** Of a node that is DOWN: its count is `baseMs` until it has been away for `fromMs`, and then runs. */
+  count: { readonly baseMs: number; readonly fromMs: number } | undefined;
+}
+
+/**
+ * The nodes without a session, and the verdicts on them. Pure: its clocks move only by {@link pass}, so that no node is
+ * judged by time in which the leader could not have heard from it.
+ */
+export class Absences {
+  readonly #times: DispatcherTimes;
+  readonly #entries = new Map<string, Entry>();
+  readonly #brake = new Brake();
+  #now: Readings = { awakeMs: 0, openMs: 0, calmMs: 0 };
+  #arrivedAtMs = -Infinity;
+
+  constructor(times: DispatcherTimes) {
+    this.#times = times;
+  }
+
+  has(nodeId: string): boolean {
+    return this.#entries.has(nodeId);
+  }
+
+  /** Moves the clocks on by time in which the leader was not stalled. */
+  pass(ms: number, isQueued: boolean): void {
+    const { awakeMs, openMs, calmMs } = this.#now;
+    const isArriving = awakeMs - this.#arrivedAtMs < ARRIVAL_GAP_MS;
+    this.#now = {
+      awakeMs: awakeMs + ms,
+      openMs: openMs + (isQueued ? 0 : ms),
+      calmMs: calmMs + (isQueued || isArriving ? 0 : ms),
+    };
+  }
+
+  begin(nodeId: string, { cause, status, isSilent }: Beginning): void {
+    const entry = { cause, began: this.#now, verdict: status, isSilent, count: undefined };
+    this.#entries.set(nodeId, entry);
+  }
+
+  /** The node has registered. */
+  returned(nodeId: string): void {
+    if (this.#entries.get(nodeId)?.cause === "new-leader") this.#arrivedAtMs = this.#now.awakeMs;
+    this.forget(nodeId);
+  }
+
+  forget(nodeId: string): void {
+    this.#entries.delete(nodeId);
+  }
+
+  /** Releases the brake for the nodes that are silent now. Returns the ids of those that it held. */
+  releaseBrake(): readonly string[] {
+    const held = [...this.#entries].filter(([, { verdict }]) => verdict?.absence?.held);
+    if (held.length === 0) return [];
+    for (const entry of this.#entries.values()) entry.isSilent = false;
+    this.#brake.release();
+    return held.map(([nodeId]) => nodeId);
+  }
+
+  /** The verdicts that are new by now, and whether time alone can bring further ones. */
+  judge(facts: Circumstances): {
+    readonly verdicts: ReadonlyMap<string, Verdict>;
+    readonly isPending: boolean;
+  } {
+    let counted: Census | undefined;
+    const census = (): Census => (counted ??= { nodes: facts.countNodes(), silent: this.#silent });
+    if (this.#brake.isEngaged) this.#brake.observe(census(), this.#now.openMs);
+    const verdicts = new Map<string, Verdict>();
+    let isPending = false;
+    for (const [nodeId, entry] of this.#entries) {
+      const isDown = entry.verdict?.state === NodeState.DOWN;
+      const verdict = isDown
+        ? this.#counted(nodeId, entry, facts)
+        : this.#early(nodeId, entry, facts, census);
+      if (verdict && verdict !== entry.verdict) verdicts.set(nodeId, (entry.verdict = verdict));
+      isPending ||= this.#nextMs(nodeId, entry, facts) < Infinity;
+    }
+    return { verdicts, isPending };
+  }
+
+  get #silent(): number {
+    let count = 0;
+    for (const { isSilent, verdict } of this.#entries.values())
+      if (isSilent && verdict?.state !== NodeState.DOWN) count++;
+    return count;
+  }
+
+  #awayMs({ cause, began }: Entry): number {
+    const clock = cause === "new-leader" ? "calmMs" : "openMs";
+    return this.#now[clock] - began[clock];
+  }
+
+  #downAfterMs(cause: Cause, { restartMs }: Graces): number {
+    const { brokenStreamGraceMs, newLeaderGraceMs, unknownGraceMs, firstRegistrationMs } =
+      this.#times;
+    return {
+      connection: brokenStreamGraceMs,
+      heartbeat: 0,
+      "new-leader": newLeaderGraceMs + unknownGraceMs,
+      admission: firstRegistrationMs,
+      restart: restartMs,
+      shutdown: brokenStreamGraceMs,
+    }[cause];
+  }
+
+  /** The verdict on a node that is not DOWN yet; undefined if its status stays. */
+  #early(
+    nodeId: string,
+    entry: Entry,
+    facts: Circumstances,
+    census: () => Census,
+  ): Verdict | undefined {
+    const { suspectMs, brokenStreamGraceMs, newLeaderGraceMs } = this.#times;
+    const { cause, verdict } = entry;
+    const awakeMs = this.#now.awakeMs - entry.began.awakeMs;
+    // Often it is the previous leader. Raft has a thread of its own, so load does not mislead it.
+    if (cause === "new-leader" && awakeMs >= brokenStreamGraceMs && facts.isUnreachable(nodeId))
+      return this.#down(entry, DOWN_MESSAGES.connection, 0, facts);
+    const awayMs = this.#awayMs(entry);
+    const downAfterMs = this.#downAfterMs(cause, facts.graces);
+    if (awayMs >= downAfterMs) {
+      if (entry.isSilent && !this.#brake.allows(census(), this.#now.openMs)) return HELD;
+      return this.#down(entry, DOWN_MESSAGES[cause], downAfterMs, facts);
+    }
+    if (verdict?.state !== NodeState.READY) return undefined;
+    if (cause === "connection" && awakeMs >= suspectMs) return SUSPECTED;
+    return cause === "new-leader" && awayMs >= newLeaderGraceMs ? UNKNOWN : undefined;
+  }
+
+  #down(entry: Entry, message: string, dueMs: number, { graces }: Circumstances): Verdict {
+    const fromMs = Math.max(dueMs, extraMs(entry.cause, graces));
+    entry.count = { baseMs: DEFAULTS.statelessGraceMs, fromMs };
+    const absence = { countedMs: this.#countOf(entry, graces), held: false };
+    return {
+      state: NodeState.DOWN,
+      message,
+      absence: entry.cause === "admission" ? null : absence,
+    };
+  }
+
+  /** The verdict on a node that is DOWN, if it has passed its next deadline. */
+  #counted(nodeId: string, entry: Entry, facts: Circumstances): Verdict | undefined {
+    const countedMs = this.#countOf(entry, facts.graces);
+    if (!entry.verdict || countedMs < this.#nextMs(nodeId, entry, facts)) return undefined;
+    const { state, message } = entry.verdict;
+    return { state, message, absence: { countedMs, held: false } };
+  }
+
+  #countOf(entry: Entry, graces: Graces): number {
+    // The previous leader has declared it down.
+    entry.count ??= {
+      baseMs: entry.verdict?.absence?.countedMs ?? 0,
+      fromMs: extraMs(entry.cause, graces),
+    };
+    const { baseMs, fromMs } = entry.count;
+    return baseMs + Math.floor(Math.max(0, this.#awayMs(entry) - fromMs));
+  }
+
+  /** The absence at which the node's status changes next; Infinity if time changes nothing. */
+  #nextMs(nodeId: string, { cause, verdict }: Entry, facts: Circumstances): number {
+    if (verdict?.state !== NodeState.DOWN) return this.#downAfterMs(cause, facts.graces);
+    if (!verdict.absence) return Infinity;
+    const { countedMs } = verdict.absence;
+    const nextMs = Math.min(...facts.deadlines(nodeId).filter((ms) => ms > countedMs));
+    return nextMs === Infinity ? nextMs : Math.min(nextMs, countedMs + CHECKPOINT_MS);
+  }
+}
+
+function extraMs(cause: Cause, { heartbeatMs }: Graces): number {
+  return cause === "new-leader" ? NEW_LEADER_HEARTBEATS * heartbeatMs : 0;
+}

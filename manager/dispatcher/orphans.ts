@@ -1,0 +1,85 @@
+import { stateOf } from "../../model/task-state.ts";
+import { ChangeKind, NodeState, TaskState, type Node } from "../../proto/generated.ts";
+import type { Controller } from "../store/controller.ts";
+import { retireNode } from "../store/retire-node.ts";
+import type { StoreEvent, StoreView } from "../store/tables.ts";
+import {
+  CHANGES_PER_TRANSACTION_MAX,
+  type DispatcherModules,
+  type DispatcherTimes,
+} from "./options.ts";
+
+/**
+ * Orphans the tasks of nodes that have been down for long, and removes nodes that never connected. Since
+ * `status.since_ms` is stored, that works across changes of leader.
+ */
+export class Orphans implements Controller {
+  readonly name = "orphans";
+  readonly kinds = ["node"] as const;
+  readonly #modules: DispatcherModules;
+  readonly #times: DispatcherTimes;
+  readonly #down = new Set<string>();
+
+  constructor(times: DispatcherTimes, modules: DispatcherModules) {
+    this.#times = times;
+    this.#modules = modules;
+  }
+
+  init(view: StoreView): void {
+    this.#down.clear();
+    for (const { id, status } of view.node.all())
+      if (status?.state === NodeState.DOWN) this.#down.add(id);
+  }
+
+  mark({ kind, change, object }: StoreEvent): void {
+    if (kind !== "node") return;
+    if (change !== ChangeKind.REMOVE && object.status?.state === NodeState.DOWN)
+      this.#down.add(object.id);
+    else this.#down.delete(object.id);
+  }
+
+  async act(signal: AbortSignal): Promise<number | undefined> {
+    const now = this.#modules.clock.now();
+    let next: number | undefined;
+    for (const nodeId of this.#down) {
+      const node = this.#modules.store.view.node.get(nodeId);
+      if (!node) continue;
+      const due = (node.status?.sinceMs ?? now) + this.#times.orphanAfterMs - now;
+      if (due > 0) next = Math.min(next ?? due, due);
+      else if (this.#neverJoined(node)) await this.#retire(nodeId, now, signal);
+      else await this.#orphanTasks(nodeId, now, signal);
+    }
+    return next;
+  }
+
+  /** Whether the node was admitted but never registered, and is not a Raft member either: its join was cut short. */
+  #neverJoined({ id, description }: Node): boolean {
+    const { raft, store } = this.#modules;
+    if (description?.hostname || store.view.task.by("node", id).size > 0) return false;
+    return raft.status().members.every(({ nodeId }) => nodeId !== id);
+  }
+
+  async #retire(nodeId: string, now: number, signal: AbortSignal): Promise<void> {
+    await this.#modules.store.update((tx) => {
+      const node = tx.view.node.get(nodeId);
+      if (node?.status?.state === NodeState.DOWN) retireNode(tx, node, now);
+    }, signal);
+    this.#modules.log.info({ nodeId }, "a node that never connected was removed");
+  }
+
+  async #orphanTasks(nodeId: string, now: number, signal: AbortSignal): Promise<void> {
+    for (let more = true; more;) {
+      more = await this.#modules.store.update((tx) => {
+        for (const task of tx.view.task.by("node", nodeId)) {
+          const state = stateOf(task);
+          if (state < TaskState.ASSIGNED || state > TaskState.RUNNING || !task.status) continue;
+          const message = "orphaned: the node has been down for too long";
+          const status = { ...task.status, state: TaskState.ORPHANED, message, timestampMs: now };
+          tx.update("task", { ...task, status });
+          if (tx.size >= CHANGES_PER_TRANSACTION_MAX) return true;
+        }
+        return false;
+      }, signal);
+    }
+  }
+}

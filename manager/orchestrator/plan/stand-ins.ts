@@ -1,0 +1,47 @@
+import {
+  createdAt,
+  endedByItself,
+  isCompleted,
+  isStandIn,
+  stateOf,
+} from "../../../model/task-state.ts";
+import { isJob } from "../../../model/workload.ts";
+import { TaskState, type Task, type TaskOrigin } from "../../../proto/generated.ts";
+import type { Draft } from "./draft.ts";
+import { mayRestart } from "./restart-policy.ts";
+import { isAbandoned, originalIn, placeTask, type ServiceContext } from "./service-context.ts";
+import { newestOf, type Slot } from "./slot.ts";
+
+/**
+ * Decides between a task on a lost node and its stand-in. If the stand-in runs first, it takes over. If the node is back
+ * first, the stand-in is removed and the original stays.
+ */
+export function followStandIn(ctx: ServiceContext, slot: Slot, draft: Draft): void {
+  const standIn = slot.wanted.find(isStandIn);
+  if (!standIn?.origin) return;
+  const original = slot.wanted.find(({ id }) => id === standIn.origin?.standsInFor);
+  const hasRun = stateOf(standIn) === TaskState.RUNNING || isCompleted(standIn);
+  if (original && !hasRun) {
+    if (originalIn(ctx, slot) === original) return draft.awaitRunning();
+    if (!isAbandoned(ctx, original)) return draft.end(slot, standIn, TaskState.REMOVE);
+  }
+  if (original) draft.end(slot, original, TaskState.SHUTDOWN);
+  draft.replace(slot, standIn, { ...standIn, origin: { ...standIn.origin, standsInFor: "" } });
+}
+
+/** Creates the stand-in for the only task of `slot`, if that has waited long enough for its node. */
+export function beginStandIn(
+  ctx: ServiceContext,
+  slot: Slot,
+  draft: Draft,
+  originAfter: (ctx: ServiceContext, task: Task) => TaskOrigin,
+): void {
+  const original = slot.wanted.length === 1 ? originalIn(ctx, slot) : undefined;
+  if (!original) return;
+  const isLater = (task: Task): boolean => createdAt(task, ctx.now) > createdAt(original, ctx.now);
+  const tried = newestOf(slot.past, (task) => endedByItself(task) && isLater(task));
+  if (mayRestart(tried ?? original, ctx.service))
+    placeTask(ctx, slot, draft, originAfter(ctx, original));
+  // A task that is never restarted stays for as long as its node may come back, unless a job waits for its end.
+  else if (tried || isJob(ctx.service.spec)) draft.end(slot, original, TaskState.SHUTDOWN);
+}

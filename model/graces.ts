@@ -1,0 +1,64 @@
+/** How long tasks wait for a node that is away (docs/failures.md). */
+import { DEFAULTS } from "../lib/defaults.ts";
+import { NS_PER_MS } from "../lib/units.ts";
+import type { Cluster, Grace, Node, Service, TaskSpec } from "../proto/generated.ts";
+import { replicasOf } from "./scale.ts";
+import { hasData, hasDataOnNode } from "./task-data.ts";
+import { isLost, isShuttingDown } from "./task-state.ts";
+
+/** The cluster's settings with their defaults; Infinity stands for "never". See `NodeGraces`. */
+export interface Graces {
+  readonly heartbeatMs: number;
+  readonly statelessMs: number;
+  readonly statefulMs: number;
+  readonly restartMs: number;
+  readonly rebootMs: number;
+}
+
+/** The milliseconds of a setting; undefined if it is not set. */
+export function graceMs(grace: Grace | null | undefined): number | undefined {
+  if (!grace) return undefined;
+  return grace.forever ? Infinity : grace.durationNs / NS_PER_MS;
+}
+
+/** The grace periods of a cluster. */
+export function gracesOf(cluster: Cluster | undefined): Graces {
+  const { dispatcher, graces } = cluster?.spec ?? {};
+  const heartbeatMs =
+    (dispatcher?.heartbeatPeriodNs ?? 0) / NS_PER_MS || DEFAULTS.heartbeatPeriodMs;
+  const statelessMs = graceMs(graces?.stateless) ?? DEFAULTS.statelessGraceMs;
+  const byHeartbeat = heartbeatMs * DEFAULTS.statefulGraceHeartbeats;
+  return {
+    heartbeatMs,
+    statelessMs,
+    statefulMs: graceMs(graces?.stateful) ?? Math.max(statelessMs, byHeartbeat),
+    restartMs: graceMs(graces?.restart) ?? DEFAULTS.restartGraceMs,
+    rebootMs: graceMs(graces?.reboot) ?? DEFAULTS.rebootGraceMs,
+  };
+}
+
+/** A task, or one that its service may get. */
+export interface GraceSubject {
+  readonly service: Service;
+  readonly spec: TaskSpec | null;
+}
+
+/** How long the task's node may be silent before the task is replaced. */
+export function graceOf({ service, spec }: GraceSubject, graces: Graces): number {
+  const isStateless =
+    service.spec?.mode === "replicated" && replicasOf(service) > 1 && !hasData(spec);
+  return (
+    graceMs(service.spec?.replaceAfter) ?? (isStateless ? graces.statelessMs : graces.statefulMs)
+  );
+}
+
+/** Whether the task no longer waits for `node`, because that has been away for longer than its grace period. */
+export function isGivenUp(node: Node | undefined, task: GraceSubject, graces: Graces): boolean {
+  if (!isLost(node)) return false;
+  const absence = node?.status?.absence;
+  if (!absence) return true;
+  if (!isShuttingDown(node)) return absence.countedMs >= graceOf(task, graces);
+  // Nothing runs there any more, so only its data is worth waiting for.
+  if (!hasDataOnNode(task.spec)) return true;
+  return absence.countedMs >= Math.max(graceOf(task, graces), graces.rebootMs);
+}
