@@ -60,10 +60,11 @@ async function suffer(machines: Machines, plan: Plan, verdicts: Verdicts): Promi
   await clients.prepare(plan.durationMs);
   await services.prepare();
 
+  const nemesis = new Nemesis(machines, FAULTS, say);
   const end = new AbortController();
   const others = [clients.run(end.signal), services.run(end.signal), machines.keepUp(end.signal)];
   await verdicts.check("every fault was undone", async () => {
-    const unmended = await new Nemesis(machines, FAULTS, say).run(plan);
+    const unmended = await nemesis.run(plan);
     end.abort();
     return unmended.length > 0 ? unmended.join("\n") : undefined;
   });
@@ -74,6 +75,9 @@ async function suffer(machines: Machines, plan: Plan, verdicts: Verdicts): Promi
   );
   await verdicts.check("one process runs for each task that is wanted, and no other", () =>
     services.settled(),
+  );
+  await verdicts.check("no task was stopped, moved or duplicated within its grace period", () =>
+    services.undisturbed(nemesis.emptied),
   );
   await verdicts.check("all managers hold the same", () => machines.agree());
   await verdicts.check("all that was acknowledged is there", () => clients.lost());

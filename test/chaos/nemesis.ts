@@ -12,6 +12,8 @@ const RETRY_MS = 1_000;
 
 /** Runs the faults of a plan and logs them. */
 export class Nemesis {
+  /** Names of the machines whose tasks a fault has ended. */
+  readonly emptied = new Set<string>();
   readonly #machines: Machines;
   readonly #faults: ReadonlyMap<string, Fault>;
   readonly #say: (line: string) => void;
@@ -48,6 +50,7 @@ export class Nemesis {
       return;
     }
     if (!isEverywhere) this.#struck.add(machine);
+    if (fault.endsTasks) this.emptied.add(machine.swarmd.name);
     this.#note(`${planned.name}: ${who}`);
     try {
       await fault.begin(this.#machines, machine);

@@ -8,6 +8,8 @@ const STEADY = "steady";
 const EVERYWHERE = "everywhere";
 /** The overlay of the tasks of {@link EVERYWHERE}. */
 const MESH = "mesh";
+/** A service whose grace period is longer than any fault. */
+const PATIENT = "patient";
 const SCRIPT = "exec sleep 86400";
 const REPLICAS_MAX = 8;
 /** Pause between two changes. */
@@ -28,6 +30,8 @@ interface Wanted {
 export class Services {
   readonly #cluster: SystemCluster;
   readonly #random: SeededRandom;
+  /** The first tasks of {@link PATIENT}, each with the name of its machine. */
+  #patients: readonly (readonly [SystemTask, string])[] = [];
 
   constructor(cluster: SystemCluster, random: SeededRandom) {
     this.#cluster = cluster;
@@ -43,7 +47,28 @@ export class Services {
       mode: { Global: {} },
       template: { Networks: [{ Target: MESH }] },
     });
+    const nodes = await this.#cluster.list();
+    const Labels = { "skep.runtime": "process", "skep.replace-after": "10m" };
+    await this.#cluster.create(PATIENT, {
+      script: SCRIPT,
+      replicas: nodes.length,
+      spec: { Labels },
+    });
     await this.settled();
+    const nameOf = ({ NodeID }: SystemTask): string =>
+      nodes.find(({ ID }) => ID === NodeID)?.Description.Hostname ?? "";
+    this.#patients = (await this.#cluster.tasks(PATIENT)).map((task) => [task, nameOf(task)]);
+  }
+
+  /** Asserts that each slot of {@link PATIENT} has had one task only, except on machines whose tasks a fault has ended. */
+  async undisturbed(emptied: ReadonlySet<string>): Promise<void> {
+    const tasks = await this.#cluster.tasks(PATIENT);
+    for (const [first, machine] of this.#patients) {
+      if (emptied.has(machine)) continue;
+      const inSlot = tasks.filter(({ Slot }) => Slot === first.Slot);
+      const found = inSlot.map(({ ID, Status }) => `${ID} ${Status.State}`);
+      assert.deepEqual(found, [`${first.ID} running`], `the slot on ${machine}`);
+    }
   }
 
   /** Resolves some time after the signal has aborted, when the last call has ended. */

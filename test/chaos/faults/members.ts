@@ -29,6 +29,7 @@ export const demoted: Fault = {
 
 /** The machine leaves for good, and joins again as a new node. */
 export const replaced: Fault = {
+  endsTasks: true,
   name: "a manager leaves and another joins",
   befalls: "manager",
   changesMembers: true,

@@ -3,6 +3,7 @@ import type { Fault } from "./fault.ts";
 /** All machines lose power at once, with their tasks, and come back one after the other. */
 export const powerCut: Fault = {
   name: "the power fails",
+  endsTasks: true,
   befalls: "swarm",
   lastsMs: [100, 5_000],
   begin: async (machines) => {

@@ -76,8 +76,8 @@ export const MANAGER_MUTANTS: readonly Mutant[] = [
     ],
     [
       "orchestrator/plan/service-context.ts",
-      'ctx.held !== "" || isOccupied(ctx, slot);',
-      'ctx.held !== "";',
+      'standsInFor !== "" ||\n    isOccupied(ctx, slot);',
+      'standsInFor !== "";',
     ],
   ),
   managerMutant(
@@ -122,10 +122,14 @@ export const MANAGER_MUTANTS: readonly Mutant[] = [
   ),
   managerMutant(
     ["lost-node-stays", "a node whose connection broke is not given up"],
+    ["dispatcher/absences.ts", "connection: brokenStreamGraceMs,", "connection: Infinity,"],
+  ),
+  managerMutant(
+    ["grace-ignored", "every task is replaced as soon as its node is down"],
     [
-      "dispatcher/node-health.ts",
-      'this.#judge(nodeId, { state: NodeState.DOWN, message: "connection lost" });\n    };\n    if',
-      "};\n    if",
+      "orchestrator/plan/service-context.ts",
+      "(isVacated(host) || ctx.isGivenUp(nodeId, spec))",
+      "spec !== undefined",
     ],
   ),
   managerMutant(

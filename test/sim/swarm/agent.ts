@@ -3,15 +3,18 @@ import type { Logger } from "../../../lib/log.ts";
 import type { SeededRandom } from "../../../lib/random.ts";
 import { Scope } from "../../../lib/scope.ts";
 import { make } from "../../../proto/codec.ts";
+import { Departure } from "../../../proto/generated.ts";
 import type {
   NodeDescription,
   NodeNetworking,
   Resources,
+  SessionMessage,
   Task,
   TaskStatus,
 } from "../../../proto/generated.ts";
 import { runAgent } from "../../../worker/agent/agent.ts";
 import { Assignments } from "../../../worker/agent/assignments.ts";
+import { Announcement } from "../../../worker/agent/departure.ts";
 import { ManagerList } from "../../../worker/agent/managers.ts";
 import { Reporter } from "../../../worker/agent/reporter.ts";
 import { NodeNetwork } from "../../../worker/network/node-network.ts";
@@ -107,6 +110,19 @@ export class SimWorker {
     if (reboot) this.programs.reboot();
   }
 
+  /** Ends the agent as SIGTERM does, and with a shutdown the machine too. Calls `then` afterwards. */
+  stop(departure: Departure, then: () => void): void {
+    const life = this.#life;
+    if (!life || life.announcement.departure !== Departure.NONE) return;
+    life.lane.guard(
+      life.depart(departure).then(() => {
+        if (this.#life !== life) return;
+        this.crash(departure === Departure.SHUTDOWN);
+        then();
+      }),
+    );
+  }
+
   /** Pauses the agent until `until`, µs. */
   pause(until: number): void {
     const { lane } = this.#life ?? {};
@@ -125,7 +141,9 @@ class AgentLife implements Process {
   readonly name: string;
   readonly scheduler: Scheduler;
   readonly lane: Lane;
+  readonly announcement: Announcement;
   alive = true;
+  #tasks: TaskSet | undefined;
   readonly #worker: SimWorker;
   readonly #managers: readonly string[];
   readonly #random: SeededRandom;
@@ -140,10 +158,19 @@ class AgentLife implements Process {
     this.name = worker.name;
     this.scheduler = world.scheduler;
     this.lane = new Lane(this, "");
+    this.announcement = new Announcement(worker.clock.on(this.lane));
     this.#worker = worker;
     this.#managers = managers;
     this.#random = random;
     this.#world = world;
+  }
+
+  /** Does the same as `Worker.depart`. */
+  async depart(departure: Departure): Promise<void> {
+    const { signal } = new AbortController();
+    const isConfirmed = await this.announcement.announce(departure, signal);
+    if (isConfirmed && departure === Departure.SHUTDOWN)
+      await this.announcement.untilVacated(() => this.#tasks?.isVacated ?? true, signal);
   }
 
   fail(error: unknown): void {
@@ -157,7 +184,7 @@ class AgentLife implements Process {
   /** Does the same as `Worker.run` with a disk. */
   async run(onManagers: (addrs: readonly string[]) => void): Promise<void> {
     const { wire, log, manager, clusterId } = this.#world;
-    const { lane } = this;
+    const { lane, announcement } = this;
     const { signal } = new AbortController();
     const clock = this.#worker.clock.on(lane);
     const scope = new Scope(signal);
@@ -176,6 +203,7 @@ class AgentLife implements Process {
     network.open();
     const parts = { clock, random, log, runtime, store, reporter, assignments, volumes, network };
     const tasks = new TaskSet(parts, scope.signal);
+    this.#tasks = tasks;
     await tasks.open();
     scope.run(() => tasks.run());
     const modules = {
@@ -184,9 +212,11 @@ class AgentLife implements Process {
       managers: new ManagerList(this.#managers),
       describe: () => this.#describe(),
       onTlsUpdate: () => () => {},
-      onNews: () => () => {},
+      onNews: (listener: () => void) => announcement.onNews(listener),
       onManagers,
-      onSession: () => {},
+      onSession: (message: SessionMessage) => announcement.observe(message),
+      onSessionEnd: () => announcement.sessionEnded(),
+      isDeparting: () => announcement.departure !== Departure.NONE,
       connect: (addr: string) => wire.connect(this, () => manager(addr)),
     };
     const caller = { nodeId: this.name, role: "worker", clusterId, addr: "10.0.0.9" } as const;
@@ -203,6 +233,7 @@ class AgentLife implements Process {
         engine: make("EngineDescription", { engineVersion: "1" }),
         runtimes: ["docker"],
         networking: this.#worker.networking,
+        departure: this.announcement.departure,
       }),
     );
   }

@@ -11,6 +11,7 @@ import {
   type Task,
 } from "../../../proto/generated.ts";
 import { replicasOf } from "../../../model/scale.ts";
+import { hasLocalVolume } from "../../../model/task-data.ts";
 import { nodeFits } from "../../../model/constraint.ts";
 import { waitingForScheduler } from "../../../manager/scheduler/decision.ts";
 import { addressProblem } from "./address-checks.ts";
@@ -48,7 +49,8 @@ function taskProblem(task: Task, view: StoreView): string | null {
   const lost = view.node.get(task.nodeId)?.status?.state === NodeState.DOWN;
   if (lost && task.desiredState > TaskState.COMPLETE && state <= TaskState.RUNNING) return null;
   if (!view.service.get(task.serviceId)) return "a task without a service";
-  if (task.desiredState === TaskState.REMOVE) return "a task that is to be removed";
+  if (task.desiredState === TaskState.REMOVE)
+    return isVolumeRecord(task, view) ? null : "a task that is to be removed";
   if (isOnItsWay(task)) return "a task that is to be moved";
   if (task.desiredState > TaskState.COMPLETE)
     return state >= TaskState.ASSIGNED && state <= TaskState.RUNNING
@@ -60,14 +62,35 @@ function taskProblem(task: Task, view: StoreView): string | null {
     : null;
 }
 
+/** Whether the task is the one that remembers where the volumes of a slot are that was scaled away. */
+function isVolumeRecord(task: Task, view: StoreView): boolean {
+  const { spec } = view.service.get(task.serviceId) ?? {};
+  if (stateOf(task) <= TaskState.RUNNING || !hasLocalVolume(spec?.task)) return false;
+  const slot = [...view.task.by("slot", slotKey(task))];
+  return slot.filter(({ desiredState }) => desiredState === TaskState.REMOVE).length === 1;
+}
+
 /** Nothing is left that should be gone. */
 function placeProblem(task: Task, view: StoreView): string | null {
   const node = view.node.get(task.nodeId);
   const open = task.desiredState <= TaskState.COMPLETE && stateOf(task) <= TaskState.RUNNING;
   if (!open || task.nodeId === "" || view.service.get(task.serviceId)?.spec?.dependsOn.length)
     return null;
-  if (!node || node.status?.state === NodeState.DOWN) return "a task on a lost node";
+  if (!node || node.status?.state === NodeState.DOWN)
+    return isOriginal(task, view) ? null : "a task on a lost node";
   return node.spec?.availability === NodeAvailability.DRAIN ? "a task on a drained node" : null;
+}
+
+/** Whether the task stays on its lost node because nothing else can run in its slot. */
+function isOriginal(task: Task, view: StoreView): boolean {
+  if (stateOf(task) !== TaskState.RUNNING || task.slot === 0) return false;
+  const restart = view.service.get(task.serviceId)?.spec?.task?.restart;
+  const waits = (other: Task): boolean =>
+    other.origin?.standsInFor === task.id && other.desiredState <= TaskState.READY;
+  return (
+    restart?.condition === RestartPolicyCondition.NONE ||
+    [...view.task.by("slot", slotKey(task))].some(waits)
+  );
 }
 
 /** The machines run exactly the tasks that the store lists. */
@@ -198,7 +221,8 @@ function mayGiveUp({ spec, updateStatus }: Service): boolean {
 
 /** Whether a task may wait for ever, and gives the reason. */
 function isExcused(task: Task, { spec }: Service): boolean {
-  if (task.desiredState <= TaskState.READY)
+  // A stand-in may start only when it has a node.
+  if (task.desiredState <= TaskState.READY && !(task.origin?.standsInFor && task.nodeId === ""))
     return (spec?.dependsOn.length ?? 0) > 0 && (task.origin?.reason ?? "") !== "";
   const { err = "" } = task.status ?? {};
   // By then its external scheduler has tried all nodes and was refused.

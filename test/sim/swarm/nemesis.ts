@@ -1,4 +1,5 @@
 import type { SeededRandom } from "../../../lib/random.ts";
+import { Departure } from "../../../proto/generated.ts";
 import { drawFaults, type Fault } from "../raft/faults.ts";
 import type { FaultKind } from "../raft/profiles.ts";
 import type { Nemesis } from "../raft/nemesis.ts";
@@ -26,7 +27,15 @@ const MANAGER_FAULTS: readonly FaultKind[] = [
 ];
 
 /** Faults of workers. */
-const WORKER_FAULTS = ["agent-crash", "reboot", "cut-off", "flapping", "agent-pause"] as const;
+const WORKER_FAULTS = [
+  "agent-crash",
+  "reboot",
+  "cut-off",
+  "flapping",
+  "agent-pause",
+  "agent-restart",
+  "shutdown",
+] as const;
 
 type WorkerFaultKind = (typeof WORKER_FAULTS)[number];
 
@@ -39,6 +48,8 @@ const LONGEST_US: Record<WorkerFaultKind, number> = {
   "cut-off": 25_000_000,
   flapping: 10_000_000,
   "agent-pause": 12_000_000,
+  "agent-restart": 30_000_000,
+  shutdown: 30_000_000,
 };
 
 /** Draws the script of a run, with faults of managers and workers. */
@@ -96,6 +107,13 @@ export class SwarmNemesis {
         worker.crash(fault.kind === "reboot");
         scheduler.after(fault.lasts, ["fault", "agent starts", worker.name], () => worker.start());
         return;
+      case "agent-restart":
+      case "shutdown":
+        return worker.stop(fault.kind === "shutdown" ? Departure.SHUTDOWN : Departure.RESTART, () =>
+          scheduler.after(fault.lasts, ["fault", "agent starts", worker.name], () =>
+            worker.start(),
+          ),
+        );
       case "cut-off":
         return this.#cutOff(worker, fault);
       case "flapping": {

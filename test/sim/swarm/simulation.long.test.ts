@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import type { SwarmFault } from "./nemesis.ts";
 import { simulateSwarm, type SwarmResult } from "./simulation.ts";
 
 const REFUSING_RUNS = 12;
@@ -22,6 +23,35 @@ describe("a simulated swarm", () => {
       for (const loop of result.restartedLoops) restarted.add(loop);
     }
     assert.ok(restarted.has("allocator") && restarted.has("scheduler"), [...restarted].join());
+  }).timeout(900_000);
+
+  it("gives up no task with state because of faults that are shorter than its grace period", async () => {
+    const kinds = ["cut-off", "agent-crash", "agent-pause", "agent-restart"] as const;
+    const script = (seconds: number): readonly SwarmFault[] =>
+      kinds.map((kind, at) => ({
+        kind,
+        at: (15 + 45 * at) * 1e6,
+        lasts: seconds * 1e6,
+        draws: [0, 0, at, 1, 0, 0, 1],
+      }));
+    const givenUp = async (seconds: number): Promise<number> => {
+      let count = 0;
+      for (const seed of ["short-1", "short-2", "short-3"]) {
+        const plan = {
+          faultMs: 200_000,
+          thinkMs: 4_000,
+          loss: false,
+          older: false,
+          removals: false,
+        };
+        const result = await simulateSwarm({ seed, plan, faults: script(seconds) });
+        assert.equal(result.violation, null, report(result));
+        count += result.givenUp;
+      }
+      return count;
+    };
+    assert.equal(await givenUp(15), 0);
+    assert.ok((await givenUp(35)) > 0, "longer faults do cost tasks");
   }).timeout(900_000);
 
   it("goes the same way twice for one seed, and another way for another", async () => {

@@ -22,6 +22,7 @@ import { CLUSTER_ID, firstObjects } from "./cluster.ts";
 import { difference } from "./converged.ts";
 import { DependencyChecks } from "./dependency-checks.ts";
 import { checkDrain } from "./drain-checks.ts";
+import { GraceChecks } from "./grace-checks.ts";
 import { Operator } from "./operator.ts";
 import { Recruit } from "./recruits.ts";
 import { isPlannedRefusal, refusing } from "./refusals.ts";
@@ -76,6 +77,8 @@ export interface SwarmResult {
   readonly recoveryMs: number;
   /** The leader's loops that failed with a refused write. */
   readonly restartedLoops: readonly string[];
+  /** How many tasks with a longer grace period than stateless ones were given up with their nodes. */
+  readonly givenUp: number;
   readonly trace: readonly string[];
   readonly members: readonly string[];
   /** The final services and tasks as known to one of the managers, one per line. */
@@ -124,6 +127,7 @@ class SwarmSimulation {
   readonly #placedOutside = new PlacedOutside();
   readonly #outside: OutsideScheduler;
   readonly #recruits: readonly Recruit[];
+  readonly #graces = new GraceChecks(() => EPOCH_MS + this.#run.scheduler.now / 1000);
   readonly #restartedLoops = new Set<string>();
   #calm = false;
   #healedAt = 0;
@@ -246,6 +250,7 @@ class SwarmSimulation {
       programs,
       dependencies,
       moves,
+      this.#graces,
     ];
     return [
       checkTasks,
@@ -416,6 +421,7 @@ class SwarmSimulation {
       commits: this.#watch.commits,
       recoveryMs: Math.max(0, this.#recoveredAt - this.#healedAt) / 1000,
       restartedLoops: [...this.#restartedLoops],
+      givenUp: this.#graces.givenUp,
       trace: trace.lines(),
       members: this.#group.members.map((member) => this.#group.describe(member)),
       objects: this.#objects(),

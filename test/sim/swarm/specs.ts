@@ -1,6 +1,7 @@
 import type { SeededRandom } from "../../../lib/random.ts";
 import { make, type Fields } from "../../../proto/codec.ts";
 import {
+  MountType,
   PortProtocol,
   PublishMode,
   RestartPolicyCondition,
@@ -72,10 +73,13 @@ function drawTask(random: SeededRandom, known: Known, job: boolean): TaskSpec {
   const scheduler =
     known.schedulers.length > 0 && oneIn(random, 3) ? any(random, known.schedulers) : "";
   const constraint = any(random, ["node.labels.zone==a", "node.labels.zone!=a"]);
+  const tag = 1 + random.int(1_000);
+  const volume = make("Mount", { type: MountType.VOLUME, source: "data", target: "/data" });
   return make("TaskSpec", {
     runtime: "container",
     container: make("ContainerSpec", {
-      image: `${image}:${1 + random.int(1_000)}`,
+      image: `${image}:${tag}`,
+      mounts: tag % 4 === 0 ? [volume] : [],
       stopGracePeriodNs: ns(10_000),
       secrets: secret
         ? [make("SecretReference", { secretId: secret.id, secretName: secret.name, file })]
