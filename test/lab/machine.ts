@@ -14,6 +14,8 @@ import type { Lan } from "./lan.ts";
 
 /** Longest time until systemd runs, and longest silence of the engine in a request, milliseconds. */
 const ANSWER_MS = 120_000;
+/** More than swarmd may delay a shutdown. */
+const SHUTDOWN_MS = 150_000;
 /** Size of the disk, which is in memory and takes only what is used. */
 const DISK_MEGABYTES = 1_024;
 /** Number of lines of the journal that a failed test prints. */
@@ -60,6 +62,7 @@ export class Machine {
   readonly #lan: Lan;
   readonly #cgroup: Cgroup;
   #nspawn: ChildProcess | undefined;
+  #journalReader: ChildProcess | undefined;
   /** Process id of its systemd; undefined while it is off. */
   #init: number | undefined;
   #isFrozen = false;
@@ -152,13 +155,25 @@ export class Machine {
     fs.symlinkSync(`/proc/${this.#init}/root`, path.join(this.#dir, "live"));
     await this.run("systemctl start multi-user.target docker");
     const follow = ["journalctl", "--follow", "--lines=all", "--output=with-unit"];
-    this.#spawn(this.command(...follow), "journal", process.env);
+    this.#journalReader = this.#spawn(this.command(...follow), "journal", process.env);
   }
 
   /** Cuts the power: it falls silent, all its processes end at once, and only its disk stays. */
   async powerOff(): Promise<void> {
     await this.#lan.cut(this.index);
     await this.#kill();
+  }
+
+  /** Shuts it down as `systemctl poweroff` does; resolves when it is off. */
+  async shutDown(): Promise<void> {
+    const from = this.#read("console").length;
+    await this.run("systemctl --no-block poweroff");
+    const isOff = (): true | undefined =>
+      this.#read("console").includes("Powering off.", from) || undefined;
+    await eventually(`${this.name} has shut down`, isOff, SHUTDOWN_MS);
+    // systemd has paused the journal's reader, and its `nsenter` has paused too. The machine cannot end before it.
+    this.#journalReader?.kill("SIGCONT");
+    await this.powerOff();
   }
 
   /** Stops all its processes, or lets them continue. Its kernel keeps forwarding packets. */

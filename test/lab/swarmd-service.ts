@@ -55,6 +55,12 @@ export class SwarmdService extends TestNode {
     await this.machine.stopService(UNIT, signal);
   }
 
+  /** Shuts its machine down. */
+  async stopWithMachine(): Promise<void> {
+    this.#isStopped = true;
+    await this.machine.shutDown();
+  }
+
   /** Its process id on its machine, which changes if systemd has restarted it. */
   async pid(): Promise<number> {
     return Number(await this.machine.run(`systemctl show --value --property=MainPID ${UNIT}`));

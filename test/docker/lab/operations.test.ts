@@ -73,6 +73,12 @@ describe("docs/operations.md, on machines with ufw and without Node.js", functio
         if (machine !== lost) await machine.copy([lost.file("/backup")], "/");
   }
 
+  /** The site's machines do not come back by themselves. */
+  async function reboot(name: string): Promise<void> {
+    await swarm.node(name).stopWithMachine();
+    await swarm.node(name).startWithMachine();
+  }
+
   async function move(name: string, address: string): Promise<void> {
     const machine = site().machine(name);
     const edit = `sed -i 's|=${machine.address}/|=${address}/|' /etc/systemd/network/*.network`;
@@ -92,6 +98,7 @@ describe("docs/operations.md, on machines with ufw and without Node.js", functio
     const [, event, ...words] = /^<!-- (\w+): (\S+) ?(\S*) -->$/.exec(line) ?? [];
     const [first = "", second = ""] = words;
     if (prompt === "each") await onEach((machine) => machine.run(command));
+    else if (command === "systemctl reboot") await reboot(prompt ?? "");
     else if (prompt) {
       const output = await site().machine(prompt).run(command.replace("SWMTKN-1-…", token));
       token = /SWMTKN-1-\w+-\w+/.exec(output)?.[0] ?? token;
