@@ -110,13 +110,15 @@ function capabilitiesOf(service: Section): {
 
 /** `name:address` or `name=address` becomes `address name`, as in /etc/hosts. */
 function hostsOf(service: Section): readonly string[] {
-  const value = service.value("extra_hosts");
-  const texts =
-    value?.kind === "mapping"
-      ? [...service.pairs("extra_hosts")]
-          .map(([name, address]) => `${name}:${address ?? ""}`)
-          .toSorted()
-      : service.texts("extra_hosts");
+  const hosts = service.value("extra_hosts")?.kind === "mapping" && service.section("extra_hosts");
+  const texts = hosts
+    ? [...hosts.mapping.entries.keys()]
+        .flatMap((name) => {
+          const addresses = hosts.texts(name);
+          return (addresses.length > 0 ? addresses : [""]).map((address) => `${name}:${address}`);
+        })
+        .toSorted()
+    : service.texts("extra_hosts");
   return texts.flatMap((text) => {
     const match = /^([^:=]+)[:=]\[?([^\]]+)\]?$/.exec(text);
     if (match) return [`${match[2]} ${match[1]}`];

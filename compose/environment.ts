@@ -1,5 +1,5 @@
+import { linesOf } from "../lib/text-file.ts";
 import type { Value } from "./document.ts";
-import { readEnvFile } from "./env-text.ts";
 import type { Place } from "./problems.ts";
 import { Section } from "./section.ts";
 import type { ServiceContext } from "./service-context.ts";
@@ -30,6 +30,13 @@ interface FileEntry {
   readonly value: string | null;
 }
 
+/** The lines of an `env_file` that have entries, counted from one. Everything after `=` is the value, quotes too. */
+function readEnvFile(text: string): readonly { readonly line: number; readonly text: string }[] {
+  return linesOf(text)
+    .map((line, index) => ({ line: index + 1, text: line.trimStart() }))
+    .filter((entry) => entry.text !== "" && !entry.text.startsWith("#"));
+}
+
 /** The entries of a file that `env_file` names. */
 function fileEntries(
   item: Value,
@@ -56,7 +63,7 @@ function fileEntries(
     const [, name = "", value] = /^([^=]*)(?:=(.*))?$/s.exec(entry.text) ?? [];
     if (value === undefined) return [{ name: name.trimEnd(), value: null }];
     if (name === "") {
-      problems.error(at, `"${entry.text}" has no name before the =`);
+      problems.error(at, "this line has no name before the =");
       return [];
     }
     const kept = isRaw ? undefined : differentInCompose(value);

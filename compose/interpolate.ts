@@ -1,11 +1,21 @@
+import { SwarmError } from "../lib/errors.ts";
 import type { Entry, Value } from "./document.ts";
-import { Problems, type Place } from "./problems.ts";
+import { Problems, problemText, type Place } from "./problems.ts";
 
 /** The value of a variable; undefined when it is not set. */
 export type Lookup = (name: string) => string | undefined;
 
 const NAME = /[A-Za-z_][A-Za-z0-9_]*/y;
 const DEPTH_MAX = 20;
+/** Characters that variables may add to one file. A few lines that refer to each other can expand to billions. */
+const EXPANSION_CHARS_MAX = 8 << 20;
+
+function tooLarge(at: Place, why: string): SwarmError {
+  return new SwarmError(
+    "invalid",
+    problemText({ level: "error", message: `variables ${why}`, at }),
+  );
+}
 
 /** One text with variables in it; the grammar is that of the Compose specification. */
 class Template {
@@ -25,10 +35,12 @@ class Template {
   expand(from = 0, depth = 0): { readonly text: string; readonly end: number } {
     let out = "";
     let at = from;
+    let braces = 0;
     while (at < this.#text.length) {
       const char = this.#text[at];
-      if (char === "}" && depth > 0) break;
+      if (char === "}" && depth > 0 && braces === 0) break;
       if (char !== "$") {
+        if (char === "{" || char === "}") braces += char === "{" ? 1 : -1;
         out += char;
         at++;
         continue;
@@ -38,7 +50,8 @@ class Template {
       if (next === "$") {
         out += "$";
         at += 2;
-      } else if (next === "{" && depth < DEPTH_MAX) {
+      } else if (next === "{") {
+        if (depth >= DEPTH_MAX) throw tooLarge(this.#at, `are nested more than ${DEPTH_MAX} deep`);
         const { text, end } = this.#braced(name, at + 2 + name.length, depth);
         out += text;
         at = end;
@@ -63,7 +76,7 @@ class Template {
     if (value === undefined)
       this.#problems.warn(
         this.#at,
-        `the variable ${name} is not set: it is replaced with an empty text`,
+        `the variable ${name} is not set: it is replaced with an empty string`,
       );
     return value ?? "";
   }
@@ -75,7 +88,7 @@ class Template {
     depth: number,
   ): { readonly text: string; readonly end: number } {
     const [operator = ""] = /^(?::?[-?+])?/.exec(this.#text.slice(from, from + 2)) ?? [];
-    const value = this.#lookup(name);
+    const value = operator === "" ? undefined : this.#lookup(name);
     const isGiven = operator.startsWith(":") ? Boolean(value) : value !== undefined;
     const isUsed = operator.endsWith("+") ? isGiven : !isGiven;
     // Missing variables in an unused operand are not reported.
@@ -105,18 +118,39 @@ class Template {
   }
 }
 
-/** Replaces the variables of every value below `value`, keys excepted. */
-export function interpolate(value: Value, lookup: Lookup, problems: Problems): Value {
-  if (value.kind === "list")
-    return { ...value, items: value.items.map((item) => interpolate(item, lookup, problems)) };
-  if (value.kind === "mapping") {
-    const entries = [...value.entries].map(([key, entry]): [string, Entry] => [
-      key,
-      { ...entry, value: interpolate(entry.value, lookup, problems) },
-    ]);
-    return { ...value, entries: new Map(entries) };
+/** Replaces the variables in one file. */
+export class Expander {
+  readonly #lookup: Lookup;
+  #charsLeft = EXPANSION_CHARS_MAX;
+
+  constructor(lookup: Lookup) {
+    this.#lookup = lookup;
   }
-  if (!value.text.includes("$")) return value;
-  const { text } = new Template(value.text, lookup, problems, value.at).expand();
-  return { ...value, text, value: text };
+
+  /** @throws SwarmError `invalid` when the file's variables have expanded beyond the limit */
+  expand(text: string, at: Place, problems: Problems): string {
+    const lookup: Lookup = (name) => {
+      const value = this.#lookup(name);
+      this.#charsLeft -= value?.length ?? 0;
+      if (this.#charsLeft >= 0) return value;
+      throw tooLarge(at, `expand to more than ${EXPANSION_CHARS_MAX >> 20} MiB in this file`);
+    };
+    return new Template(text, lookup, problems, at).expand().text;
+  }
+
+  /** Replaces the variables of every value below `value`, keys excepted. */
+  expandAll(value: Value, problems: Problems): Value {
+    if (value.kind === "list")
+      return { ...value, items: value.items.map((item) => this.expandAll(item, problems)) };
+    if (value.kind === "mapping") {
+      const entries = [...value.entries].map(([key, entry]): [string, Entry] => [
+        key,
+        { ...entry, value: this.expandAll(entry.value, problems) },
+      ]);
+      return { ...value, entries: new Map(entries) };
+    }
+    if (!value.text.includes("$")) return value;
+    const text = this.expand(value.text, value.at, problems);
+    return { ...value, text, value: text };
+  }
 }

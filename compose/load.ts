@@ -12,7 +12,7 @@ import {
   type StackFile,
   type StackNetwork,
 } from "./objects.ts";
-import { Problems, type Problem } from "./problems.ts";
+import { Problems, type Place, type Problem } from "./problems.ts";
 import { Section } from "./section.ts";
 import { serviceSpec } from "./service.ts";
 import { SourceFiles, type ComposeFile, type Surroundings } from "./source-files.ts";
@@ -22,7 +22,7 @@ export interface LoadOptions extends Surroundings {
   readonly stack: string;
   /** The name if the files have none either. @default they are refused */
   readonly unnamed?: string;
-  /** Profiles whose services are included. */
+  /** Profiles whose services are included, besides those of `COMPOSE_PROFILES`. */
   readonly profiles: readonly string[];
 }
 
@@ -35,6 +35,8 @@ export interface Stack {
   readonly secrets: readonly StackFile[];
   readonly configs: readonly StackFile[];
   readonly warnings: readonly Problem[];
+  /** Where the objects are defined, by kind and name, as in `service/shop_web`. */
+  readonly places: ReadonlyMap<string, Place>;
 }
 
 const STACK_NAME = /^[a-zA-Z0-9][a-zA-Z0-9_.-]*$/;
@@ -59,21 +61,21 @@ export function loadStack(files: readonly ComposeFile[], options: LoadOptions): 
     const names = files.map(({ path }) => path).join(", ");
     throw new SwarmError("invalid", `${names || "the Compose file"} is empty`);
   }
-  const entries = new Map(merged.entries);
+  const entries = new Map(withoutResets(merged).entries);
+  const profiles = [...options.profiles, ...sources.profiles];
   const services = entries.get("services");
   const inactive = new Map<string, readonly string[]>();
   if (services?.value.kind === "mapping") {
-    const all = sources.extended(services.value);
+    const all = services.value;
     const wanted = [...all.entries].filter(([name, { value }]) => {
       const own = profilesOf(value);
-      const isActive =
-        own.length === 0 || options.profiles.some((one) => one === "*" || own.includes(one));
+      const isActive = own.length === 0 || profiles.some((one) => one === "*" || own.includes(one));
       if (!isActive) inactive.set(name, own);
       return isActive;
     });
     entries.set("services", { ...services, value: { ...all, entries: new Map(wanted) } });
   }
-  const root = new Section(withoutResets({ ...merged, entries }), "", problems);
+  const root = new Section({ ...merged, entries }, "", problems);
   return readStack(root, sources, inactive, options, problems);
 }
 
@@ -146,5 +148,24 @@ function readStack(
     secrets: [...secrets.values()],
     configs: [...configs.values()],
     warnings: problems.all,
+    places: new Map([
+      ...placesOf(
+        root,
+        "service",
+        [...sections.keys()].map((key) => ({ key, name: `${stack}_${key}` })),
+      ),
+      ...placesOf(root, "network", networks.values()),
+      ...placesOf(root, "secret", secrets.values()),
+      ...placesOf(root, "config", configs.values()),
+    ]),
   };
+}
+
+function placesOf(
+  root: Section,
+  kind: string,
+  objects: Iterable<{ readonly key: string; readonly name: string }>,
+): readonly (readonly [string, Place])[] {
+  const section = root.section(`${kind}s`) ?? root;
+  return [...objects].map(({ key, name }) => [`${kind}/${name}`, section.place(key)]);
 }

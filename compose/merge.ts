@@ -98,10 +98,12 @@ function asList(key: string, value: Value): Value {
   if (value.kind === "scalar" && TEXTS.has(key) && !isNull(value))
     return { kind: "list", items: [value], at: value.at };
   if (value.kind !== "mapping" || key !== "extra_hosts") return value;
-  const items = [...value.entries].map(([name, { at, value: address }]): Scalar => {
-    const text = `${name}=${textOf(address)}`;
-    return { kind: "scalar", text, value: text, at };
-  });
+  const items = [...value.entries].flatMap(([name, { at, value: given }]) =>
+    (given.kind === "list" ? given.items : [given]).map((address): Scalar => {
+      const text = `${name}=${textOf(address)}`;
+      return { kind: "scalar", text, value: text, at };
+    }),
+  );
   return { kind: "list", items, at: value.at };
 }
 
@@ -131,11 +133,21 @@ function mergeMappings(base: Mapping, over: Mapping): Mapping {
   const entries = new Map(base.entries);
   for (const [key, entry] of over.entries) {
     const before = entries.get(key);
-    if (entry.value.tag === "reset") entries.delete(key);
-    else
-      entries.set(key, before ? { ...entry, value: merge(before.value, entry.value, key) } : entry);
+    // A reset stays until the end: after `extends`, it still applies to earlier files.
+    const isMerged = before !== undefined && entry.value.tag !== "reset";
+    entries.set(key, isMerged ? { ...entry, value: merge(before.value, entry.value, key) } : entry);
   }
   return { ...over, entries };
+}
+
+/** `value` as it is after all merges: it resets and overrides nothing any more. */
+export function settled(value: Value): Value {
+  const { tag: _, ...plain } = withoutResets(value);
+  if (plain.kind !== "mapping") return plain;
+  const entries = [...plain.entries].map(
+    ([key, entry]) => [key, { ...entry, value: settled(entry.value) }] as const,
+  );
+  return { ...plain, entries: new Map(entries) };
 }
 
 /** `value` without the fields that `!reset` takes back, also where no earlier file has them. */

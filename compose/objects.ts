@@ -1,5 +1,6 @@
 import type { LogDriver } from "../lib/docker-api/service-types.ts";
-import { BYTES_LIMITS } from "../lib/docker-api/object-rules.ts";
+import { BYTES_LIMITS, wrongDnsName, wrongFileName } from "../lib/docker-api/object-rules.ts";
+import { pick } from "./present.ts";
 import type { Place } from "./problems.ts";
 import type { Section } from "./section.ts";
 
@@ -122,30 +123,27 @@ export function readNetworks(
   return networks;
 }
 
+function readSubnet(section: Section): object {
+  const reserved = section.labels("aux_addresses");
+  const subnet = {
+    ...pick("Subnet", section.text("subnet")),
+    ...pick("Gateway", section.text("gateway")),
+    ...pick("IPRange", section.text("ip_range")),
+    ...(Object.keys(reserved).length > 0 && { AuxiliaryAddresses: reserved }),
+  };
+  section.finish();
+  return subnet;
+}
+
 function readNetwork(section: Section, key: string, context: ObjectContext): StackNetwork {
   const base = named(section, key, context);
   const driver = driverOf(section);
+  const why = base.isExternal ? undefined : wrongDnsName(base.name);
+  if (why !== undefined) section.error("name", `it cannot be called "${base.name}": ${why}`);
   const ipam = section.section("ipam");
-  const subnets = (ipam?.list("config") ?? []).flatMap((item) => {
-    if (item.kind !== "mapping") return [];
-    const { entries } = item;
-    const text = (field: string): string | undefined => {
-      const value = entries.get(field)?.value;
-      return value?.kind === "scalar" ? value.text : undefined;
-    };
-    const subnet = text("subnet");
-    const gateway = text("gateway");
-    const range = text("ip_range");
-    return [
-      {
-        ...(subnet !== undefined && { Subnet: subnet }),
-        ...(gateway !== undefined && { Gateway: gateway }),
-        ...(range !== undefined && { IPRange: range }),
-      },
-    ];
-  });
+  const subnets = (ipam?.items("config") ?? []).map(readSubnet);
   const ipamDriver = ipam?.text("driver");
-  ipam?.labels("options");
+  ipam?.ignore({ options: "has no effect in a swarm" });
   ipam?.finish();
   const internal = section.flag("internal");
   const attachable = section.flag("attachable");
@@ -180,6 +178,8 @@ export function readFiles(
     const templating = section.text("template_driver");
     const isElsewhere = base.isExternal || driver !== undefined;
     const data = contentOf(section, context, isElsewhere);
+    const why = base.isExternal ? undefined : wrongFileName(base.name);
+    if (why !== undefined) section.error("name", `it cannot be called "${base.name}": ${why}`);
     if (!isElsewhere && data.length >= BYTES_LIMITS[kind])
       section.error("file", `the content has to be less than ${BYTES_LIMITS[kind] >> 10} KiB`);
     section.finish();
@@ -199,9 +199,13 @@ function contentOf(section: Section, context: ObjectContext, isElsewhere: boolea
   const variable = section.text("environment");
   const content = section.text("content");
   const given = [path, variable, content].filter((source) => source !== undefined).length;
-  if (given !== (isElsewhere ? 0 : 1)) {
-    const what = isElsewhere ? "nothing" : "one of file, environment and content";
-    section.error("file", `${what} says what it holds`);
+  if (isElsewhere) {
+    const unused = "is not used, because the content comes from elsewhere";
+    section.ignore({ file: unused, environment: unused, content: unused });
+    return new Uint8Array();
+  }
+  if (given !== 1) {
+    section.error("file", "one of file, environment and content must be set");
     return new Uint8Array();
   }
   const filled = (key: string, bytes: Uint8Array | undefined, what: string): Uint8Array => {

@@ -11,6 +11,8 @@ export interface PortJson {
 }
 
 const SHORT = /^(?:(\[[^\]]*\]|[^:[\]]*):)?(?:(\d*(?:-\d+)?):)?(\d+)(?:-(\d+))?(?:\/(\w+))?$/;
+/** An IPv6 address without brackets, before both ports. */
+const BARE_IPV6 = /^([\da-f]*:[\da-f]*:[\da-f:.]*)(?=:[\d-]*:[^:]*$)/i;
 
 interface Range {
   readonly first: number;
@@ -33,7 +35,7 @@ export function parsePort(text: string): {
   // In `8080:80` the first part matches the address.
   const shifted =
     /^\d+(?:-\d+)?:\d/.test(text) && !/^\d+(?:-\d+)?:\d+(?:-\d+)?:/.test(text) ? `:${text}` : text;
-  const match = SHORT.exec(shifted);
+  const match = SHORT.exec(shifted.replace(BARE_IPV6, "[$1]"));
   if (!match?.[3])
     throw new Error(`"${text}" is not a valid port: write "PUBLISHED:TARGET", in quotes`);
   const [, address = "", published = "", first, last, protocol = "tcp"] = match;
@@ -43,7 +45,8 @@ export function parsePort(text: string): {
   const Protocol = protocol.toLowerCase();
   const targets = target.last - target.first + 1;
   const [from, to] = published.split("-");
-  const host = from ? rangeOf(from, to, text) : undefined;
+  // With 0, as without a port, the swarm chooses one.
+  const host = from && published !== "0" ? rangeOf(from, to, text) : undefined;
   const hosts = host ? host.last - host.first + 1 : 0;
   if (host && targets > 1 && hosts !== targets)
     throw new Error(`"${text}" has ranges of different lengths`);

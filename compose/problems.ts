@@ -14,13 +14,14 @@ export interface Problem {
   readonly at: Place;
 }
 
-/** More than these are not worth reading. */
+/** More errors than these are not worth reading, and neither are more warnings. */
 const PROBLEMS_MAX = 100;
 
 /** Collects problems, so that one run names them all. */
 export class Problems {
   readonly #known = new Set<string>();
   readonly #all: Problem[] = [];
+  readonly #counts = { error: 0, warning: 0 };
 
   /** In the order in which they were found; each one once. */
   get all(): readonly Problem[] {
@@ -43,7 +44,8 @@ export class Problems {
 
   #add(problem: Problem): void {
     const text = problemText(problem);
-    if (this.#known.has(text) || this.#all.length >= PROBLEMS_MAX) return;
+    if (this.#known.has(text) || this.#counts[problem.level] >= PROBLEMS_MAX) return;
+    this.#counts[problem.level]++;
     this.#known.add(text);
     this.#all.push(problem);
   }

@@ -9,6 +9,14 @@ function numberText(value: number, text: string): string {
   return Number.isSafeInteger(value) || !Number.isInteger(value) ? String(value) : text;
 }
 
+/** Compose also knows days and weeks. */
+function inHours(duration: string): string {
+  return duration.replaceAll(
+    /(?<![\d.])(\d+(?:\.\d+)?)([dw])/g,
+    (_, amount: string, unit: string) => `${Number(amount) * (unit === "d" ? 24 : 168)}h`,
+  );
+}
+
 const YES = /^(?:true|yes|on|y)$/i;
 const NO = /^(?:false|no|off|n)$/i;
 
@@ -134,11 +142,11 @@ export class Section {
 
   /** Nanoseconds. */
   duration(key: string): number | undefined {
-    return this.parsed(key, parseDuration);
+    return this.parsed(key, (text) => parseDuration(inHours(text)));
   }
 
   bytes(key: string): number | undefined {
-    return this.parsed(key, parseBytes);
+    return this.parsed(key, (text) => parseBytes(text.replace(/^\./, "0.")));
   }
 
   /** The parsed value; an error of `parse` is reported as a problem. */
@@ -181,6 +189,15 @@ export class Section {
     if (value.kind === "list") return value.items;
     this.error(key, "a list is expected here");
     return [];
+  }
+
+  /** A list of mappings. */
+  items(key: string): readonly Section[] {
+    return this.list(key).flatMap((item) => {
+      if (item.kind === "mapping") return [new Section(item, this.#name(key), this.#problems)];
+      this.error(key, "each entry must have fields");
+      return [];
+    });
   }
 
   /** A list of texts, or one text. */

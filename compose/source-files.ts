@@ -2,9 +2,9 @@ import { dirname, isAbsolute, join, normalize } from "node:path/posix";
 import { SwarmError } from "../lib/errors.ts";
 import { textOf } from "../lib/text-file.ts";
 import { readDocuments, type Entry, type Mapping, type Value } from "./document.ts";
-import { readDotEnv } from "./env-text.ts";
-import { interpolate } from "./interpolate.ts";
-import { merge } from "./merge.ts";
+import { readDotEnv } from "./dot-env.ts";
+import { Expander } from "./interpolate.ts";
+import { merge, settled } from "./merge.ts";
 import { Problems, type Place } from "./problems.ts";
 
 /** A file as it was read; the path is for messages, and what its own paths are relative to. */
@@ -32,6 +32,14 @@ interface Scope {
 const INCLUDES_MAX = 100;
 /** Gives the name of the stack, as in Compose. */
 const NAME_VARIABLE = "COMPOSE_PROJECT_NAME";
+const PROFILES_VARIABLE = "COMPOSE_PROFILES";
+/** Longest chain of services that extend each other. */
+const EXTENDS_MAX = 100;
+
+function servicesOf(tree: Mapping | undefined): ReadonlyMap<string, Entry> {
+  const services = tree?.entries.get("services")?.value;
+  return services?.kind === "mapping" ? services.entries : new Map();
+}
 
 const listOf = (value: Value | undefined): readonly Value[] =>
   value?.kind === "list" ? value.items : value ? [value] : [];
@@ -80,16 +88,36 @@ export class SourceFiles {
   ): Mapping | undefined {
     const documents = files.flatMap((file) => this.#documents(file));
     this.#stack = stack || this.#nameIn(documents) || unnamed;
-    const [first, ...others] = documents.map((document) => this.#complete(document));
-    return first && others.reduce<Mapping>((base, over) => merge(base, over) as Mapping, first);
+    return this.#merged(documents.map((document) => this.#complete(document)));
   }
 
-  /** `services` with what each one extends merged into it. */
-  extended(services: Mapping): Mapping {
+  /** The profiles that `COMPOSE_PROFILES` names. */
+  get profiles(): readonly string[] {
+    const names =
+      this.#around.variables[PROFILES_VARIABLE] ?? this.#main.defaults.get(PROFILES_VARIABLE);
+    return (names ?? "").split(",").flatMap((name) => name.trim() || []);
+  }
+
+  /** Merges later trees into earlier ones, each after its services have got what they extend. */
+  #merged(trees: readonly Mapping[]): Mapping | undefined {
+    let all: Mapping | undefined;
+    for (const tree of trees) {
+      const extended = this.#extended(tree, all);
+      all = all ? (merge(all, extended) as Mapping) : extended;
+    }
+    return all;
+  }
+
+  /** A service that the tree does not have is looked for in the `earlier` ones. */
+  #extended(tree: Mapping, earlier: Mapping | undefined): Mapping {
+    const services = tree.entries.get("services");
+    if (services?.value.kind !== "mapping") return tree;
+    const known = new Map([...servicesOf(earlier), ...services.value.entries]);
     const entries = new Map<string, Entry>();
-    for (const [name, entry] of services.entries)
-      entries.set(name, { ...entry, value: this.#extend(name, entry.value, services, []) });
-    return { ...services, entries };
+    for (const [name, entry] of services.value.entries)
+      entries.set(name, { ...entry, value: this.#extend(name, entry.value, known, []) });
+    const value = { ...services.value, entries };
+    return { ...tree, entries: new Map(tree.entries).set("services", { ...services, value }) };
   }
 
   #scopeOf(file: string): Scope {
@@ -113,7 +141,7 @@ export class SourceFiles {
   }
 
   #interpolated<T extends Value>(value: T, problems: Problems): T {
-    return interpolate(value, (name) => this.variable(name, value.at), problems) as T;
+    return new Expander((name) => this.variable(name, value.at)).expandAll(value, problems) as T;
   }
 
   /** A document with its variables replaced and what it includes merged into it. */
@@ -154,8 +182,8 @@ export class SourceFiles {
       (file) =>
         (file.kind === "scalar" && this.#other(file.text, file.at, { directory, defaults })) || [],
     );
-    const [base, ...overs] = trees;
-    return base ? [overs.reduce<Mapping>((all, over) => merge(all, over) as Mapping, base)] : [];
+    const merged = this.#merged(trees);
+    return merged ? [merged] : [];
   }
 
   /** The tree of a file that another one names. */
@@ -184,7 +212,12 @@ export class SourceFiles {
     return tree;
   }
 
-  #extend(name: string, service: Value, services: Mapping, above: readonly string[]): Value {
+  #extend(
+    name: string,
+    service: Value,
+    services: ReadonlyMap<string, Entry>,
+    above: readonly string[],
+  ): Value {
     const extension = service.kind === "mapping" ? service.entries.get("extends") : undefined;
     if (service.kind !== "mapping" || !extension) return service;
     const { value, at } = extension;
@@ -199,25 +232,25 @@ export class SourceFiles {
     const entries = new Map(service.entries);
     entries.delete("extends");
     const own: Mapping = { ...service, entries };
-    if (above.includes(place)) {
-      this.#problems.error(at, `${name} extends itself`);
+    if (above.includes(place) || above.length >= EXTENDS_MAX) {
+      const what = above.includes(place) ? "itself" : `more than ${EXTENDS_MAX} services in a row`;
+      this.#problems.error(at, `${name} extends ${what}`);
       return own;
     }
     const { defaults } = this.#scopeOf(at.file);
     const others =
       file === undefined
         ? services
-        : this.#other(file, at, { directory: dirname(full), defaults })?.entries.get("services")
-            ?.value;
-    const found = others?.kind === "mapping" ? others.entries.get(base)?.value : undefined;
-    if (!found || others?.kind !== "mapping") {
+        : servicesOf(this.#other(file, at, { directory: dirname(full), defaults }));
+    const found = others.get(base)?.value;
+    if (!found) {
       this.#problems.error(
         at,
         `there is no service ${base}${file === undefined ? "" : ` in ${file}`}`,
       );
       return own;
     }
-    return merge(this.#extend(base, found, others, [...above, place]), own);
+    return merge(settled(this.#extend(base, found, others, [...above, place])), own);
   }
 
   /** The variables of files; later files take precedence. A file that is named at a place must exist. */

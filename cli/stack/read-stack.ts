@@ -33,11 +33,10 @@ export async function readStack(
     }),
   );
   const [first = "-"] = files;
-  const fromEnvironment = (context.env["COMPOSE_PROFILES"] ?? "").split(",").filter(Boolean);
   const options = {
     stack: name,
     unnamed,
-    profiles: [...profile, ...fromEnvironment],
+    profiles: profile,
     directory: resolve(first === "-" ? "." : dirname(first)),
     variables: context.env,
   };

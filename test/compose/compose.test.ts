@@ -43,7 +43,7 @@ describe("variables in a Compose file", () => {
 
   it("warns of one that is not set, and not of a default that is not used", () => {
     assert.deepEqual(warnings(service("hostname: a${NONE}\nuser: ${SET:-$NONE}"), { variables }), [
-      "4:15 the variable NONE is not set: it is replaced with an empty text",
+      "4:15 the variable NONE is not set: it is replaced with an empty string",
     ]);
   });
 

@@ -22,6 +22,80 @@ interface Reads {
 /** Cases of the Compose specification and of the loader that goes with it, in files of our own. */
 const READS: readonly Reads[] = [
   {
+    title: "reads .env as Compose does",
+    text: web("environment: [A, B, C, D, E, F, G, H]"),
+    options: {
+      files: {
+        "/project/.env": [
+          "A=pa$$word",
+          String.raw`B="pa\$word ^\d+$"`,
+          "C=#ff0000 # red",
+          "D=${U:-${V:-inner}} ${A:+set}",
+          "EMPTY=",
+          "E=<${EMPTY-default}>",
+          "F='one",
+          "two'",
+          "export G: $2y$10",
+          'H=${A:-{"a":1}}',
+        ].join("\r\n"),
+      },
+    },
+    get: (loaded) => containerOf(loaded).Env,
+    wanted: [
+      "A=pa$word",
+      String.raw`B=pa$word ^\d+$`,
+      "C=#ff0000",
+      "D=inner set",
+      "E=<>",
+      "F=one\ntwo",
+      "G=$2y$10",
+      "H=pa$word",
+    ],
+  },
+  {
+    title: "takes profiles from .env",
+    text: web("profiles: [b]"),
+    options: { files: { "/project/.env": "COMPOSE_PROFILES=a,b" } },
+    get: ({ services }) => services.length,
+    wanted: 1,
+  },
+  {
+    title: "extends within each file, so that a later one resets what was inherited",
+    text: "services: { base: { image: x, ports: ['80:80'] }, web: { extends: base } }",
+    options: {
+      merged: ["services: { base: { environment: [DEBUG=1] }, web: { ports: !reset [] } }"],
+    },
+    get: (loaded) => [webOf(loaded).EndpointSpec?.Ports, containerOf(loaded).Env],
+    wanted: [undefined, undefined],
+  },
+  {
+    title: "reads the rarer forms of ports, sizes, durations and hosts",
+    text: web(
+      "ports: ['0:80', '::1:81:81'], stop_grace_period: 1d1h, extra_hosts: { a: [1.1.1.1, '::2'] }, deploy: { resources: { limits: { memory: .5g } } }",
+    ),
+    get: (loaded) => [
+      webOf(loaded).EndpointSpec?.Ports?.map(({ PublishedPort }) => PublishedPort),
+      webOf(loaded).Labels?.["skep.publish.81/tcp"],
+      containerOf(loaded).StopGracePeriod,
+      containerOf(loaded).Hosts,
+      webOf(loaded).TaskTemplate.Resources?.Limits?.MemoryBytes,
+    ],
+    wanted: [[undefined, 81], "::1", 25 * 3600e9, ["1.1.1.1 a", "::2 a"], 1 << 29],
+  },
+  {
+    title: "reserves the auxiliary addresses of a network",
+    text: `${web("user: a")}\nnetworks: { default: { ipam: { config: [{ subnet: 10.5.0.0/24, aux_addresses: { nas: 10.5.0.9 } }] } } }`,
+    get: ({ networks }) => networks[0]?.create["IPAM"],
+    wanted: { Config: [{ Subnet: "10.5.0.0/24", AuxiliaryAddresses: { nas: "10.5.0.9" } }] },
+  },
+  {
+    title: "lets a later file make a secret external",
+    text: `${web("secrets: [s]")}\nsecrets: { s: { file: dev.txt } }`,
+    options: { merged: ["secrets: { s: { external: true } }"] },
+    get: ({ secrets }) => secrets.map(({ name, isExternal }) => [name, isExternal]),
+    wanted: [["s", true]],
+  },
+  {
     title: "adds lists of files to each other, without repetitions",
     text: web("dns: [1.1.1.1], cap_add: [NET_ADMIN]"),
     options: { merged: ["services: { web: { dns: [1.1.1.1, 9.9.9.9], cap_add: [SYS_PTRACE] } }"] },
@@ -264,7 +338,7 @@ services: { web: { image: "\${V:-outer}", environment: [V] } }`,
       const { Image, User, Mounts } = containerOf(loaded);
       return [Image, User, Mounts?.map(({ Source }) => Source).toSorted()];
     },
-    wanted: ["x", "u", ["/project/data", "/project/dir/own"]],
+    wanted: ["b", "u", ["/project/data", "/project/dir/own"]],
   },
   {
     title: "includes a file that is reached on two ways only once",
@@ -298,6 +372,23 @@ interface Refuses {
 }
 
 const REFUSES: readonly Refuses[] = [
+  {
+    title: "variables that expand without bound",
+    text: web("user: $A"),
+    options: { files: { "/project/.env": `A=1\n${"A=$A$A$A$A\n".repeat(30)}` } },
+    why: /^\/project\/\.env:13:1: variables expand to more than 8 MiB/,
+  },
+  {
+    title: "a quote in .env that is never closed, without the value",
+    text: web("user: a"),
+    options: { files: { "/project/.env": "A=1\nB='hunter2\n" } },
+    why: /^\/project\/\.env:2:1: the value of B has no closing quote$/,
+  },
+  {
+    title: "an error after many warnings",
+    text: web(`user: "${Array.from({ length: 200 }, (_, n) => `$V${n}`).join("")}", imgae: y`),
+    why: /imgae: unknown field/,
+  },
   { title: "a text for a file", text: "hello", why: /:1:1: a Compose file begins with fields/ },
   { title: "an empty file", text: "# nothing\n", why: /^compose\.yml is empty$/ },
   {
