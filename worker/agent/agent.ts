@@ -9,6 +9,7 @@ import type { SessionMessage } from "../../proto/generated.ts";
 import type { ManagerList } from "./managers.ts";
 import { leaderOf, Reconnection } from "./reconnection.ts";
 import { Session, type AgentConnection, type SessionModules } from "./session.ts";
+import { SpareConnections } from "./spare-connections.ts";
 
 export interface AgentOptions {
   /** Identity of this node, from its certificate. */
@@ -32,30 +33,6 @@ export interface AgentModules extends Omit<SessionModules, "onMessage" | "onSpre
   readonly onManagers: (addrs: readonly string[]) => void;
 }
 
-/** Connections to managers that did not lead, by address. One of them may win the election, and is then asked again. */
-class SpareConnections implements Disposable {
-  readonly #byAddr = new Map<string, AgentConnection>();
-
-  take(addr: string): AgentConnection | undefined {
-    const connection = this.#byAddr.get(addr);
-    this.#byAddr.delete(addr);
-    return connection;
-  }
-
-  keep(addr: string, connection: AgentConnection): void {
-    this.#byAddr.set(addr, connection);
-  }
-
-  close(): void {
-    for (const connection of this.#byAddr.values()) connection.close();
-    this.#byAddr.clear();
-  }
-
-  [Symbol.dispose](): void {
-    this.close();
-  }
-}
-
 /**
  * Keeps this node registered with the leader until `signal` aborts. Opens one session after another, follows
  * redirections to the leader, and backs off if no manager answers. Throws if the node was removed from the swarm
@@ -71,13 +48,20 @@ export async function runAgent(
   const onSpread = (ms: number): void => void (reconnection.spreadMs = ms);
   using spare = new SpareConnections();
   let addr = managers.pick(random);
+  /** The leader that the last manager has named. */
+  let leader = "";
   for (;;) {
     signal.throwIfAborted();
     // If the user names another manager, the agent connects to it at once.
     const turn = linked(signal);
     const release = managers.onAdded(() => turn.abort(cancelled("another manager was named")));
     let registeredAt: number | null = null;
-    const connection = spare.take(addr) ?? modules.connect(addr);
+    const nowMs = clock.monotonic();
+    const opened = spare.take(addr, addr === leader, nowMs) ?? {
+      connection: modules.connect(addr),
+      atMs: nowMs,
+    };
+    const { connection } = opened;
     let isKept = false;
     const onMessage = (message: SessionMessage): void => {
       if (registeredAt === null) {
@@ -95,11 +79,12 @@ export async function runAgent(
       modules.onSessionEnd?.();
       signal.throwIfAborted();
       if (!isSwarmError(error) || isRemovedNodeError(error)) throw error;
-      const leader = leaderOf(error);
+      leader = leaderOf(error);
       if (leader === "") managers.observe(addr, false);
       log.info({ addr, leader, err: error }, "session ended");
-      isKept = error.code === "not-leader" && connection.isConnected === true;
-      if (isKept) spare.keep(addr, connection);
+      const isOpening = error.code === "deadline" && connection.isConnected === false;
+      isKept = connection.isConnected ? error.code === "not-leader" : isOpening;
+      if (isKept) spare.keep(addr, opened);
       const servedMs = registeredAt === null ? 0 : clock.monotonic() - registeredAt;
       const { waitMs, isSameManager } = reconnection.next(servedMs, error, random);
       if (!isSameManager || turn.signal.aborted) addr = leader || managers.pick(random, addr);
