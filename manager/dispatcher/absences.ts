@@ -4,7 +4,10 @@ import { NodeState, type NodeStatus } from "../../proto/generated.ts";
 import { Brake, type Census } from "./brake.ts";
 import type { DispatcherTimes } from "./options.ts";
 
-/** While nodes find a new leader at shorter intervals than this, the others are taken to wait behind them. */
+/**
+ * While nodes come back at shorter intervals than this, the others are taken to wait behind them: the leader does not see
+ * connections that wait for their TLS handshake.
+ */
 const ARRIVAL_GAP_MS = 2_000;
 
 /** Heartbeat periods that a node gets on top to find a new leader, before its grace periods run; as in Docker. */
@@ -76,7 +79,7 @@ interface Readings {
   readonly awakeMs: number;
   /** The part of that in which no registration waited. */
   readonly openMs: number;
-  /** The part of that in which no nodes were arriving from the previous leader. */
+  /** The part of that in which no nodes were coming back. */
   readonly calmMs: number;
 }
 
@@ -127,7 +130,11 @@ export class Absences {
 
   /** The node has registered. */
   returned(nodeId: string): void {
-    if (this.#entries.get(nodeId)?.cause === "new-leader") this.#arrivedAtMs = this.#now.awakeMs;
+    const { awakeMs } = this.#now;
+    const { cause, began = this.#now } = this.#entries.get(nodeId) ?? {};
+    // One node that keeps reconnecting at once must not hold the others' time.
+    const hasWaited = cause === "connection" && awakeMs - began.awakeMs >= ARRIVAL_GAP_MS;
+    if (cause === "new-leader" || hasWaited) this.#arrivedAtMs = awakeMs;
     this.forget(nodeId);
   }
 
@@ -173,7 +180,7 @@ export class Absences {
   }
 
   #awayMs({ cause, began }: Entry): number {
-    const clock = cause === "new-leader" ? "calmMs" : "openMs";
+    const clock = cause === "new-leader" || cause === "connection" ? "calmMs" : "openMs";
     return this.#now[clock] - began[clock];
   }
 
