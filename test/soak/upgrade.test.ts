@@ -8,14 +8,12 @@ import { THIS_BUILD, type Build, type SwarmProcess } from "../system/swarm-proce
 interface Release {
   readonly version: keyof typeof RELEASE_COMMITS;
   readonly flags: readonly string[];
-  /** What an upgraded manager says while others run this release: empty if it can store all that this version does. */
-  readonly warning: RegExp;
 }
 
 /** The releases from which a cluster may be upgraded. */
 const RELEASES: readonly Release[] = [
-  { version: "0.1.0", flags: [], warning: /new features wait/ },
-  { version: "0.2.0", flags: THIS_BUILD.flags, warning: /^$/ },
+  { version: "0.1.0", flags: [] },
+  { version: "0.2.0", flags: THIS_BUILD.flags },
 ];
 
 /** How often a cluster is upgraded and downgraded again. */
@@ -137,7 +135,7 @@ for (const release of RELEASES)
 
         it("is upgraded without restarting a task, and says what it waits for", async () => {
           await replaceAll(THIS_BUILD, async (node) => {
-            assert.match(await warnings(node), release.warning);
+            assert.match(await warnings(node), /new features wait/);
           });
           await until("nothing is waited for", async () => {
             for (const node of cluster.nodes) assert.equal(await warnings(node), "");
