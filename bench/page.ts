@@ -1,11 +1,11 @@
 import { createServer, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 import type { Browser, Page } from "playwright-core";
-import { readPage } from "../client/dashboard/page-files.ts";
-import type { Swarm } from "../cli/overview/swarm.ts";
+import { readPage } from "../dashboard/server/page-files.ts";
+import type { Swarm } from "../client/views/swarm.ts";
 import { sleep } from "../lib/clock.ts";
 import { chromiumPath, openBrowser, WITH_DASHBOARD } from "../test/dashboard/open-browser.ts";
-import { MINUTE, node, service, swarm, task } from "../test/fakes/lists.ts";
+import { findingsIn, MINUTE, node, service, swarm, task } from "../test/fakes/lists.ts";
 import { SystemCluster } from "../test/system/cluster.ts";
 import { cpuSeconds } from "./cpu-time.ts";
 import { resultOf, type CaseResult } from "./report.ts";
@@ -93,12 +93,12 @@ class PageServer implements AsyncDisposable {
   readonly #page = readPage();
   readonly #server = createServer((request, response) => {
     const name = (request.url ?? "").slice(1).replace(/\?.*$/, "");
-    if (name === "engine/events") {
+    if (name === "api/events") {
       this.#events = response;
       response.flushHeaders();
       return;
     }
-    const list = this.#swarm[name.replace("engine/", "") as keyof Swarm];
+    const list = this.#answer(name.replace("api/", ""), request.url ?? "");
     const file = this.#page.get(name || "index.html");
     if (list) response.end(JSON.stringify(list));
     else if (file)
@@ -113,9 +113,17 @@ class PageServer implements AsyncDisposable {
     return `http://127.0.0.1:${(this.#server.address() as AddressInfo).port}/`;
   }
 
+  #answer(name: string, url: string): unknown {
+    if (name === "skep/v1/health") return { Findings: findingsIn(this.#swarm), Well: [] };
+    if (name === "tasks" && url.includes("filters=")) return this.#swarm.tasks.slice(0, CHANGES);
+    return this.#swarm[name as keyof Swarm];
+  }
+
+  /** Only the first tasks of `shown` may differ from those before. */
   show(shown: Swarm): void {
     this.#swarm = shown;
-    this.#events?.write(`{"Type":"task"}\n`);
+    for (const { ID } of shown.tasks.slice(0, CHANGES))
+      this.#events?.write(`${JSON.stringify({ Type: "task", Actor: { ID } })}\n`);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -136,7 +144,7 @@ async function longestFrames(browser: Browser, server: PageServer, url: string):
     for (let failed = 1; failed <= CHANGES; failed++) {
       server.show(largeSwarm(failed));
       await page
-        .locator(".trouble")
+        .locator(".finding")
         .nth(failed - 1)
         .waitFor();
     }

@@ -1,5 +1,5 @@
 import { Command, CommanderError, type CommandOptions } from "commander";
-import type { Engine } from "../client/engine.ts";
+import type { Api } from "../client/api.ts";
 import { endpointOf, type ConnectionFlags } from "./connection.ts";
 import type { Context } from "./context.ts";
 import { ContextOption } from "./flags/context-option.ts";
@@ -198,6 +198,6 @@ export function connectionFlags(command: Command): ConnectionFlags {
 }
 
 /** Opens a client for the engine that the command line names. */
-export async function engineOf(command: Command, context: Context): Promise<Engine> {
+export async function apiOf(command: Command, context: Context): Promise<Api> {
   return context.connect(endpointOf(connectionFlags(command), context), context.signal);
 }

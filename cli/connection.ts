@@ -1,5 +1,9 @@
 import { SwarmError } from "../lib/errors.ts";
-import { parseEndpoint, type CertificateFiles, type Endpoint } from "../client/endpoint.ts";
+import {
+  parseEndpoint,
+  type CertificateFiles,
+  type Endpoint,
+} from "../client/transport/endpoint.ts";
 import type { Context } from "./context.ts";
 import { currentContext, DEFAULT_CONTEXT, readContext } from "./contexts/saved-context.ts";
 import { certificateFiles, type TlsFlags } from "./flags/tls-options.ts";

@@ -1,11 +1,11 @@
-import type { ExecTerminal } from "../client/run-exec.ts";
+import type { ExecTerminal } from "../client/calls/exec.ts";
 import type { Clock } from "../lib/clock.ts";
 import type { DefaultPaths } from "../lib/default-paths.ts";
 import type { BackupSummary } from "../lib/prove-backup.ts";
 import type { Random } from "../lib/random.ts";
 import { textOf } from "../lib/text-file.ts";
-import type { Endpoint } from "../client/endpoint.ts";
-import type { Engine } from "../client/engine.ts";
+import type { Endpoint } from "../client/transport/endpoint.ts";
+import type { Api } from "../client/api.ts";
 import type { DaemonStarter } from "./daemon/start.ts";
 
 /** Output stream of a command. */
@@ -56,7 +56,7 @@ export interface Context {
    */
   readonly ask: (question: string, signal: AbortSignal, hidden?: boolean) => Promise<string>;
   /** Opens a client. `signal` aborts its requests. */
-  readonly connect: (endpoint: Endpoint, signal: AbortSignal) => Promise<Engine>;
+  readonly connect: (endpoint: Endpoint, signal: AbortSignal) => Promise<Api>;
   readonly daemon: DaemonStarter;
   /** Restores a decrypted backup in memory and returns a summary. Throws `invalid` when it cannot be restored. */
   readonly proveBackup: (

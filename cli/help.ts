@@ -1,6 +1,6 @@
 import type { Command, Option } from "commander";
 import { examplesOf, FIRST_STEPS } from "./examples.ts";
-import { byName } from "./render/by-name.ts";
+import { byName } from "../lib/by-name.ts";
 
 /** Width of the help. The terminal's width is ignored, so that the help is the same everywhere. */
 const HELP_COLUMNS = 80;

@@ -118,8 +118,8 @@ const context: Context = {
   openFile: openInput,
   ask,
   connect: async (endpoint, signal) => {
-    const { openEngine } = await import("./api/open-engine.ts");
-    return openEngine(endpoint, signal);
+    const { openApi } = await import("../client/transport/open-api.ts");
+    return openApi(endpoint, signal);
   },
   daemon: async (options, isUp, signal) => {
     const { daemonStarter, SWARMD } = await import("./daemon/start.ts");

@@ -3,7 +3,7 @@ import { wrongDnsName } from "../lib/docker-api/object-rules.ts";
 import { SwarmError } from "../lib/errors.ts";
 import { textOf } from "../lib/text-file.ts";
 import type { Value } from "./document.ts";
-import { findCircle } from "./gates.ts";
+import { findCircle } from "./dependencies.ts";
 import { withoutResets } from "./merge.ts";
 import {
   readFiles,

@@ -4,7 +4,7 @@ import type { ServiceSpec } from "../lib/docker-api/service-types.ts";
 import { containerSpec } from "./container.ts";
 import { modeOf, placementOf, resourcesOf, restartPolicy, updateConfig } from "./deploy.ts";
 import { endpointOf, networksOf } from "./endpoint.ts";
-import { gatesOf } from "./gates.ts";
+import { dependenciesOf } from "./dependencies.ts";
 import { NAMESPACE_LABEL } from "./objects.ts";
 import { pick } from "./present.ts";
 import { Section } from "./section.ts";
@@ -87,7 +87,7 @@ export function serviceSpec(key: string, service: Section, context: ServiceConte
   service.ignore(IGNORED);
   const update = updateConfig(deploy.section("update_config"));
   const rollback = updateConfig(deploy.section("rollback_config"));
-  const gates = gatesOf(service, context);
+  const dependencies = dependenciesOf(service, context);
   const logging = service.section("logging");
   const logDriver = logging && {
     ...pick("Name", logging.text("driver")),
@@ -100,7 +100,7 @@ export function serviceSpec(key: string, service: Section, context: ServiceConte
     Name: `${stack}_${key}`,
     Labels: {
       ...deploy.labels("labels"),
-      ...(gates !== "" && { [DEPENDS_LABEL]: gates }),
+      ...(dependencies !== "" && { [DEPENDS_LABEL]: dependencies }),
       [NAMESPACE_LABEL]: stack,
       [IMAGE_LABEL]: image,
     },

@@ -1,8 +1,8 @@
 import { render, type JSX } from "preact";
 import { useEffect, useLayoutEffect, useState } from "preact/hooks";
 import { browserClock } from "./browser-clock.ts";
-import { findTroubles } from "../cli/overview/troubles.ts";
-import { followSwarm, type Known } from "./follow.ts";
+import { followSwarm, type Followed } from "../client/follow/follow.ts";
+import { pageApi } from "./api.ts";
 import { useRoute, type Route } from "./route.ts";
 import { ClusterScreen } from "./screens/cluster.tsx";
 import { HistoryScreen } from "./screens/history.tsx";
@@ -33,16 +33,29 @@ function useNow(): number {
   return Math.max(now, browserClock.now());
 }
 
-function Screen({ known, route }: { readonly known: Known; readonly route: Route }): JSX.Element {
+/** Resolves when the page is visible. */
+async function untilWatched(): Promise<void> {
+  while (document.hidden)
+    await new Promise((resolve) =>
+      document.addEventListener("visibilitychange", resolve, { once: true }),
+    );
+}
+
+function Screen({
+  known,
+  route,
+}: {
+  readonly known: Followed;
+  readonly route: Route;
+}): JSX.Element {
   const now = useNow();
-  const { swarm } = known;
+  const { swarm, findings = [] } = known;
   if (!swarm) return <p class="quiet">{known.error === undefined ? "Reading the swarm …" : ""}</p>;
-  const troubles = findTroubles(swarm, now);
   switch (route.screen) {
     case "jobs":
       return <JobsScreen swarm={swarm} now={now} />;
     case "networks":
-      return <NetworksScreen swarm={swarm} />;
+      return <NetworksScreen swarm={swarm} findings={findings} />;
     case "managers":
       return <ManagersScreen swarm={swarm} />;
     case "history":
@@ -50,30 +63,31 @@ function Screen({ known, route }: { readonly known: Known; readonly route: Route
     case "stacks":
       return <StacksScreen swarm={swarm} />;
     case "stack":
-      return <StackScreen name={route.name} swarm={swarm} troubles={troubles} />;
+      return <StackScreen name={route.name} swarm={swarm} findings={findings} />;
     case "service":
       return (
         <ServiceScreen
           key={route.name}
           name={route.name}
           swarm={swarm}
-          troubles={troubles}
+          findings={findings}
           now={now}
         />
       );
     case "terminal":
       return <TerminalScreen key={route.taskId} taskId={route.taskId} swarm={swarm} />;
     case "cluster":
-      return <ClusterScreen swarm={swarm} troubles={troubles} />;
+      return <ClusterScreen swarm={swarm} findings={known.findings} />;
   }
 }
 
 function App(): JSX.Element {
   const route = useRoute();
-  const [known, setKnown] = useState<Known>({ changes: 0 });
+  const [known, setKnown] = useState<Followed>({ changes: 0 });
   useEffect(() => {
     const closing = new AbortController();
-    followSwarm(setKnown, browserClock, closing.signal);
+    const { signal } = closing;
+    followSwarm({ api: pageApi(signal), clock: browserClock, untilWatched, signal }, setKnown);
     return () => closing.abort();
   }, []);
   useLayoutEffect(() => {

@@ -1,5 +1,6 @@
 import { useEffect, useState } from "preact/hooks";
-import { read, type Query } from "./engine-client.ts";
+import { read } from "./api.ts";
+import type { Query } from "../client/api.ts";
 
 /** What the engine has answered last. */
 export interface Answer<T> {
@@ -9,7 +10,7 @@ export interface Answer<T> {
 }
 
 /**
- * Reads `path` from the engine when a screen opens, and again when `key` changes. `query` stays the same. What is known
+ * Reads `path` from the engine when a screen opens, and again when `key` changes. What is known
  * is shown until there is something newer.
  */
 export function useAnswer<T>(path: string, query: Query, key: unknown): Answer<T> {

@@ -3,9 +3,6 @@ import { packageVersion } from "./package-root.ts";
 /** Defined by scripts/build.ts; undeclared when the sources run. */
 declare const BUILD_METADATA: string | undefined;
 
-/** The engine label in which a node reports its {@link buildVersion}. Releases before 0.3.0 do not set it. */
-export const VERSION_LABEL = "skep.version";
-
 /** The first release. Release 0.2.0 reports this version too. */
 export const FIRST_RELEASE = "0.1.0";
 

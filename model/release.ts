@@ -1,4 +1,3 @@
-import { UPDATE_TEXTS } from "../lib/update-texts.ts";
 import { briefDuration } from "../lib/units.ts";
 import {
   UpdateStatusState,
@@ -40,7 +39,7 @@ export function stepsText(steps: Steps): string {
 export function progressText(steps: Steps, at: number): string {
   const step = steps[at];
   const what = step ? `step ${at + 1} of ${steps.length}, ${stepText(step)}` : "all other tasks";
-  return steps.length === 0 ? UPDATE_TEXTS.inProgress : `${UPDATE_TEXTS.inProgress}: ${what}`;
+  return steps.length === 0 ? "update in progress" : `update in progress: ${what}`;
 }
 
 /** Whether something has to be asked before the release goes on. */

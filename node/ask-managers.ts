@@ -1,5 +1,5 @@
 import net from "node:net";
-import type { ManagerAnswer } from "../engine/swarm-node.ts";
+import type { ManagerAnswer } from "../api/swarm-node.ts";
 import { abortable } from "../lib/abort.ts";
 import type { Clock } from "../lib/clock.ts";
 import { messageOf } from "../lib/errors.ts";

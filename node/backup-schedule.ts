@@ -9,7 +9,7 @@ import type { Random } from "../lib/random.ts";
 import { sealed, unsealed } from "../lib/sealed-stream.ts";
 import { readInput } from "../lib/read-input.ts";
 import { textOf } from "../lib/text-file.ts";
-import type { SwarmNode } from "../engine/swarm-node.ts";
+import type { SwarmNode } from "../api/swarm-node.ts";
 import { fileTime } from "../lib/units.ts";
 
 /** How often backups are made, and how many are kept. */

@@ -1,21 +1,18 @@
 import { setMaxListeners } from "node:events";
 import type { IncomingMessage, Server, ServerResponse } from "node:http";
 import type { Duplex } from "node:stream";
-import type { DashboardModules, DashboardServer } from "../client/dashboard/server.ts";
-import { streamsOf } from "../client/exchange.ts";
-import type { Person } from "../engine/access/person.ts";
-import { isLoopback, openListener, type TlsOptions } from "../engine/listener.ts";
-import type { Dashboard, Invitation } from "../engine/modules.ts";
+import type { DashboardModules, DashboardServer } from "../dashboard/server/server.ts";
+import type { ApiStreams } from "../client/api.ts";
+import type { Person } from "../api/access/person.ts";
+import { isLoopback, openListener, type TlsOptions } from "../api/listener.ts";
+import type { Dashboard, Invitation } from "../api/modules.ts";
 import { cancelled } from "../lib/abort.ts";
 import { messageOf, SwarmError } from "../lib/errors.ts";
 import { hostPortText, splitHostPort, type HostPort } from "../lib/host-port.ts";
 
-/** What errors call the connections to the node's own API. */
-const OWN_API = { kind: "unix", path: "", url: "this node" } as const;
-
 export interface NodeDashboardModules extends Omit<DashboardModules, "page"> {
-  /** Opens a connection to the node's API, on which `person` is the one who asks. */
-  readonly connectAs: (person: Person) => Duplex;
+  /** Opens a client of the node's API with the rights of `person`. */
+  readonly apiAs: (person: Person, signal: AbortSignal) => Promise<ApiStreams>;
 }
 
 /** The dashboard of swarmd: on the addresses of the API, and on a port of its own if it is given one. */
@@ -62,12 +59,8 @@ export class NodeDashboard implements Dashboard {
   }
 
   async invite({ person, client, origin }: Invitation): Promise<string> {
-    const connect = (): Duplex => this.#modules.connectAs(person);
-    const engine = streamsOf(
-      { endpoint: OWN_API, certificates: undefined, connect },
-      this.#life.signal,
-    );
-    return (await this.#load()).invite({ engine, client, origin });
+    const api = await this.#modules.apiAs(person, this.#life.signal);
+    return (await this.#load()).invite({ api, client, origin });
   }
 
   answer(request: IncomingMessage, response: ServerResponse): void {
@@ -95,8 +88,8 @@ export class NodeDashboard implements Dashboard {
   /** Loaded on demand: most nodes never show it. */
   async #load(): Promise<DashboardServer> {
     if (!this.#server) {
-      const { DashboardServer: Loaded } = await import("../client/dashboard/server.ts");
-      const { readPage } = await import("../client/dashboard/page-files.ts");
+      const { DashboardServer: Loaded } = await import("../dashboard/server/server.ts");
+      const { readPage } = await import("../dashboard/server/page-files.ts");
       this.#server ??= new Loaded({ ...this.#modules, page: readPage() });
     }
     this.#life.signal.throwIfAborted();

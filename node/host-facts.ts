@@ -1,7 +1,7 @@
 import fs from "node:fs";
 import net from "node:net";
 import os from "node:os";
-import type { HostAddress, HostFacts } from "../engine/swarm-node.ts";
+import type { HostAddress, HostFacts } from "../api/swarm-node.ts";
 import { SwarmError } from "../lib/errors.ts";
 import { splitHostPort } from "../lib/host-port.ts";
 

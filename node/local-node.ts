@@ -25,7 +25,7 @@ import type {
   LocalState,
   LocalNodeState,
   SwarmNode,
-} from "../engine/swarm-node.ts";
+} from "../api/swarm-node.ts";
 import type { TlsMaterial } from "../proto/node-tls.ts";
 import { isDamaged } from "../raft/shell/log/storage-error.ts";
 import { replacedStates } from "../raft/shell/offline/replaced-state.ts";

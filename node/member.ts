@@ -32,7 +32,7 @@ import type { Disk } from "./disk.ts";
 import type { ManagerRole } from "./manager-role.ts";
 import { WorkerHalf, type WorkerHalfModules } from "./worker-half.ts";
 import type { SavedMembership } from "./state-dir.ts";
-import type { ManagerAnswer, RemoteManager } from "../engine/swarm-node.ts";
+import type { ManagerAnswer, RemoteManager } from "../api/swarm-node.ts";
 
 /** Delay before a failed change of role is retried, milliseconds. */
 const ROLE_RETRY_MS = 1_000;
@@ -196,6 +196,14 @@ export class Member {
     const registered = this.#nextSession();
     this.#workerHalf.worker?.findManagers(addrs);
     await abortable(registered, signal);
+    // The agent falls back to the managers that it knew before.
+    const answers = await probeManagers(addrs, this.#modules, signal);
+    if (answers.some(({ failure }) => failure === "")) return;
+    const failures = answers.map(({ addr, failure }) => `${addr} (${failure})`).join(", ");
+    throw new SwarmError(
+      "unavailable",
+      `no manager answers at ${failures}, so this node stays with its present manager: check the address`,
+    );
   }
 
   /** Settles when the membership has ended; rejects with the error that ended it. */

@@ -1,7 +1,7 @@
 /** Starting a cluster. Loaded on demand, so that workers run without the code of managers. */
 import { NS_PER_MS } from "../lib/units.ts";
 import { bootstrapCluster } from "../ca/bootstrap.ts";
-import type { InitRequest } from "../engine/swarm-node.ts";
+import type { InitRequest } from "../api/swarm-node.ts";
 import { assert } from "../lib/assert.ts";
 import type { Clock } from "../lib/clock.ts";
 import { DEFAULTS } from "../lib/defaults.ts";

@@ -1,4 +1,4 @@
-import type { ManagerAnswer, RecoveryPlan } from "../engine/swarm-node.ts";
+import type { ManagerAnswer, RecoveryPlan } from "../api/swarm-node.ts";
 import { quorumOf } from "../lib/quorum.ts";
 
 /**

@@ -1,11 +1,13 @@
 import { existsSync } from "node:fs";
 import {
   LocalEngine,
-  openEngine,
-  type Engine,
+  openApiServer,
+  type ApiServer,
   type Passthrough,
   type TlsOptions,
-} from "../engine/index.ts";
+} from "../api/index.ts";
+import { LOCAL } from "../api/access/person.ts";
+import type { Health } from "../lib/docker-api/skep-types.ts";
 import { cancelled } from "../lib/abort.ts";
 import { messageOf, SwarmError } from "../lib/errors.ts";
 import type { Clock } from "../lib/clock.ts";
@@ -53,12 +55,12 @@ async function localEngine(
   { clock, log }: SwarmdModules,
 ): Promise<Passthrough | undefined> {
   if (runtime === "process") return undefined;
-  const engine = new LocalEngine(dockerHost, { log });
+  const docker = new LocalEngine(dockerHost, { log });
   const limit = new AbortController();
   const cancel = clock.after(GREETING_TIME_MS, () => limit.abort());
-  await engine.greet(limit.signal);
+  await docker.greet(limit.signal);
   cancel();
-  return engine;
+  return docker;
 }
 
 async function readPem(path: string): Promise<string> {
@@ -112,7 +114,7 @@ export class Swarmd {
   readonly addresses: readonly string[];
   readonly node: LocalNode;
   readonly #state: StateDir;
-  readonly #engine: Engine;
+  readonly #api: ApiServer;
   readonly #dashboard: NodeDashboard;
   readonly #metrics: Metrics | undefined;
   readonly #schedule: RunningSchedule | undefined;
@@ -120,7 +122,7 @@ export class Swarmd {
   private constructor(parts: {
     readonly node: LocalNode;
     readonly state: StateDir;
-    readonly engine: Engine;
+    readonly api: ApiServer;
     readonly dashboard: NodeDashboard;
     readonly metrics: Metrics | undefined;
     readonly schedule: RunningSchedule | undefined;
@@ -128,7 +130,7 @@ export class Swarmd {
   }) {
     this.node = parts.node;
     this.#state = parts.state;
-    this.#engine = parts.engine;
+    this.#api = parts.api;
     this.#dashboard = parts.dashboard;
     this.#metrics = parts.metrics;
     this.#schedule = parts.schedule;
@@ -151,6 +153,7 @@ export class Swarmd {
       const fields = { stateDir: state.path, reason: state.writeFailure };
       modules.log.error(fields, "the state directory cannot be written to: running tasks go on");
     }
+    let opened: ApiServer | undefined;
     let metrics: Metrics | undefined;
     let schedule: RunningSchedule | undefined;
     let dashboard: NodeDashboard | undefined;
@@ -160,20 +163,14 @@ export class Swarmd {
       const node = new LocalNode({ ...modules, state, disk, options }, saved, onFailure);
       if (options.backups) schedule = await openSchedule(options.backups, { ...modules, node });
       const backups = schedule?.schedule;
-      if (options.metricsAddr) {
-        // Loaded on demand, because it would slow down every start.
-        const { openMetrics } = await import("./metrics/endpoint.ts");
-        const { clock, tracer } = modules;
-        metrics = await openMetrics(options.metricsAddr, node, { clock, backups, tracer });
-      }
       const passthrough = await localEngine(options, modules);
       const tls = await readTls(options.tls);
       dashboard = new NodeDashboard(options.hostname, {
         ...modules,
-        connectAs: (person) => engine.connectAs(person),
+        apiAs: (person, signal) => api.loopback.apiAs(person, signal),
       });
       if (options.dashboardAddr) await dashboard.listen(options.dashboardAddr, tls);
-      const engine: Engine = await openEngine(
+      const api: ApiServer = await openApiServer(
         { hosts: options.hosts, tls, access: options.access },
         {
           ...modules,
@@ -185,11 +182,21 @@ export class Swarmd {
           taskAccess: () => node.member?.manager?.taskAccess,
         },
       );
-      const { addresses } = engine;
-      await openTaskSocket(engine, options, { state, log: modules.log });
-      return new Swarmd({ node, state, engine, dashboard, metrics, schedule, addresses });
+      opened = api;
+      if (options.metricsAddr) {
+        // Loaded on demand, because it would slow down every start.
+        const { openMetrics } = await import("./metrics/endpoint.ts");
+        const { clock, tracer } = modules;
+        const health = (signal: AbortSignal): Promise<Health> =>
+          api.loopback.health(LOCAL, false, signal);
+        metrics = await openMetrics(options.metricsAddr, node, { clock, backups, tracer, health });
+      }
+      const { addresses } = api;
+      await openTaskSocket(api, options, { state, log: modules.log });
+      return new Swarmd({ node, state, api, dashboard, metrics, schedule, addresses });
     } catch (error) {
       dashboard?.close();
+      await opened?.close();
       await schedule?.stop();
       await metrics?.close();
       await state.close();
@@ -200,7 +207,7 @@ export class Swarmd {
   /** Closes the API, hands leadership over and stops. Tasks keep running. */
   async stop(): Promise<void> {
     this.#dashboard.close();
-    await this.#engine.close();
+    await this.#api.close();
     await this.#schedule?.stop();
     await this.node.stop();
     await this.#metrics?.close();

@@ -1,7 +1,7 @@
 import { existsSync } from "node:fs";
 import fs from "node:fs/promises";
 import path from "node:path";
-import type { Engine } from "../engine/index.ts";
+import type { ApiServer } from "../api/index.ts";
 import { messageOf } from "../lib/errors.ts";
 import type { Logger } from "../lib/log.ts";
 import type { SwarmdOptions } from "./options.ts";
@@ -30,14 +30,14 @@ export function taskSocket(
  * same path in a container. If this fails, containers get the engine's own socket.
  */
 export async function openTaskSocket(
-  engine: Pick<Engine, "listen">,
+  api: Pick<ApiServer, "listen">,
   options: SwarmdOptions,
   { state, log }: { readonly state: StateDir; readonly log: Logger },
 ): Promise<void> {
   const socket = taskSocket(options, state);
   if (socket === null) return;
   try {
-    await engine.listen(`unix://${socket}`, undefined);
+    await api.listen(`unix://${socket}`, undefined);
     await fs.chmod(path.dirname(socket), DIR_MODE);
     const { pathname } = new URL(options.dockerHost);
     if (existsSync(pathname)) await fs.chown(socket, -1, (await fs.stat(pathname)).gid);

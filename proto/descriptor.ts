@@ -511,6 +511,10 @@ export const descriptor = JSON.parse(`{
         "appliedAtMs": {
          "type": "int64",
          "id": 8
+        },
+        "refusingFilter": {
+         "type": "string",
+         "id": 210
         }
        }
       },
@@ -780,6 +784,11 @@ export const descriptor = JSON.parse(`{
         "absence": {
          "type": "Absence",
          "id": 210
+        },
+        "unreachableFrom": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 211
         }
        }
       },
@@ -1116,6 +1125,10 @@ export const descriptor = JSON.parse(`{
         "leftVolumes": {
          "type": "bool",
          "id": 210
+        },
+        "troubled": {
+         "type": "bool",
+         "id": 211
         },
         "runtimes": {
          "rule": "repeated",
@@ -1562,6 +1575,10 @@ export const descriptor = JSON.parse(`{
         "spec": {
          "type": "ServiceSpec",
          "id": 2
+        },
+        "checkOnly": {
+         "type": "bool",
+         "id": 210
         }
        }
       },
@@ -2518,6 +2535,23 @@ export const descriptor = JSON.parse(`{
         "completed": {
          "type": "uint64",
          "id": 4
+        },
+        "dependencies": {
+         "rule": "repeated",
+         "type": "DependencyStatus",
+         "id": 210
+        }
+       }
+      },
+      "DependencyStatus": {
+       "fields": {
+        "dependency": {
+         "type": "ServiceDependency",
+         "id": 1
+        },
+        "met": {
+         "type": "bool",
+         "id": 2
         }
        }
       },
@@ -3305,6 +3339,10 @@ export const descriptor = JSON.parse(`{
         "leftVolumes": {
          "type": "LeftVolumes",
          "id": 211
+        },
+        "held": {
+         "type": "bool",
+         "id": 212
         }
        }
       },

@@ -514,6 +514,8 @@ export interface TaskStatus {
   /** Node id of the manager that recorded the status, and the time. */
   readonly appliedBy: string;
   readonly appliedAtMs: number;
+  /** Of a pending task: the scheduler's filter that refuses most nodes. */
+  readonly refusingFilter: string;
 }
 
 export interface EngineDescription {
@@ -631,6 +633,8 @@ export interface NodeStatus {
   readonly sinceMs: number;
   /** On a node that is DOWN, null means that no task waits for its return. */
   readonly absence: Absence | null;
+  /** Ids of the nodes that do not reach it over overlays. Filled when read; never stored. */
+  readonly unreachableFrom: readonly string[];
 }
 
 /** Filled from Raft's status when read; never stored. */
@@ -761,6 +765,8 @@ export interface ListFilter {
   readonly upToDate: boolean;
   /** Only tasks on another node than the local volumes of their slot. */
   readonly leftVolumes: boolean;
+  /** Only the tasks of slots that need attention, and of at most 100 such slots for each service and cause. */
+  readonly troubled: boolean;
   /** For services and tasks: container, process, attachment or a generic kind. */
   readonly runtimes: readonly string[];
   /** For services: replicated, global, replicated-job, global-job. */
@@ -953,6 +959,8 @@ export interface PlanServiceRequest {
   /** The service to be updated; empty = the spec is for a new service. */
   readonly id: string;
   readonly spec: ServiceSpec | null;
+  /** Only validates the spec; the response is empty. */
+  readonly checkOnly: boolean;
 }
 
 /** Forecast of the effects if the service were written now. Nothing is written. */
@@ -1379,6 +1387,12 @@ export interface ServiceTaskCounts {
   readonly desired: number;
   readonly running: number;
   readonly completed: number;
+  readonly dependencies: readonly DependencyStatus[];
+}
+
+export interface DependencyStatus {
+  readonly dependency: ServiceDependency | null;
+  readonly met: boolean;
 }
 
 export interface ListServiceStatusesRequest {
@@ -1612,6 +1626,8 @@ export interface TaskOrigin {
   readonly standsInFor: string;
   /** The node with the slot's local volumes, if the task or one that it restarts was allowed to run elsewhere. */
   readonly leftVolumes: LeftVolumes | null;
+  /** Whether a dependency of the service has delayed its start. */
+  readonly held: boolean;
 }
 
 /** The node on which a slot has left its local volumes. */
@@ -3523,6 +3539,7 @@ export interface Messages {
   RemoveResourceRequest: RemoveResourceRequest;
   RemoveResourceResponse: RemoveResourceResponse;
   ServiceTaskCounts: ServiceTaskCounts;
+  DependencyStatus: DependencyStatus;
   ListServiceStatusesRequest: ListServiceStatusesRequest;
   ListServiceStatusesResponse: ListServiceStatusesResponse;
   GetClusterRequest: GetClusterRequest;

@@ -1,6 +1,8 @@
 /** Builds `dist/` (docs/decisions/0008-bundles.md). tsc checks the types, not this script. */
+import { execFile } from "node:child_process";
 import fs from "node:fs";
 import path from "node:path";
+import { promisify } from "node:util";
 import { build, type BuildOptions, type Metafile } from "esbuild";
 import { SWARMD_NODE_FLAGS } from "../lib/node-flags.ts";
 import { buildMetadata } from "./build-metadata.ts";
@@ -67,9 +69,15 @@ async function buildProgram(
 }
 
 fs.rmSync(DIST, { recursive: true, force: true });
+const declarations = promisify(execFile)(process.execPath, [
+  path.join(ROOT, "node_modules/typescript/bin/tsc"),
+  "--project",
+  path.join(ROOT, "client"),
+]);
 const metafiles = await Promise.all([
   buildProgram("node", { name: "swarmd", flags: SWARMD_NODE_FLAGS }, HELPERS),
   buildProgram("cli", { name: "swarm", flags: [] }),
+  bundle("client", { ...FOR_NODE, entryPoints: ["client/index.ts"] }),
   bundle("demo", { ...FOR_NODE, entryPoints: DEMO }),
   bundle("dashboard", {
     entryPoints: PAGE,
@@ -80,6 +88,7 @@ const metafiles = await Promise.all([
     legalComments: "linked",
   }),
 ]);
+await declarations;
 for (const file of ["index.html", "icon.svg"])
   fs.copyFileSync(path.join(ROOT, "dashboard", file), path.join(DIST, "dashboard", file));
 fs.writeFileSync(path.join(DIST, "THIRD-PARTY-NOTICES.txt"), noticesOf(ROOT, metafiles));

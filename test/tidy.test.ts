@@ -33,8 +33,9 @@ const CORES = [
   "manager/scheduler/placer.ts",
   "manager/scheduler/filters",
   "manager/scheduler/strategies",
-  "cli/logs/log-lines.ts",
-  "cli/overview",
+  "client/logs",
+  "client/views",
+  "health/diagnose.ts",
   "cli/spec",
   "cli/top/core",
   "compose",
@@ -172,7 +173,7 @@ describe("the source tree", () => {
     const vague = tracked.filter((file) =>
       /(?:^|\/)(?:utils?|helpers?|misc|common)(?:\.ts|\/)/.test(file),
     );
-    const allowed = ["engine/translate/common.ts"];
+    const allowed = ["api/translate/common.ts"];
     assert.deepEqual(
       vague.filter((file) => !allowed.includes(file)),
       [],

@@ -6,7 +6,7 @@ import type { Logger } from "../lib/log.ts";
 import type { Random } from "../lib/random.ts";
 import { Scope } from "../lib/scope.ts";
 import type { Tracer } from "../lib/tracer.ts";
-import { VERSION_LABEL } from "../lib/version.ts";
+import { VERSION_LABEL } from "../lib/docker-api/extensions.ts";
 import { NODE_FEATURES } from "../model/node-features.ts";
 import type { Caller } from "../proto/call.ts";
 import { make } from "../proto/codec.ts";

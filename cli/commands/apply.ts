@@ -1,8 +1,9 @@
 import { SwarmError } from "../../lib/errors.ts";
-import { engineOf, type SwarmCommand } from "../command.ts";
+import { apiOf, type SwarmCommand } from "../command.ts";
 import type { Context } from "../context.ts";
 import { boolFlag, listFlag } from "../flags/option.ts";
 import { applyStack, type ApplyFlags, type Confirm } from "../stack/apply.ts";
+import { isEmpty, planText } from "../stack/plan-text.ts";
 import { readStack, type StackSource } from "../stack/read-stack.ts";
 import { addApplyFlags, addProfileFlag } from "./stack/deploy.ts";
 
@@ -20,24 +21,24 @@ export function addApply(command: SwarmCommand, context: Context): void {
   addApplyFlags(addProfileFlag(command)).action(async (name: string | undefined, flags: Flags) => {
     const source = { ...flags, ...(flags.file && { composeFile: flags.file }) };
     const stack = await readStack(name ?? "", source, context);
-    const engine = await engineOf(command, context);
-    await applyStack(engine, stack, flags, context, confirmation(stack.name, flags, context));
+    const api = await apiOf(command, context);
+    await applyStack(api, stack, flags, context, confirmation(stack.name, flags, context));
   });
 }
 
 /** Shows the plan, and asks unless the answer is given. */
 function confirmation(stack: string, { yes }: Flags, context: Context): Confirm {
-  return async ({ lines, notes, id }) => {
-    if (lines.length === 0) {
+  return async (plan) => {
+    if (isEmpty(plan)) {
       context.out.write(`Nothing has to change in stack ${stack}.\n`);
       return false;
     }
-    context.out.write(`${[...lines, ...notes].join("\n")}\n\n`);
+    context.out.write(`${planText(plan)}\n`);
     if (yes) return true;
     if (!context.terminal.isInputTTY)
       throw new SwarmError(
         "failed-precondition",
-        `the plan must be confirmed: run the command on a terminal, or add --yes, or --planned ${id} for this plan only`,
+        `the plan must be confirmed: run the command on a terminal, or add --yes, or --planned ${plan.ID} for this plan only`,
       );
     const answer = await context.ask(`Apply this to stack ${stack}? [y/N] `, context.signal);
     return /^y(es)?$/i.test(answer.trim());

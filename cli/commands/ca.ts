@@ -1,10 +1,10 @@
 import { sleep } from "../../lib/clock.ts";
 import { SwarmError } from "../../lib/errors.ts";
-import type { Engine } from "../../client/engine.ts";
-import { nameOfNode } from "../api/names.ts";
-import { updateSwarm } from "../api/swarm.ts";
+import type { Api } from "../../client/api.ts";
+import { nameOfNode } from "../../client/calls/names.ts";
+import { updateSwarm } from "../../client/calls/swarm.ts";
 import type { Cluster, ExternalCa, Node, SwarmSpec, TlsInfo } from "../../lib/docker-api/types.ts";
-import { engineOf, type SwarmCommand } from "../command.ts";
+import { apiOf, type SwarmCommand } from "../command.ts";
 import { readText, type Context } from "../context.ts";
 import { boolFlag, textFlag } from "../flags/option.ts";
 import { certExpiryFlag, externalCaFlag } from "../flags/swarm.ts";
@@ -38,10 +38,10 @@ export function addCa(command: SwarmCommand, context: Context): void {
       ),
     )
     .action(async (flags: CaFlags) => {
-      const engine = await engineOf(command, context);
-      if (flags.rotate) await rotate(flags, engine, context);
+      const api = await apiOf(command, context);
+      if (flags.rotate) await rotate(flags, api, context);
       else refuseRotationFlags(flags);
-      const cluster = await readCluster(engine);
+      const cluster = await readCluster(api);
       if (!flags.detach) context.out.write(`${(cluster.TLSInfo?.TrustRoot ?? "").trimEnd()}\n`);
     });
 }
@@ -52,18 +52,18 @@ function refuseRotationFlags(flags: CaFlags): void {
     throw new SwarmError("invalid", "the other flags require --rotate");
 }
 
-function readCluster(engine: Engine): Promise<Cluster> {
-  return engine.request<Cluster>({ method: "GET", path: "/swarm" });
+function readCluster(api: Api): Promise<Cluster> {
+  return api.request<Cluster>({ method: "GET", path: "/swarm" });
 }
 
-async function rotate(flags: CaFlags, engine: Engine, context: Context): Promise<void> {
+async function rotate(flags: CaFlags, api: Api, context: Context): Promise<void> {
   if (flags.caKey !== undefined && flags.caCert === undefined)
     throw new SwarmError("invalid", "--ca-key needs --ca-cert, the certificate that belongs to it");
   const read = async (path: string | undefined): Promise<string | undefined> =>
     path === undefined ? undefined : await readText(path, context);
   const [cert, key] = [await read(flags.caCert), await read(flags.caKey)];
-  await updateSwarm(engine, (spec) => rotatedSpec(spec, flags, cert, key), context);
-  if (!flags.detach) await waitForRotation(engine, flags.quiet === true, context);
+  await updateSwarm(api, (spec) => rotatedSpec(spec, flags, cert, key), context);
+  if (!flags.detach) await waitForRotation(api, flags.quiet === true, context);
 }
 
 function rotatedSpec(
@@ -91,11 +91,11 @@ function rotatedSpec(
  * Waits until every node has a certificate of the new root. Prints each change of the count, and the nodes that
  * delay the end.
  */
-async function waitForRotation(engine: Engine, isQuiet: boolean, context: Context): Promise<void> {
+async function waitForRotation(api: Api, isQuiet: boolean, context: Context): Promise<void> {
   let shown = "";
   for (;;) {
-    const cluster = await readCluster(engine);
-    const listed = await engine.request<Node[]>({ method: "GET", path: "/nodes" });
+    const cluster = await readCluster(api);
+    const listed = await api.request<Node[]>({ method: "GET", path: "/nodes" });
     // A node whose join was cut short has no name. The rotation does not wait for it.
     const nodes = listed.filter(
       ({ Description, Status }) => Description.Hostname || Status.State !== "down",

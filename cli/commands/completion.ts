@@ -65,8 +65,8 @@ async function clusterNames(target: Target, context: Context): Promise<readonly 
   if (kinds.length === 0) return [];
   using limit = deadline(context.clock, NAMES_DEADLINE_MS, context.signal);
   try {
-    const engine = await context.connect(endpointOf(target.connection, context), limit.signal);
-    const lists = await Promise.all(kinds.map((kind) => readCandidates(engine, kind)));
+    const api = await context.connect(endpointOf(target.connection, context), limit.signal);
+    const lists = await Promise.all(kinds.map((kind) => readCandidates(api, kind)));
     return lists.flat().map(({ word, about }) => ({ word: `${word}${target.tail}`, about }));
   } catch {
     return [];

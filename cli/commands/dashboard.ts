@@ -1,10 +1,10 @@
-import { readPage } from "../../client/dashboard/page-files.ts";
-import type { Engine } from "../../client/engine.ts";
+import { readPage } from "../../dashboard/server/page-files.ts";
+import type { Api } from "../../client/api.ts";
 import { CLIENT_HEADER } from "../../lib/docker-api/extensions.ts";
 import { linked } from "../../lib/abort.ts";
 import { sleep } from "../../lib/clock.ts";
 import { isSwarmError, SwarmError } from "../../lib/errors.ts";
-import { engineOf, type SwarmCommand } from "../command.ts";
+import { apiOf, type SwarmCommand } from "../command.ts";
 import type { Context } from "../context.ts";
 import { openBrowser } from "../dashboard/open-browser.ts";
 import { serveDashboard } from "../dashboard/serve.ts";
@@ -21,12 +21,12 @@ interface DashboardFlags {
 
 /** A link to the dashboard of swarmd; undefined if it has none that this user can reach. */
 async function askForLink(
-  engine: Engine,
+  api: Api,
   origin: string | undefined,
   client: string,
 ): Promise<string | undefined> {
   try {
-    const { URL } = await engine.request<{ readonly URL: string }>({
+    const { URL } = await api.request<{ readonly URL: string }>({
       method: "POST",
       path: "/skep/v1/dashboard/links",
       body: { Origin: origin },
@@ -56,10 +56,10 @@ async function show(
 }
 
 /** Serves the page until Ctrl-C. */
-async function serve(engine: Engine, flags: DashboardFlags, context: Context): Promise<void> {
+async function serve(api: Api, flags: DashboardFlags, context: Context): Promise<void> {
   const { client, clock, signal } = context;
   const modules = { clock, random: await context.random(), page: readPage(), signal };
-  const { url, closed } = await serveDashboard({ ...modules, engine, client });
+  const { url, closed } = await serveDashboard({ ...modules, api, client });
   await show(url, "Ctrl-C ends the dashboard.", flags, context);
   await closed;
   if (!signal.aborted) throw new SwarmError("internal", "the dashboard has ended by itself");
@@ -85,10 +85,10 @@ export function addDashboard(command: SwarmCommand, context: Context): void {
           "invalid",
           "--origin is for a page that swarmd serves: leave out --serve",
         );
-      const engine = await engineOf(command, context);
-      await engine.ping();
-      const url = flags.serve ? undefined : await askForLink(engine, flags.origin, context.client);
-      if (url === undefined) return serve(engine, flags, context);
+      const api = await apiOf(command, context);
+      await api.ping();
+      const url = flags.serve ? undefined : await askForLink(api, flags.origin, context.client);
+      if (url === undefined) return serve(api, flags, context);
       using opening = linked(context.signal);
       const { signal } = opening;
       if (await show(url, "swarmd serves the page.", flags, { ...context, signal }))

@@ -1,29 +1,40 @@
+import { readHealth } from "../../client/calls/health.ts";
+import { abortable } from "../../lib/abort.ts";
+import { deadline } from "../../lib/deadline.ts";
+import type { Finding, Health } from "../../lib/docker-api/skep-types.ts";
 import { isSwarmError, messageOf } from "../../lib/errors.ts";
-import { engineOf, type SwarmCommand } from "../command.ts";
+import { apiOf, type SwarmCommand } from "../command.ts";
 import type { Context } from "../context.ts";
-import { diagnose, type Diagnosis } from "../doctor/diagnose.ts";
-import { gatherFacts } from "../doctor/facts.ts";
-import { exitBy, findingsJson, findingsText } from "../doctor/findings-output.ts";
+import { exitBy, findingsText } from "../doctor/findings-output.ts";
 import { addAnswerFlags, printAnswer, type AnswerFlags } from "../verbs/answer.ts";
 
-/** `swarm doctor`: checks everything that can go wrong. It also works when the swarm does not. */
+/** A swarmd that works reports what it could not read before this time is over. */
+const ANSWER_LIMIT_MS = 20_000;
+
+/** `swarm doctor`: shows everything that is wrong. It also works when the swarm does not. */
 export function addDoctor(command: SwarmCommand, context: Context): void {
   addAnswerFlags(command).action(async (flags: AnswerFlags) => {
-    const diagnosis = await examine(command, context);
-    const { findings, well } = diagnosis;
-    const json = { Findings: findingsJson(findings), Well: well };
-    printAnswer(json, flags, () => findingsText(findings, well, flags.isColoured), context);
-    exitBy(findings);
+    const health = await examine(command, context);
+    const { Findings, Well } = health;
+    printAnswer(health, flags, () => findingsText(Findings, Well, flags.isColoured), context);
+    exitBy(Findings);
   });
 }
 
-async function examine(command: SwarmCommand, context: Context): Promise<Diagnosis> {
+async function examine(command: SwarmCommand, context: Context): Promise<Health> {
   try {
-    return diagnose(await gatherFacts(await engineOf(command, context), context));
+    using limit = deadline(context.clock, ANSWER_LIMIT_MS, context.signal);
+    return await abortable(readHealth(await apiOf(command, context), true), limit.signal);
   } catch (error) {
     if (!isSwarmError(error, "unavailable") && !isSwarmError(error, "deadline")) throw error;
-    const cause = "swarmd does not answer";
-    const next = "systemctl status swarmd";
-    return { findings: [{ level: "broken", cause, evidence: messageOf(error), next }], well: [] };
+    const finding: Finding = {
+      Code: "swarmd-down",
+      Level: "broken",
+      Subject: { Kind: "node", ID: "", Name: "" },
+      Cause: "swarmd does not answer",
+      Evidence: messageOf(error),
+      Next: "systemctl status swarmd",
+    };
+    return { Findings: [finding], Well: [] };
   }
 }

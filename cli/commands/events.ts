@@ -1,7 +1,7 @@
 import { messageOf, SwarmError } from "../../lib/errors.ts";
-import { filtersQuery } from "../../client/engine.ts";
-import { linesOf } from "../api/lines.ts";
-import { engineOf, type SwarmCommand } from "../command.ts";
+import { filtersQuery } from "../../client/api.ts";
+import { linesOf } from "../../client/transport/lines.ts";
+import { apiOf, type SwarmCommand } from "../command.ts";
 import type { Context } from "../context.ts";
 import { filterFlag, groupFilters, type Filters } from "../flags/list.ts";
 import { textFlag } from "../flags/option.ts";
@@ -44,8 +44,8 @@ async function printEvents(
     since: since === undefined ? undefined : sinceSeconds(since, now),
     until: until === undefined ? undefined : sinceSeconds(until, now),
   };
-  const engine = await engineOf(command, context);
-  const stream = await engine.stream({ method: "GET", path: "/events", query });
+  const api = await apiOf(command, context);
+  const stream = await api.stream({ method: "GET", path: "/events", query });
   let last = Math.floor(now / 1000);
   try {
     for await (const json of linesOf(stream)) {

@@ -1,6 +1,6 @@
 import { SwarmError } from "../../lib/errors.ts";
-import type { Changes } from "../api/skep-types.ts";
-import { engineOf, type SwarmCommand } from "../command.ts";
+import type { Changes } from "../../lib/docker-api/skep-types.ts";
+import { apiOf, type SwarmCommand } from "../command.ts";
 import type { Context } from "../context.ts";
 import { boolFlag, choiceFlag, textFlag, uintFlag } from "../flags/option.ts";
 import { listOutputFlag } from "../flags/output.ts";
@@ -38,7 +38,7 @@ export function addHistory(command: SwarmCommand, context: Context): void {
     .addOption(boolFlag("verify", "Check this manager's record instead of showing it"))
     .action(async (flags: HistoryFlags) => {
       const { kind, name, since, limit = LIMIT, verify } = flags;
-      const engine = await engineOf(command, context);
+      const api = await apiOf(command, context);
       const now = context.clock.now();
       const query = {
         kind,
@@ -48,7 +48,7 @@ export function addHistory(command: SwarmCommand, context: Context): void {
         verify,
       };
       const path = "/skep/v1/changes";
-      const { Changes, Proof } = await engine.request<Changes>({ method: "GET", path, query });
+      const { Changes, Proof } = await api.request<Changes>({ method: "GET", path, query });
       if (!Proof) context.out.write(renderListing(CHANGE_LISTING, changeRows(Changes, now), flags));
       else if (Proof.Broken === "") context.out.write(proofText(Proof));
       else

@@ -1,15 +1,15 @@
 import { formatDuration } from "../../lib/units.ts";
 import type { Cluster, Info, Labels, SwarmInfo } from "../../lib/docker-api/types.ts";
-import { engineOf, type SwarmCommand } from "../command.ts";
+import { apiOf, type SwarmCommand } from "../command.ts";
 import type { Context } from "../context.ts";
 import { addAnswerFlags, printAnswer, type AnswerFlags } from "../verbs/answer.ts";
 
 /** `swarm info`: prints what this node knows about its swarm. */
 export function addInfo(command: SwarmCommand, context: Context): void {
   addAnswerFlags(command, "f").action(async (flags: AnswerFlags) => {
-    const engine = await engineOf(command, context);
-    const info = await engine.request<Info>({ method: "GET", path: "/info" });
-    printAnswer(info, flags, () => infoText(info, engine.endpoint.url), context);
+    const api = await apiOf(command, context);
+    const info = await api.request<Info>({ method: "GET", path: "/info" });
+    printAnswer(info, flags, () => infoText(info, api.endpoint.url), context);
     for (const warning of info.Swarm.Warnings ?? []) context.err.write(`${warning}\n`);
   });
 }

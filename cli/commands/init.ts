@@ -1,9 +1,9 @@
 import { DEFAULTS } from "../../lib/defaults.ts";
 import { undoAdvice } from "../../lib/advice.ts";
-import { segment, type Engine } from "../../client/engine.ts";
-import type { Host } from "../api/skep-types.ts";
+import { segment, type Api } from "../../client/api.ts";
+import type { Host } from "../../lib/docker-api/skep-types.ts";
 import type { Cluster, Info, Node } from "../../lib/docker-api/types.ts";
-import { readUnlockKey, unlockAdvice } from "../api/unlock-key.ts";
+import { readUnlockKey, unlockAdvice } from "../verbs/unlock-key.ts";
 import type { SwarmCommand } from "../command.ts";
 import type { Context } from "../context.ts";
 import { addDaemonFlags, withDaemon, type DaemonFlags } from "../daemon/ensure.ts";
@@ -43,11 +43,11 @@ export function addInit(command: SwarmCommand, context: Context): void {
 }
 
 async function runInit(flags: InitFlags, command: SwarmCommand, context: Context): Promise<void> {
-  const { engine, nodeId, isNew } = await withDaemon(command, flags, context, async (found) => {
+  const { api, nodeId, isNew } = await withDaemon(command, flags, context, async (found) => {
     const { Swarm } = await found.request<Info>({ method: "GET", path: "/info" });
     const call = { method: "POST", path: "/swarm/init", body: initBody(flags) } as const;
     const id = await withAdvice(found.request<string>(call));
-    return { engine: found, nodeId: id, isNew: Swarm.LocalNodeState === "inactive" };
+    return { api: found, nodeId: id, isNew: Swarm.LocalNodeState === "inactive" };
   });
   context.out.write(`Swarm initialized: current node (${nodeId}) is now a manager.\n\n`);
   if (flags.forceNewCluster && isNew)
@@ -56,25 +56,25 @@ async function runInit(flags: InitFlags, command: SwarmCommand, context: Context
         "swarm and start swarmd with the --state-dir that holds it.\n\n",
     );
   const [node, cluster] = [
-    await engine.request<Node>({ method: "GET", path: `/nodes/${segment(nodeId)}` }),
-    await engine.request<Cluster>({ method: "GET", path: "/swarm" }),
+    await api.request<Node>({ method: "GET", path: `/nodes/${segment(nodeId)}` }),
+    await api.request<Cluster>({ method: "GET", path: "/swarm" }),
   ];
   context.out.write(joinAdvice("worker", tokenOf("worker", cluster), node));
   context.out.write(
     'To add a manager to this swarm, run "swarm join-token manager" and follow the instructions.\n',
   );
   if (flags.forceNewCluster && !isNew) {
-    const { ReplacedStates } = await engine.request<Host>({ method: "GET", path: "/skep/v1/host" });
+    const { ReplacedStates } = await api.request<Host>({ method: "GET", path: "/skep/v1/host" });
     const replaced = ReplacedStates.at(-1);
     if (replaced !== undefined) context.out.write(`\n${undoAdvice(replaced)}`);
   }
-  await printWarnings(engine, context);
-  if (flags.autolock) context.out.write(unlockAdvice(await readUnlockKey(engine)));
+  await printWarnings(api, context);
+  if (flags.autolock) context.out.write(unlockAdvice(await readUnlockKey(api)));
 }
 
 /** Prints the engine's warnings about the swarm and this node. */
-export async function printWarnings(engine: Engine, context: Context): Promise<void> {
-  const { Swarm } = await engine.request<Info>({ method: "GET", path: "/info" });
+export async function printWarnings(api: Api, context: Context): Promise<void> {
+  const { Swarm } = await api.request<Info>({ method: "GET", path: "/info" });
   for (const warning of Swarm.Warnings ?? []) context.err.write(`${warning}\n`);
 }
 

@@ -38,10 +38,10 @@ async function runJoin(
       "a token is needed to join: --token SWMTKN-1-…. To print it, run this on a manager: " +
         '"swarm join-token worker"',
     );
-  const { Swarm } = await withDaemon(command, flags, context, async (engine) => {
+  const { Swarm } = await withDaemon(command, flags, context, async (api) => {
     const body = { ...addressBody(flags), RemoteAddrs: [remote], JoinToken: token };
-    await withAdvice(engine.request({ method: "POST", path: "/swarm/join", body }));
-    return engine.request<Info>({ method: "GET", path: "/info" });
+    await withAdvice(api.request({ method: "POST", path: "/swarm/join", body }));
+    return api.request<Info>({ method: "GET", path: "/info" });
   });
   const role = Swarm.ControlAvailable ? "manager" : "worker";
   context.out.write(`This node joined a swarm as a ${role}.\n`);

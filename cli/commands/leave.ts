@@ -1,4 +1,4 @@
-import { engineOf, type SwarmCommand } from "../command.ts";
+import { apiOf, type SwarmCommand } from "../command.ts";
 import type { Context } from "../context.ts";
 import { boolFlag } from "../flags/option.ts";
 
@@ -7,8 +7,8 @@ export function addLeave(command: SwarmCommand, context: Context): void {
   command
     .addOption(boolFlag("f,force", "Leave even as a manager, ignoring warnings"))
     .action(async (flags: { readonly force?: boolean }) => {
-      const engine = await engineOf(command, context);
-      await engine.request({
+      const api = await apiOf(command, context);
+      await api.request({
         method: "POST",
         path: "/swarm/leave",
         query: { force: flags.force ? 1 : undefined },

@@ -1,4 +1,4 @@
-import { engineOf, type SwarmCommand } from "../command.ts";
+import { apiOf, type SwarmCommand } from "../command.ts";
 import type { Context } from "../context.ts";
 import { addTaskListFlags, listTasks, type TaskListFlags } from "../verbs/list-tasks.ts";
 
@@ -6,6 +6,6 @@ import { addTaskListFlags, listTasks, type TaskListFlags } from "../verbs/list-t
 export function addPs(command: SwarmCommand, context: Context): void {
   command.argument("[SERVICE...]");
   addTaskListFlags(command).action(async (names: readonly string[], flags: TaskListFlags) => {
-    await listTasks(names, flags, await engineOf(command, context), context);
+    await listTasks(names, flags, await apiOf(command, context), context);
   });
 }

@@ -1,10 +1,10 @@
 import { sleep } from "../../lib/clock.ts";
 import { isSwarmError, SwarmError } from "../../lib/errors.ts";
 import { undoAdvice } from "../../lib/advice.ts";
-import type { Engine } from "../../client/engine.ts";
-import type { Host, Manager, RecoveryPlan } from "../api/skep-types.ts";
+import type { Api } from "../../client/api.ts";
+import type { Host, Manager, RecoveryPlan } from "../../lib/docker-api/skep-types.ts";
 import type { Info, Node } from "../../lib/docker-api/types.ts";
-import { engineOf, type SwarmCommand } from "../command.ts";
+import { apiOf, type SwarmCommand } from "../command.ts";
 import type { Context } from "../context.ts";
 import { boolFlag } from "../flags/option.ts";
 import { recoveryText, unreachableText, type NameOf } from "../render/recovery-text.ts";
@@ -32,18 +32,18 @@ async function runRecover(
   command: SwarmCommand,
   context: Context,
 ): Promise<void> {
-  const engine = await engineOf(command, context);
+  const api = await apiOf(command, context);
   const path = "/skep/v1/recovery";
-  const plan = await engine.request<RecoveryPlan>({ method: "GET", path });
+  const plan = await api.request<RecoveryPlan>({ method: "GET", path });
   const { Refusal, Best, Managers } = plan;
-  const nameOf = Managers.length > 0 ? await readNames(engine) : String;
+  const nameOf = Managers.length > 0 ? await readNames(api) : String;
   if (Managers.length > 0) context.out.write(recoveryText(plan, nameOf, context.clock.now()));
   if (Refusal !== undefined || Best === undefined)
     throw new SwarmError("failed-precondition", Refusal ?? "no manager answers");
   if (flags.plan || !(await isConfirmed(flags, nameOf(Best), context))) return;
-  await engine.request({ method: "POST", path, body: { Best } });
+  await api.request({ method: "POST", path, body: { Best } });
   const survivors = Managers.filter(({ Report }) => Report).map(({ NodeID }) => NodeID);
-  const missing = await waitForManagers(engine, survivors, context);
+  const missing = await waitForManagers(api, survivors, context);
   if (missing.length > 0)
     throw new SwarmError(
       "deadline",
@@ -53,16 +53,16 @@ async function runRecover(
   context.out.write(
     `\nThe swarm has a leader again. Its managers: ${survivors.map(nameOf).join(", ")}.\n`,
   );
-  const { ReplacedStates } = await engine.request<Host>({ method: "GET", path: "/skep/v1/host" });
+  const { ReplacedStates } = await api.request<Host>({ method: "GET", path: "/skep/v1/host" });
   const replaced = ReplacedStates.at(-1);
   if (replaced !== undefined) context.out.write(undoAdvice(replaced));
   context.out.write(unreachableText(plan, nameOf));
 }
 
 /** Host names of the nodes, as this manager knows them. */
-async function readNames(engine: Engine): Promise<NameOf> {
+async function readNames(api: Api): Promise<NameOf> {
   const query = { consistency: "local" };
-  const nodes = await engine.request<readonly Node[]>({ method: "GET", path: "/nodes", query });
+  const nodes = await api.request<readonly Node[]>({ method: "GET", path: "/nodes", query });
   const names = new Map(nodes.map(({ ID, Description }) => [ID, Description.Hostname]));
   return (nodeId) => names.get(nodeId) || nodeId;
 }
@@ -87,14 +87,14 @@ async function isConfirmed(
  * deadline.
  */
 async function waitForManagers(
-  engine: Engine,
+  api: Api,
   survivors: readonly string[],
   { clock, signal }: Context,
 ): Promise<readonly string[]> {
   const endMs = clock.monotonic() + JOIN_LIMIT_MS;
   let missing = survivors;
   while (clock.monotonic() < endMs) {
-    const present = await managersOf(engine);
+    const present = await managersOf(api);
     missing = survivors.filter((id) => !present.has(id));
     if (missing.length === 0) return [];
     await sleep(clock, POLL_PERIOD_MS, signal);
@@ -103,11 +103,11 @@ async function waitForManagers(
 }
 
 /** The managers that follow a leader; none while this node is joining. */
-async function managersOf(engine: Engine): Promise<ReadonlySet<string>> {
+async function managersOf(api: Api): Promise<ReadonlySet<string>> {
   try {
-    const { Swarm } = await engine.request<Info>({ method: "GET", path: "/info" });
+    const { Swarm } = await api.request<Info>({ method: "GET", path: "/info" });
     if (!Swarm.ControlAvailable || Swarm.Error) return new Set();
-    const all = await engine.request<readonly Manager[]>({
+    const all = await api.request<readonly Manager[]>({
       method: "GET",
       path: "/skep/v1/managers",
     });

@@ -4,7 +4,7 @@ import { SwarmError } from "../../lib/errors.ts";
 import type { BackupSummary } from "../../lib/prove-backup.ts";
 import { formatDuration, NS_PER_MS } from "../../lib/units.ts";
 import { write } from "../../lib/stream-write.ts";
-import type { Engine } from "../../client/engine.ts";
+import type { Api } from "../../client/api.ts";
 import type { Info } from "../../lib/docker-api/types.ts";
 import { openBackup } from "../backup/open-backup.ts";
 import { addPassphraseFlag, type PassphraseFlags } from "../backup/passphrase.ts";
@@ -42,9 +42,9 @@ async function runRestore(
   const backup = await openBackup(file, flags, context);
   const graceNs = flags.nodeGrace ?? DEFAULTS.restoredNodeGraceMs * NS_PER_MS;
   const body = { ...placeBody(flags), NodeGrace: formatDuration(graceNs) };
-  const { restored, addr } = await withDaemon(command, flags, context, async (engine) => {
-    const summary = await withAdvice(send(engine, body, backup, context.signal));
-    const { Swarm } = await engine.request<Info>({ method: "GET", path: "/info" });
+  const { restored, addr } = await withDaemon(command, flags, context, async (api) => {
+    const summary = await withAdvice(send(api, body, backup, context.signal));
+    const { Swarm } = await api.request<Info>({ method: "GET", path: "/info" });
     const own = Swarm.RemoteManagers?.find(({ NodeID }) => NodeID === summary.nodeId);
     return { restored: summary, addr: own?.Addr ?? "" };
   });
@@ -67,12 +67,12 @@ function adviceFor({ managers, objects }: BackupSummary, addr: string, graceNs: 
 }
 
 async function send(
-  engine: Engine,
+  api: Api,
   body: object,
   backup: AsyncIterable<Uint8Array>,
   signal: AbortSignal,
 ): Promise<BackupSummary> {
-  const socket = await engine.upgrade({ method: "POST", path: "/skep/v1/restore", body });
+  const socket = await api.upgrade({ method: "POST", path: "/skep/v1/restore", body });
   try {
     const answer = text(socket);
     answer.catch(() => {}); // it is awaited once all is sent

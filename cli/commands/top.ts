@@ -1,5 +1,5 @@
 import { linked } from "../../lib/abort.ts";
-import { engineOf, type SwarmCommand } from "../command.ts";
+import { apiOf, type SwarmCommand } from "../command.ts";
 import type { Context } from "../context.ts";
 import { printPicture, showTop } from "../top/run.ts";
 
@@ -8,10 +8,10 @@ export function addTop(command: SwarmCommand, context: Context): void {
   command.action(async () => {
     // Ends the streams that are still open when the user leaves.
     using link = linked(context.signal);
-    const engine = await engineOf(command, { ...context, signal: link.signal });
+    const api = await apiOf(command, { ...context, signal: link.signal });
     try {
       const isLive = context.out.isTTY && context.terminal.isInputTTY;
-      await (isLive ? showTop : printPicture)(engine, context);
+      await (isLive ? showTop : printPicture)(api, context);
     } finally {
       link.abort();
     }

@@ -1,7 +1,7 @@
 import { SwarmError } from "../../lib/errors.ts";
-import { updateSwarm } from "../api/swarm.ts";
-import { oldKeyAdvice, readUnlockKey, unlockAdvice } from "../api/unlock-key.ts";
-import { engineOf, type SwarmCommand } from "../command.ts";
+import { updateSwarm } from "../../client/calls/swarm.ts";
+import { oldKeyAdvice, readUnlockKey, unlockAdvice } from "../verbs/unlock-key.ts";
+import { apiOf, type SwarmCommand } from "../command.ts";
 import type { Context } from "../context.ts";
 import { boolFlag } from "../flags/option.ts";
 
@@ -11,14 +11,14 @@ export function addUnlockKey(command: SwarmCommand, context: Context): void {
     .addOption(boolFlag("q,quiet", "Only display token"))
     .addOption(boolFlag("rotate", "Rotate unlock key"))
     .action(async (flags: { readonly quiet?: boolean; readonly rotate?: boolean }) => {
-      const engine = await engineOf(command, context);
+      const api = await apiOf(command, context);
       if (flags.rotate) {
-        const old = await readUnlockKey(engine);
-        await updateSwarm(engine, (spec) => spec, context, { rotateManagerUnlockKey: true });
-        context.err.write(await oldKeyAdvice(engine, old));
+        const old = await readUnlockKey(api);
+        await updateSwarm(api, (spec) => spec, context, { rotateManagerUnlockKey: true });
+        context.err.write(await oldKeyAdvice(api, old));
         if (!flags.quiet) context.out.write("Successfully rotated manager unlock key.\n\n");
       }
-      const key = await readUnlockKey(engine);
+      const key = await readUnlockKey(api);
       if (key === "")
         throw new SwarmError(
           "failed-precondition",

@@ -1,6 +1,6 @@
-import { updateSwarm } from "../api/swarm.ts";
-import { oldKeyAdvice, readUnlockKey, unlockAdvice } from "../api/unlock-key.ts";
-import { engineOf, UsageError, type SwarmCommand } from "../command.ts";
+import { updateSwarm } from "../../client/calls/swarm.ts";
+import { oldKeyAdvice, readUnlockKey, unlockAdvice } from "../verbs/unlock-key.ts";
+import { apiOf, UsageError, type SwarmCommand } from "../command.ts";
 import type { Context } from "../context.ts";
 import { addSwarmFlags, applySwarmFlags, hasSwarmFlags, type SwarmFlags } from "../flags/swarm.ts";
 
@@ -8,11 +8,11 @@ import { addSwarmFlags, applySwarmFlags, hasSwarmFlags, type SwarmFlags } from "
 export function addUpdate(command: SwarmCommand, context: Context): void {
   addSwarmFlags(command).action(async (flags: SwarmFlags) => {
     if (!hasSwarmFlags(flags)) throw new UsageError(command, "nothing to update: give a flag");
-    const engine = await engineOf(command, context);
-    const old = flags.autolock === false ? await readUnlockKey(engine) : "";
-    await updateSwarm(engine, (spec) => applySwarmFlags(spec, flags), context);
+    const api = await apiOf(command, context);
+    const old = flags.autolock === false ? await readUnlockKey(api) : "";
+    await updateSwarm(api, (spec) => applySwarmFlags(spec, flags), context);
     context.out.write("Swarm updated.\n");
-    context.err.write(await oldKeyAdvice(engine, old));
-    if (flags.autolock) context.out.write(unlockAdvice(await readUnlockKey(engine)));
+    context.err.write(await oldKeyAdvice(api, old));
+    if (flags.autolock) context.out.write(unlockAdvice(await readUnlockKey(api)));
   });
 }

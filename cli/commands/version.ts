@@ -1,5 +1,5 @@
 import { buildVersion, versionAfterFirst } from "../../lib/version.ts";
-import { connectionFlags, engineOf, type SwarmCommand } from "../command.ts";
+import { connectionFlags, apiOf, type SwarmCommand } from "../command.ts";
 import { contextName } from "../connection.ts";
 import type { Context } from "../context.ts";
 import { versionText, type ServerVersion } from "../render/version-text.ts";
@@ -22,8 +22,8 @@ export function addVersion(command: SwarmCommand, context: Context): void {
       printAnswer({ Client: client, Server: server }, flags, versionText, context);
     let server: ServerVersion;
     try {
-      const engine = await engineOf(command, context);
-      server = await engine.request<ServerVersion>({ method: "GET", path: "/version" });
+      const api = await apiOf(command, context);
+      server = await api.request<ServerVersion>({ method: "GET", path: "/version" });
     } catch (error) {
       print(null);
       throw error;

@@ -1,18 +1,18 @@
-import { filtersQuery, type Engine } from "../../client/engine.ts";
-import { nameOfNode } from "../api/names.ts";
+import { filtersQuery, type Api } from "../../client/api.ts";
+import { nameOfNode } from "../../client/calls/names.ts";
 import type { Service } from "../../lib/docker-api/service-types.ts";
-import type { JoinToken } from "../api/skep-types.ts";
+import type { JoinToken } from "../../lib/docker-api/skep-types.ts";
 import type { SecretOrConfig, Network, Node, Task } from "../../lib/docker-api/types.ts";
 import type { Candidate, NameKind } from "./target.ts";
 import { NAMESPACE_LABEL } from "../../compose/objects.ts";
-import { stackFilters } from "../stack/stack-objects.ts";
+import { stackFilters } from "../../client/stack/stack-objects.ts";
 
 /** Reads the names of all objects of `kind` in the cluster. */
 export async function readCandidates(
-  engine: Engine,
+  api: Api,
   kind: Exclude<NameKind, "context">,
 ): Promise<readonly Candidate[]> {
-  const list = <T>(): Promise<T[]> => engine.request<T[]>({ method: "GET", path: `/${kind}s` });
+  const list = <T>(): Promise<T[]> => api.request<T[]>({ method: "GET", path: `/${kind}s` });
   switch (kind) {
     case "node":
       return (await list<Node>()).map((node) => ({
@@ -26,7 +26,7 @@ export async function readCandidates(
       }));
     case "stack": {
       const query = { filters: filtersQuery(stackFilters("")) };
-      const services = await engine.request<Service[]>({ method: "GET", path: "/services", query });
+      const services = await api.request<Service[]>({ method: "GET", path: "/services", query });
       const names = services.map(({ Spec }) => Spec.Labels?.[NAMESPACE_LABEL] ?? "");
       return [...new Set(names)].map((word) => ({ word, about: "" }));
     }
@@ -34,7 +34,7 @@ export async function readCandidates(
       return (await list<Network>()).map(({ Name, Driver }) => ({ word: Name, about: Driver }));
     case "join-token": {
       const path = "/skep/v1/join-tokens";
-      const tokens = await engine.request<JoinToken[]>({ method: "GET", path });
+      const tokens = await api.request<JoinToken[]>({ method: "GET", path });
       return tokens.map(({ ID, Name, Role }) => ({ word: Name ?? ID, about: Role }));
     }
     case "secret":

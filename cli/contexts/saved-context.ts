@@ -2,7 +2,7 @@ import { readdirSync } from "node:fs";
 import path from "node:path";
 import { SwarmError } from "../../lib/errors.ts";
 import { readIfThere } from "../../lib/read-if-there.ts";
-import type { CertificateFiles } from "../../client/endpoint.ts";
+import type { CertificateFiles } from "../../client/transport/endpoint.ts";
 
 /**
  * How to reach a swarmd, saved under a name (`swarm context`). Certificates, keys and tokens stay where they are:

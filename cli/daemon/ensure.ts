@@ -2,8 +2,8 @@ import { resolve, join } from "node:path";
 import { currentUser } from "../../lib/current-user.ts";
 import { isSwarmError, messageOf, SwarmError } from "../../lib/errors.ts";
 import { lingerAdvice } from "../../lib/advice.ts";
-import { parseEndpoint, type Endpoint } from "../../client/endpoint.ts";
-import type { Engine } from "../../client/engine.ts";
+import { parseEndpoint, type Endpoint } from "../../client/transport/endpoint.ts";
+import type { Api } from "../../client/api.ts";
 import { connectionFlags, type SwarmCommand } from "../command.ts";
 import { defaultHost, endpointOf, isNamed } from "../connection.ts";
 import type { Context } from "../context.ts";
@@ -48,22 +48,22 @@ export async function withDaemon<T>(
   command: SwarmCommand,
   flags: DaemonFlags,
   context: Context,
-  work: (engine: Engine) => Promise<T>,
+  work: (api: Api) => Promise<T>,
 ): Promise<T> {
   const endpoint = endpointFor(command, flags, context);
-  const engine = await context.connect(endpoint, context.signal);
-  const unreachable = await engine.ping().then(
+  const api = await context.connect(endpoint, context.signal);
+  const unreachable = await api.ping().then(
     () => undefined,
     (error: unknown) => error,
   );
   if (unreachable === undefined) {
     warnOfUnusedFlags(flags, endpoint, context);
-    return work(engine);
+    return work(api);
   }
   if (!isAbsent(unreachable) || endpoint.kind !== "unix") throw unreachable;
-  const started = await startDaemon(engine, endpoint, flags, context);
+  const started = await startDaemon(api, endpoint, flags, context);
   try {
-    const result = await work(engine);
+    const result = await work(api);
     announce(started, endpoint, context);
     return result;
   } catch (error) {
@@ -101,13 +101,13 @@ async function stopAfter(error: unknown, started: StartedDaemon): Promise<SwarmE
 }
 
 function startDaemon(
-  engine: Engine,
+  api: Api,
   endpoint: Extract<Endpoint, { kind: "unix" }>,
   flags: DaemonFlags,
   context: Context,
 ): Promise<StartedDaemon> {
   const isUp = (): Promise<boolean> =>
-    engine.ping().then(
+    api.ping().then(
       () => true,
       () => false,
     );

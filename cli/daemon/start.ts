@@ -5,7 +5,7 @@ import { sleep, type Clock } from "../../lib/clock.ts";
 import { SwarmError, messageOf } from "../../lib/errors.ts";
 import { SWARMD_NODE_FLAGS } from "../../lib/node-flags.ts";
 import { packageRoot } from "../../lib/package-root.ts";
-import type { Endpoint } from "../../client/endpoint.ts";
+import type { Endpoint } from "../../client/transport/endpoint.ts";
 
 /** Deadline for a new swarmd to answer on its socket, long enough for a busy machine. */
 const START_DEADLINE_MS = 60_000;

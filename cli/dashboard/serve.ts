@@ -5,7 +5,7 @@ import {
   DashboardServer,
   type DashboardModules,
   type Visitor,
-} from "../../client/dashboard/server.ts";
+} from "../../dashboard/server/server.ts";
 import { onAbort } from "../../lib/abort.ts";
 
 /** The only address that the command listens on: other machines cannot reach it. */
@@ -28,14 +28,14 @@ export interface Dashboard {
 
 /** Serves the page on a free port, with the rights of this command. */
 export async function serveDashboard(modules: ServeModules): Promise<Dashboard> {
-  const { engine, client, signal } = modules;
+  const { api, client, signal } = modules;
   const dashboard = new DashboardServer(modules);
   const server = http.createServer((request, response) => dashboard.answer(request, response));
   server.on("upgrade", (request, connection, head) => dashboard.upgrade(request, connection, head));
   server.maxConnections = CONNECTIONS_MAX;
   await once(server.listen(0, ADDRESS), "listening");
   const origin = `http://${ADDRESS}:${(server.address() as AddressInfo).port}`;
-  const url = dashboard.invite({ engine, client, origin });
+  const url = dashboard.invite({ api, client, origin });
   const closed = new Promise<void>((resolve) => {
     server.once("close", resolve);
     onAbort(signal, () => {

@@ -1,11 +1,11 @@
 import { isSwarmError, messageOf } from "../../lib/errors.ts";
 import { Limit } from "../../lib/limit.ts";
 import type { Info, Node } from "../../lib/docker-api/types.ts";
-import { segment, type Engine } from "../../client/engine.ts";
-import { readNode } from "../api/nodes.ts";
-import type { NetworkReport } from "../api/skep-types.ts";
+import { segment, type Api } from "../../client/api.ts";
+import { readNode } from "../../client/calls/nodes.ts";
+import type { NetworkReport } from "../../lib/docker-api/skep-types.ts";
 import { renderTable } from "../render/table.ts";
-import { diagnosisOf, lost, type NodeDiagnosis } from "./network-diagnosis.ts";
+import { diagnosisOf, lost, type NodeDiagnosis } from "../../client/views/network-diagnosis.ts";
 
 /** Nodes that are examined at once. */
 const AT_ONCE = 8;
@@ -22,34 +22,35 @@ export interface Examined {
  * nodes can repair.
  */
 export async function examineNetworks(
-  engine: Engine,
+  api: Api,
   { node, isRepair }: { readonly node: string | undefined; readonly isRepair: boolean },
   signal: AbortSignal,
 ): Promise<Examined> {
-  const { Swarm: swarm, Name: hostname } = await engine.request<Info>({
+  const { Swarm: swarm, Name: hostname } = await api.request<Info>({
     method: "GET",
     path: "/info",
   });
   if (!swarm.ControlAvailable) {
     const ref = node ?? "self";
-    const report = await ask(engine, ref, isRepair);
+    const report = await ask(api, ref, isRepair);
     const own = { nodeId: swarm.NodeID, name: hostname ?? ref };
     const nameOf = (id: string): string => (id === swarm.NodeID ? own.name : id);
     return { nodes: [diagnosisOf(own, report, nameOf, swarm.NodeID)], nameOf };
   }
-  const all = await engine.request<Node[]>({ method: "GET", path: "/nodes" });
+  const all = await api.request<Node[]>({ method: "GET", path: "/nodes" });
   const names = new Map(all.map(({ ID, Description }) => [ID, Description.Hostname || ID]));
   const nameOf = (id: string): string => names.get(id) ?? id;
-  const chosen = node === undefined ? all : [await readNode(engine, node)];
+  const chosen = node === undefined ? all : [await readNode(api, node)];
   const limit = new Limit(AT_ONCE);
   const nodes = await Promise.all(
     chosen.map((one) =>
       limit.run(async () => {
         const who = { nodeId: one.ID, name: nameOf(one.ID) };
         const { State, Message } = one.Status;
-        if (State === "down") return lost(who, `node ${who.name} is down`, Message || "for long");
+        if (State === "down")
+          return lost(who, `node ${who.name} is down`, Message || "it does not answer its manager");
         try {
-          return diagnosisOf(who, await ask(engine, one.ID, isRepair), nameOf, swarm.NodeID);
+          return diagnosisOf(who, await ask(api, one.ID, isRepair), nameOf, swarm.NodeID);
         } catch (error) {
           if (!isSwarmError(error) || signal.aborted) throw error;
           return lost(who, `node ${who.name} cannot be examined`, messageOf(error));
@@ -60,11 +61,11 @@ export async function examineNetworks(
   return { nodes: nodes.toSorted((a, b) => (a.name < b.name ? -1 : 1)), nameOf };
 }
 
-function ask(engine: Engine, ref: string, isRepair: boolean): Promise<NetworkReport> {
+function ask(api: Api, ref: string, isRepair: boolean): Promise<NetworkReport> {
   const path = `/skep/v1/nodes/${segment(ref)}/networks`;
   return isRepair
-    ? engine.request({ method: "POST", path: `${path}/repair` })
-    : engine.request({ method: "GET", path });
+    ? api.request({ method: "POST", path: `${path}/repair` })
+    : api.request({ method: "GET", path });
 }
 
 const TITLES = ["FROM", "TO", "NETWORK", "ADDRESS", "LATENCY", "LOSS", "MTU"];

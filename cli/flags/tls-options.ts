@@ -1,6 +1,6 @@
 import { join } from "node:path";
 import { Option } from "commander";
-import type { CertificateFiles } from "../../client/endpoint.ts";
+import type { CertificateFiles } from "../../client/transport/endpoint.ts";
 import type { Context } from "../context.ts";
 
 /** TLS flags of the root command. */

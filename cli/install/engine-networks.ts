@@ -1,4 +1,4 @@
-import { segment, type Engine } from "../../client/engine.ts";
+import { segment, type Api } from "../../client/api.ts";
 
 /** The name of Skep's network driver in the Docker Engine. */
 export const DRIVER = "skep";
@@ -19,16 +19,16 @@ interface Container {
  * would wait for it whenever it starts or stops such a container. `tell` gets the name of each network first.
  */
 export async function removeEngineNetworks(
-  engine: Engine,
+  api: Api,
   isDryRun: boolean,
   tell: (name: string) => void,
 ): Promise<void> {
-  const networks = await engine.request<readonly Network[]>({ method: "GET", path: "/networks" });
+  const networks = await api.request<readonly Network[]>({ method: "GET", path: "/networks" });
   for (const { Id: id, Name: name } of networks.filter(({ Driver }) => Driver === DRIVER)) {
     tell(name);
     if (isDryRun) continue;
     const path = `/networks/${segment(id)}`;
-    const containers = await engine.request<readonly Container[]>({
+    const containers = await api.request<readonly Container[]>({
       method: "GET",
       path: "/containers/json",
       query: { all: true },
@@ -36,8 +36,8 @@ export async function removeEngineNetworks(
     for (const { Id, NetworkSettings } of containers) {
       if (!Object.hasOwn(NetworkSettings?.Networks ?? {}, name)) continue;
       const body = { Container: Id, Force: true };
-      await engine.request({ method: "POST", path: `${path}/disconnect`, body });
+      await api.request({ method: "POST", path: `${path}/disconnect`, body });
     }
-    await engine.request({ method: "DELETE", path });
+    await api.request({ method: "DELETE", path });
   }
 }

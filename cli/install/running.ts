@@ -3,7 +3,7 @@ import path from "node:path";
 import { sleep } from "../../lib/clock.ts";
 import { SYSTEM_SOCKET } from "../../lib/default-paths.ts";
 import { messageOf, SwarmError } from "../../lib/errors.ts";
-import { parseEndpoint } from "../../client/endpoint.ts";
+import { parseEndpoint } from "../../client/transport/endpoint.ts";
 import type { Context } from "../context.ts";
 import { DRIVER, removeEngineNetworks } from "./engine-networks.ts";
 import { isUnit, type MachineModules, type MachineOptions } from "./machine.ts";
@@ -53,11 +53,8 @@ export function modulesOf(context: Context): MachineModules {
     runTool: context.runTool,
     print: (line) => context.out.write(`${line}\n`),
     answers: async () => {
-      const engine = await context.connect(
-        parseEndpoint(`unix://${SYSTEM_SOCKET}`),
-        context.signal,
-      );
-      return engine.ping().then(
+      const api = await context.connect(parseEndpoint(`unix://${SYSTEM_SOCKET}`), context.signal);
+      return api.ping().then(
         () => true,
         () => false,
       );
@@ -74,8 +71,8 @@ async function releaseEngine(
   const socket = ENGINE_SOCKETS.find((file) => existsSync(file));
   if (socket === undefined) return;
   try {
-    const engine = await connect(parseEndpoint(`unix://${socket}`), signal);
-    await removeEngineNetworks(engine, isDryRun, (name) =>
+    const api = await connect(parseEndpoint(`unix://${socket}`), signal);
+    await removeEngineNetworks(api, isDryRun, (name) =>
       out.write(`remove  the engine's network ${name}: its containers are disconnected\n`),
     );
   } catch (error) {

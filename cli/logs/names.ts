@@ -1,10 +1,10 @@
 import { shortId } from "../../lib/ids.ts";
 import { isSwarmError } from "../../lib/errors.ts";
-import { segment, type Engine } from "../../client/engine.ts";
+import { segment, type Api } from "../../client/api.ts";
 import type { Service } from "../../lib/docker-api/service-types.ts";
-import { slotOf } from "../api/task-place.ts";
+import { slotOf } from "../../client/views/task-place.ts";
 import type { Node, Task } from "../../lib/docker-api/types.ts";
-import type { LogLine } from "./line.ts";
+import type { LogLine } from "../../client/logs/line.ts";
 
 /** Flags for the origin of a line. */
 export interface LogNameFlags {
@@ -22,11 +22,11 @@ export interface LogNames {
 }
 
 /** Reads each task once. Objects that no longer exist are shown by their IDs. */
-export function openLogNames(engine: Engine, flags: LogNameFlags, slotDigits: number): LogNames {
+export function openLogNames(api: Api, flags: LogNameFlags, slotDigits: number): LogNames {
   const known = new Map<string, Promise<string>>();
   const read = async <T>(collection: string, id: string): Promise<T | undefined> => {
     try {
-      return await engine.request<T>({ method: "GET", path: `/${collection}/${segment(id)}` });
+      return await api.request<T>({ method: "GET", path: `/${collection}/${segment(id)}` });
     } catch (error) {
       if (isSwarmError(error, "not-found")) return undefined;
       throw error;

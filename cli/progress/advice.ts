@@ -1,19 +1,19 @@
-import { segment, type Engine } from "../../client/engine.ts";
+import { segment, type Api } from "../../client/api.ts";
 import type { Service } from "../../lib/docker-api/service-types.ts";
-import type { TaskVerdicts } from "../api/skep-types.ts";
+import type { TaskVerdicts } from "../../lib/docker-api/skep-types.ts";
 import type { Task } from "../../lib/docker-api/types.ts";
 import { FrameReader } from "../logs/frames.ts";
 import { portLines } from "../render/forecast-text.ts";
-import type { Snapshot } from "./snapshot.ts";
-import type { Trouble } from "./trouble.ts";
+import type { Snapshot } from "../../client/progress/snapshot.ts";
+import type { Trouble } from "../../client/progress/trouble.ts";
 
 /** Number of lines of a failed task's output that are shown. */
 const OUTPUT_LINES = 5;
 
 /** The last lines that a task has printed; empty when they are not available. */
-export async function lastOutput(engine: Engine, { ID, Spec }: Task): Promise<readonly string[]> {
+export async function lastOutput(api: Api, { ID, Spec }: Task): Promise<readonly string[]> {
   try {
-    const stream = await engine.stream({
+    const stream = await api.stream({
       method: "GET",
       path: `/tasks/${segment(ID)}/logs`,
       query: { stdout: 1, stderr: 1, tail: OUTPUT_LINES },
@@ -39,12 +39,12 @@ export async function lastOutput(engine: Engine, { ID, Spec }: Task): Promise<re
 
 /** Reads the manager's explanation for the task; undefined when there is none. */
 export async function verdictsOn(
-  engine: Engine,
+  api: Api,
   { ID }: Pick<Task, "ID">,
 ): Promise<TaskVerdicts | undefined> {
   try {
     const path = `/skep/v1/tasks/${segment(ID)}/why`;
-    return await engine.request<TaskVerdicts>({ method: "GET", path });
+    return await api.request<TaskVerdicts>({ method: "GET", path });
   } catch {
     return undefined;
   }
@@ -53,12 +53,12 @@ export async function verdictsOn(
 /** Lines that explain why clients cannot reach a running service; empty when they can. */
 export async function portAdvice(
   { service, tasks }: Snapshot,
-  engine: Engine,
+  api: Api,
 ): Promise<readonly string[]> {
   const [task] = tasks;
   const ports = service.Endpoint?.Ports ?? [];
   if (!task || !ports.some(({ PublishMode }) => PublishMode === "ingress")) return [];
-  const verdicts = await verdictsOn(engine, task);
+  const verdicts = await verdictsOn(api, task);
   return verdicts ? portLines(verdicts) : [];
 }
 
@@ -66,18 +66,18 @@ export async function portAdvice(
 export async function adviceOn(
   { kind, task, text }: Trouble,
   { Spec, ID, PreviousSpec }: Service,
-  engine: Engine,
+  api: Api,
 ): Promise<readonly string[]> {
   const name = Spec.Name ?? ID;
   if (kind === "waits") {
-    const change = (await verdictsOn(engine, task))?.SmallestChange ?? "";
+    const change = (await verdictsOn(api, task))?.SmallestChange ?? "";
     return [
       text,
       ...(change === "" ? [] : [`It would fit if you: ${change}`]),
       `What each node lacks: swarm task why ${name}`,
     ];
   }
-  const output = await lastOutput(engine, task);
+  const output = await lastOutput(api, task);
   const back = PreviousSpec ? `, or roll back: swarm service rollback ${name}` : "";
   return [
     text,

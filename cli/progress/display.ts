@@ -1,6 +1,7 @@
 import type { Context } from "../context.ts";
+import { printable } from "../render/printable.ts";
 import { changedLines, progressLines, redraw } from "./render.ts";
-import type { ProgressView } from "./step.ts";
+import type { ProgressView } from "../../client/progress/step.ts";
 
 /** Shows progress that changes. */
 export interface Display {
@@ -27,7 +28,7 @@ export function openDisplay({ out }: Context, label?: string): Display {
       before = view;
     },
     print(lines) {
-      out.write(`\n${lines.join("\n")}\n\n`);
+      out.write(`\n${lines.map(printable).join("\n")}\n\n`);
       drawn = [];
     },
   };

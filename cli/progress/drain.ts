@@ -1,15 +1,16 @@
 import { isSwarmError, SwarmError } from "../../lib/errors.ts";
 import type { Node, Task } from "../../lib/docker-api/types.ts";
-import { filtersQuery, type Engine } from "../../client/engine.ts";
-import { nameOfNode, readNames, type Names } from "../api/names.ts";
-import { placeOf } from "../api/task-place.ts";
+import { filtersQuery, type Api } from "../../client/api.ts";
+import { nameOfNode, readNames, type Names } from "../../client/calls/names.ts";
+import { placeOf } from "../../client/views/task-place.ts";
 import type { Context } from "../context.ts";
-import { byName } from "../render/by-name.ts";
+import { byName } from "../../lib/by-name.ts";
 import { taskName } from "../render/task-rows.ts";
 import { openDisplay } from "./display.ts";
-import { createdAt } from "./failures.ts";
-import { polls } from "./poll.ts";
-import { hasEnded, stateRank, type ProgressLine } from "./snapshot.ts";
+import { createdAt } from "../../client/progress/failures.ts";
+import { polls } from "../../client/progress/poll.ts";
+import { workOf } from "../work.ts";
+import { hasEnded, stateRank, type ProgressLine } from "../../client/progress/snapshot.ts";
 
 /** With more tasks than this, only the first are shown. */
 const LINES_MAX = 20;
@@ -19,7 +20,7 @@ const LINES_MAX = 20;
  * with those that are left when `context.signal` aborts because of a deadline.
  */
 export async function watchDrain(
-  engine: Engine,
+  api: Api,
   nodes: readonly Node[],
   context: Context,
   isQuiet: boolean,
@@ -28,7 +29,7 @@ export async function watchDrain(
   const display = isQuiet ? undefined : openDisplay(context);
   let left: readonly ProgressLine[] = [];
   try {
-    for await (const lines of polls(() => readLeft(engine, nodes), context)) {
+    for await (const lines of polls(() => readLeft(api, nodes), workOf(api, context))) {
       left = lines;
       const count = `${left.length} task${left.length === 1 ? "" : "s"}`;
       const overall = left.length === 0 ? `${where}: no tasks left` : `${where}: ${count} left`;
@@ -54,10 +55,10 @@ export async function watchDrain(
 }
 
 /** A line for each task that the nodes still have. */
-async function readLeft(engine: Engine, nodes: readonly Node[]): Promise<readonly ProgressLine[]> {
+async function readLeft(api: Api, nodes: readonly Node[]): Promise<readonly ProgressLine[]> {
   const list = (filters: Readonly<Record<string, readonly string[]>>): Promise<readonly Task[]> => {
     const query = { filters: filtersQuery(filters) };
-    return engine.request<Task[]>({ method: "GET", path: "/tasks", query });
+    return api.request<Task[]>({ method: "GET", path: "/tasks", query });
   };
   const ids = nodes.map(({ ID }) => ID);
   // Containers of `docker run --network` have tasks without a service. Nobody moves them.
@@ -65,7 +66,7 @@ async function readLeft(engine: Engine, nodes: readonly Node[]): Promise<readonl
   if (left.length === 0) return [];
   const services = new Set(left.map(({ ServiceID }) => ServiceID ?? ""));
   const all = await list({ service: [...services] });
-  return drainLines(left, all, await readNames(engine, all));
+  return drainLines(left, all, await readNames(api, all));
 }
 
 /** What each task of `left` waits for. `all` are the tasks of their services. */

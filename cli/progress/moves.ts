@@ -1,8 +1,9 @@
-import type { Engine } from "../../client/engine.ts";
-import type { Move, Moves } from "../api/skep-types.ts";
+import type { Api } from "../../client/api.ts";
+import type { Move, Moves } from "../../lib/docker-api/skep-types.ts";
 import type { Context } from "../context.ts";
 import { moveName } from "../render/move-rows.ts";
-import { polls } from "./poll.ts";
+import { polls } from "../../client/progress/poll.ts";
+import { workOf } from "../work.ts";
 
 const isOver = ({ State }: Move): boolean => State === "done" || State === "given-up";
 
@@ -16,17 +17,17 @@ function line(move: Move): string {
  * @returns the moves in their final state; undefined after Ctrl-C, which prints a note that the moves continue
  */
 export async function watchMoves(
-  engine: Engine,
+  api: Api,
   moves: readonly Move[],
   context: Context,
   isQuiet: boolean,
 ): Promise<readonly Move[] | undefined> {
   const services = [...new Set(moves.map(({ ServiceID }) => ServiceID))].join(",");
   const read = (): Promise<Moves> =>
-    engine.request<Moves>({ method: "GET", path: "/skep/v1/moves", query: { services } });
+    api.request<Moves>({ method: "GET", path: "/skep/v1/moves", query: { services } });
   let printed: ReadonlyMap<string, string> = new Map();
   try {
-    for await (const { Moves: seen } of polls(read, context)) {
+    for await (const { Moves: seen } of polls(read, workOf(api, context))) {
       const latest = moves.map((move) => latestOf(move, seen));
       if (!isQuiet) printed = printChanges(latest, printed, context);
       if (latest.every(isOver)) return latest;

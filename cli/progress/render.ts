@@ -1,5 +1,6 @@
-import { STEPS_TOTAL, type ProgressLine } from "./snapshot.ts";
-import type { ProgressView } from "./step.ts";
+import { STEPS_TOTAL, type ProgressLine } from "../../client/progress/snapshot.ts";
+import type { ProgressView } from "../../client/progress/step.ts";
+import { printable } from "../render/printable.ts";
 
 const BAR_COLUMNS = 50;
 
@@ -15,7 +16,7 @@ export function progressLines(view: ProgressView, columns: number): readonly str
     ...(view.release === undefined ? [] : [view.release]),
     ...(view.verify === undefined ? [] : [view.verify]),
   ].map((line) =>
-    Array.from(line)
+    Array.from(printable(line))
       .slice(0, Math.max(columns - 1, 1))
       .join(""),
   );
@@ -51,7 +52,7 @@ export function changedLines(
   if (view.release !== undefined && view.release !== before?.release) changes.push(view.release);
   if (view.verify !== undefined && !sameVerify(view.verify, before?.verify))
     changes.push(view.verify);
-  return changes;
+  return changes.map(printable);
 }
 
 /** A countdown is one message, so only its first line is printed. */

@@ -1,16 +1,17 @@
 import { SwarmError } from "../../lib/errors.ts";
-import { filtersQuery, segment, type Engine } from "../../client/engine.ts";
-import { nameOfNode } from "../api/names.ts";
+import { filtersQuery, segment, type Api } from "../../client/api.ts";
+import { nameOfNode } from "../../client/calls/names.ts";
 import type { Service } from "../../lib/docker-api/service-types.ts";
-import { tasksOf } from "../api/tasks.ts";
+import { tasksOf } from "../../client/calls/tasks.ts";
 import type { Node, Task } from "../../lib/docker-api/types.ts";
 import type { Context } from "../context.ts";
 import { adviceOn, portAdvice } from "./advice.ts";
 import { openDisplay } from "./display.ts";
-import { polls } from "./poll.ts";
-import { hasEnded, newestTasks, type Snapshot } from "./snapshot.ts";
-import { PROGRESS_START, stepProgress, type ProgressState } from "./step.ts";
-import { isUnplaced, type Trouble } from "./trouble.ts";
+import { polls } from "../../client/progress/poll.ts";
+import { workOf } from "../work.ts";
+import { hasEnded, newestTasks, type Snapshot } from "../../client/progress/snapshot.ts";
+import { PROGRESS_START, stepProgress, type ProgressState } from "../../client/progress/step.ts";
+import { isUnplaced, type Trouble } from "../../client/progress/trouble.ts";
 
 export interface WatchOptions {
   /** Prints no progress. */
@@ -22,9 +23,6 @@ export interface WatchOptions {
   /** Gives up when a task has fitted on no node for this long. @default never */
   readonly placementPatienceMs?: number;
 }
-
-/** How long a task may find no node before its service counts as one that does not fit. */
-export const PLACEMENT_PATIENCE_MS = 30_000;
 
 /** Exit status when a service fits on no node. */
 export const EXIT_UNPLACEABLE = 2;
@@ -41,13 +39,13 @@ export class Unplaceable extends SwarmError {
  * note; the service continues to converge. A change of leader in between is tolerated.
  */
 export async function watchService(
-  engine: Engine,
+  api: Api,
   id: string,
   context: Context,
   options: WatchOptions,
 ): Promise<void> {
   try {
-    await awaitService(engine, id, context, options);
+    await awaitService(api, id, context, options);
   } catch (error) {
     if (!context.signal.aborted) throw error;
     context.err.write(
@@ -58,7 +56,7 @@ export async function watchService(
 
 /** Like {@link watchService}, but Ctrl-C is an error, because the service has not converged. */
 export async function awaitService(
-  engine: Engine,
+  api: Api,
   id: string,
   context: Context,
   { isQuiet, isRollback = false, label, placementPatienceMs }: WatchOptions,
@@ -67,17 +65,17 @@ export async function awaitService(
   const explained = new Set<Trouble["kind"]>();
   let state: ProgressState = { ...PROGRESS_START, isRollbackWanted: isRollback };
   let unplacedSince: number | undefined;
-  for await (const snapshot of polls(() => readSnapshot(engine, id), context)) {
+  for await (const snapshot of polls(() => readSnapshot(api, id), workOf(api, context))) {
     const now = context.clock.monotonic();
     const { trouble, outcome, view, state: next } = stepProgress(state, snapshot, now);
     state = next;
     display?.show(view);
     if (display && trouble && !explained.has(trouble.kind)) {
       explained.add(trouble.kind);
-      display.print(await adviceOn(trouble, snapshot.service, engine));
+      display.print(await adviceOn(trouble, snapshot.service, api));
     }
     if (outcome.kind === "converged") {
-      const advice = display ? await portAdvice(snapshot, engine) : [];
+      const advice = display ? await portAdvice(snapshot, api) : [];
       if (advice.length > 0) display?.print(advice);
       return;
     }
@@ -88,22 +86,22 @@ export async function awaitService(
   }
 }
 
-async function readSnapshot(engine: Engine, id: string): Promise<Snapshot> {
+async function readSnapshot(api: Api, id: string): Promise<Snapshot> {
   const [service, tasks, nodes] = await Promise.all([
-    engine.request<Service>({
+    api.request<Service>({
       method: "GET",
       path: `/services/${segment(id)}`,
       query: { insertDefaults: false },
     }),
-    engine.request<Task[]>({
+    api.request<Task[]>({
       method: "GET",
       path: "/tasks",
       query: { filters: filtersQuery({ service: [id], "_up-to-date": ["true"] }) },
     }),
-    engine.request<Node[]>({ method: "GET", path: "/nodes" }),
+    api.request<Node[]>({ method: "GET", path: "/nodes" }),
   ]);
   // Tasks of other specs matter only once a task has ended, which is rare.
-  const all = tasks.some(hasEnded) ? await tasksOf(engine, id) : tasks;
+  const all = tasks.some(hasEnded) ? await tasksOf(api, id) : tasks;
   const active = nodes.filter((node) => node.Status.State !== "down");
   return {
     service,

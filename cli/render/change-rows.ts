@@ -1,5 +1,5 @@
-import type { Origin, Change, ChangeProof } from "../api/skep-types.ts";
-import { ago } from "./ago.ts";
+import type { Origin, Change, ChangeProof } from "../../lib/docker-api/skep-types.ts";
+import { ago } from "../../lib/ago.ts";
 import { OBJECT, type Listing, type Row } from "./listing.ts";
 
 /** `swarm history`. */

@@ -1,5 +1,5 @@
 import type { SavedContext } from "../contexts/saved-context.ts";
-import { byName } from "./by-name.ts";
+import { byName } from "../../lib/by-name.ts";
 import { OBJECT, type Listing, type Row } from "./listing.ts";
 
 /** A context with the names of docker's `context inspect`. */

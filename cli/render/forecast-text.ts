@@ -1,4 +1,5 @@
-import type { Lack, NodeLoss, ServicePlan, TaskVerdicts } from "../api/skep-types.ts";
+import type { Lack, NodeLoss, ServicePlan, TaskVerdicts } from "../../lib/docker-api/skep-types.ts";
+import { printable, printableLines } from "./printable.ts";
 import { renderTable } from "./table.ts";
 
 /** Limit for the number of ports that are listed. */
@@ -7,7 +8,7 @@ const PORTS_MAX = 10;
 const plural = (count: number, noun: string): string => `${count} ${noun}${count === 1 ? "" : "s"}`;
 
 function state({ State, Message, Err }: TaskVerdicts): string {
-  return `${State}${Err || Message ? `: ${Err || Message}` : ""}\n`;
+  return `${State}${Err || Message ? `: ${printable(Err || Message)}` : ""}\n`;
 }
 
 /** `swarm task why`: each node with the requirements it does not meet, and the smallest change that would help. */
@@ -26,7 +27,7 @@ export function whyText(verdicts: TaskVerdicts): string {
   });
   const table = renderTable([["NODE", "FILTER", "WHAT", "NEEDED", "AVAILABLE"], ...rows]);
   const way = verdicts.SmallestChange;
-  const fit = way && `\nIt would fit if you: ${way}\n`;
+  const fit = way && `\nIt would fit if you: ${printable(way)}\n`;
   const ports = portLines(verdicts).map((line) => `${line}\n`);
   return `${state(verdicts)}\n${table}${fit}${ports.length === 0 ? "" : `\n${ports.join("")}`}`;
 }
@@ -37,13 +38,17 @@ export function portLines({ PortTroubles = [] }: TaskVerdicts): readonly string[
   const more = PortTroubles.length - PORTS_MAX;
   return [
     "Published ports that do not work everywhere:",
-    ...PortTroubles.slice(0, PORTS_MAX).map((text) => `  ${text}`),
+    ...PortTroubles.slice(0, PORTS_MAX).map((text) => `  ${printable(text)}`),
     ...(more > 0 ? [`  and ${more} more`] : []),
   ];
 }
 
 /** `swarm task why-not`: the same for one node, in sentences. */
 export function whyNotText(verdicts: TaskVerdicts): string {
+  return printableLines(nodeVerdict(verdicts));
+}
+
+function nodeVerdict(verdicts: TaskVerdicts): string {
   const [node] = verdicts.Nodes;
   if (!node) return "";
   const { Hostname, Lacks, ServiceTasks, Tasks } = node;
@@ -73,7 +78,7 @@ export function planText(plan: ServicePlan): string {
   const rows = plan.Placements.map(({ Hostname, Tasks }) => [Hostname, String(Tasks)]);
   const table = rows.length === 0 ? "" : `\n${renderTable([["NODE", "NEW TASKS"], ...rows])}`;
   const waits = Waiting === 0 ? "" : `${plural(Waiting, "task")} would wait: `;
-  const waiting = Explanation === "" ? "" : `\n${waits}${Explanation}\n`;
+  const waiting = Explanation === "" ? "" : `\n${waits}${printable(Explanation)}\n`;
   return `${changes}\n${table}${waiting}\nNothing was changed.\n`;
 }
 

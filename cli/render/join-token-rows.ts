@@ -1,5 +1,5 @@
-import type { JoinToken } from "../api/skep-types.ts";
-import { ago, humanDuration } from "./ago.ts";
+import type { JoinToken } from "../../lib/docker-api/skep-types.ts";
+import { ago, humanDuration } from "../../lib/ago.ts";
 import { labelReader, labelText } from "./labels.ts";
 import { OBJECT, type Listing, type Row } from "./listing.ts";
 

@@ -1,4 +1,4 @@
-import { printable } from "./printable.ts";
+import { printable, printableLines } from "./printable.ts";
 
 /** A line of output. Undefined lines are omitted. */
 export type Line = string | undefined;
@@ -6,7 +6,7 @@ export type Line = string | undefined;
 /** `label: value`; undefined without a value. */
 export function field(label: string, value: string | number | undefined): Line {
   if (value === undefined || value === "") return undefined;
-  return `${label}: ${String(value).split("\n").map(printable).join("\n")}`;
+  return `${label}: ${printableLines(String(value))}`;
 }
 
 /** `title` above `lines`, which are indented by one space; nothing without lines. */

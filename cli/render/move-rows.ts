@@ -1,4 +1,4 @@
-import type { Move } from "../api/skep-types.ts";
+import type { Move } from "../../lib/docker-api/skep-types.ts";
 import { OBJECT, type Listing, type Row } from "./listing.ts";
 
 /** `service rebalance`. */

@@ -1,8 +1,8 @@
 import { formatBytes } from "../../lib/units.ts";
 import type { Node, SwarmInfo } from "../../lib/docker-api/types.ts";
-import { nodeVersion } from "../node-versions.ts";
-import { capitalize } from "./ago.ts";
-import { byName } from "./by-name.ts";
+import { nodeVersion } from "../../client/views/node-versions.ts";
+import { capitalize } from "../../lib/ago.ts";
+import { byName } from "../../lib/by-name.ts";
 import { labelText } from "./labels.ts";
 import { OBJECT, type Listing, type Row } from "./listing.ts";
 

@@ -1,6 +1,6 @@
 import { formatBytes } from "../../lib/units.ts";
 import type { Node } from "../../lib/docker-api/types.ts";
-import { capitalize } from "./ago.ts";
+import { capitalize } from "../../lib/ago.ts";
 import { block, field, pairs, type Line } from "./lines.ts";
 
 /** `node inspect --pretty`. */

@@ -1,5 +1,5 @@
 import type { Port } from "../../lib/docker-api/types.ts";
-import { byName } from "./by-name.ts";
+import { byName } from "../../lib/by-name.ts";
 
 /** Formats published ports in docker's short form, with ranges combined: `*:8080-8081->80-81/tcp`. */
 export function formatPorts(ports: readonly Port[] = []): string {

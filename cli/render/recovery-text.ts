@@ -1,5 +1,5 @@
-import type { Manager, RecoveryPlan } from "../api/skep-types.ts";
-import { ago } from "./ago.ts";
+import type { Manager, RecoveryPlan } from "../../lib/docker-api/skep-types.ts";
+import { ago } from "../../lib/ago.ts";
 import { renderTable } from "./table.ts";
 
 /** Returns a node's name by its ID. */

@@ -1,8 +1,9 @@
-import type { Revision } from "../api/skep-types.ts";
-import { ago } from "./ago.ts";
+import type { Revision } from "../../lib/docker-api/skep-types.ts";
+import { ago } from "../../lib/ago.ts";
 import { originText } from "./change-rows.ts";
 import { OBJECT, type Listing, type Row } from "./listing.ts";
-import { serviceChanges } from "./service-changes.ts";
+import { serviceChanges } from "../../client/views/service-changes.ts";
+import { changeText } from "../../client/views/spec-changes.ts";
 
 /** `swarm service history`. */
 export const REVISION_LISTING: Listing<Revision> = {
@@ -34,7 +35,7 @@ export function revisionRows(
     const before = revisions[at - 1];
     const isFirst = revision.Revision === 1;
     const changes = before
-      ? serviceChanges(before.Spec, revision.Spec, networkNames)
+      ? serviceChanges(before.Spec, revision.Spec, networkNames).map(changeText)
       : isFirst
         ? ["created"]
         : [];

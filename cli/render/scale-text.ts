@@ -1,5 +1,5 @@
-import type { LoadScaling } from "../api/skep-types.ts";
-import { ago } from "./ago.ts";
+import type { LoadScaling } from "../../lib/docker-api/skep-types.ts";
+import { ago } from "../../lib/ago.ts";
 import { renderTable } from "./table.ts";
 
 const tasks = (count: number): string => `${count} ${count === 1 ? "task" : "tasks"}`;

@@ -1,6 +1,6 @@
 import type { SecretOrConfig } from "../../lib/docker-api/types.ts";
-import { ago } from "./ago.ts";
-import { byName } from "./by-name.ts";
+import { ago } from "../../lib/ago.ts";
+import { byName } from "../../lib/by-name.ts";
 import { labelReader, labelText } from "./labels.ts";
 import { block, field, pairs, type Line } from "./lines.ts";
 import { OBJECT, type Listing, type Row } from "./listing.ts";

@@ -1,6 +1,6 @@
 import { shortId } from "../../lib/ids.ts";
 import type { Service } from "../../lib/docker-api/service-types.ts";
-import { byName } from "./by-name.ts";
+import { byName } from "../../lib/by-name.ts";
 import { familiarImage } from "./image.ts";
 import { labelText } from "./labels.ts";
 import { OBJECT, type Listing, type Row } from "./listing.ts";

@@ -8,7 +8,7 @@ import type {
   UpdateConfig,
 } from "../../lib/docker-api/service-types.ts";
 import type { Port } from "../../lib/docker-api/types.ts";
-import { capitalize } from "./ago.ts";
+import { capitalize } from "../../lib/ago.ts";
 import { block, field, pairs, type Line } from "./lines.ts";
 import { modeName } from "./service-rows.ts";
 

@@ -1,6 +1,7 @@
 import { shortId } from "../../lib/ids.ts";
-import { NS_PER_MS } from "../../lib/units.ts";
-import { byName } from "./by-name.ts";
+import { cpus } from "../../client/views/usage.ts";
+import type { Sample } from "../../lib/docker-api/skep-types.ts";
+import { byName } from "../../lib/by-name.ts";
 import type { Listing, Row } from "./listing.ts";
 
 /** `task stats`: docker's columns, and the node. */
@@ -22,21 +23,6 @@ export const STATS_LISTING: Listing = {
   },
   quiet: "{{.ID}}",
 };
-
-/** One measurement of a task, as the engine sends it. Unknown values are omitted. */
-export interface Sample {
-  readonly TaskID: string;
-  readonly Error?: string;
-  readonly Time?: string;
-  readonly CPUNanoseconds?: number;
-  readonly MemoryBytes?: number;
-  readonly MemoryLimitBytes?: number;
-  readonly PIDs?: number;
-  readonly NetworkReceivedBytes?: number;
-  readonly NetworkSentBytes?: number;
-  readonly BlockReadBytes?: number;
-  readonly BlockWrittenBytes?: number;
-}
 
 /** A task with its latest two samples, which the CPU usage is calculated from. */
 export interface Measured {
@@ -74,15 +60,6 @@ function decimal(bytes: number | undefined): string {
 
 function percent(share: number | undefined): string {
   return share === undefined ? UNKNOWN : `${(share * 100).toFixed(2)}%`;
-}
-
-/** CPUs used between two samples; undefined when it is unknown. */
-export function cpus({ before, latest }: Pick<Measured, "before" | "latest">): number | undefined {
-  if (latest?.CPUNanoseconds === undefined || before?.CPUNanoseconds === undefined)
-    return undefined;
-  const elapsedMs = Date.parse(latest.Time ?? "") - Date.parse(before.Time ?? "");
-  if (!(elapsedMs > 0)) return undefined;
-  return Math.max(0, latest.CPUNanoseconds - before.CPUNanoseconds) / (elapsedMs * NS_PER_MS);
 }
 
 function row(measured: Measured, noTrunc: boolean): Row {

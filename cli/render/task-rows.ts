@@ -1,9 +1,9 @@
 import { shortId } from "../../lib/ids.ts";
-import { byTime } from "../api/by-time.ts";
-import { placeOf } from "../api/task-place.ts";
+import { byTime } from "../../client/views/by-time.ts";
+import { placeOf } from "../../client/views/task-place.ts";
 import type { Task } from "../../lib/docker-api/types.ts";
-import { ago, capitalize } from "./ago.ts";
-import { byName } from "./by-name.ts";
+import { ago, capitalize } from "../../lib/ago.ts";
+import { byName } from "../../lib/by-name.ts";
 import { ellipsis, familiarImage } from "./image.ts";
 import { OBJECT, type Listing, type Row } from "./listing.ts";
 import { formatPorts } from "./ports.ts";

@@ -1,7 +1,7 @@
 import { SwarmError } from "../../lib/errors.ts";
 import { linesOf, utf8Of } from "../../lib/text-file.ts";
-import { notFound } from "../../client/engine-error.ts";
-import { filtersQuery, segment, type Engine } from "../../client/engine.ts";
+import { notFound } from "../../client/transport/errors.ts";
+import { filtersQuery, segment, type Api } from "../../client/api.ts";
 import type {
   ConfigReference,
   NetworkAttachment,
@@ -13,12 +13,12 @@ import type { FileReference } from "../flags/references.ts";
 
 /** Replaces the names in network attachments with IDs. */
 export function resolveNetworks(
-  engine: Engine,
+  api: Api,
   networks: readonly NetworkAttachment[] = [],
 ): Promise<readonly NetworkAttachment[]> {
   return Promise.all(
     networks.map(async (attachment) => {
-      const network = await engine.request<Network>({
+      const network = await api.request<Network>({
         method: "GET",
         path: `/networks/${segment(attachment.Target ?? "")}`,
         query: { scope: "swarm" },
@@ -30,10 +30,10 @@ export function resolveNetworks(
 
 /** Adds the IDs to secret references. Refuses two with the same target. */
 export async function resolveSecrets(
-  engine: Engine,
+  api: Api,
   references: readonly FileReference[] = [],
 ): Promise<readonly SecretReference[]> {
-  const ids = await resolveIds(engine, "secret", references);
+  const ids = await resolveIds(api, "secret", references);
   return references.map(({ source, file }) => ({
     File: file,
     SecretID: ids.get(source) ?? "",
@@ -43,10 +43,10 @@ export async function resolveSecrets(
 
 /** Adds the IDs to config references. Refuses two with the same target. */
 export async function resolveConfigs(
-  engine: Engine,
+  api: Api,
   references: readonly FileReference[] = [],
 ): Promise<readonly ConfigReference[]> {
-  const ids = await resolveIds(engine, "config", references);
+  const ids = await resolveIds(api, "config", references);
   return references.map(({ source, file }) => ({
     File: file,
     ConfigID: ids.get(source) ?? "",
@@ -55,7 +55,7 @@ export async function resolveConfigs(
 }
 
 async function resolveIds(
-  engine: Engine,
+  api: Api,
   kind: "secret" | "config",
   references: readonly FileReference[],
 ): Promise<ReadonlyMap<string, string>> {
@@ -65,7 +65,7 @@ async function resolveIds(
   if (twice !== undefined)
     throw new SwarmError("invalid", `duplicate ${kind} target for ${twice} not allowed`);
   const names = [...new Set(references.map((reference) => reference.source))];
-  const found = await engine.request<SecretOrConfig[]>({
+  const found = await api.request<SecretOrConfig[]>({
     method: "GET",
     path: `/${kind}s`,
     query: { filters: filtersQuery({ name: names }) },

@@ -1,3 +1,4 @@
+import { PROCESS_IMAGE, withDefaultTag } from "../../lib/docker-api/image.ts";
 import { withPortLabels } from "../../lib/docker-api/port-labels.ts";
 import { SwarmError } from "../../lib/errors.ts";
 import type {
@@ -15,8 +16,6 @@ import { applyShared } from "./shared.ts";
 
 /** The label that selects the process runtime, and the placeholder for its image. */
 const RUNTIME_LABEL = "skep.runtime";
-
-export const PROCESS_IMAGE = "process";
 
 /** Values that the flags refer to, read from the engine and from files. */
 export interface Lookups {
@@ -136,10 +135,4 @@ function checkJob(spec: ServiceSpec): ServiceSpec {
   if (isJob && (spec.UpdateConfig || spec.RollbackConfig))
     throw new SwarmError("invalid", "update and rollback configuration is not supported for jobs");
   return spec;
-}
-
-/** Adds the tag `latest` to an image that has neither tag nor digest. */
-export function withDefaultTag(image: string): string {
-  const name = image.slice(image.lastIndexOf("/") + 1);
-  return name.includes(":") || image.includes("@") ? image : `${image}:latest`;
 }

@@ -1,3 +1,4 @@
+import { SCHEDULE_LABEL } from "../../lib/docker-api/labels.ts";
 import { formatDuration } from "../../lib/units.ts";
 import { given } from "./present.ts";
 
@@ -32,9 +33,6 @@ export interface ExtensionFlags {
 export const STRATEGY_LABEL = "skep.strategy";
 
 type Labels = Readonly<Record<string, string>>;
-
-/** The label for the cron expression of a job; further ones begin with it and a dot. */
-export const SCHEDULE_LABEL = "skep.schedule";
 
 const NO_SCHEDULE: Labels = {
   [SCHEDULE_LABEL]: "",

@@ -17,7 +17,7 @@ import type {
   SecretReference,
 } from "../../lib/docker-api/service-types.ts";
 import type { Port } from "../../lib/docker-api/types.ts";
-import { PROCESS_IMAGE, withDefaultTag } from "./create.ts";
+import { PROCESS_IMAGE, withDefaultTag } from "../../lib/docker-api/image.ts";
 import { editByKey, editMap, editCapabilities, editPairs, editWords } from "./edit.ts";
 import { present } from "./present.ts";
 import {

@@ -1,12 +1,13 @@
 import type { Option } from "commander";
 import { isSwarmError, SwarmError } from "../../lib/errors.ts";
-import { segment, type Engine } from "../../client/engine.ts";
-import { readNode } from "../api/nodes.ts";
+import { segment, type Api } from "../../client/api.ts";
+import { readNode } from "../../client/calls/nodes.ts";
 import type { Service } from "../../lib/docker-api/service-types.ts";
-import { readTask, tasksOf } from "../api/tasks.ts";
-import type { Task } from "../../lib/docker-api/types.ts";
+import { readTask, tasksOf } from "../../client/calls/tasks.ts";
+import { withLostTasks } from "../../client/views/swarm.ts";
+import type { Node, Task } from "../../lib/docker-api/types.ts";
 import { textFlag, uintFlag } from "../flags/option.ts";
-import { chooseTask } from "./choose-task.ts";
+import { chooseTask } from "../../client/views/choose-task.ts";
 
 /** Flags that select a task when a service is named. */
 export interface ChoiceFlags {
@@ -36,13 +37,13 @@ async function ifThere<T>(read: Promise<T>): Promise<T | undefined> {
 
 /** Finds the service that `name` refers to, or else the task. Throws `not-found`. */
 export async function findTarget(
-  engine: Engine,
+  api: Api,
   name: string,
 ): Promise<{ readonly service: Service } | { readonly task: Task }> {
   const path = `/services/${segment(name)}`;
-  const service = await ifThere(engine.request<Service>({ method: "GET", path }));
+  const service = await ifThere(api.request<Service>({ method: "GET", path }));
   if (service) return { service };
-  const task = await ifThere(readTask(engine, name));
+  const task = await ifThere(readTask(api, name));
   if (task) return { task };
   throw new SwarmError(
     "not-found",
@@ -51,12 +52,16 @@ export async function findTarget(
 }
 
 /** Finds the task that `name`, a service or a task, and the flags refer to. */
-export async function findTask(engine: Engine, name: string, flags: ChoiceFlags): Promise<Task> {
-  const target = await findTarget(engine, name);
+export async function findTask(api: Api, name: string, flags: ChoiceFlags): Promise<Task> {
+  const target = await findTarget(api, name);
   if ("task" in target) return target.task;
   const { service } = target;
-  const nodeId = flags.node === undefined ? undefined : (await readNode(engine, flags.node)).ID;
-  return chooseTask(service.Spec.Name ?? service.ID, await tasksOf(engine, service.ID), {
+  const nodeId = flags.node === undefined ? undefined : (await readNode(api, flags.node)).ID;
+  const [tasks, nodes] = await Promise.all([
+    tasksOf(api, service.ID),
+    api.request<readonly Node[]>({ method: "GET", path: "/nodes" }),
+  ]);
+  return chooseTask(service.Spec.Name ?? service.ID, withLostTasks(tasks, nodes), {
     ...(flags.slot === undefined ? {} : { slot: flags.slot }),
     ...(flags.task === undefined ? {} : { taskId: flags.task }),
     ...(nodeId === undefined ? {} : { nodeId }),

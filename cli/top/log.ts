@@ -2,9 +2,9 @@ import type { Readable } from "node:stream";
 import { messageOf } from "../../lib/errors.ts";
 import { shortId } from "../../lib/ids.ts";
 import { shellWord } from "../../lib/words.ts";
-import { segment, type Engine } from "../../client/engine.ts";
-import { LogReader, merge, type Line } from "../logs/log-lines.ts";
-import { serviceName, type Swarm } from "../overview/swarm.ts";
+import { segment, type Api } from "../../client/api.ts";
+import { LogReader, merge, type Line } from "../../client/logs/log-lines.ts";
+import { serviceName, type Swarm } from "../../client/views/swarm.ts";
 import { printable } from "../render/printable.ts";
 import { taskName } from "../render/task-rows.ts";
 import type { Subject } from "./core/lists.ts";
@@ -14,11 +14,11 @@ const TAIL = 200;
 
 /** Reads the last lines of logs, one log at a time. */
 export class LogTail {
-  readonly #engine: Engine;
+  readonly #api: Api;
   #stream: Readable | undefined;
 
-  constructor(engine: Engine) {
-    this.#engine = engine;
+  constructor(api: Api) {
+    this.#api = api;
   }
 
   /** The last lines of a service's or task's log, or why there are none. Ends the reading before. */
@@ -30,7 +30,7 @@ export class LogTail {
       return [`It writes to a terminal of its own: swarm logs --raw ${shellWord(name)}`];
     let lines: readonly Line[] = [];
     try {
-      const stream = await this.#engine.stream({
+      const stream = await this.#api.stream({
         method: "GET",
         path: `/${kind}s/${segment(id)}/logs`,
         query: { details: 1, stdout: 1, stderr: 1, tail: TAIL, timestamps: 1, warnings: 1 },

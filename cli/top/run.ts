@@ -1,12 +1,14 @@
-import { linked } from "../../lib/abort.ts";
+import { linked, onAbort } from "../../lib/abort.ts";
 import { every, sleep } from "../../lib/clock.ts";
-import { messageOf } from "../../lib/errors.ts";
-import type { Engine } from "../../client/engine.ts";
+import { readHealth } from "../../client/calls/health.ts";
+import { followSwarm, type Followed } from "../../client/follow/follow.ts";
+import { Mirror } from "../../client/follow/mirror.ts";
+import type { Api } from "../../client/api.ts";
 import type { Context } from "../context.ts";
 import { draw, picture } from "./core/draw.ts";
 import { listsOf, type Known } from "./core/lists.ts";
 import { press, START, withLog, type Action, type Shown } from "./core/state.ts";
-import { followSwarm, readSwarm } from "./follow.ts";
+import { smallestChanges } from "./changes.ts";
 import { LogTail } from "./log.ts";
 import { listen, Screen } from "./screen.ts";
 import { UsageMeter } from "./usage.ts";
@@ -17,11 +19,19 @@ const REDRAW_MS = 1_000;
 /** How long one picture waits for the usage of tasks, milliseconds: two samples are a second apart. */
 const USAGE_WAIT_MS = 3_000;
 
+async function readSwarm(api: Api): Promise<Omit<Known, "usage" | "now">> {
+  const [swarm, { Findings: findings }] = await Promise.all([
+    new Mirror(api).refresh(),
+    readHealth(api),
+  ]);
+  return { swarm, findings, changes: await smallestChanges(api, findings) };
+}
+
 /** Prints one picture of the swarm. */
-export async function printPicture(engine: Engine, context: Context): Promise<void> {
+export async function printPicture(api: Api, context: Context): Promise<void> {
   const { clock, out, signal } = context;
-  const found = await readSwarm(engine);
-  const meter = new UsageMeter(engine, context);
+  const found = await readSwarm(api);
+  const meter = new UsageMeter(api, context);
   meter.measure(found.swarm.tasks);
   using waiting = linked(signal);
   await Promise.race([meter.complete(), sleep(clock, USAGE_WAIT_MS, waiting.signal)]);
@@ -32,11 +42,11 @@ export async function printPicture(engine: Engine, context: Context): Promise<vo
 }
 
 /** Shows the swarm on the whole terminal, until the user leaves or `context.signal` aborts. */
-export async function showTop(engine: Engine, context: Context): Promise<void> {
+export async function showTop(api: Api, context: Context): Promise<void> {
   const { clock, env, terminal, signal } = context;
-  let found = await readSwarm(engine);
-  const meter = new UsageMeter(engine, context);
-  const logs = new LogTail(engine);
+  let found = await readSwarm(api);
+  const meter = new UsageMeter(api, context);
+  const logs = new LogTail(api);
   const screen = new Screen(terminal);
   let state = START;
   let error = "";
@@ -47,8 +57,12 @@ export async function showTop(engine: Engine, context: Context): Promise<void> {
   };
   let shown = look();
 
-  const redraw = (): void =>
-    screen.draw(draw(state, shown, error, { ...terminal.size(), isColoured: !env["NO_COLOR"] }));
+  let isOpen = true;
+
+  const redraw = (): void => {
+    const canvas = { ...terminal.size(), isColoured: !env["NO_COLOR"] };
+    if (isOpen) screen.draw(draw(state, shown, error, canvas));
+  };
   const refresh = (): void => {
     shown = look();
     redraw();
@@ -93,14 +107,16 @@ export async function showTop(engine: Engine, context: Context): Promise<void> {
         redraw();
         if (action) act(action);
       });
-      const onFound = (next: typeof found): void => {
-        found = next;
-        error = "";
+      const onChanges = safely((changes: Known["changes"]) => {
+        found = { ...found, changes };
+        if (isOpen) refresh();
+      });
+      const onFollowed = (next: Followed): void => {
+        const { swarm = found.swarm, findings = found.findings } = next;
+        if (findings !== found.findings) smallestChanges(api, findings).then(onChanges, reject);
+        found = { ...found, swarm, findings };
+        error = next.error ?? "";
         refresh();
-      };
-      const onFailed = (cause: unknown): void => {
-        error = messageOf(cause);
-        redraw();
       };
       const onResize = (): void => {
         screen.clear();
@@ -113,13 +129,12 @@ export async function showTop(engine: Engine, context: Context): Promise<void> {
         terminal.onContinue(safely(reopen)),
         every(clock, REDRAW_MS, safely(refresh)),
       );
-      const listener = { found: safely(onFound), failed: safely(onFailed) };
-      followSwarm(engine, clock, listener, link.signal).catch((cause: unknown) =>
-        link.signal.aborted ? resolve() : reject(cause),
-      );
+      releases.push(onAbort(link.signal, resolve));
+      followSwarm({ api, clock, signal: link.signal }, safely(onFollowed));
     });
   } finally {
     screen.close();
+    isOpen = false;
     link.abort();
     for (const release of releases) release();
     meter.close();

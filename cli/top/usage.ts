@@ -2,12 +2,14 @@ import type { Readable } from "node:stream";
 import { AutoResetEvent } from "../../lib/auto-reset-event.ts";
 import type { Clock } from "../../lib/clock.ts";
 import type { Task } from "../../lib/docker-api/types.ts";
-import type { Engine } from "../../client/engine.ts";
+import type { Api } from "../../client/api.ts";
 import { CLIENT_HEADER } from "../../lib/docker-api/extensions.ts";
-import { linesOf } from "../api/lines.ts";
+import { linesOf } from "../../client/transport/lines.ts";
 import type { Context } from "../context.ts";
-import { cpus, type Measured, type Sample } from "../render/stats-rows.ts";
-import { isRunning } from "../task-access/choose-task.ts";
+import { cpus } from "../../client/views/usage.ts";
+import type { Measured } from "../render/stats-rows.ts";
+import type { Sample } from "../../lib/docker-api/skep-types.ts";
+import { isRunning } from "../../client/views/choose-task.ts";
 import type { Usage } from "./core/lists.ts";
 
 /** Most tasks that are measured: their ids have to fit into the address of a request. With more, none is. */
@@ -23,7 +25,7 @@ type Samples = Pick<Measured, "before" | "latest">;
 
 /** Measures what the running tasks use. What cannot be measured stays unknown. */
 export class UsageMeter {
-  readonly #engine: Engine;
+  readonly #api: Api;
   readonly #client: string;
   readonly #clock: Pick<Clock, "monotonic">;
   readonly #sampled = new AutoResetEvent();
@@ -34,8 +36,8 @@ export class UsageMeter {
   #askedAt = Number.NEGATIVE_INFINITY;
 
   /** `client` is named in the audit log. */
-  constructor(engine: Engine, { client, clock }: Pick<Context, "client" | "clock">) {
-    this.#engine = engine;
+  constructor(api: Api, { client, clock }: Pick<Context, "client" | "clock">) {
+    this.#api = api;
     this.#client = client;
     this.#clock = clock;
   }
@@ -62,7 +64,7 @@ export class UsageMeter {
 
   async #read(ids: string): Promise<void> {
     try {
-      const stream = await this.#engine.stream({
+      const stream = await this.#api.stream({
         method: "GET",
         path: "/skep/v1/stats",
         query: { task: ids, stream: 1 },

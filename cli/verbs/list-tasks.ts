@@ -1,18 +1,18 @@
 import { isSwarmError } from "../../lib/errors.ts";
-import { filtersQuery, type Engine } from "../../client/engine.ts";
-import { NO_NAMES, readNames } from "../api/names.ts";
-import { readNode } from "../api/nodes.ts";
-import { readService } from "../api/services.ts";
+import { filtersQuery, type Api } from "../../client/api.ts";
+import { NO_NAMES, readNames } from "../../client/calls/names.ts";
+import { readNode } from "../../client/calls/nodes.ts";
+import { readService } from "../../client/calls/services.ts";
 import type { Service } from "../../lib/docker-api/service-types.ts";
 import type { Task } from "../../lib/docker-api/types.ts";
 import type { SwarmCommand } from "../command.ts";
 import type { Context } from "../context.ts";
 import { addListFlags, groupFilters, type ListFlags } from "../flags/list.ts";
 import { boolFlag } from "../flags/option.ts";
-import { leftVolumesText, volumesLeftOn } from "../overview/volumes.ts";
+import { leftVolumesText, volumesLeftOn } from "../../client/views/volumes.ts";
 import { isTableFormat, renderListing } from "../render/listing.ts";
 import { TASK_LISTING, taskName, taskRows } from "../render/task-rows.ts";
-import { releaseText } from "../service/release-text.ts";
+import { releaseText } from "../../client/views/rollout.ts";
 import { PartialFailure } from "./each.ts";
 
 /** Flags of every command that lists tasks. */
@@ -32,13 +32,13 @@ export function addTaskListFlags(command: SwarmCommand): SwarmCommand {
 
 /** Prints `tasks` in the format that the flags select. */
 export async function printTasks(
-  engine: Engine,
+  api: Api,
   tasks: readonly Task[],
   flags: TaskListFlags,
   context: Context,
 ): Promise<void> {
   const isPlain = flags.resolve === false || flags.quiet === true;
-  const names = isPlain ? NO_NAMES : await readNames(engine, tasks);
+  const names = isPlain ? NO_NAMES : await readNames(api, tasks);
   const rows = taskRows(tasks, {
     ...names,
     noTrunc: flags.trunc === false || flags.quiet === true,
@@ -58,18 +58,18 @@ export async function printTasks(
 export async function listTasks(
   names: readonly string[],
   flags: TaskListFlags,
-  engine: Engine,
+  api: Api,
   context: Context,
 ): Promise<void> {
-  const { services, missing } = await findServices(engine, names);
+  const { services, missing } = await findServices(api, names);
   const ids = services.map(({ ID }) => ID);
   if (ids.length > 0 || names.length === 0) {
-    const filters = await resolveSelf(engine, groupFilters(flags.filter));
+    const filters = await resolveSelf(api, groupFilters(flags.filter));
     const query = {
       filters: filtersQuery(names.length === 0 ? filters : { ...filters, service: ids }),
     };
-    const tasks = await engine.request<Task[]>({ method: "GET", path: "/tasks", query });
-    await printTasks(engine, tasks, flags, context);
+    const tasks = await api.request<Task[]>({ method: "GET", path: "/tasks", query });
+    await printTasks(api, tasks, flags, context);
     if (!flags.quiet && !flags.format) printReleases(services, context);
   }
   for (const text of missing) context.err.write(`swarm: ${text}\n`);
@@ -85,14 +85,14 @@ function printReleases(services: readonly Service[], context: Context): void {
 }
 
 async function findServices(
-  engine: Engine,
+  api: Api,
   names: readonly string[],
 ): Promise<{ readonly services: readonly Service[]; readonly missing: readonly string[] }> {
   const services: Service[] = [];
   const missing: string[] = [];
   for (const name of names) {
     try {
-      services.push(await readService(engine, name));
+      services.push(await readService(api, name));
     } catch (error) {
       if (!isSwarmError(error, "not-found")) throw error;
       missing.push(error.message);
@@ -103,11 +103,11 @@ async function findServices(
 
 /** Replaces `self` in `--filter node=self`, which the engine does not know. */
 async function resolveSelf(
-  engine: Engine,
+  api: Api,
   filters: Readonly<Record<string, readonly string[]>>,
 ): Promise<Readonly<Record<string, readonly string[]>>> {
   if (!filters["node"]?.includes("self")) return filters;
-  const self = await readNode(engine, "self");
+  const self = await readNode(api, "self");
   return {
     ...filters,
     node: filters["node"].map((name) => (name === "self" ? self.ID : name)),

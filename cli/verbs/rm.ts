@@ -1,5 +1,5 @@
-import { segment } from "../../client/engine.ts";
-import { engineOf, type SwarmCommand } from "../command.ts";
+import { segment } from "../../client/api.ts";
+import { apiOf, type SwarmCommand } from "../command.ts";
 import type { Context } from "../context.ts";
 import { forEachName } from "./each.ts";
 
@@ -21,9 +21,9 @@ export function addRm(parent: SwarmCommand, context: Context, what: Removable): 
     .argument(what.noun)
     .argument(`[${what.noun}...]`) as SwarmCommand;
   command.action(async (first: string, rest: readonly string[]) => {
-    const engine = await engineOf(command, context);
+    const api = await apiOf(command, context);
     await forEachName([first, ...rest], context, async (name) => {
-      await engine.request({ method: "DELETE", path: `/${what.collection}/${segment(name)}` });
+      await api.request({ method: "DELETE", path: `/${what.collection}/${segment(name)}` });
       context.out.write(`${name}\n`);
     });
   });

@@ -1,6 +1,6 @@
-import { slotOf } from "../../cli/api/task-place.ts";
-import { nodeName, serviceName, type Swarm } from "../../cli/overview/swarm.ts";
-import { hasEnded } from "../../cli/progress/snapshot.ts";
+import { slotOf } from "../../client/views/task-place.ts";
+import { nodeName, serviceName, type Swarm } from "../../client/views/swarm.ts";
+import { hasEnded } from "../../client/progress/snapshot.ts";
 
 /** An address on a network of the swarm, and who has it. */
 export interface Address {

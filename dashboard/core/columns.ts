@@ -1,15 +1,15 @@
-import { placeOf } from "../../cli/api/task-place.ts";
-import { byName } from "../../cli/render/by-name.ts";
+import { placeOf } from "../../client/views/task-place.ts";
+import { byName } from "../../lib/by-name.ts";
 import type { Service } from "../../lib/docker-api/service-types.ts";
 import type { Node, Task } from "../../lib/docker-api/types.ts";
-import { allocated, capacityOf, type Room } from "../../cli/overview/room.ts";
+import { allocated, capacityOf, type Room } from "../../client/views/room.ts";
 import {
   nodeName,
   reasonOf,
   serviceName,
   tasksByNode,
   type Swarm,
-} from "../../cli/overview/swarm.ts";
+} from "../../client/views/swarm.ts";
 
 /** Most tiles drawn for one node; the rest is a number. */
 export const TILES_MAX = 120;

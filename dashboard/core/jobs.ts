@@ -1,4 +1,4 @@
-import { newestTasks } from "../../cli/progress/snapshot.ts";
+import { newestTasks } from "../../client/progress/snapshot.ts";
 import {
   hasFailed,
   isJob,
@@ -7,9 +7,9 @@ import {
   serviceName,
   tasksByService,
   type Swarm,
-} from "../../cli/overview/swarm.ts";
-import { byName } from "../../cli/render/by-name.ts";
-import { SCHEDULE_LABEL } from "../../cli/spec/extension-labels.ts";
+} from "../../client/views/swarm.ts";
+import { byName } from "../../lib/by-name.ts";
+import { SCHEDULE_LABEL } from "../../lib/docker-api/labels.ts";
 import { nextRunAt, type Schedule } from "../../lib/cron.ts";
 import type { Service } from "../../lib/docker-api/service-types.ts";
 import type { Task } from "../../lib/docker-api/types.ts";

@@ -1,6 +1,6 @@
-import { placeOf } from "../../cli/api/task-place.ts";
-import { isRunning } from "../../cli/task-access/choose-task.ts";
-import type { Slot } from "../../cli/overview/swarm.ts";
+import { placeOf } from "../../client/views/task-place.ts";
+import { isRunning } from "../../client/views/choose-task.ts";
+import type { Slot } from "../../client/views/swarm.ts";
 import type { Task } from "../../lib/docker-api/types.ts";
 
 /** The running task of a service that comes first in the order of its slots. */

@@ -1,5 +1,6 @@
-import type { Room } from "../../cli/overview/room.ts";
-import { cpus, type Sample } from "../../cli/render/stats-rows.ts";
+import type { Room } from "../../client/views/room.ts";
+import { cpus } from "../../client/views/usage.ts";
+import type { Sample } from "../../lib/docker-api/skep-types.ts";
 import type { Task } from "../../lib/docker-api/types.ts";
 
 const NANO = 1e9;

@@ -1,9 +1,9 @@
 import type { JSX } from "preact";
 import { useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
-import { byName } from "../../cli/render/by-name.ts";
+import { byName } from "../../lib/by-name.ts";
 import { formatBytes } from "../../lib/units.ts";
 import { columnsOf, huesOf, tilesOf, TILES_MAX, type Column } from "../core/columns.ts";
-import { allocated, worstLoss, type Room } from "../../cli/overview/room.ts";
+import { fullestNode, type Room } from "../../client/views/room.ts";
 import {
   countOf,
   isJob,
@@ -11,12 +11,15 @@ import {
   serviceName,
   tasksByService,
   type Swarm,
-} from "../../cli/overview/swarm.ts";
-import { quorumNow, type Trouble } from "../../cli/overview/troubles.ts";
+} from "../../client/views/swarm.ts";
+import type { Node } from "../../lib/docker-api/types.ts";
+import { useAnswer } from "../use-answer.ts";
+import type { Finding, NodeLoss } from "../../lib/docker-api/skep-types.ts";
+import { quorumNow } from "../../client/views/quorum.ts";
 import { serviceLink } from "../route.ts";
 import { useIsNear } from "../use-is-near.ts";
 import { useLater } from "../use-later.ts";
-import { Troubles } from "./troubles.tsx";
+import { Findings } from "./findings.tsx";
 import { UsageButton } from "./usage.tsx";
 
 const NANO = 1e9;
@@ -128,23 +131,30 @@ function NodeColumn(props: {
   );
 }
 
+/** The scheduler's forecast for the loss of a node. It is asked again when nodes or tasks come or go. */
+function Loss({ node, swarm }: { readonly node: Node; readonly swarm: Swarm }): JSX.Element {
+  const states = swarm.nodes.map(({ Version }) => Version.Index).join();
+  const key = `${node.ID} ${states} ${swarm.tasks.length}`;
+  const { value, error } = useAnswer<NodeLoss>("/skep/v1/nodes/what-if", { down: node.ID }, key);
+  // Not every role may ask.
+  if (error !== "") return <></>;
+  const lost = value?.Services.reduce((total, { Lost }) => total + Lost, 0);
+  const text =
+    lost === 0 ? "its tasks can run elsewhere" : `${lost} of its tasks cannot run elsewhere`;
+  return (
+    <div>
+      <dt>If {nodeName(node)}, the fullest node, fails</dt>
+      <dd>{lost === undefined ? "…" : text}</dd>
+    </div>
+  );
+}
+
 function Summary({ swarm }: { readonly swarm: Swarm }): JSX.Element {
   const { total, spare } = quorumNow(swarm.nodes);
-  const loss = useLater(() => worstLoss(swarm) ?? "none", [swarm]);
+  const fullest = useLater(() => fullestNode(swarm), [swarm]);
   const ready = swarm.nodes.filter(({ Status }) => Status.State === "ready").length;
   const managers =
     spare > 0 ? `${spare} more may fail` : total === 1 ? "the only one" : "none may fail";
-  const reserves = [...allocated(swarm).values()].some(({ cpu, memory }) => cpu + memory > 0);
-  const room =
-    loss === undefined
-      ? "…"
-      : loss === "none"
-        ? "no other node could take its tasks"
-        : !reserves
-          ? "the others take its tasks: none reserves anything"
-          : loss.homeless === 0
-            ? "the others have room for its tasks"
-            : `no room for ${loss.homeless} of the tasks on ${nodeName(loss.node)}`;
   return (
     <dl class="summary">
       <div>
@@ -159,10 +169,7 @@ function Summary({ swarm }: { readonly swarm: Swarm }): JSX.Element {
           <a href="#/managers">{managers}</a>
         </dd>
       </div>
-      <div>
-        <dt>If one node fails</dt>
-        <dd>{room}</dd>
-      </div>
+      {fullest && <Loss node={fullest} swarm={swarm} />}
     </dl>
   );
 }
@@ -204,9 +211,11 @@ function Services(props: {
 /** The first screen: what is wrong now, and where everything runs. */
 export function ClusterScreen(props: {
   readonly swarm: Swarm;
-  readonly troubles: readonly Trouble[];
+  /** Undefined until they have been read. */
+  readonly findings: readonly Finding[] | undefined;
 }): JSX.Element {
-  const { swarm, troubles } = props;
+  const { swarm, findings } = props;
+  const isWell = findings?.every(({ Level }) => Level === "note");
   const [only, setOnly] = useState("");
   const [used, setUsed] = useState<ReadonlyMap<string, Room>>(new Map());
   // The nodes come a frame after the rest: together they would take too long for one.
@@ -231,10 +240,10 @@ export function ClusterScreen(props: {
   }, []);
   return (
     <>
-      <h1 class={troubles.length === 0 ? "well" : ""}>
-        {troubles.length === 0 ? "Nothing is wrong" : "What is wrong now"}
+      <h1 class={isWell ? "well" : ""}>
+        {isWell === undefined ? "Checking …" : isWell ? "Nothing is wrong" : "What is wrong now"}
       </h1>
-      <Troubles troubles={troubles} />
+      <Findings findings={findings ?? []} />
       <Summary swarm={swarm} />
       <div class="heading">
         <h2>Services</h2>

@@ -1,7 +1,7 @@
 import type { JSX } from "preact";
-import type { Change, Changes } from "../../cli/api/skep-types.ts";
-import { ago } from "../../cli/render/ago.ts";
-import { nodeName, type Swarm } from "../../cli/overview/swarm.ts";
+import type { Change, Changes } from "../../lib/docker-api/skep-types.ts";
+import { ago } from "../../lib/ago.ts";
+import { nodeName, type Swarm } from "../../client/views/swarm.ts";
 import { serviceLink } from "../route.ts";
 import { useAnswer } from "../use-answer.ts";
 import { Command } from "./command.tsx";

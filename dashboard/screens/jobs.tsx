@@ -1,11 +1,11 @@
 import type { JSX } from "preact";
 import { useMemo } from "preact/hooks";
-import type { Swarm } from "../../cli/overview/swarm.ts";
-import { ago, capitalize } from "../../cli/render/ago.ts";
+import type { Swarm } from "../../client/views/swarm.ts";
+import { ago, capitalize } from "../../lib/ago.ts";
 import { shellWord } from "../../lib/words.ts";
 import { browserClock } from "../browser-clock.ts";
 import { jobsOf, PLANNED_MAX, plannedRuns, type Job, type Run } from "../core/jobs.ts";
-import { restart } from "../engine-client.ts";
+import { restart } from "../api.ts";
 import { serviceLink } from "../route.ts";
 import { useLater } from "../use-later.ts";
 import { ChangeButton } from "./change.tsx";

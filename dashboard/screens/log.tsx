@@ -1,7 +1,7 @@
 import type { JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
-import { LogReader, merge, type Line } from "../../cli/logs/log-lines.ts";
-import { chunks } from "../engine-client.ts";
+import { LogReader, merge, type Line } from "../../client/logs/log-lines.ts";
+import { chunks } from "../api.ts";
 
 /** Lines read from before the page was opened, for each slot. */
 const TAIL = 100;

@@ -1,16 +1,16 @@
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
-import type { Manager } from "../../cli/api/skep-types.ts";
-import { byName } from "../../cli/render/by-name.ts";
+import type { Manager } from "../../lib/docker-api/skep-types.ts";
+import { byName } from "../../lib/by-name.ts";
 import { formatBytes, NS_PER_MS } from "../../lib/units.ts";
-import { nodeName, type Swarm } from "../../cli/overview/swarm.ts";
-import { quorumNow } from "../../cli/overview/troubles.ts";
+import { nodeName, type Swarm } from "../../client/views/swarm.ts";
+import { quorumNow } from "../../client/views/quorum.ts";
 import { useAnswer } from "../use-answer.ts";
 
 function headline({ total, spare, isLed }: ReturnType<typeof quorumNow>): string {
   if (!isLed || spare < 0) return "No leader: nothing can be changed";
   if (total === 1) return "There is one manager: if it fails, nothing can be changed";
-  if (spare === 0) return "No more manager may fail";
+  if (spare === 0) return "One more manager failure loses quorum";
   return spare === 1 ? "One more manager may fail" : `${spare} more managers may fail`;
 }
 

@@ -1,18 +1,18 @@
 import type { JSX } from "preact";
 import { useEffect, useMemo, useState } from "preact/hooks";
-import type { AddressUsage, NetworkReport, SubnetUsage } from "../../cli/api/skep-types.ts";
-import { diagnosisOf, lost, type NodeDiagnosis } from "../../cli/doctor/network-diagnosis.ts";
-import { scarcities } from "../../cli/overview/scarcity.ts";
-import { nodeName, type Swarm } from "../../cli/overview/swarm.ts";
-import { unreachedNodes, type Trouble } from "../../cli/overview/troubles.ts";
-import { capitalize } from "../../cli/render/ago.ts";
+import type { AddressUsage, NetworkReport, SubnetUsage } from "../../lib/docker-api/skep-types.ts";
+import { diagnosisOf, lost, type NodeDiagnosis } from "../../client/views/network-diagnosis.ts";
+import { nodeName, type Swarm } from "../../client/views/swarm.ts";
+import type { Finding } from "../../lib/docker-api/skep-types.ts";
+import { capitalize } from "../../lib/ago.ts";
 import type { Node } from "../../lib/docker-api/types.ts";
 import { addressesOf } from "../core/addresses.ts";
-import { DENIED, EngineError, read } from "../engine-client.ts";
+import { isSwarmError } from "../../lib/errors.ts";
+import { read } from "../api.ts";
 import { serviceLink } from "../route.ts";
 import { useAnswer } from "../use-answer.ts";
 import { Command } from "./command.tsx";
-import { TroubleCard, Troubles } from "./troubles.tsx";
+import { FindingCard, Findings } from "./findings.tsx";
 
 /** Addresses drawn; the search finds the others. */
 const ADDRESSES_MAX = 200;
@@ -46,16 +46,8 @@ function Usage({ swarm }: { readonly swarm: Swarm }): JSX.Element {
         <Command text="swarm network ls" />
       </>
     );
-  const scarce = scarcities(value).map(({ cause, evidence, next }): Trouble => ({
-    key: cause,
-    level: "warning",
-    what: capitalize(cause),
-    why: evidence,
-    next,
-  }));
   return (
     <>
-      <Troubles troubles={scarce} />
       <div class="wide" tabIndex={0}>
         <table>
           <thead>
@@ -148,13 +140,14 @@ async function examine(
 ): Promise<NodeDiagnosis> {
   const who = { nodeId: node.ID, name: nodeName(node) };
   const { State, Message } = node.Status;
-  if (State !== "ready") return lost(who, `node ${who.name} is ${State}`, Message || "for long");
+  if (State !== "ready")
+    return lost(who, `node ${who.name} is ${State}`, Message || "it does not answer its manager");
   try {
     const path = `/skep/v1/nodes/${node.ID}/networks`;
     return diagnosisOf(who, await read<NetworkReport>(path, {}, signal), nameOf, "");
   } catch (error) {
     // The others would say the same.
-    if (error instanceof EngineError && error.status === DENIED) throw error;
+    if (isSwarmError(error, "denied")) throw error;
     const reason = error instanceof Error ? error.message : String(error);
     return lost(who, `node ${who.name} cannot be examined`, reason);
   }
@@ -209,17 +202,11 @@ function Doctor({ nodes }: { readonly nodes: readonly Node[] }): JSX.Element {
           {examined.length} of {nodes.length} nodes examined, {findings.length || "no"} faults
         </p>
       )}
-      <ul class="troubles">
-        {findings.map(({ name, level, cause, evidence, next }) => (
-          <TroubleCard
-            key={`${name} ${cause}`}
-            trouble={{
-              key: cause,
-              level: level === "broken" ? "broken" : "warning",
-              what: `${name}: ${cause}`,
-              why: evidence,
-              next,
-            }}
+      <ul class="findings">
+        {findings.map(({ name, Cause, ...finding }) => (
+          <FindingCard
+            key={`${name} ${Cause}`}
+            finding={{ ...finding, Cause: `node ${name}: ${Cause}` }}
           />
         ))}
       </ul>
@@ -227,12 +214,19 @@ function Doctor({ nodes }: { readonly nodes: readonly Node[] }): JSX.Element {
   );
 }
 
+/** The findings that concern networks. */
+const NETWORK_CODES = new Set(["node-unreachable", "addresses-scarce", "subnets-scarce"]);
+
 /** The swarm's networks: nodes that others do not reach, use of subnets, owners of addresses, and faults. */
-export function NetworksScreen({ swarm }: { readonly swarm: Swarm }): JSX.Element {
+export function NetworksScreen(props: {
+  readonly swarm: Swarm;
+  readonly findings: readonly Finding[];
+}): JSX.Element {
+  const { swarm, findings } = props;
   return (
     <>
       <h1>Networks</h1>
-      <Troubles troubles={unreachedNodes(swarm.nodes)} />
+      <Findings findings={findings.filter(({ Code }) => NETWORK_CODES.has(Code))} />
       <Usage swarm={swarm} />
       <Addresses swarm={swarm} />
       <Doctor nodes={swarm.nodes} />

@@ -1,11 +1,12 @@
 import type { JSX } from "preact";
-import type { Revisions } from "../../cli/api/skep-types.ts";
-import { ago } from "../../cli/render/ago.ts";
-import { serviceChanges } from "../../cli/render/service-changes.ts";
+import type { Revisions } from "../../lib/docker-api/skep-types.ts";
+import { ago } from "../../lib/ago.ts";
+import { serviceChanges } from "../../client/views/service-changes.ts";
+import { changeText } from "../../client/views/spec-changes.ts";
 import type { Service } from "../../lib/docker-api/service-types.ts";
 import { shellWord } from "../../lib/words.ts";
-import { serviceName } from "../../cli/overview/swarm.ts";
-import { rollBack } from "../engine-client.ts";
+import { serviceName } from "../../client/views/swarm.ts";
+import { rollBack } from "../api.ts";
 import { useAnswer } from "../use-answer.ts";
 import { ChangeButton } from "./change.tsx";
 
@@ -19,7 +20,9 @@ export function RevisionList({ service, now }: { service: Service; now: number }
   const rows = revisions.map((revision, at) => {
     const before = revisions[at - 1];
     const first = revision.Revision === 1 ? "created" : "the oldest that is kept";
-    const changes = before ? serviceChanges(before.Spec, revision.Spec, new Map()) : [];
+    const changes = before
+      ? serviceChanges(before.Spec, revision.Spec, new Map()).map(changeText)
+      : [];
     return { revision, changes: before ? changes : [first] };
   });
   return (

@@ -1,10 +1,10 @@
 import type { JSX } from "preact";
-import { ago, capitalize } from "../../cli/render/ago.ts";
-import { shortImage } from "../../cli/render/service-changes.ts";
+import { ago, capitalize } from "../../lib/ago.ts";
+import { shortImage } from "../../client/views/service-changes.ts";
 import type { Service } from "../../lib/docker-api/service-types.ts";
 import type { Task } from "../../lib/docker-api/types.ts";
 import { shellWord } from "../../lib/words.ts";
-import { steering, type Steering } from "../../cli/overview/rollout.ts";
+import { steering, type Steering } from "../../client/views/rollout.ts";
 import {
   hasFailed,
   nodeName,
@@ -13,14 +13,14 @@ import {
   slotsOf,
   type Slot,
   type Swarm,
-} from "../../cli/overview/swarm.ts";
-import type { Trouble } from "../../cli/overview/troubles.ts";
-import { change } from "../engine-client.ts";
+} from "../../client/views/swarm.ts";
+import type { Finding } from "../../lib/docker-api/skep-types.ts";
+import { change } from "../api.ts";
 import { ChangeButton, type Change } from "./change.tsx";
 import { ServiceLog } from "./log.tsx";
 import { RevisionList } from "./revisions.tsx";
 import { TerminalKey, TerminalLink } from "./terminal.tsx";
-import { Troubles } from "./troubles.tsx";
+import { Findings } from "./findings.tsx";
 
 /** Slots drawn; a service may have thousands. */
 const SLOTS_MAX = 100;
@@ -93,10 +93,10 @@ function Rollout({ service, now }: { service: Service; now: number }): JSX.Eleme
 export function ServiceScreen(props: {
   readonly name: string;
   readonly swarm: Swarm;
-  readonly troubles: readonly Trouble[];
+  readonly findings: readonly Finding[];
   readonly now: number;
 }): JSX.Element {
-  const { name, swarm, troubles, now } = props;
+  const { name, swarm, findings, now } = props;
   const service = swarm.services.find((one) => serviceName(one) === name);
   if (!service)
     return (
@@ -123,7 +123,7 @@ export function ServiceScreen(props: {
     <>
       <h1>{name}</h1>
       <p class="quiet">{isProcess ? Args.join(" ") : shortImage(Image)}</p>
-      <Troubles troubles={troubles.filter((trouble) => trouble.service === name)} />
+      <Findings findings={findings.filter(({ Subject }) => Subject.ID === service.ID)} />
       <Rollout service={service} now={now} />
       <h2>Slots</h2>
       <TerminalKey slots={slots} />

@@ -1,28 +1,28 @@
 import type { JSX } from "preact";
-import { capitalize } from "../../cli/render/ago.ts";
+import { capitalize } from "../../lib/ago.ts";
 import { shellWord } from "../../lib/words.ts";
-import { gateText, stacksOf, type Member, type Stack } from "../../cli/overview/stacks.ts";
-import type { Swarm } from "../../cli/overview/swarm.ts";
-import type { Trouble } from "../../cli/overview/troubles.ts";
+import { dependencyText, stacksOf, type Member, type Stack } from "../../client/views/stacks.ts";
+import type { Swarm } from "../../client/views/swarm.ts";
+import type { Finding } from "../../lib/docker-api/skep-types.ts";
 import { serviceLink, stackLink } from "../route.ts";
 import { Command } from "./command.tsx";
-import { Troubles } from "./troubles.tsx";
+import { Findings } from "./findings.tsx";
 
 /** Most stacks drawn; each has an address of its own. */
 const STACKS_MAX = 100;
 
 function MemberCard({ member, stack }: { member: Member; stack: string }): JSX.Element {
-  const { name, shortName, gates, waits, isHeld, running, goal } = member;
+  const { name, shortName, dependencies, waits, isHeld, running, goal } = member;
   return (
     <li class={`member ${waits === "" ? "" : "waits"}`}>
       <a href={serviceLink(name)}>{shortName}</a>
       <b>{goal === 0 ? "" : `${running}/${goal}`}</b>
       {waits !== "" && !isHeld && <p>{capitalize(waits)}</p>}
-      {gates.length > 0 && (
+      {dependencies.length > 0 && (
         <ul>
-          {gates.map((gate) => (
-            <li key={gate.service} class={`gate ${gate.isOpen ? "open" : "closed"}`}>
-              {gateText(gate, stack)}
+          {dependencies.map((dependency) => (
+            <li key={dependency.Service} class={`dependency ${dependency.Met ? "met" : "unmet"}`}>
+              {dependencyText(dependency, stack)}
             </li>
           ))}
         </ul>
@@ -31,7 +31,7 @@ function MemberCard({ member, stack }: { member: Member; stack: string }): JSX.E
   );
 }
 
-/** The services of a stack from left to right, in the order in which their gates let them start. */
+/** The services of a stack from left to right, in the order in which their dependencies let them start. */
 function Steps({ stack }: { readonly stack: Stack }): JSX.Element {
   const { name, steps, waitsFor } = stack;
   return (
@@ -85,9 +85,9 @@ export function StacksScreen({ swarm }: { readonly swarm: Swarm }): JSX.Element 
 export function StackScreen(props: {
   readonly name: string;
   readonly swarm: Swarm;
-  readonly troubles: readonly Trouble[];
+  readonly findings: readonly Finding[];
 }): JSX.Element {
-  const { name, swarm, troubles } = props;
+  const { name, swarm, findings } = props;
   const stack = stacksOf(swarm).find((one) => one.name === name);
   if (!stack)
     return (
@@ -102,7 +102,11 @@ export function StackScreen(props: {
   return (
     <>
       <h1>{name}</h1>
-      <Troubles troubles={troubles.filter(({ service = "" }) => names.has(service))} />
+      <Findings
+        findings={findings.filter(
+          ({ Subject }) => Subject.Kind === "service" && names.has(Subject.Name),
+        )}
+      />
       <Steps stack={stack} />
       <Command text={`swarm stack ps ${shellWord(name)}`} />
     </>

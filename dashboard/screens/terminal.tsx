@@ -1,11 +1,11 @@
 import type { JSX } from "preact";
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
-import { placeOf } from "../../cli/api/task-place.ts";
-import { SHELLS, type EndMessage } from "../../client/dashboard/terminal-messages.ts";
-import { nodeName, serviceName, type Slot, type Swarm } from "../../cli/overview/swarm.ts";
+import { placeOf } from "../../client/views/task-place.ts";
+import { SHELLS, type EndMessage } from "../server/terminal-messages.ts";
+import { nodeName, serviceName, type Slot, type Swarm } from "../../client/views/swarm.ts";
 import type { Task } from "../../lib/docker-api/types.ts";
 import { firstRunning, successorOf } from "../core/place.ts";
-import { ENDED } from "../engine-client.ts";
+import { ENDED } from "../api.ts";
 import { serviceLink, terminalLink } from "../route.ts";
 import { Command } from "./command.tsx";
 

@@ -1,12 +1,12 @@
 import type { JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
-import type { Room } from "../../cli/overview/room.ts";
-import type { Sample } from "../../cli/render/stats-rows.ts";
-import { isRunning } from "../../cli/task-access/choose-task.ts";
+import type { Room } from "../../client/views/room.ts";
+import type { Sample } from "../../lib/docker-api/skep-types.ts";
+import { isRunning } from "../../client/views/choose-task.ts";
 import type { Task } from "../../lib/docker-api/types.ts";
 import { browserClock } from "../browser-clock.ts";
 import { usageByNode } from "../core/usage.ts";
-import { readLines } from "../engine-client.ts";
+import { readLines } from "../api.ts";
 
 /** Tasks in one request: their ids have to fit into its address. */
 const TASKS_MAX = 200;

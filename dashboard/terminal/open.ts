@@ -1,6 +1,6 @@
 import { FitAddon } from "@xterm/addon-fit";
 import { Terminal, type ITheme } from "@xterm/xterm";
-import type { EndMessage, Shell } from "../../client/dashboard/terminal-messages.ts";
+import type { EndMessage, Shell } from "../server/terminal-messages.ts";
 import { allowScriptedStyles } from "./scripted-styles.ts";
 import { runShell } from "./shell.ts";
 

@@ -5,8 +5,8 @@ import {
   type EndMessage,
   type PageMessage,
   type Shell,
-} from "../../client/dashboard/terminal-messages.ts";
-import { ENDED } from "../engine-client.ts";
+} from "../server/terminal-messages.ts";
+import { ENDED } from "../api.ts";
 
 /** Exit statuses of a command that cannot be executed or does not exist. */
 const MISSING: readonly number[] = [126, 127];

@@ -3,3 +3,12 @@ export const CLIENT_HEADER = "X-Skep-Client";
 
 /** All paths of the dashboard begin with this, and none of the API does. */
 export const DASHBOARD_PATH = "/dashboard/";
+
+/** The filter of `GET /tasks` for the slots that need attention. */
+export const TROUBLED_FILTER = "skep.troubled";
+
+/** Slots that this filter passes for each service and cause. */
+export const SLOTS_SHOWN_MAX = 100;
+
+/** The engine label in which a node reports its version. Releases before 0.3.0 do not set it. */
+export const VERSION_LABEL = "skep.version";

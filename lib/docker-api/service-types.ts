@@ -19,11 +19,13 @@ export interface Service {
     readonly StartedAt?: string;
     readonly CompletedAt?: string;
     readonly Message?: string;
+    readonly Release?: ReleaseStatus;
   };
   readonly ServiceStatus?: {
     readonly RunningTasks: number;
     readonly DesiredTasks: number;
     readonly CompletedTasks?: number;
+    readonly Dependencies?: readonly DependencyStatus[];
   };
   readonly JobStatus?: { readonly JobIteration: Version; readonly LastExecution?: string };
 }
@@ -214,4 +216,20 @@ export interface Ulimit {
   readonly Name: string;
   readonly Soft: number;
   readonly Hard: number;
+}
+
+/** How far an update with steps, gates or a deadline is. */
+export interface ReleaseStatus {
+  /** From 1. After the last of `Steps`, the remaining tasks are replaced. */
+  readonly Step: number;
+  readonly Steps: number;
+  /** It replaces `tasks`, is in a `pause`, checks its `gates`, or has to `wait` until a user continues it. */
+  readonly Phase: "tasks" | "pause" | "gates" | "wait";
+}
+
+/** A condition on another service, without which no task starts. */
+export interface DependencyStatus {
+  readonly Service: string;
+  readonly Condition: "started" | "healthy" | "completed";
+  readonly Met: boolean;
 }

@@ -26,7 +26,13 @@ export interface Node {
     };
     readonly TLSInfo?: TlsInfo;
   };
-  readonly Status: { readonly State: string; readonly Message?: string; readonly Addr?: string };
+  readonly Status: {
+    readonly State: string;
+    readonly Message?: string;
+    readonly Addr?: string;
+    /** Ids of the nodes that do not reach it over overlays, although the managers do. */
+    readonly UnreachableFrom?: readonly string[];
+  };
   readonly ManagerStatus?: {
     readonly Leader?: boolean;
     readonly Reachability?: string;
@@ -127,6 +133,8 @@ export interface Task {
     readonly ContainerStatus?: { readonly ContainerID?: string; readonly ExitCode?: number };
     readonly PortStatus?: { readonly Ports?: readonly Port[] | null };
   };
+  /** Why it cannot start yet (docs/monitoring.md lists the reasons). */
+  readonly Waiting?: string;
   readonly DesiredState: string;
   readonly JobIteration?: Version;
   readonly NetworksAttachments?: readonly Attachment[] | null;

@@ -129,7 +129,7 @@ async function planService(
   const { store, clock, random } = modules;
   const before = request.id === "" ? null : store.view.service.resolve(request.id).spec;
   const wanted = withMode(checkService(request.spec, before));
-  const nodes = await currentNodes(modules, new Set(), call.signal);
+  const nodes = request.checkOnly ? null : await currentNodes(modules, new Set(), call.signal);
   const stored = request.id === "" ? undefined : store.view.service.resolve(request.id);
   const spec = checkReferences(store.view, modules.raft.status(), wanted, stored?.id ?? "");
   const name = spec.annotations?.name ?? "";
@@ -145,6 +145,7 @@ async function planService(
         isProven: true,
       })
     : make("Service", { id: newId(random), spec: withUserScale(spec, null).spec });
+  if (!nodes) return make("PlanServiceResponse");
   const present = [...store.view.task.by("service", planned.id)].filter(isActive);
   const isDirty = dirtyTest(planned, (id) => store.view.node.get(id));
   const run = planned.jobStatus?.jobIteration?.index;

@@ -5,6 +5,7 @@ import { SCHEMAS, type Kind, type Objects, type Schema } from "../store/schema.t
 import type { Store } from "../store/store.ts";
 import type { StoreView } from "../store/tables.ts";
 import { upToDate } from "../../model/up-to-date.ts";
+import { troubled } from "./troubled-tasks.ts";
 import { invalid } from "./validate/check.ts";
 import { runtimeName } from "../../model/workload.ts";
 
@@ -24,6 +25,7 @@ const KNOWN: { readonly [K in Kind]: readonly FilterKey[] } = {
     "desiredStates",
     "upToDate",
     "leftVolumes",
+    "troubled",
     "runtimes",
   ],
   network: COMMON,
@@ -132,6 +134,7 @@ function taskTests(store: Pick<Store, "view">, filter: ListFilter): Test<Task>[]
   if (runtimes.length > 0) tests.push(({ spec }) => runtimes.includes(runtimeName(spec)));
   if (filter.upToDate) tests.push(upToDate(() => store.view));
   if (filter.leftVolumes) tests.push((task) => leftVolumesOf(task) !== null);
+  if (filter.troubled) tests.push(troubled(() => store.view));
   return tests;
 }
 

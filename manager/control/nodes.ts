@@ -32,7 +32,7 @@ function withReach(view: StoreView): (node: Node) => Node {
     const others = unreachable.get(node.id);
     if (!others || !node.status) return node;
     const message = unreachableText(others, nameOf);
-    return { ...node, status: { ...node.status, message } };
+    return { ...node, status: { ...node.status, message, unreachableFrom: [...others] } };
   };
 }
 

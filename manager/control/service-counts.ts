@@ -8,6 +8,7 @@ import {
   type Task,
 } from "../../proto/generated.ts";
 import type { StoreView } from "../store/tables.ts";
+import { isMet } from "../../model/dependencies.ts";
 import { scaledSpec } from "../../model/scale.ts";
 import { isJob } from "../../model/workload.ts";
 import { stateOf, type NodeLookup } from "../../model/task-state.ts";
@@ -63,7 +64,7 @@ export class TaskTally {
   }
 }
 
-/** Counts the tasks of a service. All counts are zero when it does not exist. */
+/** Counts the tasks of a service, and judges its dependencies. All counts are zero when it does not exist. */
 export function countTasks(view: StoreView, serviceId: string): ServiceTaskCounts {
   const service = view.service.get(serviceId);
   if (!service) return make("ServiceTaskCounts", { serviceId });
@@ -71,7 +72,11 @@ export function countTasks(view: StoreView, serviceId: string): ServiceTaskCount
   const node: NodeLookup = (id) => view.node.get(id);
   for (const task of view.task.by("service", serviceId)) tally.add(task, node);
   const { desired, running, completed } = tally;
-  return make("ServiceTaskCounts", { serviceId, desired, running, completed });
+  const dependencies = (service.spec?.dependsOn ?? []).map((dependency) => ({
+    dependency,
+    met: isMet(dependency, view),
+  }));
+  return make("ServiceTaskCounts", { serviceId, desired, running, completed, dependencies });
 }
 
 /** How many tasks the service should have, if its mode says so. */

@@ -258,7 +258,7 @@ export class NodeHealth implements Controller {
 
   #statusOf({ status }: Node, verdict: Verdict, addr: string = status?.addr ?? ""): NodeStatus {
     const sinceMs = status?.state === verdict.state ? status.sinceMs : 0;
-    return { ...verdict, addr, sinceMs: sinceMs || this.#modules.clock.now() };
+    return { ...verdict, addr, sinceMs: sinceMs || this.#modules.clock.now(), unreachableFrom: [] };
   }
 
   async #write(

@@ -19,6 +19,9 @@ import { closed, OPEN, unknown, type Judgement } from "./judgement.ts";
 /** How long the command of a gate may run. */
 const COMMAND_LIMIT_MS = 30_000;
 
+/** How much of the end of a failed command's output is reported. */
+const OUTPUT_BYTES_MAX = 300;
+
 interface CommandModules {
   readonly nodeId: string;
   readonly store: { readonly view: StoreView };
@@ -39,13 +42,13 @@ function newestCurrent(service: Service, view: StoreView): Task | undefined {
   return running.toSorted((a, b) => createdAt(b, 0) - createdAt(a, 0) || (a.id < b.id ? -1 : 1))[0];
 }
 
-/** Runs the command and returns its exit status. */
-async function exitOf(
+/** Runs the command, and returns its exit status and the end of its output. */
+async function runCommand(
   { id }: Task,
   service: Service,
   { nodeId, taskAccess }: CommandModules,
   signal: AbortSignal,
-): Promise<number> {
+): Promise<{ readonly exit: number; readonly printed: string }> {
   const name = service.spec?.annotations?.name ?? service.id;
   const command = splitWords(service.spec?.release?.gateCommand ?? "");
   const ask = make("ReachAsk", {
@@ -58,8 +61,20 @@ async function exitOf(
     yield { kind: "ask", ask };
   };
   const caller = { nodeId, role: "manager", clusterId: "", addr: "" } as const;
-  for await (const output of taskAccess.open(inputs(), { caller, signal }))
-    if (output.kind === "exit") return output.exit;
+  let tail = Buffer.alloc(0);
+  for await (const output of taskAccess.open(inputs(), { caller, signal })) {
+    if (output.kind === "exit")
+      return {
+        exit: output.exit,
+        printed: tail
+          .toString()
+          .replaceAll(/[\s\p{Cc}]+/gu, " ")
+          .trim(),
+      };
+    if (output.kind !== "stdout" && output.kind !== "stderr") continue;
+    const data = output.kind === "stdout" ? output.stdout : output.stderr;
+    tail = Buffer.concat([tail, data]).subarray(-OUTPUT_BYTES_MAX);
+  }
   throw new SwarmError("unavailable", "the command did not report its exit status");
 }
 
@@ -77,9 +92,10 @@ export async function judgeCommand(
   const late = new SwarmError("deadline", `it took longer than ${COMMAND_LIMIT_MS / 1_000} s`);
   using limit = deadline(modules.clock, COMMAND_LIMIT_MS, signal, late);
   try {
-    const exit = await exitOf(task, service, modules, limit.signal);
+    const { exit, printed } = await runCommand(task, service, modules, limit.signal);
     if (exit === 0) return OPEN;
-    return closed(`its gate's command failed with exit status ${exit} in task ${task.id}`);
+    const failed = `its gate's command failed with exit status ${exit} in task ${task.id}`;
+    return closed(printed === "" ? failed : `${failed}: ${printed}`);
   } catch (error) {
     if (signal.aborted || !isSwarmError(error)) throw error;
     return unknown(`its gate's command could not be run in task ${task.id}: ${messageOf(error)}`);

@@ -10,6 +10,8 @@ export type Decision = Placement | Refusal;
 export interface Refusal {
   readonly task: Task;
   readonly err: string;
+  /** The filter that refuses most nodes. @default none */
+  readonly filter?: string;
   readonly blockedByPredecessor: boolean;
 }
 
@@ -89,8 +91,9 @@ export function writeDecisions(
       tx.update("task", assigned(current, decision, nowMs));
       placed.add(decision);
     } else if (current.status && isNews(current, decision)) {
-      const { err, blockedByPredecessor } = decision;
-      tx.update("task", { ...current, blockedByPredecessor, status: { ...current.status, err } });
+      const { err, filter: refusingFilter = "", blockedByPredecessor } = decision;
+      const status = { ...current.status, err, refusingFilter };
+      tx.update("task", { ...current, blockedByPredecessor, status });
     }
   }
   return placed;
@@ -120,6 +123,7 @@ function assigned(
       state: TaskState.ASSIGNED,
       message: task.nodeId === "" ? ASSIGNED : CONFIRMED,
       err: "",
+      refusingFilter: "",
       timestampMs: nowMs,
     },
   };

@@ -105,7 +105,7 @@ export function placeOnNode(
   pipeline: Pipeline,
 ): Placement | Explanation {
   const info = nodes.get(task.nodeId);
-  if (!info) return { text: "no suitable node", lacksRoom: false };
+  if (!info) return { text: "no suitable node", lacksRoom: false, filter: "" };
   // The node already counts the task itself.
   info.remove(task);
   if (pipeline.fits(info)) return assign(task, info);

@@ -14,6 +14,8 @@ export interface Explanation {
   readonly text: string;
   /** Whether some node would be suitable if it had more room. */
   readonly lacksRoom: boolean;
+  /** The name of the filter that refuses most nodes; empty if there are none. */
+  readonly filter: string;
 }
 
 /** The filters that apply to one group of tasks. */
@@ -55,11 +57,10 @@ export class Pipeline {
       const filter = this.refusalOf(node);
       if (filter) refused.set(filter, (refused.get(filter) ?? 0) + 1);
     }
-    const parts = [...refused]
-      .sort(([, a], [, b]) => b - a)
-      .map(([filter, count]) => filter.explain(count));
+    const ranked = [...refused].sort(([, a], [, b]) => b - a);
+    const parts = ranked.map(([filter, count]) => filter.explain(count));
     const lacksRoom = [...refused.keys()].some((filter) => filter.about === "room");
     const details = parts.length === 0 ? "" : ` (${parts.join("; ")})`;
-    return { text: `no suitable node${details}`, lacksRoom };
+    return { text: `no suitable node${details}`, lacksRoom, filter: ranked[0]?.[0].name ?? "" };
   }
 }

@@ -64,7 +64,8 @@ export class Placer {
     if (isCounted) info.add(task);
     const there = { ...task, nodeId: info.id };
     const blockedByPredecessor = needsRoomOfPredecessor(there, pipeline, this.nodes);
-    return { task, err: pipeline.explain([info]).text, blockedByPredecessor };
+    const { text: err, filter } = pipeline.explain([info]);
+    return { task, err, filter, blockedByPredecessor };
   }
 
   /** Whether a decision on the task is being written to the store. */
@@ -131,7 +132,7 @@ export class Placer {
     const blockedByPredecessor =
       needsRoomOfPredecessor(task, pipeline, this.nodes) &&
       !(yield* opensSoon(task, pipeline, this.nodes));
-    yield { task, err: placed.text, blockedByPredecessor };
+    yield { task, err: placed.text, filter: placed.filter, blockedByPredecessor };
   }
 
   #decided(placement: Placement): Placement {
@@ -176,7 +177,7 @@ export class Placer {
         blockedByPredecessor = false;
         this.#outdated.add(group);
       }
-      const reason = { err: explanation.text, blockedByPredecessor };
+      const reason = { err: explanation.text, filter: explanation.filter, blockedByPredecessor };
       if (!isNews(task, reason)) yield null;
       else if (task.status?.err === "" || isDue) yield { task, ...reason };
       else this.#outdated.add(group);

@@ -3,7 +3,8 @@ import { inSlices } from "../../lib/in-slices.ts";
 import type { ClusterCounts } from "../../manager/cluster-counts.ts";
 import { addressUsage, HeldAddresses } from "../../manager/control/network-usage.ts";
 import { TaskTally } from "../../manager/control/service-counts.ts";
-import { WAIT_REASONS, waitReason } from "../../manager/scheduler/wait-reason.ts";
+import { WAIT_REASONS, waitReason } from "../../model/wait-reason.ts";
+import { FILTERS } from "../../manager/scheduler/filters/index.ts";
 import type { Store } from "../../manager/store/store.ts";
 import type { StoreView } from "../../manager/store/tables.ts";
 import { isWaiting } from "../../model/release.ts";
@@ -126,19 +127,20 @@ interface CountedService {
 
 async function countAll({ store, clock }: ClusterFacts, signal: AbortSignal): Promise<TaskTotals> {
   const states = new Map<number, number>();
-  const waiting = new Map(WAIT_REASONS.map((reason) => [reason, 0]));
+  const waiting = new Map(
+    [...WAIT_REASONS, ...FILTERS.map(({ name }) => name)].map((reason) => [reason, 0]),
+  );
   const held = new HeldAddresses();
   const services = new Map<string, CountedService>();
   for (const service of first(SERVICES_MAX, store.view.service.all()))
     services.set(service.id, { service, tally: new TaskTally(service) });
   const node = (id: string): Node | undefined => store.view.node.get(id);
-  const nowMs = clock.now();
   await inSlices(
     store.scan("task"),
     (task) => {
       add(states, stateOf(task));
       held.addTask(task);
-      const reason = waitReason(task, nowMs);
+      const reason = waitReason(task);
       if (reason !== undefined) add(waiting, reason);
       services.get(task.serviceId)?.tally.add(task, node);
     },

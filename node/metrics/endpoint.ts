@@ -2,6 +2,7 @@ import http from "node:http";
 import { collectDefaultMetrics, Registry, type Metric } from "prom-client";
 import type { Clock } from "../../lib/clock.ts";
 import { deadline } from "../../lib/deadline.ts";
+import type { Health } from "../../lib/docker-api/skep-types.ts";
 import { messageOf, SwarmError } from "../../lib/errors.ts";
 import { splitHostPort } from "../../lib/host-port.ts";
 import type { BackupSchedule } from "../backup-schedule.ts";
@@ -10,6 +11,7 @@ import type { TraceExporter } from "../traces/exporter.ts";
 import { clusterFamilies, totalFamilies } from "./cluster.ts";
 import { consensusFamilies } from "./consensus.ts";
 import { histogram, type Family } from "./family.ts";
+import { findingsFamily } from "./findings.ts";
 import {
   backupFamilies,
   identityFamily,
@@ -34,6 +36,8 @@ export interface MetricsModules {
   readonly clock: Clock;
   /** @default the node makes no scheduled backups */
   readonly backups?: Pick<BackupSchedule, "counts"> | undefined;
+  /** @default no findings are reported */
+  readonly health?: (signal: AbortSignal) => Promise<Health>;
   /** @default the node sends no traces */
   readonly tracer?: Pick<TraceExporter, "counts"> | undefined;
 }
@@ -44,15 +48,17 @@ export interface MetricsModules {
  */
 async function readFamilies(
   node: Pick<LocalNode, "member">,
-  { clock, backups, tracer }: MetricsModules,
+  { clock, backups, tracer, health }: MetricsModules,
   signal: AbortSignal,
 ): Promise<readonly Family[]> {
   const { member } = node;
   const manager = member?.manager;
   using limit = deadline(clock, ANSWER_MS, signal);
-  const [latencies, usage] = await Promise.all([
+  const [latencies, usage, examined] = await Promise.all([
     manager?.raft.latencies(limit.signal).catch(() => undefined),
     member?.measureTasks(limit.signal),
+    // On workers, each scrape would open a connection to every manager.
+    manager && health?.(limit.signal).catch(() => undefined),
   ]);
   const facts = manager && { store: manager.store, counts: manager.counts, clock };
   const ofCluster = facts ? await clusterFamilies(facts, signal) : [];
@@ -61,6 +67,7 @@ async function readFamilies(
     ...consensusFamilies(manager?.raft.status(), latencies),
     ...totalFamilies(manager?.store.view),
     ...ofCluster,
+    ...(examined ? [findingsFamily(examined)] : []),
     ...networkFamilies(member?.networkCounts),
     ...usageFamilies(usage ?? { measured: [], unmeasured: 0 }),
     ...backupFamilies(backups),

@@ -85,7 +85,8 @@ describe("swarm backup", () => {
     assert.match(content.toString("latin1"), /^skep-sealed 1\n/);
     const files = { ...world.files, [file]: content };
     const shown = await backup(["verify", file], { files, answer: "secret words" });
-    assert.deepEqual([shown.status, shown.out], [0, SHOWN], shown.err);
+    const verdict = "The backup is complete and can be restored.\n";
+    assert.deepEqual([shown.status, shown.out], [0, SHOWN + verdict], shown.err);
     const refused = await backup(["verify", "--passphrase-file", "wrong", file], { files });
     assert.equal(refused.status, 1);
     assert.match(refused.err, /the passphrase is wrong, or the file is damaged/);

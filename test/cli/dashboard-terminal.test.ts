@@ -3,10 +3,10 @@ import { once } from "node:events";
 import net, { type AddressInfo } from "node:net";
 import type { Duplex } from "node:stream";
 import { WebSocket, type ClientOptions } from "ws";
-import type { Call, Engine } from "../../client/engine.ts";
+import type { Call, Api } from "../../client/api.ts";
 import { serveDashboard } from "../../cli/dashboard/serve.ts";
-import { SESSION_LIFETIME_MS } from "../../client/dashboard/session.ts";
-import type { EndMessage } from "../../client/dashboard/terminal-messages.ts";
+import { SESSION_LIFETIME_MS } from "../../dashboard/server/session.ts";
+import type { EndMessage } from "../../dashboard/server/terminal-messages.ts";
 import { SwarmError } from "../../lib/errors.ts";
 import { encodeFrame, EXEC_FRAMES } from "../../lib/frames.ts";
 import { SeededRandom } from "../../lib/random.ts";
@@ -49,9 +49,9 @@ describe("the dashboard's WebSocket for terminals", () => {
       return net.connect({ port, host: "127.0.0.1", allowHalfOpen: true });
     };
     const random = new SeededRandom("terminal");
-    const engine = { upgrade } as Partial<Engine> as Engine;
+    const api = { upgrade } as Partial<Api> as Api;
     const modules = {
-      engine,
+      api,
       clock,
       random,
       page: new Map(),

@@ -4,11 +4,11 @@ import { existsSync, readFileSync, statSync } from "node:fs";
 import http from "node:http";
 import { Readable } from "node:stream";
 import { gunzipSync } from "node:zlib";
-import type { Call, Engine } from "../../client/engine.ts";
+import type { Call, Api } from "../../client/api.ts";
 import { openBrowser } from "../../cli/dashboard/open-browser.ts";
 import { serveDashboard } from "../../cli/dashboard/serve.ts";
-import { DashboardServer, OWN_SESSIONS_MAX, SESSIONS_MAX } from "../../client/dashboard/server.ts";
-import { LINK_LIFETIME_MS, Session, SESSION_LIFETIME_MS } from "../../client/dashboard/session.ts";
+import { DashboardServer, OWN_SESSIONS_MAX, SESSIONS_MAX } from "../../dashboard/server/server.ts";
+import { LINK_LIFETIME_MS, Session, SESSION_LIFETIME_MS } from "../../dashboard/server/session.ts";
 import { SwarmError } from "../../lib/errors.ts";
 import { SeededRandom } from "../../lib/random.ts";
 import { SimClock } from "../fakes/sim-clock.ts";
@@ -36,9 +36,9 @@ describe("the server of the dashboard", () => {
       return reply();
     };
     const page = new Map([["index.html", { type: "text/html", gzip: Buffer.from("page") }]]);
-    const engine = { stream } as Partial<Engine> as Engine;
+    const api = { stream } as Partial<Api> as Api;
     const served = await serveDashboard({
-      engine,
+      api,
       clock: new SimClock(),
       random: new SeededRandom("dashboard"),
       page,
@@ -93,21 +93,21 @@ describe("the server of the dashboard", () => {
 
   it("passes on what the page asks for, and nothing else", async () => {
     const { path, Cookie } = await login();
-    const { status, body } = await ask(`${path}engine/tasks?consistency=local`, { Cookie });
+    const { status, body } = await ask(`${path}api/tasks?consistency=local`, { Cookie });
     assert.deepEqual([status, body], [200, "[]"]);
     const query = { consistency: "local" };
     const inUsersName = { "X-Skep-Client": "ada@pc" };
     assert.deepEqual(calls, [{ method: "GET", path: "/tasks", query, headers: inUsersName }]);
     for (const other of ["swarm", "secrets", "tasks/../swarm", "skep/v1/backup", "containers/json"])
-      assert.equal((await ask(`${path}engine/${other}`, { Cookie })).status, 403, other);
+      assert.equal((await ask(`${path}api/${other}`, { Cookie })).status, 403, other);
     const headers = { Cookie, Origin: url.origin };
-    assert.equal((await ask(`${path}engine/services/web`, headers, "DELETE")).status, 403);
+    assert.equal((await ask(`${path}api/services/web`, headers, "DELETE")).status, 403);
     assert.equal(calls.length, 1);
   });
 
   it("refuses requests without the session, and those of other sites and host names", async () => {
     const { path, Cookie } = await login();
-    const nodes = `${path}engine/nodes`;
+    const nodes = `${path}api/nodes`;
     const statusOf = async (headers: http.OutgoingHttpHeaders): Promise<number | undefined> =>
       (await ask(nodes, headers)).status;
     assert.equal(await statusOf({}), 401);
@@ -115,7 +115,7 @@ describe("the server of the dashboard", () => {
     assert.equal(await statusOf({ Cookie, Host: `example.com:${url.port}` }), 403);
     assert.equal(await statusOf({ Cookie, Origin: "http://127.0.0.1:1" }), 403);
     assert.equal(await statusOf({ Cookie, "Sec-Fetch-Site": "same-site" }), 403);
-    const change = `${path}engine/services/web/update`;
+    const change = `${path}api/services/web/update`;
     assert.equal((await ask(change, { Cookie }, "POST")).status, 403, "without an origin");
     assert.equal(calls.length, 0);
     assert.equal((await ask(change, { Cookie, Origin: url.origin }, "POST")).status, 200);
@@ -126,7 +126,7 @@ describe("the server of the dashboard", () => {
       throw new SwarmError("denied", "viewers may not read logs");
     };
     const { path, Cookie } = await login();
-    const { status, body } = await ask(`${path}engine/services/web/logs`, { Cookie });
+    const { status, body } = await ask(`${path}api/services/web/logs`, { Cookie });
     assert.equal(status, 403);
     assert.deepEqual(JSON.parse(body), { message: "viewers may not read logs" });
   });
@@ -135,7 +135,7 @@ describe("the server of the dashboard", () => {
     const events = new Readable({ read: () => {} });
     reply = async () => events;
     const { path, Cookie } = await login();
-    const where = { host: url.hostname, port: url.port, path: `${path}engine/events` };
+    const where = { host: url.hostname, port: url.port, path: `${path}api/events` };
     const request = http.get({ ...where, headers: { Cookie } });
     const [response] = (await once(request, "response")) as [http.IncomingMessage];
     response.on("error", () => {});
@@ -168,7 +168,7 @@ describe("the session of the dashboard", () => {
       page: new Map(),
     });
     const invite = (client: string) =>
-      server.invite({ engine: {} as Engine, client, origin: "http://127.0.0.1" });
+      server.invite({ api: {} as Api, client, origin: "http://127.0.0.1" });
     for (let count = 0; count <= SESSIONS_MAX; count++) invite("ada");
     for (let count = OWN_SESSIONS_MAX; count < SESSIONS_MAX; count++) invite(`user${count}`);
     assert.throws(() => invite("bob"), { code: "exhausted" });

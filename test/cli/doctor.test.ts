@@ -1,259 +1,56 @@
 import assert from "node:assert/strict";
-import type { Manager } from "../../cli/api/skep-types.ts";
-import type { Node } from "../../lib/docker-api/types.ts";
-import { diagnose } from "../../cli/doctor/diagnose.ts";
-import type { Facts } from "../../cli/doctor/facts.ts";
+import type { Finding, Health } from "../../lib/docker-api/skep-types.ts";
 import { FakeDockerApi } from "../fakes/docker-api.ts";
 import { runSwarm } from "./harness.ts";
 
-const NOW = Date.parse("2026-12-24T18:00:00Z");
-const DAY_MS = 24 * 3600 * 1000;
-const DISK = { FreeBytes: 50e9, NeededBytes: 64e6, SyncTime: 2e6 };
-const REPORT = {
-  Version: "1.2.3",
-  ClockAhead: 0,
-  ClockError: 1e6,
-  Term: 7,
-  LastTerm: 7,
-  LastIndex: 5_000,
-  Commit: 5_000,
-  LeaderID: "m1",
-  ChangedAt: "2026-12-24T17:59:00Z",
-  Disk: DISK,
-};
-
-function manager(name: string, report: object = {}): Manager {
-  const [Addr, RaftAddr] = [`${name}:2377`, `${name}:2378`];
-  return { NodeID: name, Addr, RaftAddr, RaftReachable: true, Report: { ...REPORT, ...report } };
-}
-
-/** A manager that does not answer. */
-function silent(name: string): Manager {
-  const { Report: _, ...rest } = manager(name);
-  return { ...rest, RaftReachable: false, Error: "no answer within 3 s" };
-}
-
-function node(name: string, State = "ready"): Node {
-  const Spec = { Role: "manager", Availability: "active" };
-  const Description = { Hostname: `host-${name}` };
-  return { ID: name, Version: { Index: 1 }, CreatedAt: "", Spec, Description, Status: { State } };
-}
-
-function times(ID: string, leftDays: number): NonNullable<Facts["times"]>[number] {
-  const at = (days: number): string => new Date(NOW + days * DAY_MS).toISOString();
-  return {
-    ID,
-    StateSince: at(-2),
-    Certificate: { NotBefore: at(leftDays - 90), NotAfter: at(leftDays) },
-  };
-}
-
-const WELL: Facts = {
-  nowMs: NOW,
-  swarm: { NodeID: "m1", NodeAddr: "m1", LocalNodeState: "active", ControlAvailable: true },
-  host: { StateDir: "/var/lib/skep", ReplacedStates: [], Disk: DISK },
-  managers: ["m1", "m2", "m3"].map((name) => manager(name)),
-  nodes: ["m1", "m2", "m3"].map((name) => node(name)),
-  times: ["m1", "m2", "m3"].map((name) => times(name, 60)),
-  services: [],
-  failures: {},
-};
-
-/** Findings for a healthy swarm with the given `facts` changed: `level next`, and the full text. */
-function found(facts: Partial<Facts>): {
-  readonly steps: readonly string[];
-  readonly text: string;
-} {
-  const { findings } = diagnose({ ...WELL, ...facts });
-  const steps = findings.map(({ level, next }) => `${level}: ${next}`);
-  return { steps, text: findings.map(({ cause, evidence }) => `${cause}: ${evidence}`).join("\n") };
-}
-
-describe("the doctor's rules", () => {
-  it("warns before the last tenth of a network's addresses, or of a pool's subnets, is in use", () => {
-    const subnet = (Subnet: string, Used: number, Free: number) => ({
-      Subnet,
-      Used,
-      Reserved: 2,
-      Free,
-    });
-    const subnets = [subnet("10.5.0.0/28", 13, 0), subnet("10.6.0.0/25", 100, 12)];
-    const full = { ID: "n1", Name: "back", Subnets: subnets };
-    const roomy = { ID: "n2", Name: "front", Subnets: [subnet("10.7.0.0/24", 226, 26)] };
-    const Pools = [subnet("10.0.0.0/8", 2, 65_534), subnet("172.16.0.0/20", 15, 1)];
-    const addressUsage = { Networks: [full, roomy], Pools };
-    assert.deepEqual(
-      diagnose({ ...WELL, addressUsage }).findings.map(({ level, cause, evidence, next }) =>
-        [level, cause, evidence, next].join("; "),
-      ),
-      [
-        "warning; network back runs out of addresses; 113 addresses are in use, 12 free; " +
-          "swarm network update --subnet-add CIDR back",
-        "warning; the pool 172.16.0.0/20 runs out of subnets for new networks; 15 subnets are in use, 1 free; " +
-          "swarm network ls",
-      ],
-    );
-  });
-
-  it("find nothing where all is well, and say what was looked at", () => {
-    const { findings, well } = diagnose(WELL);
-    assert.deepEqual(findings, []);
-    assert.match(well.join(), /quorum \(3 of 3 managers are up, 2 needed: 1 more may fail\)/);
-  });
-
-  it("count the managers that may still fail", () => {
-    const one = found({ managers: [manager("m1"), manager("m2"), silent("m3")] });
-    assert.deepEqual(one.steps, [
-      "warning: swarm join-token manager",
-      "warning: on host-m3: swarm doctor",
-    ]);
-    const lone = { managers: [manager("m1")] };
-    assert.deepEqual(found(lone).steps, []);
-    const unled = { LeaderID: undefined };
-    const lost = found({ managers: [manager("m1", unled), silent("m2"), silent("m3")] });
-    assert.match(lost.text, /^the quorum is lost.*: 1 of 3 managers is up, 2 needed$/m);
-    assert.match(lost.steps[0] ?? "", /^broken/);
-    const voting = found({ managers: ["m1", "m2", "m3"].map((name) => manager(name, unled)) });
-    assert.deepEqual(voting.steps, ["broken: swarm doctor"]);
-  });
-
-  it("tell a manager that lags, has another version, or is reached at one port only", () => {
-    const shut = { ...manager("m3"), RaftReachable: false };
-    const behind = manager("m2", { LastIndex: 100, Version: "1.1.0" });
-    const { steps, text } = found({ managers: [manager("m1"), behind, shut, manager("m4")] });
-    assert.match(
-      text,
-      /^manager host-m2 lags behind: its log ends at 100, another one's at 5000$/m,
-    );
-    assert.match(text, /^manager host-m2 runs another version: it runs 1.1.0, this node 1.2.3$/m);
-    assert.ok(steps.includes("warning: nc -vz m3 2378"), steps.join());
-  });
-
-  it("tell builds of one version apart, on workers too, and name release 0.2.0", () => {
-    const worker = (name: string, version: string): Node => ({
-      ...node(name),
-      Description: { Hostname: name, Engine: { Labels: { "skep.version": version } } },
-    });
-    const own = "0.3.0+1a2b3c4d";
-    const { text } = found({
-      managers: [
-        manager("m1", { Version: own }),
-        manager("m2", { Version: "0.1.0" }),
-        manager("m3", { Version: own }),
-      ],
-      nodes: [
-        node("m1"),
-        worker("m2", "0.2.0"),
-        node("m3"),
-        worker("w1", own),
-        worker("w2", "0.3.0+99887766"),
-      ],
-    });
-    assert.deepEqual(text.split("\n"), [
-      `manager m2 runs another version: it runs 0.2.0, this node ${own}`,
-      `another version runs on w2: it is 0.3.0+99887766, this node runs ${own}`,
-    ]);
-  });
-
-  it("take a clock for wrong only where the way there cannot be the reason", () => {
-    const slow = manager("m2", { ClockAhead: 2e9, ClockError: 1.5e9 });
-    assert.deepEqual(found({ managers: [manager("m1"), slow, manager("m3")] }).steps, []);
-    const wrong = manager("m2", { ClockAhead: -90e9 });
-    const { steps, text } = found({ managers: [manager("m1"), wrong, manager("m3")] });
-    assert.deepEqual(steps, ["warning: on host-m2: timedatectl set-ntp true"]);
-    assert.match(text, /host-m2 is 90.0 s behind/);
-  });
-
-  it("tell disks that are full, slow or refuse writes, and an engine that is missing", () => {
-    const disks = [
-      { FreeBytes: 1e6 },
-      { FreeBytes: 100e6 },
-      { SyncTime: 300e6 },
-      { SyncTime: 3e9 },
-      { Error: "EROFS" },
-    ];
-    const levels = disks.map((disk) => {
-      const host = { ...(WELL.host as NonNullable<Facts["host"]>), Disk: { ...DISK, ...disk } };
-      return found({ host }).steps.join();
-    });
-    assert.deepEqual(levels, [
-      "broken: df -h /var/lib/skep",
-      "warning: df -h /var/lib/skep",
-      "warning: iostat -x 1 3",
-      "broken: iostat -x 1 3",
-      "broken: df -h /var/lib/skep",
-    ]);
-    const Engine = { Version: "", Required: true };
-    const host = { ...(WELL.host as NonNullable<Facts["host"]>), Engine };
-    assert.deepEqual(found({ host }).steps, ["broken: systemctl status docker"]);
-    assert.deepEqual(
-      found({ host: { ...host, Engine: { ...Engine, Required: false } } }).steps,
-      [],
-    );
-  });
-
-  it("tell certificates that nobody renews, but not those of nodes that are away", () => {
-    const late = [times("m1", 60), times("m2", 3), times("m3", -1)];
-    const { steps, text } = found({ times: late });
-    assert.deepEqual(steps, [
-      "broken: on host-m3: systemctl restart swarmd",
-      "warning: on host-m2: systemctl restart swarmd",
-    ]);
-    assert.match(text, /has expired: 24 hours ago\n.*is not renewed: it expires in 3 days/);
-    const away = found({ times: late.slice(1), nodes: [node("m2", "down")] });
-    assert.deepEqual(away.steps, ["warning: on host-m2: swarm doctor"]);
-    assert.equal(away.text, "node host-m2 is down: for 2 days");
-  });
-
-  it("tell services that are short of tasks, and take no job for one", () => {
-    const service = (Name: string, RunningTasks: number, Mode: object = {}) => ({
-      ID: Name,
-      Version: { Index: 1 },
-      CreatedAt: "",
-      UpdatedAt: "",
-      Spec: { Name, Mode, TaskTemplate: {} },
-      ServiceStatus: { RunningTasks, DesiredTasks: 3 },
-    });
-    const all = [
-      service("a", 3),
-      service("b", 1),
-      service("c", 0),
-      service("d", 0, { GlobalJob: {} }),
-    ];
-    assert.deepEqual(found({ services: all }).steps, [
-      "broken: swarm task why c",
-      "warning: swarm task why b",
-    ]);
-  });
+const finding = (Level: Finding["Level"], Evidence = "it says so."): Finding => ({
+  Code: "node-locked",
+  Level,
+  Subject: { Kind: "node", ID: "n1", Name: "one" },
+  Cause: "this manager is locked",
+  Evidence,
+  Next: "swarm unlock",
 });
 
 describe("swarm doctor", () => {
   let api: FakeDockerApi;
   beforeEach(async () => {
     api = await FakeDockerApi.open();
-    api.info = { Swarm: { ...WELL.swarm, LocalNodeState: "inactive", ControlAvailable: false } };
-    api.script(({ path }) => (path === "/skep/v1/managers" ? { json: [] } : undefined));
   });
   afterEach(() => api.close());
 
-  it("ends with 0, 1 or 2 by the worst that it finds", async () => {
-    const well = await runSwarm(["doctor"], api);
-    assert.deepEqual([well.status, well.err], [0, ""]);
-    assert.match(well.out, /^ok {7}this node is not in a swarm, disk/);
-    api.script(({ path }) =>
-      path === "/skep/v1/managers" ? { status: 500, json: {} } : undefined,
+  function doctor(Findings: readonly Finding[], ...flags: readonly string[]) {
+    const json: Health = { Findings, Well: ["disk", "clocks"] };
+    api.script(({ path }) => (path === "/skep/v1/health" ? { json } : undefined));
+    return runSwarm(["doctor", ...flags], api);
+  }
+
+  it("ends with 0, 1 or 2 by the worst finding", async () => {
+    assert.deepEqual(await doctor([]), { status: 0, out: "ok       disk, clocks\n", err: "" });
+    assert.equal((await doctor([finding("note")])).status, 0);
+    assert.equal((await doctor([finding("warning"), finding("note")])).status, 1);
+    const { status, out } = await doctor(
+      [finding("broken"), finding("warning")],
+      "--format",
+      "json",
     );
-    assert.equal((await runSwarm(["doctor"], api)).status, 1);
-    const Error = "Swarm is encrypted.";
-    api.info = {
-      Swarm: { ...WELL.swarm, LocalNodeState: "locked", ControlAvailable: false, Error },
-    };
-    const { out } = await runSwarm(["doctor"], api);
-    assert.match(out, /locked: Swarm is encrypted\. Next: swarm unlock\n/);
-    const locked = await runSwarm(["doctor", "--format", "json"], api);
-    assert.equal(locked.status, 2);
-    const { Findings } = JSON.parse(locked.out) as { Findings: { Level: string; Next: string }[] };
-    assert.deepEqual([Findings[0]?.Level, Findings[0]?.Next], ["broken", "swarm unlock"]);
+    assert.equal(status, 2);
+    assert.deepEqual((JSON.parse(out) as Health).Findings[0], finding("broken"));
+  });
+
+  it("writes out the control characters in a finding", async () => {
+    const { out } = await doctor([finding("broken", "a\u001b[2J\nb")]);
+    assert.equal(
+      out.split("\n")[0],
+      String.raw`broken   this manager is locked: a\u001b[2J\nb. Next: swarm unlock`,
+    );
+  });
+
+  it("says that a server is too old to report its health", async () => {
+    api.script(() => ({ status: 404, json: { message: "page not found" } }));
+    const { status, out } = await runSwarm(["doctor"], api);
+    assert.equal(status, 1);
+    assert.match(out, /a swarmd before 0\.3\.0/);
   });
 
   it("takes a swarmd that does not answer for a finding", async () => {

@@ -5,7 +5,7 @@ import type { Clock } from "../../lib/clock.ts";
 import { systemClock } from "../../lib/clock.ts";
 import { SwarmError } from "../../lib/errors.ts";
 import { SeededRandom } from "../../lib/random.ts";
-import { openEngine } from "../../cli/api/open-engine.ts";
+import { openApi } from "../../client/transport/open-api.ts";
 import type { Context } from "../../cli/context.ts";
 import type { DaemonStarter } from "../../cli/daemon/start.ts";
 import type { Terminal } from "../../cli/context.ts";
@@ -94,7 +94,7 @@ export function contextOf(
     readFile,
     openFile: async (path) => Readable.from([await readFile(path)]),
     ask: async () => world.answer ?? "",
-    connect: openEngine,
+    connect: openApi,
     client: "tester@here",
     proveBackup: world.proveBackup ?? (() => Promise.reject(new SwarmError("internal", "unasked"))),
     machineRoot: NO_PLACE,

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { LINES_MAX, LogReader, merge, type Line } from "../../cli/logs/log-lines.ts";
+import { LINES_MAX, LogReader, merge, type Line } from "../../client/logs/log-lines.ts";
 import { encodeFrame, LOG_FRAMES } from "../../lib/frames.ts";
 
 describe("the lines of a service's log", () => {

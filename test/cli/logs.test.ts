@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { FrameReader } from "../../cli/logs/frames.ts";
-import { parseLogLine } from "../../cli/logs/line.ts";
+import { parseLogLine } from "../../client/logs/line.ts";
 import { sinceSeconds } from "../../cli/flags/since.ts";
 import { FakeDockerApi } from "../fakes/docker-api.ts";
 import { runSwarm, words } from "./harness.ts";

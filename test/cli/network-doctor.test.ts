@@ -55,7 +55,7 @@ describe("swarm network doctor", () => {
       "machine2",
       "  broken   the firewall drops VXLAN packets of other nodes: the policy of iptables INPUT applies to them. Next: on machine2: ufw allow 4789/udp",
       "machine3",
-      "  warning  node machine3 is down: connection lost. Next: on machine3: swarm doctor",
+      "  warning  node machine3 is down: connection lost. Next: swarm node inspect --pretty machine3",
       "",
     ]);
     assert.equal(status, 2);
@@ -111,19 +111,19 @@ describe("swarm network doctor", () => {
 });
 
 describe("a node that others do not reach", () => {
-  it("is told of below the table of swarm node ls, and by swarm doctor", async () => {
+  it("is named below the table of swarm node ls", async () => {
     const api = await FakeDockerApi.open();
     const Message = "no packets of overlay networks pass between it and machine1";
     api.info = { Swarm: { NodeID: ONE, LocalNodeState: "active", ControlAvailable: true } };
     api.objects.nodes.push(node(ONE, "machine1"));
-    api.objects.nodes.push(node(TWO, "machine2", { State: "ready", Message }));
+    api.objects.nodes.push(
+      node(TWO, "machine2", { State: "ready", Message, UnreachableFrom: [ONE] }),
+    );
     try {
       const { out, err } = await runSwarm(["node", "ls"], api);
       assert.match(out, /machine2 +Ready +Active/);
       assert.equal(err, `machine2: ${Message}. Next: swarm network doctor machine2\n`);
       assert.equal((await runSwarm(["node", "ls", "-q"], api)).err, "");
-      const doctor = await runSwarm(["doctor"], api);
-      assert.match(doctor.out, /^broken {3}other nodes do not reach node machine2: no packets/m);
     } finally {
       await api.close();
     }

@@ -2,13 +2,13 @@ import assert from "node:assert/strict";
 import type { Service } from "../../lib/docker-api/service-types.ts";
 import type { Task } from "../../lib/docker-api/types.ts";
 import { changedLines, progressLines, redraw } from "../../cli/progress/render.ts";
-import { newestTasks, type Snapshot } from "../../cli/progress/snapshot.ts";
+import { newestTasks, type Snapshot } from "../../client/progress/snapshot.ts";
 import {
   PROGRESS_START,
   stepProgress as stepWith,
   type ProgressState,
   type ProgressStep,
-} from "../../cli/progress/step.ts";
+} from "../../client/progress/step.ts";
 import { service, task } from "./objects.ts";
 
 type Seen = Omit<Snapshot, "newest">;
@@ -273,7 +273,8 @@ describe("progress of a service", () => {
 
   it("shows the steps of a release, and is done at its end or where it waits for a user", () => {
     const at = (State: string, Message: string) => {
-      const seen = snapshot(1, ["running"], { UpdateStatus: { State, Message } });
+      const Release = { Step: 1, Steps: 2, Phase: State === "paused" ? "wait" : "tasks" } as const;
+      const seen = snapshot(1, ["running"], { UpdateStatus: { State, Message, Release } });
       const Labels = { "skep.update.steps": "10%, wait" };
       const { service: web } = seen;
       return { ...seen, service: { ...web, Spec: { ...web.Spec, Labels } } };
@@ -289,6 +290,14 @@ describe("progress of a service", () => {
     assert.deepEqual(changedLines(rests.view, later.view), [waits]);
     const done = stepProgress(later.state, at("completed", "update completed"), 61_000);
     assert.deepEqual(done.outcome, { kind: "converged" });
+  });
+
+  it("writes out the control characters in an error", () => {
+    const lines = [{ id: "1/1", text: "no \u001B[2J", step: 0 }];
+    const view = { overall: "all", lines, note: undefined, verify: undefined };
+    const shown = ["all", "1/1: no \\u001b[2J"];
+    assert.deepEqual(progressLines(view, 80), shown);
+    assert.deepEqual(changedLines(view, undefined), shown);
   });
 
   it("shows no bars for many tasks", () => {

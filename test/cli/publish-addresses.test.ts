@@ -3,8 +3,8 @@ import { parsePublish } from "../../cli/flags/port.ts";
 import { formatPorts } from "../../cli/render/ports.ts";
 import { updateServiceSpec } from "../../cli/spec/update.ts";
 import type { UpdateFlags } from "../../cli/spec/service-flags.ts";
-import { JsonObject } from "../../engine/json-object.ts";
-import { readServiceSpec, serviceSpecJson } from "../../engine/translate/service-spec.ts";
+import { JsonObject } from "../../api/json-object.ts";
+import { readServiceSpec, serviceSpecJson } from "../../api/translate/service-spec.ts";
 import { withPortLabels } from "../../lib/docker-api/port-labels.ts";
 import type { ServiceSpec } from "../../lib/docker-api/service-types.ts";
 

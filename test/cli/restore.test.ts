@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { SwarmError } from "../../lib/errors.ts";
-import { Rig } from "../engine/rig.ts";
+import { Rig } from "../api/rig.ts";
 import { runSwarm, type Run } from "./harness.ts";
 
 describe("swarm restore", () => {

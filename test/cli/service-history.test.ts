@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { systemClock, type Clock } from "../../lib/clock.ts";
 import { revisionRows } from "../../cli/render/revision-rows.ts";
-import { specChanges } from "../../cli/render/spec-changes.ts";
+import { changeText, specChanges } from "../../client/views/spec-changes.ts";
 import { FakeDockerApi } from "../fakes/docker-api.ts";
 import { runSwarm, words } from "./harness.ts";
 import { fillSwarm, NOW, service } from "./objects.ts";
@@ -93,7 +93,7 @@ describe("service history", () => {
       TaskTemplate: { ContainerSpec: { Env: ["PW=new", "X=1"], Mounts: [{ Target: "/d" }] } },
       Mode: { Replicated: { Replicas: 2 } },
     };
-    assert.deepEqual(specChanges(before, after), [
+    assert.deepEqual(specChanges(before, after).map(changeText), [
       "Labels.b 2",
       "Env PW",
       "User no longer me",

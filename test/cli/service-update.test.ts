@@ -197,7 +197,8 @@ describe("swarm service update", () => {
   it("is followed by service ps, which says on standard error what a release waits for", async () => {
     const [service] = api.objects.services as [Json];
     const Message = "update waits at step 2 of 2: continue it with …";
-    service["UpdateStatus"] = { State: "paused", Message };
+    const Release = { Step: 2, Steps: 2, Phase: "wait" };
+    service["UpdateStatus"] = { State: "paused", Message, Release };
     const run = await runSwarm(words("service ps web"), api);
     assert.deepEqual([run.status, run.err], [0, `web: ${Message}\n`]);
     assert.equal((await runSwarm(words("service ps -q web"), api)).err, "");

@@ -4,7 +4,7 @@ import { mkdir, mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { call } from "../../demo/api.ts";
-import { PocketCluster } from "../engine/pocket-cluster.ts";
+import { PocketCluster } from "../api/pocket-cluster.ts";
 import { RUN_TYPESCRIPT, runSwarm, type Run } from "./harness.ts";
 
 const APP = `services:
@@ -47,11 +47,11 @@ describe("swarm stack", function () {
     await rm(directory, { recursive: true, force: true });
   });
 
-  it("deploys an application in the order of its gates, and waits until it runs", async () => {
+  it("deploys an application in the order of its dependencies, and waits until it runs", async () => {
     const out = await succeeds("stack", "deploy", "--resolve-image", "never", "app");
     assert.match(
       out,
-      /Creating network app_default\nCreating service app_db\nCreating service app_web\n/,
+      /Creating network app_default\nCreating secret app_s\nCreating config app_c\nCreating service app_db\nCreating service app_web\n/,
     );
     assert.match(out, /All 2 services run\.\n$/);
     assert.equal(await succeeds("stack", "ls", "--format", "{{.Name}} {{.Services}}"), "app 2\n");

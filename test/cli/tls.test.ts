@@ -2,10 +2,10 @@ import assert from "node:assert/strict";
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { parseEndpoint } from "../../client/endpoint.ts";
-import { openEngine } from "../../cli/api/open-engine.ts";
+import { parseEndpoint } from "../../client/transport/endpoint.ts";
+import { openApi } from "../../client/transport/open-api.ts";
 import { certificateFiles } from "../../cli/flags/tls-options.ts";
-import { openListener, type Listener } from "../../engine/listener.ts";
+import { openListener, type Listener } from "../../api/listener.ts";
 import { createTestCa, type TestCa } from "../fakes/certificates.ts";
 import { refused } from "../manager/control/harness.ts";
 
@@ -45,14 +45,14 @@ describe("an engine behind TLS", () => {
   it("is reached with the certificates in SWARM_CERT_PATH, or those of the flags", async () => {
     await writeClient(ca);
     const env = { SWARM_CERT_PATH: directory };
-    const engine = await openEngine(parseEndpoint(url, certificateFiles({}, env)), signal);
+    const engine = await openApi(parseEndpoint(url, certificateFiles({}, env)), signal);
     assert.deepEqual(await engine.request({ method: "GET", path: "/info" }), { ID: "x" });
     const flags = {
       tlscacert: join(directory, "ca.pem"),
       tlscert: join(directory, "cert.pem"),
       tlskey: join(directory, "key.pem"),
     };
-    const again = await openEngine(parseEndpoint(url, certificateFiles(flags, {})), signal);
+    const again = await openApi(parseEndpoint(url, certificateFiles(flags, {})), signal);
     await again.ping();
   });
 
@@ -69,12 +69,12 @@ describe("an engine behind TLS", () => {
     });
     assert.deepEqual(certificateFiles({}, { SWARM_TOKEN_FILE: token })?.token, token);
     const shown = { ...files, cert: join(directory, "cert.pem"), key: join(directory, "key.pem") };
-    const engine = await openEngine(parseEndpoint(url, shown), signal);
+    const engine = await openApi(parseEndpoint(url, shown), signal);
     await engine.ping();
     assert.equal(authorization, "Bearer t0ken");
     await writeFile(token, "two words");
     await refused(
-      openEngine(parseEndpoint(url, shown), signal),
+      openApi(parseEndpoint(url, shown), signal),
       "invalid",
       /does not contain a token/,
     );
@@ -83,14 +83,14 @@ describe("an engine behind TLS", () => {
   it("is not trusted when another CA signed for it", async () => {
     await writeClient(await createTestCa("other"));
     const env = { SWARM_CERT_PATH: directory };
-    const engine = await openEngine(parseEndpoint(url, certificateFiles({}, env)), signal);
+    const engine = await openApi(parseEndpoint(url, certificateFiles({}, env)), signal);
     await assert.rejects(engine.ping(), /certificate/);
   });
 
   it("needs files that can be read", async () => {
     const env = { SWARM_CERT_PATH: join(directory, "none") };
     const endpoint = parseEndpoint(url, certificateFiles({}, env));
-    await refused(openEngine(endpoint, signal), "invalid", /cannot read the certificate .*ca\.pem/);
+    await refused(openApi(endpoint, signal), "invalid", /cannot read the certificate .*ca\.pem/);
   });
 
   it("listens on Docker's port for TLS unless another one is named", () => {

@@ -13,7 +13,7 @@ import { displayWidth } from "../../cli/render/width.ts";
 import type { Service } from "../../lib/docker-api/service-types.ts";
 import type { Node } from "../../lib/docker-api/types.ts";
 import { FakeDockerApi } from "../fakes/docker-api.ts";
-import { MINUTE, node, NOW, SECOND, service, swarm, task } from "../fakes/lists.ts";
+import { findingsIn, MINUTE, node, NOW, SECOND, service, swarm, task } from "../fakes/lists.ts";
 import { runSwarm } from "./harness.ts";
 import * as api from "./objects.ts";
 
@@ -39,6 +39,7 @@ function ailing(): Shown {
   });
   const known: Known = {
     swarm: lists,
+    findings: findingsIn(lists),
     usage: new Map(runs.map(({ ID }) => [ID, { cpus: 0.25, memory: 100 }])),
     changes: new Map([["web", "reserve 100 bytes less"]]),
     now: NOW,
@@ -62,7 +63,7 @@ describe("the screen of swarm top", () => {
 
   it("shows what is wrong first, and what can be done about the chosen line", () => {
     assert.deepEqual(screen(START, shown), [
-      "3 nodes, 1 not ready · 3 services, 2 in trouble · 1 waiting task",
+      "3 nodes, 1 in trouble · 3 services, 2 in trouble · 1 waiting task",
       "  NODE  STATE  TASKS  CPU USED  RESERVED  MEMORY USED  RESERVED",
       "  n3    down   0      0         0/4       0B           0B/1000B",
       "  n1    ready  3      0.5       0/4       200B         400B/1000B",
@@ -76,7 +77,7 @@ describe("the screen of swarm top", () => {
       "  WAITING TASK  SINCE      REASON",
       "  web.3         2 minutes  no suitable node. It would fit if you: reserve 100 b…",
       ...Array.from({ length: 6 }, () => ""),
-      "api keeps failing: exit\\u001b[2J (1) (7 times, last 10 seconds ago)",
+      "service api keeps failing: exit\\u001b[2J (1) (7 times, last 10 seconds ago)",
       "Next: swarm logs --tail 20 api",
       "Restart: swarm service restart api",
       "Scale: swarm service scale api=4",
@@ -191,7 +192,7 @@ describe("swarm top without a terminal", () => {
     const text = picture(ailing().lists);
     assert.match(
       text,
-      /^3 nodes, 1 not ready · 3 services, 2 in trouble · 1 waiting task\n\nNODE /,
+      /^3 nodes, 1 in trouble · 3 services, 2 in trouble · 1 waiting task\n\nNODE /,
     );
     assert.match(
       text,
@@ -215,8 +216,18 @@ describe("swarm top without a terminal", () => {
         const TaskID = "t1".padEnd(25, "0");
         return `${JSON.stringify({ TaskID, Time, CPUNanoseconds: second * 5e8, MemoryBytes: 2 ** 20 })}\n`;
       };
+      const unscheduled = {
+        Code: "tasks-unscheduled",
+        Level: "warning",
+        Subject: { Kind: "service", ID: "s1".padEnd(25, "0"), Name: "web" },
+        Cause: "1 task of service web cannot be scheduled",
+        Evidence: "no suitable node",
+        Next: "swarm task why web",
+        TaskID: "t2".padEnd(25, "0"),
+      };
       engine.script(({ path }) => {
         if (path === "/skep/v1/stats") return { raw: Buffer.from(sample(1) + sample(2)) };
+        if (path === "/skep/v1/health") return { json: { Findings: [unscheduled], Well: [] } };
         if (path.endsWith("/why")) return { json: { SmallestChange: "add a node" } };
         return undefined;
       });

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import axe from "axe-core";
 import type { Browser, BrowserContext, Page } from "playwright-core";
-import { readPage } from "../../client/dashboard/page-files.ts";
+import { readPage } from "../../dashboard/server/page-files.ts";
 import { skipWhere } from "../skip-where.ts";
 import { useCluster, type SystemService } from "../system/cluster.ts";
 import type { RunningCommand } from "../system/swarm-process.ts";
@@ -76,7 +76,7 @@ describe("the dashboard in a browser", function () {
 
   it("shows on its first screen what fails and what waits, with reasons and commands", async () => {
     await open();
-    const card = (text: string) => page.locator(".trouble", { hasText: text });
+    const card = (text: string) => page.locator(".finding", { hasText: text });
     await card("crashes keeps failing").getByText("non-zero exit (3)").waitFor();
     await card("crashes keeps failing").getByText("swarm logs --tail 20 crashes").waitFor();
     await card("waits: 1 task waits").getByText("insufficient resources").waitFor();
@@ -174,7 +174,7 @@ describe("the dashboard in a browser", function () {
 
   it("is renewed for people who may not read events", async () => {
     const refusal = { status: 403, json: { message: "operators with a label get no events" } };
-    await page.route("**/engine/events*", (route) => route.fulfill(refusal));
+    await page.route("**/api/events*", (route) => route.fulfill(refusal));
     await page.goto(address);
     await page.getByText("crashes keeps failing").waitFor();
     await isLive(page);
@@ -206,7 +206,7 @@ describe("the dashboard in a browser", function () {
     await cluster.create("attached", { script: "exec sleep 1000", template });
     const Cause = "the firewall drops VXLAN packets of other nodes";
     const finding = { Level: "broken", Cause, Evidence: "DROP", Next: "ufw allow 4789/udp" };
-    await page.route("**/engine/skep/v1/nodes/*/networks*", (route) =>
+    await page.route("**/api/skep/v1/nodes/*/networks*", (route) =>
       route.fulfill({ json: { Findings: [finding], Well: [], Peers: [] } }),
     );
     await page.goto(`${address}#/networks`);
@@ -220,7 +220,7 @@ describe("the dashboard in a browser", function () {
 
   it("shows markup as text on every screen", async () => {
     const replace = async (what: string, change: (one: object) => object): Promise<void> => {
-      await page.route(`**/engine/${what}?*`, async (route) => {
+      await page.route(`**/api/${what}?*`, async (route) => {
         const all = (await (await route.fetch()).json()) as object[];
         await route.fulfill({ json: all.map((one) => ({ ...one, ...change(one) })) });
       });
@@ -262,7 +262,7 @@ describe("the dashboard in a browser", function () {
     const stranger = await other.newPage();
     const link = await linkOf(command);
     assert.equal((await stranger.goto(link))?.status(), 404);
-    const engine = new URL("engine/nodes", address).href;
+    const engine = new URL("api/nodes", address).href;
     assert.equal((await stranger.goto(engine))?.status(), 403);
   });
 });

@@ -24,10 +24,10 @@ export const DEVELOPER_COMMANDS: readonly Blocks[] = [
 
 /** Drawings. */
 export const DIAGRAMS: readonly Blocks[] = [
-  { page: "docs/architecture.md", words: "─▶ engine ─▶" },
+  { page: "docs/architecture.md", words: "─▶ store.apply ─▶" },
   { page: "worker/network/README.md", words: "─ docker_gwbridge ─" },
   { page: "cli/README.md", words: "─▶ program.ts" },
-  { page: "engine/README.md", words: "─▶ listener ─▶" },
+  { page: "api/README.md", words: "─▶ listener ─▶" },
   { page: "manager/README.md", words: "─▶ store.update ─▶" },
   { page: "raft/README.md", words: "─▶ RaftHost ─" },
   { page: "raft/core/README.md", words: "─▶ RaftCore ─▶" },

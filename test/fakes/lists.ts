@@ -1,4 +1,6 @@
-import type { Swarm } from "../../cli/overview/swarm.ts";
+import { diagnose } from "../../health/diagnose.ts";
+import type { Finding } from "../../lib/docker-api/skep-types.ts";
+import type { Swarm } from "../../client/views/swarm.ts";
 import type { Service, ServiceSpec } from "../../lib/docker-api/service-types.ts";
 import type { Node, Task } from "../../lib/docker-api/types.ts";
 
@@ -53,3 +55,9 @@ export const swarm = (more: Partial<Swarm>): Swarm => ({
   tasks: [],
   ...more,
 });
+
+/** What a manager finds in these lists at {@link NOW}. */
+export function findingsIn(lists: Swarm): readonly Finding[] {
+  const self = { NodeID: "n1", NodeAddr: "", LocalNodeState: "active", ControlAvailable: true };
+  return diagnose({ ...lists, nowMs: NOW, swarm: self, failures: {} }).Findings;
+}

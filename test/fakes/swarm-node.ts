@@ -22,7 +22,7 @@ import type {
   RecoveryPlan,
   RestoreRequest,
   SwarmNode,
-} from "../../engine/swarm-node.ts";
+} from "../../api/swarm-node.ts";
 
 export const INACTIVE: LocalState = {
   state: "inactive",

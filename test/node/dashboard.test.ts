@@ -109,7 +109,7 @@ describe("the dashboard of swarmd", () => {
       assert.match(link, /^http:\/\/localhost:8080\/dashboard\/open\//);
       const page = await login(link, { socketPath: join(dir, "swarm.sock") });
       assert.match((await page.ask("")).text, /<title>Skep/);
-      assert.match((await page.ask("engine/nodes")).text, /not a swarm manager/);
+      assert.match((await page.ask("api/nodes")).text, /not a swarm manager/);
     });
 
     it("is never reached without TLS from other machines", async () => {
@@ -155,7 +155,7 @@ describe("the dashboard of swarmd", () => {
       assert.equal((await linkFor("nobody")).status, 403);
       const [vera, otto] = [await pageOf("vera"), await pageOf("otto")];
       assert.match(vera.cookie, /; Secure$/);
-      assert.equal((await ask(`${otto.url}engine/nodes`, { headers: vera.headers })).status, 401);
+      assert.equal((await ask(`${otto.url}api/nodes`, { headers: vera.headers })).status, 401);
       for (const path of ["/nodes", "/swarm", "/dashboard/../swarm", "/dashboard/"])
         assert.equal((await ask(vera.url, { path, headers: vera.headers })).status, 404, path);
     });
@@ -166,14 +166,14 @@ describe("the dashboard of swarmd", () => {
         await pageOf("otto"),
         await pageOf("wendy"),
       ];
-      assert.equal(JSON.parse((await vera.ask("engine/services")).text).length, 2);
-      const [web, ...others] = JSON.parse((await wendy.ask("engine/services")).text);
+      assert.equal(JSON.parse((await vera.ask("api/services")).text).length, 2);
+      const [web, ...others] = JSON.parse((await wendy.ask("api/services")).text);
       assert.deepEqual([web.Spec.Name, others], ["web", []]);
-      const restart = `engine/services/web/update?restart=true&version=${web.Version.Index}`;
+      const restart = `api/services/web/update?restart=true&version=${web.Version.Index}`;
       assert.match((await vera.ask(restart, "POST")).text, /vera is a viewer here/);
       assert.equal((await wendy.ask(restart, "POST")).status, 200);
       await eventually("it is on record", async () =>
-        (await otto.ask("engine/skep/v1/changes")).text.includes("wendy"),
+        (await otto.ask("api/skep/v1/changes")).text.includes("wendy"),
       );
       const terminal = `${vera.url.replace("http", "ws")}terminal/t1?shell=sh&rows=24&columns=80`;
       const [said] = await once(
@@ -185,7 +185,7 @@ describe("the dashboard of swarmd", () => {
 
     it("passes events on as they happen", async () => {
       const { url, headers } = await pageOf("vera");
-      const events = await begin(`${url}engine/events`, { headers });
+      const events = await begin(`${url}api/events`, { headers });
       let text = "";
       events.on("data", (chunk: Buffer) => (text += chunk.toString()));
       await create("cache");
@@ -197,9 +197,9 @@ describe("the dashboard of swarmd", () => {
       const [vera, otto] = [await pageOf("vera"), await pageOf("otto")];
       await writeFile(join(dir, "access"), line("viewer", "otto"));
       await eventually("the file is read", async () =>
-        /otto is a viewer/.test((await otto.ask("engine/skep/v1/changes")).text),
+        /otto is a viewer/.test((await otto.ask("api/skep/v1/changes")).text),
       );
-      assert.equal((await vera.ask("engine/nodes")).status, 403);
+      assert.equal((await vera.ask("api/nodes")).status, 403);
     });
   });
 });

@@ -94,6 +94,15 @@ describe("a member's certificate", () => {
     assert.equal(tls.material.certificate, onRecord);
   });
 
+  it("is not told that it has rejoined at an address without a manager", async () => {
+    const home = await start("home");
+    await post("home", "/swarm/init", AT_OWN_ADDRESS);
+    await assert.rejects(home.node.rejoin(["127.0.0.1:1"], life.signal), {
+      code: "unavailable",
+      message: /^no manager answers at 127\.0\.0\.1:1 /,
+    });
+  });
+
   it("is renewed in any session in which the managers have another one on record", async () => {
     const home = await start("home");
     await post("home", "/swarm/init", AT_OWN_ADDRESS);

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import type { ManagerAnswer } from "../../engine/swarm-node.ts";
+import type { ManagerAnswer } from "../../api/swarm-node.ts";
 import { mayStepDown, planRecovery } from "../../node/recovery-plan.ts";
 import { make } from "../../proto/codec.ts";
 

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { existsSync } from "node:fs";
-import { mkdir, symlink } from "node:fs/promises";
+import { copyFile, mkdir, symlink, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { packageVersion } from "../../lib/package-root.ts";
 import { eventually } from "../fakes/eventually.ts";
@@ -93,6 +93,18 @@ export class Installation {
     return version;
   }
 
+  /** Checks that the example of docs/client.md deploys a stack with the installed library. */
+  async #checkExample(host: string): Promise<void> {
+    const program = path.join(this.#prefix, "lib", "deploy-stack.mjs");
+    const file = path.join(this.#prefix, "compose.yaml");
+    await copyFile(path.join(ROOT, "docs/examples/deploy-stack.mjs"), program);
+    const deploy = "{ mode: replicated-job, labels: { skep.runtime: process } }";
+    const job = `{ image: process, command: echo, networks: [host], deploy: ${deploy} }`;
+    await writeFile(file, `services: { once: ${job} }\nnetworks: { host: { external: true } }`);
+    const out = await outputOf(this.run(`SWARM_HOST=${host}`, "node", program, "app", file));
+    assert.equal(out, "create service app_once\napp_once running");
+  }
+
   /** Checks that swarmd starts, creates a swarm, runs a task and reports its version. */
   async checkSwarm(): Promise<void> {
     const state = path.join(this.#prefix, "state");
@@ -111,6 +123,7 @@ export class Installation {
       const job = ["--name", "hello", "--mode", "replicated-job", "--runtime", "process"];
       await swarm("service", "create", "--quiet", ...job, "--", "echo", "hello");
       assert.equal(await swarm("service", "logs", "--raw", "hello"), "hello");
+      await this.#checkExample(`unix://${socket}`);
       const version = await this.version();
       assert.equal((await swarm("node", "ls", "-o", "wide")).split(" ").at(-1), version);
       assert.ok((await swarm("version")).includes(`\nServer: Skep ${version}\n`));

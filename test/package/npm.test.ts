@@ -1,10 +1,11 @@
 import assert from "node:assert/strict";
-import { mkdtemp, readdir, readFile, realpath, rm } from "node:fs/promises";
+import { mkdtemp, readdir, readFile, realpath, rm, writeFile } from "node:fs/promises";
 import { isBuiltin } from "node:module";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { build } from "esbuild";
 import manifest from "../../package.json" with { type: "json" };
+import { run } from "../system/swarm-process.ts";
 import { Installation, outputOf, pack, ROOT, which, type Packed } from "./npm-install.ts";
 import { checkStackTraces } from "./npm-stack-traces.ts";
 
@@ -37,6 +38,36 @@ describe("the npm package, installed without a compiler", function () {
 
   it("runs a swarm", () => installed.checkSwarm());
 
+  it("exports a client library with its types", async () => {
+    const program = path.join(installed.root, "..", "..", "typed.mts");
+    await writeFile(
+      program,
+      `import { Client, type Finding } from "skep";
+      export const findings: readonly Finding[] = (await (await Client.open()).health()).Findings;
+      export const wrong: number = findings[0]!.Code;`,
+    );
+    const types = [
+      "--types",
+      "node",
+      "--typeRoots",
+      path.join(installed.root, "node_modules/@types"),
+    ];
+    const options = [
+      "--ignoreConfig",
+      "--noEmit",
+      "--strict",
+      "--skipLibCheck",
+      "--module",
+      "nodenext",
+      ...types,
+    ];
+    const { out } = await run(path.join(ROOT, "node_modules/.bin/tsc"), [...options, program]);
+    assert.match(
+      out,
+      /^\S*typed\.mts\(3,\d+\): error TS2322: Type 'string' is not assignable to type 'number'\.\n$/,
+    );
+  });
+
   it("names source files and lines in stack traces", () => checkStackTraces(installed));
 
   it("gives systemd a program that runs", async () => {
@@ -56,7 +87,7 @@ describe("the npm package, installed without a compiler", function () {
   it("imports exactly its dependencies, also in modules that are loaded on demand", async () => {
     const { metafile } = await build({
       absWorkingDir: installed.root,
-      entryPoints: ["dist/cli/*.js", "dist/node/*.js", "dist/demo/*.js"],
+      entryPoints: ["dist/cli/*.js", "dist/node/*.js", "dist/demo/*.js", "dist/client/*.js"],
       bundle: true,
       external: ["*"],
       format: "esm",

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { mkdtemp, rm, symlink, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import path from "node:path";
-import { openListener } from "../../engine/listener.ts";
+import { openListener } from "../../api/listener.ts";
 import { SWARMD_NODE_FLAGS } from "../../lib/node-flags.ts";
 import { packageVersion } from "../../lib/package-root.ts";
 import { createTestCa } from "../fakes/certificates.ts";

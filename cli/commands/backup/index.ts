@@ -5,9 +5,9 @@ import { writeProved } from "../../../lib/proved-file.ts";
 import { sealed, unsealed } from "../../../lib/sealed-stream.ts";
 import { formatBytes } from "../../../lib/units.ts";
 import { write } from "../../../lib/stream-write.ts";
-import type { Engine } from "../../../client/engine.ts";
+import type { Api } from "../../../client/api.ts";
 import { addPassphraseFlag, newPassphrase, type PassphraseFlags } from "../../backup/passphrase.ts";
-import { engineOf, type SwarmCommand } from "../../command.ts";
+import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { boolFlag } from "../../flags/option.ts";
 import { backupText } from "../../render/backup-text.ts";
@@ -42,17 +42,17 @@ async function runBackup(
   command: SwarmCommand,
   context: Context,
 ): Promise<void> {
-  const engine = await engineOf(command, context);
+  const api = await apiOf(command, context);
   const isSealed = flags.encrypt === true || flags.passphraseFile !== undefined;
   const passphrase = isSealed ? await newPassphrase(flags, context) : undefined;
   const report = (text: string): void => {
     if (!flags.quiet) context.err.write(text);
   };
   if (file === "-") {
-    report(backupText(await toOutput(await readState(engine, context), passphrase, context)));
+    report(backupText(await toOutput(await readState(api, context), passphrase, context)));
   } else {
     const random = await context.random();
-    const state = await readState(engine, context);
+    const state = await readState(api, context);
     const content = passphrase === undefined ? state : sealed(state, passphrase, random);
     const { proof, size } = await writeProved(
       { path: file, replace: flags.force === true, signal: context.signal },
@@ -70,8 +70,8 @@ async function runBackup(
 }
 
 /** Streams the swarm's state from the engine. */
-async function readState(engine: Engine, { signal }: Context): Promise<AsyncIterable<Uint8Array>> {
-  const body = await engine.stream({ method: "GET", path: "/skep/v1/backup" });
+async function readState(api: Api, { signal }: Context): Promise<AsyncIterable<Uint8Array>> {
+  const body = await api.stream({ method: "GET", path: "/skep/v1/backup" });
   return (async function* () {
     try {
       for await (const chunk of body) yield chunk as Uint8Array;

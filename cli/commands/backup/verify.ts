@@ -10,5 +10,6 @@ export function addBackupVerify(command: SwarmCommand, context: Context): void {
   addPassphraseFlag(command).action(async (file: string, flags: PassphraseFlags) => {
     const backup = await openBackup(file, flags, context);
     context.out.write(backupText(await context.proveBackup(backup, context.signal)));
+    context.out.write("The backup is complete and can be restored.\n");
   });
 }

@@ -1,6 +1,6 @@
 import path from "node:path";
 import { SwarmError } from "../../../lib/errors.ts";
-import { parseEndpoint, type CertificateFiles } from "../../../client/endpoint.ts";
+import { parseEndpoint, type CertificateFiles } from "../../../client/transport/endpoint.ts";
 import type { SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { readDockerContext } from "../../contexts/docker-context.ts";

@@ -1,7 +1,7 @@
 import { SwarmError } from "../../../lib/errors.ts";
-import { readNode } from "../../api/nodes.ts";
-import type { JoinToken } from "../../api/skep-types.ts";
-import { engineOf, type SwarmCommand } from "../../command.ts";
+import { readNode } from "../../../client/calls/nodes.ts";
+import type { JoinToken } from "../../../lib/docker-api/skep-types.ts";
+import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { toMap } from "../../flags/fields.ts";
 import {
@@ -52,8 +52,8 @@ export function addJoinTokenCreate(command: SwarmCommand, context: Context): voi
       for (const flag of ["expires", "uses"] as const)
         if (flags[flag] === 0)
           throw new SwarmError("invalid", `--${flag} must be above 0: for no limit, leave it out`);
-      const engine = await engineOf(command, context);
-      const made = await engine.request<JoinToken & { readonly Token: string }>({
+      const api = await apiOf(command, context);
+      const made = await api.request<JoinToken & { readonly Token: string }>({
         method: "POST",
         path: "/skep/v1/join-tokens",
         body: {
@@ -71,7 +71,7 @@ export function addJoinTokenCreate(command: SwarmCommand, context: Context): voi
         return;
       }
       context.out.write(
-        `${joinAdvice(made.Role, made.Token, await readNode(engine, "self"))}` +
+        `${joinAdvice(made.Role, made.Token, await readNode(api, "self"))}` +
           "Save the token, it is not shown again. To revoke it:\n\n" +
           `    swarm join-token rm ${made.Name ?? made.ID}\n`,
       );

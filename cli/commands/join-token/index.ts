@@ -1,9 +1,9 @@
 import { SwarmError } from "../../../lib/errors.ts";
-import type { Engine } from "../../../client/engine.ts";
-import { readNode } from "../../api/nodes.ts";
-import { updateSwarm } from "../../api/swarm.ts";
+import type { Api } from "../../../client/api.ts";
+import { readNode } from "../../../client/calls/nodes.ts";
+import { updateSwarm } from "../../../client/calls/swarm.ts";
 import type { Cluster } from "../../../lib/docker-api/types.ts";
-import { engineOf, type SwarmCommand } from "../../command.ts";
+import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { boolFlag } from "../../flags/option.ts";
 import { joinAdvice, tokenOf, type Role } from "../../render/join-advice.ts";
@@ -26,7 +26,7 @@ export function addJoinToken(command: SwarmCommand, context: Context): void {
     .action(async (role: string, flags: JoinTokenFlags) => {
       if (role !== "worker" && role !== "manager")
         throw new SwarmError("invalid", `unknown role "${role}": use worker or manager`);
-      await runJoinToken(role, flags, await engineOf(command, context), context);
+      await runJoinToken(role, flags, await apiOf(command, context), context);
     });
   command.later("create", "Create a join token with limits, labels and more", async (create) => {
     (await import("./create.ts")).addJoinTokenCreate(create, context);
@@ -41,20 +41,20 @@ export function addJoinToken(command: SwarmCommand, context: Context): void {
 async function runJoinToken(
   role: Role,
   flags: JoinTokenFlags,
-  engine: Engine,
+  api: Api,
   context: Context,
 ): Promise<void> {
   if (flags.rotate) {
-    await updateSwarm(engine, (spec) => spec, context, {
+    await updateSwarm(api, (spec) => spec, context, {
       rotateWorkerToken: role === "worker",
       rotateManagerToken: role === "manager",
     });
     if (!flags.quiet) context.out.write(`Successfully rotated ${role} join token.\n\n`);
   }
-  const cluster = await engine.request<Cluster>({ method: "GET", path: "/swarm" });
+  const cluster = await api.request<Cluster>({ method: "GET", path: "/swarm" });
   if (flags.quiet) {
     context.out.write(`${tokenOf(role, cluster)}\n`);
     return;
   }
-  context.out.write(joinAdvice(role, tokenOf(role, cluster), await readNode(engine, "self")));
+  context.out.write(joinAdvice(role, tokenOf(role, cluster), await readNode(api, "self")));
 }

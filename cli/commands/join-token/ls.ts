@@ -1,6 +1,6 @@
-import { filtersQuery } from "../../../client/engine.ts";
-import type { JoinToken } from "../../api/skep-types.ts";
-import { engineOf, type SwarmCommand } from "../../command.ts";
+import { filtersQuery } from "../../../client/api.ts";
+import type { JoinToken } from "../../../lib/docker-api/skep-types.ts";
+import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { groupFilters, addListFlags, type ListFlags } from "../../flags/list.ts";
 import { JOIN_TOKEN_LISTING, joinTokenRows } from "../../render/join-token-rows.ts";
@@ -9,10 +9,10 @@ import { renderListing } from "../../render/listing.ts";
 /** `swarm join-token ls`. */
 export function addJoinTokenLs(command: SwarmCommand, context: Context): void {
   addListFlags(command).action(async (flags: ListFlags) => {
-    const engine = await engineOf(command, context);
+    const api = await apiOf(command, context);
     const query = { filters: filtersQuery(groupFilters(flags.filter)) };
     const path = "/skep/v1/join-tokens";
-    const tokens = await engine.request<JoinToken[]>({ method: "GET", path, query });
+    const tokens = await api.request<JoinToken[]>({ method: "GET", path, query });
     const rows = joinTokenRows(tokens, context.clock.now());
     context.out.write(renderListing(JOIN_TOKEN_LISTING, rows, flags));
   });

@@ -1,5 +1,5 @@
 import { SwarmError } from "../../../lib/errors.ts";
-import { engineOf, type SwarmCommand } from "../../command.ts";
+import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { poolsOf, type PoolFlags } from "../../flags/address-pools.ts";
 import { toMap } from "../../flags/fields.ts";
@@ -48,8 +48,8 @@ export function addNetworkCreate(parent: SwarmCommand, context: Context): void {
     .addOption(listFlag("subnet", "Subnet in CIDR format", "strings"))
     .action(async (name: string, flags: NetworkCreateFlags) => {
       const body = networkBody(name, flags);
-      const engine = await engineOf(command, context);
-      const { Id, Warning } = await engine.request<{ Id: string; Warning?: string }>({
+      const api = await apiOf(command, context);
+      const { Id, Warning } = await api.request<{ Id: string; Warning?: string }>({
         method: "POST",
         path: "/networks/create",
         body,

@@ -1,6 +1,6 @@
-import { engineOf, type SwarmCommand } from "../../command.ts";
+import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
-import { exitBy, findingsJson, findingsText } from "../../doctor/findings-output.ts";
+import { exitBy, findingsText } from "../../doctor/findings-output.ts";
 import { examineNetworks, peersText, type Examined } from "../../doctor/networks.ts";
 import { boolFlag } from "../../flags/option.ts";
 import { addAnswerFlags, printAnswer, type AnswerFlags } from "../../verbs/answer.ts";
@@ -11,9 +11,9 @@ export function addNetworkDoctor(command: SwarmCommand, context: Context): void 
   addAnswerFlags(command)
     .addOption(boolFlag("fix", "Repair what the node can repair"))
     .action(async (node: string | undefined, flags: AnswerFlags & { readonly fix?: boolean }) => {
-      const engine = await engineOf(command, context);
+      const api = await apiOf(command, context);
       const asked = { node, isRepair: flags.fix ?? false };
-      const examined = await examineNetworks(engine, asked, context.signal);
+      const examined = await examineNetworks(api, asked, context.signal);
       const text = (): string => textOf(examined, node !== undefined, flags.isColoured);
       printAnswer(jsonOf(examined), flags, text, context);
       exitBy(examined.nodes.flatMap(({ findings }) => findings));
@@ -35,7 +35,7 @@ function jsonOf({ nodes }: Examined): object {
     Nodes: nodes.map(({ nodeId, name, findings, well, peers }) => ({
       NodeID: nodeId,
       Hostname: name,
-      Findings: findingsJson(findings),
+      Findings: findings,
       Well: well,
       Peers: peers,
     })),

@@ -1,6 +1,6 @@
-import { readNetwork, scarcityWarnings } from "../../api/networks.ts";
+import { readNetwork, scarcityWarnings } from "../../../client/calls/networks.ts";
 import type { Network } from "../../../lib/docker-api/types.ts";
-import { engineOf, type SwarmCommand } from "../../command.ts";
+import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { boolFlag } from "../../flags/option.ts";
 import { addInspectFlags, inspectEach, type InspectFlags } from "../../verbs/inspect.ts";
@@ -20,11 +20,10 @@ export function addNetworkInspect(parent: SwarmCommand, context: Context): void 
         rest: readonly string[],
         flags: InspectFlags & { readonly verbose?: boolean },
       ) => {
-        const engine = await engineOf(command, context);
-        const read = (name: string): Promise<Network> => readNetwork(engine, name, flags.verbose);
+        const api = await apiOf(command, context);
+        const read = (name: string): Promise<Network> => readNetwork(api, name, flags.verbose);
         await inspectEach([first, ...rest], flags, { read }, context);
-        for (const name of [first, ...rest])
-          context.err.write(await scarcityWarnings(engine, name));
+        for (const name of [first, ...rest]) context.err.write(await scarcityWarnings(api, name));
       },
     );
 }

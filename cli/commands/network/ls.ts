@@ -1,7 +1,7 @@
-import { filtersQuery } from "../../../client/engine.ts";
-import { scarcityWarnings } from "../../api/networks.ts";
+import { filtersQuery } from "../../../client/api.ts";
+import { scarcityWarnings } from "../../../client/calls/networks.ts";
 import type { Network } from "../../../lib/docker-api/types.ts";
-import { engineOf, type SwarmCommand } from "../../command.ts";
+import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { groupFilters, addListFlags, type ListFlags } from "../../flags/list.ts";
 import { boolFlag } from "../../flags/option.ts";
@@ -14,14 +14,14 @@ export function addNetworkLs(parent: SwarmCommand, context: Context): void {
   addListFlags(command, "Only display network IDs")
     .addOption(boolFlag("no-trunc", "Do not truncate the output"))
     .action(async (flags: ListFlags & { readonly trunc?: boolean }) => {
-      const engine = await engineOf(command, context);
-      const networks = await engine.request<Network[]>({
+      const api = await apiOf(command, context);
+      const networks = await api.request<Network[]>({
         method: "GET",
         path: "/networks",
         query: { filters: filtersQuery(groupFilters(flags.filter)) },
       });
       const rows = networkRows(networks, flags.trunc === false);
       context.out.write(renderListing(NETWORK_LISTING, rows, flags));
-      if (!flags.quiet) context.err.write(await scarcityWarnings(engine));
+      if (!flags.quiet) context.err.write(await scarcityWarnings(api));
     });
 }

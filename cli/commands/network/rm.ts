@@ -1,7 +1,7 @@
 import { SwarmError } from "../../../lib/errors.ts";
-import { segment } from "../../../client/engine.ts";
-import { readNetwork } from "../../api/networks.ts";
-import { engineOf, type SwarmCommand } from "../../command.ts";
+import { segment } from "../../../client/api.ts";
+import { readNetwork } from "../../../client/calls/networks.ts";
+import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { boolFlag } from "../../flags/option.ts";
 import { forEachName } from "../../verbs/each.ts";
@@ -22,9 +22,9 @@ export function addNetworkRm(parent: SwarmCommand, context: Context): void {
   command
     .addOption(boolFlag("f,force", "Do not error if the network does not exist"))
     .action(async (first: string, rest: readonly string[], flags: { readonly force?: boolean }) => {
-      const engine = await engineOf(command, context);
+      const api = await apiOf(command, context);
       await forEachName([first, ...rest], context, async (name) => {
-        const network = await readNetwork(engine, name).catch((error: unknown) => {
+        const network = await readNetwork(api, name).catch((error: unknown) => {
           if (flags.force) return undefined;
           throw error;
         });
@@ -39,7 +39,7 @@ export function addNetworkRm(parent: SwarmCommand, context: Context): void {
             );
           if (!/^y(es)?$/i.test(answer.trim())) return;
         }
-        await engine.request({ method: "DELETE", path: `/networks/${segment(network.Id)}` });
+        await api.request({ method: "DELETE", path: `/networks/${segment(network.Id)}` });
         context.out.write(`${name}\n`);
       });
     });

@@ -1,6 +1,6 @@
 import { SwarmError } from "../../../lib/errors.ts";
-import { segment } from "../../../client/engine.ts";
-import { engineOf, type SwarmCommand } from "../../command.ts";
+import { segment } from "../../../client/api.ts";
+import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { listFlag } from "../../flags/option.ts";
 
@@ -16,8 +16,8 @@ export function addNetworkUpdate(parent: SwarmCommand, context: Context): void {
     .action(async (name: string, { subnetAdd = [] }: NetworkUpdateFlags) => {
       if (subnetAdd.length === 0)
         throw new SwarmError("invalid", "nothing to update: name a subnet with --subnet-add");
-      const engine = await engineOf(command, context);
-      await engine.request({
+      const api = await apiOf(command, context);
+      await api.request({
         method: "POST",
         path: `/skep/v1/networks/${segment(name)}/update`,
         body: { AddSubnets: subnetAdd.map((Subnet) => ({ Subnet })) },

@@ -1,5 +1,5 @@
-import { setAvailability } from "../../api/availability.ts";
-import { engineOf, type SwarmCommand } from "../../command.ts";
+import { setAvailability } from "../../../client/calls/availability.ts";
+import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { forEachName } from "../../verbs/each.ts";
 
@@ -9,9 +9,9 @@ export function addNodeActivate(command: SwarmCommand, context: Context): void {
     .argument("NODE")
     .argument("[NODE...]")
     .action(async (first: string, rest: readonly string[]) => {
-      const engine = await engineOf(command, context);
+      const api = await apiOf(command, context);
       await forEachName([first, ...rest], context, async (name) => {
-        await setAvailability(engine, name, "active", context);
+        await setAvailability(api, name, "active", context);
         context.out.write(`${name}\n`);
       });
     });

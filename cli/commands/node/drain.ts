@@ -1,8 +1,8 @@
 import { NS_PER_MS } from "../../../lib/units.ts";
 import { deadline } from "../../../lib/deadline.ts";
 import type { Node } from "../../../lib/docker-api/types.ts";
-import { setAvailability } from "../../api/availability.ts";
-import { engineOf, type SwarmCommand } from "../../command.ts";
+import { setAvailability } from "../../../client/calls/availability.ts";
+import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { boolFlag, durationFlag } from "../../flags/option.ts";
 import { watchDrain } from "../../progress/drain.ts";
@@ -36,17 +36,17 @@ async function runDrain(
   command: SwarmCommand,
   context: Context,
 ): Promise<void> {
-  const engine = await engineOf(command, context);
+  const api = await apiOf(command, context);
   const nodes: Node[] = [];
   await forEachName(names, context, async (name) => {
-    nodes.push(await setAvailability(engine, name, "drain", context));
+    nodes.push(await setAvailability(api, name, "drain", context));
     context.out.write(`${name}\n`);
   });
   const isQuiet = flags.quiet === true;
   if (flags.deadline === undefined) {
-    if (flags.wait) await watchDrain(engine, nodes, context, isQuiet);
+    if (flags.wait) await watchDrain(api, nodes, context, isQuiet);
     return;
   }
   using limit = deadline(context.clock, flags.deadline / NS_PER_MS, context.signal);
-  await watchDrain(engine, nodes, { ...context, signal: limit.signal }, isQuiet);
+  await watchDrain(api, nodes, { ...context, signal: limit.signal }, isQuiet);
 }

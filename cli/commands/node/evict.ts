@@ -1,4 +1,4 @@
-import { engineOf, UsageError, type SwarmCommand } from "../../command.ts";
+import { apiOf, UsageError, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { boolFlag } from "../../flags/option.ts";
 import { forEachName } from "../../verbs/each.ts";
@@ -12,9 +12,9 @@ export function addNodeEvict(command: SwarmCommand, context: Context): void {
     )
     .action(async (names: readonly string[], { held = false }: { readonly held?: boolean }) => {
       if (held === names.length > 0) throw new UsageError(command, "name nodes, or give --held");
-      const engine = await engineOf(command, context);
+      const api = await apiOf(command, context);
       const evict = (Nodes: readonly string[]): Promise<{ readonly Nodes: readonly string[] }> =>
-        engine.request({ method: "POST", path: "/skep/v1/nodes/evict", body: { Nodes } });
+        api.request({ method: "POST", path: "/skep/v1/nodes/evict", body: { Nodes } });
       if (held) {
         const { Nodes } = await evict([]);
         if (Nodes.length === 0) context.err.write("No node is held.\n");

@@ -1,5 +1,5 @@
-import { readNode } from "../../api/nodes.ts";
-import { engineOf, type SwarmCommand } from "../../command.ts";
+import { readNode } from "../../../client/calls/nodes.ts";
+import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { nodeText } from "../../render/node-text.ts";
 import { addInspectFlags, inspectEach, type InspectFlags } from "../../verbs/inspect.ts";
@@ -13,11 +13,11 @@ export function addNodeInspect(parent: SwarmCommand, context: Context): void {
     .argument("[NODE...]");
   addInspectFlags(command, true).action(
     async (first: string, rest: readonly string[], flags: InspectFlags) => {
-      const engine = await engineOf(command, context);
+      const api = await apiOf(command, context);
       await inspectEach(
         [first, ...rest],
         flags,
-        { read: (name) => readNode(engine, name), pretty: nodeText },
+        { read: (name) => readNode(api, name), pretty: nodeText },
         context,
       );
     },

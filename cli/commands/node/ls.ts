@@ -1,9 +1,9 @@
-import { filtersQuery } from "../../../client/engine.ts";
+import { filtersQuery } from "../../../client/api.ts";
 import type { Info, Node } from "../../../lib/docker-api/types.ts";
-import { engineOf, type SwarmCommand } from "../../command.ts";
+import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { groupFilters, addListFlags, type ListFlags } from "../../flags/list.ts";
-import { nodesByVersion, someNames } from "../../node-versions.ts";
+import { nodesByVersion, someNames } from "../../../client/views/node-versions.ts";
 import { renderListing } from "../../render/listing.ts";
 import { NODE_LISTING, nodeRows } from "../../render/node-rows.ts";
 
@@ -11,15 +11,15 @@ import { NODE_LISTING, nodeRows } from "../../render/node-rows.ts";
 export function addNodeLs(parent: SwarmCommand, context: Context): void {
   const command = parent.command("ls").alias("list").description("List nodes in the swarm");
   addListFlags(command).action(async (flags: ListFlags) => {
-    const engine = await engineOf(command, context);
-    const nodes = await engine.request<Node[]>({
+    const api = await apiOf(command, context);
+    const nodes = await api.request<Node[]>({
       method: "GET",
       path: "/nodes",
       query: { filters: filtersQuery(groupFilters(flags.filter)) },
     });
     const info = flags.quiet
       ? undefined
-      : await engine.request<Info>({ method: "GET", path: "/info" });
+      : await api.request<Info>({ method: "GET", path: "/info" });
     context.out.write(renderListing(NODE_LISTING, nodeRows(nodes, info?.Swarm), flags));
     if (flags.quiet || flags.format) return;
     printFaults(nodes, context);

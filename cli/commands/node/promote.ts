@@ -1,6 +1,6 @@
-import { readNode, writeNode } from "../../api/nodes.ts";
-import { readModifyWrite } from "../../api/read-modify-write.ts";
-import { engineOf, type SwarmCommand } from "../../command.ts";
+import { readNode, writeNode } from "../../../client/calls/nodes.ts";
+import { readModifyWrite } from "../../../client/calls/read-modify-write.ts";
+import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { forEachName } from "../../verbs/each.ts";
 
@@ -28,12 +28,12 @@ export function changeRole(
 ): void {
   command.argument("NODE").argument("[NODE...]");
   command.action(async (first: string, rest: readonly string[]) => {
-    const engine = await engineOf(command, context);
+    const api = await apiOf(command, context);
     await forEachName([first, ...rest], context, async (name) => {
       const isChanged = await readModifyWrite(async () => {
-        const node = await readNode(engine, name);
+        const node = await readNode(api, name);
         if (node.Spec.Role === role) return false;
-        await writeNode(engine, node, { ...node.Spec, Role: role });
+        await writeNode(api, node, { ...node.Spec, Role: role });
         return true;
       }, context);
       context.out.write(`${isChanged ? done(name) : `Node ${name} is already a ${role}.`}\n`);

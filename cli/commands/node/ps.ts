@@ -1,7 +1,7 @@
-import { filtersQuery } from "../../../client/engine.ts";
-import { readNode } from "../../api/nodes.ts";
+import { filtersQuery } from "../../../client/api.ts";
+import { readNode } from "../../../client/calls/nodes.ts";
 import type { Task } from "../../../lib/docker-api/types.ts";
-import { engineOf, type SwarmCommand } from "../../command.ts";
+import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { groupFilters } from "../../flags/list.ts";
 import { forEachName } from "../../verbs/each.ts";
@@ -14,14 +14,14 @@ export function addNodePs(parent: SwarmCommand, context: Context): void {
     .description("List tasks running on one or more nodes, defaults to current node")
     .argument("[NODE...]");
   addTaskListFlags(command).action(async (names: readonly string[], flags: TaskListFlags) => {
-    const engine = await engineOf(command, context);
+    const api = await apiOf(command, context);
     const tasks: Task[] = [];
     try {
       await forEachName(names.length === 0 ? ["self"] : names, context, async (name) => {
-        const node = await readNode(engine, name);
+        const node = await readNode(api, name);
         const filters = { ...groupFilters(flags.filter), node: [node.ID] };
         tasks.push(
-          ...(await engine.request<Task[]>({
+          ...(await api.request<Task[]>({
             method: "GET",
             path: "/tasks",
             query: { filters: filtersQuery(filters) },
@@ -29,8 +29,7 @@ export function addNodePs(parent: SwarmCommand, context: Context): void {
         );
       });
     } finally {
-      if (tasks.length > 0 || !context.signal.aborted)
-        await printTasks(engine, tasks, flags, context);
+      if (tasks.length > 0 || !context.signal.aborted) await printTasks(api, tasks, flags, context);
     }
   });
 }

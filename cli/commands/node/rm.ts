@@ -1,5 +1,5 @@
-import { segment } from "../../../client/engine.ts";
-import { engineOf, type SwarmCommand } from "../../command.ts";
+import { segment } from "../../../client/api.ts";
+import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { boolFlag } from "../../flags/option.ts";
 import { forEachName } from "../../verbs/each.ts";
@@ -15,9 +15,9 @@ export function addNodeRm(parent: SwarmCommand, context: Context): void {
   command
     .addOption(boolFlag("f,force", "Force remove a node from the swarm"))
     .action(async (first: string, rest: readonly string[], flags: { readonly force?: boolean }) => {
-      const engine = await engineOf(command, context);
+      const api = await apiOf(command, context);
       await forEachName([first, ...rest], context, async (name) => {
-        await engine.request({
+        await api.request({
           method: "DELETE",
           path: `/nodes/${segment(name)}`,
           query: { force: flags.force ? 1 : undefined },

@@ -1,8 +1,8 @@
 import { SwarmError } from "../../../lib/errors.ts";
-import { readNode, writeNode } from "../../api/nodes.ts";
-import { readModifyWrite } from "../../api/read-modify-write.ts";
+import { readNode, writeNode } from "../../../client/calls/nodes.ts";
+import { readModifyWrite } from "../../../client/calls/read-modify-write.ts";
 import type { NodeSpec } from "../../../lib/docker-api/types.ts";
-import { engineOf, type SwarmCommand } from "../../command.ts";
+import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { toMap } from "../../flags/fields.ts";
 import { choiceFlag, listFlag } from "../../flags/option.ts";
@@ -29,10 +29,10 @@ export function addNodeUpdate(parent: SwarmCommand, context: Context): void {
     .addOption(listFlag("label-rm", "Remove a node label if exists"))
     .addOption(choiceFlag("role", 'Role of the node ("worker", "manager")', ["worker", "manager"]))
     .action(async (name: string, flags: NodeUpdateFlags) => {
-      const engine = await engineOf(command, context);
+      const api = await apiOf(command, context);
       await readModifyWrite(async () => {
-        const node = await readNode(engine, name);
-        await writeNode(engine, node, changeNode(node.Spec, flags));
+        const node = await readNode(api, name);
+        await writeNode(api, node, changeNode(node.Spec, flags));
       }, context);
       context.out.write(`${name}\n`);
     });

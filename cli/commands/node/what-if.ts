@@ -1,6 +1,6 @@
-import { readNode } from "../../api/nodes.ts";
-import type { NodeLoss } from "../../api/skep-types.ts";
-import { engineOf, type SwarmCommand } from "../../command.ts";
+import { readNode } from "../../../client/calls/nodes.ts";
+import type { NodeLoss } from "../../../lib/docker-api/skep-types.ts";
+import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { whatIfText } from "../../render/forecast-text.ts";
 import { addAnswerFlags, printAnswer, type AnswerFlags } from "../../verbs/answer.ts";
@@ -16,12 +16,12 @@ export function addNodeWhatIf(parent: SwarmCommand, context: Context): void {
     .description("Show which services would survive the loss of nodes")
     .requiredOption("--down <node...>", "Nodes that go down") as SwarmCommand;
   addAnswerFlags(command).action(async ({ down, ...flags }: WhatIfFlags) => {
-    const engine = await engineOf(command, context);
+    const api = await apiOf(command, context);
     const ids: string[] = [];
-    for (const name of down) ids.push((await readNode(engine, name)).ID);
+    for (const name of down) ids.push((await readNode(api, name)).ID);
     const query = { down: ids.join(",") };
     const path = "/skep/v1/nodes/what-if";
-    const loss = await engine.request<NodeLoss>({ method: "GET", path, query });
+    const loss = await api.request<NodeLoss>({ method: "GET", path, query });
     printAnswer(loss, flags, whatIfText, context);
   });
 }

@@ -1,5 +1,5 @@
 import { SwarmError } from "../../../lib/errors.ts";
-import { engineOf, type SwarmCommand } from "../../command.ts";
+import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { toMap } from "../../flags/fields.ts";
 import { listFlag, textFlag } from "../../flags/option.ts";
@@ -23,8 +23,8 @@ export function addSecretCreate(parent: SwarmCommand, context: Context, kind: Se
   if (kind === "secret") command.addOption(textFlag("d,driver", "Secret driver"));
   command.action(async (name: string, file: string | undefined, flags: CreateFlags) => {
     const body = await requestBody(name, file, flags, context);
-    const engine = await engineOf(command, context);
-    const { ID } = await engine.request<{ readonly ID: string }>({
+    const api = await apiOf(command, context);
+    const { ID } = await api.request<{ readonly ID: string }>({
       method: "POST",
       path: `/${kind}s/create`,
       body,

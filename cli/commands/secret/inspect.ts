@@ -1,6 +1,6 @@
-import { segment } from "../../../client/engine.ts";
+import { segment } from "../../../client/api.ts";
 import type { SecretOrConfig } from "../../../lib/docker-api/types.ts";
-import { engineOf, type SwarmCommand } from "../../command.ts";
+import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { secretText, type SecretKind } from "../../render/secret-rows.ts";
 import { addInspectFlags, inspectEach, type InspectFlags } from "../../verbs/inspect.ts";
@@ -15,9 +15,9 @@ export function addSecretInspect(parent: SwarmCommand, context: Context, kind: S
     .argument(`[${noun}...]`);
   addInspectFlags(command, true).action(
     async (first: string, rest: readonly string[], flags: InspectFlags) => {
-      const engine = await engineOf(command, context);
+      const api = await apiOf(command, context);
       const read = (name: string): Promise<SecretOrConfig> =>
-        engine.request<SecretOrConfig>({ method: "GET", path: `/${kind}s/${segment(name)}` });
+        api.request<SecretOrConfig>({ method: "GET", path: `/${kind}s/${segment(name)}` });
       await inspectEach([first, ...rest], flags, { read, pretty: secretText }, context);
     },
   );

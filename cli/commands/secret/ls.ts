@@ -1,6 +1,6 @@
-import { filtersQuery } from "../../../client/engine.ts";
+import { filtersQuery } from "../../../client/api.ts";
 import type { SecretOrConfig } from "../../../lib/docker-api/types.ts";
-import { engineOf, type SwarmCommand } from "../../command.ts";
+import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { groupFilters, addListFlags, type ListFlags } from "../../flags/list.ts";
 import { SECRET_LISTINGS, secretRows, type SecretKind } from "../../render/secret-rows.ts";
@@ -10,8 +10,8 @@ import { renderListing } from "../../render/listing.ts";
 export function addSecretLs(parent: SwarmCommand, context: Context, kind: SecretKind): void {
   const command = parent.command("ls").alias("list").description(`List ${kind}s`);
   addListFlags(command).action(async (flags: ListFlags) => {
-    const engine = await engineOf(command, context);
-    const found = await engine.request<SecretOrConfig[]>({
+    const api = await apiOf(command, context);
+    const found = await api.request<SecretOrConfig[]>({
       method: "GET",
       path: `/${kind}s`,
       query: { filters: filtersQuery(groupFilters(flags.filter)) },

@@ -1,6 +1,6 @@
-import { segment } from "../../../client/engine.ts";
-import type { LoadScaling } from "../../api/skep-types.ts";
-import { engineOf, type SwarmCommand } from "../../command.ts";
+import { segment } from "../../../client/api.ts";
+import type { LoadScaling } from "../../../lib/docker-api/skep-types.ts";
+import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { scaleText } from "../../render/scale-text.ts";
 import { addAnswerFlags, printAnswer, type AnswerFlags } from "../../verbs/answer.ts";
@@ -12,9 +12,9 @@ export function addServiceAutoscale(parent: SwarmCommand, context: Context): voi
     .description("Show what the load of a service would change now, why, and the latest steps")
     .argument("SERVICE");
   addAnswerFlags(command).action(async (name: string, flags: AnswerFlags) => {
-    const engine = await engineOf(command, context);
+    const api = await apiOf(command, context);
     const path = `/skep/v1/services/${segment(name)}/autoscale`;
-    const scaling = await engine.request<LoadScaling>({ method: "GET", path });
+    const scaling = await api.request<LoadScaling>({ method: "GET", path });
     const toText = (answer: LoadScaling): string => scaleText(name, answer, context.clock.now());
     printAnswer(scaling, flags, toText, context);
   });

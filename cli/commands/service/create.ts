@@ -1,5 +1,5 @@
-import type { Engine } from "../../../client/engine.ts";
-import { engineOf, type SwarmCommand } from "../../command.ts";
+import type { Api } from "../../../client/api.ts";
+import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { parseMount } from "../../flags/mount.ts";
 import { choiceFlag, listFlag, repeatedFlag, textFlag } from "../../flags/option.ts";
@@ -22,9 +22,11 @@ import {
   resolveNetworks,
   resolveSecrets,
 } from "../../service/lookups.ts";
-import { pinImage } from "../../service/pin-image.ts";
+import { pinImage, registryHeaders } from "../../../client/calls/pin-image.ts";
 import { printPlan } from "../../service/plan.ts";
-import { registryAuth } from "../../service/registry-auth.ts";
+import { createService } from "../../../client/calls/services.ts";
+import { readLogins } from "../../service/registry-logins.ts";
+import { workOf } from "../../work.ts";
 import { buildServiceSpec } from "../../spec/create.ts";
 import type { CreateFlags } from "../../spec/service-flags.ts";
 
@@ -53,7 +55,7 @@ export function addServiceCreate(command: SwarmCommand, context: Context): void 
     )
     .action(async (image: string, first: string | undefined, rest: string[], flags: AllFlags) => {
       const operands = [image, first, ...rest].filter((operand) => operand !== undefined);
-      await runCreate(operands, flags, await engineOf(command, context), context);
+      await runCreate(operands, flags, await apiOf(command, context), context);
     });
 }
 
@@ -112,7 +114,7 @@ function addListFlags(command: SwarmCommand): SwarmCommand {
 async function runCreate(
   operands: readonly string[],
   given: AllFlags,
-  engine: Engine,
+  api: Api,
   context: Context,
 ): Promise<void> {
   const flags = { ...given, env: given.env?.flatMap((item) => fromEnvironment(item, context)) };
@@ -125,25 +127,21 @@ async function runCreate(
     fileEnv,
   });
   const [networks, secrets, configs] = await Promise.all([
-    resolveNetworks(engine, flags.network),
-    resolveSecrets(engine, flags.secret),
-    resolveConfigs(engine, flags.config),
+    resolveNetworks(api, flags.network),
+    resolveSecrets(api, flags.secret),
+    resolveConfigs(api, flags.config),
   ]);
   const lookups = { networks, secrets, configs, fileEnv };
-  const spec = await pinImage(
-    engine,
-    buildServiceSpec(flags as CreateFlags, operands, lookups),
-    flags.resolveImage !== false,
-    context,
+  const built = buildServiceSpec(flags as CreateFlags, operands, lookups);
+  const headers = registryHeaders(
+    built,
+    flags.withRegistryAuth ? await readLogins(context) : undefined,
   );
-  if (flags.plan) return printPlan(engine, spec, undefined, context);
-  const { ID, Warnings } = await engine.request<{ ID: string; Warnings?: string[] | null }>({
-    method: "POST",
-    path: "/services/create",
-    body: spec,
-    headers: flags.withRegistryAuth ? await registryAuth(spec, context) : {},
-  });
-  for (const warning of Warnings ?? []) context.err.write(`${warning}\n`);
+  const spec =
+    flags.resolveImage === false ? built : await pinImage(workOf(api, context), built, { headers });
+  if (flags.plan) return printPlan(api, spec, undefined, context);
+  const { ID, Warnings } = await createService(api, spec, headers);
+  for (const warning of Warnings) context.err.write(`${warning}\n`);
   context.out.write(`${ID}\n`);
-  if (!flags.detach) await watchService(engine, ID, context, { isQuiet: flags.quiet === true });
+  if (!flags.detach) await watchService(api, ID, context, { isQuiet: flags.quiet === true });
 }

@@ -1,10 +1,10 @@
 import { SwarmError } from "../../../lib/errors.ts";
-import { engineOf, type SwarmCommand } from "../../command.ts";
+import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { QuietExit } from "../../exit.ts";
 import { boolFlag, listFlag, textFlag } from "../../flags/option.ts";
 import { choiceFlags, findTask, type ChoiceFlags } from "../../task-access/find-task.ts";
-import { runExec, startExec, type TaskCommand } from "../../../client/run-exec.ts";
+import { runExec, startExec, type TaskCommand } from "../../../client/calls/exec.ts";
 
 interface ExecFlags extends ChoiceFlags {
   readonly env?: readonly string[];
@@ -64,8 +64,8 @@ async function exec(
   if (words.length === 0) throw new SwarmError("invalid", "name the command to run");
   if (stdin && tty && !terminal.isInputTTY)
     throw new SwarmError("invalid", "the input is not a terminal: omit --tty");
-  const engine = await engineOf(command, context);
-  const task = await findTask(engine, name, flags);
+  const api = await apiOf(command, context);
+  const task = await findTask(api, name, flags);
   const run: TaskCommand = {
     taskId: task.ID,
     words,
@@ -75,7 +75,7 @@ async function exec(
     stdin,
     tty,
   };
-  const socket = await startExec(engine, run, terminal.size(), context.client);
+  const socket = await startExec(api, run, terminal.size(), context.client);
   const code = await runExec(socket, run, terminal, context.signal);
   if (code !== 0) throw new QuietExit(code);
 }

@@ -1,6 +1,6 @@
-import { networkNames } from "../../api/networks.ts";
-import { readRevisions } from "../../api/services.ts";
-import { engineOf, type SwarmCommand } from "../../command.ts";
+import { networkNames } from "../../../client/calls/networks.ts";
+import { readRevisions } from "../../../client/calls/services.ts";
+import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { boolFlag, textFlag } from "../../flags/option.ts";
 import { listOutputFlag } from "../../flags/output.ts";
@@ -18,10 +18,10 @@ export function addServiceHistory(parent: SwarmCommand, context: Context): void 
     .addOption(listOutputFlag())
     .addOption(boolFlag("q,quiet", "Only display numbers"))
     .action(async (name: string, flags: ListOptions) => {
-      const engine = await engineOf(command, context);
-      const revisions = await readRevisions(engine, name);
+      const api = await apiOf(command, context);
+      const revisions = await readRevisions(api, name);
       const specs = revisions.map(({ Spec }) => Spec);
-      const rows = revisionRows(revisions, await networkNames(engine, specs), context.clock.now());
+      const rows = revisionRows(revisions, await networkNames(api, specs), context.clock.now());
       context.out.write(renderListing(REVISION_LISTING, rows, flags));
     });
 }

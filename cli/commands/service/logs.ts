@@ -1,16 +1,16 @@
 import type { Readable } from "node:stream";
 import { SwarmError } from "../../../lib/errors.ts";
-import { segment, type Engine } from "../../../client/engine.ts";
-import { slotOf } from "../../api/task-place.ts";
-import { readTask } from "../../api/tasks.ts";
+import { segment, type Api } from "../../../client/api.ts";
+import { slotOf } from "../../../client/views/task-place.ts";
+import { readTask } from "../../../client/calls/tasks.ts";
 import type { Task } from "../../../lib/docker-api/types.ts";
-import { engineOf, type SwarmCommand } from "../../command.ts";
+import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { QuietExit } from "../../exit.ts";
 import { boolFlag, textFlag } from "../../flags/option.ts";
 import { sinceSeconds } from "../../flags/since.ts";
 import { FrameReader } from "../../logs/frames.ts";
-import { parseLogLine } from "../../logs/line.ts";
+import { parseLogLine } from "../../../client/logs/line.ts";
 import { openLogNames, type LogNameFlags, type LogNames } from "../../logs/names.ts";
 import { findTarget } from "../../task-access/find-task.ts";
 import { forAllNames } from "../../verbs/each.ts";
@@ -37,12 +37,12 @@ export function addLogs(parent: SwarmCommand, context: Context, noun: LogNoun): 
 export function completeLogs(command: SwarmCommand, context: Context, noun: LogNoun): void {
   command.argument(noun).argument(`[${noun}...]`);
   addLogFlags(command).action(async (first: string, rest: readonly string[], flags: LogFlags) => {
-    const engine = await engineOf(command, context);
+    const api = await apiOf(command, context);
     await forAllNames([first, ...rest], context, async (name) => {
       const source = await (noun === "TASK"
-        ? taskSource(await readTask(engine, name))
-        : findSource(engine, name));
-      await runLogs(source, flags, engine, context);
+        ? taskSource(await readTask(api, name))
+        : findSource(api, name));
+      await runLogs(source, flags, api, context);
     });
   });
 }
@@ -67,12 +67,12 @@ export function addLogFlags(command: SwarmCommand): SwarmCommand {
 export async function runLogs(
   source: Source,
   flags: LogFlags,
-  engine: Engine,
+  api: Api,
   context: Context,
 ): Promise<void> {
   if (source.tty && !flags.raw)
     throw new SwarmError("invalid", "logs of a service with a TTY are only shown with --raw");
-  const stream = await engine.stream({
+  const stream = await api.stream({
     method: "GET",
     path: `${source.path}/logs`,
     query: {
@@ -88,7 +88,7 @@ export async function runLogs(
   });
   try {
     if (source.tty) await copyRaw(stream, context);
-    else await printFrames(stream, flags, openLogNames(engine, flags, source.slotDigits), context);
+    else await printFrames(stream, flags, openLogNames(api, flags, source.slotDigits), context);
   } catch (error) {
     if (!context.signal.aborted) throw error;
     // Ctrl-C ends a followed log normally.
@@ -102,8 +102,8 @@ interface Source {
   readonly slotDigits: number;
 }
 
-async function findSource(engine: Engine, name: string): Promise<Source> {
-  const target = await findTarget(engine, name);
+async function findSource(api: Api, name: string): Promise<Source> {
+  const target = await findTarget(api, name);
   if ("task" in target) return taskSource(target.task);
   return serviceSource(target.service);
 }

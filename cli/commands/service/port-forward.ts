@@ -1,9 +1,9 @@
 import type { Duplex } from "node:stream";
 import { isSwarmError } from "../../../lib/errors.ts";
-import { segment, type Engine } from "../../../client/engine.ts";
+import { segment, type Api } from "../../../client/api.ts";
 import { CLIENT_HEADER } from "../../../lib/docker-api/extensions.ts";
 import type { Task } from "../../../lib/docker-api/types.ts";
-import { engineOf, type SwarmCommand } from "../../command.ts";
+import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { parseForward } from "../../flags/forward.ts";
 import { textFlag } from "../../flags/option.ts";
@@ -31,8 +31,8 @@ export function addPortForward(parent: SwarmCommand, context: Context): void {
     async (name: string, first: string, rest: readonly string[], flags: ForwardFlags) => {
       const host = flags.address ?? ADDRESS_DEFAULT;
       const forwards = [first, ...rest].map((text) => parseForward(text, host));
-      const engine = await engineOf(command, context);
-      const route = new TaskRoute(engine, () => findTask(engine, name, flags), context.client);
+      const api = await apiOf(command, context);
+      const route = new TaskRoute(api, () => findTask(api, name, flags), context.client);
       const task = await route.task();
       await forwardPorts(
         forwards,
@@ -52,13 +52,13 @@ export function addPortForward(parent: SwarmCommand, context: Context): void {
 
 /** Connects to a task, and to another task of its service once that one has ended. */
 class TaskRoute {
-  readonly #engine: Engine;
+  readonly #api: Api;
   readonly #find: () => Promise<Task>;
   readonly #client: string;
   #task: Promise<Task> | undefined;
 
-  constructor(engine: Engine, find: () => Promise<Task>, client: string) {
-    this.#engine = engine;
+  constructor(api: Api, find: () => Promise<Task>, client: string) {
+    this.#api = api;
     this.#find = find;
     this.#client = client;
   }
@@ -85,7 +85,7 @@ class TaskRoute {
   }
 
   #dial(port: number, task: Task): Promise<Duplex> {
-    return this.#engine.upgrade({
+    return this.#api.upgrade({
       method: "POST",
       path: `/skep/v1/tasks/${segment(task.ID)}/dial`,
       query: { port },

@@ -1,4 +1,4 @@
-import { engineOf, type SwarmCommand } from "../../command.ts";
+import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { addTaskListFlags, listTasks, type TaskListFlags } from "../../verbs/list-tasks.ts";
 
@@ -11,7 +11,7 @@ export function addServicePs(parent: SwarmCommand, context: Context): void {
     .argument("[SERVICE...]");
   addTaskListFlags(command).action(
     async (first: string, rest: readonly string[], flags: TaskListFlags) => {
-      await listTasks([first, ...rest], flags, await engineOf(command, context), context);
+      await listTasks([first, ...rest], flags, await apiOf(command, context), context);
     },
   );
 }

@@ -1,8 +1,8 @@
 import { SwarmError } from "../../../lib/errors.ts";
-import type { Engine } from "../../../client/engine.ts";
-import { readService } from "../../api/services.ts";
-import type { Move, Moves } from "../../api/skep-types.ts";
-import { engineOf, type SwarmCommand } from "../../command.ts";
+import type { Api } from "../../../client/api.ts";
+import { readService } from "../../../client/calls/services.ts";
+import type { Move, Moves } from "../../../lib/docker-api/skep-types.ts";
+import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { boolFlag, textFlag, uintFlag } from "../../flags/option.ts";
 import { listOutputFlag } from "../../flags/output.ts";
@@ -34,24 +34,24 @@ export function addServiceRebalance(parent: SwarmCommand, context: Context): voi
     .addOption(listOutputFlag())
     .addOption(boolFlag("q,quiet", "Only display task IDs; no progress")) as SwarmCommand;
   command.action(async (names: readonly string[], flags: RebalanceFlags) => {
-    const engine = await engineOf(command, context);
+    const api = await apiOf(command, context);
     const services: string[] = [];
-    for (const name of names) services.push((await readService(engine, name)).ID);
-    const moves = await requestMoves(engine, services, flags);
+    for (const name of names) services.push((await readService(api, name)).ID);
+    const moves = await requestMoves(api, services, flags);
     if (flags.dryRun || flags.detach || moves.length === 0) print(moves, flags, context);
-    else await follow(engine, moves, flags, context);
+    else await follow(api, moves, flags, context);
   });
 }
 
 async function requestMoves(
-  engine: Engine,
+  api: Api,
   services: readonly string[],
   flags: RebalanceFlags,
 ): Promise<readonly Move[]> {
   const path = "/skep/v1/services/rebalance";
   const { dryRun = false, maxMoves = 0 } = flags;
   const body = { Services: services, MaxMoves: maxMoves, DryRun: dryRun };
-  return (await engine.request<Moves>({ method: "POST", path, body })).Moves;
+  return (await api.request<Moves>({ method: "POST", path, body })).Moves;
 }
 
 const isPlain = ({ format, output, quiet }: RebalanceFlags): boolean =>
@@ -64,12 +64,12 @@ function print(moves: readonly Move[], flags: RebalanceFlags, context: Context):
 }
 
 async function follow(
-  engine: Engine,
+  api: Api,
   moves: readonly Move[],
   flags: RebalanceFlags,
   context: Context,
 ): Promise<void> {
-  const ended = await watchMoves(engine, moves, context, !isPlain(flags));
+  const ended = await watchMoves(api, moves, context, !isPlain(flags));
   if (!ended) return;
   const done = ended.filter(({ State }) => State === "done").length;
   if (!isPlain(flags)) print(ended, flags, context);

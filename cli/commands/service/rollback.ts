@@ -1,18 +1,18 @@
 import { SwarmError } from "../../../lib/errors.ts";
-import { readModifyWrite } from "../../api/read-modify-write.ts";
+import { readModifyWrite } from "../../../client/calls/read-modify-write.ts";
 import {
   revisionsIfKept,
   readService,
   writeService,
   type WriteOptions,
-} from "../../api/services.ts";
+} from "../../../client/calls/services.ts";
 import type { Service, ServiceSpec } from "../../../lib/docker-api/service-types.ts";
-import type { Engine } from "../../../client/engine.ts";
-import { engineOf, type SwarmCommand } from "../../command.ts";
+import type { Api } from "../../../client/api.ts";
+import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { parseUint, valueFlag } from "../../flags/option.ts";
 import { watchService } from "../../progress/watch.ts";
-import { specChanges } from "../../render/spec-changes.ts";
+import { specChanges } from "../../../client/views/spec-changes.ts";
 import { addDetachFlags, type RunFlags } from "../../service/flags.ts";
 
 interface RollbackFlags extends RunFlags {
@@ -39,17 +39,17 @@ export function addServiceRollback(parent: SwarmCommand, context: Context): void
         "invalid",
         "revisions are numbered from 1: 'swarm service history' lists them",
       );
-    const engine = await engineOf(command, context);
+    const api = await apiOf(command, context);
     const id = await readModifyWrite(async () => {
-      const service = await readService(engine, name);
-      const rollback = flags.to ?? (await revisionBefore(engine, service));
-      const warnings = await writeService(engine, service, service.Spec, { rollback });
+      const service = await readService(api, name);
+      const rollback = flags.to ?? (await revisionBefore(api, service));
+      const warnings = await writeService(api, service, service.Spec, { rollback });
       for (const warning of warnings) context.err.write(`${warning}\n`);
       return service.ID;
     }, context);
     context.out.write(`${name}\n`);
     const options = { isQuiet: flags.quiet === true, isRollback: true };
-    if (!flags.detach) await watchService(engine, id, context, options);
+    if (!flags.detach) await watchService(api, id, context, options);
   });
 }
 
@@ -58,11 +58,11 @@ export function addServiceRollback(parent: SwarmCommand, context: Context): void
  * revision that differs.
  */
 async function revisionBefore(
-  engine: Engine,
+  api: Api,
   { ID, Spec, PreviousSpec }: Service,
 ): Promise<NonNullable<WriteOptions["rollback"]>> {
   if (!PreviousSpec || differs(PreviousSpec, Spec)) return "previous";
-  const revisions = await revisionsIfKept(engine, ID);
+  const revisions = await revisionsIfKept(api, ID);
   const current = revisions.findLast((revision) => revision.Current);
   const before = current && revisions.findLast((one) => differs(one.Spec, current.Spec));
   return before?.Revision ?? "previous";
@@ -70,5 +70,5 @@ async function revisionBefore(
 
 /** Whether the specs differ in more than the count of restarts. */
 function differs(before: ServiceSpec, after: ServiceSpec): boolean {
-  return specChanges(before, after).some((change) => !change.startsWith("ForceUpdate "));
+  return specChanges(before, after).some(({ Field }) => Field !== "ForceUpdate");
 }

@@ -1,9 +1,9 @@
 import { SwarmError } from "../../../lib/errors.ts";
-import type { Engine } from "../../../client/engine.ts";
-import { readModifyWrite } from "../../api/read-modify-write.ts";
+import type { Api } from "../../../client/api.ts";
+import { readModifyWrite } from "../../../client/calls/read-modify-write.ts";
 import type { Service, ServiceMode } from "../../../lib/docker-api/service-types.ts";
-import { readService, writeService } from "../../api/services.ts";
-import { engineOf, UsageError, type SwarmCommand } from "../../command.ts";
+import { readService, writeService } from "../../../client/calls/services.ts";
+import { apiOf, UsageError, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { splitPair } from "../../flags/fields.ts";
 import { boolFlag, parseUint } from "../../flags/option.ts";
@@ -23,17 +23,17 @@ export function addServiceScale(parent: SwarmCommand, context: Context): void {
     )
     .action(async (first: string, rest: string[], flags: { readonly detach?: boolean }) => {
       const wanted = new Map([first, ...rest].map((text) => parseScale(text, command)));
-      const engine = await engineOf(command, context);
+      const api = await apiOf(command, context);
       const scaled: string[] = [];
       try {
         await forEachName([...wanted.keys()], context, async (name) => {
           const replicas = wanted.get(name) ?? 0;
-          scaled.push(await readModifyWrite(() => scaleService(engine, name, replicas), context));
+          scaled.push(await readModifyWrite(() => scaleService(api, name, replicas), context));
           context.out.write(`${name} scaled to ${replicas}\n`);
         });
       } finally {
         if (!flags.detach)
-          for (const id of scaled) await watchService(engine, id, context, { isQuiet: false });
+          for (const id of scaled) await watchService(api, id, context, { isQuiet: false });
       }
     });
 }
@@ -52,9 +52,9 @@ function parseScale(text: string, command: SwarmCommand): readonly [string, numb
   }
 }
 
-async function scaleService(engine: Engine, name: string, replicas: number): Promise<string> {
-  const service = await readService(engine, name);
-  await writeService(engine, service, {
+async function scaleService(api: Api, name: string, replicas: number): Promise<string> {
+  const service = await readService(api, name);
+  await writeService(api, service, {
     ...service.Spec,
     Mode: scaledMode(service, name, replicas),
   });

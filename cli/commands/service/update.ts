@@ -1,9 +1,9 @@
-import { type Engine, segment } from "../../../client/engine.ts";
-import { readModifyWrite } from "../../api/read-modify-write.ts";
+import { type Api, segment } from "../../../client/api.ts";
+import { readModifyWrite } from "../../../client/calls/read-modify-write.ts";
 import type { Service } from "../../../lib/docker-api/service-types.ts";
-import { readService, writeService, type WriteOptions } from "../../api/services.ts";
+import { readService, writeService, type WriteOptions } from "../../../client/calls/services.ts";
 import type { SecretOrConfig, Network } from "../../../lib/docker-api/types.ts";
-import { engineOf, type SwarmCommand } from "../../command.ts";
+import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { parseMount } from "../../flags/mount.ts";
 import { boolFlag, listFlag, repeatedFlag, textFlag, valueFlag } from "../../flags/option.ts";
@@ -27,9 +27,10 @@ import {
   resolveNetworks,
   resolveSecrets,
 } from "../../service/lookups.ts";
-import { pinImage } from "../../service/pin-image.ts";
+import { pinImage, registryHeaders } from "../../../client/calls/pin-image.ts";
 import { printPlan } from "../../service/plan.ts";
-import { registryAuth } from "../../service/registry-auth.ts";
+import { readLogins } from "../../service/registry-logins.ts";
+import { workOf } from "../../work.ts";
 import { configsOf, unmatchedRemovals, secretsOf, type Attached } from "../../spec/removals.ts";
 import type { UpdateFlags } from "../../spec/service-flags.ts";
 import { updateServiceSpec, type UpdateLookups } from "../../spec/update.ts";
@@ -41,18 +42,13 @@ export function addServiceUpdate(command: SwarmCommand, context: Context): void 
   command.argument("SERVICE");
   addUpdateFlags(addSharedFlags(command)).action(async (name: string, flags: AllFlags) => {
     const action = steeringOf(flags, command);
-    const engine = await engineOf(command, context);
-    if (action) await steer(name, action, flags, engine, context);
-    else await runUpdate(name, flags, engine, context);
+    const api = await apiOf(command, context);
+    if (action) await steer(name, action, flags, api, context);
+    else await runUpdate(name, flags, api, context);
   });
 }
 
-async function runUpdate(
-  name: string,
-  given: AllFlags,
-  engine: Engine,
-  context: Context,
-): Promise<void> {
+async function runUpdate(name: string, given: AllFlags, api: Api, context: Context): Promise<void> {
   const flags: AllFlags = {
     ...given,
     ...(given.envAdd
@@ -60,21 +56,21 @@ async function runUpdate(
       : {}),
   };
   if (flags.plan) {
-    const service = await readService(engine, name);
-    const spec = await specOf(service, flags, await readLookups(engine, flags), engine, context);
-    return printPlan(engine, spec, service.ID, context);
+    const service = await readService(api, name);
+    const { spec } = await specOf(service, flags, await readLookups(api, flags), api, context);
+    return printPlan(api, spec, service.ID, context);
   }
   const id = await readModifyWrite(async () => {
-    const service = await readService(engine, name);
+    const service = await readService(api, name);
     const warnings = flags.rollback
-      ? await writeService(engine, service, service.Spec, { rollback: "previous" })
-      : await change(service, flags, engine, context);
+      ? await writeService(api, service, service.Spec, { rollback: "previous" })
+      : await change(service, flags, api, context);
     for (const warning of warnings) context.err.write(`${warning}\n`);
     return service.ID;
   }, context);
   context.out.write(`${name}\n`);
   const options = { isQuiet: flags.quiet === true, isRollback: flags.rollback === true };
-  if (!flags.detach) await watchService(engine, id, context, options);
+  if (!flags.detach) await watchService(api, id, context, options);
 }
 
 type Steering = "abort" | "continue" | "pause";
@@ -98,14 +94,14 @@ async function steer(
   name: string,
   action: Steering,
   { detach, quiet }: RunFlags,
-  engine: Engine,
+  api: Api,
   context: Context,
 ): Promise<void> {
-  const { ID: id } = await readService(engine, name);
-  await engine.request({ method: "POST", path: `/skep/v1/services/${segment(id)}/${action}` });
+  const { ID: id } = await readService(api, name);
+  await api.request({ method: "POST", path: `/skep/v1/services/${segment(id)}/${action}` });
   context.out.write(`${name}\n`);
   if (detach || action === "pause") return;
-  await watchService(engine, id, context, {
+  await watchService(api, id, context, {
     isQuiet: quiet === true,
     isRollback: action === "abort",
   });
@@ -114,45 +110,53 @@ async function steer(
 async function change(
   service: Service,
   flags: AllFlags,
-  engine: Engine,
+  api: Api,
   context: Context,
 ): Promise<readonly string[]> {
-  const lookups = await readLookups(engine, flags);
-  const spec = await specOf(service, flags, lookups, engine, context);
-  const options: WriteOptions = flags.withRegistryAuth
-    ? { headers: await registryAuth(spec, context) }
-    : { registryAuthFrom: "spec" };
-  const warnings = await writeService(engine, service, spec, options);
+  const lookups = await readLookups(api, flags);
+  const { spec, headers } = await specOf(service, flags, lookups, api, context);
+  const options: WriteOptions = flags.withRegistryAuth ? { headers } : { registryAuthFrom: "spec" };
+  const warnings = await writeService(api, service, spec, options);
   return [...unmatchedRemovals(service.Spec, flags, lookups), ...warnings];
 }
 
-/** Applies the flags to a service's spec. */
+/** Applies the flags to a service's spec. `headers` has the login to its registry. */
 async function specOf(
   service: Service,
   flags: AllFlags,
   lookups: UpdateLookups,
-  engine: Engine,
+  api: Api,
   context: Context,
-): Promise<Service["Spec"]> {
-  if (flags.rollback) return service.PreviousSpec ?? service.Spec;
-  await refuseUnknownRemovals(service, flags, engine);
-  const updated = updateServiceSpec(service.Spec, flags, lookups);
-  const isPinned = flags.image !== undefined && flags.resolveImage !== false;
-  return pinImage(engine, updated, isPinned, context);
+): Promise<{
+  readonly spec: Service["Spec"];
+  readonly headers?: Readonly<Record<string, string>>;
+}> {
+  if (flags.rollback) return { spec: service.PreviousSpec ?? service.Spec };
+  await refuseUnknownRemovals(service, flags, api);
+  const spec = updateServiceSpec(service.Spec, flags, lookups);
+  const headers = registryHeaders(
+    spec,
+    flags.withRegistryAuth ? await readLogins(context) : undefined,
+  );
+  if (flags.image === undefined || flags.resolveImage === false) return { spec, headers };
+  return {
+    spec: await pinImage(workOf(api, context), spec, { headers, before: service.Spec }),
+    headers,
+  };
 }
 
 /** Throws when the swarm has no secret or config with a name that is to be removed: the name was mistyped. */
 async function refuseUnknownRemovals(
   { Spec: { TaskTemplate: task } }: Service,
   { secretRm = [], configRm = [] }: UpdateFlags,
-  engine: Engine,
+  api: Api,
 ): Promise<void> {
   const container = task.ContainerSpec ?? {};
   const refuse = (kind: string, attached: readonly Attached[], wanted: readonly string[]) =>
     wanted
       .filter((text) => !attached.some(({ id, name }) => text === id || text === name))
       .map((text) =>
-        engine.request<SecretOrConfig>({ method: "GET", path: `/${kind}s/${segment(text)}` }),
+        api.request<SecretOrConfig>({ method: "GET", path: `/${kind}s/${segment(text)}` }),
       );
   await Promise.all([
     ...refuse("secret", secretsOf(container), secretRm),
@@ -160,18 +164,18 @@ async function refuseUnknownRemovals(
   ]);
 }
 
-async function readLookups(engine: Engine, flags: UpdateFlags): Promise<UpdateLookups> {
+async function readLookups(api: Api, flags: UpdateFlags): Promise<UpdateLookups> {
   const [networksAdd, networksRm, secretsAdd, configsAdd] = await Promise.all([
-    resolveNetworks(engine, flags.networkAdd),
-    Promise.all((flags.networkRm ?? []).map((name) => findNetwork(engine, name))),
-    resolveSecrets(engine, flags.secretAdd),
-    resolveConfigs(engine, flags.configAdd),
+    resolveNetworks(api, flags.networkAdd),
+    Promise.all((flags.networkRm ?? []).map((name) => findNetwork(api, name))),
+    resolveSecrets(api, flags.secretAdd),
+    resolveConfigs(api, flags.configAdd),
   ]);
   return { networksAdd, networksRm, secretsAdd, configsAdd };
 }
 
-async function findNetwork(engine: Engine, name: string): Promise<Attached> {
-  const network = await engine.request<Network>({
+async function findNetwork(api: Api, name: string): Promise<Attached> {
+  const network = await api.request<Network>({
     method: "GET",
     path: `/networks/${segment(name)}`,
     query: { scope: "swarm" },

@@ -2,18 +2,14 @@ import { NS_PER_MS } from "../../../lib/units.ts";
 import { deadline } from "../../../lib/deadline.ts";
 import { SwarmError } from "../../../lib/errors.ts";
 import type { Service } from "../../../lib/docker-api/service-types.ts";
-import type { Engine } from "../../../client/engine.ts";
-import { readService, revisionsIfKept } from "../../api/services.ts";
-import { engineOf, type SwarmCommand } from "../../command.ts";
+import type { Api } from "../../../client/api.ts";
+import { readService, revisionsIfKept } from "../../../client/calls/services.ts";
+import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { QuietExit } from "../../exit.ts";
 import { boolFlag, durationFlag } from "../../flags/option.ts";
-import {
-  awaitService,
-  EXIT_UNPLACEABLE,
-  PLACEMENT_PATIENCE_MS,
-  Unplaceable,
-} from "../../progress/watch.ts";
+import { awaitService, EXIT_UNPLACEABLE, Unplaceable } from "../../progress/watch.ts";
+import { PLACEMENT_PATIENCE_MS } from "../../../client/progress/trouble.ts";
 import { forAllNames } from "../../verbs/each.ts";
 
 interface WaitFlags {
@@ -50,17 +46,17 @@ async function waitForAll(
   command: SwarmCommand,
   context: Context,
 ): Promise<void> {
-  const engine = await engineOf(command, context);
+  const api = await apiOf(command, context);
   await forAllNames(names, context, async (name) => {
-    const service = await readService(engine, name);
+    const service = await readService(api, name);
     const options = {
       isQuiet: quiet,
-      isRollback: await isWantedRollback(engine, service),
+      isRollback: await isWantedRollback(api, service),
       placementPatienceMs: PLACEMENT_PATIENCE_MS,
       ...(names.length > 1 && { label: name }),
     };
     try {
-      await awaitService(engine, service.ID, context, options);
+      await awaitService(api, service.ID, context, options);
     } catch (error) {
       if (!(error instanceof Unplaceable)) throw named(name, error, context);
       context.err.write(`swarm: ${name} does not fit: ${error.message}\n`);
@@ -79,7 +75,7 @@ function named(name: string, error: unknown, { signal }: Context): unknown {
  * Whether the service is back at an earlier specification because a user wanted it. That makes a new revision; the
  * rollback of a failed update returns to one before the last.
  */
-async function isWantedRollback(engine: Engine, service: Service): Promise<boolean> {
+async function isWantedRollback(api: Api, service: Service): Promise<boolean> {
   if (!service.UpdateStatus?.State?.startsWith("rollback")) return false;
-  return (await revisionsIfKept(engine, service.ID)).at(-1)?.Current === true;
+  return (await revisionsIfKept(api, service.ID)).at(-1)?.Current === true;
 }

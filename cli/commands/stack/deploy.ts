@@ -1,4 +1,4 @@
-import { engineOf, type SwarmCommand } from "../../command.ts";
+import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { boolFlag, choiceFlag, listFlag, textFlag } from "../../flags/option.ts";
 import { applyStack, type ApplyFlags } from "../../stack/apply.ts";
@@ -51,7 +51,7 @@ export function addStackDeploy(parent: SwarmCommand, context: Context): void {
   addApplyFlags(addSourceFlags(command)).action(
     async (name: string | undefined, flags: StackSource & ApplyFlags) => {
       const stack = await readStack(name ?? "", flags, context);
-      await applyStack(await engineOf(command, context), stack, flags, context);
+      await applyStack(await apiOf(command, context), stack, flags, context);
     },
   );
 }

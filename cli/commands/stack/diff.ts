@@ -1,4 +1,4 @@
-import { engineOf, type SwarmCommand } from "../../command.ts";
+import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { applyStack } from "../../stack/apply.ts";
 import { readStack, type StackSource } from "../../stack/read-stack.ts";
@@ -12,7 +12,7 @@ export function addStackDiff(parent: SwarmCommand, context: Context): void {
     .argument("[STACK]") as SwarmCommand;
   addSourceFlags(command).action(async (name: string | undefined, flags: StackSource) => {
     const stack = await readStack(name ?? "", flags, context);
-    const engine = await engineOf(command, context);
-    await applyStack(engine, stack, { plan: true, resolveImage: "changed" }, context);
+    const api = await apiOf(command, context);
+    await applyStack(api, stack, { plan: true, resolveImage: "changed" }, context);
   });
 }

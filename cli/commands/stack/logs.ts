@@ -1,6 +1,6 @@
-import { engineOf, type SwarmCommand } from "../../command.ts";
+import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
-import { readKnownStack } from "../../stack/stack-objects.ts";
+import { readKnownStack } from "../../../client/stack/stack-objects.ts";
 import { addLogFlags, runLogs, serviceSource, type LogFlags } from "../service/logs.ts";
 
 /** `swarm stack logs`: of all its services at once, each line with where it comes from. */
@@ -10,9 +10,9 @@ export function addStackLogs(parent: SwarmCommand, context: Context): void {
     .description("Fetch the logs of all services in the stack")
     .argument("STACK") as SwarmCommand;
   addLogFlags(command).action(async (name: string, flags: LogFlags) => {
-    const engine = await engineOf(command, context);
-    const { services } = await readKnownStack(engine, name);
+    const api = await apiOf(command, context);
+    const { services } = await readKnownStack(api, name);
     const sources = services.map(serviceSource);
-    await Promise.all(sources.map((source) => runLogs(source, flags, engine, context)));
+    await Promise.all(sources.map((source) => runLogs(source, flags, api, context)));
   });
 }

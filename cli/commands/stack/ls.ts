@@ -1,11 +1,11 @@
 import { NAMESPACE_LABEL } from "../../../compose/objects.ts";
-import { listServices } from "../../api/services.ts";
-import { engineOf, type SwarmCommand } from "../../command.ts";
+import { listServices } from "../../../client/calls/services.ts";
+import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { addListFlags, type ListFlags } from "../../flags/list.ts";
-import { byName } from "../../render/by-name.ts";
+import { byName } from "../../../lib/by-name.ts";
 import { renderListing, type Listing } from "../../render/listing.ts";
-import { stackFilters } from "../../stack/stack-objects.ts";
+import { stackFilters } from "../../../client/stack/stack-objects.ts";
 
 const STACK_LISTING: Listing = {
   table: "{{.Name}}\t{{.Services}}",
@@ -17,9 +17,9 @@ const STACK_LISTING: Listing = {
 export function addStackLs(parent: SwarmCommand, context: Context): void {
   const command = parent.command("ls").alias("list").description("List stacks") as SwarmCommand;
   addListFlags(command, "Only display stack names").action(async (flags: ListFlags) => {
-    const engine = await engineOf(command, context);
+    const api = await apiOf(command, context);
     const counts = new Map<string, number>();
-    for (const { Spec } of await listServices(engine, stackFilters(""), false)) {
+    for (const { Spec } of await listServices(api, stackFilters(""), false)) {
       const name = Spec.Labels?.[NAMESPACE_LABEL] ?? "";
       counts.set(name, (counts.get(name) ?? 0) + 1);
     }

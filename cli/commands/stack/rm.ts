@@ -1,7 +1,8 @@
-import { engineOf, type SwarmCommand } from "../../command.ts";
+import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { boolFlag } from "../../flags/option.ts";
-import { removeStack } from "../../stack/remove.ts";
+import { removeStack } from "../../../client/stack/remove.ts";
+import { stackWorkOf } from "../../stack/stack-work.ts";
 import { forEachName } from "../../verbs/each.ts";
 
 /** `swarm stack rm`. */
@@ -16,9 +17,9 @@ export function addStackRm(parent: SwarmCommand, context: Context): void {
   command
     .addOption(boolFlag("d,detach", "Do not wait for services to stop before those that they need"))
     .action(async (first: string, rest: readonly string[], { detach }: { detach?: boolean }) => {
-      const engine = await engineOf(command, context);
+      const api = await apiOf(command, context);
       await forEachName([first, ...rest], context, (name) =>
-        removeStack(engine, name, detach === true, context),
+        removeStack(stackWorkOf(api, context), name, detach === true),
       );
     });
 }

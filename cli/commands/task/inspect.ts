@@ -1,6 +1,6 @@
-import { readTask } from "../../api/tasks.ts";
+import { readTask } from "../../../client/calls/tasks.ts";
 import type { Task } from "../../../lib/docker-api/types.ts";
-import { engineOf, type SwarmCommand } from "../../command.ts";
+import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { addInspectFlags, inspectEach, type InspectFlags } from "../../verbs/inspect.ts";
 
@@ -13,8 +13,8 @@ export function addTaskInspect(parent: SwarmCommand, context: Context): void {
     .argument("[TASK...]");
   addInspectFlags(command, false).action(
     async (first: string, rest: readonly string[], flags: InspectFlags) => {
-      const engine = await engineOf(command, context);
-      const read = (name: string): Promise<Task> => readTask(engine, name);
+      const api = await apiOf(command, context);
+      const read = (name: string): Promise<Task> => readTask(api, name);
       await inspectEach([first, ...rest], flags, { read }, context);
     },
   );

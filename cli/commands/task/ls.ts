@@ -1,4 +1,4 @@
-import { engineOf, type SwarmCommand } from "../../command.ts";
+import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { addTaskListFlags, listTasks, type TaskListFlags } from "../../verbs/list-tasks.ts";
 
@@ -6,6 +6,6 @@ import { addTaskListFlags, listTasks, type TaskListFlags } from "../../verbs/lis
 export function addTaskLs(parent: SwarmCommand, context: Context): void {
   const command = parent.command("ls").alias("list").description("List the tasks of the swarm");
   addTaskListFlags(command).action(async (flags: TaskListFlags) => {
-    await listTasks([], flags, await engineOf(command, context), context);
+    await listTasks([], flags, await apiOf(command, context), context);
   });
 }

@@ -1,18 +1,19 @@
 import { createInterface } from "node:readline";
 import { SwarmError } from "../../../lib/errors.ts";
-import type { Engine } from "../../../client/engine.ts";
+import type { Api } from "../../../client/api.ts";
 import { CLIENT_HEADER } from "../../../lib/docker-api/extensions.ts";
-import { readNames } from "../../api/names.ts";
-import { slotOf } from "../../api/task-place.ts";
-import { tasksOf } from "../../api/tasks.ts";
+import { readNames } from "../../../client/calls/names.ts";
+import { slotOf } from "../../../client/views/task-place.ts";
+import { tasksOf } from "../../../client/calls/tasks.ts";
 import type { Task } from "../../../lib/docker-api/types.ts";
-import { engineOf, type SwarmCommand } from "../../command.ts";
+import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { boolFlag, textFlag } from "../../flags/option.ts";
 import { listOutputFlag } from "../../flags/output.ts";
 import { isTableFormat, renderListing, type ListOptions } from "../../render/listing.ts";
-import { STATS_LISTING, statsRows, type Measured, type Sample } from "../../render/stats-rows.ts";
-import { isRunning } from "../../task-access/choose-task.ts";
+import { STATS_LISTING, statsRows, type Measured } from "../../render/stats-rows.ts";
+import type { Sample } from "../../../lib/docker-api/skep-types.ts";
+import { isRunning } from "../../../client/views/choose-task.ts";
 import { findTarget } from "../../task-access/find-task.ts";
 
 /** Clears the screen before the next table is printed. */
@@ -37,31 +38,31 @@ export function addTaskStats(parent: SwarmCommand, context: Context): void {
     .addOption(boolFlag("no-stream", "Disable streaming stats and only pull the first result"))
     .addOption(boolFlag("no-trunc", "Do not truncate output"))
     .action(async (names: readonly string[], flags: StatsFlags) => {
-      const engine = await engineOf(command, context);
-      const tasks = await tasksNamed(engine, names);
+      const api = await apiOf(command, context);
+      const tasks = await tasksNamed(api, names);
       if (tasks.length === 0)
         throw new SwarmError("failed-precondition", "there are no running tasks");
-      await watch(engine, tasks, flags, context);
+      await watch(api, tasks, flags, context);
     });
 }
 
-async function tasksNamed(engine: Engine, names: readonly string[]): Promise<readonly Task[]> {
+async function tasksNamed(api: Api, names: readonly string[]): Promise<readonly Task[]> {
   if (names.length === 0) {
-    const all = await engine.request<Task[]>({ method: "GET", path: "/tasks" });
+    const all = await api.request<Task[]>({ method: "GET", path: "/tasks" });
     return all.filter(isRunning);
   }
   const found = new Map<string, Task>();
   for (const name of names) {
-    const target = await findTarget(engine, name);
-    const tasks = "task" in target ? [target.task] : await tasksOf(engine, target.service.ID);
+    const target = await findTarget(api, name);
+    const tasks = "task" in target ? [target.task] : await tasksOf(api, target.service.ID);
     for (const task of tasks) if ("task" in target || isRunning(task)) found.set(task.ID, task);
   }
   return [...found.values()];
 }
 
 /** The names of the tasks, without measurements. */
-async function unmeasured(engine: Engine, tasks: readonly Task[]): Promise<Map<string, Measured>> {
-  const names = await readNames(engine, tasks);
+async function unmeasured(api: Api, tasks: readonly Task[]): Promise<Map<string, Measured>> {
+  const names = await readNames(api, tasks);
   return new Map(
     tasks.map((task) => {
       const node = names.nodeName(task.NodeID ?? "");
@@ -78,13 +79,13 @@ function isComplete(all: Iterable<Measured>): boolean {
 }
 
 async function watch(
-  engine: Engine,
+  api: Api,
   tasks: readonly Task[],
   flags: StatsFlags,
   context: Context,
 ): Promise<void> {
-  const measured = await unmeasured(engine, tasks);
-  const stream = await engine.stream({
+  const measured = await unmeasured(api, tasks);
+  const stream = await api.stream({
     method: "GET",
     path: "/skep/v1/stats",
     query: { task: [...measured.keys()].join(","), stream: 1 },

@@ -1,7 +1,7 @@
-import { segment } from "../../../client/engine.ts";
+import { segment } from "../../../client/api.ts";
 import { CLIENT_HEADER } from "../../../lib/docker-api/extensions.ts";
-import { readTask } from "../../api/tasks.ts";
-import { engineOf, type SwarmCommand } from "../../command.ts";
+import { readTask } from "../../../client/calls/tasks.ts";
+import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { renderTable } from "../../render/table.ts";
 
@@ -12,9 +12,9 @@ export function addTaskTop(parent: SwarmCommand, context: Context): void {
     .description("Display the processes of a running task")
     .argument("TASK");
   command.action(async (name: string) => {
-    const engine = await engineOf(command, context);
-    const { ID } = await readTask(engine, name);
-    const { Titles, Processes } = await engine.request<{
+    const api = await apiOf(command, context);
+    const { ID } = await readTask(api, name);
+    const { Titles, Processes } = await api.request<{
       readonly Titles: readonly string[];
       readonly Processes: readonly (readonly string[])[];
     }>({

@@ -1,8 +1,8 @@
-import { segment } from "../../../client/engine.ts";
-import { readNode } from "../../api/nodes.ts";
-import type { TaskVerdicts } from "../../api/skep-types.ts";
-import { readTask } from "../../api/tasks.ts";
-import { engineOf, type SwarmCommand } from "../../command.ts";
+import { segment } from "../../../client/api.ts";
+import { readNode } from "../../../client/calls/nodes.ts";
+import type { TaskVerdicts } from "../../../lib/docker-api/skep-types.ts";
+import { readTask } from "../../../client/calls/tasks.ts";
+import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { whyNotText } from "../../render/forecast-text.ts";
 import { addAnswerFlags, printAnswer, type AnswerFlags } from "../../verbs/answer.ts";
@@ -15,11 +15,11 @@ export function addTaskWhyNot(parent: SwarmCommand, context: Context): void {
     .argument("TASK")
     .argument("NODE");
   addAnswerFlags(command).action(async (name: string, node: string, flags: AnswerFlags) => {
-    const engine = await engineOf(command, context);
-    const { ID } = await readTask(engine, name);
+    const api = await apiOf(command, context);
+    const { ID } = await readTask(api, name);
     const path = `/skep/v1/tasks/${segment(ID)}/why`;
-    const query = { node: (await readNode(engine, node)).ID };
-    const verdicts = await engine.request<TaskVerdicts>({ method: "GET", path, query });
+    const query = { node: (await readNode(api, node)).ID };
+    const verdicts = await api.request<TaskVerdicts>({ method: "GET", path, query });
     printAnswer(verdicts, flags, whyNotText, context);
   });
 }

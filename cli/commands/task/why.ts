@@ -1,16 +1,17 @@
 import { isSwarmError, SwarmError } from "../../../lib/errors.ts";
-import { segment, type Engine } from "../../../client/engine.ts";
+import { segment, type Api } from "../../../client/api.ts";
 import type { Service } from "../../../lib/docker-api/service-types.ts";
-import type { TaskVerdicts } from "../../api/skep-types.ts";
-import { placeOf } from "../../api/task-place.ts";
-import { readTask, tasksOf } from "../../api/tasks.ts";
+import type { TaskVerdicts } from "../../../lib/docker-api/skep-types.ts";
+import { placeOf } from "../../../client/views/task-place.ts";
+import { readTask, tasksOf } from "../../../client/calls/tasks.ts";
 import type { Task } from "../../../lib/docker-api/types.ts";
-import { engineOf, type SwarmCommand } from "../../command.ts";
+import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { lastOutput } from "../../progress/advice.ts";
-import { countFailures, failureText } from "../../progress/failures.ts";
-import { hasEnded, newestTasks } from "../../progress/snapshot.ts";
+import { countFailures, failureText } from "../../../client/progress/failures.ts";
+import { hasEnded, newestTasks } from "../../../client/progress/snapshot.ts";
 import { whyText } from "../../render/forecast-text.ts";
+import { printable } from "../../render/printable.ts";
 import { addAnswerFlags, printAnswer, type AnswerFlags } from "../../verbs/answer.ts";
 
 /** `swarm task why TASK|SERVICE`. */
@@ -20,23 +21,23 @@ export function addTaskWhy(parent: SwarmCommand, context: Context): void {
     .description("Explain why a task waits or fails, and what it lacks on each node")
     .argument("TASK|SERVICE");
   addAnswerFlags(command).action(async (name: string, flags: AnswerFlags) => {
-    const engine = await engineOf(command, context);
-    const task = await findTask(engine, name);
+    const api = await apiOf(command, context);
+    const task = await findTask(api, name);
     const path = `/skep/v1/tasks/${segment(task.ID)}/why`;
-    const verdicts = await engine.request<TaskVerdicts>({ method: "GET", path });
+    const verdicts = await api.request<TaskVerdicts>({ method: "GET", path });
     printAnswer(verdicts, flags, whyText, context);
-    if (!flags.format && !flags.output) context.out.write(await failuresText(engine, task));
+    if (!flags.format && !flags.output) context.out.write(await failuresText(api, task));
   });
 }
 
 /** Finds the task. For a service, this is the task that best shows what is wrong. */
-async function findTask(engine: Engine, name: string): Promise<Task> {
+async function findTask(api: Api, name: string): Promise<Task> {
   try {
-    return await readTask(engine, name);
+    return await readTask(api, name);
   } catch (error) {
     if (!isSwarmError(error, "not-found")) throw error;
   }
-  const { ID } = await engine
+  const { ID } = await api
     .request<Service>({ method: "GET", path: `/services/${segment(name)}` })
     .catch((error: unknown) => {
       if (!isSwarmError(error, "not-found")) throw error;
@@ -46,7 +47,7 @@ async function findTask(engine: Engine, name: string): Promise<Task> {
         { cause: error },
       );
     });
-  const tasks = [...newestTasks(await tasksOf(engine, ID)).values()];
+  const tasks = [...newestTasks(await tasksOf(api, ID)).values()];
   const isRunning = ({ Status }: Task): boolean => Status.State === "running";
   const task =
     tasks.find((one) => !isRunning(one) && Boolean(one.Status.Err)) ??
@@ -63,16 +64,16 @@ async function findTask(engine: Engine, name: string): Promise<Task> {
  * Describes the failures in the place of a task that does not run, and the last output there; empty without
  * failures.
  */
-async function failuresText(engine: Engine, task: Task): Promise<string> {
+async function failuresText(api: Api, task: Task): Promise<string> {
   if (task.Status.State === "running" || !task.ServiceID) return "";
   const place = placeOf(task);
-  const there = (await tasksOf(engine, task.ServiceID)).filter((one) => placeOf(one) === place);
+  const there = (await tasksOf(api, task.ServiceID)).filter((one) => placeOf(one) === place);
   const failure = countFailures(new Map(), there.filter(hasEnded)).get(place);
   if (!failure) return "";
-  const output = await lastOutput(engine, failure.task);
+  const output = await lastOutput(api, failure.task);
   const printed =
     output.length === 0
       ? "It printed nothing.\n"
-      : `Its last output:\n${output.map((line) => `  ${line}\n`).join("")}`;
-  return `\nIt ${failureText(failure)}\n${printed}Full output: swarm task logs ${failure.task.ID}\n`;
+      : `Its last output:\n${output.map((line) => `  ${printable(line)}\n`).join("")}`;
+  return `\nIt ${printable(failureText(failure))}\n${printed}Full output: swarm task logs ${failure.task.ID}\n`;
 }

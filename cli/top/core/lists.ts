@@ -2,7 +2,7 @@ import type { Service } from "../../../lib/docker-api/service-types.ts";
 import type { Node, Task } from "../../../lib/docker-api/types.ts";
 import { formatBytes } from "../../../lib/units.ts";
 import { shellWord } from "../../../lib/words.ts";
-import { allocated, capacityOf } from "../../overview/room.ts";
+import { allocated, capacityOf } from "../../../client/views/room.ts";
 import {
   isUnplaced,
   nodeName,
@@ -14,10 +14,10 @@ import {
   tasksByService,
   inStateSince,
   type Swarm,
-} from "../../overview/swarm.ts";
-import { findTroubles, type Trouble } from "../../overview/troubles.ts";
-import { humanDuration } from "../../render/ago.ts";
-import { byName } from "../../render/by-name.ts";
+} from "../../../client/views/swarm.ts";
+import type { Finding } from "../../../lib/docker-api/skep-types.ts";
+import { humanDuration } from "../../../lib/ago.ts";
+import { byName } from "../../../lib/by-name.ts";
 import { OBJECT } from "../../render/listing.ts";
 import { printable } from "../../render/printable.ts";
 import { serviceRows } from "../../render/service-rows.ts";
@@ -32,6 +32,7 @@ export interface Usage {
 /** What is known of the swarm at a time. */
 export interface Known {
   readonly swarm: Swarm;
+  readonly findings: readonly Finding[];
   /** By the ids of running tasks. */
   readonly usage: ReadonlyMap<string, Usage>;
   /** The smallest change that would give the waiting tasks of a service a node, by the service's id. */
@@ -91,25 +92,27 @@ function entry(
   };
 }
 
-const textOf = ({ what, why }: Trouble): string => (why === "" ? what : `${what}: ${why}`);
+const textOf = ({ Cause, Evidence }: Finding): string =>
+  Evidence === "" ? Cause : `${Cause}: ${Evidence}`;
 
 const counted = ({ length }: readonly Entry[], word: string): string =>
   `${length} ${word}${length === 1 ? "" : "s"}`;
 
 /** The lists of the first view. What is not well comes first. */
 export function listsOf(known: Known): Lists {
-  const { swarm, now } = known;
-  const troubles = findTroubles(swarm, now);
-  const nodes = nodeEntries(known, troubles);
-  const services = serviceEntries(known, troubles);
+  const { findings } = known;
+  const nodes = nodeEntries(known, findings);
+  const services = serviceEntries(known, findings);
   const waiting = waitingEntries(known);
   const ill = (entries: readonly Entry[], word: string): string => {
     const count = entries.filter(({ about }) => about !== "").length;
     return count === 0 ? "" : `, ${count} ${word}`;
   };
   const summary = [
-    ...troubles.filter(({ key }) => key === "quorum").map(textOf),
-    `${counted(nodes, "node")}${ill(nodes, "not ready")}`,
+    ...findings
+      .filter(({ Subject: { Kind } }) => Kind !== "node" && Kind !== "service")
+      .map((finding) => printable(textOf(finding))),
+    `${counted(nodes, "node")}${ill(nodes, "in trouble")}`,
     `${counted(services, "service")}${ill(services, "in trouble")}`,
     counted(waiting, "waiting task"),
   ].join(" · ");
@@ -142,7 +145,7 @@ const bytesText = (bytes: number): string => formatBytes(bytes).replace(/(\.\d)\
 
 const cpusText = (cpus: number): string => String(Number(cpus.toFixed(2)));
 
-function nodeEntries({ swarm, usage }: Known, troubles: readonly Trouble[]): readonly Entry[] {
+function nodeEntries({ swarm, usage }: Known, findings: readonly Finding[]): readonly Entry[] {
   const reserved = allocated(swarm);
   const tasks = tasksByNode(swarm.tasks);
   const entries = swarm.nodes.map((node) => {
@@ -153,7 +156,7 @@ function nodeEntries({ swarm, usage }: Known, troubles: readonly Trouble[]): rea
     const memory = sum(running.map(({ ID }) => usage.get(ID)?.memory));
     const room = reserved.get(node.ID) ?? { cpu: 0, memory: 0 };
     const all = capacityOf(node);
-    const trouble = troubles.find(({ key }) => key === `node ${node.ID}`);
+    const own = findings.filter(({ Subject }) => Subject.ID === node.ID);
     const word = shellWord(name);
     const isActive = node.Spec.Availability === "active";
     return entry(
@@ -167,9 +170,9 @@ function nodeEntries({ swarm, usage }: Known, troubles: readonly Trouble[]): rea
         memory === undefined ? UNKNOWN : bytesText(memory),
         `${bytesText(room.memory)}/${bytesText(all.memory)}`,
       ],
-      trouble ? textOf(trouble) : "",
+      own.map(textOf).join("; "),
       [
-        ...(trouble ? [["Next", trouble.next] as const] : []),
+        ...own.slice(0, 1).map(({ Next }) => ["Next", Next] as const),
         isActive
           ? ["Drain", `swarm node drain ${word}`]
           : ["Give it tasks again", `swarm node activate ${word}`],
@@ -185,23 +188,22 @@ function worstFirst(entries: readonly Entry[]): readonly Entry[] {
   return entries.toSorted((a, b) => rank(a) - rank(b) || byName(a.subject.name, b.subject.name));
 }
 
-function serviceEntries({ swarm }: Known, troubles: readonly Trouble[]): readonly Entry[] {
+function serviceEntries({ swarm }: Known, findings: readonly Finding[]): readonly Entry[] {
   const tasks = tasksByService(swarm.tasks);
-  const byService = new Map(troubles.toReversed().map((trouble) => [trouble.service, trouble]));
   const entries = serviceRows(swarm.services).map((row) => {
     const service = row[OBJECT] as Service;
     const name = serviceName(service);
     const word = shellWord(name);
     const newest = slotsOf(tasks.get(service.ID) ?? []).flatMap((slot) => slot.tasks.at(-1) ?? []);
     const restarts = newest.reduce((total, task) => total + restartsOf(task), 0);
-    const trouble = byService.get(name);
+    const own = findings.filter(({ Subject }) => Subject.ID === service.ID);
     const replicas = service.Spec.Mode?.Replicated?.Replicas;
     return entry(
       { kind: "service", id: service.ID, name },
-      [name, String(row["Replicas"]), String(restarts), trouble?.why || (trouble?.what ?? "")],
-      trouble ? textOf(trouble) : "",
+      [name, String(row["Replicas"]), String(restarts), own[0]?.Evidence || (own[0]?.Cause ?? "")],
+      own.map(textOf).join("; "),
       [
-        ...(trouble ? [["Next", trouble.next] as const] : []),
+        ...own.slice(0, 1).map(({ Next }) => ["Next", Next] as const),
         ["Restart", `swarm service restart ${word}`],
         ...(replicas === undefined
           ? []

@@ -9,7 +9,8 @@ import { TaskState, UpdateConfigOrder, type Service, type Task } from "../../../
 import type { Draft } from "./draft.ts";
 import { mayRestart, originAfterMove } from "./restart-policy.ts";
 import { isLeaving, placeTask, type ServiceContext } from "./service-context.ts";
-import { newestOf, type Slot } from "./slot.ts";
+import { newestOf } from "../../../model/newest-task.ts";
+import { type Slot } from "./slot.ts";
 
 /** How long a drained task waits for a successor that has no node yet. */
 export const DRAIN_PLACE_WAIT_MS = 60_000;

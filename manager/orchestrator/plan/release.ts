@@ -7,7 +7,6 @@ import {
   type Releasing,
 } from "../../../model/release.ts";
 import { asksTheSame } from "../../../model/up-to-date.ts";
-import { UPDATE_TEXTS } from "../../../lib/update-texts.ts";
 import { briefDuration, NS_PER_MS } from "../../../lib/units.ts";
 import {
   GateReportVerdict,
@@ -103,7 +102,7 @@ function goesOn(
 function beginWait({ service, release, progress }: Releasing): ReleaseTurn {
   const name = service.spec?.annotations?.name ?? service.id;
   const place = `step ${progress.step + 1} of ${release.steps.length}`;
-  const message = `${UPDATE_TEXTS.waits} at ${place}: continue it with 'swarm service update --continue ${name}'`;
+  const message = `update waits at ${place}: continue it with 'swarm service update --continue ${name}'`;
   return goesOn(message, { ...progress, waits: true }, UpdateStatusState.PAUSED);
 }
 

@@ -19,7 +19,8 @@ import {
   placeTask,
   type ServiceContext,
 } from "./service-context.ts";
-import { newestOf, type Slot } from "./slot.ts";
+import { newestOf } from "../../../model/newest-task.ts";
+import { type Slot } from "./slot.ts";
 import { beginStandIn, followStandIn } from "./stand-ins.ts";
 import { inheritUpdate, runningUpdate, updateOrigin } from "./update-origin.ts";
 

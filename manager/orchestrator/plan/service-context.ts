@@ -172,5 +172,5 @@ function traceparentOf({ spec, traceparent }: Service): string {
 export function heldOrigin({ held }: ServiceContext, origin: TaskOrigin | null): TaskOrigin {
   if (origin?.reason.includes(held)) return origin;
   const reason = origin?.reason ? `${origin.reason}; ${held}` : held;
-  return make("TaskOrigin", { ...origin, reason });
+  return make("TaskOrigin", { ...origin, reason, held: true });
 }

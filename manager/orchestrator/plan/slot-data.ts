@@ -11,7 +11,7 @@ import {
   type Task,
   type TaskSpec,
 } from "../../../proto/generated.ts";
-import { newestOf } from "./slot.ts";
+import { newestOf } from "../../../model/newest-task.ts";
 
 /** How long a task waits for room on the node with its data, while that node is up. */
 export const DATA_NODE_WAIT_MS = 30_000;

@@ -1,3 +1,4 @@
+import { newestOf } from "../../../model/newest-task.ts";
 import { isWanted } from "../../../model/task-state.ts";
 import type { Task } from "../../../proto/generated.ts";
 import type { Place } from "./new-task.ts";
@@ -83,21 +84,4 @@ export function groupTasks(tasks: Iterable<Task>, rule: SlotRule): Map<SlotKey, 
 /** The task created last; of two created together, the one still wanted. */
 export function newestTask(slot: Slot): Task | undefined {
   return newestOf(slot.wanted) ?? newestOf(slot.past);
-}
-
-/** The task created last among those of `tasks` that `accepts` returns true for. */
-export function newestOf(
-  tasks: readonly Task[],
-  accepts: (task: Task) => boolean = () => true,
-): Task | undefined {
-  let newest: Task | undefined;
-  for (const task of tasks) if (accepts(task) && (!newest || isNewer(task, newest))) newest = task;
-  return newest;
-}
-
-function isNewer(a: Task, b: Task): boolean {
-  const [madeA, madeB] = [a.meta?.createdAtMs ?? Infinity, b.meta?.createdAtMs ?? Infinity];
-  if (madeA !== madeB) return madeA > madeB;
-  const [restartsA, restartsB] = [a.origin?.restarts ?? 0, b.origin?.restarts ?? 0];
-  return restartsA === restartsB ? a.id > b.id : restartsA > restartsB;
 }

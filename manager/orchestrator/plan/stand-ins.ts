@@ -10,7 +10,8 @@ import { TaskState, type Task, type TaskOrigin } from "../../../proto/generated.
 import type { Draft } from "./draft.ts";
 import { mayRestart } from "./restart-policy.ts";
 import { isAbandoned, originalIn, placeTask, type ServiceContext } from "./service-context.ts";
-import { newestOf, type Slot } from "./slot.ts";
+import { newestOf } from "../../../model/newest-task.ts";
+import { type Slot } from "./slot.ts";
 
 /**
  * Decides between a task on a lost node and its stand-in. If the stand-in runs first, it takes over. If the node is back

@@ -63,5 +63,8 @@ function explainWait(ctx: ServiceContext, slot: Slot, task: Task, draft: Draft):
     .toSorted();
   const reason = `waits until task ${old} has stopped`;
   if (task.origin?.reason === reason) return;
-  draft.replace(slot, task, { ...task, origin: make("TaskOrigin", { ...task.origin, reason }) });
+  draft.replace(slot, task, {
+    ...task,
+    origin: make("TaskOrigin", { ...task.origin, reason, held: false }),
+  });
 }

@@ -3,7 +3,8 @@ import { make } from "../../../proto/codec.ts";
 import { TaskState, type Task } from "../../../proto/generated.ts";
 import type { Draft } from "./draft.ts";
 import type { ServiceContext } from "./service-context.ts";
-import { newestOf, type Slot } from "./slot.ts";
+import { newestOf } from "../../../model/newest-task.ts";
+import { type Slot } from "./slot.ts";
 
 /**
  * Reduces each slot to one wanted task, the successor, which is up to date. Running tasks end when the successor

@@ -2,7 +2,16 @@ import type { Platform } from "../../../proto/generated.ts";
 import { nameOf, nodes, type Filter } from "./filter.ts";
 
 /** Aliases of the same architecture. */
-const ARCHITECTURES: Readonly<Record<string, string>> = { x86_64: "amd64", aarch64: "arm64" };
+const ARCHITECTURES: Readonly<Record<string, string>> = {
+  x86_64: "amd64",
+  aarch64: "arm64",
+  armv5tel: "arm",
+  armv6l: "arm",
+  armv7l: "arm",
+  armv8l: "arm",
+  i386: "386",
+  i686: "386",
+};
 
 const architecture = (name: string): string => ARCHITECTURES[name] ?? name;
 

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
-import { LocalEngine } from "../../../engine/local/local-engine.ts";
+import { LocalEngine } from "../../../api/local/local-engine.ts";
 import { silentLog } from "../../../lib/log.ts";
 import { make } from "../../../proto/codec.ts";
 import { interfaceOn } from "../../../worker/network/fabric/task-interface.ts";
 import { engineNetwork } from "../../../worker/runtime/docker/engine-network.ts";
-import { Rig } from "../../engine/rig.ts";
+import { Rig } from "../../api/rig.ts";
 import { runDocker } from "../docker-cli.ts";
 import { IMAGE, useEngine } from "../engine.ts";
 import { useFabric } from "../engine-fabric.ts";

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { PocketCluster } from "../../engine/pocket-cluster.ts";
+import { PocketCluster } from "../../api/pocket-cluster.ts";
 import { missingForMachines } from "../../lab/image.ts";
 import { skipWhere } from "../../skip-where.ts";
 import { runDocker } from "../docker-cli.ts";

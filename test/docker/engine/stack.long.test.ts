@@ -7,7 +7,7 @@ import path from "node:path";
 import { promisify } from "node:util";
 import { call } from "../../../demo/api.ts";
 import type { Service } from "../../../lib/docker-api/service-types.ts";
-import { PocketCluster } from "../../engine/pocket-cluster.ts";
+import { PocketCluster } from "../../api/pocket-cluster.ts";
 import { missingForMachines } from "../../lab/image.ts";
 import { skipWhere } from "../../skip-where.ts";
 import { runDocker } from "../docker-cli.ts";

@@ -116,25 +116,25 @@ describe("the examples for several machines", function () {
     assert.equal(code, 2);
   });
 
-  it("cli.md: the doctor", async () => {
+  it("troubleshooting.md: the doctor", async () => {
     await m1.run(
       "swarm service create --detach --name web --replicas 3 --constraint node.labels.disk==ssd nginx:1.26",
     );
     await m3.stopService("swarmd");
     await untilPrints(m1, "swarm node ls", /machine3 +Down +Active +Unreachable/);
-    const doctor = example("docs/cli.md", "$ swarm doctor");
+    const doctor = example("docs/troubleshooting.md", "$ swarm doctor");
     const { code, out } = await m1.try(doctor.next());
     assertShows(
       out,
       doctor.rest(),
-      /(?<=disk |versions |networks )\(.*?\)|(?<=engine |down: for )[^,]+/g,
+      /(?<=disk |versions |networks )\(.*?\)|(?<=engine |down: for )[^,]+|(?<=no suitable node )\(.*?\)/g,
     );
     assert.equal(code, 2);
   });
 
   it("backup.md: a lost quorum, and undoing the repair", async () => {
     await Promise.all([m2, m3].map((machine) => machine.stopService("swarmd")));
-    await untilPrints(m1, "swarm doctor || true", /quorum is lost/);
+    await untilPrints(m1, "swarm doctor || true", /quorum is lost: /);
     const recover = example("docs/backup.md", "swarm recover --plan");
     assert.match(await m1.run(recover.next()), /machine1/);
     const recovery = terminal(m1, recover.next());

@@ -642,8 +642,8 @@ describe("control: services", () => {
     const request = make("ListServiceStatusesRequest", { serviceIds: [service.id, "gone"] });
     const { statuses } = await harness.api.listServiceStatuses(request, harness.call);
     assert.deepEqual(statuses, [
-      { serviceId: service.id, desired: 3, running: 2, completed: 0 },
-      { serviceId: "gone", desired: 0, running: 0, completed: 0 },
+      { serviceId: service.id, desired: 3, running: 2, completed: 0, dependencies: [] },
+      { serviceId: "gone", desired: 0, running: 0, completed: 0, dependencies: [] },
     ]);
   });
 
@@ -658,7 +658,9 @@ describe("control: services", () => {
     await harness.put("task", aTask("t2", service, { status: done, jobIteration: { index: 0 } }));
     const request = make("ListServiceStatusesRequest", { serviceIds: [service.id] });
     const { statuses } = await harness.api.listServiceStatuses(request, harness.call);
-    assert.deepEqual(statuses, [{ serviceId: service.id, desired: 2, running: 0, completed: 1 }]);
+    assert.deepEqual(statuses, [
+      { serviceId: service.id, desired: 2, running: 0, completed: 1, dependencies: [] },
+    ]);
   });
 
   it("removes the service and leaves its tasks to the orchestrator", async () => {

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { NODE_STATES } from "../../../engine/translate/node.ts";
+import { NODE_STATES } from "../../../api/translate/node.ts";
 import type { Clock } from "../../../lib/clock.ts";
 import { silentLog } from "../../../lib/log.ts";
 import { SeededRandom } from "../../../lib/random.ts";

@@ -44,6 +44,8 @@ describe("the gates of releases", () => {
             commands.push(`${input.ask.taskIds.join()}: ${command.join("|")} ${user}`.trim());
           }
           yield { kind: "started", started: true };
+          yield { kind: "stdout", stdout: Buffer.from(`${" ".repeat(400)}3 checks\n`) };
+          yield { kind: "stderr", stderr: Buffer.from("no database\n") };
           yield { kind: "exit", exit: exit() };
         },
       },
@@ -98,7 +100,10 @@ describe("the gates of releases", () => {
   it("are closed with the evidence when one of them fails", async () => {
     exit = () => 3;
     await ask({ gateCommand: "false" });
-    assert.equal(await verdict(CLOSED), "its gate's command failed with exit status 3 in task new");
+    assert.equal(
+      await verdict(CLOSED),
+      "its gate's command failed with exit status 3 in task new: 3 checks no database",
+    );
   });
 
   it("name the value that breaks the limit", async () => {

@@ -125,9 +125,8 @@ describe("the metrics of a manager", () => {
     const web = { ...aService("s1", { name: "web", replicas: 3 }), updateStatus: paused };
     const each = aService("s2", { name: "each", spec: { mode: "global", global: {} } });
     const running = make("TaskStatus", { state: TaskState.RUNNING });
-    const err =
-      "no suitable node (insufficient resources on 2 nodes; 1 node not available for new tasks)";
-    const pending = make("TaskStatus", { state: TaskState.PENDING, err });
+    const refused = { err: "no suitable node", refusingFilter: "resources" };
+    const pending = make("TaskStatus", { state: TaskState.PENDING, ...refused });
     const networks: NetworkAttachment[] = [
       make("NetworkAttachment", { networkId: "net", addresses: ["10.0.1.5/29"] }),
     ];

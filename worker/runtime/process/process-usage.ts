@@ -65,6 +65,12 @@ function controller(groups: readonly ControlGroup[], name: string): string | nul
   return groups.find(({ controllers }) => controllers.includes(name))?.dir ?? null;
 }
 
+/** The memory of a control group without the page cache that can be dropped, as in `docker stats`. */
+function memoryUsed(dir: string, file: string, cache: RegExp): number | null {
+  const used = number(`${dir}/${file}`);
+  return used && Math.max(0, used - (sum(textOf(`${dir}/memory.stat`), cache) ?? 0));
+}
+
 /** The usage that the task's control groups report, as far as it has any. */
 function groupUsage(pid: number): Partial<TaskUsage> {
   const groups = ownGroups(pid);
@@ -73,7 +79,7 @@ function groupUsage(pid: number): Partial<TaskUsage> {
   if (unified !== undefined) {
     const usec = sum(textOf(`${unified}/cpu.stat`), /^usage_usec (\d+)/gm);
     found.cpuNs = usec === null ? null : usec * 1e3;
-    found.memoryBytes = number(`${unified}/memory.current`);
+    found.memoryBytes = memoryUsed(unified, "memory.current", /^inactive_file (\d+)/gm);
     found.memoryLimitBytes = number(`${unified}/memory.max`);
     found.pids = number(`${unified}/pids.current`);
     found.blockReadBytes = sum(textOf(`${unified}/io.stat`), /rbytes=(\d+)/g);
@@ -82,7 +88,7 @@ function groupUsage(pid: number): Partial<TaskUsage> {
   const [cpu, memory, pids] = ["cpuacct", "memory", "pids"].map((name) => controller(groups, name));
   if (cpu) found.cpuNs = number(`${cpu}/cpuacct.usage`);
   if (memory) {
-    found.memoryBytes = number(`${memory}/memory.usage_in_bytes`);
+    found.memoryBytes = memoryUsed(memory, "memory.usage_in_bytes", /^total_inactive_file (\d+)/gm);
     const limit = number(`${memory}/memory.limit_in_bytes`);
     if (limit !== null && limit < UNLIMITED_BYTES) found.memoryLimitBytes = limit;
   }
@@ -134,7 +140,8 @@ export function processUsage(pid: number, atMs: number): TaskUsage {
     blockReadBytes: read,
     blockWrittenBytes: written,
     ...networkUsage(pid),
-    ...groupUsage(pid),
+    // The wrappers around a sandboxed program stay outside of its control groups.
+    ...groupUsage(programOf(pid)?.pid || pid),
   };
 }
 

@@ -1,0 +1,138 @@
+import type { IncomingHttpHeaders } from "node:http";
+import { CLIENT_HEADER } from "../lib/docker-api/extensions.ts";
+import type { Call, Caller } from "../proto/call.ts";
+import {
+  ReadConsistency,
+  type ControlApi,
+  type LogsApi,
+  type ReachApi,
+} from "../proto/generated.ts";
+import { LOCAL, type Person } from "./access/person.ts";
+import type { ApiVersion } from "./api-version.ts";
+import type { EventLog } from "./event-log.ts";
+import { readFilters } from "./filters.ts";
+import type { JsonObject } from "./json-object.ts";
+import type { Loopback } from "./loopback.ts";
+import type { ApiModules } from "./modules.ts";
+import { notManager } from "./not-manager.ts";
+import { badRequest } from "./request-error.ts";
+
+/** The parts of a request that come from the client. */
+export interface Received {
+  /** Undefined when the path names none. Such a client gets what all versions have. */
+  readonly version: ApiVersion | undefined;
+  /** Path parameters, by name. */
+  readonly params: Readonly<Record<string, string | undefined>>;
+  readonly query: URLSearchParams;
+  readonly headers: IncomingHttpHeaders;
+  /** An empty object if the request has no body. */
+  readonly body: JsonObject;
+  /** Method and path, for the record of changes. */
+  readonly verb: string;
+  readonly person: Person;
+}
+
+/** What all requests of a server share. */
+export interface Shared {
+  readonly events: EventLog;
+  readonly loopback: Loopback;
+}
+
+/** Maximum recorded length of {@link Received.verb}, characters. */
+const VERB_CHARS_MAX = 256;
+
+/** The caller of all requests: whoever can use the API controls this node. */
+export function localCaller({ node }: ApiModules): Caller {
+  const { nodeId, clusterId } = node.localState();
+  return { nodeId, role: "manager", clusterId, addr: "" };
+}
+
+/** One HTTP request as a route sees it. */
+export class ApiRequest {
+  readonly version: Received["version"];
+  readonly params: Received["params"];
+  readonly query: URLSearchParams;
+  readonly headers: IncomingHttpHeaders;
+  readonly body: JsonObject;
+  readonly modules: ApiModules;
+  readonly events: EventLog;
+  readonly loopback: Loopback;
+  readonly verb: string;
+  readonly person: Person;
+  readonly #signal: AbortSignal;
+  #call: Call | undefined;
+
+  /** `signal` aborts when the client disconnects, the time limit expires or the server closes. */
+  constructor(
+    received: Received,
+    modules: ApiModules,
+    { events, loopback }: Shared,
+    signal: AbortSignal,
+  ) {
+    this.version = received.version;
+    this.params = received.params;
+    this.query = received.query;
+    this.headers = received.headers;
+    this.body = received.body;
+    this.modules = modules;
+    this.events = events;
+    this.loopback = loopback;
+    this.#signal = signal;
+    this.verb = received.verb.slice(0, VERB_CHARS_MAX);
+    this.person = received.person;
+  }
+
+  /** Caller and signal for calls to the control API. */
+  get call(): Call {
+    if (this.#call) return this.#call;
+    const who = { person: this.person.name, verb: this.verb };
+    this.#call = { signal: this.#signal, caller: { ...localCaller(this.modules), ...who } };
+    return this.#call;
+  }
+
+  /** Who asks, for the audit log. Users of the socket name themselves; over TCP the person is authenticated. */
+  get client(): string {
+    const said = this.headers[CLIENT_HEADER.toLowerCase()];
+    return this.person === LOCAL && typeof said === "string" ? said : this.person.name;
+  }
+
+  /** Makes what the request leads to a part of the trace that `traceparent` names. */
+  continueTrace(traceparent: string): void {
+    const { signal, caller } = this.call;
+    this.#call = { signal, caller: { ...caller, traceparent } };
+  }
+
+  /**
+   * The consistency of reads: recent, unless `?consistency=` is `local` or `linearizable`. Throws 400. See
+   * docs/decisions/0011.
+   */
+  get consistency(): ReadConsistency {
+    const text = this.query.get("consistency") ?? "";
+    if (text === "local") return ReadConsistency.LOCAL;
+    if (text === "linearizable") return ReadConsistency.LINEARIZABLE;
+    if (text === "" || text === "recent") return ReadConsistency.RECENT;
+    throw badRequest(`invalid consistency "${text}": use local, recent or linearizable`);
+  }
+
+  /** Throws 503 with Docker's text when this node is not a manager. */
+  control(): ControlApi {
+    readFilters(this.query);
+    const control = this.modules.control();
+    if (!control) throw notManager(this.modules.node.localState());
+    return control;
+  }
+
+  /** Throws 503 like {@link control}. */
+  taskAccess(): ReachApi {
+    const taskAccess = this.modules.taskAccess();
+    if (!taskAccess) throw notManager(this.modules.node.localState());
+    return taskAccess;
+  }
+
+  /** Throws 503 like {@link control}. */
+  logs(): LogsApi {
+    const logs = this.modules.logs();
+    if (!logs) throw notManager(this.modules.node.localState());
+    return logs;
+  }
+}

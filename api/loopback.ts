@@ -1,0 +1,38 @@
+import type { Duplex } from "node:stream";
+import type { Api } from "../client/api.ts";
+import type { Examiner } from "../health/examiner.ts";
+import type { Clock } from "../lib/clock.ts";
+import type { Health } from "../lib/docker-api/skep-types.ts";
+import type { Person } from "./access/person.ts";
+
+/** What errors call the connections to the node's own API. */
+const OWN_API = { kind: "unix", path: "", url: "this node" } as const;
+
+/**
+ * This API as its own client, for work that consists of other requests. Each of them is authorized and recorded as one of
+ * the person who asked. Its modules are loaded on demand, because most nodes never need them.
+ */
+export class Loopback {
+  readonly #connect: (person: Person) => Duplex;
+  readonly #clock: Clock;
+  #examiner: Examiner | undefined;
+
+  constructor(connect: (person: Person) => Duplex, clock: Clock) {
+    this.#connect = connect;
+    this.#clock = clock;
+  }
+
+  /** A client with the rights of `person`. `signal` aborts its requests. */
+  async apiAs(person: Person, signal: AbortSignal): Promise<Api> {
+    const { apiOver } = await import("../client/transport/open-api.ts");
+    const connect = (): Duplex => this.#connect(person);
+    return apiOver({ endpoint: OWN_API, certificates: undefined, connect }, signal);
+  }
+
+  /** The findings that `person` may see. */
+  async health(person: Person, isFresh: boolean, signal: AbortSignal): Promise<Health> {
+    const { Examiner: Loaded } = await import("../health/examiner.ts");
+    this.#examiner ??= new Loaded(this.#clock);
+    return this.#examiner.examine(await this.apiAs(person, signal), isFresh, signal);
+  }
+}

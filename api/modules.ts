@@ -1,0 +1,52 @@
+import type { IncomingMessage, ServerResponse } from "node:http";
+import type { Duplex } from "node:stream";
+import type { Clock } from "../lib/clock.ts";
+import type { Logger } from "../lib/log.ts";
+import type { Random } from "../lib/random.ts";
+import type { RequestTracer } from "../lib/tracer.ts";
+import type { ControlApi, LogsApi, ReachApi } from "../proto/generated.ts";
+import type { Person } from "./access/person.ts";
+import type { Passthrough } from "./local/passthrough.ts";
+import type { SwarmNode } from "./swarm-node.ts";
+
+/** Who is to get a link to the dashboard. */
+export interface Invitation {
+  readonly person: Person;
+  /** Their name in the audit log. */
+  readonly client: string;
+  /** Scheme, host and port at which their browser reaches this node. */
+  readonly origin: string;
+}
+
+/** Serves the dashboard. It knows browsers by their sessions, so their requests reach it unchecked. */
+export interface Dashboard {
+  /**
+   * The origin of the dashboard's own port, for a client that knows the node as `remoteHost` or, without one, is on
+   * the node; undefined if there is no port that it can reach.
+   */
+  originFor(remoteHost: string | undefined): string | undefined;
+  /** Returns a one-time link. */
+  invite(invitation: Invitation): Promise<string>;
+  answer(request: IncomingMessage, response: ServerResponse): void;
+  upgrade(request: IncomingMessage, connection: Duplex, head: Buffer): void;
+}
+
+/** The collaborators of the HTTP API. */
+export interface ApiModules {
+  /** Undefined when this node is not a manager, or its manager is not ready. */
+  readonly control: () => ControlApi | undefined;
+  /** Undefined whenever {@link control} is. */
+  readonly logs: () => LogsApi | undefined;
+  /** Undefined whenever {@link control} is. */
+  readonly taskAccess: () => ReachApi | undefined;
+  readonly node: SwarmNode;
+  /** The local container engine; undefined when this node uses none. */
+  readonly passthrough?: Passthrough | undefined;
+  /** @default none */
+  readonly dashboard?: Dashboard | undefined;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly log: Logger;
+  /** @default no traces */
+  readonly tracer?: RequestTracer | undefined;
+}

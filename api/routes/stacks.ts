@@ -1,0 +1,15 @@
+import type { ApiRequest } from "../api-request.ts";
+import type { Reply, Route } from "../route.ts";
+
+/** Loaded on demand: the reader of Compose files would slow down every start. */
+const later =
+  (name: "plan" | "deploy" | "remove") =>
+  async (request: ApiRequest): Promise<Reply> =>
+    (await import("../stacks/handlers.ts"))[name](request);
+
+/** Each of the requests that these consist of has a time limit. */
+export const stackRoutes: readonly Route[] = [
+  { method: "POST", path: "/skep/v1/stacks/:name/plan", handle: later("plan"), untimed: true },
+  { method: "POST", path: "/skep/v1/stacks/:name", handle: later("deploy"), untimed: true },
+  { method: "DELETE", path: "/skep/v1/stacks/:name", handle: later("remove"), untimed: true },
+];

@@ -1,0 +1,165 @@
+import { NodeRole, ReadConsistency, type Node } from "../../proto/generated.ts";
+import { unstorable } from "../../proto/storable.ts";
+import { isOfHost } from "../addresses.ts";
+import type { ApiRequest } from "../api-request.ts";
+import { dockerRelease, formatVersion, toldVersions } from "../api-version.ts";
+import { askLocal } from "../local/ask-local.ts";
+import type { ApiModules } from "../modules.ts";
+import { toHttpError } from "../request-error.ts";
+import { json, type Reply, type Route } from "../route.ts";
+import type { LocalState } from "../swarm-node.ts";
+import { some, timeText, type Json } from "../translate/common.ts";
+import { infoJson } from "../translate/info.ts";
+import { clusterInfoJson } from "../translate/swarm.ts";
+import { withoutDropped } from "../version-changes.ts";
+
+const TWO_MANAGERS_WARNING =
+  "WARNING: Running Swarm in a two-manager configuration. This configuration provides no fault " +
+  "tolerance, and poses a high risk to lose control over the cluster.";
+
+/**
+ * Such an address is valid if it is forwarded to the node. Otherwise it is probably a typing error, and no other
+ * node can connect.
+ */
+function addressWarnings({ node }: ApiModules): readonly string[] {
+  const { nodeAddr, state } = node.localState();
+  if (state !== "active" || isOfHost(nodeAddr, node.hostAddresses())) return [];
+  return [
+    `WARNING: this node advertises ${nodeAddr}, which is not an address of its interfaces: other nodes can connect only if that address ` +
+      "is forwarded to it.",
+  ];
+}
+
+/** Names the managers that must be upgraded before new features can be used. */
+function upgradeWarnings(nodes: readonly Node[], ownId: string): readonly string[] {
+  const managers = nodes.filter(({ managerStatus }) => managerStatus !== null);
+  const older = managers.filter(
+    ({ id, description }) =>
+      id !== ownId && description && unstorable(description.storable).length > 0,
+  );
+  // An older leader does not know the versions of the other managers.
+  const leader = older.find(({ managerStatus }) => managerStatus?.leader);
+  const named = (leader ? [leader] : older).map((node) => node.description?.hostname || node.id);
+  if (named.length === 0) return [];
+  return [
+    `WARNING: an older version of swarmd runs on ${named.toSorted().join(", ")}: new features wait until all managers are upgraded.`,
+  ];
+}
+
+/** The value of the ping's `Swarm` header. */
+function swarmWord({ state, controlAvailable }: LocalState): string {
+  if (state !== "active") return state;
+  return controlAvailable ? "active/manager" : "active/worker";
+}
+
+function ping(request: ApiRequest): Reply {
+  const { node, passthrough } = request.modules;
+  const builder = passthrough?.builderVersion;
+  const headers = {
+    "Content-Type": "text/plain; charset=utf-8",
+    "Cache-Control": "no-cache, no-store, must-revalidate",
+    Pragma: "no-cache",
+    ...(builder === undefined ? {} : { "Builder-Version": builder }),
+    Swarm: swarmWord(node.localState()),
+  };
+  return { kind: "text", text: request.verb.startsWith("HEAD") ? "" : "OK", headers };
+}
+
+/** The local engine and its parts as additional components of the version. */
+async function localComponents(request: ApiRequest): Promise<readonly Json[]> {
+  const reply = await askLocal(request, { method: "GET", path: "/version" });
+  if (reply?.status !== 200) return [];
+  const { Version, ...local } = reply.body as Json;
+  const [engine, ...parts] = (local["Components"] ?? []) as readonly Json[];
+  return [{ Name: "Docker Engine", Version, Details: engine?.["Details"] ?? {} }, ...parts];
+}
+
+async function version(request: ApiRequest): Promise<Reply> {
+  const { modules } = request;
+  const facts = modules.node.hostFacts();
+  const told = toldVersions(modules.passthrough?.versions);
+  const versions = {
+    ApiVersion: formatVersion(told.max),
+    MinAPIVersion: formatVersion(told.min),
+    GitCommit: "",
+    GoVersion: "",
+    Os: facts.os,
+    Arch: facts.architecture === "x86_64" ? "amd64" : facts.architecture,
+    KernelVersion: facts.kernelVersion,
+    BuildTime: "",
+  };
+  const release = dockerRelease(told.max);
+  const Details = { ...versions, Experimental: "false" };
+  return json({
+    Platform: { Name: `Skep ${facts.version}` },
+    Components: [
+      { Name: "Engine", Version: release, Details },
+      { Name: "Skep", Version: facts.version, Details: {} },
+      ...(await localComponents(request)),
+    ],
+    Version: release,
+    ...versions,
+  });
+}
+
+/** The facts that only managers know: counts and the cluster. A failure is reported as a text in the response. */
+async function managerInfo(request: ApiRequest): Promise<Json> {
+  const control = request.control();
+  const consistency = ReadConsistency.LOCAL;
+  try {
+    const { cluster } = await control.getCluster({ consistency }, request.call);
+    const all = { filter: null, page: null, consistency };
+    const { nodes } = await control.listNodes(all, request.call);
+    const managers = nodes.filter((node) => node.spec?.desiredRole === NodeRole.MANAGER).length;
+    const warnings = upgradeWarnings(nodes, request.modules.node.localState().nodeId);
+    return {
+      Nodes: nodes.length,
+      Managers: managers,
+      Cluster: cluster ? clusterInfoJson(cluster) : undefined,
+      Warnings: [...(managers === 2 ? [TWO_MANAGERS_WARNING] : []), ...warnings],
+    };
+  } catch (error) {
+    return { Error: toHttpError(error).message };
+  }
+}
+
+async function info(request: ApiRequest): Promise<Reply> {
+  const { modules } = request;
+  const state = modules.node.localState();
+  const asks = state.controlAvailable && state.error === "" && modules.control() !== undefined;
+  const remotes = state.remoteManagers.map(({ nodeId, addr }) => ({ NodeID: nodeId, Addr: addr }));
+  const { Warnings = [], ...asManager } = asks ? await managerInfo(request) : {};
+  const warnings = [...addressWarnings(modules), ...(Warnings as readonly string[])];
+  const swarm = {
+    NodeID: state.nodeId,
+    NodeAddr: state.nodeAddr,
+    LocalNodeState: state.state,
+    ControlAvailable: state.controlAvailable,
+    Error: state.error,
+    RemoteManagers: remotes.length === 0 ? null : remotes,
+    ...asManager,
+    Warnings: some(warnings),
+  };
+  const local = await askLocal(request, { method: "GET", path: "/info" });
+  const { max } = toldVersions(modules.passthrough?.versions);
+  const host =
+    local?.status === 200
+      ? withoutDropped(request.version, "info", local.body as Json)
+      : infoJson(modules.node.hostFacts(), dockerRelease(max));
+  const id = state.nodeId || host["ID"] || "";
+  return json({
+    ...host,
+    ID: id,
+    SystemTime: timeText(modules.clock.now()),
+    Swarm: swarm,
+    // `docker info` prints only these.
+    Warnings: some([...((host["Warnings"] ?? []) as readonly string[]), ...warnings]) ?? null,
+  });
+}
+
+export const systemRoutes: readonly Route[] = [
+  { method: "GET", path: "/_ping", handle: ping },
+  { method: "HEAD", path: "/_ping", handle: ping },
+  { method: "GET", path: "/version", handle: version },
+  { method: "GET", path: "/info", handle: info },
+];

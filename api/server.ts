@@ -1,0 +1,333 @@
+import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
+import type { Duplex } from "node:stream";
+import { cancelled } from "../lib/abort.ts";
+import type { Cancel } from "../lib/clock.ts";
+import { DASHBOARD_PATH } from "../lib/docker-api/extensions.ts";
+import { duplexPair } from "../lib/duplex-pair.ts";
+import { SwarmError } from "../lib/errors.ts";
+import { AccessFile } from "./access/access-file.ts";
+import { Authorizer } from "./access/authorizer.ts";
+import type { Person } from "./access/person.ts";
+import { rightTo, rightToEngine } from "./access/rights.ts";
+import { narrowed } from "./access/scope.ts";
+import { ApiRequest, localCaller, type Received } from "./api-request.ts";
+import {
+  dockerRelease,
+  formatVersion,
+  pageNotFound,
+  splitVersion,
+  toldVersions,
+  versionIn,
+  type ApiVersion,
+} from "./api-version.ts";
+import { EventLog } from "./event-log.ts";
+import { JsonObject } from "./json-object.ts";
+import { HEADER_BYTES_MAX, openListener, type Listener, type TlsOptions } from "./listener.ts";
+import { isLocalPath, NO_ENGINE, noEngine } from "./local/local-paths.ts";
+import { Loopback } from "./loopback.ts";
+import type { Dashboard, ApiModules } from "./modules.ts";
+import { splitTarget } from "./query.ts";
+import { readJsonBody } from "./request-body.ts";
+import { RequestError, toHttpError } from "./request-error.ts";
+import { Responder } from "./respond.ts";
+import type { Route } from "./route.ts";
+import { createRouter, createUpgradeRouter, type Router } from "./router.ts";
+import { Upgrades, type Upgrade } from "./upgrades.ts";
+import { can } from "./version-changes.ts";
+
+/** Time limit of a request that does not stream; the same as in Docker. */
+const REQUEST_TIME_MS = 20_000;
+/** How long closing waits for running requests. */
+const CLOSE_GRACE_MS = 2_000;
+
+/** Where and how the API listens. */
+export interface ApiOptions {
+  /** `unix://PATH` or `tcp://HOST:PORT`, at least one. */
+  readonly hosts: readonly string[];
+  /** Required for TCP on anything but loopback. */
+  readonly tls?: TlsOptions | undefined;
+  /**
+   * File with the roles of clients that connect over TCP. @default every client with a certificate may do
+   * everything
+   */
+  readonly access?: string | undefined;
+}
+
+/** The reason why a request is aborted when its time limit expires. */
+function lateError({ late }: Route): Error {
+  if (late === undefined) return new SwarmError("deadline", "context deadline exceeded");
+  return new RequestError(503, late);
+}
+
+function closed(server: Server): Promise<void> {
+  return new Promise((resolve) => {
+    server.close(() => resolve());
+    server.closeIdleConnections();
+  });
+}
+
+type Headers = Readonly<Record<string, string>>;
+
+/** A running request. */
+interface Running {
+  readonly abort: AbortController;
+  readonly responder: Responder;
+  /** Aborts as soon as the server closes. */
+  streams: boolean;
+}
+
+/** The running HTTP API, created by {@link openApiServer}. */
+export class ApiServer {
+  readonly loopback: Loopback;
+  readonly #modules: ApiModules;
+  readonly #events: EventLog;
+  readonly #router: Router<Route> = createRouter();
+  readonly #authorizer: Authorizer;
+  readonly #upgrades: Upgrades;
+  readonly #listeners: Listener[] = [];
+  /** Serves the connections of {@link loopback}; it listens nowhere. */
+  readonly #inner: Server = createServer({ maxHeaderSize: HEADER_BYTES_MAX })
+    .on("request", (request, response) => this.#request(request, response))
+    .on("upgrade", (request, socket, head) => this.#upgrade({ request, socket, head }));
+  readonly #running = new Set<Running>();
+  /** The version for which {@link #headers} was computed. */
+  #version: ApiVersion = 0;
+  /** Headers of every reply. */
+  #headers: Headers = {};
+  /** Connections that have been taken over and no longer carry HTTP. */
+  readonly #upgraded = new Set<Duplex>();
+  #closing = false;
+
+  constructor(modules: ApiModules, access: AccessFile | undefined) {
+    this.#modules = modules;
+    this.#authorizer = new Authorizer(access, modules.clock);
+    this.#events = new EventLog(modules.clock);
+    this.loopback = new Loopback((person) => this.#connectAs(person), modules.clock);
+    this.#upgrades = new Upgrades({
+      ...modules,
+      find: createUpgradeRouter(),
+      authorizer: this.#authorizer,
+      headers: () => this.#replyHeaders(),
+      received: (received, signal) => this.#received(received, signal),
+      report: (...args) => this.#report(...args),
+    });
+  }
+
+  /** Addresses for clients: the hosts of the options, with the actual ports. */
+  get addresses(): readonly string[] {
+    return this.#listeners.map(({ address }) => address);
+  }
+
+  /** Adds a listener. Throws what {@link openListener} does. */
+  async listen(host: string, tls: TlsOptions | undefined): Promise<void> {
+    const listener = await openListener(host, tls, (...args) => this.#request(...args));
+    listener.server.on("upgrade", (request, socket, head) =>
+      this.#upgrade({ request, socket, head }),
+    );
+    this.#listeners.push(listener);
+  }
+
+  /** Opens a connection from within this process. Its requests are checked and recorded as those of `person`. */
+  #connectAs(person: Person): Duplex {
+    const [client, server] = duplexPair();
+    this.#authorizer.deputize(server, person);
+    this.#inner.emit("connection", server);
+    return client;
+  }
+
+  /** Stops listening, ends streams, and gives running requests a short time to finish. */
+  async close(): Promise<void> {
+    this.#closing = true;
+    const reason = cancelled("swarmd is stopping");
+    for (const { abort, streams } of this.#running) if (streams) abort.abort(reason);
+    this.#upgrades.close(reason);
+    await this.#events.close();
+    const servers = this.#listeners.map(({ server }) => server);
+    const cancel = this.#modules.clock.after(CLOSE_GRACE_MS, () => {
+      for (const { abort } of this.#running) abort.abort(reason);
+      for (const server of servers) server.closeAllConnections();
+      for (const socket of this.#upgraded) socket.destroy();
+    });
+    await Promise.all(servers.map(closed));
+    cancel();
+  }
+
+  #received(received: Received, signal: AbortSignal): ApiRequest {
+    const shared = { events: this.#events, loopback: this.loopback };
+    return new ApiRequest(received, this.#modules, shared, signal);
+  }
+
+  #dashboardOf({ url = "" }: IncomingMessage): Dashboard | undefined {
+    return url.startsWith(DASHBOARD_PATH) ? this.#modules.dashboard : undefined;
+  }
+
+  #request(request: IncomingMessage, response: ServerResponse): void {
+    const dashboard = this.#dashboardOf(request);
+    if (dashboard) dashboard.answer(request, response);
+    else void this.#serve(request, response);
+  }
+
+  #upgrade(upgrade: Upgrade): void {
+    const { request, socket, head } = upgrade;
+    this.#upgraded.add(socket);
+    // Node no longer handles the errors of an upgraded socket. A close event follows each of them.
+    socket.on("error", () => {});
+    socket.once("close", () => this.#upgraded.delete(socket));
+    const dashboard = this.#dashboardOf(request);
+    if (dashboard) dashboard.upgrade(request, socket, head);
+    else void this.#upgrades.take(upgrade);
+  }
+
+  /** Answers one request; never rejects. */
+  async #serve(request: IncomingMessage, response: ServerResponse): Promise<void> {
+    const abort = new AbortController();
+    const errors = can(versionIn(request.url ?? "/"), "JSON errors");
+    const responder = new Responder(response, {
+      headers: () => this.#replyHeaders(),
+      errors: errors ? "json" : "text",
+      signal: abort.signal,
+    });
+    const running: Running = { abort, responder, streams: false };
+    this.#running.add(running);
+    response.once("close", () => {
+      this.#running.delete(running);
+      if (!response.writableFinished) abort.abort(cancelled("the client went away"));
+    });
+    try {
+      await this.#answer(request, response, running);
+    } catch (error) {
+      // A bug in the handling of one request is logged and must not crash the manager.
+      this.#report(request, error, abort.signal);
+      responder.error(error);
+    }
+  }
+
+  async #answer(
+    request: IncomingMessage,
+    response: ServerResponse,
+    running: Running,
+  ): Promise<void> {
+    const { headers, method = "", url = "/" } = request;
+    const target = splitTarget(url);
+    const { version, path } = splitVersion(target.path, this.#modules.passthrough?.versions);
+    const found = this.#router(method, path);
+    const verb = `${method} ${path}`;
+    const right = found
+      ? rightTo(found.route.method, found.route.path)
+      : rightToEngine(method, path);
+    const person = await this.#authorizer.personOf(request);
+    await this.#authorizer.check(person, right, verb);
+    this.#authorizer.guard(person, response);
+    if (!found && method === "OPTIONS")
+      return running.responder.reply({ kind: "empty", status: 200 }, () => {});
+    if (!found) return this.#pass(path, request, response, running.abort.signal);
+    const { params, route } = found;
+    const readsBody = (method === "POST" || method === "PUT") && !route.ignoresBody;
+    const body = readsBody ? await readJsonBody(request, this.#modules.clock) : new JsonObject({});
+    const isNarrow = right.about === "list" && person.label !== "";
+    const query = isNarrow ? narrowed(target.query, person) : target.query;
+    const { signal } = running.abort;
+    signal.throwIfAborted();
+    this.#events.follow(this.#modules.control(), () => localCaller(this.#modules));
+    const received = { version, params, query, headers, body, verb, person };
+    const asked = this.#received(received, signal);
+    await this.#authorizer.checkObjects(person, right, asked);
+    await this.#run(route, asked, running, () =>
+      this.#pass(path, request, response, signal, readsBody ? body.source : undefined),
+    );
+  }
+
+  /**
+   * Passes a request that does not concern the swarm to the local engine. Throws when there is none. `body` is the
+   * request body if it has been read.
+   */
+  async #pass(
+    path: string,
+    request: IncomingMessage,
+    response: ServerResponse,
+    signal: AbortSignal,
+    body?: string,
+  ): Promise<void> {
+    const { passthrough } = this.#modules;
+    if (!isLocalPath(path)) throw pageNotFound();
+    if (!passthrough) throw noEngine(path, NO_ENGINE);
+    await passthrough.request(request, response, signal, body);
+  }
+
+  /** Headers of every reply. While the server closes, they tell clients to close the connection. */
+  #replyHeaders(): Headers {
+    const newest = toldVersions(this.#modules.passthrough?.versions).max;
+    if (newest !== this.#version) {
+      const { os } = this.#modules.node.hostFacts();
+      this.#version = newest;
+      this.#headers = {
+        Server: `Docker/${dockerRelease(newest)} (${os})`,
+        "Api-Version": formatVersion(newest),
+        Ostype: os,
+        "Docker-Experimental": "false",
+      };
+    }
+    return this.#closing ? { ...this.#headers, Connection: "close" } : this.#headers;
+  }
+
+  async #run(
+    route: Route,
+    request: ApiRequest,
+    running: Running,
+    pass: () => Promise<void>,
+  ): Promise<void> {
+    const { abort, responder } = running;
+    running.streams = route.streams ?? false;
+    const isTimed = !running.streams && !route.untimed;
+    const cancel = isTimed ? this.#limit(route, running) : (): void => {};
+    try {
+      const reply = await route.handle(request);
+      abort.signal.throwIfAborted();
+      if (reply.kind !== "local") return await responder.reply(reply, cancel);
+      cancel();
+      await pass();
+    } finally {
+      cancel();
+    }
+  }
+
+  /** Replies when the time limit of a route expires, even if its handler ignores the signal. */
+  #limit(route: Route, { abort, responder }: Running): Cancel {
+    return this.#modules.clock.after(REQUEST_TIME_MS, () => {
+      const error = lateError(route);
+      abort.abort(error);
+      responder.error(error);
+    });
+  }
+
+  #report(request: IncomingMessage, error: unknown, signal: AbortSignal): void {
+    const { log } = this.#modules;
+    const path = request.url?.replace(/\?.*$/, "");
+    const fields = { method: request.method, path };
+    if (signal.aborted || error instanceof RequestError || error instanceof SwarmError)
+      log.debug({ ...fields, status: toHttpError(error).status, err: error }, "request refused");
+    else log.error({ ...fields, err: error }, "request failed");
+  }
+}
+
+/** Opens the HTTP API on all hosts. If one fails, closes the others and throws. */
+export async function openApiServer(options: ApiOptions, modules: ApiModules): Promise<ApiServer> {
+  const plain = options.tls ? undefined : options.hosts.find((host) => host.startsWith("tcp:"));
+  if (options.access !== undefined && plain !== undefined)
+    throw new SwarmError(
+      "invalid",
+      `--access needs TLS to identify the clients of ${plain}: give --tlscacert, --tlscert ` +
+        "and --tlskey",
+    );
+  const access = options.access ? await AccessFile.open(options.access, modules) : undefined;
+  const api = new ApiServer(modules, access);
+  // A client without a certificate may have a token.
+  const tls = options.tls && { ...options.tls, isCertificateOptional: access !== undefined };
+  try {
+    for (const host of options.hosts) await api.listen(host, tls);
+  } catch (error) {
+    await api.close();
+    throw error;
+  }
+  return api;
+}

@@ -1,0 +1,56 @@
+import { deployStack } from "../../client/stack/deploy.ts";
+import { planStack } from "../../client/stack/plan.ts";
+import { removeStack } from "../../client/stack/remove.ts";
+import type { StackStep, StackWork } from "../../client/stack/steps.ts";
+import type { Stack } from "../../compose/load.ts";
+import { problemText } from "../../compose/problems.ts";
+import type { ApiRequest } from "../api-request.ts";
+import { nodeError } from "../request-error.ts";
+import { json, param, type Reply } from "../route.ts";
+import { readOptions, readStack } from "./read-stack.ts";
+
+/** Does work on a stack as the caller. The reply has its result, its steps and its warnings. */
+async function run(request: ApiRequest, act: (work: StackWork) => Promise<object>): Promise<Reply> {
+  request.control();
+  const { signal } = request.call;
+  const Steps: StackStep[] = [];
+  const Warnings: string[] = [];
+  try {
+    const result = await act({
+      api: await request.loopback.apiAs(request.person, signal),
+      clock: request.modules.clock,
+      signal,
+      onStep: (step) => Steps.push(step),
+      onWarning: (text) => Warnings.push(text),
+    });
+    return json({ ...result, ...(Steps.length > 0 && { Steps }), Warnings });
+  } catch (error) {
+    throw nodeError(error);
+  }
+}
+
+function stackOf(request: ApiRequest, { onWarning }: StackWork): Stack {
+  const stack = readStack(param(request, "name"), request.body);
+  for (const warning of stack.warnings) onWarning(problemText(warning));
+  return stack;
+}
+
+/** What deploying the stack in the body would change. */
+export function plan(request: ApiRequest): Promise<Reply> {
+  return run(request, (work) => planStack(work, stackOf(request, work), readOptions(request.body)));
+}
+
+/** Deploys the stack in the body, and does not wait for its tasks. */
+export function deploy(request: ApiRequest): Promise<Reply> {
+  return run(request, async (work) => ({
+    Services: await deployStack(work, stackOf(request, work), readOptions(request.body)),
+  }));
+}
+
+/** Removes a stack. With `?detach=true`, no service waits for those that depend on it. */
+export function remove(request: ApiRequest): Promise<Reply> {
+  return run(request, async (work) => {
+    await removeStack(work, param(request, "name"), request.query.get("detach") === "true");
+    return {};
+  });
+}

@@ -1,0 +1,94 @@
+import type { ReleaseStatus } from "../../lib/docker-api/service-types.ts";
+import { isWaiting, releaseOf } from "../../model/release.ts";
+import { scaledSpec } from "../../model/scale.ts";
+import {
+  UpdateStatusState,
+  type JobStatus,
+  type Service,
+  type ServiceTaskCounts,
+} from "../../proto/generated.ts";
+import { metaJson, some, timeText, type Json } from "./common.ts";
+import { endpointJson } from "./endpoint.ts";
+import { CONDITIONS } from "./extensions.ts";
+import { Names } from "./names.ts";
+import { serviceSpecJson } from "./service-spec.ts";
+
+/** The states of a rolling update, by Docker's words. */
+export const UPDATE_STATES = new Names<UpdateStatusState>("UpdateStatus", {
+  updating: UpdateStatusState.UPDATING,
+  paused: UpdateStatusState.PAUSED,
+  completed: UpdateStatusState.COMPLETED,
+  rollback_started: UpdateStatusState.ROLLBACK_STARTED,
+  rollback_paused: UpdateStatusState.ROLLBACK_PAUSED,
+  rollback_completed: UpdateStatusState.ROLLBACK_COMPLETED,
+});
+
+function releaseJson(service: Service): ReleaseStatus | undefined {
+  const running = releaseOf(service);
+  if (!running) return undefined;
+  const { release, progress } = running;
+  const step = release.steps[progress.step];
+  const isPause = step?.action === "pauseNs";
+  return {
+    Step: progress.step + 1,
+    Steps: release.steps.length,
+    Phase: isWaiting(service)
+      ? "wait"
+      : progress.gatesSinceMs > 0
+        ? "gates"
+        : isPause
+          ? "pause"
+          : "tasks",
+  };
+}
+
+function updateStatusJson(service: Service): Json | undefined {
+  const status = service.updateStatus;
+  if (!status) return undefined;
+  return {
+    State: some(UPDATE_STATES.word(status.state)),
+    StartedAt: status.startedAtMs === 0 ? undefined : timeText(status.startedAtMs),
+    CompletedAt: status.completedAtMs === 0 ? undefined : timeText(status.completedAtMs),
+    Message: some(status.message),
+    Release: releaseJson(service),
+  };
+}
+
+function jobStatusJson(status: JobStatus | null): Json | undefined {
+  if (!status) return undefined;
+  return {
+    JobIteration: { Index: some(status.jobIteration?.index ?? 0) },
+    LastExecution: timeText(status.lastExecutionMs),
+  };
+}
+
+function countsJson(counts: ServiceTaskCounts | undefined): Json | undefined {
+  if (!counts) return undefined;
+  return {
+    RunningTasks: counts.running,
+    DesiredTasks: counts.desired,
+    CompletedTasks: counts.completed,
+    Dependencies: some(
+      counts.dependencies.map(({ dependency, met }) => ({
+        Service: dependency?.serviceName,
+        Condition: CONDITIONS.word(dependency?.condition ?? 0),
+        Met: met,
+      })),
+    ),
+  };
+}
+
+/** A service as `GET /services/{id}` prints it. `counts` adds the fields of a list with `status=true`. */
+export function serviceJson(service: Service, counts?: ServiceTaskCounts): Json {
+  const spec = scaledSpec(service);
+  return {
+    ID: service.id,
+    ...metaJson(service.meta),
+    Spec: spec ? serviceSpecJson(spec) : {},
+    PreviousSpec: service.previousSpec ? serviceSpecJson(service.previousSpec) : undefined,
+    Endpoint: endpointJson(service.endpoint, Boolean(service.spec?.endpoint)),
+    UpdateStatus: updateStatusJson(service),
+    ServiceStatus: countsJson(counts),
+    JobStatus: jobStatusJson(service.jobStatus),
+  };
+}

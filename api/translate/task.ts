@@ -1,0 +1,66 @@
+import { waitReason } from "../../model/wait-reason.ts";
+import type { Network, NetworkAttachment, Task, TaskStatus } from "../../proto/generated.ts";
+import { annotationsJson, metaJson, some, timeText, type Json } from "./common.ts";
+import { portJson } from "./endpoint.ts";
+import { taskExtensionLabels } from "./extensions.ts";
+import { attachedNetworkJson } from "./network.ts";
+import { genericsJson } from "./resources.ts";
+import { taskSpecJson } from "./task-spec.ts";
+import { TASK_STATES } from "./task-states.ts";
+
+function statusJson(status: TaskStatus | null): Json {
+  if (!status) return { Timestamp: timeText(0), State: "new", PortStatus: {} };
+  const { container } = status;
+  return {
+    Timestamp: timeText(status.timestampMs),
+    State: TASK_STATES.word(status.state),
+    Message: some(status.message),
+    Err: some(status.err),
+    ContainerStatus: container
+      ? { ContainerID: container.containerId, PID: container.pid, ExitCode: container.exitCode }
+      : undefined,
+    PortStatus: { Ports: some(status.ports.map(portJson)) },
+  };
+}
+
+function attachmentJson(attachment: NetworkAttachment, network: Network | undefined): Json {
+  return {
+    Network: network ? attachedNetworkJson(network) : { ID: attachment.networkId, Spec: {} },
+    Addresses: some(attachment.addresses),
+  };
+}
+
+/** Clients count the slots of a job from 0. Undefined for a task that is identified by its node. */
+function slotNumber({ slot, jobIteration }: Task): number | undefined {
+  if (slot === 0) return undefined;
+  return jobIteration ? slot - 1 : slot;
+}
+
+/** A task as `GET /tasks/{id}` prints it. `networks` are the existing ones, by id. */
+export function taskJson(task: Task, networks: ReadonlyMap<string, Network>): Json {
+  return {
+    ID: task.id,
+    ...metaJson(task.meta),
+    ...annotationsJson(task.annotations),
+    Labels: { ...task.annotations?.labels, ...taskExtensionLabels(task) },
+    Spec: task.spec ? taskSpecJson(task.spec) : {},
+    ServiceID: some(task.serviceId),
+    Slot: slotNumber(task),
+    NodeID: some(task.nodeId),
+    Status: statusJson(task.status),
+    Waiting: waitReason(task),
+    DesiredState: TASK_STATES.word(task.desiredState),
+    NetworksAttachments: some(
+      task.networks.map((attachment) =>
+        attachmentJson(attachment, networks.get(attachment.networkId)),
+      ),
+    ),
+    GenericResources: genericsJson(task.assignedGenericResources),
+    JobIteration: task.jobIteration ? { Index: some(task.jobIteration.index) } : undefined,
+    Volumes: task.volumes.map(({ id, source, target }) => ({
+      ID: some(id),
+      Source: some(source),
+      Target: some(target),
+    })),
+  };
+}

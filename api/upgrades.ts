@@ -1,0 +1,217 @@
+import { STATUS_CODES, type IncomingMessage } from "node:http";
+import type { Duplex } from "node:stream";
+import { cancelled } from "../lib/abort.ts";
+import type { Clock } from "../lib/clock.ts";
+import type { Authorizer } from "./access/authorizer.ts";
+import { rightTo, rightToEngine } from "./access/rights.ts";
+import type { ApiRequest, Received } from "./api-request.ts";
+import { pageNotFound, splitVersion } from "./api-version.ts";
+import { JsonObject } from "./json-object.ts";
+import type { Passthrough } from "./local/passthrough.ts";
+import { splitTarget } from "./query.ts";
+import { badRequest, RequestError, toHttpError } from "./request-error.ts";
+
+/** Maximum body size of a request that takes over its connection. */
+const BODY_BYTES_MAX = 256 * 1024;
+/** How long a client has to close its side after ours is closed. */
+const CLOSE_WAIT_MS = 2_000;
+
+/** Uses the connection after the client has been told that it was upgraded. */
+export interface Takeover {
+  /** Content type of the data that follows, for the header. */
+  readonly contentType: string;
+  /** Uses the connection until it ends; the caller closes it. */
+  run(socket: Duplex, signal: AbortSignal): Promise<void>;
+}
+
+/** A route whose requests take over their connection, like Docker's attach and exec. */
+export interface UpgradeRoute {
+  readonly method: "POST";
+  /** In find-my-way's syntax, without the version. */
+  readonly path: string;
+  /** Does everything that may fail with an HTTP status before the connection is taken over. */
+  readonly open: (request: ApiRequest) => Promise<Takeover>;
+}
+
+/** Answers a request for such a path that does not ask to take over its connection. */
+export function wantsUpgrade(): never {
+  throw badRequest("this request takes over its connection: send Connection: Upgrade");
+}
+
+/** A request with its connection, as Node provides them. */
+export interface Upgrade {
+  readonly request: IncomingMessage;
+  readonly socket: Duplex;
+  /** The bytes received after the headers. */
+  readonly head: Buffer;
+}
+
+/** Reads the optional body of such a request and leaves the connection at its end. */
+async function readBody({ request, socket, head }: Upgrade): Promise<JsonObject> {
+  const length = Number(request.headers["content-length"] ?? 0);
+  if (request.headers["transfer-encoding"] !== undefined || !Number.isSafeInteger(length))
+    throw badRequest("a request that takes over its connection needs a Content-Length");
+  if (length > BODY_BYTES_MAX)
+    throw new RequestError(413, `request body larger than ${BODY_BYTES_MAX} bytes`);
+  if (head.length > 0) socket.unshift(head);
+  let bytes = Buffer.alloc(0);
+  while (bytes.length < length) {
+    const chunk = socket.read() as Buffer | null;
+    if (chunk) bytes = Buffer.concat([bytes, chunk]);
+    else await readable(socket);
+  }
+  if (bytes.length > length) socket.unshift(bytes.subarray(length));
+  const text = bytes.subarray(0, length).toString("utf8");
+  return text === "" ? new JsonObject({}) : JsonObject.parse(text);
+}
+
+function readable(socket: Duplex): Promise<void> {
+  return new Promise((resolve, reject) => {
+    const done = (error?: Error): void => {
+      for (const [event, listener] of listeners) socket.off(event, listener);
+      if (error) reject(error);
+      else resolve();
+    };
+    const ended = (): void => done(badRequest("the body ended too early"));
+    const listeners: readonly (readonly [string, () => void])[] = [
+      ["readable", () => done()],
+      ["end", ended],
+      ["close", ended],
+    ];
+    for (const [event, listener] of listeners) socket.on(event, listener);
+  });
+}
+
+type Headers = Readonly<Record<string, string>>;
+
+function replyHead(status: number, headers: Headers): string {
+  const lines = Object.entries(headers).map(([name, value]) => `${name}: ${value}\r\n`);
+  const reason = status === 101 ? "UPGRADED" : (STATUS_CODES[status] ?? "");
+  return `HTTP/1.1 ${status} ${reason}\r\n${lines.join("")}\r\n`;
+}
+
+/** Sends an error on a connection that has been taken over, and closes it. */
+function refuse(socket: Duplex, error: unknown, headers: Headers): void {
+  const { status, message } = toHttpError(error);
+  const body = `${JSON.stringify({ message })}\n`;
+  const all = {
+    ...headers,
+    "Content-Type": "application/json",
+    "Content-Length": String(Buffer.byteLength(body)),
+    Connection: "close",
+  };
+  socket.end(replyHead(status, all) + body);
+  socket.resume();
+}
+
+/** The parts of the server that upgrades need. */
+export interface UpgradesModules {
+  readonly clock: Pick<Clock, "after">;
+  /** Takes over requests without a route; undefined when there is no local engine. */
+  readonly passthrough?: Pick<Passthrough, "upgrade" | "versions"> | undefined;
+  readonly find: (method: string, path: string) => Found | undefined;
+  readonly authorizer: Authorizer;
+  /** Headers of every reply. */
+  readonly headers: () => Headers;
+  readonly received: (received: Received, signal: AbortSignal) => ApiRequest;
+  readonly report: (request: IncomingMessage, error: unknown, signal: AbortSignal) => void;
+}
+
+interface Found {
+  readonly route: UpgradeRoute;
+  readonly params: Readonly<Record<string, string | undefined>>;
+}
+
+/** Handles requests that take over their connection, until the connection ends. */
+export class Upgrades {
+  readonly #modules: UpgradesModules;
+  readonly #running = new Set<AbortController>();
+
+  constructor(modules: UpgradesModules) {
+    this.#modules = modules;
+  }
+
+  /** Answers one request; never rejects. */
+  async take(upgrade: Upgrade): Promise<void> {
+    const { request, socket, head } = upgrade;
+    const { find, authorizer, passthrough, headers, report } = this.#modules;
+    const abort = new AbortController();
+    try {
+      const { path, query } = splitTarget(request.url ?? "/");
+      const split = splitVersion(path, passthrough?.versions);
+      const verb = `${request.method} ${split.path}`;
+      const found = find(request.method ?? "", split.path);
+      const right = found
+        ? rightTo(found.route.method, found.route.path)
+        : rightToEngine(request.method ?? "", split.path);
+      const person = await authorizer.personOf(request);
+      await authorizer.check(person, right, verb);
+      authorizer.guard(person, socket);
+      if (!found && passthrough) return passthrough.upgrade(request, socket, head);
+      if (!found) throw pageNotFound();
+      const target = { version: split.version, query, verb, person };
+      await this.#serve(upgrade, found, target, abort);
+    } catch (error) {
+      report(request, error, abort.signal);
+      if (abort.signal.aborted) socket.destroy();
+      else refuse(socket, error, headers());
+    }
+  }
+
+  /** Ends all open connections. */
+  close(reason: unknown): void {
+    for (const abort of this.#running) abort.abort(reason);
+  }
+
+  async #serve(
+    upgrade: Upgrade,
+    { route, params }: Found,
+    target: Pick<Received, "version" | "query" | "verb" | "person">,
+    abort: AbortController,
+  ): Promise<void> {
+    const { socket, request } = upgrade;
+    const { authorizer, received, headers, report } = this.#modules;
+    this.#running.add(abort);
+    socket.once("close", () => abort.abort(cancelled("the client went away")));
+    try {
+      const body = await readBody(upgrade);
+      const all = { ...target, params, headers: request.headers, body };
+      const asked = received(all, abort.signal);
+      await authorizer.checkObjects(target.person, rightTo(route.method, route.path), asked);
+      const takeover = await route.open(asked);
+      abort.signal.throwIfAborted();
+      const type = { "Content-Type": takeover.contentType, Connection: "Upgrade", Upgrade: "tcp" };
+      socket.write(replyHead(101, { ...headers(), ...type }));
+      await this.#run(takeover, upgrade, abort.signal, report);
+    } finally {
+      this.#running.delete(abort);
+    }
+  }
+
+  /** From here on, a failure only closes the client's connection. */
+  async #run(
+    takeover: Takeover,
+    { socket, request }: Upgrade,
+    signal: AbortSignal,
+    report: UpgradesModules["report"],
+  ): Promise<void> {
+    try {
+      await takeover.run(socket, signal);
+      await closed(socket, this.#modules.clock);
+    } catch (error) {
+      report(request, error, signal);
+      socket.destroy();
+    }
+  }
+}
+
+/** Ends our side and waits briefly until the client has ended its side. */
+async function closed(socket: Duplex, clock: Pick<Clock, "after">): Promise<void> {
+  if (socket.destroyed) return;
+  const done = new Promise<void>((resolve) => socket.once("close", () => resolve()));
+  socket.end();
+  socket.resume();
+  const cancel = clock.after(CLOSE_WAIT_MS, () => socket.destroy());
+  await done;
+  cancel();
+}

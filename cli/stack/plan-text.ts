@@ -1,0 +1,172 @@
+import type { ObjectChange, ServiceChange, StackPlan } from "../../client/stack/plan.ts";
+import { shortImage } from "../../client/views/service-changes.ts";
+import { changeText } from "../../client/views/spec-changes.ts";
+import { PROCESS_IMAGE } from "../../lib/docker-api/image.ts";
+import type { Resources, ServiceSpec } from "../../lib/docker-api/service-types.ts";
+import type { ServicePlan } from "../../lib/docker-api/skep-types.ts";
+import { formatBytes } from "../../lib/units.ts";
+import { printable } from "../render/printable.ts";
+
+/** What tasks reserve on their nodes, counted together. */
+interface Needs {
+  readonly tasks: number;
+  readonly nanoCpus: number;
+  readonly bytes: number;
+  readonly others: ReadonlyMap<string, number>;
+}
+
+const NANO = 1e9;
+/** Longer commands are cut off. */
+const COMMAND_CHARS_MAX = 60;
+const NO_NEEDS: Needs = { tasks: 0, nanoCpus: 0, bytes: 0, others: new Map() };
+
+const count = (number: number, noun: string): string =>
+  `${number} ${noun}${number === 1 ? "" : "s"}`;
+
+function needsOf(tasks: number, { Reservations = {} }: Resources = {}): Needs {
+  const kinds = (Reservations.GenericResources ?? []).flatMap(
+    ({ DiscreteResourceSpec: discrete }) =>
+      discrete ? [[discrete.Kind ?? "", tasks * (discrete.Value ?? 0)] as const] : [],
+  );
+  return {
+    tasks,
+    nanoCpus: tasks * (Reservations.NanoCPUs ?? 0),
+    bytes: tasks * (Reservations.MemoryBytes ?? 0),
+    others: new Map(kinds),
+  };
+}
+
+function sum(all: readonly Needs[]): Needs {
+  return all.reduce((total, { tasks, nanoCpus, bytes, others }) => {
+    const kinds = new Map(total.others);
+    for (const [kind, amount] of others) kinds.set(kind, (kinds.get(kind) ?? 0) + amount);
+    return {
+      tasks: total.tasks + tasks,
+      nanoCpus: total.nanoCpus + nanoCpus,
+      bytes: total.bytes + bytes,
+      others: kinds,
+    };
+  }, NO_NEEDS);
+}
+
+function reservesText({ nanoCpus, bytes, others }: Needs): string {
+  const parts = [
+    ...(nanoCpus > 0 ? [count(nanoCpus / NANO, "CPU")] : []),
+    ...(bytes > 0 ? [formatBytes(bytes)] : []),
+    ...[...others].map(([kind, amount]) => `${amount} ${kind}`),
+  ];
+  return parts.length === 0 ? "no resources" : parts.join(", ");
+}
+
+/** Numbers of tasks by the names of their nodes. */
+type Places = ReadonlyMap<string, number>;
+
+function placesText(places: Places): string {
+  return [...places].map(([node, tasks]) => `${tasks} on ${node}`).join(", ");
+}
+
+function placesOf(shares: ServicePlan["Placements"]): Places {
+  const places = new Map<string, number>();
+  for (const { Hostname, Tasks } of shares)
+    places.set(Hostname, (places.get(Hostname) ?? 0) + Tasks);
+  return places;
+}
+
+/** What the replacement of tasks needs until it is over. */
+function surgeOf({ UpdateConfig: update, TaskTemplate }: ServiceSpec, replaced: number): Needs {
+  if (update?.Order !== "start-first") return NO_NEEDS;
+  return needsOf(Math.min(replaced, update.Parallelism || replaced), TaskTemplate.Resources);
+}
+
+/** The effects on the tasks of an existing service, one per line. */
+function taskLines(spec: ServiceSpec, plan: ServicePlan, present: Places): readonly string[] {
+  const { Kept, Replaced, Removed, Waiting, Explanation } = plan;
+  const placed = placesOf(plan.Placements);
+  const added =
+    [...placed.values()].reduce((total, tasks) => total + tasks, 0) + Waiting - Replaced;
+  const leaving = [...present].map(([node, tasks]) => Math.max(0, tasks - (placed.get(node) ?? 0)));
+  // Only if all tasks are replaced is it known which ones.
+  const isAll = Kept + Removed + Waiting === 0;
+  const moved = isAll ? leaving.reduce((total, tasks) => total + tasks, 0) : 0;
+  const parts = [
+    ...(Kept > 0 ? [`${Kept} kept`] : []),
+    ...(Replaced > 0 ? [`${Replaced} replaced`] : []),
+    ...(moved > 0 && Replaced > 0 ? [`${moved} of them moved`] : []),
+    ...(Removed > 0 ? [`${Removed} removed`] : []),
+    ...(added > 0 ? [`${added} added`] : []),
+  ];
+  const now = present.size === 0 ? "" : `; now ${placesText(present)}`;
+  const then = placed.size === 0 ? "" : `; new ones: ${placesText(placed)}`;
+  const surge = surgeOf(spec, Replaced);
+  const atOnce = Math.min(Replaced, spec.UpdateConfig?.Parallelism ?? 1) || Replaced;
+  const meanwhile =
+    surge.tasks > 0
+      ? `${count(surge.tasks, "task")} more, reserving ${reservesText(surge)}`
+      : `no more resources; up to ${count(atOnce, "task")} at once not running`;
+  return [
+    `tasks: ${parts.join(", ") || "none"}${now}${then}`,
+    ...(Replaced > 0 ? [`meanwhile: ${meanwhile}`] : []),
+    ...waitLines(plan),
+    ...(Waiting === 0 && Explanation !== "" ? [Explanation] : []),
+  ];
+}
+
+function waitLines({ Waiting, Explanation }: ServicePlan): readonly string[] {
+  return Waiting === 0 ? [] : [`${count(Waiting, "task")} would wait: ${Explanation}`];
+}
+
+function whatRuns({ TaskTemplate: { ContainerSpec: container } }: ServiceSpec): string {
+  const { Image = "", Command = [], Args = [] } = container ?? {};
+  if (Image !== PROCESS_IMAGE) return `Image ${shortImage(Image)}`;
+  return `Process ${[...Command, ...Args].join(" ").slice(0, COMMAND_CHARS_MAX)}`;
+}
+
+function objectLine({ Action, Kind, Name, Version }: ObjectChange): string {
+  return Action === "create"
+    ? `+ ${Kind} ${Name}`
+    : `~ ${Kind} ${Name}: other content, as ${Version}`;
+}
+
+function serviceLines({
+  Action,
+  Name,
+  Spec,
+  Fields,
+  Tasks,
+  Running,
+}: ServiceChange): readonly string[] {
+  const indented = (lines: readonly string[]): readonly string[] =>
+    lines.map((line) => `    ${line}`);
+  if (Action === "update")
+    return [
+      `~ service ${Name}`,
+      ...indented([...Fields.map(changeText), ...taskLines(Spec, Tasks, placesOf(Running))]),
+    ];
+  const placed = placesOf(Tasks.Placements);
+  const total = [...placed.values()].reduce((all, tasks) => all + tasks, 0);
+  const needs = needsOf(total + Tasks.Waiting, Spec.TaskTemplate.Resources);
+  const where = total === 0 ? "" : `: ${placesText(placed)}`;
+  const added = `tasks: ${needs.tasks} added${where}, reserving ${reservesText(needs)}`;
+  return [`+ service ${Name}`, ...indented([whatRuns(Spec), added, ...waitLines(Tasks)])];
+}
+
+/** Whether deploying the plan would change nothing. */
+export function isEmpty({ Objects, Services, Removed }: StackPlan): boolean {
+  return Objects.length + Services.length + Removed.length === 0;
+}
+
+/** A line for each object and field that changes, and for what that does to the tasks. */
+export function planText({ Objects, Services, Removed, LeftOver }: StackPlan): string {
+  const surges = Services.map(({ Spec, Tasks }) => surgeOf(Spec, Tasks.Replaced));
+  const surge = sum(surges);
+  const extra = `While the services are updated, up to ${surge.tasks} extra tasks run, reserving ${reservesText(surge)}.`;
+  return [
+    ...Objects.map(objectLine),
+    ...Services.flatMap(serviceLines),
+    ...Removed.map((name) => `- service ${name}`),
+    ...LeftOver.map((name) => `  service ${name} is not in the files; --prune removes it`),
+    ...(surges.filter(({ tasks }) => tasks > 0).length > 1 ? [extra] : []),
+  ]
+    .map((line) => `${printable(line)}\n`)
+    .join("");
+}

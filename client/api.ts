@@ -1,0 +1,52 @@
+import type { Duplex, Readable } from "node:stream";
+import { SwarmError } from "../lib/errors.ts";
+import type { Endpoint } from "./transport/endpoint.ts";
+
+/** Query parameters. Undefined ones are omitted. */
+export type Query = Readonly<Record<string, string | number | boolean | undefined>>;
+
+/** One request to the engine. */
+export interface Call {
+  readonly method: "GET" | "POST" | "DELETE";
+  /** Path without version prefix. Its segments are already escaped (see {@link segment}). */
+  readonly path: string;
+  readonly query?: Query;
+  readonly body?: unknown;
+  readonly headers?: Readonly<Record<string, string>>;
+}
+
+/** The engine's HTTP API. Its errors are {@link SwarmError}s whose messages can be shown to users. */
+export interface Api {
+  readonly endpoint: Endpoint;
+  /** Returns the JSON of the response; undefined when it has no body. */
+  request<T>(call: Call): Promise<T>;
+  /** Resolves when the engine responds. */
+  ping(): Promise<void>;
+  /** Returns the response body as a stream. */
+  stream(call: Call): Promise<Readable>;
+  /** A request whose connection becomes a bidirectional stream. Each direction ends separately. */
+  upgrade(call: Call): Promise<Duplex>;
+}
+
+/** The calls of {@link Api} that leave the answer unread. */
+export type ApiStreams = Pick<Api, "stream" | "upgrade">;
+
+/** Escapes a name or ID for use in a path. Image names keep their `:` and `@`. Throws when it is empty. */
+export function segment(name: string): string {
+  // An empty segment would address the whole collection.
+  if (name.trim() === "") throw new SwarmError("invalid", "a name is empty: give a name or an id");
+  return encodeURIComponent(name).replaceAll("%3A", ":").replaceAll("%40", "@");
+}
+
+/** The `filters` parameter in the form that Go clients send; undefined when there are no filters. */
+export function filtersQuery(
+  filters: Readonly<Record<string, readonly string[]>>,
+): string | undefined {
+  const present = Object.entries(filters).filter(([, values]) => values.length > 0);
+  if (present.length === 0) return undefined;
+  return JSON.stringify(
+    Object.fromEntries(
+      present.map(([key, values]) => [key, Object.fromEntries(values.map((v) => [v, true]))]),
+    ),
+  );
+}

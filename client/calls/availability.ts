@@ -1,0 +1,19 @@
+import type { Node } from "../../lib/docker-api/types.ts";
+import type { Api } from "../api.ts";
+import { readNode, writeNode } from "./nodes.ts";
+import { readModifyWrite, type Retrying } from "./read-modify-write.ts";
+
+/** Sets whether the node that `name` refers to takes tasks. Returns the node. */
+export function setAvailability(
+  api: Api,
+  name: string,
+  availability: "active" | "drain",
+  context: Retrying,
+): Promise<Node> {
+  return readModifyWrite(async () => {
+    const node = await readNode(api, name);
+    if (node.Spec.Availability !== availability)
+      await writeNode(api, node, { ...node.Spec, Availability: availability });
+    return node;
+  }, context);
+}

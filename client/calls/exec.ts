@@ -1,0 +1,158 @@
+import type { Duplex, Readable, Writable } from "node:stream";
+import { linked, onAbort } from "../../lib/abort.ts";
+import { SwarmError } from "../../lib/errors.ts";
+import {
+  encodeFrame,
+  EXEC_FRAMES,
+  EXEC_PAYLOAD_BYTES_MAX,
+  FrameSplitter,
+} from "../../lib/frames.ts";
+import { write } from "../../lib/stream-write.ts";
+import { segment, type Api } from "../api.ts";
+import { CLIENT_HEADER } from "../../lib/docker-api/extensions.ts";
+
+/** How the user's terminal is connected. */
+export interface ExecMode {
+  readonly stdin: boolean;
+  readonly tty: boolean;
+}
+
+/** What a command in a task needs of the user's terminal. */
+export interface ExecTerminal {
+  readonly input: Readable;
+  /** Whether the input is a terminal. */
+  readonly isInputTTY: boolean;
+  readonly output: Writable;
+  readonly errors: Writable;
+  /** In raw mode, every key is passed on as it is pressed, including Ctrl-C. */
+  setRaw(raw: boolean): void;
+  size(): { readonly rows: number; readonly columns: number };
+  /** Calls `listener` when the window size changes. Returns a function that unsubscribes it. */
+  onResize(listener: () => void): () => void;
+  /**
+   * Replaces the handling of SIGINT and SIGTERM, which is to end the command. Returns a function that restores it.
+   */
+  onInterrupt(listener: (signal: NodeJS.Signals) => void): () => void;
+}
+
+/** A command for a running task. */
+export interface TaskCommand extends ExecMode {
+  readonly taskId: string;
+  readonly words: readonly string[];
+  /** `KEY=value`. */
+  readonly env: readonly string[];
+  /** User, and working directory; empty for the task's own. */
+  readonly user: string;
+  readonly dir: string;
+}
+
+/** Starts a command in a task; the result is for {@link runExec}. `client` is who asks, for the audit log. */
+export function startExec(
+  api: Pick<Api, "upgrade">,
+  { taskId, words, env, user, dir, stdin, tty }: TaskCommand,
+  { rows, columns }: ReturnType<ExecTerminal["size"]>,
+  client: string,
+): Promise<Duplex> {
+  return api.upgrade({
+    method: "POST",
+    path: `/skep/v1/tasks/${segment(taskId)}/exec`,
+    body: {
+      Command: words,
+      Env: env,
+      User: user,
+      Dir: dir,
+      Stdin: stdin,
+      Tty: tty,
+      Rows: rows,
+      Columns: columns,
+    },
+    headers: { [CLIENT_HEADER]: client },
+  });
+}
+
+/** Copies the user's input until it or the command ends. */
+async function sendInput(
+  socket: Duplex,
+  { input }: ExecTerminal,
+  signal: AbortSignal,
+): Promise<void> {
+  try {
+    for await (const chunk of input)
+      await write(socket, encodeFrame(EXEC_FRAMES.stdin, chunk as Uint8Array), signal);
+    await write(socket, encodeFrame(EXEC_FRAMES.end, Buffer.alloc(0)), signal);
+  } catch (error) {
+    if (!signal.aborted) throw error;
+  }
+}
+
+const CUT = "the connection was cut before the command ended";
+
+async function* chunksOf(socket: Duplex): AsyncIterable<Uint8Array> {
+  try {
+    yield* socket as AsyncIterable<Uint8Array>;
+  } catch (cause) {
+    throw new SwarmError("unavailable", CUT, { cause });
+  }
+}
+
+/** Copies the command's output and returns its exit status. */
+async function receive(
+  socket: Duplex,
+  terminal: ExecTerminal,
+  signal: AbortSignal,
+): Promise<number> {
+  const splitter = new FrameSplitter(EXEC_PAYLOAD_BYTES_MAX);
+  for await (const chunk of chunksOf(socket)) {
+    for (const { type, payload } of splitter.push(chunk)) {
+      const text = (): string => payload.toString();
+      if (type === EXEC_FRAMES.stdout) await write(terminal.output, payload, signal);
+      else if (type === EXEC_FRAMES.stderr) await write(terminal.errors, payload, signal);
+      else if (type === EXEC_FRAMES.exit) return Number(text());
+      else if (type === EXEC_FRAMES.error) throw new SwarmError("aborted", text());
+    }
+  }
+  throw new SwarmError("unavailable", CUT);
+}
+
+function sendSize(socket: Duplex, terminal: ExecTerminal): void {
+  const { rows, columns } = terminal.size();
+  socket.write(encodeFrame(EXEC_FRAMES.resize, Buffer.from(`${rows} ${columns}`)));
+}
+
+/**
+ * Connects the user's terminal to the command at the other end of `socket`, and returns the command's exit status.
+ * The first Ctrl-C is sent to the command; the second ends the session and the command. With a TTY, the command
+ * gets every key. When `signal` aborts, both end.
+ */
+export async function runExec(
+  socket: Duplex,
+  mode: ExecMode,
+  terminal: ExecTerminal,
+  signal: AbortSignal,
+): Promise<number> {
+  using link = linked(signal);
+  let interrupts = 0;
+  const releases = [
+    onAbort(signal, () => socket.destroy()),
+    terminal.onInterrupt((name) => {
+      if (interrupts++ > 0) socket.destroy();
+      else socket.write(encodeFrame(EXEC_FRAMES.signal, Buffer.from(name)));
+    }),
+  ];
+  if (mode.tty) {
+    if (terminal.isInputTTY) terminal.setRaw(true);
+    releases.push(terminal.onResize(() => sendSize(socket, terminal)));
+  }
+  const sending = mode.stdin ? sendInput(socket, terminal, link.signal) : Promise.resolve();
+  // An input error ends the session; it is reported by the side that reads.
+  sending.catch(() => socket.destroy());
+  try {
+    return await receive(socket, terminal, link.signal);
+  } finally {
+    link.abort();
+    for (const release of releases) release();
+    if (mode.tty && terminal.isInputTTY) terminal.setRaw(false);
+    if (mode.stdin) terminal.input.destroy();
+    socket.destroy();
+  }
+}

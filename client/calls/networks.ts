@@ -1,0 +1,62 @@
+import { isSwarmError } from "../../lib/errors.ts";
+import type { ServiceSpec } from "../../lib/docker-api/service-types.ts";
+import type { Network } from "../../lib/docker-api/types.ts";
+import { segment, type Api } from "../api.ts";
+import { scarcities } from "../views/scarcity.ts";
+import type { AddressUsage } from "../../lib/docker-api/skep-types.ts";
+
+/** Reads the network that `name` refers to: an ID, a name or a prefix of an ID. */
+export function readNetwork(api: Api, name: string, verbose = false): Promise<Network> {
+  return api.request<Network>({
+    method: "GET",
+    path: `/networks/${segment(name)}`,
+    query: { verbose: verbose ? true : undefined },
+  });
+}
+
+/**
+ * The names by ID of the networks that services of these specs join, without those in `known`. A network that no
+ * longer exists is called by its ID.
+ */
+export async function networkNames(
+  api: Api,
+  specs: readonly ServiceSpec[],
+  known: ReadonlyMap<string, string> = new Map(),
+): Promise<ReadonlyMap<string, string>> {
+  const ids = specs.flatMap((spec) => spec.TaskTemplate.Networks ?? []).map(({ Target }) => Target);
+  const unknown = [...new Set(ids)].filter((id) => id !== undefined && !known.has(id));
+  const names = unknown.map(async (id = "") => [id, await nameOfNetwork(api, id)] as const);
+  return new Map(await Promise.all(names));
+}
+
+async function nameOfNetwork(api: Api, id: string): Promise<string> {
+  try {
+    return (await readNetwork(api, id)).Name;
+  } catch (error) {
+    if (isSwarmError(error, "not-found")) return id;
+    throw error;
+  }
+}
+
+/**
+ * Warnings about scarce addresses, a line each: of all networks and pools, or of the network that `name` refers to.
+ * Empty on nodes that cannot tell.
+ */
+export async function scarcityWarnings(api: Api, name?: string): Promise<string> {
+  try {
+    const usage = await api.request<AddressUsage>({
+      method: "GET",
+      path: "/skep/v1/networks/usage",
+    });
+    const networks = usage.Networks.filter(
+      ({ ID, Name }) => name === undefined || Name === name || ID.startsWith(name),
+    );
+    const wanted = { Networks: networks, Pools: name === undefined ? usage.Pools : [] };
+    return scarcities(wanted)
+      .map(({ Cause, Evidence, Next }) => `WARNING: ${Cause}: ${Evidence}. Next: ${Next}\n`)
+      .join("");
+  } catch (error) {
+    if (isSwarmError(error)) return "";
+    throw error;
+  }
+}

@@ -1,0 +1,115 @@
+import { PROCESS_IMAGE, registryOf, withDefaultTag } from "../../lib/docker-api/image.ts";
+import type { Placement, ServiceSpec } from "../../lib/docker-api/service-types.ts";
+import { isSwarmError, type SwarmError } from "../../lib/errors.ts";
+import { segment, type Api } from "../api.ts";
+import type { Work } from "../work.ts";
+
+/** A login to a registry, as Docker's header `X-Registry-Auth` has it. */
+export interface RegistryLogin {
+  readonly username?: string;
+  readonly password?: string;
+  readonly identitytoken?: string;
+  readonly registrytoken?: string;
+}
+
+/** Finds the login for a registry: a host, or `https://index.docker.io/v1/`. Undefined if there is none. */
+export type RegistryLogins = (registry: string) => RegistryLogin | undefined;
+
+export interface PinOptions {
+  readonly headers: Readonly<Record<string, string>>;
+  /** The service's spec so far. */
+  readonly before?: ServiceSpec | undefined;
+}
+
+interface Distribution {
+  readonly Descriptor?: { readonly digest?: string; readonly Digest?: string };
+  readonly Platforms?: readonly {
+    readonly architecture?: string;
+    readonly os?: string;
+    readonly Architecture?: string;
+    readonly OS?: string;
+  }[];
+}
+
+const imageOf = (spec: ServiceSpec | undefined): string =>
+  spec?.TaskTemplate.ContainerSpec?.Image ?? "";
+
+/** The header with the login for the spec's image; none without one. */
+export function registryHeaders(
+  spec: ServiceSpec,
+  logins: RegistryLogins | undefined,
+): PinOptions["headers"] {
+  const image = imageOf(spec);
+  const serveraddress = registryOf(image);
+  const login = image === PROCESS_IMAGE ? undefined : logins?.(serveraddress);
+  if (!login) return {};
+  // Go decodes it only with its padding.
+  const encoded = Buffer.from(JSON.stringify({ ...login, serveraddress })).toString("base64");
+  return { "X-Registry-Auth": encoded.replaceAll("+", "-").replaceAll("/", "_") };
+}
+
+function withImage(
+  spec: ServiceSpec,
+  Image: string,
+  Platforms: Placement["Platforms"],
+): ServiceSpec {
+  const { ContainerSpec: container, Placement: placement } = spec.TaskTemplate;
+  return {
+    ...spec,
+    TaskTemplate: {
+      ...spec.TaskTemplate,
+      ContainerSpec: { ...container, Image },
+      Placement: Platforms?.length ? { ...placement, Platforms } : { ...placement },
+    },
+  };
+}
+
+/**
+ * Pins the spec's image to the registry's current digest, and restricts placement to the image's platforms. When the
+ * registry cannot be queried, the service keeps the digest that it has for this tag, or else the tag stays.
+ */
+export async function pinImage(
+  { api, onWarning }: Pick<Work, "api" | "onWarning">,
+  spec: ServiceSpec,
+  { headers, before }: PinOptions,
+): Promise<ServiceSpec> {
+  const image = imageOf(spec);
+  if (image === PROCESS_IMAGE || image.includes("@")) return spec;
+  const found = await readDistribution(api, image, headers);
+  const { Descriptor, Platforms = [] } = isSwarmError(found) ? {} : found;
+  const digest = Descriptor?.digest ?? Descriptor?.Digest;
+  if (digest !== undefined) {
+    const platforms = Platforms.map((platform) => ({
+      Architecture: platform.architecture ?? platform.Architecture ?? "",
+      OS: platform.os ?? platform.OS ?? "",
+    }));
+    return withImage(spec, `${image}@${digest}`, platforms);
+  }
+  const [tag = "", pinned] = imageOf(before).split("@");
+  const isKept = pinned !== undefined && withDefaultTag(tag) === withDefaultTag(image);
+  onWarning(
+    `The registry could not be queried for the digest of ${image}: ` +
+      (isKept
+        ? "the service keeps the one it has."
+        : "each node will look it up separately, and nodes may run different versions of it.") +
+      (isSwarmError(found) ? ` (${found.message})` : ""),
+  );
+  return isKept
+    ? withImage(spec, imageOf(before), before?.TaskTemplate.Placement?.Platforms)
+    : spec;
+}
+
+async function readDistribution(
+  api: Api,
+  image: string,
+  headers: PinOptions["headers"],
+): Promise<Distribution | SwarmError> {
+  try {
+    const path = `/distribution/${image.split("/").map(segment).join("/")}/json`;
+    return await api.request<Distribution>({ method: "GET", path, headers });
+  } catch (error) {
+    // Like docker's client, the command continues after any response, and stops only without one.
+    if (isSwarmError(error) && error.details["errno"] === undefined) return error;
+    throw error;
+  }
+}

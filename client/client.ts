@@ -1,0 +1,183 @@
+import type { Stack } from "../compose/load.ts";
+import { linked } from "../lib/abort.ts";
+import { systemClock } from "../lib/clock.ts";
+import { currentUser } from "../lib/current-user.ts";
+import { defaultPaths } from "../lib/default-paths.ts";
+import type { Service, ServiceSpec } from "../lib/docker-api/service-types.ts";
+import type { Health } from "../lib/docker-api/skep-types.ts";
+import type { Node, Task } from "../lib/docker-api/types.ts";
+import { SwarmError } from "../lib/errors.ts";
+import { systemRandom } from "../lib/random.ts";
+import { readInput } from "../lib/read-input.ts";
+import { filtersQuery, segment, type Api } from "./api.ts";
+import { readHealth } from "./calls/health.ts";
+import { readNode } from "./calls/nodes.ts";
+import { readModifyWrite } from "./calls/read-modify-write.ts";
+import { createService, listServices, readService, writeService } from "./calls/services.ts";
+import { readTask } from "./calls/tasks.ts";
+import { followSwarm, type Followed } from "./follow/follow.ts";
+import { deployStack, type Deployed, type PlannedOptions } from "./stack/deploy.ts";
+import { readStackFiles } from "./stack/load.ts";
+import { planStack, type StackPlan } from "./stack/plan.ts";
+import type { DeployOptions } from "./stack/prepare.ts";
+import { removeStack } from "./stack/remove.ts";
+import type { StackStep, StackWork } from "./stack/steps.ts";
+import { waitForStack, type ServiceProgress } from "./stack/watch.ts";
+import { parseEndpoint, type CertificateFiles } from "./transport/endpoint.ts";
+import { openApi } from "./transport/open-api.ts";
+
+/** Docker's filters of a list, such as `{ label: ["team=shop"] }`. */
+export type Filters = Readonly<Record<string, readonly string[]>>;
+
+export interface ConnectOptions {
+  /** `unix:///path` or `tcp://host:port`. @default `SWARM_HOST`, or else the user's default socket */
+  readonly host?: string;
+  /** Files for TLS over TCP. */
+  readonly tls?: CertificateFiles;
+  /** Aborts everything that the client does. */
+  readonly signal?: AbortSignal;
+  /** @default warnings are dropped */
+  readonly onWarning?: (text: string) => void;
+}
+
+export interface LoadStackOptions {
+  /** @default the `name` in the files */
+  readonly name?: string;
+  readonly profiles?: readonly string[];
+  /** @default the environment of this process */
+  readonly variables?: Readonly<Record<string, string | undefined>>;
+}
+
+interface Stepped {
+  /** Called before each object is created, updated or removed. */
+  readonly onStep?: (step: StackStep) => void;
+}
+
+async function readFile(path: string): Promise<Uint8Array> {
+  try {
+    return await readInput(path);
+  } catch (cause) {
+    if ((cause as NodeJS.ErrnoException).code !== "ENOENT") throw cause;
+    throw new SwarmError("not-found", `cannot read ${path}: no such file`, { cause });
+  }
+}
+
+/** A connection to a swarm. Its methods throw {@link SwarmError}s; objects are named by name, id or a prefix of the id. */
+export class Client {
+  /** For the requests that have no method here. */
+  readonly api: Api;
+  readonly #work: StackWork;
+
+  private constructor(work: StackWork) {
+    this.api = work.api;
+    this.#work = work;
+  }
+
+  /** Sends nothing yet. */
+  static async open(options: ConnectOptions = {}): Promise<Client> {
+    const { env } = process;
+    const { signal = new AbortController().signal, onWarning = (): void => {} } = options;
+    const host =
+      options.host ||
+      env["SWARM_HOST"] ||
+      `unix://${defaultPaths({ ...currentUser(env), env }).socket}`;
+    const api = await openApi(parseEndpoint(host, options.tls), signal);
+    return new Client({ api, clock: systemClock, signal, onWarning, onStep: () => {} });
+  }
+
+  /** What is wrong with the node and its swarm. */
+  health(): Promise<Health> {
+    return readHealth(this.api, true);
+  }
+
+  nodes(filters: Filters = {}): Promise<readonly Node[]> {
+    return this.#list("/nodes", filters);
+  }
+
+  node(name: string): Promise<Node> {
+    return readNode(this.api, name);
+  }
+
+  /** With the counts of their tasks. */
+  services(filters: Filters = {}): Promise<readonly Service[]> {
+    return listServices(this.api, filters, true);
+  }
+
+  service(name: string): Promise<Service> {
+    return readService(this.api, name);
+  }
+
+  tasks(filters: Filters = {}): Promise<readonly Task[]> {
+    return this.#list("/tasks", filters);
+  }
+
+  task(name: string): Promise<Task> {
+    return readTask(this.api, name);
+  }
+
+  /** Resolves to the id of the new service. */
+  async createService(spec: ServiceSpec): Promise<string> {
+    const { ID, Warnings } = await createService(this.api, spec);
+    for (const warning of Warnings) this.#work.onWarning(warning);
+    return ID;
+  }
+
+  /** `change` is called again if somebody else has changed the service meanwhile. */
+  async updateService(name: string, change: (spec: ServiceSpec) => ServiceSpec): Promise<void> {
+    const write = async (): Promise<readonly string[]> => {
+      const service = await this.service(name);
+      return writeService(this.api, service, change(service.Spec), { registryAuthFrom: "spec" });
+    };
+    const retrying = { ...this.#work, random: () => Promise.resolve(systemRandom) };
+    for (const warning of await readModifyWrite(write, retrying)) this.#work.onWarning(warning);
+  }
+
+  async removeService(name: string): Promise<void> {
+    await this.api.request({ method: "DELETE", path: `/services/${segment(name)}` });
+  }
+
+  /** Reads Compose files of this machine; later ones are merged into earlier ones. The result has the warnings. */
+  loadStack(files: readonly string[], options: LoadStackOptions = {}): Promise<Stack> {
+    const { name: stack = "", profiles = [], variables = process.env } = options;
+    return readStackFiles(files, { stack, profiles, variables }, readFile);
+  }
+
+  planStack(stack: Stack, options: DeployOptions = {}): Promise<StackPlan> {
+    return planStack(this.#work, stack, options);
+  }
+
+  /** Writes nothing unless all of the stack is valid. It does not wait for tasks. */
+  deployStack(stack: Stack, options: PlannedOptions & Stepped = {}): Promise<readonly Deployed[]> {
+    return deployStack(this.#stepped(options), stack, options);
+  }
+
+  /** Resolves when each service runs, has failed or is unplaceable. */
+  waitForStack(
+    deployed: readonly Deployed[],
+    onProgress: (services: readonly ServiceProgress[]) => void = () => {},
+  ): Promise<readonly ServiceProgress[]> {
+    return waitForStack(this.#work, deployed, onProgress);
+  }
+
+  removeStack(name: string, options: Stepped = {}): Promise<void> {
+    return removeStack(this.#stepped(options), name, false);
+  }
+
+  /** Calls `show` with the nodes, services, tasks and findings whenever they change. Returns the function that ends this. */
+  follow(show: (known: Followed) => void): () => void {
+    const life = linked(this.#work.signal);
+    followSwarm({ ...this.#work, signal: life.signal }, show);
+    return () => {
+      life.abort();
+      life[Symbol.dispose]();
+    };
+  }
+
+  #list<T>(path: string, filters: Filters): Promise<readonly T[]> {
+    return this.api.request({ method: "GET", path, query: { filters: filtersQuery(filters) } });
+  }
+
+  #stepped({ onStep }: Stepped): StackWork {
+    return onStep ? { ...this.#work, onStep } : this.#work;
+  }
+}

@@ -1,0 +1,110 @@
+import type { Finding } from "../../lib/docker-api/skep-types.ts";
+import { isSwarmError, messageOf, SwarmError } from "../../lib/errors.ts";
+import type { Api, Call } from "../api.ts";
+import { readHealth } from "../calls/health.ts";
+import { linesOf } from "../transport/lines.ts";
+import type { Swarm } from "../views/swarm.ts";
+import { Mirror, type SwarmEvent } from "./mirror.ts";
+import { Pacer, type PaceModules } from "./pacer.ts";
+
+const EVENT_FILTERS = JSON.stringify({
+  type: ["config", "network", "node", "secret", "service", "task"],
+});
+
+/** Wait between attempts to connect again, milliseconds. */
+export const RETRY_MS = 2_000;
+
+/** Wait between readings for people who may see the lists, but no events. */
+export const WITHOUT_EVENTS_MS = 15_000;
+
+/** Findings also come and go without events. They are read this often while there are some, and while there are none. */
+const UNWELL_MS = 15_000;
+const WELL_MS = 60_000;
+
+/** What is known of the swarm. */
+export interface Followed {
+  /** Undefined until the first reading. */
+  readonly swarm?: Swarm;
+  readonly findings?: readonly Finding[];
+  /** Why there is no newer reading. */
+  readonly error?: string | undefined;
+  /** Grows with every event that is not a task's: users have changed something, or controllers for them. */
+  readonly changes: number;
+}
+
+export interface FollowModules extends PaceModules {
+  readonly api: Pick<Api, "request"> & {
+    stream(call: Call): Promise<AsyncIterable<Uint8Array> & { destroy?(): void }>;
+  };
+}
+
+/** Calls `show` whenever the swarm or its findings have changed, until the signal aborts. It reconnects by itself. */
+export function followSwarm(modules: FollowModules, show: (known: Followed) => void): void {
+  const { api, clock, signal } = modules;
+  const mirror = new Mirror(api);
+  let known: Followed = { changes: 0 };
+  let changes = 0;
+  let stop = (): void => {};
+  const update = (news: Partial<Followed>): void => {
+    known = { ...known, ...news };
+    if (!signal.aborted) show(known);
+  };
+  const pace = (read: () => Promise<number | undefined>): Pacer =>
+    new Pacer(
+      () =>
+        read().catch((error: unknown) => {
+          update({ error: messageOf(error) });
+          return RETRY_MS;
+        }),
+      modules,
+    );
+  const lists = pace(async () => {
+    const counted = changes;
+    update({ swarm: await mirror.refresh(), changes: counted, error: undefined });
+    return undefined;
+  });
+  const health = pace(async () => {
+    const { Findings: findings } = await readHealth(api);
+    // An earlier failure stays shown until the lists have been read again.
+    if (known.error !== undefined) lists.request();
+    update({ findings });
+    return findings.some(({ Level }) => Level !== "note") ? UNWELL_MS : WELL_MS;
+  });
+  const changed = (): void => {
+    lists.request();
+    health.request();
+  };
+  const readAll = (): void => {
+    mirror.forget();
+    changed();
+  };
+  const listen = async (): Promise<void> => {
+    let pauseMs = RETRY_MS;
+    try {
+      const events = await api.stream({
+        method: "GET",
+        path: "/events",
+        query: { filters: EVENT_FILTERS },
+      });
+      stop = () => events.destroy?.();
+      if (signal.aborted) return stop();
+      readAll();
+      for await (const line of linesOf(events)) {
+        const event = JSON.parse(line) as SwarmEvent;
+        mirror.note(event);
+        if (event.Type !== "task") changes++;
+        changed();
+      }
+      throw new SwarmError("unavailable", "swarmd has ended the connection. Trying again …");
+    } catch (error) {
+      if (signal.aborted) return;
+      if (isSwarmError(error, "denied")) {
+        readAll();
+        pauseMs = WITHOUT_EVENTS_MS;
+      } else update({ error: messageOf(error) });
+    }
+    stop = clock.after(pauseMs, () => void listen());
+  };
+  signal.addEventListener("abort", () => stop(), { once: true });
+  void listen();
+}

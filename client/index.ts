@@ -1,0 +1,14 @@
+/** What the package exports (docs/client.md). */
+export type { Stack } from "../compose/load.ts";
+export type { Service, ServiceSpec } from "../lib/docker-api/service-types.ts";
+export type { Finding, Health } from "../lib/docker-api/skep-types.ts";
+export type { Node, Task } from "../lib/docker-api/types.ts";
+export { SwarmError } from "../lib/errors.ts";
+export type { RegistryLogin } from "./calls/pin-image.ts";
+export { Client, type ConnectOptions, type Filters, type LoadStackOptions } from "./client.ts";
+export type { Followed } from "./follow/follow.ts";
+export type { Deployed } from "./stack/deploy.ts";
+export type { StackPlan } from "./stack/plan.ts";
+export type { StackStep } from "./stack/steps.ts";
+export type { ServiceProgress } from "./stack/watch.ts";
+export type { Swarm } from "./views/swarm.ts";

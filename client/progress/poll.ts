@@ -1,0 +1,32 @@
+import { sleep } from "../../lib/clock.ts";
+import { isRetryable, messageOf } from "../../lib/errors.ts";
+import type { Work } from "../work.ts";
+
+/** The same interval as docker's. */
+const POLL_PERIOD_MS = 200;
+
+/** How long the swarm may be unavailable while a leader is elected or swarmd restarts. */
+const SILENCE_LIMIT_MS = 30_000;
+
+/** Yields the result of each poll, and retries through a change of leader. Ends only by throwing. */
+export async function* polls<T>(
+  read: () => Promise<T>,
+  { clock, signal, onWarning }: Omit<Work, "api">,
+): AsyncGenerator<T> {
+  let heardAt = clock.monotonic();
+  let isSilent = false;
+  for (;;) {
+    try {
+      const seen = await read();
+      heardAt = clock.monotonic();
+      isSilent = false;
+      yield seen;
+    } catch (error) {
+      const silentMs = clock.monotonic() - heardAt;
+      if (!isRetryable(error) || silentMs > SILENCE_LIMIT_MS) throw error;
+      if (!isSilent) onWarning(`Waiting for the swarm: ${messageOf(error)}`);
+      isSilent = true;
+    }
+    await sleep(clock, POLL_PERIOD_MS, signal);
+  }
+}

@@ -1,0 +1,252 @@
+import { NS_PER_MS } from "../../lib/units.ts";
+import { DEFAULTS } from "../../lib/defaults.ts";
+import type { ServiceMode } from "../../lib/docker-api/service-types.ts";
+import { releaseText, waitsForUser } from "../views/rollout.ts";
+import { placeOf } from "../views/task-place.ts";
+import type { Task } from "../../lib/docker-api/types.ts";
+import { countFailures, type Failures } from "./failures.ts";
+import {
+  type ProgressLine,
+  type Snapshot,
+  isOfThisRun,
+  isOnActiveNode,
+  newestTasks,
+  stateRank,
+} from "./snapshot.ts";
+import { tally, jobTotal } from "./tally.ts";
+import { findTrouble, type Trouble } from "./trouble.ts";
+
+const MS_PER_SECOND = 1000;
+
+/** With more lines than this, only the total is shown, as in docker. */
+const LINES_MAX = 20;
+
+/** State that is kept between rounds. */
+export interface ProgressState {
+  /** Monotonic time in milliseconds since which every task runs; undefined while one does not. */
+  readonly convergedSince: number | undefined;
+  readonly isRollingBack: boolean;
+  /** The final message of the rollback. */
+  readonly rollbackNote: string | undefined;
+  /** Whether the user asked for the rollback. Otherwise it means that an update failed. */
+  readonly isRollbackWanted: boolean;
+  /** Undefined before the first round. */
+  readonly failures: Failures | undefined;
+}
+
+/** What is shown after a round. */
+export interface ProgressView {
+  readonly overall: string;
+  readonly lines: readonly ProgressLine[];
+  /** The message of a rollback. */
+  readonly note: string | undefined;
+  /** What a release in steps is doing. */
+  readonly release?: string | undefined;
+  readonly verify: string | undefined;
+}
+
+/** Whether the watch goes on, or how it ended. */
+export type Outcome =
+  | { readonly kind: "waiting" }
+  | { readonly kind: "converged" }
+  | { readonly kind: "failed"; readonly message: string };
+
+export interface ProgressStep {
+  readonly state: ProgressState;
+  readonly view: ProgressView;
+  readonly outcome: Outcome;
+  readonly trouble: Trouble | undefined;
+}
+
+export const PROGRESS_START: ProgressState = {
+  convergedSince: undefined,
+  isRollingBack: false,
+  rollbackNote: undefined,
+  isRollbackWanted: false,
+  failures: undefined,
+};
+
+const WAITING: Outcome = { kind: "waiting" };
+
+const CONVERGED: Outcome = { kind: "converged" };
+
+/**
+ * Evaluates one round. `now` is monotonic milliseconds. The service has converged when it matches its spec for the
+ * whole monitor period (a job: when it is complete; tasks that run once: when they are complete). It has failed
+ * when the update or its rollback is paused, when the update was rolled back, or when tasks failed that are not
+ * restarted.
+ */
+export function stepProgress(before: ProgressState, snapshot: Snapshot, now: number): ProgressStep {
+  const { state, outcome } = afterUpdateStatus(before, snapshot);
+  const failures = countFailures(before.failures, snapshot.tasks);
+  const counted = tally(snapshot, failures);
+  const isJob = isJobMode(snapshot);
+  const since = counted.isConverged ? (state.convergedSince ?? now) : undefined;
+  const next: ProgressState = { ...state, convergedSince: since, failures };
+  const left = since === undefined ? 0 : since + monitorMs(snapshot) - now;
+  const isStable = since !== undefined && (isJob || left <= 0) && !isReleasing(snapshot);
+  const stable = isStable ? stableOutcome(next) : endedOutcome(snapshot);
+  const final = outcome.kind === "waiting" ? stable : outcome;
+  return {
+    state: next,
+    outcome: final,
+    trouble: final.kind === "waiting" ? findTrouble(snapshot, failures) : undefined,
+    view: {
+      overall: overallText(counted.done, counted.total, isJob, next.isRollingBack),
+      lines: counted.lines.length > LINES_MAX ? [] : counted.lines,
+      note: next.rollbackNote,
+      release: releaseText(snapshot.service),
+      verify: isJob ? jobText(final) : verifyText(before, next, left, endOf(final, snapshot)),
+    },
+  };
+}
+
+function afterUpdateStatus(
+  state: ProgressState,
+  { service }: Snapshot,
+): { readonly state: ProgressState; readonly outcome: Outcome } {
+  const status = service.UpdateStatus;
+  const message = status?.Message ?? "";
+  const isWaitingForTasks = state.convergedSince === undefined;
+  const fail = (what: string): Outcome => ({ kind: "failed", message: `${what}: ${message}` });
+  switch (status?.State) {
+    case "updating":
+      return { state: { ...state, isRollingBack: false }, outcome: WAITING };
+    case "completed":
+      return { state, outcome: isWaitingForTasks ? CONVERGED : WAITING };
+    case "paused":
+      if (waitsForUser(service)) return { state, outcome: CONVERGED };
+      return { state, outcome: fail("service update paused") };
+    case "rollback_started":
+      return {
+        state: { ...state, isRollingBack: true, rollbackNote: message || state.rollbackNote },
+        outcome: WAITING,
+      };
+    case "rollback_paused":
+      return { state, outcome: fail("service rollback paused") };
+    case "rollback_completed":
+      return {
+        state: {
+          ...state,
+          isRollingBack: true,
+          rollbackNote: isWaitingForTasks && message !== "" ? message : state.rollbackNote,
+        },
+        outcome: WAITING,
+      };
+    default:
+      return { state, outcome: WAITING };
+  }
+}
+
+/** Whether an update has steps or gates left, so that running tasks do not mean that it is complete. */
+function isReleasing({ service: { Spec, UpdateStatus } }: Snapshot): boolean {
+  const labels = Object.keys(Spec.Labels ?? {});
+  return (
+    UpdateStatus?.State === "updating" && labels.some((label) => label.startsWith("skep.update."))
+  );
+}
+
+/** The outcome when every task runs: on the new spec, or on the previous one because the update failed. */
+function stableOutcome(state: ProgressState): Outcome {
+  if (!state.isRollingBack || state.isRollbackWanted) return CONVERGED;
+  const why = state.rollbackNote === undefined ? "" : `: ${state.rollbackNote}`;
+  return { kind: "failed", message: `the service was rolled back${why}` };
+}
+
+function endedOutcome(snapshot: Snapshot): Outcome {
+  const ended = endedTasks(snapshot);
+  if (!ended) return WAITING;
+  const { failed, total, reason } = ended;
+  if (failed === 0) return CONVERGED;
+  const why = reason === "" ? "" : `: ${reason}`;
+  const message = `${failed} of ${total} tasks failed and are not restarted${why}`;
+  return { kind: "failed", message };
+}
+
+function isJobMode({ service: { Spec } }: Snapshot): boolean {
+  return Boolean(Spec.Mode?.ReplicatedJob ?? Spec.Mode?.GlobalJob);
+}
+
+function monitorMs({ service: { Spec } }: Snapshot): number {
+  const monitor = Spec.UpdateConfig?.Monitor ?? 0;
+  return monitor > 0 ? monitor / NS_PER_MS : DEFAULTS.updateMonitorMs;
+}
+
+function overallText(done: number, total: number, isJob: boolean, isRollingBack: boolean): string {
+  if (isJob) return `job progress: ${done} out of ${total} complete`;
+  const what = isRollingBack ? "rolling back update: " : "";
+  return `overall progress: ${what}${done} out of ${total} tasks`;
+}
+
+function jobText(outcome: Outcome): string | undefined {
+  return outcome.kind === "converged" ? "job complete" : undefined;
+}
+
+/** The service's name if it has converged, and does not wait for a user in the middle of a release. */
+function endOf(outcome: Outcome, { service }: Snapshot): string | undefined {
+  return outcome.kind === "converged" && service.UpdateStatus?.State !== "paused"
+    ? (service.Spec.Name ?? service.ID)
+    : undefined;
+}
+
+/** `leftMs` is how much longer the service must stay converged. */
+function verifyText(
+  before: ProgressState,
+  now: ProgressState,
+  leftMs: number,
+  converged: string | undefined,
+): string | undefined {
+  if (converged !== undefined) return `verify: Service ${converged} converged`;
+  if (now.convergedSince === undefined)
+    return before.convergedSince === undefined ? undefined : "verify: Detected task failure";
+  const seconds = Math.max(Math.ceil(leftMs / MS_PER_SECOND), 1);
+  return `verify: Waiting ${seconds} seconds to verify that tasks are stable...`;
+}
+
+/** Result of tasks that have ended and are not restarted. */
+export interface Ended {
+  readonly failed: number;
+  readonly total: number;
+  /** The error of a failed task; empty when none failed. */
+  readonly reason: string;
+}
+
+/**
+ * The result of a service that will make no more progress: each task runs or has ended for good, and at least one
+ * has ended. Undefined while there is still something to wait for.
+ */
+export function endedTasks(snapshot: Snapshot): Ended | undefined {
+  const { UpdateStatus: update, Spec: spec } = snapshot.service;
+  if (update?.State === "updating" || update?.State === "rollback_started") return undefined;
+  const ofThisSpec = snapshot.tasks.filter(
+    (task) => isOnActiveNode(task, snapshot) && isOfThisRun(task, snapshot),
+  );
+  const tasks = [...newestTasks(ofThisSpec).values()];
+  // If the newest task has another spec, or was not listed with the others, its successor is still to come.
+  if (tasks.some((task) => snapshot.newest.get(placeOf(task))?.ID !== task.ID)) return undefined;
+  const total = wantedTasks(spec.Mode) ?? tasks.length;
+  const ended = tasks.filter(isOver);
+  const isAll = tasks.length === total && tasks.every((task) => isOver(task) || isRunning(task));
+  if (!isAll || ended.length === 0) return undefined;
+  const failed = ended.filter(({ Status }) => Status.State !== "complete");
+  return { failed: failed.length, total, reason: failed[0]?.Status.Err ?? "" };
+}
+
+/** Undefined means one task for each node. */
+function wantedTasks(mode: ServiceMode | undefined): number | undefined {
+  const job = mode?.ReplicatedJob;
+  return job ? jobTotal(job) : mode?.Replicated?.Replicas;
+}
+
+/**
+ * Whether the task has ended and is not replaced: a replacement would be newer. Tasks of a job have the desired
+ * state `complete` from the start.
+ */
+function isOver({ DesiredState: desired, Status: { State: state } }: Task): boolean {
+  if (state === "complete") return stateRank(desired) >= stateRank("complete");
+  return stateRank(state) > stateRank("complete") && stateRank(desired) > stateRank("complete");
+}
+
+function isRunning({ DesiredState: desired, Status: { State: state } }: Task): boolean {
+  return state === "running" && desired === "running";
+}

@@ -1,0 +1,99 @@
+import type { ServiceMode } from "../../lib/docker-api/service-types.ts";
+import { slotOf } from "../views/task-place.ts";
+import type { Task } from "../../lib/docker-api/types.ts";
+import { byName } from "../../lib/by-name.ts";
+import type { Failures } from "./failures.ts";
+import {
+  isOfThisRun,
+  isOnActiveNode,
+  stateRank,
+  taskLine,
+  type Snapshot,
+  type Tally,
+} from "./snapshot.ts";
+
+/** Measures the progress of the service according to its mode. */
+export function tally(snapshot: Snapshot, failures: Failures): Tally {
+  const mode = snapshot.service.Spec.Mode;
+  if (mode?.Global) return tallyGlobal(snapshot, failures);
+  if (mode?.ReplicatedJob) return tallyJob(snapshot, failures, jobTotal(mode.ReplicatedJob));
+  if (mode?.GlobalJob) return tallyJob(snapshot, failures, undefined);
+  return tallyReplicated(snapshot, failures, mode?.Replicated?.Replicas ?? 1);
+}
+
+/** Shows one line per slot: for the task with the lowest desired state, and among equals the least advanced one. */
+function tallyReplicated(snapshot: Snapshot, failures: Failures, replicas: number): Tally {
+  const bySlot = new Map<number, Task>();
+  for (const task of snapshot.tasks) {
+    if (!isOnActiveNode(task, snapshot)) continue;
+    const best = bySlot.get(task.Slot ?? 0);
+    if (!best || isBefore(task, best)) bySlot.set(task.Slot ?? 0, task);
+  }
+  const slots = [...bySlot.keys()].toSorted((a, b) => a - b);
+  const tasks = slots.map((slot) => bySlot.get(slot) as Task);
+  const done = tasks.filter(isRunningAsWanted).length;
+  return {
+    done,
+    total: replicas,
+    isConverged: done === replicas,
+    lines: Array.from({ length: replicas }, (_, n) =>
+      taskLine(`${n + 1}/${replicas}`, tasks[n], failures),
+    ),
+  };
+}
+
+function isBefore(task: Task, other: Task): boolean {
+  const desired = stateRank(task.DesiredState) - stateRank(other.DesiredState);
+  if (desired !== 0) return desired < 0;
+  return stateRank(task.Status.State) < stateRank(other.Status.State);
+}
+
+function isRunningAsWanted(task: Task): boolean {
+  return stateRank(task.DesiredState) <= stateRank("running") && task.Status.State === "running";
+}
+
+function tallyGlobal(snapshot: Snapshot, failures: Failures): Tally {
+  const byNode = new Map<string, Task>();
+  for (const task of snapshot.tasks) {
+    if (!task.NodeID || task.DesiredState !== "running" || !isOnActiveNode(task, snapshot))
+      continue;
+    const best = byNode.get(task.NodeID);
+    if (!best || isBefore(task, best)) byNode.set(task.NodeID, task);
+  }
+  const done = [...byNode.values()].filter((task) => task.Status.State === "running").length;
+  return {
+    done,
+    total: byNode.size,
+    isConverged: byNode.size > 0 && done === byNode.size,
+    lines: [...byNode]
+      .map(([id, task]) => taskLine(snapshot.activeNodes.get(id) ?? id, task, failures))
+      .toSorted((a, b) => byName(a.id, b.id)),
+  };
+}
+
+/** Number of completions that a job needs. */
+export function jobTotal(job: NonNullable<ServiceMode["ReplicatedJob"]>): number {
+  return job.TotalCompletions ?? job.MaxConcurrent ?? 1;
+}
+
+/** `total` is undefined for a global job: then it is the number of tasks, one per node. */
+function tallyJob(snapshot: Snapshot, failures: Failures, total: number | undefined): Tally {
+  const tasks = snapshot.tasks.filter(
+    (task) => isOfThisRun(task, snapshot) && isOnActiveNode(task, snapshot),
+  );
+  const done = tasks.filter((task) => task.Status.State === "complete").length;
+  const wanted = total ?? tasks.length;
+  const active = tasks
+    .filter((task) => stateRank(task.Status.State) <= stateRank("running"))
+    .toSorted((a, b) => (a.Slot ?? 0) - (b.Slot ?? 0));
+  return {
+    done,
+    total: wanted,
+    isConverged: wanted > 0 && done >= wanted,
+    lines: active.map((task) => {
+      const slot = slotOf(task);
+      const node = snapshot.activeNodes.get(task.NodeID ?? "") ?? "";
+      return taskLine(slot === undefined ? node : `${slot}/${wanted}`, task, failures);
+    }),
+  };
+}

@@ -1,0 +1,51 @@
+import { placeOf } from "../views/task-place.ts";
+import type { Task } from "../../lib/docker-api/types.ts";
+import { failureText, type Failure, type Failures } from "./failures.ts";
+import { stateRank, type Snapshot } from "./snapshot.ts";
+
+/** Number of failures in one place from which on the service is reported as failing. */
+const FAILURES_MIN = 2;
+
+/** How long a task may find no node before its service counts as one that does not fit. */
+export const PLACEMENT_PATIENCE_MS = 30_000;
+
+/** The reason why a service does not converge, and the task that shows it best. */
+export interface Trouble {
+  readonly kind: "waits" | "fails";
+  readonly task: Task;
+  /** A sentence without its period. */
+  readonly text: string;
+}
+
+/** Whether the task waits because it fits on no node. */
+export function isUnplaced({ kind, task }: Trouble): boolean {
+  return (
+    kind === "waits" && task.Status.State === "pending" && task.Waiting !== "external-scheduler"
+  );
+}
+
+function nameOf(task: Task, { service }: Snapshot): string {
+  return `${service.Spec.Name ?? service.ID}.${placeOf(task)}`;
+}
+
+/** Finds a task that fits on no node, or else the place with the most failures; undefined without problems. */
+export function findTrouble(snapshot: Snapshot, failures: Failures): Trouble | undefined {
+  const waits = snapshot.tasks.find(
+    ({ DesiredState: desired, Status: { State, Err } }) =>
+      stateRank(desired) <= stateRank("running") &&
+      stateRank(State) <= stateRank("pending") &&
+      Boolean(Err),
+  );
+  if (waits)
+    return {
+      kind: "waits",
+      task: waits,
+      text: `${nameOf(waits, snapshot)} waits: ${waits.Status.Err}`,
+    };
+  let worst: Failure | undefined;
+  for (const failure of failures.values())
+    if (failure.times >= Math.max(FAILURES_MIN, (worst?.times ?? 0) + 1)) worst = failure;
+  if (!worst) return undefined;
+  const { task } = worst;
+  return { kind: "fails", task, text: `${nameOf(task, snapshot)} ${failureText(worst)}` };
+}

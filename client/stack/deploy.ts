@@ -1,0 +1,154 @@
+import type { Stack } from "../../compose/load.ts";
+import type { Service } from "../../lib/docker-api/service-types.ts";
+import { SwarmError } from "../../lib/errors.ts";
+import { Limit } from "../../lib/limit.ts";
+import { segment } from "../api.ts";
+import { createService, readService, writeService } from "../calls/services.ts";
+import { serviceName } from "../views/swarm.ts";
+import {
+  removeOldVersions,
+  withVersions,
+  writeVersions,
+  type FileVersions,
+} from "./file-versions.ts";
+import { inOrder, neededBy } from "./order.ts";
+import { planIdOf } from "./plan.ts";
+import { prepare, REQUESTS_MAX, type DeployOptions } from "./prepare.ts";
+import { holdersOf, type Prepared, type PreparedService } from "./prepared.ts";
+import type { StackWork } from "./steps.ts";
+
+/** A service that has been deployed. */
+export interface Deployed {
+  readonly ID: string;
+  readonly Name: string;
+  /** Whether there was anything to change. */
+  readonly Changed: boolean;
+}
+
+export interface PlannedOptions extends DeployOptions {
+  /** The id of a plan. Nothing is deployed if the plan has changed since. @default any plan */
+  readonly planned?: string | undefined;
+}
+
+/**
+ * Makes the swarm have what the stack asks for. Nothing is written unless all of it is valid.
+ * @throws SwarmError `invalid` with every error and its place; `failed-precondition` if the plan has changed
+ */
+export async function deployStack(
+  work: StackWork,
+  stack: Stack,
+  options: PlannedOptions,
+): Promise<readonly Deployed[]> {
+  const prepared = await prepare(work, stack, options);
+  const { planned } = options;
+  if (planned !== undefined && planIdOf(prepared) !== planned)
+    throw new SwarmError(
+      "failed-precondition",
+      `the files or the swarm have changed since plan ${planned} was made, so nothing was deployed: ` +
+        "see with --plan what would change now",
+    );
+  await createNetworks(work, prepared);
+  const versions = await writeVersions(work, stack, prepared.versions);
+  const pruned = prepared.prune ? prepared.leftOver : [];
+  const holders = new Set(
+    prepared.services.flatMap(({ spec }) => holdersOf(spec, prepared.present)),
+  );
+  await remove(
+    work,
+    pruned.filter((service) => holders.has(service)),
+  );
+  const deployed = await writeAll(work, prepared, versions);
+  await remove(
+    work,
+    pruned.filter((service) => !holders.has(service)),
+  );
+  await removeOldVersions(
+    work.api,
+    stack,
+    versions,
+    deployed.map(({ ID }) => ID),
+  );
+  return deployed;
+}
+
+async function createNetworks(
+  { api, onStep }: StackWork,
+  { stack, present }: Prepared,
+): Promise<void> {
+  for (const { name, isExternal, create } of stack.networks) {
+    if (isExternal || present.networks.some(({ Name }) => Name === name)) continue;
+    onStep({ Action: "create", Kind: "network", Name: name, ID: "" });
+    await api.request({ method: "POST", path: "/networks/create", body: create });
+  }
+}
+
+/**
+ * Writes services in parallel, each after those that it depends on or takes a port from. Stops at the first failure, and
+ * throws it.
+ */
+async function writeAll(
+  work: StackWork,
+  { services, present }: Prepared,
+  versions: FileVersions,
+): Promise<readonly Deployed[]> {
+  const limit = new Limit(REQUESTS_MAX);
+  const failures: unknown[] = [];
+  const writes = new Map<string, Promise<readonly Deployed[]>>();
+  const before = ({ spec }: PreparedService): readonly string[] => [
+    ...holdersOf(spec, present).map(serviceName),
+    ...neededBy(spec),
+  ];
+  const after = async (one: PreparedService): Promise<readonly Deployed[]> => {
+    await Promise.all(before(one).flatMap((name) => writes.get(name) ?? []));
+    try {
+      const run = async (): Promise<readonly Deployed[]> =>
+        failures.length > 0 ? [] : [await write(work, one, versions)];
+      return await limit.run(run, work.signal);
+    } catch (error) {
+      failures.push(error);
+      return [];
+    }
+  };
+  for (const one of inOrder(services, ({ spec }) => spec, before)) writes.set(one.name, after(one));
+  const written = await Promise.all(writes.values());
+  if (failures.length > 0) throw failures[0];
+  return written.flat();
+}
+
+async function write(
+  { api, onStep, onWarning }: StackWork,
+  { name: Name, service, changes, headers, spec: plain }: PreparedService,
+  versions: FileVersions,
+): Promise<Deployed> {
+  const spec = withVersions(plain, versions);
+  if (!service) {
+    onStep({ Action: "create", Kind: "service", Name, ID: "" });
+    const { ID, Warnings } = await createService(api, spec, headers);
+    for (const warning of Warnings) onWarning(warning);
+    return { ID, Name, Changed: true };
+  }
+  const { ID } = service;
+  const Changed = changes.length > 0;
+  // Writing a job runs it again. Another service may have a new login.
+  const isLeft = !Changed && Boolean(spec.Mode?.ReplicatedJob ?? spec.Mode?.GlobalJob);
+  onStep({ Action: Changed ? "update" : "keep", Kind: isLeft ? "job" : "service", Name, ID });
+  if (isLeft) return { ID, Name, Changed };
+  const login =
+    Object.keys(headers).length > 0 ? { headers } : { registryAuthFrom: "spec" as const };
+  for (const warning of await writeService(api, await sameSpec(api, service), spec, login))
+    onWarning(warning);
+  return { ID, Name, Changed };
+}
+
+/** The service with its present version, if only the swarm itself has changed it since it was read. */
+async function sameSpec(api: StackWork["api"], service: Service): Promise<Service> {
+  const now = await readService(api, service.ID);
+  return JSON.stringify(now.Spec) === JSON.stringify(service.Spec) ? now : service;
+}
+
+async function remove({ api, onStep }: StackWork, services: readonly Service[]): Promise<void> {
+  for (const service of inOrder(services, ({ Spec }) => Spec).toReversed()) {
+    onStep({ Action: "remove", Kind: "service", Name: serviceName(service), ID: service.ID });
+    await api.request({ method: "DELETE", path: `/services/${segment(service.ID)}` });
+  }
+}

@@ -1,0 +1,205 @@
+import type { Stack } from "../../compose/load.ts";
+import { NAMESPACE_LABEL, type StackFile } from "../../compose/objects.ts";
+import { isSwarmError } from "../../lib/errors.ts";
+import { filtersQuery, segment, type Api } from "../api.ts";
+import { revisionsIfKept } from "../calls/services.ts";
+import type { ServiceSpec } from "../../lib/docker-api/service-types.ts";
+import type { StackWork } from "./steps.ts";
+import type { SecretOrConfig, Version } from "../../lib/docker-api/types.ts";
+
+/** Versions whose content is compared before a new one is made. */
+const COMPARED_MAX = 5;
+
+/** The version of a secret or config that services refer to. */
+export interface FileVersion {
+  /** Empty if it does not exist yet. */
+  readonly ID: string;
+  readonly name: string;
+}
+
+/** Versions by kind and name, as in `secrets/shop_password`. */
+export type FileVersions = ReadonlyMap<string, FileVersion>;
+
+type Kind = "secrets" | "configs";
+type StoredFile = SecretOrConfig & { readonly Version: Version };
+
+/** The number in the name of a version: `app_c` is the first, `app_c.2` the next. */
+function versionOf(name: string, base: string): number | undefined {
+  if (name === base) return 1;
+  const match = name.startsWith(`${base}.`) ? /^\d+$/.exec(name.slice(base.length + 1)) : null;
+  return match ? Number(match[0]) : undefined;
+}
+
+async function versionsOf(api: Api, kind: Kind, base: string): Promise<readonly StoredFile[]> {
+  const found = await api.request<readonly StoredFile[]>({
+    method: "GET",
+    path: `/${kind}`,
+    query: { filters: filtersQuery({ name: [base] }) },
+  });
+  const number = (blob: SecretOrConfig): number => versionOf(blob.Spec.Name, base) ?? 0;
+  return found.filter((blob) => number(blob) > 0).toSorted((a, b) => number(b) - number(a));
+}
+
+/** The spec of a file in Docker's JSON, without its name. */
+function specOf({ labels, data, driver, templating }: StackFile): object {
+  return {
+    Labels: labels,
+    Data: Buffer.from(data).toString("base64"),
+    ...(driver && { Driver: driver }),
+    ...(templating && { Templating: templating }),
+  };
+}
+
+/**
+ * Whether a stored version has the same content as the file. Only the engine can compare the content of a secret: it
+ * accepts an update that changes nothing but labels. `version` is the version to update; a past one compares and changes nothing.
+ */
+async function holdsSame(
+  api: Api,
+  kind: Kind,
+  { ID, Spec }: StoredFile,
+  file: StackFile,
+  version: number,
+): Promise<boolean> {
+  try {
+    await api.request({
+      method: "POST",
+      path: `/${kind}/${segment(ID)}/update`,
+      query: { version },
+      body: { ...specOf(file), Name: Spec.Name },
+    });
+    return true;
+  } catch (error) {
+    if (isSwarmError(error, "out-of-sequence")) return true;
+    if (isSwarmError(error, "invalid")) return false;
+    throw error;
+  }
+}
+
+/** The stored version with the file's content, or else the name of the next one. */
+async function findVersion(api: Api, kind: Kind, file: StackFile): Promise<FileVersion> {
+  const { name } = file;
+  const versions = await versionsOf(api, kind, name);
+  if (file.isExternal)
+    return { ID: versions.find((blob) => blob.Spec.Name === name)?.ID ?? "", name };
+  for (const blob of versions.slice(0, COMPARED_MAX))
+    if (await holdsSame(api, kind, blob, file, blob.Version.Index - 1))
+      return { ID: blob.ID, name: blob.Spec.Name };
+  const last = versions[0] ? (versionOf(versions[0].Spec.Name, name) ?? 1) : 0;
+  return { ID: "", name: last === 0 ? name : `${name}.${last + 1}` };
+}
+
+/** The versions for the present content of the stack's files. Secrets and configs are immutable, so changed content needs a new one. */
+export async function findVersions(api: Api, stack: Stack): Promise<FileVersions> {
+  const found = new Map<string, FileVersion>();
+  for (const kind of ["secrets", "configs"] as const)
+    for (const file of stack[kind])
+      found.set(`${kind}/${file.name}`, await findVersion(api, kind, file));
+  return found;
+}
+
+/** Creates the versions that do not exist yet, and updates the labels of the others. */
+export async function writeVersions(
+  { api, onStep }: StackWork,
+  stack: Stack,
+  versions: FileVersions,
+): Promise<FileVersions> {
+  const written = new Map(versions);
+  for (const kind of ["secret", "config"] as const)
+    for (const file of stack[`${kind}s`].filter(({ isExternal }) => !isExternal)) {
+      const key = `${kind}s/${file.name}`;
+      const { ID = "", name = file.name } = versions.get(key) ?? {};
+      if (ID !== "") {
+        const stored = await api.request<StoredFile>({
+          method: "GET",
+          path: `/${kind}s/${segment(ID)}`,
+        });
+        await holdsSame(api, `${kind}s`, stored, file, stored.Version.Index);
+        continue;
+      }
+      onStep({ Action: "create", Kind: kind, Name: name, ID });
+      const body = { ...specOf(file), Name: name };
+      const made = await api.request<{ ID: string }>({
+        method: "POST",
+        path: `/${kind}s/create`,
+        body,
+      });
+      written.set(key, { ID: made.ID, name });
+    }
+  return written;
+}
+
+/** Puts the ids and names of the versions of secrets and configs into a spec. */
+export function withVersions(spec: ServiceSpec, versions: FileVersions): ServiceSpec {
+  const { ContainerSpec: container } = spec.TaskTemplate;
+  if (!container) return spec;
+  const version = (kind: string, name: string): FileVersion =>
+    versions.get(`${kind}/${name}`) ?? { ID: "", name };
+  const secrets = container.Secrets?.map((reference) => {
+    const { ID, name } = version("secrets", reference.SecretName);
+    return { ...reference, SecretID: ID, SecretName: name };
+  });
+  const configs = container.Configs?.map((reference) => {
+    const { ID, name } = version("configs", reference.ConfigName);
+    return { ...reference, ConfigID: ID, ConfigName: name };
+  });
+  const { Config: credentials } = container.Privileges?.CredentialSpec ?? {};
+  const CredentialSpec = credentials && { Config: version("configs", credentials).ID };
+  return {
+    ...spec,
+    TaskTemplate: {
+      ...spec.TaskTemplate,
+      ContainerSpec: {
+        ...container,
+        ...(secrets && { Secrets: secrets }),
+        ...(configs && { Configs: configs }),
+        ...(CredentialSpec && { Privileges: { ...container.Privileges, CredentialSpec } }),
+      },
+    },
+  };
+}
+
+/**
+ * Removes the stack's versions that none of its services uses, now or in a revision that it can be rolled back to.
+ */
+export async function removeOldVersions(
+  api: Api,
+  stack: Stack,
+  versions: FileVersions,
+  serviceIds: readonly string[],
+): Promise<void> {
+  const kept = new Set([...versions.values()].map(({ ID }) => ID));
+  const old: { readonly kind: Kind; readonly id: string }[] = [];
+  for (const kind of ["secrets", "configs"] as const)
+    for (const { name, isExternal } of stack[kind])
+      for (const { ID, Spec } of isExternal ? [] : await versionsOf(api, kind, name))
+        if (!kept.has(ID) && Spec.Labels?.[NAMESPACE_LABEL] === stack.name)
+          old.push({ kind, id: ID });
+  if (old.length === 0) return;
+  const needed = await usedByRevisions(api, serviceIds);
+  for (const { kind, id } of old) {
+    if (needed.has(id)) continue;
+    try {
+      await api.request({ method: "DELETE", path: `/${kind}/${segment(id)}` });
+    } catch (error) {
+      // Another service uses it.
+      if (!isSwarmError(error, "invalid") && !isSwarmError(error, "not-found")) throw error;
+    }
+  }
+}
+
+/** Ids of the secrets and configs in all revisions of services. */
+async function usedByRevisions(
+  api: Api,
+  serviceIds: readonly string[],
+): Promise<ReadonlySet<string>> {
+  const used = new Set<string>();
+  for (const id of serviceIds) {
+    for (const { Spec } of await revisionsIfKept(api, id)) {
+      const { Secrets = [], Configs = [] } = Spec.TaskTemplate.ContainerSpec ?? {};
+      for (const { SecretID } of Secrets) used.add(SecretID);
+      for (const { ConfigID } of Configs) used.add(ConfigID);
+    }
+  }
+  return used;
+}

@@ -1,0 +1,56 @@
+import { dirname, join, resolve } from "node:path";
+import { loadStack, type LoadOptions, type Stack } from "../../compose/load.ts";
+import type { ComposeFile } from "../../compose/source-files.ts";
+import { isSwarmError } from "../../lib/errors.ts";
+
+/** Reads a file; `-` is standard input. Throws `not-found` if there is none. */
+export type ReadFile = (path: string) => Promise<Uint8Array>;
+
+/** The file, or undefined when there is none; one that cannot be read is an error. */
+export async function readIfThere(
+  readFile: ReadFile,
+  path: string,
+): Promise<Uint8Array | undefined> {
+  try {
+    return await readFile(path);
+  } catch (error) {
+    if (isSwarmError(error, "not-found")) return undefined;
+    throw error;
+  }
+}
+
+/**
+ * Reads a stack from Compose files, with everything that they refer to. Paths in them are relative to the first one.
+ * @throws SwarmError `invalid` with every error
+ */
+export async function readStackFiles(
+  paths: readonly string[],
+  options: Omit<LoadOptions, "directory" | "readFile">,
+  readFile: ReadFile,
+): Promise<Stack> {
+  const sources = await Promise.all(
+    paths.map(async (path): Promise<ComposeFile> => ({
+      path: path === "-" ? "standard input" : path,
+      bytes: await readFile(path),
+    })),
+  );
+  const [first = "-"] = paths;
+  const directory = resolve(first === "-" ? "." : dirname(first));
+  const known = new Map<string, Uint8Array | undefined>();
+  // The loader is synchronous, so it runs until all files that it asks for have been read.
+  for (let asked = new Set([join(directory, ".env")]); ;) {
+    for (const path of asked) known.set(path, await readIfThere(readFile, path));
+    const missing = new Set<string>();
+    const lookUp = (path: string): Uint8Array | undefined => {
+      if (!known.has(path)) missing.add(path);
+      return known.get(path);
+    };
+    try {
+      const stack = loadStack(sources, { ...options, directory, readFile: lookUp });
+      if (missing.size === 0) return stack;
+    } catch (error) {
+      if (missing.size === 0) throw error;
+    }
+    asked = missing;
+  }
+}

@@ -1,0 +1,30 @@
+import { DEPENDS_LABEL } from "../../compose/service.ts";
+import type { ServiceSpec } from "../../lib/docker-api/service-types.ts";
+
+/** The names of the services that a service waits for when it starts. */
+export function neededBy({ Labels }: ServiceSpec): readonly string[] {
+  const dependencies = (Labels?.[DEPENDS_LABEL] ?? "").split(",").filter(Boolean);
+  return dependencies.map((text) => text.trim().replace(/:.*/, ""));
+}
+
+/** Sorts items so that a service comes after those that it waits for. The order within a cycle is undefined. */
+export function inOrder<T>(
+  items: readonly T[],
+  specOf: (item: T) => ServiceSpec,
+  waitsFor: (item: T) => readonly string[] = (item) => neededBy(specOf(item)),
+): readonly T[] {
+  const byName = new Map(items.map((item) => [specOf(item).Name, item]));
+  const ordered = new Set<T>();
+  const seen = new Set<T>();
+  const visit = (item: T): void => {
+    if (seen.has(item)) return;
+    seen.add(item);
+    for (const name of waitsFor(item)) {
+      const needed = byName.get(name);
+      if (needed) visit(needed);
+    }
+    ordered.add(item);
+  };
+  for (const item of items) visit(item);
+  return [...ordered];
+}

@@ -1,0 +1,150 @@
+import { createHash } from "node:crypto";
+import type { Stack } from "../../compose/load.ts";
+import type { Service, ServiceSpec } from "../../lib/docker-api/service-types.ts";
+import type { ServicePlan } from "../../lib/docker-api/skep-types.ts";
+import type { Node, Task } from "../../lib/docker-api/types.ts";
+import { filtersQuery, type Api } from "../api.ts";
+import type { FieldChange } from "../views/spec-changes.ts";
+import { nodeName, serviceName, tasksByService } from "../views/swarm.ts";
+import type { Work } from "../work.ts";
+import { withVersions } from "./file-versions.ts";
+import { prepare, type DeployOptions } from "./prepare.ts";
+import { judgeable, type Prepared } from "./prepared.ts";
+
+/** A network, secret or config that would be created. */
+export interface ObjectChange {
+  /** With `update`, a secret or config gets a new version. */
+  readonly Action: "create" | "update";
+  readonly Kind: "network" | "secret" | "config";
+  readonly Name: string;
+  /** The name of the object that is created. */
+  readonly Version: string;
+}
+
+/** A service that would be created or changed. */
+export interface ServiceChange {
+  readonly Action: "create" | "update";
+  readonly Name: string;
+  readonly Spec: ServiceSpec;
+  /** Empty for a new service. */
+  readonly Fields: readonly FieldChange[];
+  /** What would happen to its tasks, if no other service changed. */
+  readonly Tasks: ServicePlan;
+  /** Where its tasks are now. */
+  readonly Running: ServicePlan["Placements"];
+}
+
+/** What deploying a stack would do. */
+export interface StackPlan {
+  /** Changes whenever the files or the objects of the stack change. */
+  readonly ID: string;
+  readonly Objects: readonly ObjectChange[];
+  readonly Services: readonly ServiceChange[];
+  /** Names of the services that the files no longer have: those that would be removed, and those that would stay. */
+  readonly Removed: readonly string[];
+  readonly LeftOver: readonly string[];
+}
+
+const PLAN_ID_CHARS = 12;
+
+/**
+ * The content of secrets is left out. The id of the ingress network, which is random, keeps others from guessing the
+ * rest: a plan's id may appear in a public log.
+ */
+export function planIdOf({ stack, present, versions, services, prune }: Prepared): string {
+  const parts = [
+    [...present.networkNames].find(([, name]) => name === "ingress")?.[0],
+    present.services.map(({ ID, Version }) => [ID, Version.Index]),
+    present.networks.map(({ Id }) => Id),
+    stack.configs.map(({ data }) => Buffer.from(data).toString("base64")),
+    prune,
+    services.map(({ spec }) => withVersions(spec, versions)),
+    stack.networks,
+    [...versions],
+  ];
+  return createHash("sha256").update(JSON.stringify(parts)).digest("hex").slice(0, PLAN_ID_CHARS);
+}
+
+function* objectChanges({ stack, present, versions }: Prepared): Iterable<ObjectChange> {
+  const known = new Set(present.networks.map(({ Name }) => Name));
+  for (const { name, isExternal } of stack.networks)
+    if (!isExternal && !known.has(name))
+      yield { Action: "create", Kind: "network", Name: name, Version: name };
+  for (const Kind of ["secret", "config"] as const)
+    for (const { name } of stack[`${Kind}s`]) {
+      const version = versions.get(`${Kind}s/${name}`);
+      if (version?.ID !== "") continue;
+      yield {
+        Action: version.name === name ? "create" : "update",
+        Kind,
+        Name: name,
+        Version: version.name,
+      };
+    }
+}
+
+/** Where the tasks of services are, by service id. */
+async function readPlaces(
+  api: Api,
+  services: readonly Service[],
+): Promise<ReadonlyMap<string, ServicePlan["Placements"]>> {
+  if (services.length === 0) return new Map();
+  const filters = { service: services.map(({ ID }) => ID), "desired-state": ["running"] };
+  const query = { filters: filtersQuery(filters) };
+  const [tasks, nodes] = await Promise.all([
+    api.request<readonly Task[]>({ method: "GET", path: "/tasks", query }),
+    api.request<readonly Node[]>({ method: "GET", path: "/nodes" }),
+  ]);
+  const names = new Map(nodes.map((node) => [node.ID, nodeName(node)]));
+  const placesOf = (own: readonly Task[]): ServicePlan["Placements"] => {
+    const counts = new Map<string, number>();
+    for (const { NodeID = "" } of own)
+      if (names.has(NodeID)) counts.set(NodeID, (counts.get(NodeID) ?? 0) + 1);
+    return [...counts].map(([NodeID, Tasks]) => ({
+      NodeID,
+      Hostname: names.get(NodeID) ?? "",
+      Tasks,
+    }));
+  };
+  return new Map([...tasksByService(tasks)].map(([id, own]) => [id, placesOf(own)]));
+}
+
+/**
+ * Determines what deploying `stack` would change. Writes nothing.
+ * @throws SwarmError `invalid` with every error, each with its place in the files
+ */
+export async function planStack(
+  work: Work,
+  stack: Stack,
+  options: DeployOptions,
+): Promise<StackPlan> {
+  const { api } = work;
+  const prepared = await prepare(work, stack, options);
+  const places = await readPlaces(api, prepared.present.services);
+  const Services: ServiceChange[] = [];
+  for (const { name, spec, service, changes } of prepared.services) {
+    if (service && changes.length === 0) continue;
+    const Tasks = await api.request<ServicePlan>({
+      method: "POST",
+      path: "/skep/v1/services/plan",
+      query: { id: service?.ID },
+      body: judgeable(spec, prepared),
+    });
+    Services.push({
+      Action: service ? "update" : "create",
+      Name: name,
+      Spec: withVersions(spec, prepared.versions),
+      Fields: changes,
+      Tasks,
+      Running: places.get(service?.ID ?? "") ?? [],
+    });
+  }
+  const names = prepared.leftOver.map(serviceName);
+  return {
+    ID: planIdOf(prepared),
+    Objects: [...objectChanges(prepared)],
+    Services,
+    Removed: prepared.prune ? names : [],
+    LeftOver: prepared.prune ? [] : names,
+  };
+}

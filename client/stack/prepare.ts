@@ -1,0 +1,98 @@
+import type { Stack } from "../../compose/load.ts";
+import { IMAGE_LABEL } from "../../compose/service.ts";
+import { PROCESS_IMAGE, withDefaultTag } from "../../lib/docker-api/image.ts";
+import type { Service, ServiceSpec } from "../../lib/docker-api/service-types.ts";
+import { Limit } from "../../lib/limit.ts";
+import { pinImage, registryHeaders, type RegistryLogins } from "../calls/pin-image.ts";
+import { serviceChanges } from "../views/service-changes.ts";
+import type { FieldChange } from "../views/spec-changes.ts";
+import type { Work } from "../work.ts";
+import { findVersions, withVersions } from "./file-versions.ts";
+import { inOrder } from "./order.ts";
+import { readStackObjects } from "./stack-objects.ts";
+import { validate } from "./validate.ts";
+import type { Prepared, PreparedService } from "./prepared.ts";
+
+/** When the registry is asked which image a tag means now. */
+export type ResolveImage = "always" | "changed" | "never";
+
+export interface DeployOptions {
+  /** @default "always" */
+  readonly resolveImage?: ResolveImage | undefined;
+  /** They are used to look digests up, and stored with the services for their nodes. @default none */
+  readonly logins?: RegistryLogins | undefined;
+  /** Removes the services that the files no longer name. @default false */
+  readonly prune?: boolean | undefined;
+}
+
+/** Requests about services that are sent at once. */
+export const REQUESTS_MAX = 8;
+
+/** The spec to write over `service`: what only the swarm and earlier deployments know stays. */
+function specOver({ Spec }: Service, spec: ServiceSpec, keepsImage: boolean): ServiceSpec {
+  const { TaskTemplate: before } = Spec;
+  const { TaskTemplate: task } = spec;
+  const platforms = before.Placement?.Platforms;
+  return {
+    ...spec,
+    TaskTemplate: {
+      ...task,
+      ...(before.ForceUpdate !== undefined && { ForceUpdate: before.ForceUpdate }),
+      ...(keepsImage && {
+        ContainerSpec: { ...task.ContainerSpec, Image: before.ContainerSpec?.Image ?? "" },
+        Placement: { ...task.Placement, ...(platforms && { Platforms: platforms }) },
+      }),
+    },
+  };
+}
+
+/** The spec with a tag in its image's name, as Docker's client sends it. */
+function withTag(spec: ServiceSpec): ServiceSpec {
+  const { ContainerSpec: container } = spec.TaskTemplate;
+  const image = container?.Image ?? "";
+  if (image === PROCESS_IMAGE) return spec;
+  const ContainerSpec = { ...container, Image: withDefaultTag(image) };
+  return { ...spec, TaskTemplate: { ...spec.TaskTemplate, ContainerSpec } };
+}
+
+async function prepareService(
+  work: Work,
+  wanted: ServiceSpec,
+  { present, versions }: Pick<Prepared, "present" | "versions">,
+  { resolveImage = "always", logins }: DeployOptions,
+): Promise<PreparedService> {
+  const service = present.services.find(({ Spec }) => Spec.Name === wanted.Name);
+  const isSameTag = service?.Spec.Labels?.[IMAGE_LABEL] === wanted.Labels?.[IMAGE_LABEL];
+  const keepsImage = resolveImage !== "always" && isSameTag;
+  const merged = service ? specOver(service, wanted, keepsImage) : wanted;
+  const headers = registryHeaders(merged, logins);
+  const isAsked = !keepsImage && resolveImage !== "never";
+  const spec = withTag(
+    isAsked ? await pinImage(work, merged, { headers, before: service?.Spec }) : merged,
+  );
+  const changes: readonly FieldChange[] = service
+    ? serviceChanges(service.Spec, withVersions(spec, versions), present.networkNames)
+    : [];
+  return { name: wanted.Name ?? "", spec, service, changes, headers };
+}
+
+/**
+ * Reads what there is of the stack, looks its images up and has the managers validate every service. Writes nothing.
+ * @throws SwarmError `invalid` with every error, each with its place in the files
+ */
+export async function prepare(work: Work, stack: Stack, options: DeployOptions): Promise<Prepared> {
+  const present = await readStackObjects(work.api, stack.name);
+  const versions = await findVersions(work.api, stack);
+  const limit = new Limit(REQUESTS_MAX);
+  const services = await Promise.all(
+    inOrder(stack.services, (spec) => spec).map((spec) =>
+      limit.run(() => prepareService(work, spec, { present, versions }, options), work.signal),
+    ),
+  );
+  const wanted = new Set(services.map(({ name }) => name));
+  const leftOver = present.services.filter(({ Spec }) => !wanted.has(Spec.Name ?? ""));
+  const prune = options.prune === true;
+  const prepared = { stack, present, versions, services, leftOver, prune };
+  await validate(work, prepared, limit);
+  return prepared;
+}

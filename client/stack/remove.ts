@@ -1,0 +1,71 @@
+import { NS_PER_MS } from "../../lib/units.ts";
+import type { Service } from "../../lib/docker-api/service-types.ts";
+import type { Node, Task } from "../../lib/docker-api/types.ts";
+import { DEFAULTS } from "../../lib/defaults.ts";
+import { filtersQuery, segment } from "../api.ts";
+import { polls } from "../progress/poll.ts";
+import { hasEnded } from "../progress/snapshot.ts";
+import { inOrder, neededBy } from "./order.ts";
+import { readKnownStack, stackFilters } from "./stack-objects.ts";
+import type { StackStep, StackWork } from "./steps.ts";
+
+/** How long after its grace period a task may still run before the services that it needs are removed anyway. */
+const STOP_MARGIN_MS = 10_000;
+
+/**
+ * Removes everything of a stack. A service that others wait for when they start is removed once those have stopped;
+ * with `isDetached`, only the requests are in this order.
+ */
+export async function removeStack(
+  work: StackWork,
+  stack: string,
+  isDetached: boolean,
+): Promise<void> {
+  const { api, onStep } = work;
+  const { services, networks, secrets, configs } = await readKnownStack(api, stack);
+  const remove = async (Kind: StackStep["Kind"], ID: string, Name: string): Promise<void> => {
+    onStep({ Action: "remove", Kind, Name, ID });
+    await api.request({ method: "DELETE", path: `/${Kind}s/${segment(ID)}` });
+  };
+  for (const service of inOrder(services, ({ Spec }) => Spec).toReversed()) {
+    const name = service.Spec.Name ?? service.ID;
+    const users = services.filter(({ Spec }) => neededBy(Spec).includes(name));
+    if (!isDetached && users.length > 0) await stopped(work, stack, users, name);
+    await remove("service", service.ID, name);
+  }
+  for (const { ID, Spec } of secrets) await remove("secret", ID, Spec.Name);
+  for (const { ID, Spec } of configs) await remove("config", ID, Spec.Name);
+  for (const { Id, Name } of networks) await remove("network", Id, Name);
+}
+
+/** Waits until no task of `users`, which are removed, runs any more. Those on nodes that are down never report their end. */
+async function stopped(
+  work: StackWork,
+  stack: string,
+  users: readonly Service[],
+  needed: string,
+): Promise<void> {
+  const { api, clock, onWarning } = work;
+  const graces = users.map(({ Spec }) => Spec.TaskTemplate.ContainerSpec?.StopGracePeriod);
+  const graceMs = Math.max(...graces.map((ns) => (ns ? ns / NS_PER_MS : DEFAULTS.stopGraceMs)));
+  const deadline = clock.monotonic() + graceMs + STOP_MARGIN_MS;
+  const ids = new Set(users.map(({ ID }) => ID));
+  const query = { filters: filtersQuery(stackFilters(stack)) };
+  const read = (): Promise<readonly [readonly Task[], readonly Node[]]> =>
+    Promise.all([
+      api.request<readonly Task[]>({ method: "GET", path: "/tasks", query }),
+      api.request<readonly Node[]>({ method: "GET", path: "/nodes" }),
+    ]);
+  for await (const [tasks, nodes] of polls(read, work)) {
+    const up = new Set(nodes.filter(({ Status }) => Status.State !== "down").map(({ ID }) => ID));
+    const running = tasks.filter(
+      (task) => ids.has(task.ServiceID ?? "") && up.has(task.NodeID ?? "") && !hasEnded(task),
+    );
+    if (running.length === 0) return;
+    if (clock.monotonic() < deadline) continue;
+    onWarning(
+      `${needed} is removed although ${running.length} tasks that use it are still running`,
+    );
+    return;
+  }
+}

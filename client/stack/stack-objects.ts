@@ -1,0 +1,48 @@
+import { NAMESPACE_LABEL } from "../../compose/objects.ts";
+import { filtersQuery, type Api } from "../api.ts";
+import { networkNames } from "../calls/networks.ts";
+import type { Service } from "../../lib/docker-api/service-types.ts";
+import type { SecretOrConfig, Network } from "../../lib/docker-api/types.ts";
+import { notFound } from "../transport/errors.ts";
+
+/** Everything in the swarm that belongs to a stack, whoever deployed it. */
+export interface StackObjects {
+  readonly services: readonly Service[];
+  readonly networks: readonly Network[];
+  readonly secrets: readonly SecretOrConfig[];
+  readonly configs: readonly SecretOrConfig[];
+  /** Names of all networks of the swarm by their ids. */
+  readonly networkNames: ReadonlyMap<string, string>;
+}
+
+/** The filters that find the objects of stack `name`; of every stack when it is empty. */
+export function stackFilters(name: string): Readonly<Record<string, readonly string[]>> {
+  return { label: [name === "" ? NAMESPACE_LABEL : `${NAMESPACE_LABEL}=${name}`] };
+}
+
+/** Reads the objects of a stack. */
+export async function readStackObjects(api: Api, name: string): Promise<StackObjects> {
+  const query = { filters: filtersQuery(stackFilters(name)) };
+  const read = <T>(path: string): Promise<readonly T[]> =>
+    api.request<readonly T[]>({ method: "GET", path, query });
+  const [services, allNetworks, secrets, configs] = await Promise.all([
+    read<Service>("/services"),
+    api.request<readonly Network[]>({ method: "GET", path: "/networks" }),
+    read<SecretOrConfig>("/secrets"),
+    read<SecretOrConfig>("/configs"),
+  ]);
+  const networks = allNetworks.filter(({ Labels }) => Labels?.[NAMESPACE_LABEL] === name);
+  const listed = new Map(allNetworks.map(({ Id, Name }) => [Id, Name]));
+  // The networks of nodes, such as host, are not among the listed ones.
+  const specs = services.map(({ Spec }) => Spec);
+  const others = await networkNames(api, specs, listed);
+  return { services, networks, secrets, configs, networkNames: new Map([...listed, ...others]) };
+}
+
+/** {@link readStackObjects} of a stack that must be there. Throws `not-found`. */
+export async function readKnownStack(api: Api, name: string): Promise<StackObjects> {
+  const objects = await readStackObjects(api, name);
+  const { services, networks, secrets, configs } = objects;
+  if ([services, networks, secrets, configs].some((list) => list.length > 0)) return objects;
+  throw notFound("stack", name);
+}

@@ -1,0 +1,64 @@
+import { Problems } from "../../compose/problems.ts";
+import { isSwarmError, type ErrorCode } from "../../lib/errors.ts";
+import type { Limit } from "../../lib/limit.ts";
+import { readNetwork } from "../calls/networks.ts";
+import type { Work } from "../work.ts";
+import { ingressPorts, judgeable, type Prepared } from "./prepared.ts";
+
+/** Errors for which the files are at fault. */
+const REFUSALS: readonly ErrorCode[] = ["invalid", "exists", "failed-precondition"];
+
+type Refuse = (kind: string, name: string, why: string) => void;
+
+function checkPorts({ services, leftOver, prune }: Prepared, refuse: Refuse): void {
+  const holders = new Map<string, string>();
+  for (const { Spec } of prune ? [] : leftOver)
+    for (const port of ingressPorts(Spec))
+      holders.set(port, `${Spec.Name}, which is not in the files: prune it`);
+  for (const { name, spec } of services)
+    for (const port of new Set(ingressPorts(spec))) {
+      const holder = holders.get(port);
+      if (holder === undefined) holders.set(port, name);
+      else refuse("service", name, `port ${port} is already published by ${holder}`);
+    }
+}
+
+/**
+ * Checks everything that can be checked before the first write.
+ * @throws SwarmError `invalid` with every error, each with its place in the files
+ */
+export async function validate(work: Work, prepared: Prepared, limit: Limit): Promise<void> {
+  const { api, signal } = work;
+  const { stack, versions, services } = prepared;
+  const problems = new Problems();
+  const refuse: Refuse = (kind, name, why) => {
+    const at = stack.places.get(`${kind}/${name}`) ?? { file: stack.name, line: 1, column: 1 };
+    problems.error(at, `${kind} ${name}: ${why}`);
+  };
+  const missing = "it is external, but does not exist";
+  for (const kind of ["secret", "config"] as const)
+    for (const { name, isExternal } of stack[`${kind}s`])
+      if (isExternal && versions.get(`${kind}s/${name}`)?.ID === "") refuse(kind, name, missing);
+  for (const { name } of stack.networks.filter(({ isExternal }) => isExternal))
+    await readNetwork(api, name).catch((error: unknown) => {
+      if (!isSwarmError(error, "not-found")) throw error;
+      refuse("network", name, missing);
+    });
+  checkPorts(prepared, refuse);
+  const results = await Promise.allSettled(
+    services.map(({ spec, service }) => {
+      const query = { id: service?.ID, check: true };
+      const body = judgeable(spec, prepared);
+      const path = "/skep/v1/services/plan";
+      return limit.run(() => api.request({ method: "POST", path, query, body }), signal);
+    }),
+  );
+  for (const [at, result] of results.entries()) {
+    // Docker's own swarm mode does not have the route.
+    if (result.status === "fulfilled" || isSwarmError(result.reason, "not-found")) continue;
+    const error: unknown = result.reason;
+    if (!isSwarmError(error) || !REFUSALS.includes(error.code)) throw error;
+    refuse("service", services[at]?.name ?? "", error.message);
+  }
+  problems.throwErrors();
+}

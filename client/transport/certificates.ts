@@ -1,0 +1,43 @@
+import { messageOf, SwarmError } from "../../lib/errors.ts";
+import type { Endpoint } from "./endpoint.ts";
+
+/** PEM texts for a TLS connection, and the token that is sent over it. */
+export interface Certificates {
+  readonly ca?: Buffer;
+  readonly cert?: Buffer;
+  readonly key?: Buffer;
+  readonly token?: string;
+}
+
+async function read(path: string, what: string): Promise<Buffer> {
+  // Loaded here, because most commands read no certificates.
+  const { readInput } = await import("../../lib/read-input.ts");
+  try {
+    return await readInput(path);
+  } catch (cause) {
+    throw new SwarmError("invalid", `cannot read the ${what} ${path}: ${messageOf(cause)}`, {
+      cause,
+    });
+  }
+}
+
+async function readToken(path: string): Promise<string> {
+  const token = (await read(path, "token")).toString("utf8").trim();
+  if (/^[\x21-\x7e]+$/.test(token)) return token;
+  throw new SwarmError(
+    "invalid",
+    `${path} does not contain a token: a single word of ASCII characters`,
+  );
+}
+
+/** Reads the endpoint's certificates; undefined without TLS. Throws `invalid` for files that cannot be read. */
+export async function readCertificates(endpoint: Endpoint): Promise<Certificates | undefined> {
+  if (endpoint.kind === "unix" || !endpoint.certificates) return undefined;
+  const { ca, cert, key, token } = endpoint.certificates;
+  return {
+    ...(ca && { ca: await read(ca, "certificate") }),
+    ...(cert && { cert: await read(cert, "certificate") }),
+    ...(key && { key: await read(key, "key") }),
+    ...(token && { token: await readToken(token) }),
+  };
+}

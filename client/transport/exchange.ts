@@ -1,0 +1,133 @@
+import http from "node:http";
+import type { Duplex, Readable } from "node:stream";
+import { onAbort } from "../../lib/abort.ts";
+import { SwarmError } from "../../lib/errors.ts";
+import type { Certificates } from "./certificates.ts";
+import type { Endpoint } from "./endpoint.ts";
+import { refused, unreachable } from "./errors.ts";
+import type { Call, ApiStreams } from "../api.ts";
+
+/** Limit for the part of an error response that is read. */
+const ERROR_BYTES_MAX = 64 * 1024;
+
+/** Options for a connection that becomes a stream: each side can end its direction and keep reading. */
+const OWN_CONNECTION = { agent: false, allowHalfOpen: true } as const;
+
+/** An engine and how to reach it. */
+export interface Target {
+  readonly endpoint: Endpoint;
+  readonly certificates: Certificates | undefined;
+  /** Opens the connection for one request. @default connects to the endpoint */
+  readonly connect?: () => Duplex;
+}
+
+/** The engine's response: a body to read, or the connection itself when the request was an upgrade. */
+type Exchange =
+  | { readonly kind: "response"; readonly body: Readable }
+  | { readonly kind: "upgrade"; readonly socket: Duplex };
+
+/** Reads a whole body as text, and drops what exceeds `bytesMax`. */
+export function textOf(body: Readable, bytesMax = Number.POSITIVE_INFINITY): Promise<string> {
+  return new Promise((resolve, reject) => {
+    const chunks: Buffer[] = [];
+    let size = 0;
+    body.on("data", (chunk: Buffer) => {
+      if (size < bytesMax) chunks.push(chunk);
+      size += chunk.byteLength;
+    });
+    body.once("end", () => resolve(Buffer.concat(chunks).toString()));
+    body.once("error", reject);
+  });
+}
+
+function pathOf({ path, query = {} }: Call): string {
+  const pairs = Object.entries(query).flatMap(([key, value]): [string, string][] =>
+    value === undefined ? [] : [[key, String(value)]],
+  );
+  return pairs.length === 0 ? path : `${path}?${new URLSearchParams(pairs).toString()}`;
+}
+
+function optionsOf({ endpoint }: Target): http.RequestOptions {
+  return endpoint.kind === "unix"
+    ? { socketPath: endpoint.path }
+    : { host: endpoint.host, port: endpoint.port };
+}
+
+/** The HTTP client for this connection. The one for TLS is loaded only when it is needed. */
+async function open(target: Target, options: http.RequestOptions): Promise<http.ClientRequest> {
+  const { certificates, connect } = target;
+  if (connect) return http.request({ ...options, agent: undefined, createConnection: connect });
+  const all = { ...optionsOf(target), ...options };
+  if (!certificates) return http.request(all);
+  const { default: https } = await import("node:https");
+  const { token, ...files } = certificates;
+  const request = https.request({ ...all, ...files });
+  if (token !== undefined) request.setHeader("Authorization", `Bearer ${token}`);
+  return request;
+}
+
+/**
+ * Sends a request and resolves when the response begins. `isUpgrade` asks for the connection itself. `signal`
+ * aborts the request, and the response body too. Rejects with a {@link SwarmError} for every unsuccessful response.
+ */
+async function exchange(
+  target: Target,
+  call: Call,
+  signal: AbortSignal,
+  isUpgrade = false,
+): Promise<Exchange> {
+  signal.throwIfAborted();
+  const { endpoint } = target;
+  const body = call.body === undefined ? "" : JSON.stringify(call.body);
+  const request = await open(target, {
+    method: call.method,
+    path: pathOf(call),
+    headers: {
+      ...(body === "" ? {} : { "Content-Type": "application/json" }),
+      ...(call.method === "GET" ? {} : { "Content-Length": String(Buffer.byteLength(body)) }),
+      ...call.headers,
+      ...(isUpgrade ? { Connection: "Upgrade", Upgrade: "tcp" } : {}),
+    },
+    ...(isUpgrade ? OWN_CONNECTION : {}),
+  });
+  return new Promise((resolve, reject) => {
+    const fail = (error: unknown): void => reject(signal.aborted ? signal.reason : error);
+    const release = onAbort(signal, () => request.destroy());
+    request.once("close", release);
+    request.on("error", (error) => fail(unreachable(endpoint, error)));
+    request.once("response", (response) => {
+      const status = response.statusCode ?? 0;
+      if (status >= 200 && status < 300) return resolve({ kind: "response", body: response });
+      textOf(response, ERROR_BYTES_MAX).then((text) => fail(refused(status, text)), fail);
+    });
+    request.once("upgrade", (_response, socket, head) => {
+      const stop = onAbort(signal, () => socket.destroy());
+      socket.once("close", stop);
+      if (head.length > 0) socket.unshift(head);
+      resolve({ kind: "upgrade", socket });
+    });
+    request.end(body);
+  });
+}
+
+function unexpected({ method, path }: Call): SwarmError {
+  return new SwarmError("internal", `unexpected response from the engine to ${method} ${path}`);
+}
+
+/** Sends calls to `target`. `signal` aborts them, and their streams too. */
+export function streamsOf(target: Target, signal: AbortSignal): ApiStreams {
+  return {
+    stream: async (call) => {
+      const answer = await exchange(target, call, signal);
+      if (answer.kind === "response") return answer.body;
+      answer.socket.destroy();
+      throw unexpected(call);
+    },
+    upgrade: async (call) => {
+      const answer = await exchange(target, call, signal, true);
+      if (answer.kind === "upgrade") return answer.socket;
+      answer.body.destroy();
+      throw unexpected(call);
+    },
+  };
+}

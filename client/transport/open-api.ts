@@ -1,0 +1,57 @@
+import type { Readable } from "node:stream";
+import { SwarmError } from "../../lib/errors.ts";
+import { readCertificates } from "./certificates.ts";
+import type { Endpoint } from "./endpoint.ts";
+import { unreachable } from "./errors.ts";
+import type { Call, Api } from "../api.ts";
+import { streamsOf, textOf, type Target } from "./exchange.ts";
+import { explained } from "./explain.ts";
+
+/** Opens a client for the engine at `endpoint` without sending anything. `signal` aborts its requests. */
+export async function openApi(endpoint: Endpoint, signal: AbortSignal): Promise<Api> {
+  return apiOver({ endpoint, certificates: await readCertificates(endpoint) }, signal);
+}
+
+/** A client that sends its requests to `target`. `signal` aborts them. */
+export function apiOver(target: Target, signal: AbortSignal): Api {
+  const { endpoint } = target;
+  const { stream, upgrade } = streamsOf(target, signal);
+  const api: Api = {
+    endpoint,
+    ping: async () => {
+      await read(await stream({ method: "GET", path: "/_ping" }));
+    },
+    request: async <T>(call: Call) => {
+      try {
+        return toJson(await read(await stream(call)), call) as T;
+      } catch (error) {
+        throw await explained(error, call, api);
+      }
+    },
+    stream,
+    upgrade,
+  };
+  return api;
+
+  async function read(body: Readable): Promise<string> {
+    try {
+      return await textOf(body);
+    } catch (error) {
+      throw signal.aborted ? signal.reason : unreachable(endpoint, error);
+    }
+  }
+}
+
+/** Undefined for an empty text. */
+function toJson(text: string, call: Call): unknown {
+  if (text.trim() === "") return undefined;
+  try {
+    return JSON.parse(text);
+  } catch (cause) {
+    throw new SwarmError(
+      "internal",
+      `the engine's answer to ${call.method} ${call.path} is not JSON. Is a swarmd listening there?`,
+      { cause },
+    );
+  }
+}

@@ -1,0 +1,41 @@
+import { SwarmError } from "../../lib/errors.ts";
+import { slotOf } from "./task-place.ts";
+import type { Task } from "../../lib/docker-api/types.ts";
+
+/** Selects one of a service's tasks. */
+export interface TaskChoice {
+  readonly slot?: number;
+  readonly nodeId?: string;
+  /** An ID or a prefix of one. */
+  readonly taskId?: string;
+}
+
+/** Whether the task runs and is meant to keep running. */
+export function isRunning(task: Task): boolean {
+  return task.Status.State === "running" && task.DesiredState === "running";
+}
+
+/**
+ * Chooses the task of a service to connect to: a running one that matches the choice, with the lowest slot, so that
+ * the same command reaches the same task. Throws `failed-precondition`.
+ */
+export function chooseTask(service: string, tasks: readonly Task[], choice: TaskChoice): Task {
+  const { slot, nodeId, taskId } = choice;
+  const fitting = tasks
+    .filter(isRunning)
+    .filter((task) => slot === undefined || slotOf(task) === slot)
+    .filter((task) => nodeId === undefined || task.NodeID === nodeId)
+    .filter((task) => taskId === undefined || task.ID.startsWith(taskId))
+    .toSorted((a, b) => (a.Slot ?? 0) - (b.Slot ?? 0) || (a.ID < b.ID ? -1 : 1));
+  const [first] = fitting;
+  if (first) return first;
+  const wanted = [
+    slot === undefined ? "" : ` in slot ${slot}`,
+    nodeId === undefined ? "" : ` on node ${nodeId}`,
+    taskId === undefined ? "" : ` with the id ${taskId}`,
+  ].join("");
+  throw new SwarmError(
+    "failed-precondition",
+    `service ${service} has no running task${wanted}: "swarm service ps ${service}" shows why`,
+  );
+}

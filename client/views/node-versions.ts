@@ -1,0 +1,29 @@
+import type { Node } from "../../lib/docker-api/types.ts";
+import { VERSION_LABEL } from "../../lib/docker-api/extensions.ts";
+
+/** Number of nodes that a message names for one version. */
+const NAMED_MAX = 3;
+
+/** The version of Skep on a node; empty if the answering swarmd does not know it. */
+export function nodeVersion({ Description }: Node): string {
+  return Description.Engine?.Labels?.[VERSION_LABEL] ?? "";
+}
+
+/** The ready nodes by their version of Skep, where it is known. */
+export function nodesByVersion(nodes: readonly Node[]): ReadonlyMap<string, readonly Node[]> {
+  const groups = new Map<string, Node[]>();
+  for (const node of nodes) {
+    const version = nodeVersion(node);
+    if (version === "" || node.Status.State !== "ready") continue;
+    if (!groups.has(version)) groups.set(version, []);
+    groups.get(version)?.push(node);
+  }
+  return groups;
+}
+
+/** The first few host names of `nodes`, as `a, b, c and 4 more`. */
+export function someNames(nodes: readonly Node[]): string {
+  const names = nodes.map(({ ID, Description }) => Description.Hostname || ID).toSorted();
+  const more = names.length > NAMED_MAX ? ` and ${names.length - NAMED_MAX} more` : "";
+  return names.slice(0, NAMED_MAX).join(", ") + more;
+}

@@ -1,0 +1,19 @@
+import type { Node } from "../../lib/docker-api/types.ts";
+import { quorumOf } from "../../lib/quorum.ts";
+
+/** How many managers there are, answer, and may still fail. */
+export interface Quorum {
+  readonly total: number;
+  readonly up: number;
+  /** Negative when the quorum is lost. */
+  readonly spare: number;
+  readonly isLed: boolean;
+}
+
+/** The quorum as the asked manager sees it. */
+export function quorumNow(nodes: readonly Node[]): Quorum {
+  const managers = nodes.flatMap(({ ManagerStatus }) => ManagerStatus ?? []);
+  const up = managers.filter(({ Reachability }) => Reachability === "reachable").length;
+  const isLed = managers.some(({ Leader }) => Leader);
+  return { total: managers.length, up, spare: up - quorumOf(managers.length), isLed };
+}

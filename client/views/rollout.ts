@@ -1,0 +1,35 @@
+import type { Service } from "../../lib/docker-api/service-types.ts";
+
+/** What a user can do about an update that is under way. */
+export type Steering = "continue" | "pause" | "abort";
+
+/** What is possible in each state; at a step that waits, there is nothing to pause (docs/releases.md). */
+const POSSIBLE: Readonly<Record<string, readonly Steering[]>> = {
+  updating: ["pause", "abort"],
+  paused: ["continue", "abort"],
+  rollback_started: ["pause"],
+  rollback_paused: ["continue"],
+};
+
+/** Whether the update waits until a user continues it, as one of its steps demands. */
+export function waitsForUser({ UpdateStatus }: Service): boolean {
+  return UpdateStatus?.Release?.Phase === "wait";
+}
+
+/** Whether the update is in a step that pauses for a time, which a user can end early. */
+function isInPause({ UpdateStatus }: Service): boolean {
+  return UpdateStatus?.State === "updating" && UpdateStatus.Release?.Phase === "pause";
+}
+
+/** What a release in steps or with gates is doing, or waits for; undefined if there is none. */
+export function releaseText(service: Service): string | undefined {
+  const { State, Message, Release } = service.UpdateStatus ?? {};
+  const hasNews = Release !== undefined && (Release.Steps > 0 || Release.Phase === "gates");
+  return hasNews && (State === "updating" || waitsForUser(service)) ? Message : undefined;
+}
+
+/** What a user can do about the service's update now. */
+export function steering(service: Service): readonly Steering[] {
+  const possible = POSSIBLE[service.UpdateStatus?.State ?? ""] ?? [];
+  return isInPause(service) ? ["continue", ...possible] : possible;
+}

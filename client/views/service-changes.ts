@@ -1,0 +1,120 @@
+import { IMAGE_LABEL } from "../../compose/service.ts";
+import type {
+  ConfigReference,
+  Mount,
+  NetworkAttachment,
+  SecretReference,
+  ServiceSpec,
+} from "../../lib/docker-api/service-types.ts";
+import type { Port } from "../../lib/docker-api/types.ts";
+import { specChanges, type FieldChange } from "./spec-changes.ts";
+
+/** Values that mean the same as none, by the fields that have them. */
+const DEFAULTS: Readonly<Record<string, unknown>> = {
+  Condition: "any",
+  FailureAction: "pause",
+  ForceUpdate: 0,
+  Isolation: "default",
+  MaxConcurrent: 1,
+  MaxFailureRatio: 0,
+  Mode: "vip",
+  Order: "stop-first",
+  Protocol: "tcp",
+  PublishMode: "ingress",
+  Replicas: 1,
+  Runtime: "container",
+  TotalCompletions: 1,
+};
+/** Fields of which 0 or false is another than none. */
+const MEANINGFUL = new Set([
+  "Init",
+  "MaxConcurrent",
+  "Parallelism",
+  "Replicas",
+  "TotalCompletions",
+]);
+/** What repeats the image, or comes from the registry. */
+const IGNORED = new Set(["Platforms", IMAGE_LABEL]);
+
+const isTree = (value: unknown): value is Readonly<Record<string, unknown>> =>
+  typeof value === "object" && value !== null && !Array.isArray(value);
+
+function isNothing(key: string, value: unknown): boolean {
+  if (value === DEFAULTS[key]) return true;
+  if (typeof value === "object") return value === null || Object.keys(value).length === 0;
+  return !value && !(MEANINGFUL.has(key) && value !== undefined);
+}
+
+/** `value` without what the engine fills in by itself where `other`, the spec to compare it with, says nothing. */
+function plain(value: unknown, other: unknown): unknown {
+  if (Array.isArray(value)) return value.map((item) => plain(item, undefined));
+  if (!isTree(value)) return value;
+  const known = isTree(other) ? other : {};
+  const entries = Object.entries(value)
+    .filter(([key]) => !IGNORED.has(key))
+    .map(([key, item]) => [key, plain(item, known[key])] as const)
+    .filter(([key, item]) => !isNothing(key, item) || (key in known && !isTree(item)));
+  return Object.fromEntries(entries.toSorted(([a], [b]) => (a < b ? -1 : 1)));
+}
+
+function fileText(
+  name: string,
+  { File }: Pick<SecretReference & ConfigReference, "File">,
+): readonly [string, string] {
+  const { Name = name, UID = "0", GID = "0", Mode = 0o444 } = File ?? {};
+  const owner = UID === "0" && GID === "0" ? "" : ` ${UID}:${GID}`;
+  return [Name, `${name}${owner}${Mode === 0o444 ? "" : ` 0${Mode.toString(8)}`}`];
+}
+
+function portText({ PublishedPort = 0, TargetPort = 0, Protocol, PublishMode }: Port): string {
+  const mode = PublishMode === "host" ? " (host)" : "";
+  return `${PublishedPort || "any"}:${TargetPort}/${Protocol ?? "tcp"}${mode}`;
+}
+
+/** An image with the beginning of its digest. */
+export function shortImage(image: string): string {
+  return image.replace(/@sha256:([0-9a-f]{12})[0-9a-f]*$/, "@$1");
+}
+
+/** The spec with its lists in a form that shows well what has changed: by their targets, or as short texts. */
+function readable(
+  { TaskTemplate: task, EndpointSpec: endpoint, ...spec }: ServiceSpec,
+  networkNames: ReadonlyMap<string, string>,
+): object {
+  const { ContainerSpec: container, Networks = [], ...template } = task;
+  const { Secrets = [], Configs = [], Mounts = [], ...fields } = container ?? {};
+  const network = ({ Target = "", ...rest }: NetworkAttachment): readonly [string, object] => [
+    networkNames.get(Target) ?? Target,
+    { Attached: true, ...rest },
+  ];
+  const mount = ({ Target = "", ...rest }: Mount): readonly [string, object] => [Target, rest];
+  return {
+    ...spec,
+    TaskTemplate: {
+      ...template,
+      ContainerSpec: {
+        ...fields,
+        Image: shortImage(fields.Image ?? ""),
+        Secrets: Object.fromEntries(Secrets.map((one) => fileText(one.SecretName, one))),
+        Configs: Object.fromEntries(Configs.map((one) => fileText(one.ConfigName, one))),
+        Mounts: Object.fromEntries(Mounts.map(mount)),
+      },
+      Networks: Object.fromEntries(Networks.map(network)),
+    },
+    EndpointSpec: { ...endpoint, Ports: (endpoint?.Ports ?? []).map(portText) },
+  };
+}
+
+/** The fields that writing `wanted` over `present` changes. */
+export function serviceChanges(
+  present: ServiceSpec,
+  wanted: ServiceSpec,
+  networkNames: ReadonlyMap<string, string>,
+): readonly FieldChange[] {
+  // A service that is scaled by load keeps its tasks if the new spec names no number.
+  const { Labels, Mode } = wanted;
+  const isKept = Labels?.["skep.autoscale"] && Mode?.Replicated?.Replicas === undefined;
+  const written = isKept && present.Mode ? { ...wanted, Mode: present.Mode } : wanted;
+  const [before, after] = [readable(present, networkNames), readable(written, networkNames)];
+  return specChanges(plain(before, after) as object, plain(after, before) as object);
+}

@@ -1,0 +1,81 @@
+type Tree = Readonly<Record<string, unknown>>;
+
+/** Values longer than this are truncated. */
+const VALUE_CHARS_MAX = 60;
+
+/** Levels of Docker's JSON that are left out because they tell a reader nothing. */
+const PLAIN_LEVELS = /^(TaskTemplate\.|Mode\.|ContainerSpec\.|EndpointSpec\.)+/;
+
+const isTree = (value: unknown): value is Tree =>
+  typeof value === "object" && value !== null && !Array.isArray(value);
+
+function textOf(value: unknown): string {
+  const text = typeof value === "string" ? value : JSON.stringify(value);
+  return text.length > VALUE_CHARS_MAX ? `${text.slice(0, VALUE_CHARS_MAX)}…` : text;
+}
+
+/**
+ * A list entry as it is shown. Of an environment variable only the name is, because its value may be a password.
+ */
+function entryOf(name: string, entry: unknown): string {
+  const text = textOf(entry);
+  return name === "Env" ? text.replace(/=.*$/s, "") : text;
+}
+
+function listChanges(name: string, before: readonly unknown[], after: readonly unknown[]): string {
+  const known = (list: readonly unknown[]) => new Set(list.map((entry) => JSON.stringify(entry)));
+  const [old, now] = [known(before), known(after)];
+  const shown = (list: readonly unknown[], others: ReadonlySet<string>) =>
+    new Set(
+      list
+        .filter((entry) => !others.has(JSON.stringify(entry)))
+        .map((entry) => entryOf(name, entry)),
+    );
+  const [removed, added] = [shown(before, now), shown(after, old)];
+  const words = [
+    ...[...removed].map((text) => (added.has(text) ? text : `-${text}`)),
+    ...[...added].filter((text) => !removed.has(text)).map((text) => `+${text}`),
+  ];
+  return words.length === 0 ? "in another order" : words.join(" ");
+}
+
+/** A field in which two specs differ. Values are shortened, and those of environment variables left out. */
+export interface FieldChange {
+  /** Its path, without the levels that all fields share. */
+  readonly Field: string;
+  readonly Before?: string;
+  readonly After?: string;
+  /** Instead, for a list: `+added -removed changed`. */
+  readonly Entries?: string;
+}
+
+function* differences(before: unknown, after: unknown, path: string): Iterable<FieldChange> {
+  if (JSON.stringify(before) === JSON.stringify(after)) return;
+  const isInner = (value: unknown): boolean => isTree(value) || value === undefined;
+  if (isInner(before) && isInner(after)) {
+    const [old, now] = [(before ?? {}) as Tree, (after ?? {}) as Tree];
+    for (const key of new Set([...Object.keys(old), ...Object.keys(now)]))
+      yield* differences(old[key], now[key], path === "" ? key : `${path}.${key}`);
+    return;
+  }
+  const Field = path.replace(PLAIN_LEVELS, "");
+  if (Array.isArray(before ?? []) && Array.isArray(after ?? []))
+    yield { Field, Entries: listChanges(Field, (before ?? []) as Tree[], (after ?? []) as Tree[]) };
+  else
+    yield {
+      Field,
+      ...(before !== undefined && { Before: textOf(before) }),
+      ...(after !== undefined && { After: textOf(after) }),
+    };
+}
+
+/** Lists the differences between two specs. */
+export function specChanges(before: object, after: object): readonly FieldChange[] {
+  return [...differences(before, after, "")];
+}
+
+/** A change in words: `Image nginx:1.26 → nginx:1.27`. */
+export function changeText({ Field, Before, After, Entries }: FieldChange): string {
+  if (Before === undefined) return `${Field} ${Entries ?? After}`;
+  return After === undefined ? `${Field} no longer ${Before}` : `${Field} ${Before} → ${After}`;
+}

@@ -1,0 +1,149 @@
+import { newestTasks } from "../progress/snapshot.ts";
+import { byName } from "../../lib/by-name.ts";
+import { releaseText } from "./rollout.ts";
+import { inOrder } from "../stack/order.ts";
+import { NAMESPACE_LABEL } from "../../compose/objects.ts";
+import type { DependencyStatus, Service } from "../../lib/docker-api/service-types.ts";
+import type { Task } from "../../lib/docker-api/types.ts";
+import {
+  countOf,
+  isJob,
+  isWanted,
+  reasonOf,
+  serviceName,
+  tasksByService,
+  type Count,
+  type Swarm,
+} from "./swarm.ts";
+
+/** A service of a stack. */
+export interface Member extends Count {
+  /** The whole name, and the one within the stack. */
+  readonly name: string;
+  readonly shortName: string;
+  readonly dependencies: readonly DependencyStatus[];
+  /** Why the service is not ready; empty when it runs, or has done its work. */
+  readonly waits: string;
+  /** Whether it is not ready because a dependency is not met. */
+  readonly isHeld: boolean;
+}
+
+/** Services that were deployed together. */
+export interface Stack {
+  readonly name: string;
+  /** Each step has the services that depend on the steps before. */
+  readonly steps: readonly (readonly Member[])[];
+  /** Names of the services that the deployment waits for; the others wait for these. */
+  readonly waitsFor: readonly string[];
+}
+
+type TasksOf = (service: Service) => readonly Task[];
+
+/** The tasks of a service; for a job, those of its current run. */
+function currentTasks(service: Service, tasks: readonly Task[]): readonly Task[] {
+  const run = service.JobStatus?.JobIteration.Index ?? 0;
+  return isJob(service)
+    ? tasks.filter(({ JobIteration }) => (JobIteration?.Index ?? 0) === run)
+    : tasks;
+}
+
+function hasCompleted({ Spec: { Mode } }: Service, tasks: readonly Task[]): boolean {
+  const newest = [...newestTasks(tasks).values()];
+  const total = Mode?.ReplicatedJob?.TotalCompletions ?? 1;
+  return newest.length >= total && newest.every(({ Status }) => Status.State === "complete");
+}
+
+const WORDS: Readonly<Record<string, string>> = {
+  started: "has started",
+  healthy: "is healthy",
+  completed: "has completed",
+};
+
+/** A dependency of a service of `stack` in words: `waits until db is healthy`. */
+export function dependencyText({ Service, Condition, Met }: DependencyStatus, stack = ""): string {
+  const text = `${shortName(Service, stack)} ${WORDS[Condition] ?? Condition}`;
+  return Met ? text : `waits until ${text}`;
+}
+
+/** Why a service is not ready, dependencies aside; empty when it is. */
+function waitsFor(service: Service, all: readonly Task[]): string {
+  const { State = "", Message = "" } = service.UpdateStatus ?? {};
+  if (State.endsWith("paused")) return Message || "its update is paused";
+  const tasks = currentTasks(service, all);
+  const { running, goal } = countOf(service, tasks);
+  if (isJob(service) && (goal === 0 || hasCompleted(service, tasks))) return "";
+  const idle = tasks.filter((task) => isWanted(task) && task.Status.State !== "running");
+  const reason = idle.map(reasonOf).find((text) => text !== "");
+  if (running < goal) return reason ?? `${running} of ${goal} tasks run`;
+  if (isJob(service)) return "its run has not ended yet";
+  return releaseText(service) ?? (State === "updating" ? "its update is in progress" : "");
+}
+
+function memberOf(service: Service, stack: string, tasksOf: TasksOf): Member {
+  const name = serviceName(service);
+  const tasks = tasksOf(service);
+  const dependencies = service.ServiceStatus?.Dependencies ?? [];
+  const waits = waitsFor(service, tasks);
+  return {
+    name,
+    shortName: shortName(name, stack),
+    dependencies,
+    ...countOf(service, tasks),
+    waits,
+    // Tasks that run already are not affected by a dependency that is no longer met.
+    isHeld: waits !== "" && dependencies.some(({ Met }) => !Met),
+  };
+}
+
+/** The name of a service within its stack, without the stack's. */
+function shortName(name: string, stack: string): string {
+  return name.startsWith(`${stack}_`) ? name.slice(stack.length + 1) : name;
+}
+
+/** The members in steps: each comes after all that it needs. */
+function stepsOf(members: readonly Member[]): readonly (readonly Member[])[] {
+  const steps: Member[][] = [];
+  const stepOf = new Map<string, number>();
+  for (const member of members) {
+    const before = member.dependencies.map(
+      ({ Service }) => stepOf.get(Service.toLowerCase()) ?? -1,
+    );
+    const step = Math.max(-1, ...before) + 1;
+    stepOf.set(member.name.toLowerCase(), step);
+    (steps[step] ??= []).push(member);
+  }
+  return steps;
+}
+
+/** The services that hold up a stack: those that are not held themselves, and those that no task is to run for. */
+function blockers(members: readonly Member[], stack: string): readonly string[] {
+  const waiting = members.filter(({ waits }) => waits !== "");
+  const held = new Set(waiting.filter(({ isHeld }) => isHeld).map(({ shortName: name }) => name));
+  const unmet = waiting.flatMap(({ dependencies }) => dependencies.filter(({ Met }) => !Met));
+  const needed = unmet.map(({ Service }) => shortName(Service, stack));
+  const all = [...waiting.map(({ shortName: name }) => name), ...needed];
+  return [...new Set(all)].filter((name) => !held.has(name));
+}
+
+/** All stacks; those that wait for something come first. */
+export function stacksOf({ services, tasks }: Swarm): readonly Stack[] {
+  const byService = tasksByService(tasks);
+  const tasksOf: TasksOf = ({ ID }) => byService.get(ID) ?? [];
+  const groups = new Map<string, Service[]>();
+  for (const service of services) {
+    const name = service.Spec.Labels?.[NAMESPACE_LABEL] ?? "";
+    if (name !== "") groups.set(name, [...(groups.get(name) ?? []), service]);
+  }
+  return [...groups]
+    .map(([name, own]) => {
+      const sorted = own.toSorted((a, b) => byName(serviceName(a), serviceName(b)));
+      const members = inOrder(sorted, ({ Spec }) => Spec).map((service) =>
+        memberOf(service, name, tasksOf),
+      );
+      return { name, steps: stepsOf(members), waitsFor: blockers(members, name) };
+    })
+    .toSorted(
+      (a, b) =>
+        Number(b.waitsFor.length > 0) - Number(a.waitsFor.length > 0) || byName(a.name, b.name),
+    );
+}

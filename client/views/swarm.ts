@@ -1,0 +1,141 @@
+import { placeOf } from "./task-place.ts";
+import { hasEnded } from "../progress/snapshot.ts";
+import { byName } from "../../lib/by-name.ts";
+import type { Service } from "../../lib/docker-api/service-types.ts";
+import type { Node, Task } from "../../lib/docker-api/types.ts";
+
+/** One reading of the swarm's lists. */
+export interface Swarm {
+  readonly nodes: readonly Node[];
+  readonly services: readonly Service[];
+  readonly tasks: readonly Task[];
+}
+
+/** The tasks that a slot of a service has had, or a node for a global service; the oldest first, at least one. */
+export interface Slot {
+  readonly place: string;
+  readonly tasks: readonly Task[];
+}
+
+/** Name of a service; its id if it has none. */
+export function serviceName({ Spec, ID }: Service): string {
+  return Spec.Name || ID;
+}
+
+/** Name of a node; its id if it has none. */
+export function nodeName({ Description, ID }: Node): string {
+  return Description.Hostname || ID;
+}
+
+/** Milliseconds since the epoch at which the task came into its state. */
+export function inStateSince({ Status, UpdatedAt }: Task): number {
+  return Date.parse(Status.Timestamp || UpdatedAt);
+}
+
+/** Whether the task has ended by itself, other than planned. */
+export function hasFailed({ Status }: Task): boolean {
+  return Status.State === "failed" || Status.State === "rejected";
+}
+
+/** Whether the swarm wants the task to run. Tasks of jobs are to complete, and count until they have ended. */
+export function isWanted(task: Task): boolean {
+  const { DesiredState } = task;
+  if (DesiredState === "complete") return !hasEnded(task);
+  return DesiredState === "running" || DesiredState === "ready";
+}
+
+/** States of a task before it has a node. */
+const UNPLACED = new Set(["new", "allocated", "pending"]);
+
+/** Whether the task is to run, and has no node yet. */
+export function isUnplaced(task: Task): boolean {
+  return isWanted(task) && UNPLACED.has(task.Status.State);
+}
+
+/** `tasks`, with the state `unknown` for those on nodes that are down: their last report says nothing about now. */
+export function withLostTasks(tasks: readonly Task[], nodes: readonly Node[]): readonly Task[] {
+  const down = new Set(nodes.filter(({ Status }) => Status.State === "down").map(({ ID }) => ID));
+  if (down.size === 0) return tasks;
+  return tasks.map((task) =>
+    down.has(task.NodeID ?? "") && !hasEnded(task)
+      ? { ...task, Status: { ...task.Status, State: "unknown", Err: "its node is down" } }
+      : task,
+  );
+}
+
+/** How often the task's slot was restarted after failures; 0 with engines that do not tell. */
+export function restartsOf({ Labels }: Task): number {
+  return Number(Labels?.["skep.restarts"] ?? 0);
+}
+
+/** The task's own reason for its state; empty without one. */
+export function reasonOf({ Status }: Task): string {
+  return (Status.Err || "").trim();
+}
+
+const created = ({ CreatedAt }: Task): number => Date.parse(CreatedAt);
+
+function tasksBy(
+  tasks: readonly Task[],
+  keyOf: (task: Task) => string,
+): ReadonlyMap<string, readonly Task[]> {
+  const all = new Map<string, Task[]>();
+  for (const task of tasks) {
+    const key = keyOf(task);
+    const there = all.get(key);
+    if (there) there.push(task);
+    else all.set(key, [task]);
+  }
+  return all;
+}
+
+/** The tasks of each service, by its id. */
+export function tasksByService(tasks: readonly Task[]): ReadonlyMap<string, readonly Task[]> {
+  return tasksBy(tasks, ({ ServiceID }) => ServiceID ?? "");
+}
+
+/** The tasks that are to run on each node, by its id. */
+export function tasksByNode(tasks: readonly Task[]): ReadonlyMap<string, readonly Task[]> {
+  const placed = tasks.filter((task) => task.NodeID && isWanted(task));
+  return tasksBy(placed, ({ NodeID }) => NodeID ?? "");
+}
+
+/** How many tasks of a service run, and are to run. */
+export interface Count {
+  readonly running: number;
+  readonly goal: number;
+}
+
+/** Counts the tasks of `service`, which are `tasks`. A job between its runs has none to run. */
+export function countOf({ Spec }: Service, tasks: readonly Task[]): Count {
+  const wanted = tasks.filter(isWanted);
+  const running = wanted.filter(({ Status }) => Status.State === "running").length;
+  return { running, goal: Spec.Mode?.Replicated?.Replicas ?? wanted.length };
+}
+
+/** Whether the tasks of a service are to end. */
+export function isJob({ Spec: { Mode } }: Service): boolean {
+  return Boolean(Mode?.ReplicatedJob ?? Mode?.GlobalJob);
+}
+
+/**
+ * The slots of the service that `tasks` belong to, in order. `nodeNames` has the names by which those of a global
+ * service are sorted.
+ */
+export function slotsOf(
+  tasks: readonly Task[],
+  nodeNames: ReadonlyMap<string, string> = new Map(),
+): readonly Slot[] {
+  const label = (place: string): string => nodeNames.get(place) ?? place;
+  return (
+    [...tasksBy(tasks, placeOf)]
+      .map(([place, there]) => ({
+        place,
+        tasks: there.toSorted((a, b) => created(a) - created(b)),
+      }))
+      // Most places are numbers; names take longer to compare.
+      .toSorted(
+        (a, b) => Number(a.place) - Number(b.place) || byName(label(a.place), label(b.place)),
+      )
+  );
+}

@@ -1,0 +1,38 @@
+/** Services whose data is on one node: those that may leave it, and those that have. */
+import type { Mount, ServiceSpec } from "../../lib/docker-api/service-types.ts";
+import type { Task } from "../../lib/docker-api/types.ts";
+import { LEFT_VOLUMES_LABEL } from "../../lib/docker-api/labels.ts";
+import { isLocalVolume } from "../../lib/local-volume.ts";
+import { isWanted } from "./swarm.ts";
+
+/** The label that keeps each replica with its volumes. */
+export const STICKY = { key: "skep.volume", value: "sticky" } as const;
+
+/** A constraint that names a node. A label of nodes counts too: it is the usual way to do that. */
+const NAMES_NODE = /^\s*node\.(?:id|hostname|labels\.[^=!\s]+)\s*==/i;
+
+function isLocal({ Type, Source: source = "", VolumeOptions }: Mount): boolean {
+  const { Name: driver = "", Options } = VolumeOptions?.DriverConfig ?? {};
+  return (
+    Type === "volume" && isLocalVolume({ source, driver, fileSystem: Options?.["type"] ?? "" })
+  );
+}
+
+/** The local volumes that the service leaves behind when a node is lost; none if it is pinned to its nodes. */
+export function unpinnedVolumes({ Labels, Mode, TaskTemplate }: ServiceSpec): readonly string[] {
+  if (Mode?.Global || Mode?.GlobalJob || Labels?.[STICKY.key] === STICKY.value) return [];
+  if (TaskTemplate.Placement?.Constraints?.some((text) => NAMES_NODE.test(text))) return [];
+  return (TaskTemplate.ContainerSpec?.Mounts ?? [])
+    .filter(isLocal)
+    .map(({ Source = "" }) => Source);
+}
+
+/** The name of the node on which the task's slot has left its volumes; empty if it has not, or the task is history. */
+export function volumesLeftOn(task: Task): string {
+  return isWanted(task) ? (task.Labels?.[LEFT_VOLUMES_LABEL] ?? "") : "";
+}
+
+/** What is said about a task that has left its volumes on the node `left`. */
+export function leftVolumesText(left: string): string {
+  return `it started with empty volumes; the earlier data is on node ${left}`;
+}

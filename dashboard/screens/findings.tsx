@@ -1,0 +1,106 @@
+import type { JSX } from "preact";
+import { useEffect, useState } from "preact/hooks";
+import type { Finding, Problem, TaskVerdicts } from "../../lib/docker-api/skep-types.ts";
+import { LogReader, merge, type Line } from "../../client/logs/log-lines.ts";
+import { capitalize } from "../../lib/ago.ts";
+import { chunks, read } from "../api.ts";
+import { serviceLink } from "../route.ts";
+import { Command } from "./command.tsx";
+
+/** Findings shown at first. */
+const SHOWN = 6;
+
+/** What the scheduler says would let a task run. It is asked once for each task and reason. */
+function SmallestChange({
+  task,
+  why,
+}: {
+  readonly task: string;
+  readonly why: string;
+}): JSX.Element {
+  const [text, setText] = useState("");
+  useEffect(() => {
+    const closing = new AbortController();
+    read<TaskVerdicts>(`/skep/v1/tasks/${task}/why`, {}, closing.signal).then(
+      ({ SmallestChange }) => setText(SmallestChange),
+      // The reason is there without it, and the command has more.
+      () => {},
+    );
+    return () => closing.abort();
+  }, [task, why]);
+  return <>{text !== "" && <p class="help">Smallest change that helps: {text}</p>}</>;
+}
+
+/** Lines of a failed task's output. */
+const OUTPUT_LINES = 3;
+
+/** The last output of a task that failed, read once: in a crash loop, the next one says the same. */
+function LastOutput({ task }: { readonly task: string }): JSX.Element {
+  const [first] = useState(task);
+  const [lines, setLines] = useState<readonly Line[]>([]);
+  useEffect(() => {
+    const closing = new AbortController();
+    const query = { stdout: 1, stderr: 1, timestamps: 1, details: 1, tail: OUTPUT_LINES };
+    const readAll = async (): Promise<void> => {
+      const reader = new LogReader();
+      for await (const chunk of chunks(`/tasks/${first}/logs`, query, closing.signal)) {
+        const more = reader.push(chunk);
+        if (more.length > 0) setLines((known) => merge(known, more));
+      }
+    };
+    // Not everybody may read logs, and a task's may be gone.
+    readAll().catch(() => {});
+    return () => closing.abort();
+  }, [first]);
+  const text = lines.map((line) => line.text).join("\n");
+  return <>{text !== "" && <pre>{text}</pre>}</>;
+}
+
+/** Something that is wrong, with its evidence and the next command. */
+export function FindingCard({
+  finding,
+}: {
+  readonly finding: Problem & Partial<Finding>;
+}): JSX.Element {
+  const { Code, Level, Subject, Cause, Evidence, Next, TaskID } = finding;
+  const title = capitalize(Cause);
+  const isWaiting = Code === "tasks-unscheduled";
+  return (
+    <li class={`finding ${Level}`}>
+      <h2>
+        {Subject?.Kind === "service" ? <a href={serviceLink(Subject.Name)}>{title}</a> : title}
+      </h2>
+      <p>{Evidence}</p>
+      {TaskID !== undefined &&
+        (isWaiting ? (
+          <SmallestChange task={TaskID} why={Evidence} />
+        ) : (
+          <LastOutput task={TaskID} />
+        ))}
+      <Command text={Next} />
+    </li>
+  );
+}
+
+/** What is wrong now, with evidence and next commands. */
+export function Findings({ findings }: { readonly findings: readonly Finding[] }): JSX.Element {
+  const [isAll, setAll] = useState(false);
+  const shown = isAll ? findings : findings.slice(0, SHOWN);
+  return (
+    <>
+      <ul class="findings">
+        {shown.map((finding) => (
+          <FindingCard
+            key={`${finding.Code} ${finding.Subject.ID || finding.Cause}`}
+            finding={finding}
+          />
+        ))}
+      </ul>
+      {shown.length < findings.length && (
+        <button type="button" onClick={() => setAll(true)}>
+          Show {findings.length - shown.length} more
+        </button>
+      )}
+    </>
+  );
+}

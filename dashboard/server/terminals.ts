@@ -1,0 +1,93 @@
+import type { IncomingMessage } from "node:http";
+import type { Duplex } from "node:stream";
+import { WebSocketServer, type WebSocket } from "ws";
+import { onAbort } from "../../lib/abort.ts";
+import { messageOf, SwarmError } from "../../lib/errors.ts";
+import type { Api } from "../../client/api.ts";
+import { runExec, startExec } from "../../client/calls/exec.ts";
+import { endTerminal, isCount, PageTerminal } from "./page-terminal.ts";
+import { MESSAGE_BYTES_MAX, SHELLS, type Shell, type Size } from "./terminal-messages.ts";
+
+/** Terminals that may be open at a time, in all windows of the browser. */
+const TERMINALS_MAX = 16;
+
+/** The shell that a page asks for. */
+interface Asked {
+  readonly taskId: string;
+  readonly shell: Shell;
+  readonly size: Size;
+}
+
+export interface TerminalsModules {
+  readonly api: Pick<Api, "upgrade">;
+  /** Who uses the page, for the audit log. */
+  readonly client: string;
+  /** Aborts when the session is over. */
+  readonly signal: AbortSignal;
+}
+
+/** Reads `/TASK?shell=sh&rows=24&columns=80`. Throws `invalid`. */
+function readAsked(url: string): Asked {
+  const [path = "", search = ""] = url.split("?", 2);
+  const taskId = /^\/(\w+)$/.exec(path)?.[1];
+  const query = new URLSearchParams(search);
+  const shell = SHELLS.find((name) => name === query.get("shell"));
+  const [rows, columns] = [Number(query.get("rows")), Number(query.get("columns"))];
+  if (taskId === undefined || shell === undefined || !isCount(rows) || !isCount(columns))
+    throw new SwarmError("invalid", "a terminal needs a task, a shell and a size");
+  return { taskId, shell, size: { rows, columns } };
+}
+
+/** Shells in tasks for the pages of a session. Each runs as long as its WebSocket. */
+export class Terminals {
+  readonly #server = new WebSocketServer({
+    noServer: true,
+    maxPayload: MESSAGE_BYTES_MAX,
+    perMessageDeflate: false,
+  });
+  readonly #modules: TerminalsModules;
+
+  constructor(modules: TerminalsModules) {
+    this.#modules = modules;
+  }
+
+  /** Cuts all connections. */
+  close(): void {
+    for (const socket of this.#server.clients) socket.terminate();
+  }
+
+  /** Takes over a connection whose request has been checked; `url` is the rest of its address. Throws `invalid`. */
+  open(url: string, request: IncomingMessage, connection: Duplex, head: Buffer): void {
+    const asked = readAsked(url);
+    this.#server.handleUpgrade(request, connection, head, (socket) => {
+      // It closes after an error, which is all that matters.
+      socket.on("error", () => {});
+      void this.#serve(socket, asked);
+    });
+  }
+
+  async #serve(socket: WebSocket, { taskId, shell, size }: Asked): Promise<void> {
+    const { api, signal, client } = this.#modules;
+    if (this.#server.clients.size > TERMINALS_MAX) {
+      const error = `${TERMINALS_MAX} terminals are open already. Close one of them`;
+      return endTerminal(socket, { error });
+    }
+    const gone = new AbortController();
+    socket.once("close", () => gone.abort());
+    const terminal = new PageTerminal(socket, size);
+    const cancel = onAbort(signal, () => {
+      endTerminal(socket, { error: "the session has ended. For a new one: swarm dashboard" });
+      gone.abort();
+    });
+    const mode = { stdin: true, tty: true };
+    const command = { ...mode, taskId, words: [shell], env: [], user: "", dir: "" };
+    try {
+      const far = await startExec(api, command, size, client);
+      endTerminal(socket, { exit: await runExec(far, mode, terminal, gone.signal) });
+    } catch (error) {
+      if (!gone.signal.aborted) endTerminal(socket, { error: messageOf(error) });
+    } finally {
+      cancel();
+    }
+  }
+}

@@ -1,0 +1,45 @@
+import type { Finding, Health } from "../lib/docker-api/skep-types.ts";
+import type { Check } from "./check.ts";
+import type { Facts } from "./facts.ts";
+import { answers, disks, dockerEngine, membership } from "./host-checks.ts";
+import { clocks, lag, ports, quorum, versions } from "./manager-checks.ts";
+import { addresses, overlays } from "./network-checks.ts";
+import { certificates, nodesUp } from "./node-checks.ts";
+import { services } from "./service-checks.ts";
+import { volumes } from "./volume-checks.ts";
+
+const CHECKS: readonly Check[] = [
+  membership,
+  quorum,
+  ports,
+  lag,
+  clocks,
+  disks,
+  versions,
+  dockerEngine,
+  certificates,
+  nodesUp,
+  overlays,
+  services,
+  addresses,
+  volumes,
+  answers,
+];
+
+const RANKS: Readonly<Record<Finding["Level"], number>> = {
+  broken: 0,
+  warning: 1,
+  note: 2,
+  mended: 3,
+};
+
+/** Runs all checks on the facts. */
+export function diagnose(facts: Facts): Health {
+  const results = CHECKS.flatMap((check) => check(facts) ?? []);
+  return {
+    Findings: results
+      .flatMap(({ findings }) => findings)
+      .toSorted((a, b) => RANKS[a.Level] - RANKS[b.Level]),
+    Well: results.flatMap(({ well, findings }) => (findings.length === 0 && well) || []),
+  };
+}

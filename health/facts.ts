@@ -1,0 +1,20 @@
+import type { Service } from "../lib/docker-api/service-types.ts";
+import type { AddressUsage, Host, Manager, NodeTimes } from "../lib/docker-api/skep-types.ts";
+import type { Node, SwarmInfo, Task } from "../lib/docker-api/types.ts";
+
+/** What one node knows of itself and its swarm. What it does not know, or failed to read, is undefined. */
+export interface Facts {
+  readonly nowMs: number;
+  readonly swarm: SwarmInfo;
+  readonly host?: Host | undefined;
+  readonly managers?: readonly Manager[] | undefined;
+  readonly nodes?: readonly Node[] | undefined;
+  readonly times?: readonly NodeTimes[] | undefined;
+  /** With their status. */
+  readonly services?: readonly Service[] | undefined;
+  /** At least the tasks of the slots that need attention. */
+  readonly tasks?: readonly Task[] | undefined;
+  readonly addressUsage?: AddressUsage | undefined;
+  /** Errors by what could not be read. */
+  readonly failures: Readonly<Record<string, string>>;
+}

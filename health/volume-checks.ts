@@ -1,0 +1,59 @@
+import { serviceName, tasksByService } from "../client/views/swarm.ts";
+import { placeOf } from "../client/views/task-place.ts";
+import {
+  leftVolumesText,
+  STICKY,
+  unpinnedVolumes,
+  volumesLeftOn,
+} from "../client/views/volumes.ts";
+import type { Service } from "../lib/docker-api/service-types.ts";
+import type { Finding } from "../lib/docker-api/skep-types.ts";
+import type { Task } from "../lib/docker-api/types.ts";
+import { shellWord } from "../lib/words.ts";
+import { aboutService, type Check } from "./check.ts";
+
+function leftVolumes(service: Service, tasks: readonly Task[]): Finding | undefined {
+  const away = tasks.filter((task) => volumesLeftOn(task) !== "");
+  const [first] = away;
+  if (!first) return undefined;
+  const name = serviceName(service);
+  const left = volumesLeftOn(first);
+  const constraint = shellWord(`node.hostname==${left}`);
+  return {
+    Code: "volumes-left-behind",
+    Level: "warning",
+    Subject: aboutService(service),
+    Cause: `${name}.${placeOf(first)}${away.length > 1 ? " and others" : ""} left local volumes behind`,
+    Evidence: leftVolumesText(left),
+    Next:
+      service.Spec.Mode?.Replicated?.Replicas === 1
+        ? `swarm service update --constraint-add ${constraint} ${shellWord(name)}`
+        : `swarm service ps ${shellWord(name)}`,
+  };
+}
+
+function unpinned(service: Service): Finding | undefined {
+  const names = unpinnedVolumes(service.Spec);
+  if (names.length === 0) return undefined;
+  const name = serviceName(service);
+  return {
+    Code: "volumes-unpinned",
+    Level: "note",
+    Subject: aboutService(service),
+    Cause: `service ${name} is not pinned to the node with its data`,
+    Evidence: `if that node is lost, it starts elsewhere without the data in ${names.join(", ")}`,
+    Next: `swarm service update --label-add ${STICKY.key}=${STICKY.value} ${shellWord(name)}`,
+  };
+}
+
+/** Finds services that have left their local volumes behind, or would do so when their node is lost. */
+export const volumes: Check = ({ services = [], nodes = [], tasks = [] }) => {
+  const byService = tasksByService(tasks);
+  const findings = services.flatMap(
+    (service) =>
+      leftVolumes(service, byService.get(service.ID) ?? []) ??
+      (nodes.length > 1 ? unpinned(service) : undefined) ??
+      [],
+  );
+  return { well: "", findings };
+};

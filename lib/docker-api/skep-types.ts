@@ -1,0 +1,342 @@
+import type { ServiceSpec } from "./service-types.ts";
+import type { Labels, NodeSpec } from "./types.ts";
+
+/** The origin of a change. */
+export interface Origin {
+  /** `local` for users of a node's socket; empty when a manager made the change itself. */
+  readonly Person: string;
+  readonly NodeID: string;
+  /** HTTP method and path, or the part of the manager that made the change. */
+  readonly Verb: string;
+}
+
+/** A current or earlier spec of a service. */
+export interface Revision extends Origin {
+  readonly Revision: number;
+  readonly Time: string;
+  /** Whether this is the service's current spec. */
+  readonly Current: boolean;
+  readonly Spec: ServiceSpec;
+}
+
+/** Response of `GET /skep/v1/services/ID/history`, the newest revision last. */
+export interface Revisions {
+  readonly Revisions: readonly Revision[];
+}
+
+/** Response of `GET /skep/v1/services/ID/autoscale`. */
+export interface LoadScaling {
+  /** As in the label `skep.autoscale`. */
+  readonly Setting: string;
+  /** How many tasks the service should have, and how many its load asks for now. */
+  readonly Replicas: number;
+  readonly Planned: number;
+  readonly Reason: string;
+  /** The latest steps, newest last. */
+  readonly Steps: readonly {
+    readonly Time: string;
+    readonly Before: number;
+    readonly After: number;
+    readonly Reason: string;
+  }[];
+}
+
+/** A change made by a user, or by the system. */
+export interface Change extends Origin {
+  readonly Version: number;
+  readonly Time: string;
+  /** `missing` when the manager has no record of the changes up to `Version`. */
+  readonly Action: "create" | "update" | "remove" | "missing";
+  readonly Kind: string;
+  readonly ID: string;
+  readonly Name: string;
+  readonly Fields: readonly string[];
+}
+
+/** Result of checking a manager's record of changes. */
+export interface ChangeProof {
+  readonly Lines: number;
+  readonly FirstVersion: number;
+  readonly LastVersion: number;
+  readonly Hash: string;
+  /** Where the record was changed; empty when it was not. */
+  readonly Broken: string;
+}
+
+/** Response of `GET /skep/v1/changes`. */
+export interface Changes {
+  readonly Changes: readonly Change[];
+  readonly Proof?: ChangeProof;
+}
+
+/** A requirement of a task that a node does not meet. */
+export interface Lack {
+  readonly Filter: string;
+  readonly What: string;
+  readonly Needed: string;
+  readonly Available: string;
+  readonly Change: string;
+}
+
+/** The scheduler's verdict on one node. */
+export interface NodeVerdict {
+  readonly NodeID: string;
+  readonly Hostname: string;
+  readonly ServiceTasks: number;
+  readonly Tasks: number;
+  /** Empty when the task fits. */
+  readonly Lacks: readonly Lack[];
+}
+
+/** Response of `GET /skep/v1/tasks/{id}/why`. */
+export interface TaskVerdicts {
+  readonly TaskID: string;
+  /** Empty while the task has no node. */
+  readonly NodeID: string;
+  readonly State: string;
+  readonly Message: string;
+  readonly Err: string;
+  /** Empty when the task fits somewhere. */
+  readonly SmallestChange: string;
+  /**
+   * Published ports of the service that cannot be reached, with the reason. Managers of earlier versions omit it.
+   */
+  readonly PortTroubles?: readonly string[];
+  readonly Nodes: readonly NodeVerdict[];
+}
+
+/** Response of `POST /skep/v1/services/plan`. */
+export interface ServicePlan {
+  readonly Placements: readonly {
+    readonly NodeID: string;
+    readonly Hostname: string;
+    readonly Tasks: number;
+  }[];
+  readonly Kept: number;
+  readonly Replaced: number;
+  readonly Removed: number;
+  readonly Waiting: number;
+  readonly Explanation: string;
+}
+
+/** Response of `GET /skep/v1/nodes/what-if`. */
+export interface NodeLoss {
+  readonly KeepsQuorum: boolean;
+  readonly Services: readonly {
+    readonly ServiceID: string;
+    readonly Name: string;
+    readonly Untouched: number;
+    readonly Moved: number;
+    readonly Lost: number;
+    readonly Explanation: string;
+  }[];
+}
+
+/** A join token made by a user, as in `GET /skep/v1/join-tokens`. */
+export interface JoinToken {
+  readonly ID: string;
+  readonly CreatedAt: string;
+  readonly Name?: string;
+  readonly Labels: Labels;
+  readonly Role: "worker" | "manager";
+  readonly Availability: NodeSpec["Availability"];
+  /** Absent when the token never expires. */
+  readonly ExpiresAt?: string;
+  readonly Uses: number;
+  /** 0 means unlimited. */
+  readonly UsesMax: number;
+  readonly From: readonly string[];
+}
+
+/** A task that is being moved, as in `POST /skep/v1/services/rebalance` and `GET /skep/v1/moves`. */
+export interface Move {
+  readonly TaskID: string;
+  readonly ServiceID: string;
+  readonly ServiceName: string;
+  readonly Slot: number;
+  readonly FromHostname: string;
+  readonly ToHostname: string;
+  readonly RequestedAt: string;
+  readonly State: "waiting" | "starting" | "done" | "given-up";
+  /** Why the move was given up, or what the task's successor waits for. */
+  readonly Reason: string;
+  readonly SuccessorID: string;
+}
+
+/** Response of both requests. */
+export interface Moves {
+  readonly Moves: readonly Move[];
+}
+
+/** Response of `GET /skep/v1/nodes/{id}/networks`. */
+export interface NetworkReport {
+  readonly Findings: readonly {
+    readonly Level: "broken" | "warning" | "mended";
+    readonly Cause: string;
+    readonly Evidence: string;
+    /** The next command to run on the node. */
+    readonly Next?: string;
+  }[];
+  readonly Well: readonly string[];
+  /** Some of the other nodes, and how they answer. */
+  readonly Peers: readonly PeerProbe[];
+}
+
+export interface PeerProbe {
+  readonly NodeID: string;
+  readonly Network: string;
+  readonly Address: string;
+  readonly Sent: number;
+  readonly Lost: number;
+  /** Median, in nanoseconds; 0 without an answer. */
+  readonly Latency: number;
+  /** The largest IP packet that arrives, and the largest that tasks send. */
+  readonly MTU: number;
+  readonly ExpectedMTU: number;
+}
+
+/** The disk that holds a state directory. */
+export interface Disk {
+  readonly FreeBytes: number;
+  /** Below this, managers accept no changes. */
+  readonly NeededBytes: number;
+  /** Time until a small write is durable, in nanoseconds. */
+  readonly SyncTime: number;
+  /** Why writes fail. */
+  readonly Error?: string;
+}
+
+/** Response of `GET /skep/v1/host`. */
+export interface Host {
+  readonly StateDir: string;
+  /** Directories of the Raft states that repairs have replaced, the newest last. */
+  readonly ReplacedStates: readonly string[];
+  readonly Disk: Disk;
+  /** Absent when swarmd uses no Docker Engine. An empty version means that the engine does not answer. */
+  readonly Engine?: { readonly Version: string; readonly Required: boolean };
+}
+
+/** An element of `GET /skep/v1/managers`. */
+export interface Manager {
+  /** Empty when a worker knows only the address. */
+  readonly NodeID: string;
+  readonly Addr: string;
+  readonly RaftAddr?: string;
+  readonly RaftReachable: boolean;
+  /** Whether it does not vote yet. */
+  readonly Learner?: boolean;
+  /** Why the manager did not answer. */
+  readonly Error?: string;
+  /** Absent when the manager did not answer, or when the request went to a worker. */
+  readonly Report?: {
+    readonly Version: string;
+    /**
+     * How far the manager's clock is ahead of the clock of the queried node, and the error of that value, in
+     * nanoseconds.
+     */
+    readonly ClockAhead: number;
+    readonly ClockError: number;
+    readonly Term: number;
+    readonly LastTerm: number;
+    readonly LastIndex: number;
+    readonly Commit: number;
+    readonly LeaderID?: string;
+    /** Time of the newest change that the manager knows to be committed. */
+    readonly ChangedAt: string;
+    readonly Disk: Disk;
+  };
+}
+
+/** Response of `GET /skep/v1/recovery`. */
+export interface RecoveryPlan {
+  readonly Managers: readonly Manager[];
+  /** Number of managers needed for a quorum. */
+  readonly Needed: number;
+  /** Why there is nothing to recover, or why recovery is impossible. */
+  readonly Refusal?: string;
+  /** Node ID of the manager with the most complete log. */
+  readonly Best?: string;
+  /** Whether there may be committed changes that none of the reachable managers has. */
+  readonly MayLackChanges: boolean;
+}
+
+/** An element of `GET /skep/v1/nodes/times`. */
+export interface NodeTimes {
+  readonly ID: string;
+  readonly StateSince: string;
+  /** Its tasks are not replaced yet, because many nodes are silent at once. */
+  readonly Held?: boolean;
+  readonly Certificate: { readonly NotBefore?: string; readonly NotAfter?: string };
+}
+
+/** Usage of a subnet in addresses, or of a pool in subnets. */
+export interface SubnetUsage {
+  readonly Subnet: string;
+  readonly Used: number;
+  /** Never assigned automatically, and not used. */
+  readonly Reserved: number;
+  readonly Free: number;
+}
+
+/** Response of `GET /skep/v1/networks/usage`. */
+export interface AddressUsage {
+  readonly Networks: readonly {
+    readonly ID: string;
+    readonly Name: string;
+    readonly Subnets: readonly SubnetUsage[];
+  }[];
+  readonly Pools: readonly SubnetUsage[];
+}
+
+/** Something that a check has found. */
+export interface Problem {
+  /**
+   * `broken`: something does not work now. `warning`: it will stop working soon, or with the next failure. `note`: it
+   * works, and may be intended. `mended`: it has just been repaired.
+   */
+  readonly Level: "broken" | "warning" | "note" | "mended";
+  readonly Cause: string;
+  /** The observation that shows it. */
+  readonly Evidence: string;
+  /** The next command, and the node to run it on if that is another one. Empty when there is nothing to do. */
+  readonly Next: string;
+}
+
+/** What a finding is about. The cluster has no id or name. */
+export interface Subject {
+  readonly Kind: "cluster" | "node" | "service" | "network";
+  readonly ID: string;
+  readonly Name: string;
+}
+
+/** A problem of the swarm. Its code and subject stay the same while it lasts; its wording may change. */
+export interface Finding extends Problem {
+  /** docs/troubleshooting.md lists them. */
+  readonly Code: string;
+  readonly Subject: Subject;
+  /** A task that has failed or waits, and shows the problem. */
+  readonly TaskID?: string;
+}
+
+/** Response of `GET /skep/v1/health`. */
+export interface Health {
+  /** The most severe first. */
+  readonly Findings: readonly Finding[];
+  /** What was checked and is fine. */
+  readonly Well: readonly string[];
+}
+
+/** One measurement of a task in `GET /skep/v1/stats`. Unknown values are omitted. */
+export interface Sample {
+  readonly TaskID: string;
+  readonly Error?: string;
+  readonly Time?: string;
+  readonly CPUNanoseconds?: number;
+  readonly MemoryBytes?: number;
+  readonly MemoryLimitBytes?: number;
+  readonly PIDs?: number;
+  readonly NetworkReceivedBytes?: number;
+  readonly NetworkSentBytes?: number;
+  readonly BlockReadBytes?: number;
+  readonly BlockWrittenBytes?: number;
+}

@@ -1,2 +1,0 @@
-/** The label of a task that runs on another node than its slot's local volumes. Its value is the name of that node. */
-export const LEFT_VOLUMES_LABEL = "skep.volumes-left-on";

@@ -1,0 +1,42 @@
+import { SLOTS_SHOWN_MAX } from "../../lib/docker-api/extensions.ts";
+import { leftVolumesOf } from "../../model/task-data.ts";
+import { hasEnded, isLost, isWanted, stateOf } from "../../model/task-state.ts";
+import { TaskState, type Task } from "../../proto/generated.ts";
+import { slotKey } from "../store/schema.ts";
+import type { StoreView } from "../store/tables.ts";
+
+type Cause = "failed" | "waits" | "lost" | "volumes" | "restarted";
+
+function hasFailed(task: Task): boolean {
+  return stateOf(task) === TaskState.FAILED || stateOf(task) === TaskState.REJECTED;
+}
+
+/** Why the slot with these tasks needs attention; undefined if it does not. */
+function causeOf(tasks: readonly Task[], view: StoreView): Cause | undefined {
+  const open = tasks.filter((task) => isWanted(task) && !hasEnded(task));
+  const runs = open.length > 0 && open.every((task) => stateOf(task) === TaskState.RUNNING);
+  if (!runs && tasks.some(hasFailed)) return "failed";
+  if (!runs) return open.length > 0 ? "waits" : undefined;
+  if (open.some(({ nodeId }) => isLost(view.node.get(nodeId)))) return "lost";
+  if (open.some((task) => leftVolumesOf(task) !== null)) return "volumes";
+  return tasks.some(hasFailed) ? "restarted" : undefined;
+}
+
+/** A test, for one list, of whether a task's slot needs attention. It passes a limited number of each service's slots. */
+export function troubled(view: () => StoreView): (task: Task) => boolean {
+  const passed = new Set<string>();
+  const counts = new Map<string, number>();
+  return (task) => {
+    if (task.serviceId === "") return false;
+    const key = slotKey(task);
+    if (passed.has(key)) return true;
+    const cause = causeOf([...view().task.by("slot", key)], view());
+    if (cause === undefined) return false;
+    const group = `${task.serviceId} ${cause}`;
+    const count = counts.get(group) ?? 0;
+    if (count >= SLOTS_SHOWN_MAX) return false;
+    counts.set(group, count + 1);
+    passed.add(key);
+    return true;
+  };
+}

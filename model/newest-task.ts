@@ -1,0 +1,18 @@
+import type { Task } from "../proto/generated.ts";
+
+/** The task created last among those of `tasks` that `accepts` returns true for. */
+export function newestOf(
+  tasks: readonly Task[],
+  accepts: (task: Task) => boolean = () => true,
+): Task | undefined {
+  let newest: Task | undefined;
+  for (const task of tasks) if (accepts(task) && (!newest || isNewer(task, newest))) newest = task;
+  return newest;
+}
+
+function isNewer(a: Task, b: Task): boolean {
+  const [madeA, madeB] = [a.meta?.createdAtMs ?? Infinity, b.meta?.createdAtMs ?? Infinity];
+  if (madeA !== madeB) return madeA > madeB;
+  const [restartsA, restartsB] = [a.origin?.restarts ?? 0, b.origin?.restarts ?? 0];
+  return restartsA === restartsB ? a.id > b.id : restartsA > restartsB;
+}

@@ -1,0 +1,32 @@
+import { TaskState, type Task } from "../proto/generated.ts";
+import { stateOf } from "./task-state.ts";
+
+/** Why a task may wait, besides the filters of the scheduler. */
+export const WAIT_REASONS = [
+  "dependency",
+  "restart-delay",
+  "allocator",
+  "external-scheduler",
+  "predecessor",
+  "scheduler",
+] as const;
+
+/**
+ * Why a task that should run has no node yet, or may not start there: one of {@link WAIT_REASONS}, or the name of the
+ * filter that refuses most nodes. Undefined if it does not wait.
+ */
+export function waitReason(task: Task): string | undefined {
+  const { status, desiredState, origin, spec } = task;
+  const state = stateOf(task);
+  if (desiredState > TaskState.COMPLETE || state > TaskState.READY) return undefined;
+  const isRefused = state === TaskState.PENDING && status?.err !== "";
+  if (desiredState === TaskState.READY && !isRefused) {
+    if (origin?.held) return "dependency";
+    if (origin?.notBeforeMs) return "restart-delay";
+  }
+  if (state >= TaskState.ASSIGNED) return undefined;
+  if (state < TaskState.PENDING) return "allocator";
+  if (spec?.placement?.scheduler) return "external-scheduler";
+  if (task.blockedByPredecessor) return "predecessor";
+  return status?.refusingFilter || "scheduler";
+}

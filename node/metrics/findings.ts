@@ -1,0 +1,16 @@
+import type { Health } from "../../lib/docker-api/skep-types.ts";
+import { gauge, type Family, type Sample } from "./family.ts";
+
+/** Findings that have series of their own: the most severe ones. */
+const FINDINGS_MAX = 1_000;
+
+/** What `swarm doctor` finds on this manager, by code, level and subject. */
+export function findingsFamily({ Findings }: Health): Family {
+  const samples = new Map<string, Sample>();
+  for (const { Code, Level, Subject } of Findings.slice(0, FINDINGS_MAX)) {
+    const labels = { code: Code, level: Level, kind: Subject.Kind, name: Subject.Name };
+    const key = JSON.stringify(labels);
+    samples.set(key, { labels, value: (samples.get(key)?.value ?? 0) + 1 });
+  }
+  return gauge("swarm_health_findings", "Findings of swarm doctor", [...samples.values()]);
+}

@@ -1,0 +1,354 @@
+import assert from "node:assert/strict";
+import { createHash } from "node:crypto";
+import { once } from "node:events";
+import { mkdtemp, rm, writeFile } from "node:fs/promises";
+import type { IncomingMessage } from "node:http";
+import https from "node:https";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { parseAccessList } from "../../api/access/access-list.ts";
+import { RIGHTS, rightTo, rightToEngine } from "../../api/access/rights.ts";
+import { ROUTES, UPGRADE_ROUTES } from "../../api/router.ts";
+import { openApiServer, type ApiServer } from "../../api/server.ts";
+import { systemClock } from "../../lib/clock.ts";
+import { silentLog } from "../../lib/log.ts";
+import { SeededRandom } from "../../lib/random.ts";
+import type { Call } from "../../proto/call.ts";
+import { make } from "../../proto/codec.ts";
+import type { TlsMaterial } from "../../proto/node-tls.ts";
+import { createTestCa, type TestCa } from "../fakes/certificates.ts";
+import { FakeControl } from "../fakes/control.ts";
+import { FakeSwarmNode } from "../fakes/swarm-node.ts";
+
+const sha256 = (text: string): string => createHash("sha256").update(text).digest("hex");
+
+describe("rights", () => {
+  it("has a row for every route, and none besides", () => {
+    const routes = [...ROUTES, ...UPGRADE_ROUTES].map(({ method, path }) => `${method} ${path}`);
+    assert.deepEqual([...RIGHTS.keys()].sort(), [...new Set(routes)].sort());
+  });
+
+  it("leaves what has no row, and what changes an engine, to admins", () => {
+    assert.equal(rightTo("POST", "/never/heard").role, "admin");
+    const engine = (line: string): string =>
+      rightToEngine(...(line.split(" ") as [string, string])).role;
+    for (const line of ["GET /containers/json", "GET /containers/a/top", "GET /images/a/b/json"])
+      assert.equal(engine(line), "viewer", line);
+    for (const line of [
+      "POST /containers/a/start",
+      "GET /containers/a/archive",
+      "GET /containers/a/attach/ws",
+      "GET /containers/a/export",
+      "GET /images/a/get",
+      "POST /exec/a/start",
+      "DELETE /images/a/json",
+    ])
+      assert.equal(engine(line), "admin", line);
+  });
+});
+
+describe("an access file", () => {
+  it("gives the role of the first line that fits", () => {
+    const list = parseAccessList(
+      `# people\nadmin cn="Zoë M."\n\noperator ou=web label=team=web\nviewer token=${sha256("t0")} name=grafana\n`,
+      "f",
+    );
+    const found = (cn: string, ...ous: string[]) => list.find({ certificate: { cn, ous } });
+    assert.deepEqual(found("Zoë M.", "web"), { name: "Zoë M.", role: "admin", label: "" });
+    assert.deepEqual(found("bob", "db", "web"), {
+      name: "bob",
+      role: "operator",
+      label: "team=web",
+    });
+    assert.equal(found("bob"), undefined);
+    assert.equal(list.find({ token: "t0" })?.name, "grafana");
+    assert.equal(list.find({ token: "t1", certificate: { cn: "Zoë M.", ous: [] } }), undefined);
+    assert.deepEqual(list.admins, ["Zoë M."]);
+  });
+
+  it("is refused with the line that makes no sense", () => {
+    const refusals = {
+      "root cn=a": /^f line 1: "root" is none of viewer, operator, admin/,
+      viewer: /give one of cn, ou and token/,
+      "viewer cn=a ou=b": /give one of/,
+      "viewer cn=a cn=b": /twice/,
+      'viewer cn=""': /"cn" is empty/,
+      "viewer who=a": /"who" is none of/,
+      "viewer cn=a b": /expected name=value at "b"/,
+      "viewer token=secret name=a": /the token's SHA-256/,
+      [`viewer token=${sha256("a")}`]: /a token needs a name/,
+      "admin cn=a label=x": /cannot be restricted to a label/,
+    };
+    for (const [line, message] of Object.entries(refusals))
+      assert.throws(() => parseAccessList(line, "f"), { code: "invalid", message });
+  });
+});
+
+describe("people over TCP", () => {
+  let directory: string;
+  let file: string;
+  let ca: TestCa;
+  const leaves = new Map<string, TlsMaterial>();
+  let control: FakeControl;
+  let engine: ApiServer;
+  let nowMs: number;
+  let calls: Call[];
+
+  interface Asked {
+    readonly status: number;
+    readonly text: string;
+  }
+
+  /** A request as `who`: the CN of a certificate, `token:…`, or without credentials. */
+  async function open(who: string, line: string, body?: unknown): Promise<IncomingMessage> {
+    const [method = "", path = ""] = line.split(" ");
+    const { port } = new URL(engine.addresses[0] ?? "");
+    const token = /^token:(.*)$/.exec(who)?.[1];
+    const hasLeaf = who !== "" && token === undefined;
+    if (hasLeaf && !leaves.has(who)) leaves.set(who, await ca.issue({ nodeId: who }));
+    const leaf = leaves.get(who);
+    const text = body === undefined ? "" : JSON.stringify(body);
+    const headers = {
+      ...(text !== "" && { "Content-Type": "application/json" }),
+      "Content-Length": Buffer.byteLength(text),
+      ...(token !== undefined && { Authorization: `Bearer ${token}` }),
+    };
+    return new Promise((resolve, reject) => {
+      const request = https.request({
+        host: "127.0.0.1",
+        port,
+        method,
+        path,
+        headers,
+        agent: false,
+        ca: ca.root.certificate,
+        checkServerIdentity: () => undefined,
+        ...(leaf && { cert: leaf.certificate, key: leaf.key }),
+      });
+      request.on("error", reject);
+      request.on("response", resolve);
+      request.end(text);
+    });
+  }
+  async function ask(...args: Parameters<typeof open>): Promise<Asked> {
+    const response = await open(...args);
+    const parts = await response.setEncoding("utf8").toArray();
+    return { status: response.statusCode ?? 0, text: parts.join("") };
+  }
+  const status = async (...args: Parameters<typeof ask>): Promise<number> =>
+    (await ask(...args)).status;
+  const service = (Name: string, Labels: object, container: object = {}) => ({
+    Name,
+    Labels,
+    TaskTemplate: { ContainerSpec: { Image: "web", ...container } },
+  });
+
+  before(async () => {
+    ca = await createTestCa();
+  });
+  beforeEach(async () => {
+    directory = await mkdtemp(join(tmpdir(), "skep-access-"));
+    file = join(directory, "access");
+    await writeFile(
+      file,
+      `admin cn=ada\noperator cn=otto\noperator cn=wendy label=team=web\nviewer cn=vera\nviewer name=grafana token=${sha256("t0ken")}\n`,
+    );
+    control = new FakeControl();
+    calls = [];
+    const create = control.createService;
+    control.createService = (request, call) => {
+      calls.push(call);
+      return create(request, call);
+    };
+    nowMs = 0;
+    const { certificate, key } = await ca.issue({ nodeId: "server" });
+    engine = await openApiServer(
+      {
+        hosts: ["tcp://127.0.0.1:0"],
+        tls: { ca: ca.root.certificate, cert: certificate, key },
+        access: file,
+      },
+      {
+        control: () => control.api(),
+        logs: () => undefined,
+        taskAccess: () => undefined,
+        node: new FakeSwarmNode(),
+        clock: { ...systemClock, monotonic: () => nowMs },
+        random: new SeededRandom("access"),
+        log: silentLog,
+      },
+    );
+  });
+  afterEach(async () => {
+    await engine.close();
+    await rm(directory, { recursive: true });
+  });
+
+  it("may do what their role says, and are told whom to ask for more", async () => {
+    const rows = {
+      "GET /services": [200, 200, 200],
+      "GET /secrets": [403, 200, 200],
+      "GET /swarm": [403, 403, 200],
+      "GET /swarm/unlockkey": [403, 403, 200],
+      "POST /containers/x/start": [403, 403, 503],
+    };
+    for (const [line, expected] of Object.entries(rows)) {
+      const found = [];
+      for (const who of ["vera", "otto", "ada"]) found.push(await status(who, line));
+      assert.deepEqual(found, expected, line);
+    }
+    const { text } = await ask("vera", "POST /services/create", service("a", {}));
+    const message =
+      "vera is a viewer here and may not POST /services/create, which requires the role operator: ask an admin (ada)";
+    assert.deepEqual(JSON.parse(text), { message });
+  });
+
+  it("are known by their token, or told that they are not known", async () => {
+    assert.equal(await status("token:t0ken", "GET /services"), 200);
+    assert.equal(await status("token:t0ken", "GET /secrets"), 403);
+    assert.equal(await status("token:other", "GET /services"), 403);
+    assert.equal(await status("", "GET /services"), 401);
+    const { text } = await ask("mallory", "GET /_ping");
+    assert.match(text, /the certificate \\"mallory\\" has no role here: ask an admin \(ada\)/);
+  });
+
+  it("are named in what they ask for", async () => {
+    assert.equal(await status("otto", "POST /services/create", service("a", {})), 201);
+    const { person, verb } = calls[0]!.caller;
+    assert.deepEqual([person, verb], ["otto", "POST /services/create"]);
+  });
+
+  it("see and change only what has their label", async () => {
+    const create = (who: string, name: string, labels: object, container?: object) =>
+      status(who, "POST /services/create", service(name, labels, container));
+    assert.equal(await create("ada", "db", { team: "db" }), 201);
+    assert.equal(await create("wendy", "plain", {}), 403);
+    assert.equal(await create("wendy", "site", { team: "web" }), 201);
+    const { text } = await ask("wendy", "GET /services?filters={%22label%22:[%22team%22]}");
+    const names = (JSON.parse(text) as { Spec: { Name: string } }[]).map(({ Spec }) => Spec.Name);
+    assert.deepEqual(names, ["site"]);
+    assert.equal(await status("wendy", "GET /services/db"), 403);
+    assert.equal(await status("wendy", "DELETE /services/db"), 403);
+    const away = await ask("wendy", "POST /services/site/update?version=1", service("site", {}));
+    assert.match(
+      away.text,
+      /may only use objects with the label team=web, and the object in your request does not have it/,
+    );
+    const db = [...control.services.rows.values()].find(
+      ({ spec }) => spec?.annotations?.name === "db",
+    )!;
+    assert.equal(await status("wendy", `DELETE /skep/v1/tasks/${control.putTask(db).id}`), 403);
+    assert.equal(await status("wendy", "GET /events"), 403);
+    const secret = { Name: "pw", Labels: { team: "db" }, Data: "eA==" };
+    const { ID } = JSON.parse((await ask("ada", "POST /secrets/create", secret)).text) as {
+      ID: string;
+    };
+    const Secrets = [
+      { SecretID: ID, SecretName: "pw", File: { Name: "pw", UID: "0", GID: "0", Mode: 292 } },
+    ];
+    assert.equal(await create("wendy", "thief", { team: "web" }, { Secrets }), 403);
+    assert.equal(await status("wendy", "DELETE /services/site"), 200);
+  });
+
+  it("see only the services with their label on a network", async () => {
+    assert.equal(
+      await status("ada", "POST /networks/create", { Name: "shared", Driver: "overlay" }),
+      201,
+    );
+    const networkId = control.networks.find("shared").id;
+    const networks = [make("NetworkAttachment", { networkId, addresses: ["10.0.1.5/24"] })];
+    for (const team of ["web", "payroll"]) {
+      assert.equal(await status("ada", "POST /services/create", service(team, { team })), 201);
+      control.putTask(control.services.find(team), { networks });
+    }
+    const seen = async (who: string) => (await ask(who, "GET /networks/shared?verbose=true")).text;
+    assert.deepEqual(Object.keys(JSON.parse(await seen("vera")).Services).toSorted(), [
+      "payroll",
+      "web",
+    ]);
+    assert.deepEqual(Object.keys(JSON.parse(await seen("wendy")).Services), ["web"]);
+    assert.doesNotMatch(await seen("wendy"), /payroll/);
+  });
+
+  it("get no power over a node by way of a service, but may keep what it has", async () => {
+    const Mounts = [{ Type: "bind", Source: "/var/run/docker.sock", Target: "/s" }];
+    const spec = service("proxy", {}, { Mounts });
+    const { text } = await ask("otto", "POST /services/create", spec);
+    assert.match(
+      text,
+      /may not have the node's \/var\/run\/docker\.sock, because that gives control/,
+    );
+    assert.equal(await status("ada", "POST /services/create", spec), 201);
+    const [proxy] = control.services.rows.values();
+    const path = `/services/proxy/update?version=${proxy?.meta?.version?.index}`;
+    assert.equal(await status("otto", `POST ${path}`, { ...spec, Labels: { a: "1" } }), 200);
+    const other = service("proxy", {}, { Mounts, Command: ["sh"] });
+    const { index } = control.services.find("proxy").meta!.version!;
+    assert.equal(await status("otto", `POST /services/proxy/update?version=${index}`, other), 403);
+  });
+
+  it("get no power by way of a release's gates, nor by aborting one", async () => {
+    const web = service("web", { "skep.update.gate.command": "true", "skep.update.steps": "10%" });
+    assert.equal(await status("otto", "POST /services/create", web), 201);
+    const metric = service("other", { "skep.update.gate.metric": "http://monitoring.example < 1" });
+    const { text } = await ask("otto", "POST /services/create", metric);
+    assert.match(text, /may not name a metric: the managers would read it from their own network/);
+    const scaled = service("scaled", {
+      "skep.autoscale": "max=2,metric=http://monitoring.example / 1",
+    });
+    assert.match(
+      (await ask("otto", "POST /services/create", scaled)).text,
+      /may not name a metric/,
+    );
+    assert.equal(await status("ada", "POST /services/create", scaled), 201);
+    const { index } = control.services.find("scaled").meta!.version!;
+    assert.equal(
+      await status("otto", `POST /services/scaled/update?version=${index}`, scaled),
+      200,
+    );
+    const root = service("root", {}, { CapabilityAdd: ["CAP_SYS_ADMIN"] });
+    assert.equal(await status("ada", "POST /services/create", root), 201);
+    const path = () =>
+      `POST /services/root/update?version=${control.services.find("root").meta?.version?.index}`;
+    const gated = { ...root, Labels: { "skep.update.gate.command": "cat /etc/shadow" } };
+    assert.equal(await status("otto", path(), gated), 403);
+    assert.equal(await status("ada", path(), { ...gated, TaskTemplate: web.TaskTemplate }), 200);
+    assert.equal(await status("otto", "POST /skep/v1/services/root/abort"), 403);
+    assert.equal(await status("otto", "POST /skep/v1/services/root/pause"), 200);
+    assert.equal(await status("vera", "POST /skep/v1/services/root/pause"), 403);
+  });
+
+  it("get new rights when the file changes, and keep the old ones while it is invalid", async () => {
+    await writeFile(file, "admin cn=vera\n");
+    assert.equal(await status("vera", "GET /swarm"), 403);
+    nowMs += 1_000;
+    assert.equal(await status("vera", "GET /swarm"), 200);
+    assert.equal(await status("ada", "GET /swarm"), 403);
+    await writeFile(file, "admin cn=ada\nviewr cn=vera\n");
+    nowMs += 1_000;
+    assert.equal(await status("vera", "GET /swarm"), 200);
+  });
+
+  it("lose their open streams with their rights, while others keep theirs", async () => {
+    const names = ["vera", "otto", "ada", "token:t0ken"];
+    const streams = await Promise.all(names.map((who) => open(who, "GET /events")));
+    for (const stream of streams) assert.equal(stream.resume().statusCode, 200);
+    const ended = streams.slice(0, 3).map((stream) => once(stream, "error"));
+    await writeFile(
+      file,
+      `operator cn=otto label=team=db\noperator cn=ada\nadmin name=grafana token=${sha256("t0ken")}\n`,
+    );
+    nowMs += 1_000;
+    await Promise.all(ended);
+    assert.equal(await status("token:t0ken", "GET /swarm"), 200);
+    assert.equal(streams[3]?.destroyed, false);
+  });
+
+  it("cannot be told apart without TLS, so that is refused", async () => {
+    const options = { hosts: ["tcp://127.0.0.1:0"], access: file };
+    await assert.rejects(openApiServer(options, {} as never), {
+      code: "invalid",
+      message: /needs TLS/,
+    });
+  });
+});

@@ -1,0 +1,46 @@
+import assert from "node:assert/strict";
+import { hostPrivileges } from "../../api/access/host-privileges.ts";
+import { make, type Fields } from "../../proto/codec.ts";
+import { MountType, type ContainerSpec, type ProcessSpec } from "../../proto/generated.ts";
+
+const container = (fields: Fields<ContainerSpec>, ...networks: readonly string[]) =>
+  hostPrivileges(
+    make("TaskSpec", { runtime: "container", container: make("ContainerSpec", fields) }),
+    networks,
+  );
+const process = (fields: Fields<ProcessSpec>) =>
+  hostPrivileges(
+    make("TaskSpec", { runtime: "process", process: make("ProcessSpec", fields) }),
+    [],
+  );
+
+describe("what a task has of its node", () => {
+  it("is nothing for a container with volumes and networks of the swarm", () => {
+    const mounts = [make("Mount", { type: MountType.VOLUME, source: "data", target: "/d" })];
+    assert.deepEqual(container({ image: "web", mounts, user: "root" }, "back"), []);
+  });
+
+  it("is reported for everything that leads out of the container", () => {
+    const driver = make("Driver", { options: { device: "/" } });
+    const volume = make("MountVolumeOptions", { driver });
+    const disguised = make("Mount", { type: MountType.VOLUME, source: "v", volume });
+    const apparmor = { mode: "disabled" };
+    const cases = [
+      container({ mounts: [make("Mount", { type: MountType.BIND, source: "/" })] }),
+      container({ mounts: [disguised] }),
+      container({ privileged: true }),
+      container({ capabilityAdd: ["SYS_ADMIN"] }),
+      container({ devices: ["/dev/sda"] }),
+      container({ privileges: make("Privileges", { apparmor }) }),
+      container({}, "host"),
+    ];
+    for (const [at, found] of cases.entries()) assert.equal(found.length, 1, `case ${at}`);
+  });
+
+  it("is everything that the user of a process may access", () => {
+    assert.deepEqual(process({ user: "app" }), []);
+    for (const user of ["", "root", "0", "app:docker"])
+      assert.equal(process({ user }).length, 1, user);
+    assert.equal(process({ user: "app", groups: ["docker"] }).length, 1);
+  });
+});

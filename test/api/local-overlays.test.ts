@@ -1,0 +1,153 @@
+import assert from "node:assert/strict";
+import { LocalEngine } from "../../api/local/local-engine.ts";
+import { silentLog } from "../../lib/log.ts";
+import { OVERLAY_LABEL } from "../../model/overlay.ts";
+import { make } from "../../proto/codec.ts";
+import { FakeContainerEngine } from "../fakes/container-engine.ts";
+import { Rig } from "./rig.ts";
+
+const filtered = (filters: object): string =>
+  `filters=${encodeURIComponent(JSON.stringify(filters))}`;
+
+/** The engine has a network for the second subnet of the overlay `open`, and none for `ingress`. */
+describe("overlays beside the engine's networks for them", () => {
+  let engine: FakeContainerEngine;
+  let rig: Rig;
+  let id: string;
+
+  beforeEach(async () => {
+    engine = await FakeContainerEngine.open();
+    rig = await Rig.open({ passthrough: new LocalEngine(engine.host, { log: silentLog }) });
+    rig.node.activate();
+    id = rig.node.attachable.id;
+    const part = { Id: "local1", Name: "open.2", Labels: { [OVERLAY_LABEL]: id } };
+    engine.networks = [{ ...part, IPAM: { Config: [{ Subnet: "10.0.1.0/24" }] } } as typeof part];
+    rig.node.usedOverlays = [
+      make("OverlayNetwork", { id, name: "open", attachable: true, labels: { k: "v" } }),
+      make("OverlayNetwork", { id: "mesh", name: "ingress", ingress: true }),
+    ];
+  });
+  afterEach(async () => {
+    await rig.close();
+    await engine.close();
+  });
+
+  const container = (network: string, NetworkID: string): object => ({
+    Id: "c1",
+    HostConfig: { NetworkMode: network },
+    NetworkSettings: { Networks: { [network]: { NetworkID }, bridge: { NetworkID: "n1" } } },
+  });
+  const lastSeen = (start: string): string =>
+    decodeURIComponent(engine.seen.findLast((line) => line.includes(start)) ?? "");
+
+  it("have the swarm's name and id in lists of containers, and in their filters", async () => {
+    engine.replies["/containers/json"] = [container("open.2", "local1")];
+    const asked = filtered({ network: { [id.slice(0, 4)]: true }, label: { a: true } });
+    assert.deepEqual((await rig.get(`/containers/json?${asked}`)).json(), [container("open", id)]);
+    const sent = JSON.stringify({ label: ["a"], network: [id.slice(0, 4), "open.2"] });
+    assert.ok(lastSeen("/containers/json").endsWith(sent), lastSeen("/containers/json"));
+  });
+
+  it("have them in an inspected container, whose large numbers stay as they are", async () => {
+    const large = '{"Hard":9223372036854775807,"Env":["A=:12345678901234567890,"],';
+    const text = (...args: Parameters<typeof container>): string =>
+      large + JSON.stringify(container(...args)).slice(1);
+    engine.replies["/containers/c1/json"] = text("open.2", "local1");
+    assert.equal((await rig.get("/containers/c1/json")).text, `${text("open", id)}\n`);
+    assert.equal((await rig.get("/containers/nope/json")).status, 404);
+  });
+
+  it("have them in events, and in their filters", async () => {
+    const event = (ID: string, name: string, type: string): object => ({
+      Type: "network",
+      Action: "connect",
+      Actor: { ID, Attributes: { container: "c1", name, type } },
+    });
+    engine.replies["/events"] = event("local1", "open.2", "skep");
+    const past = (filters: object) => rig.get(`/events?since=1&until=2&${filtered(filters)}`);
+    for (const filters of [{}, { network: [id] }, { network: ["open"] }])
+      assert.deepEqual((await past(filters)).json(), event(id, "open", "overlay"));
+    assert.doesNotMatch(lastSeen("/events"), /network/);
+    assert.equal((await past({ network: ["other"] })).text, "");
+  });
+
+  it("are left by name or id, whichever part the node has", async () => {
+    engine.replies["/networks/open.2/disconnect"] = {};
+    for (const ref of ["open", id])
+      assert.equal(
+        (await rig.post(`/networks/${ref}/disconnect`, { Container: "c1" })).status,
+        200,
+      );
+  });
+
+  it("have their flags and labels on a worker", async () => {
+    rig.node.state = { ...rig.node.state, controlAvailable: false };
+    const flags = (network: unknown): readonly unknown[] =>
+      ["Name", "Ingress", "Attachable", "Labels"].map(
+        (key) => (network as Record<string, unknown>)[key],
+      );
+    const open = ["open", false, true, { k: "v" }];
+    const ingress = ["ingress", true, false, {}];
+    assert.deepEqual(((await rig.get("/networks")).json() as unknown[]).map(flags), [
+      open,
+      ingress,
+    ]);
+    for (const ref of ["open", id, "local1"])
+      assert.deepEqual(flags((await rig.get(`/networks/${ref}`)).json()), open);
+    assert.deepEqual(flags((await rig.get("/networks/ingress")).json()), ingress);
+    assert.equal((await rig.get("/networks/other")).status, 404);
+  });
+
+  describe("give a new container the address of another one", () => {
+    const endpoint = { IPAMConfig: { IPv4Address: "10.0.1.77" } };
+    const holder = { Id: "c1", NetworkSettings: { Networks: { "open.2": endpoint } } };
+    let mayShare: boolean[];
+
+    beforeEach(() => {
+      mayShare = [];
+      const attach = rig.node.attach.bind(rig.node);
+      rig.node.attach = async (request) => {
+        mayShare.push(request.mayShare);
+        return { ...(await attach(request)), shared: request.mayShare };
+      };
+      Object.assign(engine.replies, { "/images/i/json": {}, "/containers/c2": {} });
+    });
+
+    const create = async (): Promise<number> => {
+      const EndpointsConfig = { open: { ...endpoint, NetworkID: id } };
+      const body = { Image: "i", NetworkingConfig: { EndpointsConfig } };
+      return (await rig.post("/containers/create?name=new", body)).status;
+    };
+    const changes = (): readonly string[] =>
+      engine.seen.flatMap((line) => /^(POST|DELETE)/.exec(line)?.[1] ?? []);
+
+    it("with that one's task, which stays if the engine refuses", async () => {
+      Object.assign(engine.replies, {
+        "/containers/json": [holder],
+        "/containers/c1/json": holder,
+      });
+      assert.equal(await create(), 200);
+      assert.doesNotMatch(lastSeen("/containers/create"), /NetworkID/);
+      engine.barred.add("/containers/create");
+      assert.equal(await create(), 403);
+      assert.deepEqual([mayShare, rig.node.detached], [[true, true], []]);
+    });
+
+    it("with a task of its own if that one is gone", async () => {
+      await create();
+      assert.deepEqual([mayShare, changes()], [[true, false], ["POST"]]);
+    });
+
+    it("with a task of its own if that one goes meanwhile", async () => {
+      engine.replies["/containers/json"] = [holder];
+      await create();
+      assert.deepEqual(
+        [mayShare, changes()],
+        [
+          [true, false],
+          ["POST", "DELETE", "POST"],
+        ],
+      );
+    });
+  });
+});

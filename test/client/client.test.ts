@@ -1,0 +1,158 @@
+import assert from "node:assert/strict";
+import { mkdtemp, rm, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { Client, type Followed, type ServiceSpec, type StackPlan } from "../../client/index.ts";
+import { call } from "../../demo/api.ts";
+import { PocketCluster } from "../api/pocket-cluster.ts";
+import { eventually } from "../fakes/eventually.ts";
+
+const QUICK = "update_config: { monitor: 1ms }";
+const NEVER = { resolveImage: "never" } as const;
+
+const spec = (Name: string, more: Partial<ServiceSpec> = {}): ServiceSpec => ({
+  Name,
+  TaskTemplate: { ContainerSpec: { Image: "x:1" } },
+  ...more,
+});
+
+describe("the client library, and the routes that it shares its work with", function () {
+  this.timeout(20_000);
+  let directory: string;
+  let cluster: PocketCluster;
+  let client: Client;
+
+  beforeEach(async () => {
+    directory = await mkdtemp(join(tmpdir(), "skep-client-"));
+    const socket = join(directory, "s.sock");
+    cluster = await PocketCluster.open(socket);
+    await call(socket, "POST", "/swarm/init", { ListenAddr: "0.0.0.0:2377" });
+    client = await Client.open({ host: `unix://${socket}` });
+  });
+
+  afterEach(async () => {
+    await cluster.close();
+    await rm(directory, { recursive: true, force: true });
+  });
+
+  async function load(text: string) {
+    const file = join(directory, "compose.yaml");
+    await writeFile(file, text);
+    return client.loadStack([file], { name: "app", variables: {} });
+  }
+
+  const names = async () => (await client.services()).map(({ Spec }) => Spec.Name ?? "").toSorted();
+
+  it("plans a stack, deploys it, waits for it and removes it", async () => {
+    const web = (image: string) =>
+      load(`services: { web: { image: "${image}", deploy: { ${QUICK} } } }`);
+    const deployed = await client.deployStack(await web("x:1"), NEVER);
+    const [result] = await client.waitForStack(deployed);
+    assert.deepEqual([result?.name, result?.state], ["app_web", "running"]);
+    const { Services } = await client.planStack(await web("x:2"), NEVER);
+    assert.deepEqual(Services[0]?.Fields, [{ Field: "Image", Before: "x:1", After: "x:2" }]);
+    await client.removeStack("app");
+    assert.deepEqual(await names(), []);
+  });
+
+  it("writes nothing of a stack that has errors, and names the line of each", async () => {
+    const stack = await load(`services:
+  good: { image: x, ports: ["80:80"], secrets: [key] }
+  tag: { image: "x:\${UNSET}" }
+  zone: { image: x, deploy: { placement: { constraints: ["node.labels.zone == \${UNSET}"] } } }
+  twin: { image: x, ports: ["80:81"] }
+secrets: { key: { external: true } }
+`);
+    await assert.rejects(client.deployStack(stack, NEVER), ({ message }: Error) => {
+      const places = [...message.matchAll(/compose\.yaml:(\d+):\d+: (\w+ \w+)/g)];
+      assert.deepEqual(places.map(([, line, what]) => `${line} ${what}`).toSorted(), [
+        "3 service app_tag",
+        "4 service app_zone",
+        "5 service app_twin",
+        "6 secret key",
+      ]);
+      return true;
+    });
+    assert.deepEqual(await names(), []);
+    assert.equal([...cluster.store.view.network.named("app_default")].length, 0);
+  });
+
+  it("hands a port from one service to another", async () => {
+    const port = 'ports: ["80:80"]';
+    const deploy = async (services: string, prune = false) =>
+      client.deployStack(await load(`services: { ${services} }`), { ...NEVER, prune });
+    await deploy(`b: { image: x, ${port} }`);
+    await deploy(`a: { image: x, ${port} }, b: { image: x }`);
+    await assert.rejects(
+      deploy(`c: { image: x, ${port} }`),
+      /already published by app_a.*prune it/,
+    );
+    await deploy(`c: { image: x, ${port} }`, true);
+    assert.deepEqual(await names(), ["app_c"]);
+  });
+
+  it("deploys a stack from the files in a request, and reads none of the server's", async () => {
+    const post = <T>(path: string, files: Readonly<Record<string, string>>, more = {}) => {
+      const Files = Object.entries(files).map(([Path, text]) => ({ Path, Data: btoa(text) }));
+      const body = { ComposeFiles: ["c.yml"], Files, ResolveImage: "never", ...more };
+      return client.api.request<T>({ method: "POST", path: `/skep/v1/stacks/app${path}`, body });
+    };
+    const files = {
+      "c.yml": "services: { web: { image: 'x:$TAG', environment: [PATH] } }",
+      ".env": "TAG=7",
+    };
+    const { ID } = await post<StackPlan>("/plan", files);
+    assert.deepEqual(await names(), []);
+    await post("", files, { Planned: ID });
+    const { Image, Env } = (await client.service("app_web")).Spec.TaskTemplate.ContainerSpec ?? {};
+    assert.deepEqual([Image, Env], ["x:7", ["PATH"]]);
+    const stealing = "services: { web: { image: x, env_file: /etc/passwd } }";
+    await assert.rejects(
+      post("", { "c.yml": stealing }),
+      /c\.yml:1:\d+: there is no file \/etc\/passwd/,
+    );
+    await assert.rejects(post("", { "c.yml": "#".repeat(2 << 20) }), /exceed 1 MiB/);
+    await client.api.request({ method: "DELETE", path: "/skep/v1/stacks/app" });
+    assert.deepEqual(await names(), []);
+  });
+
+  it("is told what a service waits for, in its status, its tasks and the findings", async () => {
+    await client.createService(spec("web", { Labels: { "skep.depends-on": "db:healthy" } }));
+    const found = await eventually("the task is held", async () =>
+      (await client.health()).Findings.find(({ Code }) => Code === "dependency-unmet"),
+    );
+    assert.deepEqual([found.Level, found.Subject.Name], ["broken", "web"]);
+    assert.equal((await client.tasks())[0]?.Waiting, "dependency");
+    assert.deepEqual((await client.services())[0]?.ServiceStatus?.Dependencies, [
+      { Service: "db", Condition: "healthy", Met: false },
+    ]);
+    await client.createService(spec("db"));
+    await eventually("no service has a finding", async () => {
+      const { Findings } = await client.health();
+      return Findings.every(({ Subject }) => Subject.Kind !== "service");
+    });
+  });
+
+  it("follows the swarm, and reads only the tasks that have changed", async () => {
+    const replicas = (Replicas: number) => ({ Mode: { Replicated: { Replicas } } });
+    await client.createService(spec("web", replicas(3)));
+    let known: Followed | undefined;
+    const stop = client.follow((next) => (known = next));
+    const running = (count: number) =>
+      eventually(`${count} tasks run, and there are no others`, () => {
+        const tasks = known?.swarm?.tasks ?? [];
+        return (
+          tasks.length === count && tasks.every(({ Status }) => Status.State === "running") && tasks
+        );
+      });
+    try {
+      const [first] = await running(3);
+      await client.updateService("web", (before) => ({ ...before, ...replicas(5) }));
+      assert.equal((await running(5))[0], first, "it is the object that was read before");
+      await client.updateService("web", (before) => ({ ...before, ...replicas(1) }));
+      await running(1);
+    } finally {
+      stop();
+    }
+  });
+});

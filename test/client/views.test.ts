@@ -1,0 +1,140 @@
+import assert from "node:assert/strict";
+import { BURST_MS, waitMs } from "../../client/follow/pacer.ts";
+import { fullestNode } from "../../client/views/room.ts";
+import { steering } from "../../client/views/rollout.ts";
+import { dependencyText, stacksOf } from "../../client/views/stacks.ts";
+import type {
+  DependencyStatus,
+  ReleaseStatus,
+  Service,
+  ServiceSpec,
+} from "../../lib/docker-api/service-types.ts";
+import type { Task } from "../../lib/docker-api/types.ts";
+import { MINUTE, node, service, swarm, task } from "../fakes/lists.ts";
+
+describe("what can be done about a rollout", () => {
+  const possible = (State: string, Release?: ReleaseStatus): string =>
+    steering(service("web", { UpdateStatus: { State, Release } })).join(" ");
+
+  it("depends on its state, as docs/releases.md says", () => {
+    assert.equal(possible("updating"), "pause abort");
+    const inPause = { Step: 1, Steps: 1, Phase: "pause" } as const;
+    assert.equal(possible("updating", inPause), "continue pause abort");
+    assert.equal(possible("paused"), "continue abort");
+    assert.equal(possible("rollback_started"), "pause");
+    assert.equal(possible("rollback_paused"), "continue");
+    assert.equal(possible("completed"), "");
+  });
+});
+
+describe("the room of a swarm", () => {
+  it("names the ready node with the most reservations", () => {
+    const services = [service("web", {}, 400), service("light")];
+    const on = (NodeID: string, ServiceID: string): Task =>
+      task("running", MINUTE, { NodeID, ServiceID });
+    const tasks = [on("n1", "light"), on("n1", "light"), on("n2", "web")];
+    assert.equal(fullestNode({ nodes: [node("n1"), node("n2")], services, tasks })?.ID, "n2");
+    assert.equal(
+      fullestNode({ nodes: [node("n1"), node("n2", "down")], services, tasks })?.ID,
+      "n1",
+    );
+  });
+});
+
+describe("the pace of readings", () => {
+  it("is one for a burst of events, and a tenth of the time at most", () => {
+    assert.equal(waitMs(0, undefined), 0);
+    assert.equal(waitMs(100, { endedAt: 0, tookMs: 1 }), 900);
+    assert.equal(waitMs(60_000, { endedAt: 0, tookMs: 1 }), BURST_MS);
+    assert.equal(waitMs(0, { endedAt: 0, tookMs: 500 }), 5_000);
+  });
+});
+
+describe("the stacks of a swarm", () => {
+  const member = (name: string, needs = "", Mode?: ServiceSpec["Mode"]): Service => {
+    const one = service(`shop_${name}`);
+    const Labels = { "com.docker.stack.namespace": "shop", "skep.depends-on": needs };
+    return { ...one, Spec: { ...one.Spec, Labels, Mode: Mode ?? { Replicated: { Replicas: 1 } } } };
+  };
+  const of = (name: string, State: string, more: Partial<Task> = {}): Task =>
+    task(State, MINUTE, { ServiceID: `shop_${name}`, ...more });
+  const services = [
+    member("web", "shop_migrate:completed, shop_db"),
+    member("migrate", "shop_db:healthy", { ReplicatedJob: { TotalCompletions: 1 } }),
+    member("db"),
+    service("alone"),
+  ];
+  /** The service as a manager lists it while the dependencies in `met` are. */
+  const judged = (one: Service, met: readonly string[] = []): Service => {
+    const needs = one.Spec.Labels?.["skep.depends-on"]?.split(", ").filter(Boolean) ?? [];
+    const Dependencies = needs.map((need) => {
+      const [name = "", Condition = "started"] = need.split(":");
+      return { Service: name, Condition, Met: met.includes(name) } as DependencyStatus;
+    });
+    return { ...one, ServiceStatus: { RunningTasks: 0, DesiredTasks: 0, Dependencies } };
+  };
+  const shop = (tasks: readonly Task[], ...met: readonly string[]) => {
+    const [stack, ...others] = stacksOf(
+      swarm({ services: services.map((one) => judged(one, met)), tasks }),
+    );
+    assert.ok(stack);
+    assert.deepEqual(others, []);
+    return {
+      steps: stack.steps.map((members) => members.map(({ shortName }) => shortName).join()),
+      waitsFor: stack.waitsFor.join(),
+      reasons: stack.steps.flat().flatMap(({ waits, isHeld }) => (isHeld ? [] : waits || [])),
+      needs: stack.steps
+        .flat()
+        .flatMap(({ dependencies }) => dependencies.map((one) => dependencyText(one, "shop"))),
+    };
+  };
+  const job = { DesiredState: "complete", Slot: 0 };
+
+  it("have their services in the order of their dependencies, and wait for what holds the others", () => {
+    assert.deepEqual(
+      shop([of("db", "starting"), of("migrate", "ready", job), of("web", "ready")]),
+      {
+        steps: ["db", "migrate", "web"],
+        waitsFor: "db",
+        reasons: ["0 of 1 tasks run"],
+        needs: [
+          "waits until db is healthy",
+          "waits until migrate has completed",
+          "waits until db has started",
+        ],
+      },
+    );
+  });
+
+  it("show the dependencies that are met, and wait for nothing when all run", () => {
+    const db = of("db", "running");
+    const half = shop([db, of("migrate", "running", job), of("web", "ready")], "shop_db");
+    assert.equal(half.waitsFor, "migrate");
+    assert.deepEqual(half.reasons, ["its run has not ended yet"]);
+    assert.deepEqual(half.needs, [
+      "db is healthy",
+      "waits until migrate has completed",
+      "db has started",
+    ]);
+    const done = shop(
+      [db, of("migrate", "complete", job), of("web", "running")],
+      "shop_db",
+      "shop_migrate",
+    );
+    assert.equal(done.waitsFor, "");
+  });
+
+  it("do not wait for a dependency of tasks that have started", () => {
+    const tasks = [of("migrate", "complete", job), of("web", "running")];
+    assert.equal(shop(tasks).waitsFor, "db");
+  });
+
+  it("wait for a dependency, also when it has no replicas or does not exist", () => {
+    const idle = [member("web", "shop_db"), member("db", "", { Replicated: { Replicas: 0 } })];
+    const waitsFor = (given: readonly Service[]) =>
+      stacksOf(swarm({ services: given.map((one) => judged(one)), tasks: [of("web", "ready")] }))[0]
+        ?.waitsFor;
+    assert.deepEqual(waitsFor(idle), ["db"]);
+    assert.deepEqual(waitsFor(idle.slice(0, 1)), ["db"]);
+  });
+});
