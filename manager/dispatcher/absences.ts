@@ -10,6 +10,9 @@ import type { DispatcherTimes } from "./options.ts";
  */
 const ARRIVAL_GAP_MS = 2_000;
 
+/** With fewer nodes away, their handshakes cannot keep each other waiting for long. */
+const CROWD_NODES_MIN = 32;
+
 /** Heartbeat periods that a node gets on top to find a new leader, before its grace periods run; as in Docker. */
 const NEW_LEADER_HEARTBEATS = 3;
 
@@ -77,9 +80,9 @@ export interface Circumstances {
 interface Readings {
   /** Time in which the leader was not stalled. */
   readonly awakeMs: number;
-  /** The part of that in which no registration waited. */
+  /** The part of that in which no registration waited, and no crowd of nodes was coming back. */
   readonly openMs: number;
-  /** The part of that in which no nodes were coming back. */
+  /** The part of that in which no nodes were coming back at all. */
   readonly calmMs: number;
 }
 
@@ -103,6 +106,8 @@ export class Absences {
   readonly #brake = new Brake();
   #now: Readings = { awakeMs: 0, openMs: 0, calmMs: 0 };
   #arrivedAtMs = -Infinity;
+  /** The nodes that have reconnected in the present crowd. Each counts once, so that none holds the clocks for good. */
+  readonly #reconnected = new Set<string>();
 
   constructor(times: DispatcherTimes) {
     this.#times = times;
@@ -116,9 +121,11 @@ export class Absences {
   pass(ms: number, isQueued: boolean): void {
     const { awakeMs, openMs, calmMs } = this.#now;
     const isArriving = awakeMs - this.#arrivedAtMs < ARRIVAL_GAP_MS;
+    const isCrowded = this.#isCrowded;
+    if (!isCrowded) this.#reconnected.clear();
     this.#now = {
       awakeMs: awakeMs + ms,
-      openMs: openMs + (isQueued ? 0 : ms),
+      openMs: openMs + (isQueued || (isArriving && isCrowded) ? 0 : ms),
       calmMs: calmMs + (isQueued || isArriving ? 0 : ms),
     };
   }
@@ -130,11 +137,10 @@ export class Absences {
 
   /** The node has registered. */
   returned(nodeId: string): void {
-    const { awakeMs } = this.#now;
-    const { cause, began = this.#now } = this.#entries.get(nodeId) ?? {};
-    // One node that keeps reconnecting at once must not hold the others' time.
-    const hasWaited = cause === "connection" && awakeMs - began.awakeMs >= ARRIVAL_GAP_MS;
-    if (cause === "new-leader" || hasWaited) this.#arrivedAtMs = awakeMs;
+    const cause = this.#entries.get(nodeId)?.cause;
+    const isInCrowd = cause === "connection" && !this.#reconnected.has(nodeId) && this.#isCrowded;
+    if (isInCrowd) this.#reconnected.add(nodeId);
+    if (cause === "new-leader" || isInCrowd) this.#arrivedAtMs = this.#now.awakeMs;
     this.forget(nodeId);
   }
 
@@ -172,6 +178,13 @@ export class Absences {
     return { verdicts, isPending };
   }
 
+  get #isCrowded(): boolean {
+    let count = 0;
+    for (const { verdict } of this.#entries.values())
+      if (verdict?.state !== NodeState.DOWN && ++count === CROWD_NODES_MIN) return true;
+    return false;
+  }
+
   get #silent(): number {
     let count = 0;
     for (const { isSilent, verdict } of this.#entries.values())
@@ -180,7 +193,7 @@ export class Absences {
   }
 
   #awayMs({ cause, began }: Entry): number {
-    const clock = cause === "new-leader" || cause === "connection" ? "calmMs" : "openMs";
+    const clock = cause === "new-leader" ? "calmMs" : "openMs";
     return this.#now[clock] - began[clock];
   }
 

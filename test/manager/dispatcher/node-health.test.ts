@@ -134,6 +134,25 @@ describe("node health across leaders", () => {
     assert.deepEqual(cluster.states(), { READY: NODES - 1, DOWN: 1 });
   });
 
+  it("declares no node down while a crowd reconnects, and the rest once it has", async () => {
+    await addNodes();
+    const health = await cluster.nextLeader();
+    for (const id of ids) await health.ready(id, description, ADDR);
+    await cluster.clock.advance(5_000);
+    for (const id of ids.slice(0, 100)) health.disconnected(id);
+    for (const id of ids.slice(0, 60)) {
+      await cluster.clock.advance(500);
+      await health.ready(id, description, ADDR);
+    }
+    assert.deepEqual(cluster.states(), { READY: NODES - 40, DISCONNECTED: 40 });
+    for (let round = 0; round < 12; round++) {
+      health.disconnected("n0");
+      await cluster.clock.advance(500);
+      await health.ready("n0", description, ADDR);
+    }
+    assert.deepEqual(cluster.states(), { READY: NODES - 40, DOWN: 40 }, "one node holds nobody");
+  });
+
   it("waits for them, then calls the missing ones unknown and then down, in few writes", async () => {
     const missing = 150;
     await addNodes();
