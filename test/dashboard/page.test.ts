@@ -79,8 +79,12 @@ describe("the dashboard in a browser", function () {
     const card = (text: string) => page.locator(".finding", { hasText: text });
     await card("crashes keeps failing").getByText("non-zero exit (3)").waitFor();
     await card("crashes keeps failing").getByText("swarm logs --tail 20 crashes").waitFor();
-    await card("waits: 1 task waits").getByText("insufficient resources").waitFor();
-    await card("waits: 1 task waits").getByText("Smallest change that helps").waitFor();
+    await card("1 task of service waits cannot be scheduled")
+      .getByText("insufficient resources")
+      .waitFor();
+    await card("1 task of service waits cannot be scheduled")
+      .getByText("Smallest change that helps")
+      .waitFor();
   });
 
   it("is at most 100 kB, and asks nobody but the command that serves it", async () => {
@@ -155,7 +159,7 @@ describe("the dashboard in a browser", function () {
     await page.getByText("create config greeting").waitFor();
   });
 
-  it("opens the gates of a stack as its services start", async () => {
+  it("shows the dependencies of a stack as its services start", async () => {
     await open();
     const labels = { "skep.runtime": "process", "com.docker.stack.namespace": "shop" };
     const db = { script: "exec sleep 1000", spec: { Labels: labels } };
@@ -163,9 +167,9 @@ describe("the dashboard in a browser", function () {
     const needs = { Labels: { ...labels, "skep.depends-on": "shop_db" } };
     await cluster.create("shop_web", { script: "exec sleep 1000", spec: needs });
     await page.getByRole("link", { name: "Stacks" }).click();
-    await page.getByText("closed until db has started").waitFor();
+    await page.getByText("waits until db has started", { exact: true }).waitFor();
     await cluster.update("shop_db", { ...db, replicas: 1 });
-    await page.getByText("open: db has started").waitFor();
+    await page.locator(".dependency.met", { hasText: "db has started" }).waitFor();
     await page.getByText("Everything runs.").waitFor();
     await page.getByRole("link", { name: "shop", exact: true }).click();
     await page.getByText("swarm stack ps shop", { exact: true }).waitFor();

@@ -1,0 +1,65 @@
+import assert from "node:assert/strict";
+import type { ServiceSpec } from "../../lib/docker-api/service-types.ts";
+import { runSwarm } from "../cli/harness.ts";
+import { FakeDockerApi } from "../fakes/docker-api.ts";
+
+const IMAGE = "registry.example:5000/web:1";
+const digest = (digit: string) => `sha256:${digit.repeat(64)}`;
+
+describe("an image in a private registry", () => {
+  let api: FakeDockerApi;
+  let isUp: boolean;
+
+  beforeEach(async () => {
+    api = await FakeDockerApi.open();
+    isUp = true;
+    api.script(({ path, headers }) => {
+      if (path === "/services/create") return { status: 201, json: { ID: "new" } };
+      if (path.endsWith("/update")) return { json: {} };
+      if (!path.startsWith("/distribution/")) return undefined;
+      if (!isUp) return { status: 500, json: { message: "connection refused" } };
+      if (!headers["x-registry-auth"]) return { status: 401, json: { message: "unauthorized" } };
+      return { json: { Descriptor: { digest: digest("2") } } };
+    });
+  });
+
+  afterEach(() => api.close());
+
+  const swarm = (line: string, auths: object = {}) =>
+    runSwarm(line.split(" "), api, {
+      env: { DOCKER_CONFIG: "/docker" },
+      files: { "/docker/config.json": JSON.stringify({ auths }) },
+    });
+
+  function written() {
+    const { body, headers } = api.received("POST", "/services/").at(-1)!;
+    const login = Buffer.from(String(headers["x-registry-auth"] ?? ""), "base64url").toString();
+    return { image: (body as ServiceSpec).TaskTemplate.ContainerSpec?.Image, login };
+  }
+
+  const serveraddress = "registry.example:5000";
+  const password = { username: "ann", password: "a:b" };
+  for (const [key, stored, sent] of [
+    [serveraddress, { auth: btoa("ann:a:b") }, password],
+    [`https://${serveraddress}`, password, password],
+    [`http://${serveraddress}/v2/`, { identitytoken: "token" }, { identitytoken: "token" }],
+  ] as const)
+    it(`is pinned with the login under ${key}`, async () => {
+      const run = await swarm(`service create -d --with-registry-auth ${IMAGE}`, { [key]: stored });
+      assert.deepEqual([run.status, run.err], [0, ""]);
+      assert.equal(written().image, `${IMAGE}@${digest("2")}`);
+      assert.deepEqual(JSON.parse(written().login), { ...sent, serveraddress });
+    });
+
+  it("keeps its digest while the registry is down, unless the tag changes", async () => {
+    const TaskTemplate = { ContainerSpec: { Image: `${IMAGE}@${digest("1")}` } };
+    const Spec = { Name: "web", TaskTemplate, Mode: { Replicated: { Replicas: 1 } } };
+    api.objects.services.push({ ID: "s".repeat(25), Version: { Index: 1 }, Spec });
+    isUp = false;
+    const run = await swarm(`service update -d --image ${IMAGE} web`);
+    assert.match(run.err, /the service keeps the one it has/);
+    assert.equal(written().image, `${IMAGE}@${digest("1")}`);
+    await swarm(`service update -d --image ${IMAGE}0 web`);
+    assert.equal(written().image, `${IMAGE}0`);
+  });
+});
