@@ -22,7 +22,7 @@ export function defaultHost({ paths }: Pick<Context, "paths">): string {
 }
 
 /**
- * The name of the context in force, as docker determines it: `--context`; none (`default`) with `-H` or
+ * The name of the current context, as docker determines it: `--context`; none (`default`) with `-H` or
  * `SWARM_HOST`; `SWARM_CONTEXT`; the one of `swarm context use`.
  */
 export function contextName(

@@ -128,7 +128,7 @@ function addVerbs(root: SwarmCommand, context: Context): void {
   root.later("top", "Show nodes, services and waiting tasks, live", async (command) => {
     (await import("./commands/top.ts")).addTop(command, context);
   });
-  root.later("uninstall", "Take back what 'swarm install' did", async (command) => {
+  root.later("uninstall", "Remove what 'swarm install' set up", async (command) => {
     (await import("./commands/uninstall.ts")).addUninstall(command, context);
   });
   root.later("unlock", "Unlock swarm", async (command) => {

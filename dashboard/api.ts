@@ -6,7 +6,7 @@ import { isSwarmError, SwarmError } from "../lib/errors.ts";
 
 /** What the page says when nobody answers it. */
 export const ENDED =
-  "The program that serves this page has ended, or cannot be reached. For a new link: swarm dashboard";
+  "The program that serves this page has stopped, or cannot be reached. For a new link: swarm dashboard";
 
 async function send(
   method: Call["method"],

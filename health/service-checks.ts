@@ -52,7 +52,7 @@ function failedRun({ service, name, word, slots, now }: Examined): Found | undef
     task && {
       Code: "job-failed",
       Cause: `the last run of job ${name} failed`,
-      Evidence: `${reasonOf(task) || "it gave no reason"} (${since(task, now)})`,
+      Evidence: `${reasonOf(task) || "no reason was reported"} (${since(task, now)})`,
       Next: `swarm logs --tail 20 ${word}`,
       TaskID: task.ID,
     }
@@ -67,7 +67,7 @@ function failing({ service, name, word, slots, now }: Examined): Found | undefin
   return {
     Code: "tasks-failing",
     Cause: `service ${name} keeps failing${found.length === 1 ? "" : ` in ${counted(found.length)} slots`}`,
-    Evidence: `${reasonOf(worst.last) || "it gave no reason"} (${times}, last ${since(worst.last, now)})`,
+    Evidence: `${reasonOf(worst.last) || "no reason was reported"} (${times}, last ${since(worst.last, now)})`,
     Next: `swarm logs --tail 20 ${word}`,
     TaskID: worst.last.ID,
   };
@@ -125,7 +125,7 @@ function short({ service, name, word }: Examined): Found | undefined {
   const { State } = service.UpdateStatus ?? {};
   return {
     Code: "tasks-missing",
-    Cause: `service ${name} is short of tasks`,
+    Cause: `service ${name} has too few running tasks`,
     Evidence: `${running} of ${wanted} run${State ? `, its last update is ${State}` : ""}`,
     Next: `swarm task why ${word}`,
   };

@@ -44,7 +44,9 @@ export class LeaderLink {
     if (leader === undefined || !this.isElsewhere)
       return new SwarmError("not-leader", "the swarm has no leader at the moment");
     const details = { leader };
-    return new SwarmError("not-leader", `this manager does not lead; ask ${leader}`, { details });
+    return new SwarmError("not-leader", `this manager is not the leader; ask ${leader}`, {
+      details,
+    });
   }
 
   /**

@@ -75,27 +75,27 @@ export class Leader {
     this.#modules = modules;
   }
 
-  /** Serves the agents; undefined while this manager does not lead. */
+  /** Serves the agents; undefined while this manager is not the leader. */
   get dispatcher(): Dispatcher | undefined {
     return this.#dispatcher;
   }
 
-  /** Scales services by load; undefined while this manager does not lead. */
+  /** Scales services by load; undefined while this manager is not the leader. */
   get autoscaler(): Autoscaler | undefined {
     return this.#autoscaler;
   }
 
-  /** Carries logs from agents to readers; undefined while this manager does not lead. */
+  /** Carries logs from agents to readers; undefined while this manager is not the leader. */
   get broker(): LogBroker | undefined {
     return this.#broker;
   }
 
-  /** Gives access to running tasks; undefined while this manager does not lead. */
+  /** Gives access to running tasks; undefined while this manager is not the leader. */
   get taskAccess(): AccessBroker | undefined {
     return this.#taskAccess;
   }
 
-  /** Serves external schedulers; undefined while this manager does not lead. */
+  /** Serves external schedulers; undefined while this manager is not the leader. */
   get schedulers(): ExternalSchedulers | undefined {
     return this.#schedulers;
   }

@@ -496,7 +496,7 @@ export class LocalNode implements SwarmNode {
 
   /**
    * A node that was removed from the swarm stops its tasks and reports that until it is told to leave. After any
-   * other failure swarmd cannot go on.
+   * other failure swarmd cannot continue.
    */
   async #ended(member: Member, error: unknown): Promise<void> {
     if (!isRemovedNodeError(error)) {

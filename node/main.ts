@@ -46,7 +46,7 @@ function stopSignal(log: Logger): Promise<Cancel> {
 
 /** Ends the process after a fatal error. The state on disk is intact, and a supervisor restarts swarmd. */
 function fail(log: Logger, error: unknown): never {
-  log.error({ err: error }, "swarmd cannot go on");
+  log.error({ err: error }, "swarmd cannot continue");
   process.stderr.write(`swarmd: ${messageOf(error)}\n`);
   process.exit(exitStatus(error));
 }

@@ -151,7 +151,7 @@ export class Swarmd {
     const state = await StateDir.open(options.stateDir);
     if (state.writeFailure !== "") {
       const fields = { stateDir: state.path, reason: state.writeFailure };
-      modules.log.error(fields, "the state directory cannot be written to: running tasks go on");
+      modules.log.error(fields, "the state directory cannot be written to: running tasks continue");
     }
     let opened: ApiServer | undefined;
     let metrics: Metrics | undefined;

@@ -1684,7 +1684,7 @@ export interface Task {
   readonly blockedByPredecessor: boolean;
   /** That of the service, if the task was created for its spec and not to replace one that failed or had to move. Written only by the orchestrator. */
   readonly traceparent: string;
-  /** Its networks that are no overlays, which the node's engine creates. Not stored: the dispatcher adds them to the assignment. */
+  /** Its non-overlay networks, which the node's engine creates. Not stored: the dispatcher adds them to the assignment. */
   readonly nativeNetworks: readonly Network[];
 }
 
@@ -2133,7 +2133,7 @@ export interface EndpointSpec {
   readonly ports: readonly PortConfig[];
 }
 
-/** How clients are led to the tasks of a service. */
+/** How clients are routed to the tasks of a service. */
 export interface ClientPolicy {
   readonly externalPolicy: ClientPolicyExternalPolicy;
   /** Header that connections to published ports begin with. */

@@ -129,7 +129,7 @@ export class Authorizer {
 
   async #askAdmin(): Promise<string> {
     const admins = (await this.#file?.list())?.admins ?? [];
-    if (admins.length === 0) return "ask whoever runs this node";
+    if (admins.length === 0) return "ask this node's administrator";
     return `ask an admin (${admins.slice(0, ADMINS_NAMED).join(", ")})`;
   }
 }

@@ -72,7 +72,7 @@ export function readAutoscale(label: string): Autoscale | null {
     } else {
       const examples = Object.values(NUMBERS).map(([, , example]) => example);
       const known = [...examples, `${COOL_DOWN}=5m`, DRY_RUN, METRIC_FORM].join(", ");
-      throw invalid(`"${part}" is none of its settings: ${known}`);
+      throw invalid(`"${part}" is not one of its settings: ${known}`);
     }
   }
   return make("Autoscale", read);

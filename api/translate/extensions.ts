@@ -350,7 +350,7 @@ function readRebalance(labels: ExtensionLabels): RebalanceConfig | null {
   const warmUp = labels.take("rebalance.warm-up");
   if (moves === "" && interval === "" && warmUp === "") return null;
   if (!/^\d{0,6}$/.test(moves))
-    throw badRequest(`${PREFIX}rebalance.max-moves: "${moves}" is no number from 0 to 999999`);
+    throw badRequest(`${PREFIX}rebalance.max-moves: "${moves}" is not a number from 0 to 999999`);
   return make("RebalanceConfig", {
     movesMax: Number(moves),
     intervalNs: readDuration("rebalance.interval", interval),

@@ -62,7 +62,7 @@ async function serve(api: Api, flags: DashboardFlags, context: Context): Promise
   const { url, closed } = await serveDashboard({ ...modules, api, client });
   await show(url, "Ctrl-C ends the dashboard.", flags, context);
   await closed;
-  if (!signal.aborted) throw new SwarmError("internal", "the dashboard has ended by itself");
+  if (!signal.aborted) throw new SwarmError("internal", "the dashboard stopped unexpectedly");
 }
 
 /** `swarm dashboard`: shows the swarm in a browser. */
@@ -81,10 +81,7 @@ export function addDashboard(command: SwarmCommand, context: Context): void {
     )
     .action(async (flags: DashboardFlags) => {
       if (flags.serve && flags.origin !== undefined)
-        throw new SwarmError(
-          "invalid",
-          "--origin is for a page that swarmd serves: leave out --serve",
-        );
+        throw new SwarmError("invalid", "--origin is for a page that swarmd serves: omit --serve");
       const api = await apiOf(command, context);
       await api.ping();
       const url = flags.serve ? undefined : await askForLink(api, flags.origin, context.client);

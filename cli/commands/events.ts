@@ -25,9 +25,12 @@ export function addEvents(command: SwarmCommand, context: Context): void {
     .addOption(textFlag("format", "'json', or a Go template for each event"))
     .addOption(objectOutputFlag())
     .addOption(
-      textFlag("since", "Begin at a time (2013-01-02T13:23:37Z) or this long ago (42m), if kept"),
+      textFlag(
+        "since",
+        "Show events since a timestamp (2013-01-02T13:23:37Z) or a relative time (42m)",
+      ),
     )
-    .addOption(textFlag("until", "End at a time, or at this long ago"))
+    .addOption(textFlag("until", "Show events until a timestamp or a relative time"))
     .action((flags: EventFlags) => printEvents(flags, command, context));
 }
 

@@ -32,7 +32,10 @@ export function addHistory(command: SwarmCommand, context: Context): void {
     )
     .addOption(textFlag("name", "Only changes of the object with this name or ID"))
     .addOption(
-      textFlag("since", "Only changes since a time (2013-01-02T13:23:37Z) or of the last (42m)"),
+      textFlag(
+        "since",
+        "Only changes since a timestamp (2013-01-02T13:23:37Z) or a relative time (42m)",
+      ),
     )
     .addOption(listOutputFlag())
     .addOption(boolFlag("verify", "Check this manager's record instead of showing it"))

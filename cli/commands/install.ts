@@ -51,7 +51,7 @@ export function addInstall(command: SwarmCommand, context: Context): void {
   addMachineFlags(command)
     .addOption(textFlag("group", "Group that may use the socket, and so controls the machine"))
     .addOption(
-      boolFlag("upgrade", "Restart swarmd if it runs; leave a stopped or disabled unit so"),
+      boolFlag("upgrade", "Restart swarmd if it runs; do not start a stopped or disabled unit"),
     )
     .action(async ({ group, upgrade = false, ...flags }: InstallFlags) => {
       if (group !== undefined && !/^[a-z_][a-z0-9_-]{0,30}$/i.test(group))

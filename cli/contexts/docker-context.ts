@@ -15,7 +15,7 @@ interface DockerMeta {
 
 /**
  * Reads a context that `docker context create` has made. Its certificates and key stay in docker's folder. Throws
- * `not-found`, and `unimplemented` for one that does not verify the engine's certificate.
+ * `not-found`, and `unimplemented` for one that does not verify the server's certificate.
  */
 export function readDockerContext(name: string, env: Context["env"]): SavedContext {
   const config = env["DOCKER_CONFIG"] || path.join(env["HOME"] ?? "", ".docker");
@@ -25,7 +25,7 @@ export function readDockerContext(name: string, env: Context["env"]): SavedConte
   if (SkipTLSVerify)
     throw new SwarmError(
       "unimplemented",
-      `docker's context ${name} does not verify the engine's certificate, which swarm always does`,
+      `docker's context ${name} does not verify the server's certificate, which swarm always does`,
     );
   const tls = (file: string): string | undefined => {
     const full = path.join(config, "contexts/tls", id, "docker", file);

@@ -101,7 +101,7 @@ export function addSwarmFlags(command: SwarmCommand): SwarmCommand {
     .addOption(
       graceFlag(
         "replace-stateful-after",
-        "a node may be silent before other tasks than stateless replicas are replaced",
+        "a node may be silent before stateful tasks, single replicas and jobs are replaced",
         "4 heartbeats",
       ),
     )

@@ -14,7 +14,7 @@ export interface TlsFlags {
 /** Flags of the root command for engines reached over TCP. */
 export function tlsOptions(): readonly Option[] {
   return [
-    new Option("--tlscacert <file>", "Trust only engines with certificates signed by this CA"),
+    new Option("--tlscacert <file>", "Trust only servers with certificates signed by this CA"),
     new Option("--tlscert <file>", "Client certificate"),
     new Option("--tlskey <file>", "Key of the client certificate"),
     new Option("--token-file <file>", "Token to send in place of a client certificate, over TLS"),

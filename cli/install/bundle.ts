@@ -57,7 +57,7 @@ export async function copyBundle(
     if (fs.existsSync(next)) removeTree(next);
     throw new SwarmError(
       "denied",
-      `cannot copy ${source} to ${target}: ${messageOf(cause)}. When its cause is gone, run this command again`,
+      `cannot copy ${source} to ${target}: ${messageOf(cause)}. Fix the cause, then run this command again`,
       { cause },
     );
   }

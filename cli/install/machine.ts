@@ -146,7 +146,7 @@ export async function uninstallFrom(
 ): Promise<void> {
   const made = MadeFiles.read(options.root);
   const planned = planUninstall(made.files, (path) => made.hashAt(path));
-  if (planned.length === 0) modules.print("swarm install has made nothing here.");
+  if (planned.length === 0) modules.print("swarm install has installed nothing here.");
   const run = runner(options, modules);
   const removesUnit = planned.some(({ path, action }) => path === UNIT_FILE && action === "remove");
   if (removesUnit) await run(["systemctl", "disable", "--now", UNIT]);
@@ -256,7 +256,7 @@ function runner({ isLive, isDryRun }: MachineOptions, { print, runTool }: Machin
     if (status !== 0)
       throw new SwarmError(
         "failed-precondition",
-        `"${command.join(" ")}" ended with status ${status}. When its cause is gone, run this command again`,
+        `"${command.join(" ")}" ended with status ${status}. Fix the cause, then run this command again`,
       );
   };
 }

@@ -49,7 +49,7 @@ export class MadeFiles {
     } catch (cause) {
       throw new SwarmError(
         "invalid",
-        `${file} is damaged, so nobody knows which files were made. Remove it, and those files, by hand`,
+        `${file} is damaged, so the installed files are not known. Remove it, and those files, by hand`,
         { cause },
       );
     }

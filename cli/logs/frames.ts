@@ -25,7 +25,7 @@ export class FrameReader {
   push(chunk: Uint8Array): readonly LogFrame[] {
     return this.#splitter.push(chunk).map(({ type, payload }) => {
       const stream = STREAMS.get(type);
-      if (!stream) throw new SwarmError("invalid", "the engine's log stream is damaged");
+      if (!stream) throw new SwarmError("invalid", "the log stream is corrupt");
       return { stream, payload };
     });
   }

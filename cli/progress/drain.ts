@@ -40,15 +40,13 @@ export async function watchDrain(
   } catch (error) {
     if (!context.signal.aborted) throw error;
     if (!isSwarmError(context.signal.reason, "deadline")) {
-      context.err.write(
-        `\nThe tasks are moved nevertheless. To keep them: swarm node activate ${where}\n`,
-      );
+      context.err.write(`\nThe drain continues. To cancel it: swarm node activate ${where}\n`);
       throw error;
     }
     const tasks = left.slice(0, LINES_MAX).map(({ id, text }) => `\n  ${id}: ${text}`);
     throw new SwarmError(
       "deadline",
-      `the time is up before ${where} had no tasks left. They are moved nevertheless.${tasks.join("")}`,
+      `timed out before ${where} had no tasks left. The drain continues.${tasks.join("")}`,
       { cause: error },
     );
   }

@@ -84,9 +84,7 @@ export function planText(plan: ServicePlan): string {
 
 /** `swarm node what-if`. */
 export function whatIfText({ Services, KeepsQuorum }: NodeLoss): string {
-  const quorum = KeepsQuorum
-    ? ""
-    : "The remaining managers would be no majority: nothing could be changed.\n";
+  const quorum = KeepsQuorum ? "" : "The swarm would lose quorum: nothing could be changed.\n";
   if (Services.length === 0) return `${quorum}No service has tasks there.\n`;
   const rows = Services.map(({ Name, ServiceID, Untouched, Moved, Lost, Explanation }) => [
     Name || ServiceID,

@@ -21,7 +21,7 @@ export interface ClientVersion {
   readonly NodeVersion: string;
   readonly Os: string;
   readonly Arch: string;
-  /** The name of the context in force. */
+  /** The name of the current context. */
   readonly Context: string;
 }
 

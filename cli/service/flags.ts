@@ -218,7 +218,7 @@ export function addExtensionFlags(command: SwarmCommand): SwarmCommand {
     .addOption(
       choiceFlag(
         "external-policy",
-        "Tasks that a node leads clients of published ports to: all, or its own (cluster, local)",
+        "Route published ports to tasks on any node, or only to local ones (cluster, local)",
         EXTERNAL_POLICIES,
       ),
     )
@@ -251,7 +251,7 @@ export function addExtensionFlags(command: SwarmCommand): SwarmCommand {
     .addOption(
       choiceFlag(
         "session-affinity",
-        "Whether a client stays with its task (none, client-address)",
+        "Send a client's connections to the same task (none, client-address)",
         SESSION_AFFINITIES,
       ),
     )
@@ -268,13 +268,13 @@ export function addExtensionFlags(command: SwarmCommand): SwarmCommand {
     .addOption(
       textFlag(
         "update-gate-command",
-        "Command that has to succeed in a new task before an update goes on",
+        "Command that has to succeed in a new task before an update continues",
       ),
     )
     .addOption(
       textFlag(
         "update-gate-metric",
-        'Value at a URL that an update needs to go on ("URL < NUMBER", also <=, >, >=)',
+        'Condition on a metric that must hold for an update to continue ("URL < NUMBER", also <=, >, >=)',
       ),
     )
     .addOption(

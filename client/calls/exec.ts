@@ -85,7 +85,7 @@ async function sendInput(
   }
 }
 
-const CUT = "the connection was cut before the command ended";
+const CUT = "the connection was closed before the command ended";
 
 async function* chunksOf(socket: Duplex): AsyncIterable<Uint8Array> {
   try {

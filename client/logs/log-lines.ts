@@ -37,7 +37,7 @@ export class LogReader {
     let at = 0;
     while (bytes.length - at >= HEADER_BYTES) {
       const length = view.getUint32(at + 4);
-      if (length > FRAME_BYTES_MAX) throw new Error("the engine's log stream is damaged");
+      if (length > FRAME_BYTES_MAX) throw new Error("the log stream is corrupt");
       const end = at + HEADER_BYTES + length;
       if (end > bytes.length) break;
       const text = this.#decoder.decode(bytes.subarray(at + HEADER_BYTES, end));

@@ -30,7 +30,7 @@ const REASON_BY_ERRNO: Readonly<Record<string, string>> = {
   ENOTFOUND: "the host name is unknown",
   EHOSTUNREACH: "the host can't be reached",
   ETIMEDOUT: "it does not answer",
-  ECONNRESET: "the connection was cut",
+  ECONNRESET: "the connection was closed",
 };
 
 /**

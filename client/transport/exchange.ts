@@ -111,7 +111,7 @@ async function exchange(
 }
 
 function unexpected({ method, path }: Call): SwarmError {
-  return new SwarmError("internal", `unexpected response from the engine to ${method} ${path}`);
+  return new SwarmError("internal", `unexpected response from the server to ${method} ${path}`);
 }
 
 /** Sends calls to `target`. `signal` aborts them, and their streams too. */

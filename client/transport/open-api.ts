@@ -50,7 +50,7 @@ function toJson(text: string, call: Call): unknown {
   } catch (cause) {
     throw new SwarmError(
       "internal",
-      `the engine's answer to ${call.method} ${call.path} is not JSON. Is a swarmd listening there?`,
+      `the response to ${call.method} ${call.path} is not JSON. Is a swarmd listening there?`,
       { cause },
     );
   }

@@ -19,7 +19,7 @@ export function RevisionList({ service, now }: { service: Service; now: number }
   if (error !== "") return <p class="quiet">{error}</p>;
   const rows = revisions.map((revision, at) => {
     const before = revisions[at - 1];
-    const first = revision.Revision === 1 ? "created" : "the oldest that is kept";
+    const first = revision.Revision === 1 ? "created" : "the oldest retained revision";
     const changes = before
       ? serviceChanges(before.Spec, revision.Spec, new Map()).map(changeText)
       : [];

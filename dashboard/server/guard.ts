@@ -11,7 +11,8 @@ export function foreign(
   origin: string,
 ): string | undefined {
   if (headers.host !== new URL(origin).host) return `this is ${origin}, not ${headers.host ?? ""}`;
-  if (headers.origin !== undefined && headers.origin !== origin) return "another site sent this";
+  if (headers.origin !== undefined && headers.origin !== origin)
+    return "cross-site request refused";
   if (method !== "GET" && headers.origin === undefined) return "the request names no origin";
   return undefined;
 }
@@ -23,7 +24,7 @@ export function foreignToPage(
   origin: string,
 ): string | undefined {
   const site = headers["sec-fetch-site"];
-  if (site !== undefined && site !== "same-origin") return "another site sent this";
+  if (site !== undefined && site !== "same-origin") return "cross-site request refused";
   return foreign(method, headers, origin);
 }
 

@@ -26,7 +26,7 @@ const API = "api";
 /** Below the path of the page: WebSockets for shells in tasks. */
 const TERMINAL = "terminal";
 
-const OVER = "This link was used, or has ended. For a new one: swarm dashboard";
+const OVER = "This link has been used or has expired. For a new one: swarm dashboard";
 
 export interface DashboardModules {
   readonly clock: Pick<Clock, "after">;
@@ -153,7 +153,8 @@ async function passOn(
   { api, client, session }: Visit,
 ): Promise<void> {
   const { method, path, search } = asked;
-  if (!isOfPage(method, path)) throw new SwarmError("denied", "the page does not ask for this");
+  if (!isOfPage(method, path))
+    throw new SwarmError("denied", "the dashboard may not send this request");
   const query = Object.fromEntries(new URLSearchParams(search));
   const headers = { [CLIENT_HEADER]: client };
   const body = await api.stream({ method, path, query, headers });

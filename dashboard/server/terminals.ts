@@ -76,7 +76,7 @@ export class Terminals {
     socket.once("close", () => gone.abort());
     const terminal = new PageTerminal(socket, size);
     const cancel = onAbort(signal, () => {
-      endTerminal(socket, { error: "the session has ended. For a new one: swarm dashboard" });
+      endTerminal(socket, { error: "the session has expired. For a new one: swarm dashboard" });
       gone.abort();
     });
     const mode = { stdin: true, tty: true };

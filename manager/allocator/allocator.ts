@@ -309,7 +309,7 @@ class Allocator implements Controller {
       scarce.set(network, () =>
         log.warn(
           { network, name, free, capacity },
-          "a network runs out of addresses: add a subnet with swarm network update --subnet-add",
+          "a network is running out of addresses: add a subnet with swarm network update --subnet-add",
         ),
       );
     if (this.#arePoolsMarked) {
@@ -327,7 +327,7 @@ class Allocator implements Controller {
       scarce.set(pool, () =>
         log.warn(
           { pool, free },
-          "a pool runs out of subnets for new networks: remove unused networks, or create new ones with --subnet",
+          "a pool is running out of subnets for new networks: remove unused networks, or create new ones with --subnet",
         ),
       );
     for (const [what, warn] of scarce) if (!this.#warnedOf.has(what)) warn();

@@ -19,7 +19,7 @@ export class Metrics {
 
   /** The value of the metric at `url`, or why it is unknown. */
   valueOf(url: string): number | string {
-    return this.#values.get(url) ?? "it is not read yet";
+    return this.#values.get(url) ?? "it has not been read yet";
   }
 
   /** Reads exactly these metrics, unless the previous ones are still being read. */

@@ -76,7 +76,7 @@ function more(need: Need, situation: Situation, steadyMs: number): Need {
   const pauseMs = Math.min(ADDING_PAUSE_MS, coolDownMs);
   if (steadyMs < pauseMs) {
     const wait = seconds(pauseMs - steadyMs);
-    return { replicas, reason: `${reason}; more tasks can follow in ${wait}` };
+    return { replicas, reason: `${reason}; it can scale up again in ${wait}` };
   }
   const most = Math.min(limits.replicasMax, replicas * STEP_FACTOR_MAX);
   return { replicas: Math.min(need.replicas, most), reason };
@@ -90,7 +90,7 @@ function fewer(need: Need, situation: Situation, steadyMs: number, peak: number)
   if (steadyMs < coolDownMs || peak >= replicas)
     return {
       replicas,
-      reason: `${reason}; fewer tasks follow when they have been enough for ${seconds(coolDownMs)}`,
+      reason: `${reason}; it scales down once the load has been low for ${seconds(coolDownMs)}`,
     };
   if (peak === 0) return { replicas: 0, reason };
   const least = Math.max(limits.replicasMin, Math.ceil(replicas / STEP_FACTOR_MAX));

@@ -79,7 +79,7 @@ class Content {
     for await (const _ of this.chunks());
     const length = this.#held.subarray(0, LENGTH_BYTES);
     if (this.#held.length < END_BYTES || length.readBigUInt64BE() !== BigInt(this.#size))
-      throw damaged("it is cut short, or its end was changed");
+      throw damaged("it is truncated, or its end was modified");
     const sum = this.#hash.update(length).digest();
     if (!sum.equals(this.#held.subarray(LENGTH_BYTES)))
       throw damaged("it was changed: its checksum is wrong");

@@ -25,7 +25,7 @@ function explainScale(
   return make("ExplainScaleResponse", {
     replicas,
     planned: plan?.replicas ?? replicas,
-    reason: plan?.reason ?? "the leader has just begun to observe it",
+    reason: plan?.reason ?? "the leader has no measurements yet",
     steps: service.loadScale?.steps ?? [],
   });
 }

@@ -110,7 +110,7 @@ async function updateNetwork(
     const { spec } = network;
     const { name = "" } = spec?.annotations ?? {};
     if (!spec || !isOverlay(network))
-      throw forbidden(`network ${name} is no overlay: the nodes assign its addresses`);
+      throw forbidden(`network ${name} is not an overlay: the nodes assign its addresses`);
     const withSubnets = (configs: readonly IpamConfig[]): Network => {
       const ipam = make("IpamOptions", { ...spec.ipam, configs: [...configs] });
       return { ...network, spec: { ...spec, ipam } };

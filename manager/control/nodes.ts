@@ -128,7 +128,7 @@ export function nodeApi(modules: ControlModules) {
         refs.map((ref) => modules.store.view.node.resolve(ref).id),
         call,
       );
-      if (!evicted) throw new SwarmError("not-leader", "this manager does not lead");
+      if (!evicted) throw new SwarmError("not-leader", "this manager is not the leader");
       return { nodeIds: await evicted };
     },
   } satisfies Partial<ControlApi>;

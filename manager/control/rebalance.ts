@@ -52,7 +52,7 @@ function checkNamed(view: StoreView, services: readonly Service[]): void {
       if (hasOpenMove(task) && task.desiredState <= TaskState.RUNNING)
         throw new SwarmError(
           "failed-precondition",
-          `tasks of service ${name} are on their way already`,
+          `tasks of service ${name} are already being moved`,
         );
   }
 }

@@ -42,7 +42,7 @@ export function checkRestrictedPorts(view: StoreView, spec: ServiceSpec, selfId:
   if (older.length === 0) return;
   const more = older.length > NAMED_MAX ? ` and ${older.length - NAMED_MAX} more` : "";
   throw forbidden(
-    `${refusalOf(added)}: an older version of swarmd, which knows no such ports, runs on ` +
+    `${refusalOf(added)}: an older version of swarmd, which does not support such ports, runs on ` +
       `${older.slice(0, NAMED_MAX).join(", ")}${more}. Upgrade all nodes, or remove those that are gone with ` +
       '"swarm node rm", then try again',
   );

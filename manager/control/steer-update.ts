@@ -36,7 +36,8 @@ export function steered(
     ROLLBACK_STARTED,
     ROLLBACK_PAUSED,
   ];
-  if (!status || !states.includes(status.state)) throw refusal(service, "has no update under way");
+  if (!status || !states.includes(status.state))
+    throw refusal(service, "has no update in progress");
   const steering = { service, status, nowMs };
   switch (action) {
     case SteerUpdateRequestAction.CONTINUE:

@@ -97,7 +97,7 @@ export class Dispatcher implements DispatcherApi {
       unsubscribe();
       this.#stopped = true;
       this.#health.stop();
-      this.#sessions.endAll(new SwarmError("not-leader", "this manager does not lead any more"));
+      this.#sessions.endAll(new SwarmError("not-leader", "this manager is no longer the leader"));
       this.#assignments.ringAll();
       this.#nodes.ringAll();
     }
@@ -192,7 +192,7 @@ export class Dispatcher implements DispatcherApi {
       await this.admission.enter();
       call.signal.throwIfAborted();
     }
-    if (this.#stopped) throw new SwarmError("not-leader", "this manager does not lead any more");
+    if (this.#stopped) throw new SwarmError("not-leader", "this manager is no longer the leader");
     if (!store.view.node.get(nodeId))
       throw new SwarmError("not-found", `node ${nodeId} is not a member of this swarm`);
     const description = request.description ?? make("NodeDescription");

@@ -70,7 +70,7 @@ export class LogBroker implements LogsApi, LogBrokerApi {
     });
     await new Promise<void>((resolve) => onAbort(signal, resolve));
     unsubscribe();
-    this.#stopped = new SwarmError("not-leader", "this manager does not lead any more");
+    this.#stopped = new SwarmError("not-leader", "this manager is no longer the leader");
     for (const subscription of this.#subscriptions.values()) subscription.close(this.#stopped);
     for (const listener of this.#listeners.values()) listener.end(this.#stopped);
   }
@@ -88,7 +88,7 @@ export class LogBroker implements LogsApi, LogBrokerApi {
     const { store, random, clock } = this.#modules;
     const selector = checkSelector(store.view, request.selector);
     if (this.#subscriptions.size >= SUBSCRIPTIONS_MAX)
-      throw new SwarmError("exhausted", `${SUBSCRIPTIONS_MAX} log readers are served already`);
+      throw new SwarmError("exhausted", `${SUBSCRIPTIONS_MAX} log streams are already open`);
     const asked = request.options ?? make("LogOptions");
     const ends = asked.tail ? endsOfReplaced(store.view, selector, clock.now()) : [];
     const options = { ...asked, positions: [...ends, ...asked.positions] };
@@ -214,7 +214,7 @@ export class LogBroker implements LogsApi, LogBrokerApi {
     this.#subscriptions.delete(subscription.id);
     const close = make("SubscriptionMessage", { id: subscription.id, close: true });
     for (const nodeId of subscription.asked) this.#listeners.get(nodeId)?.publish(close);
-    subscription.close(cancelled("the reader of the logs has gone"));
+    subscription.close(cancelled("the log client has disconnected"));
   }
 
   #disconnect(nodeId: string): void {

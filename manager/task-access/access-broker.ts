@@ -86,7 +86,7 @@ export class AccessBroker implements ReachApi, ReachBrokerApi {
       throw new SwarmError("invalid", "the first message must contain the request");
     const checked = checkAsk(store.view, first.value.ask);
     if (this.#sessions.size >= SESSIONS_MAX)
-      throw new SwarmError("exhausted", `${SESSIONS_MAX} sessions into tasks are open already`);
+      throw new SwarmError("exhausted", `${SESSIONS_MAX} task sessions are already open`);
     const { nodeId, ask } = checked;
     using session = new AccessSession({ id: newId(random), nodeId, ask }, inputs, call.signal);
     this.#sessions.set(session.id, session);

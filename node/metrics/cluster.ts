@@ -170,7 +170,7 @@ function serviceFamilies(
   }
   return [
     gauge("swarm_service_tasks_desired", "Tasks that the service should have now", desired),
-    gauge("swarm_service_tasks_running", "Tasks of the service that run", running),
+    gauge("swarm_service_tasks_running", "Running tasks of the service", running),
     counter(
       "swarm_service_restarts_total",
       "Tasks that replaced a failed one of the service, while this manager leads",

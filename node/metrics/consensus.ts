@@ -24,7 +24,7 @@ export function consensusFamilies(
     gauge("swarm_raft_commit_index", "Last committed entry of the log", of(status?.commit)),
     gauge(
       "swarm_raft_applied_index",
-      "Last entry that this manager has applied",
+      "Last log entry that this manager has applied",
       of(status?.applied),
     ),
     gauge(

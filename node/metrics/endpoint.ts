@@ -109,7 +109,7 @@ export async function openMetrics(
   const read = async (): Promise<string> => {
     const delay = histogram(
       "swarm_event_loop_delay_seconds",
-      "Delay of a timer by other work of swarmd",
+      "Event loop delay of swarmd",
       loopDelay.times,
     );
     const families = await readFamilies(node, modules, ended.signal);

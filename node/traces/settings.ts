@@ -66,7 +66,7 @@ function readHeaders(env: Env): TraceSettings["headers"] {
 function readUrl(env: Env): string {
   const [name, given] = otlpVariable(env, "ENDPOINT");
   if (!URL.canParse(given) || !/^https?:/i.test(given))
-    throw invalid(`${name} is no http or https URL; use http://HOST:4318`);
+    throw invalid(`${name} is not an http or https URL; use http://HOST:4318`);
   const url = new URL(given);
   if (url.username !== "" || url.password !== "")
     throw invalid(`${name} contains a user or password; use ${OTLP}HEADERS`);
@@ -79,7 +79,7 @@ function readSampler(env: Env): Sampler {
   const found = Object.hasOwn(SAMPLERS, name) ? SAMPLERS[name] : undefined;
   if (!found) throw invalid(`${SAMPLER} is none of ${Object.keys(SAMPLERS).join(", ")}`);
   const { share = Number(env[`${SAMPLER}_ARG`] || 1), followsClient = false } = found;
-  if (!(share >= 0 && share <= 1)) throw invalid(`${SAMPLER}_ARG is no number from 0 to 1`);
+  if (!(share >= 0 && share <= 1)) throw invalid(`${SAMPLER}_ARG is not a number from 0 to 1`);
   return { share, followsClient };
 }
 

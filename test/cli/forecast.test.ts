@@ -155,7 +155,7 @@ describe("forecasts", () => {
     const Services = [{ ...fate, Explanation: "no suitable node" }];
     answering("/skep/v1/nodes/what-if", { KeepsQuorum: false, Services });
     const out = await print("node what-if --down aa bb");
-    assert.match(out, /^The remaining managers would be no majority/);
+    assert.match(out, /^The swarm would lose quorum/);
     assert.match(out, /web2 +no +1 +1 +1 +no suitable node\n$/);
     assert.match(api.requests.at(-1)?.query["down"] ?? "", /^aa0*,bb0*$/);
   });

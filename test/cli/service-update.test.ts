@@ -212,7 +212,7 @@ describe("swarm service update", () => {
       assert.equal(api.received("POST", `/skep/v1/services/`).at(-1)?.path.endsWith(action), true);
     }
     const mixed = await runSwarm(words("service update --continue --image nginx:2 web"), api);
-    assert.match(mixed.err, /--continue only concerns the running update/);
+    assert.match(mixed.err, /--continue only controls the running update/);
     assert.notEqual(mixed.status, 0);
     assert.equal(api.received("POST", "/").length, 3);
   });

@@ -63,7 +63,7 @@ describe("commands that wait", () => {
   it("stop when the time is up", async () => {
     const { status, err } = await runSwarm(words("service wait --timeout 1ms db"), api);
     assert.equal(status, 1);
-    assert.match(err, /the time is up before every service has converged/);
+    assert.match(err, /timed out before every service converged/);
   });
 
   it("restart by an update that changes nothing else", async () => {

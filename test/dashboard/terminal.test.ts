@@ -213,6 +213,6 @@ describe("a terminal in the dashboard", function () {
     await until("it runs", async () => cluster.processes("LEFT=2").length === 1 || undefined);
     await other.stop();
     await until("it has ended", async () => cluster.processes("LEFT=2").length === 0 || undefined);
-    await page.getByText("The program that serves this page has ended").first().waitFor();
+    await page.getByText("The program that serves this page has stopped").first().waitFor();
   });
 });

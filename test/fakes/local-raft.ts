@@ -26,7 +26,7 @@ export class LocalRaft implements Proposer {
 
   propose(data: Uint8Array): Promise<Proposed> {
     if (!this.leading)
-      return Promise.reject(new SwarmError("not-leader", "this manager does not lead"));
+      return Promise.reject(new SwarmError("not-leader", "this manager is not the leader"));
     if (this.isFull) return Promise.reject(new SwarmError("exhausted", "the disk is nearly full"));
     return new Promise((done) => {
       this.#queue.push({ data, done });

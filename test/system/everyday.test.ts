@@ -76,7 +76,7 @@ describe("the everyday commands", function () {
     await drain.stop();
     const late = await node.swarm("node", "drain", "--deadline", "1ms", node.name);
     assert.equal(late.code, 1);
-    assert.match(late.err, /the time is up/);
+    assert.match(late.err, /timed out/);
     await swarm(`node activate ${node.name}`);
   });
 

@@ -37,7 +37,7 @@ describe("a worker that has run out of file descriptors", () => {
     const line = '{ argv: ["/bin/echo", "well"], env: {} }';
     assert.deepEqual(
       await withoutAndWith(`probe(${line}, 60000, systemClock, signal).then((p) => p.detail)`),
-      ["its check cannot be run: spawn /bin/echo EMFILE", "well"],
+      ["its health check cannot be run: spawn /bin/echo EMFILE", "well"],
     );
   });
 

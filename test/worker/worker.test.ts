@@ -205,7 +205,7 @@ describe("worker", () => {
     await reaches("t1", TaskState.RUNNING);
     await reaches("t2", TaskState.RUNNING);
     leader.statuses.clear();
-    leader.breakSession(new SwarmError("not-leader", "this manager does not lead any more"));
+    leader.breakSession(new SwarmError("not-leader", "this manager is no longer the leader"));
     await eventually(() => leader.sessions === 2);
     await reaches("t1", TaskState.RUNNING);
     await reaches("t2", TaskState.RUNNING);

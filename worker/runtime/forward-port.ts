@@ -55,7 +55,7 @@ export async function forwardPort(
     const [name, flag] = isUdp ? ["udp", "u"] : ["tcp", "t"];
     throw new SwarmError(
       "failed-precondition",
-      `port ${port}/${name} of this node cannot be published (${error.code}): see whose it is with: ` +
+      `port ${port}/${name} of this node cannot be published (${error.code}): find its owner with: ` +
         `ss -ln${flag}p sport = :${port}`,
       { cause: error },
     );

@@ -33,11 +33,11 @@ export function addContentFlags(command: SwarmCommand): SwarmCommand {
 export function addContextCreate(parent: SwarmCommand, context: Context): void {
   const command = parent.command("create").description("Create a context").argument("CONTEXT");
   addContentFlags(command as SwarmCommand)
-    .addOption(textFlag("from", "Begin with a copy of another context", "context"))
+    .addOption(textFlag("from", "Copy another context", "context"))
     .addOption(
       textFlag(
         "from-docker",
-        "Begin with the address and certificates of docker's context",
+        "Copy the address and certificates of a docker context",
         "name",
       ).conflicts("from"),
     )

@@ -9,7 +9,7 @@ import { addInspectFlags, inspectEach, type InspectFlags } from "../../verbs/ins
 export function addContextInspect(parent: SwarmCommand, context: Context): void {
   const command = parent
     .command("inspect")
-    .description("Display detailed information on one or more contexts (default: the one in force)")
+    .description("Display detailed information on one or more contexts (default: the current one)")
     .argument("[CONTEXT...]") as SwarmCommand;
   addInspectFlags(command, false).action(async (given: readonly string[], flags: InspectFlags) => {
     const names = given.length === 0 ? [contextName(connectionFlags(command), context)] : given;

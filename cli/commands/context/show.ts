@@ -6,7 +6,7 @@ import type { Context } from "../../context.ts";
 export function addContextShow(parent: SwarmCommand, context: Context): void {
   const command = parent
     .command("show")
-    .description("Print the name of the context in force")
+    .description("Print the name of the current context")
     .action(() => {
       context.out.write(`${contextName(connectionFlags(command), context)}\n`);
     });

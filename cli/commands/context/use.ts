@@ -9,7 +9,7 @@ const STRONGER = ["SWARM_HOST", "SWARM_CONTEXT"];
 export function addContextUse(parent: SwarmCommand, context: Context): void {
   parent
     .command("use")
-    .description("Set the context of commands that name no other")
+    .description("Set the current context")
     .argument("CONTEXT")
     .action((name: string) => {
       const { configDir, env, out, err } = context;

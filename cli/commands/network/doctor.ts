@@ -9,7 +9,7 @@ import { addAnswerFlags, printAnswer, type AnswerFlags } from "../../verbs/answe
 export function addNetworkDoctor(command: SwarmCommand, context: Context): void {
   command.argument("[NODE]");
   addAnswerFlags(command)
-    .addOption(boolFlag("fix", "Repair what the node can repair"))
+    .addOption(boolFlag("fix", "Fix the faults that the node can fix itself"))
     .action(async (node: string | undefined, flags: AnswerFlags & { readonly fix?: boolean }) => {
       const api = await apiOf(command, context);
       const asked = { node, isRepair: flags.fix ?? false };
@@ -20,7 +20,7 @@ export function addNetworkDoctor(command: SwarmCommand, context: Context): void 
     });
 }
 
-/** The ways to other nodes are listed for a single node only: for all there would be too many. */
+/** The paths to other nodes are listed for a single node only: for all there would be too many. */
 function textOf(examined: Examined, isSingle: boolean, isColoured: boolean | undefined): string {
   const { nodes } = examined;
   const blocks = nodes.map(({ name, findings, well }) => {

@@ -9,13 +9,9 @@ import { addNetworkUpdate } from "./update.ts";
 /** `swarm network …`. */
 export function addNetworkCommands(network: SwarmCommand, context: Context): void {
   addNetworkCreate(network, context);
-  network.later(
-    "doctor",
-    "Compare the networks of nodes with what they should be",
-    async (command) => {
-      (await import("./doctor.ts")).addNetworkDoctor(command, context);
-    },
-  );
+  network.later("doctor", "Diagnose the overlay networks of nodes", async (command) => {
+    (await import("./doctor.ts")).addNetworkDoctor(command, context);
+  });
   addNetworkInspect(network, context);
   addNetworkLs(network, context);
   addNetworkRm(network, context);

@@ -20,9 +20,7 @@ export function addNodeDrain(command: SwarmCommand, context: Context): void {
   command
     .argument("NODE")
     .argument("[NODE...]")
-    .addOption(
-      durationFlag("deadline", "Wait, but no longer than this; the tasks are moved nevertheless"),
-    )
+    .addOption(durationFlag("deadline", "Maximum time to wait; the drain continues afterwards"))
     .addOption(boolFlag("q,quiet", "Suppress progress output"))
     .addOption(boolFlag("wait", "Wait until the nodes have no tasks left"))
     .action((first: string, rest: readonly string[], flags: DrainFlags) =>

@@ -7,9 +7,7 @@ import { forEachName } from "../../verbs/each.ts";
 export function addNodeEvict(command: SwarmCommand, context: Context): void {
   command
     .argument("[NODE...]")
-    .addOption(
-      boolFlag("held", "Declare the nodes down that are held because many are silent at once"),
-    )
+    .addOption(boolFlag("held", "Mark the nodes as down that are held after a mass disconnection"))
     .action(async (names: readonly string[], { held = false }: { readonly held?: boolean }) => {
       if (held === names.length > 0) throw new UsageError(command, "name nodes, or give --held");
       const api = await apiOf(command, context);

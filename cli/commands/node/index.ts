@@ -11,7 +11,7 @@ import { addNodeWhatIf } from "./what-if.ts";
 
 /** `swarm node …`. */
 export function addNodeCommands(node: SwarmCommand, context: Context): void {
-  node.later("activate", "Let nodes take tasks again", async (command) => {
+  node.later("activate", "Make nodes available for tasks again", async (command) => {
     (await import("./activate.ts")).addNodeActivate(command, context);
   });
   addNodeDemote(node, context);
@@ -20,7 +20,7 @@ export function addNodeCommands(node: SwarmCommand, context: Context): void {
   });
   node.later(
     "evict",
-    "Replace the tasks of nodes that are away, without waiting",
+    "Replace the tasks of disconnected nodes without waiting",
     async (command) => {
       (await import("./evict.ts")).addNodeEvict(command, context);
     },

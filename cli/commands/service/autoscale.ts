@@ -9,7 +9,7 @@ import { addAnswerFlags, printAnswer, type AnswerFlags } from "../../verbs/answe
 export function addServiceAutoscale(parent: SwarmCommand, context: Context): void {
   const command = parent
     .command("autoscale")
-    .description("Show what the load of a service would change now, why, and the latest steps")
+    .description("Show the autoscaler's current decision, its reason and recent scaling events")
     .argument("SERVICE");
   addAnswerFlags(command).action(async (name: string, flags: AnswerFlags) => {
     const api = await apiOf(command, context);

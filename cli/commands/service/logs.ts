@@ -57,7 +57,10 @@ export function addLogFlags(command: SwarmCommand): SwarmCommand {
     .addOption(boolFlag("no-trunc", "Do not truncate output"))
     .addOption(boolFlag("raw", "Do not neatly format logs"))
     .addOption(
-      textFlag("since", "Show logs since a time (2013-01-02T13:23:37Z) or for the last (42m)"),
+      textFlag(
+        "since",
+        "Show logs since a timestamp (2013-01-02T13:23:37Z) or a relative time (42m)",
+      ),
     )
     .addOption(textFlag("n,tail", 'Number of lines to show from the end (default "all")'))
     .addOption(boolFlag("t,timestamps", "Show timestamps")) as SwarmCommand;

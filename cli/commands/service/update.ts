@@ -86,7 +86,7 @@ function steeringOf(flags: AllFlags, command: SwarmCommand): Steering | undefine
   if (given.every((one) => one === action || WATCH_FLAGS.includes(one))) return action;
   throw new SwarmError(
     "invalid",
-    `--${action} only concerns the running update: give other changes in a command of their own`,
+    `--${action} only controls the running update: make other changes in a separate command`,
   );
 }
 

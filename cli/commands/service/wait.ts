@@ -24,15 +24,13 @@ export function addServiceWait(command: SwarmCommand, context: Context): void {
     .argument("SERVICE")
     .argument("[SERVICE...]")
     .addOption(boolFlag("q,quiet", "Suppress progress output"))
-    .addOption(
-      durationFlag("timeout", "Fail if it takes longer (default: wait as long as it takes)"),
-    )
+    .addOption(durationFlag("timeout", "Maximum time to wait (default: no limit)"))
     .action(async (first: string, rest: readonly string[], flags: WaitFlags) => {
       const { timeout = 0 } = flags;
       if (timeout === 0) return waitForAll([first, ...rest], flags, command, context);
       const late = new SwarmError(
         "deadline",
-        "the time is up before every service has converged. What is missing: swarm ps",
+        "timed out before every service converged. To see what is missing: swarm ps",
       );
       using limit = deadline(context.clock, timeout / NS_PER_MS, context.signal, late);
       const limited = { ...context, signal: limit.signal };

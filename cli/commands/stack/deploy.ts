@@ -28,7 +28,7 @@ export function addApplyFlags(command: SwarmCommand): SwarmCommand {
     .addOption(
       textFlag("planned", "Deploy only if the plan is still the one with this id", "plan id"),
     )
-    .addOption(boolFlag("prune", "Remove services that the files no longer name"))
+    .addOption(boolFlag("prune", "Remove services that are no longer in the files"))
     .addOption(
       choiceFlag("resolve-image", "When to ask the registry for image digests (default always)", [
         "always",

@@ -15,7 +15,9 @@ export function addStackRm(parent: SwarmCommand, context: Context): void {
     .argument("STACK")
     .argument("[STACK...]") as SwarmCommand;
   command
-    .addOption(boolFlag("d,detach", "Do not wait for services to stop before those that they need"))
+    .addOption(
+      boolFlag("d,detach", "Do not wait for services to stop before removing their dependencies"),
+    )
     .action(async (first: string, rest: readonly string[], { detach }: { detach?: boolean }) => {
       const api = await apiOf(command, context);
       await forEachName([first, ...rest], context, (name) =>

@@ -23,7 +23,7 @@ function checkZero({ autoscale, endpoint, clientPolicy }: ServiceSpec): void {
   );
   if (!isPublished && !autoscale?.metric)
     throw invalid(
-      "autoscale with min=0 needs a TCP port published in ingress mode, or a metric: otherwise nothing asks for the first task",
+      "autoscale with min=0 needs a TCP port published in ingress mode, or a metric: otherwise nothing triggers a scale-up from zero",
     );
 }
 
@@ -37,13 +37,13 @@ export function checkAutoscale(spec: ServiceSpec): void {
   const { replicasMin: min, replicasMax: max, cpuPerCent, memoryPerCent } = autoscale;
   const { connectionsPerTask, coolDownNs, metric } = autoscale;
   if (mode !== undefined && mode !== "replicated")
-    throw invalid("autoscale is for replicated services: other modes have no number to change");
+    throw invalid("autoscale is for replicated services: other modes have no replica count");
   if (max < Math.max(1, min))
     throw invalid(`autoscale needs a max of at least ${Math.max(1, min)}, not ${max}`);
   if (min === 0) checkZero(spec);
   else if (cpuPerCent === 0 && memoryPerCent === 0 && connectionsPerTask === 0 && !metric)
     throw invalid(
-      'autoscale needs a load to keep to: cpu=70%, memory=80%, connections=50/s or "metric=URL / NUMBER"',
+      'autoscale needs a target: cpu=70%, memory=80%, connections=50/s or "metric=URL / NUMBER"',
     );
   if (memoryPerCent > 100)
     throw invalid(`autoscale: no task can use ${memoryPerCent}% of its memory limit`);

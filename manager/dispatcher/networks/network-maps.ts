@@ -218,7 +218,7 @@ export class NetworkMaps implements NetworkMapsApi {
 
   #require(): OverlayBooks {
     if (this.#books) return this.#books;
-    throw new SwarmError("not-leader", "this manager does not lead");
+    throw new SwarmError("not-leader", "this manager is not the leader");
   }
 }
 

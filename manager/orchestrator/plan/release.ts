@@ -139,7 +139,10 @@ function askGates({ service, release, progress }: Releasing, now: number): Relea
   const why = reason || "no manager has checked them";
   if (until <= now) {
     const limit = briefDuration(GATES_WAIT_MAX_MS * NS_PER_MS);
-    return { kind: "fails", text: `because its gates could not be judged within ${limit}: ${why}` };
+    return {
+      kind: "fails",
+      text: `because its gates could not be evaluated within ${limit}: ${why}`,
+    };
   }
   const message = reason === "" ? asks : `${asks}: ${reason}`;
   if (message !== service.updateStatus?.message) return goesOn(message, progress);

@@ -37,7 +37,7 @@ export class ExternalSchedulers implements SchedulingApi {
   /** Serves until `signal` aborts, then ends all calls. */
   async run(signal: AbortSignal): Promise<void> {
     await new Promise<void>((resolve) => onAbort(signal, resolve));
-    this.#stopped = new SwarmError("not-leader", "this manager does not lead any more");
+    this.#stopped = new SwarmError("not-leader", "this manager is no longer the leader");
     for (const link of this.#listeners) link.abort(this.#stopped);
     this.placements.close(this.#stopped);
   }

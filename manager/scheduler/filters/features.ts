@@ -8,7 +8,7 @@ import { nameOf, nodes, type Filter } from "./filter.ts";
 
 /** What each feature is for, for people. */
 const PURPOSES: Readonly<Record<NodeFeature, string>> = {
-  "native-networks": "networks that are no overlays",
+  "native-networks": "non-overlay networks",
   "port-addresses": "ports on certain addresses",
 };
 

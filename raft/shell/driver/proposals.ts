@@ -30,7 +30,7 @@ export function refusal(reason: DropReason, leader: string | undefined): PortErr
         code: "not-leader",
         message: leader
           ? `this manager is not the leader: ask ${leader}`
-          : "this manager is not the leader and knows none: try again shortly",
+          : "this manager is not the leader and does not know one: try again shortly",
         details: leader ? { leader } : {},
       };
   }

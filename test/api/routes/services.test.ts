@@ -323,7 +323,7 @@ describe("/services", () => {
       [{ "skep.network.proxy-protocol": "2" }, process, /"2": use one of none, v1, v2/],
       [{ "skep.network.session-affinity": "ip" }, process, /"ip": use one of none, client-address/],
       [{ "skep.autoscale": "min=2,max=9,cpu=70" }, process, /"cpu=70" is not of the form cpu=70%/],
-      [{ "skep.autoscale": "max=9,toString=1%" }, process, /"toString=1%" is none of its/],
+      [{ "skep.autoscale": "max=9,toString=1%" }, process, /"toString=1%" is not one of its/],
       [{ "skep.autoscale": "max=9,cool-down=5" }, process, /"cool-down=5" is not a duration/],
       [{ "skep.autoscale": "max=9,metric=http://m" }, process, /form "metric=URL \/ NUMBER"/],
       [{ "skep.autoscale": "max=9,metric=http://m / 0" }, process, /form "metric=URL \/ NUMBER"/],

@@ -191,7 +191,7 @@ describe("/skep/v1", () => {
     assert.deepEqual((await ask({})).Moves, [], "a service on its way is left alone");
     const again = await rig.post("/skep/v1/services/rebalance", { Services: ["api"] });
     assert.equal(again.status, 400);
-    assert.match(again.message(), /tasks of service api are on their way already/);
+    assert.match(again.message(), /tasks of service api are already being moved/);
     const tasks = (await rig.get("/tasks")).json() as { Labels: Record<string, string> }[];
     assert.deepEqual(
       tasks.flatMap(({ Labels }) => Labels["skep.move-to"] ?? []),

@@ -258,7 +258,7 @@ describe("docker runtime", function () {
   it("tells why it never got healthy: by what the check printed, its exit code or the time", async () => {
     const cases = [
       ["echo sick >&2; exit 3", 30e9, /^unhealthy container: sick$/],
-      ["exit 3", 30e9, /^unhealthy container: its check exited with 3$/],
+      ["exit 3", 30e9, /^unhealthy container: its health check exited with 3$/],
       ["sleep 1000", 200e6, /^unhealthy container: Health check exceeded timeout \(200ms\)/],
     ] as const;
     for (const [check, timeoutNs, message] of cases) {

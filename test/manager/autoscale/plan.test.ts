@@ -58,7 +58,7 @@ describe("the plan of an autoscaled service", () => {
     );
     assert.equal(
       web.reason,
-      "CPU is at 300% on average, and should be at 70%; more tasks can follow in 15s",
+      "CPU is at 300% on average, and should be at 70%; it can scale up again in 15s",
     );
     assert.deepEqual(
       web.for(5 * 60_000, (n) => all(n, 700 / n)),
@@ -71,7 +71,7 @@ describe("the plan of an autoscaled service", () => {
     const web = new Observed(10);
     const calm = (n: number): Usage => all(n, 100 / n);
     assert.deepEqual(web.for(COOL_DOWN_MS - PERIOD_MS, calm), []);
-    assert.match(web.reason, /fewer tasks follow when they have been enough for 300s$/);
+    assert.match(web.reason, /it scales down once the load has been low for 300s$/);
     assert.deepEqual(
       web.for(PERIOD_MS, (n) => all(n, 70)),
       [],

@@ -76,12 +76,12 @@ describe("a backup", () => {
     for (const end of [line, line + 10, line + 5_000, bytes.length - 41, bytes.length - 1])
       await assert.rejects(
         decoded(bytes.subarray(0, end)),
-        /is damaged: it is cut short/,
+        /is damaged: it is truncated/,
         `${end}`,
       );
     await assert.rejects(
       decoded(Buffer.concat([bytes, Buffer.alloc(9)])),
-      /or its end was changed/,
+      /or its end was modified/,
     );
   });
 

@@ -46,8 +46,15 @@ describe("control: steering an update", () => {
 
   /** What each state makes of each request: the next state, or the refusal. */
   const TABLE = [
-    ["no update", undefined, undefined, /no update under way/, /no update under way/, /no update/],
-    ["a complete one", COMPLETED, undefined, /no update under way/, /no update/, /no update/],
+    [
+      "no update",
+      undefined,
+      undefined,
+      /no update in progress/,
+      /no update in progress/,
+      /no update/,
+    ],
+    ["a complete one", COMPLETED, undefined, /no update in progress/, /no update/, /no update/],
     ["a running one", UPDATING, 0, /does not wait/, PAUSED, ROLLBACK_STARTED],
     ["a pause step", UPDATING, 1, UPDATING, PAUSED, ROLLBACK_STARTED],
     ["a wait", PAUSED, 2, UPDATING, /is paused already: as before/, ROLLBACK_STARTED],

@@ -513,7 +513,7 @@ describe("log broker", () => {
       leadership.abort();
       await run;
       for (const { ended } of [asked, reading])
-        await refused(ended, "not-leader", "this manager does not lead any more");
+        await refused(ended, "not-leader", "this manager is no longer the leader");
       await refused(read({ taskIds: ["t1"] }).ended, "not-leader", /does not lead/);
     });
   });

@@ -13,7 +13,7 @@ type Line = readonly [taskId: string, timestamp: string, text: string];
 /** What one leader sends before it is lost, or before its logs end. */
 type Term = { readonly lines: readonly Line[]; readonly lost?: SwarmError };
 
-const LOST = new SwarmError("not-leader", "this manager does not lead any more");
+const LOST = new SwarmError("not-leader", "this manager is no longer the leader");
 const at = (fraction: string): string => `2026-01-02T03:04:05.${fraction}Z`;
 
 function message([taskId, timestamp, text]: Line): LogMessage {

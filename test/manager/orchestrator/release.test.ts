@@ -254,7 +254,7 @@ describe("release", () => {
     assert.equal(took, 300_000);
     assert.match(
       status()!.message,
-      /^update rolled back because its gates could not be judged within 5m/,
+      /^update rolled back because its gates could not be evaluated within 5m/,
     );
     await until(ROLLBACK_COMPLETED);
   });

@@ -246,7 +246,7 @@ describe("OpenTelemetry's variables", () => {
         () => readTraceSettings({ [endpoint]: "http://127.0.0.1:1", ...env }),
         (error: Error) => text.test(error.message) && !error.message.includes("hunter2"),
       );
-    refused({ [endpoint]: "127.0.0.1:4318" }, /OTLP_ENDPOINT is no http/);
+    refused({ [endpoint]: "127.0.0.1:4318" }, /OTLP_ENDPOINT is not an http/);
     refused({ [endpoint]: "http://me:hunter2@127.0.0.1:1" }, /use OTEL_EXPORTER_OTLP_HEADERS/);
     refused({ OTEL_EXPORTER_OTLP_PROTOCOL: "grpc" }, /OTLP_PROTOCOL is not http\/json/);
     const own = { OTEL_EXPORTER_OTLP_TRACES_PROTOCOL: "http/protobuf" };
@@ -254,7 +254,7 @@ describe("OpenTelemetry's variables", () => {
     refused({ OTEL_TRACES_EXPORTER: "zipkin" }, /OTEL_TRACES_EXPORTER is neither otlp nor none/);
     refused({ OTEL_TRACES_SAMPLER: "toString" }, /OTEL_TRACES_SAMPLER is none of always_on, /);
     const ratio = { OTEL_TRACES_SAMPLER: "traceidratio", OTEL_TRACES_SAMPLER_ARG: "25%" };
-    refused(ratio, /SAMPLER_ARG is no number from 0 to 1/);
+    refused(ratio, /SAMPLER_ARG is not a number from 0 to 1/);
     refused({ OTEL_EXPORTER_OTLP_HEADERS: "hunter2" }, /OTLP_HEADERS is not of the form/);
     refused({ OTEL_EXPORTER_OTLP_HEADERS: "a=%hunter2" }, /OTLP_HEADERS is not of the form/);
     refused({ OTEL_EXPORTER_OTLP_HEADERS: "a=hunter2%0Ab" }, /OTLP_HEADERS has a key or value/);

@@ -161,7 +161,7 @@ export class SimManager implements Application, Server {
   #notLeader(): SwarmError {
     const addr = this.#leaderAddr();
     const details: Record<string, string> = addr === undefined ? {} : { leader: addr };
-    return new SwarmError("not-leader", "this manager does not lead", { details });
+    return new SwarmError("not-leader", "this manager is not the leader", { details });
   }
 
   #leaderAddr(): string | undefined {

@@ -6,7 +6,7 @@ import { Reconnection } from "../../../worker/agent/reconnection.ts";
 /** Always chooses the longest wait. */
 const LONGEST = { float: () => 1 } as Random;
 const BROKEN = new SwarmError("unavailable", "the connection broke");
-const STEPPED_DOWN = new SwarmError("not-leader", "this manager does not lead any more");
+const STEPPED_DOWN = new SwarmError("not-leader", "this manager is no longer the leader");
 const REDIRECTED = new SwarmError("not-leader", "ask m2", { details: { leader: "m2:2377" } });
 const MINUTE_MS = 60_000;
 

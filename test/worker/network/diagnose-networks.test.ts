@@ -65,7 +65,7 @@ describe("the diagnosis of a node's networks", () => {
       "the engine's firewall rules, connection tracking",
       "names",
       "addresses of tasks",
-      "ways to other nodes (1, up to 0.4 ms)",
+      "paths to other nodes (1, up to 0.4 ms)",
       "published ports",
     ]);
     assert.deepEqual(peers[0], {
@@ -136,7 +136,7 @@ describe("the diagnosis of a node's networks", () => {
       findings.map(({ cause }) => cause),
       ["node n1 does not answer over networks red, blue"],
     );
-    assert.ok(!well.join().includes("ways to other nodes"));
+    assert.ok(!well.join().includes("paths to other nodes"));
   });
 
   it("names what firewalls must allow for the networks over which a node does not answer", () => {
@@ -156,7 +156,7 @@ describe("the diagnosis of a node's networks", () => {
       "1 packets to node n1 are lost: ping -i 0.2 -c 50 192.168.0.11",
     ]);
     assert.deepEqual(found({}, { mute: new Set(["10.0.1.1"]) }), [
-      "0 tasks on network red get no answers to names: journalctl -u skep-fabric -u swarmd",
+      "0 tasks on network red cannot resolve DNS names: journalctl -u skep-fabric -u swarmd",
     ]);
     const lostTasks = [{ taskId: "t1", network: "red", address: "10.0.1.20" }];
     assert.deepEqual(found({ lostTasks }), [

@@ -66,9 +66,9 @@ describe("network maps, from the leader to the nodes", () => {
       const seen = n2.plane.held.get("front")?.tasks.get("t1") as { readonly serves: boolean };
       if (step === "shutdown") told.push([status?.state, status?.err, seen.serves]);
     };
-    n1.machine.sicken("t1", "its check exited with 1");
+    n1.machine.sicken("t1", "its health check exited with 1");
     await eventually("t1 has failed", () => stateOf("t1") === TaskState.FAILED);
-    assert.deepEqual(told, [[TaskState.RUNNING, "its check exited with 1", false]]);
+    assert.deepEqual(told, [[TaskState.RUNNING, "its health check exited with 1", false]]);
   });
 
   it("goes on under another leader, and takes nothing down for it", async () => {

@@ -147,7 +147,7 @@ describe("the plan of an overlay with IPv6", () => {
 });
 
 describe("the plan of an overlay's interfaces", () => {
-  it("makes a VXLAN interface, with the ways to other nodes", () => {
+  it("makes a VXLAN interface, with the paths to other nodes", () => {
     const { created, ip, bridge } = planDevices(devices(web()), NOTHING);
     assert.deepEqual(created, [
       ["ovvx4097", "type vxlan id 4097 local 192.168.0.10 dstport 4789 nolearning noudpcsum"],

@@ -437,7 +437,7 @@ describe("the proxy of a node without overlays", () => {
       ingress.node("kernel", "127.0.70.3", "10.0.0.2/24").task("b", "web", "kernel");
       await follow();
       await assert.rejects(ask(FIRST, port), /ECONNREFUSED/);
-      assert.match(plane.portTroubles.list()[0]?.reason ?? "", /only lead it to tasks of its own/);
+      assert.match(plane.portTroubles.list()[0]?.reason ?? "", /only forward it to local tasks/);
       privateTask("c", "here", 1);
       await follow();
       assert.deepEqual(plane.portTroubles.list(), []);
@@ -448,7 +448,7 @@ describe("the proxy of a node without overlays", () => {
       restrict(FIRST, SECOND);
       await follow();
       assert.equal(await ask(SECOND, squatter.port), "");
-      assert.match(plane.portTroubles.list()[0]?.reason ?? "", /another program has it/);
+      assert.match(plane.portTroubles.list()[0]?.reason ?? "", /another program uses it/);
     });
   });
 

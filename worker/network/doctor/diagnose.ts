@@ -35,12 +35,12 @@ export interface NetworkFacts {
 
 const NOUNS: Readonly<Record<KernelPart, readonly [noun: string, consequence: string]>> = {
   link: ["interface", "tasks on its overlay are cut off"],
-  address: ["address", "tasks on its overlay have no way out and no names"],
+  address: ["address", "tasks on its overlay have no external connectivity and no DNS"],
   neighbour: ["neighbour entry", "this node and its tasks do not reach that address"],
   forwarding: ["forwarding entry", "this node does not reach another one"],
-  route: ["route", "packets of tasks are lost or go astray"],
-  setting: ["kernel setting", "packets of tasks are lost or go astray"],
-  rule: ["firewall rule", "connections to services are lost or go astray"],
+  route: ["route", "packets of tasks are dropped or misrouted"],
+  setting: ["kernel setting", "packets of tasks are dropped or misrouted"],
+  rule: ["firewall rule", "connections to services are dropped or misrouted"],
   firewall: ["rule", "the host's firewall drops packets of tasks"],
 };
 
@@ -131,7 +131,7 @@ function names({ overlays, mute }: NetworkFacts): Checked {
   const findings = listed(silent, ({ network, address }) =>
     finding(
       FindingLevel.BROKEN,
-      `tasks on network ${network} get no answers to names`,
+      `tasks on network ${network} cannot resolve DNS names`,
       `the node's DNS server does not answer at ${address}`,
       "journalctl -u skep-fabric -u swarmd",
     ),
@@ -193,7 +193,7 @@ function paths({ measured, overlays, isHeard }: NetworkFacts): Checked {
     ),
   ];
   const slowest = Math.max(0, ...measured.map(({ latencyMs }) => latencyMs));
-  const well = `ways to other nodes (${measured.length}, up to ${slowest.toFixed(1)} ms)`;
+  const well = `paths to other nodes (${measured.length}, up to ${slowest.toFixed(1)} ms)`;
   return { well: measured.length === 0 || silent.length > 0 ? "" : well, findings };
 }
 

@@ -15,8 +15,8 @@ export function hostFindings(facts: HostFacts, place: string): readonly NetworkF
 function engineChains({ lostEngineTables: lost }: HostFacts): readonly NetworkFinding[] {
   if (lost.length === 0) return [];
   const effect = lost.includes("nat")
-    ? "containers have no way out"
-    : "containers may have no way out, and it cannot create networks";
+    ? "containers have no external connectivity"
+    : "containers may have no external connectivity, and it cannot create networks";
   const tables = `table${lost.length > 1 ? "s" : ""} ${lost.join(" and ")}`;
   return [
     make("NetworkFinding", {

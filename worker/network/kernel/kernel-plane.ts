@@ -320,7 +320,7 @@ export class KernelPlane implements DataPlane {
     if (this.#wasApplied && names.length > 0) {
       this.#repairs.add(names, clock.now());
       const fields = { entries: names.slice(0, NAMED_MAX), count: names.length };
-      log.warn(fields, "others had changed this node's networks; repaired");
+      log.warn(fields, "another program changed this node's networks; repaired");
     }
     this.#schedule(Math.min(this.#options.reconcileMs, isSuspect ? LOST_AFTER_MS : Infinity));
     this.#conclude(failures, "applied");
@@ -434,7 +434,7 @@ export class KernelPlane implements DataPlane {
       const fields = { reason: this.#failures.join("; ") };
       log.error(
         fields,
-        "this node's networks are still incomplete: it now counts as up to date, and goes on retrying",
+        "this node's networks are still incomplete: it now counts as up to date, and keeps retrying",
       );
     }
   }

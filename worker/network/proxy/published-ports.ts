@@ -55,7 +55,7 @@ export interface PublishedPort {
 export const isLoopback = (address: string): boolean => /^127\.|^::1$/.test(address);
 
 const OWN_TASKS_ONLY =
-  "it is published on certain addresses, so this node, which has no overlays, can only lead it to tasks of its own, " +
+  "it is published on certain addresses, so this node, which has no overlays, can only forward it to local tasks, " +
   "and has none: run one here (--mode global, or a constraint)";
 
 /**

@@ -272,7 +272,7 @@ export class ServedPorts {
 function listenFailure(error: unknown, { protocol, port }: PublishedPort): string {
   if (isErrnoException(error, "EADDRINUSE")) {
     const flag = protocol === PortProtocol.UDP ? "u" : "t";
-    return `another program has it: see whose it is with \`ss -ln${flag}p sport = :${port}\``;
+    return `another program uses it: find it with \`ss -ln${flag}p sport = :${port}\``;
   }
   if (isErrnoException(error, "EACCES") && port < FIRST_FREE_PORT)
     return (

@@ -35,7 +35,7 @@ export function unhealthyReason({
   const retries = Config.Healthcheck?.Retries || RETRIES_DEFAULT;
   if (health?.Status !== "unhealthy" || health.FailingStreak < retries) return "";
   const last = health.Log?.at(-1);
-  const otherwise = `its check exited with ${last?.ExitCode ?? "an error"}`;
+  const otherwise = `its health check exited with ${last?.ExitCode ?? "an error"}`;
   return `unhealthy container: ${quoteCheck(last?.Output ?? "", otherwise)}`;
 }
 

@@ -65,8 +65,9 @@ export class EnginePresence {
       // Counted from the failure, not from the ping: this process itself may have been suspended.
       if (await this.#answers(signal)) this.#silentSince = null;
       else this.#silentSince ??= clock.monotonic();
-      if (this.isAway && !wasAway) log.warn("the docker engine is away: it gets no new tasks");
-      if (wasAway && !this.isAway) log.info("the docker engine is back");
+      if (this.isAway && !wasAway)
+        log.warn("the Docker Engine is unavailable: the node gets no new containers");
+      if (wasAway && !this.isAway) log.info("the Docker Engine is available again");
       if (this.#silentMs >= LOST_MS) for (const giveUp of this.#waiting) giveUp();
       await sleep(clock, PING_PERIOD_MS, signal);
     }

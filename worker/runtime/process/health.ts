@@ -97,13 +97,13 @@ export function probe(
       for (const release of releases) release();
       child.stdout.destroy();
       child.stderr.destroy();
-      const otherwise = isLate ? `its check took longer than ${timeoutMs} ms` : how;
+      const otherwise = isLate ? `its health check took longer than ${timeoutMs} ms` : how;
       resolve({ ok, detail: quoteCheck(output, otherwise) });
     };
-    child.once("error", (error) => done(false, `its check cannot be run: ${error.message}`));
+    child.once("error", (error) => done(false, `its health check cannot be run: ${error.message}`));
     child.once("exit", (code, by) => {
       kill();
-      const finish = (): void => done(code === 0, `its check exited with ${code ?? by}`);
+      const finish = (): void => done(code === 0, `its health check exited with ${code ?? by}`);
       // Read its remaining output first, unless another process keeps the pipe open.
       releases.push(clock.after(OUTPUT_WAIT_MS, finish));
       child.once("close", finish);

@@ -191,12 +191,12 @@ const REFUSED: [string, Fields<ServiceSpec>][] = [
     },
   ],
   [
-    "autoscale is for replicated services: other modes have no number to change",
+    "autoscale is for replicated services: other modes have no replica count",
     { ...autoscale({}), mode: "global", global: {} },
   ],
   ["autoscale needs a max of at least 5, not 4", autoscale({ replicasMin: 5 })],
   [
-    "autoscale with min=0 needs a TCP port published in ingress mode, or a metric: otherwise nothing asks for the first task",
+    "autoscale with min=0 needs a TCP port published in ingress mode, or a metric: otherwise nothing triggers a scale-up from zero",
     autoscale({ replicasMin: 0 }),
   ],
   [
@@ -207,7 +207,7 @@ const REFUSED: [string, Fields<ServiceSpec>][] = [
     },
   ],
   [
-    'autoscale needs a load to keep to: cpu=70%, memory=80%, connections=50/s or "metric=URL / NUMBER"',
+    'autoscale needs a target: cpu=70%, memory=80%, connections=50/s or "metric=URL / NUMBER"',
     autoscale({ cpuPerCent: 0 }),
   ],
   [

@@ -349,7 +349,7 @@ describeInOwnNetwork("a process on an overlay", import.meta.url, sandboxRefusal,
       await assert.rejects(start({ command }, endpoint), {
         code: "failed-precondition",
         message:
-          "port 8080/tcp of this node cannot be published (EADDRINUSE): see whose it is with: " +
+          "port 8080/tcp of this node cannot be published (EADDRINUSE): find its owner with: " +
           "ss -lntp sport = :8080",
       });
       other.close();
