@@ -70,7 +70,8 @@ function visibleOptions(command: Command): readonly Option[] {
   return command.options.filter((option) => !option.hidden);
 }
 
-function optionRows(command: Command): readonly (readonly [string, string])[] {
+/** The flags of a command, each with its description. */
+export function optionRows(command: Command): readonly (readonly [string, string])[] {
   return visibleOptions(command)
     .toSorted((a, b) => byName(a.long ?? "", b.long ?? ""))
     .map((option) => [optionTerm(option), option.description] as const);
@@ -82,10 +83,15 @@ function optionTerm(option: Option): string {
   return `${short}${option.long ?? ""}${value ? ` ${value}` : ""}`;
 }
 
-function commandSections(command: Command): readonly string[] {
-  const visible = command.commands.filter(
+/** The commands below this one that its help lists. */
+export function visibleCommands(command: Command): readonly Command[] {
+  return command.commands.filter(
     (sub) => !(sub as Command & { readonly _hidden?: boolean })._hidden,
   );
+}
+
+function commandSections(command: Command): readonly string[] {
+  const visible = visibleCommands(command);
   const rows = (subs: readonly Command[]): readonly (readonly [string, string])[] =>
     subs.map((sub) => [sub.name(), sub.description()] as const);
   return [

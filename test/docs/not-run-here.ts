@@ -11,6 +11,10 @@ export const RUN_ELSEWHERE: readonly (Blocks & { readonly test: string })[] = [
   { page: "README.md", words: "/tmp/skep-tour", test: "test/system/quick-tour.test.ts" },
   { page: "docs/operations.md", test: "test/docker/lab/operations.test.ts" },
   { page: "docs/install.md", test: "test/package/server.test.ts" },
+  ...["tutorial", "services", "jobs", "secrets", "volumes"].map((name) => ({
+    page: `docs/${name}.md`,
+    test: "test/docs/examples/manual.long.test.ts",
+  })),
 ];
 
 /** Commands for working on Skep itself. The accounting checks that each one names a script of package.json. */
