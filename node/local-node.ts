@@ -1,10 +1,9 @@
 import { parseIdentity } from "../ca/identity.ts";
 import { joinCluster } from "../ca/join.ts";
-import { certificateTrouble, KeyStore } from "../ca/key-store.ts";
-import { isRemovedNodeError } from "../ca/removed-node.ts";
-import { abortable, cancelled } from "../lib/abort.ts";
+import { certificateTrouble } from "../ca/key-store.ts";
+import { abortable } from "../lib/abort.ts";
 import { sleep } from "../lib/clock.ts";
-import { isSwarmError, messageOf, SwarmError } from "../lib/errors.ts";
+import { messageOf, SwarmError } from "../lib/errors.ts";
 import type { BackupSummary } from "../lib/prove-backup.ts";
 import type {
   AttachRequest,
@@ -23,19 +22,16 @@ import type {
   RecoveryPlan,
   RestoreRequest,
   LocalState,
-  LocalNodeState,
   SwarmNode,
 } from "../api/swarm-node.ts";
-import type { TlsMaterial } from "../proto/node-tls.ts";
 import { isDamaged } from "../raft/shell/log/storage-error.ts";
 import { replacedStates } from "../raft/shell/offline/replaced-state.ts";
 import { forgetManagers } from "../worker/index.ts";
-import { certificateOf } from "./certificate.ts";
 import { hostAddresses, hostFacts, localAddressTowards } from "./host-facts.ts";
-import { Member, type MemberModules, type MemberStart } from "./member.ts";
+import type { Member, MemberModules } from "./member.ts";
+import { isLocked, Membership } from "./membership.ts";
 import { mayStepDown, planRecovery } from "./recovery-plan.ts";
 import type { SavedMembership } from "./state-dir.ts";
-import { clearMembership } from "./worker-half.ts";
 import { DOCKER_TEXTS } from "../model/docker-texts.ts";
 
 /**
@@ -48,11 +44,6 @@ const ALONE_GRACE_MS = 60_000;
 const STEP_DOWN_MS = 5_000;
 const ASK_AGAIN_MS = 500;
 
-/** Whether the manager's state needs the cluster's unlock key, or a different one from the key given. */
-const isLocked = (error: unknown): boolean =>
-  isSwarmError(error, "unauthenticated") ||
-  (isSwarmError(error, "failed-precondition") && error.details["locked"] !== undefined);
-
 /**
  * Whether the node's own certificate or Raft state is unusable. swarmd keeps running in that case: the node can be
  * told to leave its swarm, or to force a new cluster from what is left.
@@ -63,20 +54,9 @@ const isStranded = (error: unknown): boolean =>
 /** The local node: in no swarm, or a member of one. Its membership survives restarts. */
 export class LocalNode implements SwarmNode {
   readonly #modules: MemberModules;
-  readonly #onFailure: (error: unknown) => void;
-  #state: LocalNodeState;
-  #error = "";
-  #member: Member | undefined;
-  /** The last key given to unlock the state of a manager that is not running. Secret: it is kept in memory only. */
-  #unlockKey: Uint8Array | null = null;
-  /** The change of membership in progress. Only one runs at a time. */
-  #change: Promise<unknown> | undefined;
+  readonly #membership: Membership;
   /** Settles when the membership of an earlier run has been resumed. */
   #resuming: Promise<unknown> = Promise.resolve();
-  /** Settles when the tasks are gone after the node was removed from its swarm. */
-  #evicting: Promise<void> = Promise.resolve();
-  /** Aborts when swarmd stops. */
-  readonly #life = new AbortController();
 
   /**
    * @param saved the membership to resume; no new swarm may be created in its place
@@ -88,12 +68,11 @@ export class LocalNode implements SwarmNode {
     onFailure: (error: unknown) => void,
   ) {
     this.#modules = { ...modules, beginAnew: () => this.#beginAnew() };
-    this.#state = saved ? "pending" : "inactive";
-    this.#onFailure = onFailure;
+    this.#membership = new Membership(this.#modules, saved !== undefined, onFailure);
   }
 
   get member(): Member | undefined {
-    return this.#member;
+    return this.#membership.member;
   }
 
   /** Resumes the membership of an earlier run, if there is one. */
@@ -122,25 +101,25 @@ export class LocalNode implements SwarmNode {
         { nodeId: saved?.nodeId },
         "the node was leaving its swarm when it stopped: leaving continues",
       );
-      return this.#begin(signal, (life) => this.#forget(saved, life));
+      return this.#membership.begin(signal, (life) => this.#membership.forget(saved, life));
     }
     if (!saved) return;
-    await this.#begin(signal, async (life) => {
-      const start = await this.#earlierMembership(saved, unlockKey);
-      await this.#enter({ ...start, isResumed: true }, life);
+    await this.#membership.begin(signal, async (life) => {
+      const start = await this.#membership.earlierMembership(saved, unlockKey);
+      await this.#membership.enter({ ...start, isResumed: true }, life);
     });
   }
 
   localState(): LocalState {
-    const member = this.#member;
+    const member = this.member;
     const saved = member?.saved;
     const leaderless = member?.manager && member.manager.raft.status().leaderId === 0;
     return {
-      state: this.#state,
+      state: this.#membership.state,
       nodeId: saved?.nodeId ?? "",
       nodeAddr: saved?.advertise.host ?? "",
       controlAvailable: member?.manager !== undefined,
-      error: this.#error || member?.trouble || (leaderless ? DOCKER_TEXTS.noLeader : ""),
+      error: this.#membership.error || member?.trouble || (leaderless ? DOCKER_TEXTS.noLeader : ""),
       remoteManagers: member?.managers ?? [],
       clusterId: saved?.clusterId ?? "",
     };
@@ -162,16 +141,16 @@ export class LocalNode implements SwarmNode {
   }
 
   async askManagers(signal: AbortSignal): Promise<readonly ManagerAnswer[]> {
-    return (await this.#member?.askManagers(signal)) ?? [];
+    return (await this.member?.askManagers(signal)) ?? [];
   }
 
   async planRecovery(signal: AbortSignal): Promise<RecoveryPlan> {
     const { clock } = this.#modules;
     const endMs = clock.monotonic() + STEP_DOWN_MS;
     for (;;) {
-      const isManager = this.#member?.manager !== undefined;
+      const isManager = this.member?.manager !== undefined;
       const managers = isManager ? await this.askManagers(signal) : [];
-      const plan = planRecovery(managers, this.#member?.saved.nodeId ?? "");
+      const plan = planRecovery(managers, this.member?.saved.nodeId ?? "");
       if (!mayStepDown(plan) || clock.monotonic() > endMs) return plan;
       await sleep(clock, ASK_AGAIN_MS, signal);
     }
@@ -184,7 +163,7 @@ export class LocalNode implements SwarmNode {
       const text = `manager ${plan.best} now has a newer state than ${best}: check the plan again`;
       throw new SwarmError("failed-precondition", text);
     }
-    const member = this.#requireMember();
+    const member = this.#membership.requireMember();
     if (best === member.saved.nodeId) await this.#forceNewCluster(signal);
     else {
       const chosen = plan.managers.find(({ nodeId }) => nodeId === best);
@@ -194,7 +173,7 @@ export class LocalNode implements SwarmNode {
 
   /** Called when another manager has found that this one has the most complete log. */
   #beginAnew(): void {
-    this.#forceNewCluster(this.#life.signal).catch((error: unknown) => {
+    this.#forceNewCluster(this.#membership.life).catch((error: unknown) => {
       this.#modules.log.error({ err: error }, "the new cluster could not be started");
     });
   }
@@ -205,19 +184,19 @@ export class LocalNode implements SwarmNode {
 
   init(request: InitRequest, asker: AbortSignal): Promise<string> {
     if (request.forceNewCluster) return this.#forceNewCluster(asker, request);
-    return this.#beginFirst(asker, async (signal) => {
+    return this.#membership.beginFirst(asker, async (signal) => {
       const { createCluster } = await import("./new-cluster.ts");
       const { saved, material, bootstrap } = await createCluster(request, this.#modules);
       await this.#modules.state.wipe();
-      const start = await this.#newMembership(saved, material, null);
-      await this.#enterOrClean({ ...start, bootstrap }, signal);
+      const start = await this.#membership.newMembership(saved, material, null);
+      await this.#membership.enterOrClean({ ...start, bootstrap }, signal);
       await this.#firstReady(saved.nodeId, signal);
       return saved.nodeId;
     });
   }
 
   join(request: JoinRequest, asker: AbortSignal): Promise<void> {
-    return this.#beginFirst(asker, async (signal) => {
+    return this.#membership.beginFirst(asker, async (signal) => {
       const { joinToken: token, remoteAddrs: remotes, availability } = request;
       const joined = await joinCluster({ token, remotes, availability }, this.#modules, signal);
       const { nodeId, clusterId } = parseIdentity(joined.material.certificate);
@@ -236,15 +215,18 @@ export class LocalNode implements SwarmNode {
         managers: [joined.remote, ...remotes.filter((addr) => addr !== joined.remote)],
       };
       await this.#modules.state.wipe();
-      await this.#enterOrClean(await this.#newMembership(saved, joined.material, null), signal);
-      await this.#member?.registered();
+      await this.#membership.enterOrClean(
+        await this.#membership.newMembership(saved, joined.material, null),
+        signal,
+      );
+      await this.member?.registered();
     });
   }
 
   async leave(force: boolean, asker: AbortSignal): Promise<void> {
-    await abortable(Promise.all([this.#resuming, this.#evicting]), asker);
-    const member = this.#member;
-    return this.#begin(asker, async (signal) => {
+    await abortable(Promise.all([this.#resuming, this.#membership.evicting]), asker);
+    const member = this.member;
+    return this.#membership.begin(asker, async (signal) => {
       const { state, log } = this.#modules;
       try {
         await state.markLeaving();
@@ -253,35 +235,20 @@ export class LocalNode implements SwarmNode {
         log.warn({ reason: messageOf(error) }, "could not record that the node is leaving");
       }
       await member?.leave({ force }, signal);
-      this.#member = undefined;
+      this.#membership.dropMember();
       // A membership that was never resumed, for example a locked one, may have left tasks as well.
-      await this.#forget(member ? undefined : await state.load(), signal);
+      await this.#membership.forget(member ? undefined : await state.load(), signal);
     });
   }
 
-  /** Clears what the membership `saved` has left on this machine, if given, and wipes the node's state. */
-  async #forget(saved: SavedMembership | undefined, signal: AbortSignal): Promise<void> {
-    const { state, log } = this.#modules;
-    try {
-      if (saved) await clearMembership(saved, this.#modules, signal);
-    } catch (error) {
-      signal.throwIfAborted();
-      log.warn({ err: error }, "could not clean up after the node's tasks");
-    }
-    await state.wipe();
-    this.#unlockKey = null;
-    this.#state = "inactive";
-    this.#error = "";
-  }
-
   unlock(key: Uint8Array, signal: AbortSignal): Promise<void> {
-    if (this.#state !== "locked") throw new SwarmError("exists", DOCKER_TEXTS.notLocked);
-    this.#unlockKey = key;
+    if (this.#membership.state !== "locked") throw new SwarmError("exists", DOCKER_TEXTS.notLocked);
+    this.#membership.unlockKey = key;
     return this.#resume(key, signal);
   }
 
   backup(signal: AbortSignal): Promise<AsyncIterable<Uint8Array>> {
-    const { manager } = this.#requireMember();
+    const { manager } = this.#membership.requireMember();
     if (manager) return manager.backup(signal);
     throw new SwarmError(
       "failed-precondition",
@@ -294,7 +261,7 @@ export class LocalNode implements SwarmNode {
     backup: AsyncIterable<Uint8Array>,
     asker: AbortSignal,
   ): Promise<BackupSummary> {
-    return this.#begin(asker, async (signal) => {
+    return this.#membership.begin(asker, async (signal) => {
       const { state } = this.#modules;
       const { readBackup, writeRestored } = await import("./restore.ts");
       const found = await readBackup(backup, this.#modules);
@@ -309,148 +276,45 @@ export class LocalNode implements SwarmNode {
       const { material, unlockKey, summary } = restored;
       const at = { listen, advertise, dataPathAddr, raftPort: 0, managers: [] };
       const saved: SavedMembership = { version: 1, nodeId, clusterId, ...at };
-      const start = await this.#newMembership(saved, material, unlockKey);
-      await this.#enterOrClean({ ...start, nodeGraceMs }, signal);
+      const start = await this.#membership.newMembership(saved, material, unlockKey);
+      await this.#membership.enterOrClean({ ...start, nodeGraceMs }, signal);
       await this.#firstReady(nodeId, signal);
       return summary;
     });
   }
 
   rejoin(addrs: readonly string[], signal: AbortSignal): Promise<void> {
-    return this.#requireMember().rejoin(addrs, signal);
+    return this.#membership.requireMember().rejoin(addrs, signal);
   }
 
   examineNetworks(isRepair: boolean, signal: AbortSignal): Promise<NetworkReport> {
-    return this.#requireMember().examineNetworks(isRepair, signal);
+    return this.#membership.requireMember().examineNetworks(isRepair, signal);
   }
 
   overlays(): readonly OverlayNetwork[] {
-    return this.#member?.overlays() ?? [];
+    return this.member?.overlays() ?? [];
   }
 
   attach(request: AttachRequest, signal: AbortSignal): Promise<AttachResponse> {
-    return this.#requireMember().askNetworks((maps, call) => maps.attach(request, call), signal);
+    return this.#membership
+      .requireMember()
+      .askNetworks((maps, call) => maps.attach(request, call), signal);
   }
 
   async detach(taskId: string, signal: AbortSignal): Promise<void> {
-    await this.#requireMember().askNetworks((maps, call) => maps.detach({ taskId }, call), signal);
+    await this.#membership
+      .requireMember()
+      .askNetworks((maps, call) => maps.detach({ taskId }, call), signal);
   }
 
   /** Tells the leader that swarmd is about to stop, unless the node is joining or leaving. See `Worker.depart`. */
   async depart(departure: Departure): Promise<void> {
-    if (!this.#change) await this.#member?.depart(departure, this.#life.signal);
+    if (!this.#membership.isChanging) await this.member?.depart(departure, this.#membership.life);
   }
 
   /** Stops the node without leaving the swarm. */
-  async stop(): Promise<void> {
-    this.#life.abort(cancelled("swarmd stops"));
-    await this.#change?.catch(() => {}); // its caller gets the error
-    await this.#member?.stop();
-  }
-
-  #requireMember(): Member {
-    if (this.#member) return this.#member;
-    throw new SwarmError("failed-precondition", "this node is not part of a swarm");
-  }
-
-  /**
-   * Runs a change of membership, unless another one is in progress. The change completes even if `asker` aborts,
-   * because an interrupted one would leave half a membership.
-   */
-  #begin<T>(asker: AbortSignal, change: (signal: AbortSignal) => Promise<T>): Promise<T> {
-    if (this.#change) {
-      const text = "the node is joining or leaving a swarm; try again in a moment";
-      return Promise.reject(new SwarmError("unavailable", text));
-    }
-    const running = change(this.#life.signal).finally(() => {
-      this.#change = undefined;
-    });
-    this.#change = running;
-    running.catch((error: unknown) => {
-      if (!asker.aborted || this.#life.signal.aborted) return;
-      const { log } = this.#modules;
-      log.warn(
-        { reason: messageOf(error) },
-        "a change of membership failed after its client had disconnected",
-      );
-    });
-    return abortable(running, asker);
-  }
-
-  /**
-   * Brings a node that is in no swarm into one. Its state is `pending` from the start, since this can take long.
-   */
-  #beginFirst<T>(asker: AbortSignal, change: (signal: AbortSignal) => Promise<T>): Promise<T> {
-    return this.#begin(asker, async (signal) => {
-      this.#state = "pending";
-      try {
-        return await change(signal);
-      } finally {
-        // The change failed before there was a membership.
-        if (this.#state === "pending") this.#state = "inactive";
-      }
-    });
-  }
-
-  async #enterOrClean(start: MemberStart, signal: AbortSignal): Promise<void> {
-    try {
-      await this.#enter(start, signal);
-      await this.#modules.state.save(this.#member?.saved ?? start.saved);
-    } catch (error) {
-      // Leave nothing half done: the next attempt starts from scratch.
-      await this.#member?.stop();
-      this.#member = undefined;
-      await this.#modules.state.wipe();
-      this.#state = "inactive";
-      this.#error = "";
-      throw error;
-    }
-  }
-
-  #keyStore(unlockKey: Uint8Array | null): KeyStore {
-    return new KeyStore({ stateDirectory: this.#modules.state.path, unlockKey }, this.#modules);
-  }
-
-  /** Stores the certificate of a new membership and returns how it starts. */
-  async #newMembership(
-    saved: SavedMembership,
-    material: TlsMaterial,
-    unlockKey: Uint8Array | null,
-  ): Promise<MemberStart> {
-    const keys = this.#keyStore(unlockKey);
-    await keys.save(material);
-    return { saved, material, keys, unlockKey };
-  }
-
-  /**
-   * Returns how a saved membership starts, with a usable certificate. If there is none, the node's state tells why.
-   */
-  async #earlierMembership(
-    saved: SavedMembership,
-    unlockKey: Uint8Array | null,
-  ): Promise<MemberStart> {
-    const keys = this.#keyStore(unlockKey);
-    try {
-      const material = await certificateOf(saved, unlockKey, { ...this.#modules, keys });
-      return { saved, material, keys, unlockKey };
-    } catch (error) {
-      this.#fail(error);
-      throw error;
-    }
-  }
-
-  async #enter(start: MemberStart, signal: AbortSignal): Promise<void> {
-    this.#state = "pending";
-    this.#error = "";
-    try {
-      const member = await Member.open(start, this.#modules, signal);
-      this.#member = member;
-      this.#state = "active";
-      void member.ended().catch((error) => this.#ended(member, error));
-    } catch (error) {
-      this.#fail(error);
-      throw error;
-    }
+  stop(): Promise<void> {
+    return this.#membership.stop();
   }
 
   /**
@@ -460,8 +324,9 @@ export class LocalNode implements SwarmNode {
    */
   async #forceNewCluster(asker: AbortSignal, request?: InitRequest): Promise<string> {
     await abortable(this.#resuming, asker);
-    if (this.#state === "locked") throw new SwarmError("failed-precondition", DOCKER_TEXTS.locked);
-    return this.#begin(asker, async (signal) => {
+    if (this.#membership.state === "locked")
+      throw new SwarmError("failed-precondition", DOCKER_TEXTS.locked);
+    return this.#membership.begin(asker, async (signal) => {
       const { state, log } = this.#modules;
       const before = await state.load();
       if (!before || before.raftPort === 0)
@@ -479,49 +344,23 @@ export class LocalNode implements SwarmNode {
       // Forcing a new cluster cancels an earlier, interrupted leave: the next start must not continue it.
       await state.unmarkLeaving();
       // Even a manager whose state is too damaged to start may have been unlocked.
-      const unlockKey = this.#member?.manager ? this.#member.unlockKey : this.#unlockKey;
-      this.#unlockKey = unlockKey;
-      await this.#member?.stop();
-      this.#member = undefined;
+      const unlockKey = this.member?.manager ? this.member.unlockKey : this.#membership.unlockKey;
+      this.#membership.unlockKey = unlockKey;
+      await this.member?.stop();
+      this.#membership.dropMember();
       forgetManagers(state.join("worker"));
       const { forceNewCluster } = await import("./raft-state.ts");
       const forced = await forceNewCluster(state.join("raft"), unlockKey, this.#modules.clock);
       log.warn(forced, "forced a new cluster");
-      const start = await this.#earlierMembership(saved, unlockKey);
-      await this.#enter({ ...start, nodeGraceMs: ALONE_GRACE_MS }, signal);
+      const start = await this.#membership.earlierMembership(saved, unlockKey);
+      await this.#membership.enter({ ...start, nodeGraceMs: ALONE_GRACE_MS }, signal);
       await this.#firstReady(saved.nodeId, signal);
       return saved.nodeId;
     });
   }
 
-  /**
-   * A node that was removed from the swarm stops its tasks and reports that until it is told to leave. After any
-   * other failure swarmd cannot continue.
-   */
-  async #ended(member: Member, error: unknown): Promise<void> {
-    if (!isRemovedNodeError(error)) {
-      this.#fail(error);
-      return;
-    }
-    this.#modules.log.error({ err: error }, "the node was removed from the swarm");
-    this.#state = "error";
-    this.#error = messageOf(error);
-    await this.#change?.catch(() => {}); // its caller gets the error
-    if (this.#member !== member) return;
-    this.#evicting = this.#begin(this.#life.signal, async (signal) => {
-      await member.evict(signal);
-      this.#member = undefined;
-    }).catch((failure: unknown) => this.#fail(failure));
-  }
-
   async #firstReady(nodeId: string, signal: AbortSignal): Promise<void> {
     const { waitForFirstNode } = await import("./new-cluster.ts");
-    await waitForFirstNode(nodeId, () => this.#member?.manager, this.#modules, signal);
-  }
-
-  #fail(error: unknown): void {
-    this.#state = isLocked(error) ? "locked" : "error";
-    this.#error = isLocked(error) ? DOCKER_TEXTS.locked : messageOf(error);
-    if (this.#member) this.#onFailure(error);
+    await waitForFirstNode(nodeId, () => this.member?.manager, this.#modules, signal);
   }
 }

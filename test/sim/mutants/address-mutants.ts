@@ -5,8 +5,8 @@ const ADDRESS: readonly Mutant[] = [
     ["address-twice-at-once", "tasks allocated in one transaction get the same address"],
     [
       "allocator/allocator.ts",
-      "if (networks.length > 0) this.#draft(",
-      "if (networks.length < 0) this.#draft(",
+      "if (networks.length > 0) this.#ledger.draft(",
+      "if (networks.length < 0) this.#ledger.draft(",
     ],
   ),
   managerMutant(

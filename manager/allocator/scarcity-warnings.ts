@@ -1,0 +1,52 @@
+import type { Logger } from "../../lib/log.ts";
+import { isScarce } from "../../lib/subnet.ts";
+import { usageOfPools } from "../../model/address-pools.ts";
+import { subnetsOfNetworks, subnetsOfNodes } from "../../model/used-subnets.ts";
+import type { SubnetUsage } from "../../proto/generated.ts";
+import type { StoreView } from "../store/tables.ts";
+import type { AddressBook } from "./address-book.ts";
+
+/** Logs that addresses or subnets are running out. */
+export class ScarcityWarnings {
+  /** Networks and pools that were scarce when that was last examined. */
+  #warnedOf: ReadonlySet<string> = new Set();
+  #scarcePools: readonly SubnetUsage[] = [];
+  #arePoolsMarked = true;
+
+  /** Networks have changed since the pools were examined. */
+  markPools(): void {
+    this.#arePoolsMarked = true;
+  }
+
+  /** Warns once when less than a tenth is left of a network's addresses, or of a pool's subnets. */
+  warn(book: AddressBook, view: StoreView, log: Logger): void {
+    const scarce = new Map<string, () => void>();
+    for (const [network, { name, free, capacity }] of book.scarce)
+      scarce.set(network, () =>
+        log.warn(
+          { network, name, free, capacity },
+          "a network is running out of addresses: add a subnet with swarm network update --subnet-add",
+        ),
+      );
+    if (this.#arePoolsMarked) {
+      const [cluster] = view.cluster.all();
+      const networks = subnetsOfNetworks(view.network.all());
+      const taken = [...networks, ...subnetsOfNodes(view.node.all())];
+      const usage = usageOfPools(
+        cluster,
+        taken.map(({ subnet }) => subnet),
+      );
+      this.#scarcePools = usage.filter(({ inUse, available }) => isScarce(inUse, available));
+      this.#arePoolsMarked = false;
+    }
+    for (const { subnet: pool, available: free } of this.#scarcePools)
+      scarce.set(pool, () =>
+        log.warn(
+          { pool, free },
+          "a pool is running out of subnets for new networks: remove unused networks, or create new ones with --subnet",
+        ),
+      );
+    for (const [what, warn] of scarce) if (!this.#warnedOf.has(what)) warn();
+    this.#warnedOf = new Set(scarce.keys());
+  }
+}

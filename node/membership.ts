@@ -1,0 +1,221 @@
+import type { LocalNodeState } from "../api/swarm-node.ts";
+import { KeyStore } from "../ca/key-store.ts";
+import { isRemovedNodeError } from "../ca/removed-node.ts";
+import { abortable, cancelled } from "../lib/abort.ts";
+import { isSwarmError, messageOf, SwarmError } from "../lib/errors.ts";
+import { DOCKER_TEXTS } from "../model/docker-texts.ts";
+import type { TlsMaterial } from "../proto/node-tls.ts";
+import { certificateOf } from "./certificate.ts";
+import { Member, type MemberModules, type MemberStart } from "./member.ts";
+import type { SavedMembership } from "./state-dir.ts";
+import { clearMembership } from "./worker-half.ts";
+
+/** Whether the manager's state needs the cluster's unlock key, or a different one from the key given. */
+export const isLocked = (error: unknown): boolean =>
+  isSwarmError(error, "unauthenticated") ||
+  (isSwarmError(error, "failed-precondition") && error.details["locked"] !== undefined);
+
+/** The state of the node's membership, and the steps that change it. One change runs at a time. */
+export class Membership {
+  /** The last key given to unlock the state of a manager that is not running. Secret: it is kept in memory only. */
+  unlockKey: Uint8Array | null = null;
+  readonly #modules: MemberModules;
+  readonly #onFailure: (error: unknown) => void;
+  #state: LocalNodeState;
+  #error = "";
+  #member: Member | undefined;
+  /** The change in progress. */
+  #change: Promise<unknown> | undefined;
+  #evicting: Promise<void> = Promise.resolve();
+  readonly #life = new AbortController();
+
+  constructor(modules: MemberModules, isSaved: boolean, onFailure: (error: unknown) => void) {
+    this.#modules = modules;
+    this.#state = isSaved ? "pending" : "inactive";
+    this.#onFailure = onFailure;
+  }
+
+  get state(): LocalNodeState {
+    return this.#state;
+  }
+
+  get error(): string {
+    return this.#error;
+  }
+
+  get member(): Member | undefined {
+    return this.#member;
+  }
+
+  get isChanging(): boolean {
+    return this.#change !== undefined;
+  }
+
+  /** Settles when the tasks are gone after the node was removed from its swarm. */
+  get evicting(): Promise<void> {
+    return this.#evicting;
+  }
+
+  /** Aborts when swarmd stops. */
+  get life(): AbortSignal {
+    return this.#life.signal;
+  }
+
+  /** Lets go of a member that has left or stopped. */
+  dropMember(): void {
+    this.#member = undefined;
+  }
+
+  /** Clears what the membership `saved` has left on this machine, if given, and wipes the node's state. */
+  async forget(saved: SavedMembership | undefined, signal: AbortSignal): Promise<void> {
+    const { state, log } = this.#modules;
+    try {
+      if (saved) await clearMembership(saved, this.#modules, signal);
+    } catch (error) {
+      signal.throwIfAborted();
+      log.warn({ err: error }, "could not clean up after the node's tasks");
+    }
+    await state.wipe();
+    this.unlockKey = null;
+    this.#state = "inactive";
+    this.#error = "";
+  }
+
+  /** Stops the node without leaving the swarm. */
+  async stop(): Promise<void> {
+    this.#life.abort(cancelled("swarmd stops"));
+    await this.#change?.catch(() => {}); // its caller gets the error
+    await this.#member?.stop();
+  }
+
+  requireMember(): Member {
+    if (this.#member) return this.#member;
+    throw new SwarmError("failed-precondition", "this node is not part of a swarm");
+  }
+
+  /**
+   * Runs a change of membership, unless another one is in progress. The change completes even if `asker` aborts,
+   * because an interrupted one would leave half a membership.
+   */
+  begin<T>(asker: AbortSignal, change: (signal: AbortSignal) => Promise<T>): Promise<T> {
+    if (this.#change) {
+      const text = "the node is joining or leaving a swarm; try again in a moment";
+      return Promise.reject(new SwarmError("unavailable", text));
+    }
+    const running = change(this.#life.signal).finally(() => {
+      this.#change = undefined;
+    });
+    this.#change = running;
+    running.catch((error: unknown) => {
+      if (!asker.aborted || this.#life.signal.aborted) return;
+      const { log } = this.#modules;
+      log.warn(
+        { reason: messageOf(error) },
+        "a change of membership failed after its client had disconnected",
+      );
+    });
+    return abortable(running, asker);
+  }
+
+  /**
+   * Brings a node that is in no swarm into one. Its state is `pending` from the start, since this can take long.
+   */
+  beginFirst<T>(asker: AbortSignal, change: (signal: AbortSignal) => Promise<T>): Promise<T> {
+    return this.begin(asker, async (signal) => {
+      this.#state = "pending";
+      try {
+        return await change(signal);
+      } finally {
+        // The change failed before there was a membership.
+        if (this.#state === "pending") this.#state = "inactive";
+      }
+    });
+  }
+
+  async enterOrClean(start: MemberStart, signal: AbortSignal): Promise<void> {
+    try {
+      await this.enter(start, signal);
+      await this.#modules.state.save(this.#member?.saved ?? start.saved);
+    } catch (error) {
+      // Leave nothing half done: the next attempt starts from scratch.
+      await this.#member?.stop();
+      this.#member = undefined;
+      await this.#modules.state.wipe();
+      this.#state = "inactive";
+      this.#error = "";
+      throw error;
+    }
+  }
+
+  #keyStore(unlockKey: Uint8Array | null): KeyStore {
+    return new KeyStore({ stateDirectory: this.#modules.state.path, unlockKey }, this.#modules);
+  }
+
+  /** Stores the certificate of a new membership and returns how it starts. */
+  async newMembership(
+    saved: SavedMembership,
+    material: TlsMaterial,
+    unlockKey: Uint8Array | null,
+  ): Promise<MemberStart> {
+    const keys = this.#keyStore(unlockKey);
+    await keys.save(material);
+    return { saved, material, keys, unlockKey };
+  }
+
+  /**
+   * Returns how a saved membership starts, with a usable certificate. If there is none, the node's state tells why.
+   */
+  async earlierMembership(
+    saved: SavedMembership,
+    unlockKey: Uint8Array | null,
+  ): Promise<MemberStart> {
+    const keys = this.#keyStore(unlockKey);
+    try {
+      const material = await certificateOf(saved, unlockKey, { ...this.#modules, keys });
+      return { saved, material, keys, unlockKey };
+    } catch (error) {
+      this.#fail(error);
+      throw error;
+    }
+  }
+
+  async enter(start: MemberStart, signal: AbortSignal): Promise<void> {
+    this.#state = "pending";
+    this.#error = "";
+    try {
+      const member = await Member.open(start, this.#modules, signal);
+      this.#member = member;
+      this.#state = "active";
+      void member.ended().catch((error) => this.#ended(member, error));
+    } catch (error) {
+      this.#fail(error);
+      throw error;
+    }
+  }
+
+  /**
+   * A node that was removed from the swarm stops its tasks and reports that until it is told to leave. After any
+   * other failure swarmd cannot continue.
+   */
+  async #ended(member: Member, error: unknown): Promise<void> {
+    if (!isRemovedNodeError(error)) {
+      this.#fail(error);
+      return;
+    }
+    this.#modules.log.error({ err: error }, "the node was removed from the swarm");
+    this.#state = "error";
+    this.#error = messageOf(error);
+    await this.#change?.catch(() => {}); // its caller gets the error
+    if (this.#member !== member) return;
+    this.#evicting = this.begin(this.#life.signal, async (signal) => {
+      await member.evict(signal);
+      this.#member = undefined;
+    }).catch((failure: unknown) => this.#fail(failure));
+  }
+
+  #fail(error: unknown): void {
+    this.#state = isLocked(error) ? "locked" : "error";
+    this.#error = isLocked(error) ? DOCKER_TEXTS.locked : messageOf(error);
+    if (this.#member) this.#onFailure(error);
+  }
+}
