@@ -7178,359 +7178,6 @@ export const descriptor = JSON.parse(`{
         }
        }
       },
-      "TerminalWindow": {
-       "fields": {
-        "rows": {
-         "type": "uint32",
-         "id": 1
-        },
-        "columns": {
-         "type": "uint32",
-         "id": 2
-        }
-       }
-      },
-      "ExecAsk": {
-       "fields": {
-        "command": {
-         "rule": "repeated",
-         "type": "string",
-         "id": 1
-        },
-        "env": {
-         "rule": "repeated",
-         "type": "string",
-         "id": 2
-        },
-        "user": {
-         "type": "string",
-         "id": 3
-        },
-        "dir": {
-         "type": "string",
-         "id": 4
-        },
-        "stdin": {
-         "type": "bool",
-         "id": 5
-        },
-        "terminal": {
-         "type": "TerminalWindow",
-         "id": 6
-        }
-       }
-      },
-      "TopAsk": {
-       "fields": {}
-      },
-      "StatsAsk": {
-       "fields": {
-        "periodMs": {
-         "type": "uint32",
-         "id": 1
-        }
-       }
-      },
-      "DialAsk": {
-       "fields": {
-        "port": {
-         "type": "uint32",
-         "id": 1
-        }
-       }
-      },
-      "NetworksAsk": {
-       "fields": {
-        "fix": {
-         "type": "bool",
-         "id": 1
-        }
-       }
-      },
-      "ReachAsk": {
-       "oneofs": {
-        "kind": {
-         "oneof": [
-          "exec",
-          "top",
-          "stats",
-          "dial",
-          "networks"
-         ]
-        }
-       },
-       "fields": {
-        "taskIds": {
-         "rule": "repeated",
-         "type": "string",
-         "id": 1
-        },
-        "exec": {
-         "type": "ExecAsk",
-         "id": 2
-        },
-        "top": {
-         "type": "TopAsk",
-         "id": 3
-        },
-        "stats": {
-         "type": "StatsAsk",
-         "id": 4
-        },
-        "dial": {
-         "type": "DialAsk",
-         "id": 5
-        },
-        "networks": {
-         "type": "NetworksAsk",
-         "id": 40
-        },
-        "nodeId": {
-         "type": "string",
-         "id": 41
-        },
-        "client": {
-         "type": "string",
-         "id": 6
-        }
-       }
-      },
-      "ReachInput": {
-       "oneofs": {
-        "kind": {
-         "oneof": [
-          "ask",
-          "data",
-          "end",
-          "resize",
-          "signal"
-         ]
-        }
-       },
-       "fields": {
-        "ask": {
-         "type": "ReachAsk",
-         "id": 1
-        },
-        "data": {
-         "type": "bytes",
-         "id": 2
-        },
-        "end": {
-         "type": "bool",
-         "id": 3
-        },
-        "resize": {
-         "type": "TerminalWindow",
-         "id": 4
-        },
-        "signal": {
-         "type": "string",
-         "id": 5
-        }
-       }
-      },
-      "ReachProcesses": {
-       "fields": {
-        "titles": {
-         "rule": "repeated",
-         "type": "string",
-         "id": 1
-        },
-        "rows": {
-         "rule": "repeated",
-         "type": "Row",
-         "id": 2
-        }
-       },
-       "nested": {
-        "Row": {
-         "fields": {
-          "cells": {
-           "rule": "repeated",
-           "type": "string",
-           "id": 1
-          }
-         }
-        }
-       }
-      },
-      "TaskSample": {
-       "fields": {
-        "taskId": {
-         "type": "string",
-         "id": 1
-        },
-        "atMs": {
-         "type": "int64",
-         "id": 2
-        },
-        "cpuNs": {
-         "type": "int64",
-         "id": 3
-        },
-        "memoryBytes": {
-         "type": "int64",
-         "id": 4
-        },
-        "memoryLimitBytes": {
-         "type": "int64",
-         "id": 5
-        },
-        "pids": {
-         "type": "int64",
-         "id": 6
-        },
-        "networkReceivedBytes": {
-         "type": "int64",
-         "id": 7
-        },
-        "networkSentBytes": {
-         "type": "int64",
-         "id": 8
-        },
-        "blockReadBytes": {
-         "type": "int64",
-         "id": 9
-        },
-        "blockWrittenBytes": {
-         "type": "int64",
-         "id": 10
-        },
-        "error": {
-         "type": "string",
-         "id": 11
-        }
-       }
-      },
-      "ReachSamples": {
-       "fields": {
-        "samples": {
-         "rule": "repeated",
-         "type": "TaskSample",
-         "id": 1
-        }
-       }
-      },
-      "ReachOutput": {
-       "oneofs": {
-        "kind": {
-         "oneof": [
-          "started",
-          "stdout",
-          "stderr",
-          "end",
-          "exit",
-          "processes",
-          "samples",
-          "networks"
-         ]
-        }
-       },
-       "fields": {
-        "started": {
-         "type": "bool",
-         "id": 1
-        },
-        "stdout": {
-         "type": "bytes",
-         "id": 2
-        },
-        "stderr": {
-         "type": "bytes",
-         "id": 3
-        },
-        "end": {
-         "type": "bool",
-         "id": 4
-        },
-        "exit": {
-         "type": "int32",
-         "id": 5
-        },
-        "processes": {
-         "type": "ReachProcesses",
-         "id": 6
-        },
-        "samples": {
-         "type": "ReachSamples",
-         "id": 7
-        },
-        "networks": {
-         "type": "NetworkReport",
-         "id": 40
-        }
-       }
-      },
-      "ListenReachRequest": {
-       "fields": {
-        "sessionId": {
-         "type": "string",
-         "id": 1
-        }
-       }
-      },
-      "ReachNotice": {
-       "fields": {
-        "id": {
-         "type": "string",
-         "id": 1
-        },
-        "ask": {
-         "type": "ReachAsk",
-         "id": 2
-        }
-       }
-      },
-      "ServeReachRequest": {
-       "fields": {
-        "id": {
-         "type": "string",
-         "id": 1
-        },
-        "output": {
-         "type": "ReachOutput",
-         "id": 2
-        },
-        "errorCode": {
-         "type": "string",
-         "id": 3
-        },
-        "errorMessage": {
-         "type": "string",
-         "id": 4
-        },
-        "done": {
-         "type": "bool",
-         "id": 5
-        }
-       }
-      },
-      "Reach": {
-       "methods": {
-        "Open": {
-         "requestType": "ReachInput",
-         "requestStream": true,
-         "responseType": "ReachOutput",
-         "responseStream": true
-        }
-       }
-      },
-      "ReachBroker": {
-       "methods": {
-        "ListenReach": {
-         "requestType": "ListenReachRequest",
-         "responseType": "ReachNotice",
-         "responseStream": true
-        },
-        "ServeReach": {
-         "requestType": "ServeReachRequest",
-         "requestStream": true,
-         "responseType": "ReachInput",
-         "responseStream": true
-        }
-       }
-      },
       "OffersRequest": {
        "fields": {
         "scheduler": {
@@ -7765,6 +7412,359 @@ export const descriptor = JSON.parse(`{
         "Place": {
          "requestType": "PlaceRequest",
          "responseType": "PlaceResponse"
+        }
+       }
+      },
+      "TerminalWindow": {
+       "fields": {
+        "rows": {
+         "type": "uint32",
+         "id": 1
+        },
+        "columns": {
+         "type": "uint32",
+         "id": 2
+        }
+       }
+      },
+      "ExecAsk": {
+       "fields": {
+        "command": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 1
+        },
+        "env": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 2
+        },
+        "user": {
+         "type": "string",
+         "id": 3
+        },
+        "dir": {
+         "type": "string",
+         "id": 4
+        },
+        "stdin": {
+         "type": "bool",
+         "id": 5
+        },
+        "terminal": {
+         "type": "TerminalWindow",
+         "id": 6
+        }
+       }
+      },
+      "TopAsk": {
+       "fields": {}
+      },
+      "StatsAsk": {
+       "fields": {
+        "periodMs": {
+         "type": "uint32",
+         "id": 1
+        }
+       }
+      },
+      "DialAsk": {
+       "fields": {
+        "port": {
+         "type": "uint32",
+         "id": 1
+        }
+       }
+      },
+      "NetworksAsk": {
+       "fields": {
+        "fix": {
+         "type": "bool",
+         "id": 1
+        }
+       }
+      },
+      "AccessRequest": {
+       "oneofs": {
+        "kind": {
+         "oneof": [
+          "exec",
+          "top",
+          "stats",
+          "dial",
+          "networks"
+         ]
+        }
+       },
+       "fields": {
+        "taskIds": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 1
+        },
+        "exec": {
+         "type": "ExecAsk",
+         "id": 2
+        },
+        "top": {
+         "type": "TopAsk",
+         "id": 3
+        },
+        "stats": {
+         "type": "StatsAsk",
+         "id": 4
+        },
+        "dial": {
+         "type": "DialAsk",
+         "id": 5
+        },
+        "networks": {
+         "type": "NetworksAsk",
+         "id": 40
+        },
+        "nodeId": {
+         "type": "string",
+         "id": 41
+        },
+        "client": {
+         "type": "string",
+         "id": 6
+        }
+       }
+      },
+      "AccessInput": {
+       "oneofs": {
+        "kind": {
+         "oneof": [
+          "ask",
+          "data",
+          "end",
+          "resize",
+          "signal"
+         ]
+        }
+       },
+       "fields": {
+        "ask": {
+         "type": "AccessRequest",
+         "id": 1
+        },
+        "data": {
+         "type": "bytes",
+         "id": 2
+        },
+        "end": {
+         "type": "bool",
+         "id": 3
+        },
+        "resize": {
+         "type": "TerminalWindow",
+         "id": 4
+        },
+        "signal": {
+         "type": "string",
+         "id": 5
+        }
+       }
+      },
+      "TaskProcesses": {
+       "fields": {
+        "titles": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 1
+        },
+        "rows": {
+         "rule": "repeated",
+         "type": "Row",
+         "id": 2
+        }
+       },
+       "nested": {
+        "Row": {
+         "fields": {
+          "cells": {
+           "rule": "repeated",
+           "type": "string",
+           "id": 1
+          }
+         }
+        }
+       }
+      },
+      "TaskSample": {
+       "fields": {
+        "taskId": {
+         "type": "string",
+         "id": 1
+        },
+        "atMs": {
+         "type": "int64",
+         "id": 2
+        },
+        "cpuNs": {
+         "type": "int64",
+         "id": 3
+        },
+        "memoryBytes": {
+         "type": "int64",
+         "id": 4
+        },
+        "memoryLimitBytes": {
+         "type": "int64",
+         "id": 5
+        },
+        "pids": {
+         "type": "int64",
+         "id": 6
+        },
+        "networkReceivedBytes": {
+         "type": "int64",
+         "id": 7
+        },
+        "networkSentBytes": {
+         "type": "int64",
+         "id": 8
+        },
+        "blockReadBytes": {
+         "type": "int64",
+         "id": 9
+        },
+        "blockWrittenBytes": {
+         "type": "int64",
+         "id": 10
+        },
+        "error": {
+         "type": "string",
+         "id": 11
+        }
+       }
+      },
+      "TaskSamples": {
+       "fields": {
+        "samples": {
+         "rule": "repeated",
+         "type": "TaskSample",
+         "id": 1
+        }
+       }
+      },
+      "AccessOutput": {
+       "oneofs": {
+        "kind": {
+         "oneof": [
+          "started",
+          "stdout",
+          "stderr",
+          "end",
+          "exit",
+          "processes",
+          "samples",
+          "networks"
+         ]
+        }
+       },
+       "fields": {
+        "started": {
+         "type": "bool",
+         "id": 1
+        },
+        "stdout": {
+         "type": "bytes",
+         "id": 2
+        },
+        "stderr": {
+         "type": "bytes",
+         "id": 3
+        },
+        "end": {
+         "type": "bool",
+         "id": 4
+        },
+        "exit": {
+         "type": "int32",
+         "id": 5
+        },
+        "processes": {
+         "type": "TaskProcesses",
+         "id": 6
+        },
+        "samples": {
+         "type": "TaskSamples",
+         "id": 7
+        },
+        "networks": {
+         "type": "NetworkReport",
+         "id": 40
+        }
+       }
+      },
+      "ListenAccessRequest": {
+       "fields": {
+        "sessionId": {
+         "type": "string",
+         "id": 1
+        }
+       }
+      },
+      "AccessNotice": {
+       "fields": {
+        "id": {
+         "type": "string",
+         "id": 1
+        },
+        "ask": {
+         "type": "AccessRequest",
+         "id": 2
+        }
+       }
+      },
+      "ServeAccessRequest": {
+       "fields": {
+        "id": {
+         "type": "string",
+         "id": 1
+        },
+        "output": {
+         "type": "AccessOutput",
+         "id": 2
+        },
+        "errorCode": {
+         "type": "string",
+         "id": 3
+        },
+        "errorMessage": {
+         "type": "string",
+         "id": 4
+        },
+        "done": {
+         "type": "bool",
+         "id": 5
+        }
+       }
+      },
+      "Reach": {
+       "methods": {
+        "Open": {
+         "requestType": "AccessInput",
+         "requestStream": true,
+         "responseType": "AccessOutput",
+         "responseStream": true
+        }
+       }
+      },
+      "ReachBroker": {
+       "methods": {
+        "ListenReach": {
+         "requestType": "ListenAccessRequest",
+         "responseType": "AccessNotice",
+         "responseStream": true
+        },
+        "ServeReach": {
+         "requestType": "ServeAccessRequest",
+         "requestStream": true,
+         "responseType": "AccessInput",
+         "responseStream": true
         }
        }
       }

@@ -2973,114 +2973,6 @@ export type RaftInstallSnapshotResponse = {
 
 } & ({ readonly kind: "resume"; readonly resume: number } | { readonly kind: "complete"; readonly complete: boolean } | { readonly kind?: undefined });
 
-export interface TerminalWindow {
-  readonly rows: number;
-  readonly columns: number;
-}
-
-export interface ExecAsk {
-  readonly command: readonly string[];
-  /** KEY=value, added to the task's environment. Never logged. */
-  readonly env: readonly string[];
-  /** Empty = the task's user. */
-  readonly user: string;
-  /** Empty = the task's directory. */
-  readonly dir: string;
-  readonly stdin: boolean;
-  /** Absent = no terminal. */
-  readonly terminal: TerminalWindow | null;
-}
-
-export interface TopAsk {}
-
-export interface StatsAsk {
-  /** Milliseconds between samples; 0 = only one sample. */
-  readonly periodMs: number;
-}
-
-export interface DialAsk {
-  /** TCP port, as seen by the task itself. */
-  readonly port: number;
-}
-
-/** Examines the node's networks. */
-export interface NetworksAsk {
-  /** Repairs what the node can repair. */
-  readonly fix: boolean;
-}
-
-/** A request for one or more tasks on the same node, or for the node itself. */
-export type ReachAsk = {
-  /** One task; several for stats; none for the node itself. */
-  readonly taskIds: readonly string[];
-  /** Only for requests that concern no task. */
-  readonly nodeId: string;
-  /** The client's description of itself, for the audit log. It is not verified. */
-  readonly client: string;
-} & ({ readonly kind: "exec"; readonly exec: ExecAsk } | { readonly kind: "top"; readonly top: TopAsk } | { readonly kind: "stats"; readonly stats: StatsAsk } | { readonly kind: "dial"; readonly dial: DialAsk } | { readonly kind: "networks"; readonly networks: NetworksAsk } | { readonly kind?: undefined });
-
-/** Messages to the node. The first one is the request (`ask`). */
-export type ReachInput = {
-
-} & ({ readonly kind: "ask"; readonly ask: ReachAsk } | { readonly kind: "data"; readonly data: Uint8Array } | { readonly kind: "end"; readonly end: boolean } | { readonly kind: "resize"; readonly resize: TerminalWindow } | { readonly kind: "signal"; readonly signal: string } | { readonly kind?: undefined });
-
-export interface ReachProcesses {
-  readonly titles: readonly string[];
-  readonly rows: readonly ReachProcessesRow[];
-}
-
-export interface ReachProcessesRow {
-  readonly cells: readonly string[];
-}
-
-export interface TaskSample {
-  readonly taskId: string;
-  /** Time of the sample, milliseconds since the epoch. */
-  readonly atMs: number;
-  /** CPU time since the task's start. */
-  readonly cpuNs: number;
-  readonly memoryBytes: number;
-  readonly memoryLimitBytes: number;
-  /** In this and the following fields, -1 = unknown. */
-  readonly pids: number;
-  readonly networkReceivedBytes: number;
-  readonly networkSentBytes: number;
-  readonly blockReadBytes: number;
-  readonly blockWrittenBytes: number;
-  /** Why there are no values; empty when there are. */
-  readonly error: string;
-}
-
-export interface ReachSamples {
-  readonly samples: readonly TaskSample[];
-}
-
-/** Messages from the node. */
-export type ReachOutput = {
-
-} & ({ readonly kind: "started"; readonly started: boolean } | { readonly kind: "stdout"; readonly stdout: Uint8Array } | { readonly kind: "stderr"; readonly stderr: Uint8Array } | { readonly kind: "end"; readonly end: boolean } | { readonly kind: "exit"; readonly exit: number } | { readonly kind: "processes"; readonly processes: ReachProcesses } | { readonly kind: "samples"; readonly samples: ReachSamples } | { readonly kind: "networks"; readonly networks: NetworkReport } | { readonly kind?: undefined });
-
-export interface ListenReachRequest {
-  readonly sessionId: string;
-}
-
-/** A request for a node, which answers with a call to ServeReach. */
-export interface ReachNotice {
-  readonly id: string;
-  readonly ask: ReachAsk | null;
-}
-
-export interface ServeReachRequest {
-  /** In the first message, the id of the notice that this call answers. Empty in later ones. */
-  readonly id: string;
-  readonly output: ReachOutput | null;
-  /** The request failed, immediately or later. This is the last message. */
-  readonly errorCode: string;
-  readonly errorMessage: string;
-  /** The request is complete. This is the last message. */
-  readonly done: boolean;
-}
-
 export interface OffersRequest {
   /** The scheduler's name in the services' placement; chosen by the caller. */
   readonly scheduler: string;
@@ -3158,6 +3050,114 @@ export interface PlacementResult {
 export interface PlaceResponse {
   /** One for each placement, in the same order. */
   readonly results: readonly PlacementResult[];
+}
+
+export interface TerminalWindow {
+  readonly rows: number;
+  readonly columns: number;
+}
+
+export interface ExecAsk {
+  readonly command: readonly string[];
+  /** KEY=value, added to the task's environment. Never logged. */
+  readonly env: readonly string[];
+  /** Empty = the task's user. */
+  readonly user: string;
+  /** Empty = the task's directory. */
+  readonly dir: string;
+  readonly stdin: boolean;
+  /** Absent = no terminal. */
+  readonly terminal: TerminalWindow | null;
+}
+
+export interface TopAsk {}
+
+export interface StatsAsk {
+  /** Milliseconds between samples; 0 = only one sample. */
+  readonly periodMs: number;
+}
+
+export interface DialAsk {
+  /** TCP port, as seen by the task itself. */
+  readonly port: number;
+}
+
+/** Examines the node's networks. */
+export interface NetworksAsk {
+  /** Repairs what the node can repair. */
+  readonly fix: boolean;
+}
+
+/** A request for one or more tasks on the same node, or for the node itself. */
+export type AccessRequest = {
+  /** One task; several for stats; none for the node itself. */
+  readonly taskIds: readonly string[];
+  /** Only for requests that concern no task. */
+  readonly nodeId: string;
+  /** The client's description of itself, for the audit log. It is not verified. */
+  readonly client: string;
+} & ({ readonly kind: "exec"; readonly exec: ExecAsk } | { readonly kind: "top"; readonly top: TopAsk } | { readonly kind: "stats"; readonly stats: StatsAsk } | { readonly kind: "dial"; readonly dial: DialAsk } | { readonly kind: "networks"; readonly networks: NetworksAsk } | { readonly kind?: undefined });
+
+/** Messages to the node. The first one is the request (`ask`). */
+export type AccessInput = {
+
+} & ({ readonly kind: "ask"; readonly ask: AccessRequest } | { readonly kind: "data"; readonly data: Uint8Array } | { readonly kind: "end"; readonly end: boolean } | { readonly kind: "resize"; readonly resize: TerminalWindow } | { readonly kind: "signal"; readonly signal: string } | { readonly kind?: undefined });
+
+export interface TaskProcesses {
+  readonly titles: readonly string[];
+  readonly rows: readonly TaskProcessesRow[];
+}
+
+export interface TaskProcessesRow {
+  readonly cells: readonly string[];
+}
+
+export interface TaskSample {
+  readonly taskId: string;
+  /** Time of the sample, milliseconds since the epoch. */
+  readonly atMs: number;
+  /** CPU time since the task's start. */
+  readonly cpuNs: number;
+  readonly memoryBytes: number;
+  readonly memoryLimitBytes: number;
+  /** In this and the following fields, -1 = unknown. */
+  readonly pids: number;
+  readonly networkReceivedBytes: number;
+  readonly networkSentBytes: number;
+  readonly blockReadBytes: number;
+  readonly blockWrittenBytes: number;
+  /** Why there are no values; empty when there are. */
+  readonly error: string;
+}
+
+export interface TaskSamples {
+  readonly samples: readonly TaskSample[];
+}
+
+/** Messages from the node. */
+export type AccessOutput = {
+
+} & ({ readonly kind: "started"; readonly started: boolean } | { readonly kind: "stdout"; readonly stdout: Uint8Array } | { readonly kind: "stderr"; readonly stderr: Uint8Array } | { readonly kind: "end"; readonly end: boolean } | { readonly kind: "exit"; readonly exit: number } | { readonly kind: "processes"; readonly processes: TaskProcesses } | { readonly kind: "samples"; readonly samples: TaskSamples } | { readonly kind: "networks"; readonly networks: NetworkReport } | { readonly kind?: undefined });
+
+export interface ListenAccessRequest {
+  readonly sessionId: string;
+}
+
+/** A request for a node, which answers with a call to ServeReach. */
+export interface AccessNotice {
+  readonly id: string;
+  readonly ask: AccessRequest | null;
+}
+
+export interface ServeAccessRequest {
+  /** In the first message, the id of the notice that this call answers. Empty in later ones. */
+  readonly id: string;
+  readonly output: AccessOutput | null;
+  /** The request failed, immediately or later. This is the last message. */
+  readonly errorCode: string;
+  readonly errorMessage: string;
+  /** The request is complete. This is the last message. */
+  readonly done: boolean;
 }
 
 export interface CsiGetPluginInfoRequest {}
@@ -3728,22 +3728,6 @@ export interface Messages {
   RaftSnapshotChunk: RaftSnapshotChunk;
   RaftInstallSnapshotRequest: RaftInstallSnapshotRequest;
   RaftInstallSnapshotResponse: RaftInstallSnapshotResponse;
-  TerminalWindow: TerminalWindow;
-  ExecAsk: ExecAsk;
-  TopAsk: TopAsk;
-  StatsAsk: StatsAsk;
-  DialAsk: DialAsk;
-  NetworksAsk: NetworksAsk;
-  ReachAsk: ReachAsk;
-  ReachInput: ReachInput;
-  ReachProcesses: ReachProcesses;
-  ReachProcessesRow: ReachProcessesRow;
-  TaskSample: TaskSample;
-  ReachSamples: ReachSamples;
-  ReachOutput: ReachOutput;
-  ListenReachRequest: ListenReachRequest;
-  ReachNotice: ReachNotice;
-  ServeReachRequest: ServeReachRequest;
   OffersRequest: OffersRequest;
   PendingTask: PendingTask;
   ServiceShare: ServiceShare;
@@ -3753,6 +3737,22 @@ export interface Messages {
   PlaceRequest: PlaceRequest;
   PlacementResult: PlacementResult;
   PlaceResponse: PlaceResponse;
+  TerminalWindow: TerminalWindow;
+  ExecAsk: ExecAsk;
+  TopAsk: TopAsk;
+  StatsAsk: StatsAsk;
+  DialAsk: DialAsk;
+  NetworksAsk: NetworksAsk;
+  AccessRequest: AccessRequest;
+  AccessInput: AccessInput;
+  TaskProcesses: TaskProcesses;
+  TaskProcessesRow: TaskProcessesRow;
+  TaskSample: TaskSample;
+  TaskSamples: TaskSamples;
+  AccessOutput: AccessOutput;
+  ListenAccessRequest: ListenAccessRequest;
+  AccessNotice: AccessNotice;
+  ServeAccessRequest: ServeAccessRequest;
   CsiGetPluginInfoRequest: CsiGetPluginInfoRequest;
   CsiGetPluginInfoResponse: CsiGetPluginInfoResponse;
   CsiGetPluginCapabilitiesRequest: CsiGetPluginCapabilitiesRequest;
@@ -4055,30 +4055,6 @@ export const RaftTransportService: RpcService<RaftTransportApi> = {
   },
 };
 
-export interface ReachApi {
-  /** Managers. The first message is the request. */
-  open(request: AsyncIterable<ReachInput>, call: Call): AsyncIterable<ReachOutput>;
-}
-
-export const ReachService: RpcService<ReachApi> = {
-  methods: {
-    open: method("skep.v1.Reach/Open", "ReachInput", "ReachOutput", true, true),
-  },
-};
-
-/** Workers and managers, each only about itself. */
-export interface ReachBrokerApi {
-  listenReach(request: ListenReachRequest, call: Call): AsyncIterable<ReachNotice>;
-  serveReach(request: AsyncIterable<ServeReachRequest>, call: Call): AsyncIterable<ReachInput>;
-}
-
-export const ReachBrokerService: RpcService<ReachBrokerApi> = {
-  methods: {
-    listenReach: method("skep.v1.ReachBroker/ListenReach", "ListenReachRequest", "ReachNotice", false, true),
-    serveReach: method("skep.v1.ReachBroker/ServeReach", "ServeReachRequest", "ReachInput", true, true),
-  },
-};
-
 /** Managers. Answered by the leader; other managers answer `not-leader` with the leader's address. */
 export interface SchedulingApi {
   /** All nodes and the pending tasks of this scheduler: first everything, then changes. */
@@ -4091,6 +4067,31 @@ export const SchedulingService: RpcService<SchedulingApi> = {
   methods: {
     offers: method("skep.v1.Scheduling/Offers", "OffersRequest", "OffersMessage", false, true),
     place: method("skep.v1.Scheduling/Place", "PlaceRequest", "PlaceResponse", false, false),
+  },
+};
+
+/** The names of these services and methods are on the wire, so they stay. */
+export interface ReachApi {
+  /** Managers. The first message is the request. */
+  open(request: AsyncIterable<AccessInput>, call: Call): AsyncIterable<AccessOutput>;
+}
+
+export const ReachService: RpcService<ReachApi> = {
+  methods: {
+    open: method("skep.v1.Reach/Open", "AccessInput", "AccessOutput", true, true),
+  },
+};
+
+/** Workers and managers, each only about itself. */
+export interface ReachBrokerApi {
+  listenReach(request: ListenAccessRequest, call: Call): AsyncIterable<AccessNotice>;
+  serveReach(request: AsyncIterable<ServeAccessRequest>, call: Call): AsyncIterable<AccessInput>;
+}
+
+export const ReachBrokerService: RpcService<ReachBrokerApi> = {
+  methods: {
+    listenReach: method("skep.v1.ReachBroker/ListenReach", "ListenAccessRequest", "AccessNotice", false, true),
+    serveReach: method("skep.v1.ReachBroker/ServeReach", "ServeAccessRequest", "AccessInput", true, true),
   },
 };
 

@@ -1,12 +1,12 @@
 import type { Duplex } from "node:stream";
 import { write } from "../../lib/stream-write.ts";
-import type { ReachInput } from "../../proto/generated.ts";
+import type { AccessInput } from "../../proto/generated.ts";
 import type { Takeover } from "../upgrades.ts";
 import { started, type OpenAccess } from "./open.ts";
 
 const CONTENT_TYPE = "application/vnd.docker.raw-stream";
 
-async function* inputsFrom(socket: Duplex): AsyncIterable<ReachInput> {
+async function* inputsFrom(socket: Duplex): AsyncIterable<AccessInput> {
   for await (const chunk of socket.iterator({ destroyOnReturn: false }))
     yield { kind: "data", data: chunk as Uint8Array };
   yield { kind: "end", end: true };

@@ -9,13 +9,13 @@ import {
 import type { Frame } from "../../lib/frames.ts";
 import { write } from "../../lib/stream-write.ts";
 import { make } from "../../proto/codec.ts";
-import type { ReachInput, ReachOutput } from "../../proto/generated.ts";
+import type { AccessInput, AccessOutput } from "../../proto/generated.ts";
 import type { Takeover } from "../upgrades.ts";
 import { started, type OpenAccess } from "./open.ts";
 
 const CONTENT_TYPE = "application/vnd.skep.exec-stream";
 
-function inputOf({ type, payload }: Frame): ReachInput {
+function inputOf({ type, payload }: Frame): AccessInput {
   switch (type) {
     case EXEC_FRAMES.stdin:
       return { kind: "data", data: payload };
@@ -32,13 +32,13 @@ function inputOf({ type, payload }: Frame): ReachInput {
   }
 }
 
-async function* inputsFrom(socket: Duplex): AsyncIterable<ReachInput> {
+async function* inputsFrom(socket: Duplex): AsyncIterable<AccessInput> {
   const splitter = new FrameSplitter(EXEC_PAYLOAD_BYTES_MAX);
   for await (const chunk of socket.iterator({ destroyOnReturn: false }))
     for (const frame of splitter.push(chunk as Uint8Array)) yield inputOf(frame);
 }
 
-function frameOf(output: ReachOutput): Buffer | null {
+function frameOf(output: AccessOutput): Buffer | null {
   switch (output.kind) {
     case "stdout":
       return encodeFrame(EXEC_FRAMES.stdout, output.stdout);

@@ -1,30 +1,30 @@
 import { SwarmError } from "../../lib/errors.ts";
 import { make, type Fields } from "../../proto/codec.ts";
-import type { ReachAsk, ReachInput, ReachOutput } from "../../proto/generated.ts";
+import type { AccessRequest, AccessInput, AccessOutput } from "../../proto/generated.ts";
 import type { ApiRequest } from "../api-request.ts";
 
 /** An open request for access to tasks. */
 export interface OpenAccess {
-  readonly outputs: AsyncIterable<ReachOutput>;
+  readonly outputs: AsyncIterable<AccessOutput>;
   /** Sets the messages to send after the first one. If it is never called, only the first one is sent. */
-  send(inputs: AsyncIterable<ReachInput>): void;
+  send(inputs: AsyncIterable<AccessInput>): void;
 }
 
-async function* nothing(): AsyncIterable<ReachInput> {}
+async function* nothing(): AsyncIterable<AccessInput> {}
 
 /** Requests access to tasks. Nothing is sent before the outputs are read. */
-export function openAccess(request: ApiRequest, fields: Fields<ReachAsk>): OpenAccess {
-  const ask = make("ReachAsk", { ...fields, client: request.client } as Fields<ReachAsk>);
-  let send: (inputs: AsyncIterable<ReachInput>) => void = () => {};
-  const rest = new Promise<AsyncIterable<ReachInput>>((resolve) => {
+export function openAccess(request: ApiRequest, fields: Fields<AccessRequest>): OpenAccess {
+  const ask = make("AccessRequest", { ...fields, client: request.client } as Fields<AccessRequest>);
+  let send: (inputs: AsyncIterable<AccessInput>) => void = () => {};
+  const rest = new Promise<AsyncIterable<AccessInput>>((resolve) => {
     send = resolve;
   });
-  const inputs = async function* (): AsyncIterable<ReachInput> {
+  const inputs = async function* (): AsyncIterable<AccessInput> {
     yield { kind: "ask", ask };
     yield* await rest;
   };
   const taskAccess = request.taskAccess();
-  const outputs = async function* (): AsyncIterable<ReachOutput> {
+  const outputs = async function* (): AsyncIterable<AccessOutput> {
     try {
       yield* taskAccess.open(inputs(), request.call);
     } finally {
@@ -35,7 +35,7 @@ export function openAccess(request: ApiRequest, fields: Fields<ReachAsk>): OpenA
 }
 
 /** Waits until the node reports that it has started. Returns the rest of `outputs`. */
-export async function started({ outputs }: OpenAccess): Promise<AsyncIterator<ReachOutput>> {
+export async function started({ outputs }: OpenAccess): Promise<AsyncIterator<AccessOutput>> {
   const rest = outputs[Symbol.asyncIterator]();
   const first = await rest.next();
   if (first.done || first.value.kind !== "started")

@@ -25,7 +25,7 @@ import { checkNode } from "./validate/node.ts";
 const WAITING_DEMOTIONS_MAX = 64;
 
 /** Adds to ready nodes that others do not reach over overlays what is wrong with them. Never stored. */
-function withReach(view: StoreView): (node: Node) => Node {
+function withUnreachableFrom(view: StoreView): (node: Node) => Node {
   const unreachable = unreachableNodes(view.node.all());
   const nameOf = (id: string): string => view.node.get(id)?.description?.hostname || id;
   return (node) => {
@@ -42,7 +42,7 @@ async function getNode(
   call: Call,
 ): Promise<GetNodeResponse> {
   const view = await readView(modules, request.consistency, call);
-  const node = withReach(view)(view.node.resolve(request.ref));
+  const node = withUnreachableFrom(view)(view.node.resolve(request.ref));
   return { node: withManagerStatus(node, modules.raft.status()) };
 }
 
@@ -53,7 +53,7 @@ async function listNodes(
 ): Promise<ListNodesResponse> {
   const view = await readView(modules, request.consistency, call);
   const status = modules.raft.status();
-  const reached = withReach(view);
+  const reached = withUnreachableFrom(view);
   const { items, next } = await listObjects(modules, view, "node", request, (node) =>
     withManagerStatus(reached(node), status),
   );

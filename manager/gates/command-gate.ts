@@ -9,7 +9,7 @@ import {
   NodeState,
   TaskState,
   type ReachApi,
-  type ReachInput,
+  type AccessInput,
   type Service,
   type Task,
 } from "../../proto/generated.ts";
@@ -51,13 +51,13 @@ async function runCommand(
 ): Promise<{ readonly exit: number; readonly printed: string }> {
   const name = service.spec?.annotations?.name ?? service.id;
   const command = splitWords(service.spec?.release?.gateCommand ?? "");
-  const ask = make("ReachAsk", {
+  const ask = make("AccessRequest", {
     taskIds: [id],
     kind: "exec",
     exec: make("ExecAsk", { command }),
     client: `gate of ${name}`,
   });
-  const inputs = async function* (): AsyncIterable<ReachInput> {
+  const inputs = async function* (): AsyncIterable<AccessInput> {
     yield { kind: "ask", ask };
   };
   const caller = { nodeId, role: "manager", clusterId: "", addr: "" } as const;

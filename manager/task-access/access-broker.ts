@@ -8,13 +8,13 @@ import { Fanout } from "../../lib/watch.ts";
 import type { Call } from "../../proto/call.ts";
 import { make } from "../../proto/codec.ts";
 import type {
-  ListenReachRequest,
+  ListenAccessRequest,
   ReachApi,
   ReachBrokerApi,
-  ReachInput,
-  ReachNotice,
-  ReachOutput,
-  ServeReachRequest,
+  AccessInput,
+  AccessNotice,
+  AccessOutput,
+  ServeAccessRequest,
 } from "../../proto/generated.ts";
 import type { Store } from "../store/store.ts";
 import { auditFields, checkAsk, type CheckedAsk } from "./ask.ts";
@@ -52,7 +52,7 @@ export class AccessBroker implements ReachApi, ReachBrokerApi {
   readonly #modules: AccessBrokerModules;
   readonly #sessions = new Map<string, AccessSession>();
   /** Sends notices to connected nodes, by node id. */
-  readonly #listeners = new Map<string, Fanout<ReachNotice>>();
+  readonly #listeners = new Map<string, Fanout<AccessNotice>>();
   /** Publishes the id of each node that starts to listen. */
   readonly #arrivals = new Fanout<string>();
   #stopped: SwarmError | undefined;
@@ -77,7 +77,7 @@ export class AccessBroker implements ReachApi, ReachBrokerApi {
    * @throws SwarmError `invalid`, `not-found`, `failed-precondition` when the task does not run,
    *   `unavailable` when its node is disconnected, `exhausted`, `not-leader`, and errors from the node
    */
-  async *open(request: AsyncIterable<ReachInput>, call: Call): AsyncIterable<ReachOutput> {
+  async *open(request: AsyncIterable<AccessInput>, call: Call): AsyncIterable<AccessOutput> {
     const { store, random } = this.#modules;
     const inputs = request[Symbol.asyncIterator]();
     const first = await abortable(inputs.next(), call.signal);
@@ -98,11 +98,11 @@ export class AccessBroker implements ReachApi, ReachBrokerApi {
   }
 
   /** Sends a node the requests for its tasks. A new stream of the same node replaces the old one. */
-  async *listenReach(_request: ListenReachRequest, call: Call): AsyncIterable<ReachNotice> {
+  async *listenReach(_request: ListenAccessRequest, call: Call): AsyncIterable<AccessNotice> {
     if (this.#stopped) throw this.#stopped;
     const { nodeId } = call.caller;
     this.#listeners.get(nodeId)?.end(new SwarmError("aborted", "the node opened a new stream"));
-    const listener = new Fanout<ReachNotice>();
+    const listener = new Fanout<AccessNotice>();
     const notices = listener.subscribe(call.signal, SESSIONS_MAX);
     this.#listeners.set(nodeId, listener);
     this.#arrivals.publish(nodeId);
@@ -118,9 +118,9 @@ export class AccessBroker implements ReachApi, ReachBrokerApi {
    * @throws SwarmError `not-found` when no client waits for it any more, `denied` for a notice to another node
    */
   async *serveReach(
-    request: AsyncIterable<ServeReachRequest>,
+    request: AsyncIterable<ServeAccessRequest>,
     call: Call,
-  ): AsyncIterable<ReachInput> {
+  ): AsyncIterable<AccessInput> {
     const outputs = request[Symbol.asyncIterator]();
     const first = await abortable(outputs.next(), call.signal);
     const id = first.done ? "" : first.value.id;
@@ -145,7 +145,7 @@ export class AccessBroker implements ReachApi, ReachBrokerApi {
     session: AccessSession,
     checked: CheckedAsk,
     { caller }: Call,
-  ): AsyncIterable<ReachOutput> {
+  ): AsyncIterable<AccessOutput> {
     const { audit, clock } = this.#modules;
     const fields = { id: session.id, manager: caller.nodeId, ...auditFields(checked) };
     const entry = (event: AuditEntry["event"]): AuditEntry => ({
@@ -193,14 +193,14 @@ export class AccessBroker implements ReachApi, ReachBrokerApi {
   async #ask(session: AccessSession): Promise<void> {
     const { nodeId, id, ask } = session;
     const listener = await this.#listenerOf(nodeId, session.signal);
-    listener.publish(make("ReachNotice", { id, ask }));
+    listener.publish(make("AccessNotice", { id, ask }));
     const text = `node ${nodeId} did not answer in time`;
     const late = new SwarmError("unavailable", text);
     const cancel = this.#modules.clock.after(ANSWER_WAIT_MS, () => session.fail(late));
     await session.answered().finally(cancel);
   }
 
-  async #listenerOf(nodeId: string, signal: AbortSignal): Promise<Fanout<ReachNotice>> {
+  async #listenerOf(nodeId: string, signal: AbortSignal): Promise<Fanout<AccessNotice>> {
     const known = this.#listeners.get(nodeId);
     if (known) return known;
     const away = new SwarmError("unavailable", `node ${nodeId} is not connected`);

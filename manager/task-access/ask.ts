@@ -1,6 +1,6 @@
 import { PORT_MAX } from "../../lib/host-port.ts";
 import { SwarmError } from "../../lib/errors.ts";
-import { TaskState, type ReachAsk, type Task } from "../../proto/generated.ts";
+import { TaskState, type AccessRequest, type Task } from "../../proto/generated.ts";
 import type { StoreView } from "../store/tables.ts";
 import { auditCommand, type AuditEntry } from "./audit-log.ts";
 import { stateOf } from "../../model/task-state.ts";
@@ -24,7 +24,7 @@ const ACTIONS = {
 
 /** A valid request and its tasks, all on one node; none if the request concerns the node itself. */
 export interface CheckedAsk {
-  readonly ask: ReachAsk;
+  readonly ask: AccessRequest;
   readonly action: AuditEntry["action"];
   readonly nodeId: string;
   readonly tasks: readonly Task[];
@@ -46,7 +46,7 @@ function runningTask(view: StoreView, id: string): Task {
   );
 }
 
-function checkKind(ask: ReachAsk): AuditEntry["action"] {
+function checkKind(ask: AccessRequest): AuditEntry["action"] {
   switch (ask.kind) {
     case "exec": {
       const { command, env, terminal } = ask.exec;
@@ -76,7 +76,7 @@ function checkKind(ask: ReachAsk): AuditEntry["action"] {
  * Checks a request against the state of the cluster.
  * @throws SwarmError `invalid`, `not-found`, `failed-precondition` when a task does not run
  */
-export function checkAsk(view: StoreView, ask: ReachAsk): CheckedAsk {
+export function checkAsk(view: StoreView, ask: AccessRequest): CheckedAsk {
   const action = checkKind(ask);
   if (action === ACTIONS.networks)
     return { ask, action, nodeId: view.node.resolve(ask.nodeId).id, tasks: [] };

@@ -1,10 +1,10 @@
 import { abortable, linked, type Linked } from "../../lib/abort.ts";
 import { SwarmError } from "../../lib/errors.ts";
 import type {
-  ReachAsk,
-  ReachInput,
-  ReachOutput,
-  ServeReachRequest,
+  AccessRequest,
+  AccessInput,
+  AccessOutput,
+  ServeAccessRequest,
 } from "../../proto/generated.ts";
 import { asErrorCode } from "../../proto/rpc-error.ts";
 
@@ -18,18 +18,18 @@ type Items<T> = AsyncIterator<T>;
 export class AccessSession implements Disposable {
   readonly id: string;
   readonly nodeId: string;
-  readonly ask: ReachAsk;
-  readonly #inputs: Items<ReachInput>;
+  readonly ask: AccessRequest;
+  readonly #inputs: Items<AccessInput>;
   readonly #link: Linked;
-  #answer: (outputs: Items<ServeReachRequest>) => void = () => {};
+  #answer: (outputs: Items<ServeAccessRequest>) => void = () => {};
   #isAnswered = false;
   #isOver = false;
-  readonly #answered: Promise<Items<ServeReachRequest>>;
+  readonly #answered: Promise<Items<ServeAccessRequest>>;
 
   /** @param inputs the client's messages after the first; `signal` aborts when the client disconnects */
   constructor(
     { id, nodeId, ask }: Pick<AccessSession, "id" | "nodeId" | "ask">,
-    inputs: Items<ReachInput>,
+    inputs: Items<AccessInput>,
     signal: AbortSignal,
   ) {
     this.id = id;
@@ -58,7 +58,7 @@ export class AccessSession implements Disposable {
   }
 
   /** Passes on the node's messages. Throws the error that the node reports. */
-  async *outputs(): AsyncIterable<ReachOutput> {
+  async *outputs(): AsyncIterable<AccessOutput> {
     const outputs = await abortable(this.#answered, this.signal);
     for (;;) {
       const next = await abortable(this.#next(outputs), this.signal);
@@ -79,7 +79,10 @@ export class AccessSession implements Disposable {
    * Accepts the node's answer: `outputs` are its messages. Passes on the client's messages until the session is
    * over.
    */
-  async *serve(outputs: Items<ServeReachRequest>, signal: AbortSignal): AsyncIterable<ReachInput> {
+  async *serve(
+    outputs: Items<ServeAccessRequest>,
+    signal: AbortSignal,
+  ): AsyncIterable<AccessInput> {
     this.#isAnswered = true;
     this.#answer(outputs);
     for (;;) {
@@ -91,7 +94,7 @@ export class AccessSession implements Disposable {
     await abortable(abortable(new Promise<never>(() => {}), this.signal), signal);
   }
 
-  async #next(outputs: Items<ServeReachRequest>): Promise<IteratorResult<ServeReachRequest>> {
+  async #next(outputs: Items<ServeAccessRequest>): Promise<IteratorResult<ServeAccessRequest>> {
     try {
       return await outputs.next();
     } catch (cause) {

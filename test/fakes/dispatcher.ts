@@ -24,8 +24,8 @@ import type {
   NodeDescription,
   PublishLogsMessage,
   ReachBrokerApi,
-  ReachInput,
-  ReachNotice,
+  AccessInput,
+  AccessNotice,
   Secret,
   SessionMessage,
   LoadSample,
@@ -91,7 +91,7 @@ export class FakeDispatcher implements DispatcherApi, LogBrokerApi, ReachBrokerA
   readonly batches: number[] = [];
   readonly published: PublishLogsMessage[] = [];
   readonly subscriptions = new Feed<SubscriptionMessage>();
-  readonly notices = new Feed<ReachNotice>();
+  readonly notices = new Feed<AccessNotice>();
   managers: readonly string[] = [];
   heartbeatMs = 20;
   heartbeats = 0;
@@ -225,12 +225,12 @@ export class FakeDispatcher implements DispatcherApi, LogBrokerApi, ReachBrokerA
     return make("PublishLogsResponse");
   }
 
-  listenReach(_request: unknown, call: Call): AsyncIterable<ReachNotice> {
+  listenReach(_request: unknown, call: Call): AsyncIterable<AccessNotice> {
     return this.notices.read(call.signal);
   }
 
   /** No requests for access to tasks are sent to this fake's agents. */
-  async *serveReach(): AsyncIterable<ReachInput> {}
+  async *serveReach(): AsyncIterable<AccessInput> {}
 
   #require(sessionId: string): void {
     if (sessionId !== `session${this.sessions}`) throw new SwarmError("invalid", "session invalid");

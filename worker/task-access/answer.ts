@@ -1,15 +1,15 @@
 import type { Clock } from "../../lib/clock.ts";
 import { SwarmError } from "../../lib/errors.ts";
-import type { NetworkReport, ReachInput, ReachOutput } from "../../proto/generated.ts";
+import type { NetworkReport, AccessInput, AccessOutput } from "../../proto/generated.ts";
 import type { TaskRunner } from "../agent/task-runner.ts";
 import type { TaskAccess } from "../runtime/task-access.ts";
 
 /** The node's side of one request for access to a task or to the node itself. */
 export interface Answer {
   /** The output; ends when it is complete, throws if the request fails. Can be read once. */
-  outputs(): AsyncIterable<ReachOutput>;
+  outputs(): AsyncIterable<AccessOutput>;
   /** Takes input from the client; resolves when there is room for more. */
-  take(input: ReachInput): Promise<void>;
+  take(input: AccessInput): Promise<void>;
   /** Releases all resources and ends what was started for the request. */
   close(): Promise<void>;
 }

@@ -1,7 +1,7 @@
 import { sleep } from "../../lib/clock.ts";
 import { SwarmError, messageOf } from "../../lib/errors.ts";
 import { make } from "../../proto/codec.ts";
-import type { ReachAsk, ReachOutput, TaskSample } from "../../proto/generated.ts";
+import type { AccessRequest, AccessOutput, TaskSample } from "../../proto/generated.ts";
 import { accessOf, type Answer, type AnswerModules } from "./answer.ts";
 import { DialAnswer } from "./dial-answer.ts";
 import { ExecAnswer } from "./exec-answer.ts";
@@ -11,7 +11,11 @@ const PERIOD_MS_MIN = 100;
 const UNKNOWN = -1;
 
 /** Creates the answer to a request. Nothing happens before its outputs are read. */
-export function createAnswer(ask: ReachAsk, modules: AnswerModules, signal: AbortSignal): Answer {
+export function createAnswer(
+  ask: AccessRequest,
+  modules: AnswerModules,
+  signal: AbortSignal,
+): Answer {
   const { tasks } = modules;
   const [taskId = ""] = ask.taskIds;
   switch (ask.kind) {
@@ -38,7 +42,7 @@ export function refusal(error: SwarmError): Answer {
 }
 
 /** An answer that takes no input. */
-function speaking(outputs: () => AsyncIterable<ReachOutput>): Answer {
+function speaking(outputs: () => AsyncIterable<AccessOutput>): Answer {
   return { outputs, take: () => Promise.resolve(), close: () => Promise.resolve() };
 }
 
@@ -46,7 +50,7 @@ async function* report(
   isRepair: boolean,
   { network }: AnswerModules,
   signal: AbortSignal,
-): AsyncIterable<ReachOutput> {
+): AsyncIterable<AccessOutput> {
   yield { kind: "networks", networks: await network.examine(isRepair, signal) };
 }
 
@@ -54,10 +58,10 @@ async function* processes(
   taskId: string,
   { tasks }: AnswerModules,
   signal: AbortSignal,
-): AsyncIterable<ReachOutput> {
+): AsyncIterable<AccessOutput> {
   const found = await accessOf(tasks, taskId).top(signal);
   const rows = found.processes.map((cells) => ({ cells }));
-  yield { kind: "processes", processes: make("ReachProcesses", { titles: found.titles, rows }) };
+  yield { kind: "processes", processes: make("TaskProcesses", { titles: found.titles, rows }) };
 }
 
 async function sampleOf(
@@ -94,7 +98,7 @@ async function* samples(
   periodMs: number,
   modules: AnswerModules,
   signal: AbortSignal,
-): AsyncIterable<ReachOutput> {
+): AsyncIterable<AccessOutput> {
   for (;;) {
     const all = await Promise.all(taskIds.map((id) => sampleOf(id, modules, signal)));
     yield { kind: "samples", samples: { samples: all } };

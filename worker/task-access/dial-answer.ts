@@ -2,7 +2,7 @@ import type { Duplex } from "node:stream";
 import { finished } from "node:stream/promises";
 import { SwarmError } from "../../lib/errors.ts";
 import { write } from "../../lib/stream-write.ts";
-import type { ReachInput, ReachOutput } from "../../proto/generated.ts";
+import type { AccessInput, AccessOutput } from "../../proto/generated.ts";
 import type { TaskAccess } from "../runtime/task-access.ts";
 import type { Answer } from "./answer.ts";
 
@@ -25,7 +25,7 @@ export class DialAnswer implements Answer {
     });
   }
 
-  async *outputs(): AsyncIterable<ReachOutput> {
+  async *outputs(): AsyncIterable<AccessOutput> {
     const socket = await this.#connect();
     yield { kind: "started", started: true };
     try {
@@ -40,7 +40,7 @@ export class DialAnswer implements Answer {
     }
   }
 
-  async take(input: ReachInput): Promise<void> {
+  async take(input: AccessInput): Promise<void> {
     const socket = await this.#socket;
     if (!socket) return;
     if (input.kind === "data") await write(socket, input.data, this.#signal);

@@ -1,7 +1,7 @@
 import { constants } from "node:os";
 import { SwarmError } from "../../lib/errors.ts";
 import { write } from "../../lib/stream-write.ts";
-import type { ExecAsk, ReachInput, ReachOutput } from "../../proto/generated.ts";
+import type { ExecAsk, AccessInput, AccessOutput } from "../../proto/generated.ts";
 import type { ExecRequest, ExecSession, TaskAccess } from "../runtime/task-access.ts";
 import type { Answer } from "./answer.ts";
 
@@ -33,7 +33,7 @@ export class ExecAnswer implements Answer {
     });
   }
 
-  async *outputs(): AsyncIterable<ReachOutput> {
+  async *outputs(): AsyncIterable<AccessOutput> {
     const session = await this.#start();
     yield { kind: "started", started: true };
     for await (const { stream, data } of session.output)
@@ -41,7 +41,7 @@ export class ExecAnswer implements Answer {
     yield { kind: "exit", exit: await session.wait(this.#signal) };
   }
 
-  async take(input: ReachInput): Promise<void> {
+  async take(input: AccessInput): Promise<void> {
     const session = await this.#session;
     if (!session) return;
     switch (input.kind) {

@@ -5,7 +5,7 @@ import type { Logger } from "../../lib/log.ts";
 import { Scope } from "../../lib/scope.ts";
 import type { Caller } from "../../proto/call.ts";
 import { make } from "../../proto/codec.ts";
-import type { ReachBrokerApi, ReachNotice, ServeReachRequest } from "../../proto/generated.ts";
+import type { ReachBrokerApi, AccessNotice, ServeAccessRequest } from "../../proto/generated.ts";
 import { keepListening } from "../keep-listening.ts";
 import type { Answer, AnswerModules } from "./answer.ts";
 import { createAnswer, refusal } from "./create-answer.ts";
@@ -68,24 +68,24 @@ async function listen(
 }
 
 /** The error as the client may see it. */
-function failure(error: unknown): ServeReachRequest {
+function failure(error: unknown): ServeAccessRequest {
   const known = isSwarmError(error);
-  return make("ServeReachRequest", {
+  return make("ServeAccessRequest", {
     errorCode: known ? error.code : "internal",
     errorMessage: known ? error.message : "internal error; see the log of the node's swarmd",
   });
 }
 
 async function* replies(
-  notice: ReachNotice,
+  notice: AccessNotice,
   answer: Answer,
   { log }: AccessListenerModules,
   signal: AbortSignal,
-): AsyncIterable<ServeReachRequest> {
-  yield make("ServeReachRequest", { id: notice.id });
+): AsyncIterable<ServeAccessRequest> {
+  yield make("ServeAccessRequest", { id: notice.id });
   try {
-    for await (const output of answer.outputs()) yield make("ServeReachRequest", { output });
-    yield make("ServeReachRequest", { done: true });
+    for await (const output of answer.outputs()) yield make("ServeAccessRequest", { output });
+    yield make("ServeAccessRequest", { done: true });
   } catch (error) {
     if (signal.aborted) return;
     if (!isSwarmError(error)) log.error({ err: error }, "a request for access to a task failed");
@@ -94,7 +94,7 @@ async function* replies(
 }
 
 async function serve(
-  notice: ReachNotice,
+  notice: AccessNotice,
   isFull: boolean,
   caller: Caller,
   modules: AccessListenerModules,

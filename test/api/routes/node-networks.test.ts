@@ -1,14 +1,19 @@
 import assert from "node:assert/strict";
 import { SwarmError } from "../../../lib/errors.ts";
 import { make } from "../../../proto/codec.ts";
-import type { ReachApi, ReachAsk, ReachInput, ReachOutput } from "../../../proto/generated.ts";
+import type {
+  ReachApi,
+  AccessRequest,
+  AccessInput,
+  AccessOutput,
+} from "../../../proto/generated.ts";
 import { Rig } from "../rig.ts";
 
 /** A leader whose nodes all send the same report. */
 class FakeLeader implements ReachApi {
-  readonly asked: ReachAsk[] = [];
+  readonly asked: AccessRequest[] = [];
 
-  async *open(request: AsyncIterable<ReachInput>): AsyncIterable<ReachOutput> {
+  async *open(request: AsyncIterable<AccessInput>): AsyncIterable<AccessOutput> {
     for await (const input of request) {
       if (input.kind !== "ask") continue;
       this.asked.push(input.ask);

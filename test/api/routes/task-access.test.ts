@@ -9,16 +9,21 @@ import {
   FrameSplitter,
 } from "../../../lib/frames.ts";
 import { make } from "../../../proto/codec.ts";
-import type { ReachApi, ReachAsk, ReachInput, ReachOutput } from "../../../proto/generated.ts";
+import type {
+  ReachApi,
+  AccessRequest,
+  AccessInput,
+  AccessOutput,
+} from "../../../proto/generated.ts";
 import { Rig } from "../rig.ts";
 
 /** Gives scripted answers to every request and records the messages it receives. */
 class FakeTaskAccessApi implements ReachApi {
-  ask: ReachAsk | undefined;
-  readonly inputs: ReachInput[] = [];
+  ask: AccessRequest | undefined;
+  readonly inputs: AccessInput[] = [];
   refusal: SwarmError | null = null;
 
-  async *open(request: AsyncIterable<ReachInput>): AsyncIterable<ReachOutput> {
+  async *open(request: AsyncIterable<AccessInput>): AsyncIterable<AccessOutput> {
     const items = request[Symbol.asyncIterator]();
     const first = await items.next();
     if (first.done || first.value.kind !== "ask") throw new SwarmError("invalid", "no ask");
@@ -28,7 +33,7 @@ class FakeTaskAccessApi implements ReachApi {
       const rows = [{ cells: ["1", "init"] }];
       yield {
         kind: "processes",
-        processes: make("ReachProcesses", { titles: ["PID", "CMD"], rows }),
+        processes: make("TaskProcesses", { titles: ["PID", "CMD"], rows }),
       };
       return;
     }

@@ -8,8 +8,8 @@ import {
   GateReportVerdict,
   TaskState,
   UpdateStatusState,
-  type ReachInput,
-  type ReachOutput,
+  type AccessInput,
+  type AccessOutput,
   type Release,
 } from "../../../proto/generated.ts";
 import { LocalRaft } from "../../fakes/local-raft.ts";
@@ -37,7 +37,7 @@ describe("the gates of releases", () => {
       clock,
       readMetric: async () => metric(),
       taskAccess: {
-        async *open(inputs: AsyncIterable<ReachInput>): AsyncIterable<ReachOutput> {
+        async *open(inputs: AsyncIterable<AccessInput>): AsyncIterable<AccessOutput> {
           for await (const input of inputs) {
             assert(input.kind === "ask" && input.ask.kind === "exec");
             const { command, user } = input.ask.exec;

@@ -14,9 +14,9 @@ import { make, type Fields } from "../../../proto/codec.ts";
 import {
   TaskState,
   type ExecAsk,
-  type ReachAsk,
-  type ReachInput,
-  type ReachOutput,
+  type AccessRequest,
+  type AccessInput,
+  type AccessOutput,
 } from "../../../proto/generated.ts";
 import { TaskRunner } from "../../../worker/agent/task-runner.ts";
 import { runAccessListener } from "../../../worker/task-access/listener.ts";
@@ -30,17 +30,17 @@ const SECRET = "hunter2";
 
 /** The client's messages: the request, then whatever a test pushes. */
 class Asker {
-  readonly outputs: ReachOutput[] = [];
-  readonly #queue: ReachInput[] = [];
+  readonly outputs: AccessOutput[] = [];
+  readonly #queue: AccessInput[] = [];
   readonly abort = new AbortController();
   #wake: () => void = () => {};
   #ended = false;
 
-  constructor(ask: ReachAsk) {
+  constructor(ask: AccessRequest) {
     this.push({ kind: "ask", ask });
   }
 
-  push(input: ReachInput): void {
+  push(input: AccessInput): void {
     this.#queue.push(input);
     this.#wake();
   }
@@ -50,7 +50,7 @@ class Asker {
     this.#wake();
   }
 
-  async *inputs(): AsyncIterable<ReachInput> {
+  async *inputs(): AsyncIterable<AccessInput> {
     for (;;) {
       const next = this.#queue.shift();
       if (next) yield next;
@@ -152,7 +152,7 @@ describe("access to running tasks", () => {
   function askerOf(command: readonly string[], fields: Fields<ExecAsk> = {}, taskId = "t1"): Asker {
     const exec = make("ExecAsk", { command, ...fields });
     return new Asker(
-      make("ReachAsk", { kind: "exec", exec, taskIds: [taskId], client: "me@here" }),
+      make("AccessRequest", { kind: "exec", exec, taskIds: [taskId], client: "me@here" }),
     );
   }
 
@@ -247,13 +247,13 @@ describe("access to running tasks", () => {
       [Symbol.asyncIterator]();
     const { value: notice } = await notices.next();
     const answer = async function* () {
-      yield make("ServeReachRequest", { id: notice.id });
+      yield make("ServeAccessRequest", { id: notice.id });
     };
     const other = callOf("n1", spy.signal, "worker");
     const stolen = taskAccess.serveReach(answer(), other)[Symbol.asyncIterator]();
     await assert.rejects(stolen.next(), { code: "denied" });
     const unknown = async function* () {
-      yield make("ServeReachRequest", { id: "nosuch" });
+      yield make("ServeAccessRequest", { id: "nosuch" });
     };
     await assert.rejects(taskAccess.serveReach(unknown(), other)[Symbol.asyncIterator]().next(), {
       code: "not-found",
@@ -265,7 +265,7 @@ describe("access to running tasks", () => {
 
   it("carries a connection with each direction ending by itself", async () => {
     const dial = make("DialAsk", { port: 80 });
-    const asker = new Asker(make("ReachAsk", { kind: "dial", dial, taskIds: ["t1"] }));
+    const asker = new Asker(make("AccessRequest", { kind: "dial", dial, taskIds: ["t1"] }));
     asker.push({ kind: "data", data: Buffer.from("ping") });
     asker.push({ kind: "end", end: true });
     await run(asker);
@@ -273,7 +273,7 @@ describe("access to running tasks", () => {
     assert.equal(asker.outputs.at(-1)?.kind, "end");
     const closed = make("DialAsk", { port: 1 });
     await refused(
-      new Asker(make("ReachAsk", { kind: "dial", dial: closed, taskIds: ["t1"] })),
+      new Asker(make("AccessRequest", { kind: "dial", dial: closed, taskIds: ["t1"] })),
       "unavailable",
       /nothing listens/,
     );
@@ -285,7 +285,7 @@ describe("access to running tasks", () => {
       [true, "repaired"],
     ] as const) {
       const ask = { kind: "networks", networks: { fix }, nodeId: "n1" } as const;
-      const { outputs } = await run(new Asker(make("ReachAsk", ask)));
+      const { outputs } = await run(new Asker(make("AccessRequest", ask)));
       const [output] = outputs;
       assert.ok(output?.kind === "networks" && outputs.length === 1);
       assert.deepEqual(output.networks.well, [word]);
@@ -293,12 +293,12 @@ describe("access to running tasks", () => {
     const [{ action, node: asked, tasks } = {}] = await audit();
     assert.deepEqual([action, asked, tasks], ["network-doctor", "n1", []]);
     const unknown = { kind: "networks", networks: { fix: false }, nodeId: "n9" } as const;
-    await refused(new Asker(make("ReachAsk", unknown)), "not-found", /node n9/);
+    await refused(new Asker(make("AccessRequest", unknown)), "not-found", /node n9/);
   });
 
   it("measures tasks once or again and again", async () => {
-    const every = (periodMs: number): ReachAsk =>
-      make("ReachAsk", { kind: "stats", stats: { periodMs }, taskIds: ["t1"] });
+    const every = (periodMs: number): AccessRequest =>
+      make("AccessRequest", { kind: "stats", stats: { periodMs }, taskIds: ["t1"] });
     const asker = await run(new Asker(every(0)));
     const samples = asker.outputs.map((output) => output.kind === "samples" && output.samples);
     assert.equal(samples.length, 1);
