@@ -14,6 +14,7 @@ import {
 import { versionOf } from "../store/table.ts";
 import type { StoreView } from "../store/tables.ts";
 import { asksTheSame, upToDate } from "../../model/up-to-date.ts";
+import { withoutNewEmptySections } from "./empty-sections.ts";
 import { withUserScale } from "./user-scale.ts";
 import { forbidden } from "./validate/check.ts";
 import { isJob } from "../../model/workload.ts";
@@ -133,7 +134,7 @@ export function updatedService(
   if (options.registryAuthFromPrevious && !service.previousSpec) throw noPreviousSpec(service);
   const authSource = options.registryAuthFromPrevious ? service.previousSpec : service.spec;
   const { spec: asked, loadScale } = withUserScale(wanted, service);
-  const spec = carryRegistryAuth(asked, authSource);
+  const spec = carryRegistryAuth(withoutNewEmptySections(asked, service.spec), authSource);
   return {
     ...service,
     spec,
