@@ -119,6 +119,7 @@ const EXAMPLES: readonly Example[] = [
   ["swarm service update --image nginx:1.27 web", "replace the tasks one after the other"],
   ["swarm service update --env-add DEBUG=1 --plan web", "only show which tasks that would replace"],
   ["swarm service wait --timeout 5m web api", "let a script continue when both have converged"],
+  ["swarm stack cat shop", "print the Compose file that was deployed"],
   ["swarm stack config -c compose.yaml", "check a Compose file"],
   ["swarm stack deploy -c compose.yaml shop", "create or update the services of a Compose file"],
   ["swarm stack diff -c compose.yaml shop", "show what that would change"],

@@ -17,6 +17,7 @@ import { createService, listServices, readService, writeService } from "./calls/
 import { readTask } from "./calls/tasks.ts";
 import { followSwarm, type Followed } from "./follow/follow.ts";
 import { deployStack, type Deployed, type PlannedOptions } from "./stack/deploy.ts";
+import { readKeptFiles, type KeptFile } from "./stack/kept-files.ts";
 import { readStackFiles } from "./stack/load.ts";
 import { planStack, type StackPlan } from "./stack/plan.ts";
 import type { DeployOptions } from "./stack/prepare.ts";
@@ -157,6 +158,11 @@ export class Client {
     onProgress: (services: readonly ServiceProgress[]) => void = () => {},
   ): Promise<readonly ServiceProgress[]> {
     return waitForStack(this.#work, deployed, onProgress);
+  }
+
+  /** The Compose files that the stack was deployed from, before variables were replaced. */
+  stackFiles(name: string): Promise<readonly KeptFile[]> {
+    return readKeptFiles(this.api, name);
   }
 
   removeStack(name: string, options: Stepped = {}): Promise<void> {

@@ -8,6 +8,7 @@ export type { RegistryLogin } from "./calls/pin-image.ts";
 export { Client, type ConnectOptions, type Filters, type LoadStackOptions } from "./client.ts";
 export type { Followed } from "./follow/follow.ts";
 export type { Deployed } from "./stack/deploy.ts";
+export type { KeptFile } from "./stack/kept-files.ts";
 export type { StackPlan } from "./stack/plan.ts";
 export type { StackStep } from "./stack/steps.ts";
 export type { ServiceProgress } from "./stack/watch.ts";

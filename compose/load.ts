@@ -29,6 +29,8 @@ export interface LoadOptions extends Surroundings {
 /** An application, ready to be deployed. */
 export interface Stack {
   readonly name: string;
+  /** The Compose files that were named, as they are written. */
+  readonly files: readonly ComposeFile[];
   readonly services: readonly ServiceSpec[];
   /** Those that services use. */
   readonly networks: readonly StackNetwork[];
@@ -76,7 +78,7 @@ export function loadStack(files: readonly ComposeFile[], options: LoadOptions): 
     entries.set("services", { ...services, value: { ...all, entries: new Map(wanted) } });
   }
   const root = new Section({ ...merged, entries }, "", problems);
-  return readStack(root, sources, inactive, options, problems);
+  return { ...readStack(root, sources, inactive, options, problems), files };
 }
 
 function readStack(
@@ -85,7 +87,7 @@ function readStack(
   inactive: ReadonlyMap<string, readonly string[]>,
   options: LoadOptions,
   problems: Problems,
-): Stack {
+): Omit<Stack, "files"> {
   const named = root.text("name");
   const stack = options.stack || named || (options.unnamed ?? "");
   if (!STACK_NAME.test(stack))

@@ -56,6 +56,7 @@ const TABLE: Readonly<Record<string, Right>> = {
   "GET /skep/v1/host": view("common"),
   // These consist of other requests, as does the dashboard. Each of those is checked by itself.
   "GET /skep/v1/health": view("common"),
+  "GET /skep/v1/stacks/:name/files": operate("common"),
   "POST /skep/v1/stacks/:name/plan": operate("common"),
   "POST /skep/v1/stacks/:name": operate("common"),
   "DELETE /skep/v1/stacks/:name": operate("common"),

@@ -3,12 +3,13 @@ import type { Reply, Route } from "../route.ts";
 
 /** Loaded on demand: the reader of Compose files would slow down every start. */
 const later =
-  (name: "plan" | "deploy" | "remove") =>
+  (name: "files" | "plan" | "deploy" | "remove") =>
   async (request: ApiRequest): Promise<Reply> =>
     (await import("../stacks/handlers.ts"))[name](request);
 
 /** Each of the requests that these consist of has a time limit. */
 export const stackRoutes: readonly Route[] = [
+  { method: "GET", path: "/skep/v1/stacks/:name/files", handle: later("files") },
   { method: "POST", path: "/skep/v1/stacks/:name/plan", handle: later("plan"), untimed: true },
   { method: "POST", path: "/skep/v1/stacks/:name", handle: later("deploy"), untimed: true },
   { method: "DELETE", path: "/skep/v1/stacks/:name", handle: later("remove"), untimed: true },

@@ -1,4 +1,5 @@
 import { deployStack } from "../../client/stack/deploy.ts";
+import { readKeptFiles } from "../../client/stack/kept-files.ts";
 import { planStack } from "../../client/stack/plan.ts";
 import { removeStack } from "../../client/stack/remove.ts";
 import type { StackStep, StackWork } from "../../client/stack/steps.ts";
@@ -44,6 +45,13 @@ export function plan(request: ApiRequest): Promise<Reply> {
 export function deploy(request: ApiRequest): Promise<Reply> {
   return run(request, async (work) => ({
     Services: await deployStack(work, stackOf(request, work), readOptions(request.body)),
+  }));
+}
+
+/** The Compose files that a stack was deployed from. */
+export function files(request: ApiRequest): Promise<Reply> {
+  return run(request, async ({ api }) => ({
+    Files: await readKeptFiles(api, param(request, "name")),
   }));
 }
 

@@ -11,6 +11,7 @@ import {
   writeVersions,
   type FileVersions,
 } from "./file-versions.ts";
+import { keepFiles } from "./kept-files.ts";
 import { inOrder, neededBy } from "./order.ts";
 import { planIdOf } from "./plan.ts";
 import { prepare, REQUESTS_MAX, type DeployOptions } from "./prepare.ts";
@@ -68,6 +69,7 @@ export async function deployStack(
     versions,
     deployed.map(({ ID }) => ID),
   );
+  await keepFiles(work, stack);
   return deployed;
 }
 

@@ -54,6 +54,7 @@ describe("swarm stack", function () {
       /Creating network app_default\nCreating secret app_s\nCreating config app_c\nCreating service app_db\nCreating service app_web\n/,
     );
     assert.match(out, /All 2 services run\.\n$/);
+    assert.equal(await succeeds("stack", "cat", "app"), APP);
     assert.equal(await succeeds("stack", "ls", "--format", "{{.Name}} {{.Services}}"), "app 2\n");
     const services = await succeeds(
       "stack",
@@ -105,7 +106,7 @@ volumes: { rows: {} }
     assert.match(plan, /~ service app_web\n +Configs.c app_c → app_c.2\n +tasks: 2 replaced/);
     files[resolve("s.txt")] = "secret";
     await succeeds("stack", "deploy", "--resolve-image", "never", "-d", "app");
-    const names = await succeeds("config", "ls", "--format", "{{.Name}}");
+    const names = await succeeds("config", "ls", "--filter", "name=app_c", "--format", "{{.Name}}");
     assert.deepEqual(names.trim().split("\n").toSorted(), ["app_c", "app_c.2"]);
     assert.equal(await succeeds("secret", "ls", "--format", "{{.Name}}"), "app_s\n");
     files[resolve("c.txt")] = "one";

@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Client, type Followed, type ServiceSpec, type StackPlan } from "../../client/index.ts";
 import { call } from "../../demo/api.ts";
+import type { SecretOrConfig } from "../../lib/docker-api/types.ts";
 import { PocketCluster } from "../api/pocket-cluster.ts";
 import { eventually } from "../fakes/eventually.ts";
 
@@ -53,6 +54,44 @@ describe("the client library, and the routes that it shares its work with", func
     assert.deepEqual(Services[0]?.Fields, [{ Field: "Image", Before: "x:1", After: "x:2" }]);
     await client.removeStack("app");
     assert.deepEqual(await names(), []);
+  });
+
+  it("keeps the last deployed file with the stack, without the values of variables and secrets", async () => {
+    const configs = () =>
+      client.api.request<readonly SecretOrConfig[]>({ method: "GET", path: "/configs" });
+    const file = join(directory, "compose.yaml");
+    const text = (tag: number) => `services: { web: { image: "x:${tag}", secrets: [key] } }
+secrets: { key: { environment: KEY } }`;
+    for (const tag of [1, 2, 2]) {
+      await writeFile(file, text(tag));
+      const stack = await client.loadStack([file], { name: "app", variables: { KEY: "hidden" } });
+      await client.deployStack(stack, NEVER);
+    }
+    const Files = [{ Path: file, Data: btoa(text(2)) }];
+    assert.deepEqual(await client.stackFiles("app"), Files);
+    const path = "/skep/v1/stacks/app/files";
+    assert.deepEqual(await client.api.request({ method: "GET", path }), { Files, Warnings: [] });
+    assert.deepEqual(
+      (await configs()).map(({ Spec }) => Spec.Name),
+      ["app.compose.2"],
+    );
+    await client.removeStack("app");
+    assert.deepEqual(await configs(), []);
+    await assert.rejects(client.stackFiles("app"), { code: "not-found" });
+  });
+
+  it("reads kept files of format 1, and refuses other formats", async () => {
+    const keep = (version: number, text: string) => {
+      const Labels = { "com.docker.stack.namespace": "old", "skep.stack-files": `${version}` };
+      const body = { Name: `old.compose.${version}`, Labels, Data: btoa(text) };
+      return client.api.request({ method: "POST", path: "/configs/create", body });
+    };
+    await keep(1, '{"Format":1,"Files":[{"Path":"compose.yaml","Data":"c2VydmljZXM6Cg=="}]}');
+    assert.deepEqual(await client.stackFiles("old"), [
+      { Path: "compose.yaml", Data: btoa("services:\n") },
+    ]);
+    await keep(2, '{"Format":2}');
+    await assert.rejects(client.stackFiles("old"), /written by a newer version/);
   });
 
   it("writes nothing of a stack that has errors, and names the line of each", async () => {

@@ -1,5 +1,6 @@
 import type { SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
+import { addStackCat } from "./cat.ts";
 import { addStackConfig } from "./config.ts";
 import { addStackDeploy } from "./deploy.ts";
 import { addStackDiff } from "./diff.ts";
@@ -11,6 +12,7 @@ import { addStackServices } from "./services.ts";
 
 /** `swarm stack …`. */
 export function addStackCommands(stack: SwarmCommand, context: Context): void {
+  addStackCat(stack, context);
   addStackConfig(stack, context);
   addStackDeploy(stack, context);
   addStackDiff(stack, context);

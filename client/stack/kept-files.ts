@@ -1,0 +1,106 @@
+/** The Compose files that a stack was deployed from, kept in a config of the stack so that every client removes them with it. */
+import type { Stack } from "../../compose/load.ts";
+import { NAMESPACE_LABEL } from "../../compose/objects.ts";
+import type { SecretOrConfig } from "../../lib/docker-api/types.ts";
+import { isSwarmError, SwarmError } from "../../lib/errors.ts";
+import { filtersQuery, segment, type Api } from "../api.ts";
+import type { Work } from "../work.ts";
+import { stackFilters } from "./stack-objects.ts";
+
+const FORMAT = 1;
+
+/** The label that marks the config. Its value counts the deployments with other files. */
+const VERSION_LABEL = "skep.stack-files";
+
+/** A Compose file as it was written, before variables were replaced. */
+export interface KeptFile {
+  readonly Path: string;
+  /** In base64. */
+  readonly Data: string;
+}
+
+/** The content of the config. */
+interface Kept {
+  readonly Format?: number;
+  readonly Files?: readonly KeptFile[];
+}
+
+const versionOf = ({ Spec }: SecretOrConfig): number => Number(Spec.Labels?.[VERSION_LABEL]) || 0;
+
+/** The configs with the stack's files, the newest first. There are several only after an interrupted deployment. */
+async function readConfigs(api: Api, stack: string): Promise<readonly SecretOrConfig[]> {
+  const query = { filters: filtersQuery(stackFilters(stack)) };
+  const all = await api.request<readonly SecretOrConfig[]>({
+    method: "GET",
+    path: "/configs",
+    query,
+  });
+  return all.filter((one) => versionOf(one) > 0).toSorted((a, b) => versionOf(b) - versionOf(a));
+}
+
+/** The labels that all services have, so that a role that is limited to one of them has the config too. */
+function commonLabels({ services }: Stack): Readonly<Record<string, string>> {
+  const common = Object.entries(services[0]?.Labels ?? {}).filter(
+    ([key, value]) =>
+      !/^(?:skep|com\.docker)\./.test(key) &&
+      services.every(({ Labels }) => Labels?.[key] === value),
+  );
+  return Object.fromEntries(common);
+}
+
+/** Replaces the kept files. If the swarm refuses them, for example as too large, the stack has none. */
+export async function keepFiles({ api, onWarning }: Work, stack: Stack): Promise<void> {
+  const Files = stack.files.map(({ path, bytes }): KeptFile => {
+    return { Path: path, Data: Buffer.from(bytes).toString("base64") };
+  });
+  const Data = Buffer.from(JSON.stringify({ Format: FORMAT, Files })).toString("base64");
+  const earlier = await readConfigs(api, stack.name);
+  const [newest] = earlier;
+  const isSame = newest?.Spec.Data === Data;
+  const version = String(newest ? versionOf(newest) + 1 : 1);
+  const Labels = {
+    ...commonLabels(stack),
+    [NAMESPACE_LABEL]: stack.name,
+    [VERSION_LABEL]: version,
+  };
+  const body = { Name: `${stack.name}.compose.${version}`, Labels, Data };
+  const attempt = async (method: "POST" | "DELETE", path: string): Promise<void> => {
+    try {
+      await api.request({ method, path, ...(method === "POST" && { body }) });
+    } catch (error) {
+      if (!isSwarmError(error, "invalid", "exists", "not-found", "denied", "exhausted"))
+        throw error;
+      onWarning(
+        `The stack is deployed, but its Compose files could not be kept with it: ${error.message}`,
+      );
+    }
+  };
+  if (!isSame) await attempt("POST", "/configs/create");
+  for (const { ID } of earlier.slice(isSame ? 1 : 0))
+    await attempt("DELETE", `/configs/${segment(ID)}`);
+}
+
+/**
+ * The files of the last deployment through this library.
+ * @throws SwarmError `not-found` if there are none
+ */
+export async function readKeptFiles(api: Api, stack: string): Promise<readonly KeptFile[]> {
+  const [newest] = await readConfigs(api, stack);
+  if (!newest)
+    throw new SwarmError(
+      "not-found",
+      `no Compose file is kept for stack ${stack}: only "swarm stack deploy" keeps one, and "swarm stack ls" lists the stacks`,
+    );
+  const text = Buffer.from(newest.Spec.Data ?? "", "base64").toString();
+  let kept: Kept | null = null;
+  try {
+    kept = JSON.parse(text) as Kept | null;
+  } catch {
+    // Reported below.
+  }
+  if (kept?.Format === FORMAT && Array.isArray(kept.Files)) return kept.Files;
+  throw new SwarmError(
+    "failed-precondition",
+    `config ${newest.Spec.Name} is damaged, or was written by a newer version: deploy the stack again, or upgrade`,
+  );
+}
