@@ -198,6 +198,8 @@ export class Membership {
    * other failure swarmd cannot continue.
    */
   async #ended(member: Member, error: unknown): Promise<void> {
+    // A stop interrupts a manager that is still starting.
+    if (this.#life.signal.aborted && isSwarmError(error, "aborted", "cancelled")) return;
     if (!isRemovedNodeError(error)) {
       this.#fail(error);
       return;
