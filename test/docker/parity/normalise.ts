@@ -66,6 +66,8 @@ export function normal(value: unknown, learned: Learned): unknown {
   if (typeof value !== "object" || value === null) return value;
   const entries = Object.entries(value).flatMap(([name, item]): [string, unknown][] => {
     if (LEFT_OUT.has(name) || isAddressUse(name, item)) return [];
+    // Skep adds why a task waits.
+    if (name === "Waiting" && "DesiredState" in value) return [];
     if (name === "Options" && isEmpty(normal(item, learned))) return [];
     if (name === "Labels" && isOurs(item)) return [];
     if (name === "Labels" && item === null) return [[name, {}]];
