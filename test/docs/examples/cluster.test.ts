@@ -120,7 +120,8 @@ describe("the examples for several machines", function () {
     await m1.run(
       "swarm service create --detach --name web --replicas 3 --constraint node.labels.disk==ssd nginx:1.26",
     );
-    await m3.stopService("swarmd");
+    // An orderly stop would be announced, and the node not be down for minutes.
+    await m3.run("systemctl kill --signal=KILL swarmd && systemctl stop swarmd");
     await untilPrints(m1, "swarm node ls", /machine3 +Down +Active +Unreachable/);
     const doctor = example("docs/troubleshooting.md", "$ swarm doctor");
     const { code, out } = await m1.try(doctor.next());
