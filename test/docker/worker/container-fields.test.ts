@@ -24,7 +24,7 @@ const { signal } = new AbortController();
 
 /**
  * Fields that the comparisons with swarm mode itself do not cover (test/docker/engine/parity.test.ts,
- * test/docker/system/same-flags.test.ts).
+ * test/docker/system/same-flags.long.test.ts).
  */
 describe("a container's fields", function () {
   this.timeout(60_000);
