@@ -163,7 +163,7 @@ describe("the dashboard's WebSocket for terminals", () => {
     const end = endOf(socket);
     const gone = once(engine.resume(), "close");
     await clock.advance(SESSION_LIFETIME_MS);
-    assert.match(JSON.stringify(await end), /the session has ended/);
+    assert.match(JSON.stringify(await end), /the session has expired/);
     engine.end();
     await gone;
   });

@@ -18,7 +18,7 @@ describe("the lines of a service's log", () => {
       { key: 0, time: "2026-01-01T00:00:00Z", taskId: "task1", text: "<b>ü</b> =" },
       { key: 1, time: "", taskId: "", text: "node w1 is down" },
     ]);
-    assert.throws(() => new LogReader().push(new Uint8Array(8).fill(255)), /damaged/);
+    assert.throws(() => new LogReader().push(new Uint8Array(8).fill(255)), /corrupt/);
   });
 
   it("is merged in the order of time, without the oldest lines that are too many", () => {

@@ -26,7 +26,10 @@ describe("the dashboard of a swarm that loses its leader", function () {
       await page.goto(await linkOf(own));
       await page.getByText("1 more may fail").waitFor();
       await leader.stop("SIGKILL");
-      await page.getByText("No more manager may fail").waitFor();
+      await page
+        .getByText(/one more manager failure loses quorum/i)
+        .first()
+        .waitFor();
       await page.getByText(`Node ${leader.name} is down`).waitFor();
       await isLive(page);
     } finally {

@@ -171,7 +171,7 @@ describe("published ports on nodes without root", () => {
     const run = await manager.swarm("service", "create", ...args, "--", "sleep", "1000");
     squatter.close();
     assert.equal(run.code, 0, run.err);
-    assert.match(run.out, new RegExp(`${taken}/tcp on node m1: another program has it`));
+    assert.match(run.out, new RegExp(`${taken}/tcp on node m1: another program uses it`));
     await cluster.removeService("late");
   });
 

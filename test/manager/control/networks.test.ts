@@ -317,7 +317,7 @@ describe("control: networks", () => {
       "failed-precondition",
       /overlaps with 10\.7\.0\.0\/16 of network other/,
     );
-    await refused(add("local", "10.9.0.0/24"), "failed-precondition", /local is no overlay/);
+    await refused(add("local", "10.9.0.0/24"), "failed-precondition", /local is not an overlay/);
     await refused(add("nobody", "10.9.0.0/24"), "not-found", /nobody/);
   });
 

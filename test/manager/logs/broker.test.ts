@@ -514,7 +514,7 @@ describe("log broker", () => {
       await run;
       for (const { ended } of [asked, reading])
         await refused(ended, "not-leader", "this manager is no longer the leader");
-      await refused(read({ taskIds: ["t1"] }).ended, "not-leader", /does not lead/);
+      await refused(read({ taskIds: ["t1"] }).ended, "not-leader", /no longer the leader/);
     });
   });
 });

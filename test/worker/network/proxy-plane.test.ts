@@ -269,7 +269,7 @@ describe("the proxy of a node without overlays", () => {
     assert.equal(plane.counts.portTroubles, 1);
     const [trouble] = plane.portTroubles.list();
     assert.equal(trouble?.port, `${port}/tcp`);
-    assert.match(trouble.reason, new RegExp(`another program has it.*sport = :${port}`));
+    assert.match(trouble.reason, new RegExp(`another program uses it.*sport = :${port}`));
     assert.ok(lines.join("").includes(trouble.reason));
     await squatter[Symbol.asyncDispose]();
     await eventually("the port is served", () => plane.counts.portTroubles === 0);
