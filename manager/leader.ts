@@ -140,7 +140,9 @@ export class Leader {
     const isFirst = !this.#hasLed;
     this.#hasLed = true;
     if (!isFirst || nodeGraceMs === undefined) return times;
-    return { ...times, unknownGraceMs: nodeGraceMs * timeoutFactor };
+    // The stored states are those of the old cluster, so they become unknown at once.
+    const unknownGraceMs = times.newLeaderGraceMs + nodeGraceMs * timeoutFactor;
+    return { ...times, newLeaderGraceMs: 0, unknownGraceMs };
   }
 
   async #lead(signal: AbortSignal): Promise<void> {

@@ -142,6 +142,7 @@ describe("the examples for several machines", function () {
     await recovery.shows(/\[y\/N\]/);
     recovery.type("y");
     await recovery.succeeds();
+    await untilPrints(m1, "swarm node ls", /machine2 +(?:Unknown|Disconnected|Down)/, 5_000);
     await m1.run("echo 1 | swarm config create after-the-repair -");
 
     await m1.stopService("swarmd");
