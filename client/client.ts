@@ -77,7 +77,9 @@ export class Client {
   /** Sends nothing yet. */
   static async open(options: ConnectOptions = {}): Promise<Client> {
     const { env } = process;
-    const { signal = new AbortController().signal, onWarning = (): void => {} } = options;
+    const { onWarning = (): void => {} } = options;
+    // Node warns of many listeners on an ordinary signal.
+    const { signal } = linked(options.signal ?? new AbortController().signal);
     const host =
       options.host ||
       env["SWARM_HOST"] ||

@@ -29,7 +29,7 @@ export interface LoadOptions extends Surroundings {
 /** An application, ready to be deployed. */
 export interface Stack {
   readonly name: string;
-  /** The Compose files that were named, as they are written. */
+  /** The Compose files that were named, as they are written. None if one of them contains a secret. */
   readonly files: readonly ComposeFile[];
   readonly services: readonly ServiceSpec[];
   /** Those that services use. */
@@ -78,7 +78,8 @@ export function loadStack(files: readonly ComposeFile[], options: LoadOptions): 
     entries.set("services", { ...services, value: { ...all, entries: new Map(wanted) } });
   }
   const root = new Section({ ...merged, entries }, "", problems);
-  return { ...readStack(root, sources, inactive, options, problems), files };
+  const stack = readStack(root, sources, inactive, options, problems);
+  return { ...stack, files: sources.holdsSecrets ? [] : files };
 }
 
 function readStack(

@@ -53,6 +53,7 @@ export class SourceFiles {
   /** Trees by file and scope; null while one is being read. */
   readonly #trees = new Map<string, Mapping | null>();
   #stack = "";
+  #holdsSecrets = false;
 
   constructor(around: Surroundings, problems: Problems) {
     this.#around = around;
@@ -87,8 +88,14 @@ export class SourceFiles {
     { stack, unnamed = "" }: { readonly stack: string; readonly unnamed?: string },
   ): Mapping | undefined {
     const documents = files.flatMap((file) => this.#documents(file));
+    this.#holdsSecrets = documents.some(hasSecretContent);
     this.#stack = stack || this.#nameIn(documents) || unnamed;
     return this.#merged(documents.map((document) => this.#complete(document)));
+  }
+
+  /** Whether one of the named files spells out the content of a secret, even one that is not used. */
+  get holdsSecrets(): boolean {
+    return this.#holdsSecrets;
   }
 
   /** The profiles that `COMPOSE_PROFILES` names. */
@@ -269,4 +276,12 @@ export class SourceFiles {
     }
     return values;
   }
+}
+
+function hasSecretContent(document: Mapping): boolean {
+  const secrets = document.entries.get("secrets")?.value;
+  if (secrets?.kind !== "mapping") return false;
+  return [...secrets.entries.values()].some(
+    ({ value }) => value.kind === "mapping" && value.entries.has("content"),
+  );
 }

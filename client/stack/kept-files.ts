@@ -75,7 +75,11 @@ export async function keepFiles({ api, onWarning }: Work, stack: Stack): Promise
       );
     }
   };
-  if (!isSame) await attempt("POST", "/configs/create");
+  if (Files.length === 0)
+    onWarning(
+      "The Compose files are not kept with the stack, because they contain the content of a secret.",
+    );
+  else if (!isSame) await attempt("POST", "/configs/create");
   for (const { ID } of earlier.slice(isSame ? 1 : 0))
     await attempt("DELETE", `/configs/${segment(ID)}`);
 }

@@ -80,6 +80,18 @@ secrets: { key: { environment: KEY } }`;
     await assert.rejects(client.stackFiles("app"), { code: "not-found" });
   });
 
+  it("keeps no file that spells out a secret, and no earlier one in its place", async () => {
+    const web = "services: { web: { image: x } }";
+    await client.deployStack(await load(web), NEVER);
+    for (const secrets of [
+      "{ key: { content: hidden } }",
+      "{ key: { <<: { content: hidden } } }",
+    ]) {
+      await client.deployStack(await load(`${web}\nsecrets: ${secrets}`), NEVER);
+      assert.deepEqual(await client.api.request({ method: "GET", path: "/configs" }), []);
+    }
+  });
+
   it("reads kept files of format 1, and refuses other formats", async () => {
     const keep = (version: number, text: string) => {
       const Labels = { "com.docker.stack.namespace": "old", "skep.stack-files": `${version}` };
