@@ -37,17 +37,19 @@ describe("an external scheduler", function () {
     const manager = cluster.nodes.find((node) => node !== leader && node.name.startsWith("m"));
     assert.ok(manager);
     example = new RunningCommand(["--import=tsx", EXAMPLE, manager.dir, "gang"]);
-    await cluster.running("web", 3);
+    const placed = await cluster.running("web", 3);
     assert.match(example.text(), /: placed/);
 
     await gang("few", 2);
     await waiting("few", 2);
     await leader.stop("SIGTERM");
-    await cluster.running("web", 3);
+    await cluster.leader();
     await gang("more", 3);
     await cluster.running("more", 3);
     await waiting("few", 2);
     leader.start();
     await cluster.allReady();
+    const ids = (tasks: typeof placed) => tasks.map(({ ID }) => ID).toSorted();
+    assert.deepEqual(ids(await cluster.running("web", 3)), ids(placed));
   });
 });

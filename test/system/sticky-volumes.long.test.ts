@@ -6,8 +6,9 @@ describe("a replica with sticky volumes", function () {
   const cluster = useCluster(1, 2).withRealTimeouts();
 
   const wanted = async (): Promise<SystemTask | undefined> => {
-    const [task] = await cluster.tasks("db", { "desired-state": ["running", "ready"] });
-    return task;
+    const tasks = await cluster.tasks("db", { "desired-state": ["running", "ready"] });
+    // A task on a node that is down stays wanted until its successor runs.
+    return tasks.find(({ NodeID }) => !NodeID) ?? tasks[0];
   };
   const nodeOf = async (name: string): Promise<string> =>
     (await cluster.object(cluster.node(name))).ID;
