@@ -7,6 +7,7 @@ import {
 import { slotKey } from "../../../manager/store/schema.ts";
 import type { StoreEvent, StoreView } from "../../../manager/store/tables.ts";
 import {
+  Departure,
   ChangeKind,
   NodeAvailability,
   NodeState,
@@ -162,7 +163,8 @@ function isGone({ nodeId, slot }: Task, view: StoreView): boolean {
   const node = view.node.get(nodeId);
   const { availability } = node?.spec ?? {};
   const closed = availability === NodeAvailability.DRAIN || (slot === 0 && availability !== 0);
-  return node === undefined || closed || node.status?.state === NodeState.DOWN;
+  if (closed || node?.description?.departure === Departure.SHUTDOWN) return true;
+  return node === undefined || node.status?.state === NodeState.DOWN;
 }
 
 /**
