@@ -1,6 +1,7 @@
 import type { Duplex } from "node:stream";
 import type { Api } from "../client/api.ts";
 import type { Examiner } from "../health/examiner.ts";
+import { linked } from "../lib/abort.ts";
 import type { Clock } from "../lib/clock.ts";
 import type { Health } from "../lib/docker-api/skep-types.ts";
 import type { Person } from "./access/person.ts";
@@ -33,6 +34,12 @@ export class Loopback {
   async health(person: Person, isFresh: boolean, signal: AbortSignal): Promise<Health> {
     const { Examiner: Loaded } = await import("../health/examiner.ts");
     this.#examiner ??= new Loaded(this.#clock);
-    return this.#examiner.examine(await this.apiAs(person, signal), isFresh, signal);
+    // Node warns of many listeners on an ordinary signal.
+    using work = linked(signal);
+    return await this.#examiner.examine(
+      await this.apiAs(person, work.signal),
+      isFresh,
+      work.signal,
+    );
   }
 }

@@ -5,6 +5,7 @@ import { removeStack } from "../../client/stack/remove.ts";
 import type { StackStep, StackWork } from "../../client/stack/steps.ts";
 import type { Stack } from "../../compose/load.ts";
 import { problemText } from "../../compose/problems.ts";
+import { linked } from "../../lib/abort.ts";
 import type { ApiRequest } from "../api-request.ts";
 import { nodeError } from "../request-error.ts";
 import { json, param, type Reply } from "../route.ts";
@@ -13,7 +14,9 @@ import { readOptions, readStack } from "./read-stack.ts";
 /** Does work on a stack as the caller. The reply has its result, its steps and its warnings. */
 async function run(request: ApiRequest, act: (work: StackWork) => Promise<object>): Promise<Reply> {
   request.control();
-  const { signal } = request.call;
+  // Node warns of many listeners on an ordinary signal.
+  using link = linked(request.call.signal);
+  const { signal } = link;
   const Steps: StackStep[] = [];
   const Warnings: string[] = [];
   try {
