@@ -8,7 +8,7 @@ export interface Blocks {
 
 /** Examples that another test reads from the page and runs. */
 export const RUN_ELSEWHERE: readonly (Blocks & { readonly test: string })[] = [
-  { page: "README.md", words: "/tmp/skep-tour", test: "test/system/quick-tour.test.ts" },
+  { page: "README.md", words: "/tmp/skep-tour", test: "test/system/quick-tour.long.test.ts" },
   { page: "docs/operations.md", test: "test/docker/lab/operations.test.ts" },
   { page: "docs/install.md", test: "test/package/server.test.ts" },
   ...["tutorial", "services", "jobs", "secrets", "volumes"].map((name) => ({
