@@ -77,7 +77,7 @@ async function suffer(machines: Machines, plan: Plan, verdicts: Verdicts): Promi
     services.settled(),
   );
   await verdicts.check("no task was stopped, moved or duplicated within its grace period", () =>
-    services.undisturbed(nemesis.emptied),
+    services.undisturbed(nemesis.emptied, nemesis.hasKilledAll),
   );
   await verdicts.check("all managers hold the same", () => machines.agree());
   await verdicts.check("all that was acknowledged is there", () => clients.lost());

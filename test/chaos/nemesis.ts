@@ -14,6 +14,8 @@ const RETRY_MS = 1_000;
 export class Nemesis {
   /** Names of the machines whose tasks a fault has ended. */
   readonly emptied = new Set<string>();
+  /** Whether a fault has killed the tasks of all machines. */
+  hasKilledAll = false;
   readonly #machines: Machines;
   readonly #faults: ReadonlyMap<string, Fault>;
   readonly #say: (line: string) => void;
@@ -50,7 +52,8 @@ export class Nemesis {
       return;
     }
     if (!isEverywhere) this.#struck.add(machine);
-    if (fault.endsTasks) this.emptied.add(machine.swarmd.name);
+    if (fault.endsTasks && isEverywhere) this.hasKilledAll = true;
+    else if (fault.endsTasks) this.emptied.add(machine.swarmd.name);
     this.#note(`${planned.name}: ${who}`);
     try {
       await fault.begin(this.#machines, machine);

@@ -60,11 +60,25 @@ export class Services {
     this.#patients = (await this.#cluster.tasks(PATIENT)).map((task) => [task, nameOf(task)]);
   }
 
-  /** Asserts that each slot of {@link PATIENT} has had one task only, except on machines whose tasks a fault has ended. */
-  async undisturbed(emptied: ReadonlySet<string>): Promise<void> {
+  /**
+   * Asserts that each slot of {@link PATIENT} has had one task only, except on machines whose tasks a fault has ended. If all
+   * tasks were killed, they have failed and been replaced, but the managers must not have stopped any.
+   */
+  async undisturbed(emptied: ReadonlySet<string>, wereAllKilled: boolean): Promise<void> {
     const tasks = await this.#cluster.tasks(PATIENT);
     for (const [first, machine] of this.#patients) {
       if (emptied.has(machine)) continue;
+      if (wereAllKilled) {
+        const stopped = tasks.filter(
+          ({ NodeID, Status }) => NodeID === first.NodeID && /shutdown|orphaned/.test(Status.State),
+        );
+        assert.deepEqual(
+          stopped.map(({ ID }) => ID),
+          [],
+          `tasks were stopped on ${machine}`,
+        );
+        continue;
+      }
       const inSlot = tasks.filter(({ Slot }) => Slot === first.Slot);
       const found = inSlot.map(({ ID, Status }) => `${ID} ${Status.State}`);
       assert.deepEqual(found, [`${first.ID} running`], `the slot on ${machine}`);
