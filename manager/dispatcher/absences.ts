@@ -42,7 +42,7 @@ export type Verdict = Pick<NodeStatus, "state" | "message" | "absence">;
 
 const SUSPECTED: Verdict = {
   state: NodeState.DISCONNECTED,
-  message: "connection lost for now",
+  message: "connection lost, waiting for the node to reconnect",
   absence: null,
 };
 const UNKNOWN: Verdict = {

@@ -11,7 +11,7 @@ import type { TraceExporter } from "../traces/exporter.ts";
 import { clusterFamilies, totalFamilies } from "./cluster.ts";
 import { consensusFamilies } from "./consensus.ts";
 import { histogram, type Family } from "./family.ts";
-import { findingsFamily } from "./findings.ts";
+import { failedCheck, findingsFamily } from "./findings.ts";
 import {
   backupFamilies,
   identityFamily,
@@ -58,7 +58,7 @@ async function readFamilies(
     manager?.raft.latencies(limit.signal).catch(() => undefined),
     member?.measureTasks(limit.signal),
     // On workers, each scrape would open a connection to every manager.
-    manager && health?.(limit.signal).catch(() => undefined),
+    manager && health?.(limit.signal).catch(failedCheck),
   ]);
   const facts = manager && { store: manager.store, counts: manager.counts, clock };
   const ofCluster = facts ? await clusterFamilies(facts, signal) : [];

@@ -1,8 +1,22 @@
-import type { Health } from "../../lib/docker-api/skep-types.ts";
+import type { Finding, Health } from "../../lib/docker-api/skep-types.ts";
+import { messageOf } from "../../lib/errors.ts";
 import { gauge, type Family, type Sample } from "./family.ts";
 
 /** Findings that have series of their own: the most severe ones. */
 const FINDINGS_MAX = 1_000;
+
+/** The result of an examination that has failed. Without a finding, the swarm would look healthy. */
+export function failedCheck(error: unknown): Health {
+  const finding: Finding = {
+    Code: "check-failed",
+    Level: "warning",
+    Subject: { Kind: "cluster", ID: "", Name: "" },
+    Cause: "the swarm could not be examined",
+    Evidence: messageOf(error),
+    Next: "swarm doctor",
+  };
+  return { Findings: [finding], Well: [] };
+}
 
 /** What `swarm doctor` finds on this manager, by code, level and subject. */
 export function findingsFamily({ Findings }: Health): Family {

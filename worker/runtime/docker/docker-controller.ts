@@ -59,11 +59,13 @@ import type { Images } from "./images/images.ts";
 import { refuseSubpaths, bindSources, toMounts } from "./mounts.ts";
 import type { OverlayNetworks } from "./overlay-networks.ts";
 import { watchOutsideStop } from "./outside-stops.ts";
+import type { Logger } from "../../../lib/log.ts";
 import type { Stops } from "./stops.ts";
 
 /** The modules that all containers of a node share. */
 export interface DockerModules extends DockerTaskAccessModules {
   readonly docker: Docker;
+  readonly log: Logger;
   readonly events: EngineEvents;
   /** Events of containers that join or leave networks. */
   readonly membership: Pick<EngineEvents, "subscribe">;
@@ -261,8 +263,13 @@ export class DockerController implements TaskController {
         ),
     };
     return watchOutsideStop(container, this.#modules, (reason) => {
-      // Nothing waits for the other nodes here, so it does not matter if that wait is cut short.
-      if (!this.#stopping) beforeStop(reason).catch(() => {});
+      if (this.#stopping) return;
+      beforeStop(reason).catch((error: unknown) => {
+        // Nothing waits for the other nodes here, so it does not matter if that wait is cut short.
+        if (signal.aborted || isSwarmError(error, "cancelled")) return;
+        const fields = { err: error, task: this.#task.id };
+        this.#modules.log.warn(fields, "a stopping task could not leave the load balancers");
+      });
     });
   }
 
