@@ -145,12 +145,13 @@ function namedAddresses(
   hosts: readonly BoundPort[],
   port: number,
 ): readonly string[] {
-  return hosts
-    .filter(({ HostIp, HostPort }) => Number(HostPort) === port && isAsked(asked, HostIp))
-    .map(({ HostIp = "" }) => HostIp);
+  // In the order of the request: older engines report them in any.
+  const bound = hosts.filter(({ HostPort }) => Number(HostPort) === port);
+  const named = asked.flatMap(({ HostIp = "" }) => (isAsked(bound, HostIp) ? HostIp : []));
+  return [...new Set(named)];
 }
 
-function isAsked(asked: readonly Binding[], address = ""): boolean {
+function isAsked(asked: readonly BoundPort[], address = ""): boolean {
   return address !== "" && asked.some(({ HostIp }) => HostIp === address);
 }
 
