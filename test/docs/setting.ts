@@ -1,6 +1,5 @@
 /** What the examples take for granted: machines with Skep, images, programs and certificates. */
 import assert from "node:assert/strict";
-import { execFileSync } from "node:child_process";
 import fs from "node:fs";
 import { sleep, systemClock } from "../../lib/clock.ts";
 import type { Machine } from "../lab/machine.ts";
@@ -28,8 +27,7 @@ const PROGRAMS = { swarm: "dist/cli/main.js", swarmd: "dist/node/main.js" } as c
 /** Adds a machine that has `swarm`, `swarmd` and /srv/server.js. It is still off. */
 export async function addMachine(site: Site, name: string): Promise<Machine> {
   const machine = await site.add(name);
-  fs.mkdirSync(machine.file(CHECKOUT));
-  execFileSync("mount", ["--bind", "--read-only", ROOT, machine.file(CHECKOUT)]);
+  machine.share(ROOT, CHECKOUT);
   for (const [program, file] of Object.entries(PROGRAMS))
     fs.symlinkSync(`${CHECKOUT}/${file}`, machine.file(`/usr/local/bin/${program}`));
   machine.write("/srv/server.js", SERVER);

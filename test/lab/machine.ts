@@ -113,6 +113,12 @@ export class Machine {
     fs.writeFileSync(this.file(name), content);
   }
 
+  /** Shows a directory of this machine at `directory` on its disk, read-only. Call it before the boot. */
+  share(source: string, directory: string): void {
+    fs.mkdirSync(this.file(directory), { recursive: true });
+    execFileSync("mount", ["--bind", "--read-only", source, this.file(directory)]);
+  }
+
   /** Copies files of this machine into a directory on its disk. */
   async copy(sources: readonly string[], directory = "/root"): Promise<void> {
     const { code, err } = await run("cp", ["-a", ...sources, this.file(directory)]);
@@ -168,10 +174,12 @@ export class Machine {
   async shutDown(): Promise<void> {
     const from = this.#read("console").length;
     await this.run("systemctl --no-block poweroff");
-    const isOff = (): true | undefined =>
-      this.#read("console").includes("Powering off.", from) || undefined;
+    const isOff = (): true | undefined => {
+      // systemd pauses the journal's reader, and its `nsenter` pauses too. The machine cannot end before it.
+      this.#journalReader?.kill("SIGCONT");
+      return this.#read("console").includes("Powering off.", from) || undefined;
+    };
     await eventually(`${this.name} has shut down`, isOff, SHUTDOWN_MS);
-    // systemd has paused the journal's reader, and its `nsenter` has paused too. The machine cannot end before it.
     this.#journalReader?.kill("SIGCONT");
     await this.powerOff();
   }

@@ -465,6 +465,13 @@ describe("a process in a sandbox", () => {
       assert.deepEqual(await controller.wait(signal), { code: 9, error: "out of memory" });
     });
 
+    it("reports the limit of its control group, although its first process is not in it", async () => {
+      const controller = await startLimited("sleep 60", { memoryBytes: 64 << 20 });
+      await eventually(async () => {
+        return (await controller.taskAccess().usage(signal)).memoryLimitBytes === 64 << 20;
+      });
+    });
+
     it("cannot have more processes than its limit", async () => {
       const script = "for i in 1 2 3 4 5; do sleep 0.2 & done; wait";
       const controller = await startLimited(script, { pids: 3 });
