@@ -370,6 +370,29 @@ describe("the kernel's data plane, on three hosts", () => {
       assert.equal(await client(1).call("say", { id }), "ECONNRESET");
     });
 
+    it("refuses new connections to a task that is gone, also before the managers know", async () => {
+      const direct = {
+        protocol: "tcp",
+        times: 1,
+        address: red.address(29),
+        port: TASK_PORT,
+      } as const;
+      const assertRefused = async (): Promise<void> => {
+        const answers = await Promise.all(HOSTS.map((host) => client(host).call("ask", direct)));
+        assert.deepEqual(
+          answers,
+          HOSTS.map(() => ({ ECONNREFUSED: 1 })),
+        );
+      };
+      await assertRefused();
+      // Its runtime has deleted its link, but it is still on the map.
+      red.task("ended", { node: 2, address: 29, serviceId: "web", serves: false });
+      await fixture.tell(...overlays);
+      await assertRefused();
+      red.tasks.delete("ended");
+      await fixture.tell(...overlays);
+    });
+
     it("forgets every connection to a task that is gone, also while others of them end", async () => {
       const gone = red.address(45);
       red.task("gone", { node: 1, address: 45 });

@@ -224,6 +224,7 @@ describe("the plan of the fabric's nft table", () => {
       "add element ip skep own-overlay { 4097 . 4097 }",
       "add element ip skep subnets { 10.0.1.0/24 : 4097 }",
       "add element ip skep own-tasks { 10.0.1.20 . 10.0.1.20 }",
+      "add element ip skep remote { 4097 . 10.0.1.21, 4097 . 10.0.1.2 }",
       "add element ip skep services { 4097 . 10.0.1.10 : goto service-4097-10.0.1.10 }",
       "add element ip skep virtual-addresses { 4097 . 10.0.1.10 }",
     ]);
@@ -524,6 +525,7 @@ describe("what a node says of itself and its tasks", () => {
     const networks = [
       { Name: "bridge", IPAM: ipam("172.17.0.0/16") },
       { Name: "red", IPAM: ipam("10.0.1.0/24"), Labels: { [OVERLAY_LABEL]: "net1" } },
+      { Name: "ingress", Scope: "swarm", IPAM: ipam("10.0.0.0/24") },
       { Name: "host", IPAM: { Config: null } },
     ];
     assert.deepEqual(

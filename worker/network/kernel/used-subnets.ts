@@ -18,6 +18,7 @@ export interface ShownRoute {
 /** A network of the local Docker Engine, as its API describes it. */
 export interface EngineNetwork {
   readonly Name: string;
+  readonly Scope?: string;
   readonly Labels?: Readonly<Record<string, string>> | null;
   readonly IPAM?: {
     readonly Config?: readonly { readonly Subnet?: string }[] | null;
@@ -34,15 +35,16 @@ const SILENCE_MS = 2_000;
 
 /**
  * Address ranges that overlays on this node should avoid: those of the engine's networks and those that the node
- * has routes to, except wide ones. The overlays themselves are not included.
+ * has routes to, except wide ones. The overlays themselves are not included, nor those of Docker's own swarm mode,
+ * whose subnets `swarm migrate` carries over.
  */
 export function usedSubnets(
   routes: readonly ShownRoute[],
   networks: readonly EngineNetwork[],
 ): readonly UsedSubnet[] {
   const users = new Map<string, string>();
-  for (const { Name: name, Labels: labels, IPAM: ipam } of networks) {
-    if (labels?.[OVERLAY_LABEL] !== undefined) continue;
+  for (const { Name: name, Labels: labels, IPAM: ipam, Scope: scope } of networks) {
+    if (labels?.[OVERLAY_LABEL] !== undefined || scope === "swarm") continue;
     for (const { Subnet: subnet } of ipam?.Config ?? [])
       if (subnet && isRange(subnet)) users.set(subnet, `docker network ${name}`);
   }

@@ -25,6 +25,8 @@ function sets({ addressType: address }: Family): Readonly<Record<string, string>
     services: `type devgroup . ${address} : verdict;`,
     "virtual-addresses": `type devgroup . ${address};`,
     ports: "type inet_proto . inet_service : verdict;",
+    // The tasks and nodes elsewhere.
+    remote: `type devgroup . ${address};`,
     // The node's tasks, each paired with itself; those that see the client's address at published ports.
     "own-tasks": `type ${address} . ${address};`,
     "sees-client": `type inet_proto . ${address};`,
@@ -82,6 +84,10 @@ function chains(family: Family): Readonly<Record<string, BaseChain>> {
         "ct status dnat accept",
         // No task serves the address: otherwise DNAT would have replaced it.
         ...refuse(`iifgroup . ${ip} daddr @virtual-addresses`),
+        // A proxy that still knows a task that is gone tries the next one at once, instead of waiting for a timeout.
+        ...refuse(
+          `iifgroup . oifgroup @same-overlay oifname "${VXLAN_PREFIX}*" oifgroup . ${ip} daddr != @remote`,
+        ),
         "iifgroup . oifgroup @same-overlay accept",
         // The ingress network carries only what nodes forward to published ports.
         `iifname "${VXLAN_PREFIX}*" iifgroup . oifgroup . ${ip} saddr @ingress-nodes accept`,
@@ -126,14 +132,20 @@ function rulesOf(overlay: LocalOverlay, family: Family): Rules {
 
 /** Adds the elements of an overlay that connects tasks, and returns the chains of its virtual addresses. */
 function addOverlay(overlay: LocalOverlay, family: Family, elements: Elements): Rules["chains"] {
-  const { map, vni, nodeId } = overlay;
+  const { map, vni, nodeId, peers } = overlay;
   elements.put("same-overlay", `${vni} . ${vni}`);
   elements.put("own-overlay", `${vni} . ${vni}`);
   for (const subnet of map.network.subnets)
     if (subnet.includes(":") === (family === IPV6)) elements.put("subnets", subnet, `${vni}`);
   for (const task of map.tasks.values()) {
-    const own = task.nodeId === nodeId ? family.of(task.address, task.ipv6) : "";
-    if (own !== "") elements.put("own-tasks", `${own} . ${own}`);
+    const address = family.of(task.address, task.ipv6);
+    if (address === "") continue;
+    if (task.nodeId === nodeId) elements.put("own-tasks", `${address} . ${address}`);
+    else elements.put("remote", `${vni} . ${address}`);
+  }
+  for (const peer of peers.values()) {
+    const address = family.of(peer.address, peer.ipv6);
+    if (address !== "") elements.put("remote", `${vni} . ${address}`);
   }
   const found = new Map<string, Spread>();
   const serving = servingTasks(overlay);
