@@ -6,6 +6,7 @@ import {
   type ServiceDependency,
   type Task,
 } from "../proto/generated.ts";
+import { importedCompletions } from "./imported.ts";
 import { newestOf } from "./newest-task.ts";
 import { replicasOf } from "./scale.ts";
 import { hasEnded, indexOf, isLost, isWanted, stateOf } from "./task-state.ts";
@@ -25,6 +26,9 @@ export function isMet(
 ): boolean {
   const [service] = view.service.named(serviceName);
   if (!service) return false;
+  const imported = importedCompletions(service);
+  if (imported !== undefined && condition !== ServiceDependencyCondition.HEALTHY)
+    return imported >= (condition === ServiceDependencyCondition.STARTED ? 1 : totalOf(service));
   const tasks = currentTasks(service, view);
   switch (condition) {
     case ServiceDependencyCondition.STARTED:
@@ -53,7 +57,13 @@ function isHealthy(service: Service, tasks: readonly Task[]): boolean {
   return wanted.length >= least && wanted.every(runs);
 }
 
-function hasCompleted({ spec }: Service, tasks: readonly Task[]): boolean {
+/** The least number of slots that have to complete. */
+function totalOf({ spec }: Service): number {
+  return spec?.mode === "replicatedJob" ? spec.replicatedJob.totalCompletions : 1;
+}
+
+function hasCompleted(service: Service, tasks: readonly Task[]): boolean {
+  const { spec } = service;
   const perNode = spec?.mode === "global" || spec?.mode === "globalJob";
   const slots = new Map<number | string, Task[]>();
   for (const task of tasks) {
@@ -62,8 +72,7 @@ function hasCompleted({ spec }: Service, tasks: readonly Task[]): boolean {
     if (slot) slot.push(task);
     else slots.set(key, [task]);
   }
-  const total = spec?.mode === "replicatedJob" ? spec.replicatedJob.totalCompletions : 1;
-  if (slots.size < total) return false;
+  if (slots.size < totalOf(service)) return false;
   for (const slot of slots.values()) {
     const last = newestOf(slot, isWanted) ?? newestOf(slot);
     if (!last || !hasSucceeded(last)) return false;

@@ -1326,6 +1326,10 @@ export const descriptor = JSON.parse(`{
         "spec": {
          "type": "ServiceSpec",
          "id": 1
+        },
+        "imported": {
+         "type": "Imported",
+         "id": 2
         }
        }
       },
@@ -3283,6 +3287,23 @@ export const descriptor = JSON.parse(`{
         "loadScale": {
          "type": "LoadScale",
          "id": 140
+        },
+        "imported": {
+         "type": "Imported",
+         "id": 220
+        }
+       }
+      },
+      "Imported": {
+       "fields": {
+        "slotNodes": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 1
+        },
+        "completions": {
+         "type": "OptionalInt64",
+         "id": 2
         }
        }
       },

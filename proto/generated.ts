@@ -855,6 +855,8 @@ export interface ListServicesResponse {
 
 export interface CreateServiceRequest {
   readonly spec: ServiceSpec | null;
+  /** Null for a new service. */
+  readonly imported: Imported | null;
 }
 
 export interface CreateServiceResponse {
@@ -1598,6 +1600,16 @@ export interface Service {
   readonly traceparent: string;
   /** Null until a service with spec.autoscale is first scaled by load. Without that setting it has no effect. */
   readonly loadScale: LoadScale | null;
+  /** Null unless the service has run in another swarm before. Written only by control, when it creates the service. */
+  readonly imported: Imported | null;
+}
+
+/** What a service has done in the swarm that it comes from. */
+export interface Imported {
+  /** The node that has run each slot, from slot 1 on; empty = unknown. The slot's first task goes there. */
+  readonly slotNodes: readonly string[];
+  /** For a job whose run has ended there, the number of its completions. It runs again only when it is updated. */
+  readonly completions: OptionalInt64 | null;
 }
 
 /** Why the orchestrator created a task, and when the task may start. Written only by the orchestrator. */
@@ -3569,6 +3581,7 @@ export interface Messages {
   ScaleStep: ScaleStep;
   LoadScale: LoadScale;
   Service: Service;
+  Imported: Imported;
   TaskOrigin: TaskOrigin;
   LeftVolumes: LeftVolumes;
   TaskMove: TaskMove;

@@ -21,7 +21,7 @@ import { withSwarmNetworks } from "../local/swarm-networks.ts";
 import { readServiceSpec, serviceSpecJson } from "../translate/service-spec.ts";
 import { scaleJson } from "../translate/scale.ts";
 import { revisionsJson } from "../translate/revision.ts";
-import { serviceJson } from "../translate/service.ts";
+import { readImported, serviceJson } from "../translate/service.ts";
 import { can, knownBody } from "../version-changes.ts";
 
 const FILTER_KEYS = ["id", "name", "label", "mode", "runtime"];
@@ -116,7 +116,8 @@ async function create(request: ApiRequest): Promise<Reply> {
   const read = await withSwarmNetworks(request, given);
   const name = read.annotations?.name || randomName(request.modules.random);
   const spec = { ...read, annotations: { labels: {}, ...read.annotations, name } };
-  const { service, warnings } = await control.createService({ spec }, request.call);
+  const imported = readImported(request.body.object("Imported"));
+  const { service, warnings } = await control.createService({ spec, imported }, request.call);
   assert(service, "a response to createService has a service");
   return json({ ID: service.id, Warnings: some([...ignored, ...warnings]) ?? null }, 201);
 }

@@ -3,11 +3,13 @@ import { isWaiting, releaseOf } from "../../model/release.ts";
 import { scaledSpec } from "../../model/scale.ts";
 import {
   UpdateStatusState,
+  type Imported,
   type JobStatus,
   type Service,
   type ServiceTaskCounts,
 } from "../../proto/generated.ts";
-import { metaJson, some, timeText, type Json } from "./common.ts";
+import type { JsonObject } from "../json-object.ts";
+import { metaJson, optional, some, timeText, type Json } from "./common.ts";
 import { endpointJson } from "./endpoint.ts";
 import { CONDITIONS } from "./extensions.ts";
 import { Names } from "./names.ts";
@@ -90,5 +92,14 @@ export function serviceJson(service: Service, counts?: ServiceTaskCounts): Json 
     UpdateStatus: updateStatusJson(service),
     ServiceStatus: countsJson(counts),
     JobStatus: jobStatusJson(service.jobStatus),
+  };
+}
+
+/** Reads `Imported` of `POST /services/create`. */
+export function readImported(json: JsonObject | undefined): Imported | null {
+  if (!json) return null;
+  return {
+    slotNodes: json.texts("SlotNodes"),
+    completions: optional(json.unsignedOf("Completions")),
   };
 }

@@ -9,6 +9,7 @@ import {
 } from "../../proto/generated.ts";
 import type { StoreView } from "../store/tables.ts";
 import { isMet } from "../../model/dependencies.ts";
+import { importedCompletions } from "../../model/imported.ts";
 import { scaledSpec } from "../../model/scale.ts";
 import { isJob } from "../../model/workload.ts";
 import { stateOf, type NodeLookup } from "../../model/task-state.ts";
@@ -25,11 +26,12 @@ export class TaskTally {
   readonly #isJob: boolean;
   #due = 0;
   #running = 0;
-  #completed = 0;
+  #completed: number;
 
   constructor(service: Service) {
     this.#service = service;
     this.#isJob = service.spec !== null && isJob(service.spec);
+    this.#completed = importedCompletions(service) ?? 0;
   }
 
   /** @param node finds a node: the last report of one that is down does not count */

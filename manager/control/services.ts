@@ -44,6 +44,7 @@ import {
 } from "./service-update.ts";
 import { steered } from "./steer-update.ts";
 import { withUserScale } from "./user-scale.ts";
+import { checkImported } from "./validate/imported.ts";
 import { checkService } from "./validate/service.ts";
 
 async function getService(
@@ -113,6 +114,7 @@ async function createService(
       jobStatus: firstJobStatus(spec, clock.now()),
       endpoint: plainEndpoint(spec),
       traceparent: traceparentOf(call),
+      imported: checkImported(request.imported, spec, tx.view),
     });
     tx.create("service", service);
     return service;

@@ -92,7 +92,7 @@ describe("what a plan says of an update", () => {
         const of =
           mode === "global" ? { mode, global: {} } : { mode, replicated: { replicas: NODES } };
         const { service } = await api.createService(
-          { spec: specOf(of as Fields<ServiceSpec>, {}) },
+          { spec: specOf(of as Fields<ServiceSpec>, {}), imported: null },
           call,
         );
         const id = service?.id ?? "";

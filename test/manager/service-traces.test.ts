@@ -111,11 +111,11 @@ describe("the leader's part of a trace", () => {
     const caller = { nodeId: "m2", role: "manager", clusterId: "c", addr: "" } as const;
     const call = { signal, caller: { ...caller, traceparent: FIRST } };
     const { spec } = aService("web");
-    await traced.createService({ spec }, call);
-    await assert.rejects(traced.createService({ spec: null }, call), /hunter2/);
-    await traced.createService({ spec }, { signal, caller });
+    await traced.createService({ spec, imported: null }, call);
+    await assert.rejects(traced.createService({ spec: null, imported: null }, call), /hunter2/);
+    await traced.createService({ spec, imported: null }, { signal, caller });
     isLeading = false;
-    await assert.rejects(traced.createService({ spec: null }, call), /hunter2/);
+    await assert.rejects(traced.createService({ spec: null, imported: null }, call), /hunter2/);
     const found = spans.map(({ traceparent, isFailed, attributes }) => [
       traceparent,
       isFailed,

@@ -1,4 +1,5 @@
 import { assert } from "../../../lib/assert.ts";
+import { importedCompletions } from "../../../model/imported.ts";
 import { endedByItself, indexOf, isCompleted } from "../../../model/task-state.ts";
 import { NodeAvailability, NodeState } from "../../../proto/generated.ts";
 import type { StoreView } from "../../store/tables.ts";
@@ -65,8 +66,9 @@ export function planGlobalJob(
   for (const slot of run.values()) if (!view.node.get(slot.nodeId)) endUnfinished(slot, draft);
 }
 
-/** Whether the job has ever been started. A job with a schedule waits for its time. */
+/** Whether the job has been started in this swarm. A job with a schedule waits for its time. */
 function hasRun({ service }: ServiceContext): boolean {
+  if (importedCompletions(service) !== undefined) return false;
   return (service.jobStatus?.lastExecutionMs ?? 0) > 0 || service.spec?.schedule === null;
 }
 

@@ -143,6 +143,7 @@ export function placeTask(
     tasks.length === 0 && isJob(ctx.service.spec) ? [...ctx.storedIn(slot.slot)] : tasks;
   const isRestart = !isForSpec(given);
   const { volumeNodeId, leftVolumes } = bindingOf(ctx, slot.slot === 0 ? [] : earlier, {
+    slot: slot.slot,
     mayLeave,
     isRestart,
   });

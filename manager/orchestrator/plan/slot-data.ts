@@ -1,5 +1,6 @@
 /** Where the data of a slot is, and whether its next task has to run there. */
 import { nodeFits } from "../../../model/constraint.ts";
+import { importedNode } from "../../../model/imported.ts";
 import { hasDataOnNode, hasLocalVolume, leftVolumesOf } from "../../../model/task-data.ts";
 import { isDrained, isStandIn, type NodeLookup } from "../../../model/task-state.ts";
 import {
@@ -29,6 +30,14 @@ export interface Binding {
   /** The only node that may run it; empty = any. */
   readonly volumeNodeId: string;
   readonly leftVolumes: LeftVolumes | null;
+}
+
+/** The next task of a slot. */
+export interface Successor {
+  readonly slot: number;
+  /** Whether it may run on another node than the one with the data, although that one is up. */
+  readonly mayLeave: boolean;
+  readonly isRestart: boolean;
 }
 
 const UNBOUND: Binding = { volumeNodeId: "", leftVolumes: null };
@@ -87,13 +96,17 @@ export function waitsFor({ service, isGivenUp }: DataContext, host: Node): boole
 
 /**
  * Binds the successor of `tasks` to the node with their data, or notes that it leaves the data there. A bind mount binds
- * only to a node that is expected back: its directory may well be the same on all nodes.
+ * only to a node that is expected back: its directory may well be the same on all nodes. An imported slot begins on
+ * the node that it had in the other swarm, which has its image and whatever it has written.
  */
 export function bindingOf(
   ctx: DataContext,
   tasks: readonly Task[],
-  { mayLeave, isRestart }: { readonly mayLeave: boolean; readonly isRestart: boolean },
+  { slot, mayLeave, isRestart }: Successor,
 ): Binding {
+  const first = tasks.some(hasStarted) ? undefined : ctx.node(importedNode(ctx.service, slot));
+  if (first && !mayLeave && waitsFor(ctx, first))
+    return { volumeNodeId: first.id, leftVolumes: null };
   const spec = ctx.service.spec?.task;
   const sticky = isSticky(ctx.service);
   const remembers = remembersNodes(ctx.service);

@@ -40,7 +40,7 @@ describe("control: services that are scaled by load", () => {
       replicated: { replicas: 3 },
       autoscale: limits(2, 10),
     });
-    const { service } = await harness.api.createService({ spec }, harness.call);
+    const { service } = await harness.api.createService({ spec, imported: null }, harness.call);
     id = service?.id ?? "";
     await loadAsksFor(8);
   });
@@ -77,7 +77,7 @@ describe("control: services that are scaled by load", () => {
     assert.deepEqual(numbers(), [5, 5]);
     const spec = aServiceSpec("other", { autoscale: limits(2, 5) });
     await refused(
-      harness.api.createService({ spec }, harness.call),
+      harness.api.createService({ spec, imported: null }, harness.call),
       "invalid",
       /^1 replicas are not/,
     );

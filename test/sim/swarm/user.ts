@@ -82,7 +82,7 @@ export class User extends Person<UserModules> {
   async #createService(api: ControlApi, call: Call): Promise<void> {
     const name = `s${this.random.int(SERVICES_MAX)}`;
     const known = await this.#known(api, call);
-    await api.createService({ spec: drawService(this.random, name, known) }, call);
+    await api.createService({ spec: drawService(this.random, name, known), imported: null }, call);
   }
 
   async #changeService(
