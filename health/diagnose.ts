@@ -1,7 +1,7 @@
 import type { Finding, Health } from "../lib/docker-api/skep-types.ts";
 import type { Check } from "./check.ts";
 import type { Facts } from "./facts.ts";
-import { answers, disks, dockerEngine, membership } from "./host-checks.ts";
+import { answers, disks, dockerEngine, dockerSwarm, membership } from "./host-checks.ts";
 import { clocks, lag, ports, quorum, versions } from "./manager-checks.ts";
 import { addresses, overlays } from "./network-checks.ts";
 import { certificates, nodesUp } from "./node-checks.ts";
@@ -17,6 +17,7 @@ const CHECKS: readonly Check[] = [
   disks,
   versions,
   dockerEngine,
+  dockerSwarm,
   certificates,
   nodesUp,
   overlays,

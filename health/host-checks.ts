@@ -101,6 +101,20 @@ export const dockerEngine: Check = (facts) => {
   return { well: "", findings: [finding] };
 };
 
+/** Checks that the Docker Engine of this node is in no swarm of its own. */
+export const dockerSwarm: Check = (facts) => {
+  if (!facts.host?.Engine?.InSwarm) return undefined;
+  const finding: Finding = {
+    Code: "engine-in-swarm",
+    Level: facts.swarm.LocalNodeState === "inactive" ? "warning" : "broken",
+    Subject: aboutSelf(facts),
+    Cause: "the Docker Engine of this node is in Docker's own swarm mode",
+    Evidence: "both use the same ports and network names, so overlays and published ports fail",
+    Next: "swarm migrate plan",
+  };
+  return { well: "", findings: [finding] };
+};
+
 /** Reports the facts that could not be read. */
 export const answers: Check = (facts) => ({
   well: "",

@@ -27,3 +27,8 @@ export function undoAdvice(replaced: string): string {
     "It holds the swarm's secrets: remove it when you no longer need it.\n"
   );
 }
+
+/** For a node whose engine is in a swarm of its own. */
+export const IN_DOCKER_SWARM: string =
+  "The Docker Engine of this node is in Docker's own swarm mode, whose ports and overlay networks collide with Skep's. " +
+  'To move that swarm to Skep, run "swarm migrate plan" on one of its managers.';

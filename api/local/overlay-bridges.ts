@@ -15,6 +15,7 @@ export interface NetworkContainer {
 /** The parts of a local engine's network that we use. */
 export interface LocalNetwork {
   readonly Id: string;
+  readonly Scope?: string;
   readonly Name: string;
   readonly Created?: string;
   readonly Driver?: string;

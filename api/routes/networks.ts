@@ -90,8 +90,10 @@ async function listAll(request: ApiRequest): Promise<Reply> {
   const shown = networks.filter((network) => !isPredefined(network) && matches(network, filters));
   const ids = new Set(shown.map(({ id }) => id));
   const local = (await listLocal(request, "/networks")) as readonly LocalNetwork[];
-  // The engine's network for an overlay is not listed separately.
-  const own = local.filter((one) => !ids.has(one.Id) && overlayOf(one) === undefined);
+  // The engine's network for an overlay is not listed separately, nor are those of a swarm that the engine itself is in.
+  const own = local.filter(
+    (one) => !ids.has(one.Id) && overlayOf(one) === undefined && one.Scope !== SWARM_SCOPE,
+  );
   return json([...own, ...shown.map((network) => networkJson(network))]);
 }
 

@@ -4,6 +4,7 @@ import { X509Certificate } from "node:crypto";
 import type { DiskReport, Node } from "../../proto/generated.ts";
 import type { ApiRequest } from "../api-request.ts";
 import { askLocal } from "../local/ask-local.ts";
+import { askInDockerSwarm } from "../local/docker-swarm.ts";
 import { nodeError } from "../request-error.ts";
 import { empty, json, list, type Reply, type Route } from "../route.ts";
 import type { ManagerAnswer } from "../swarm-node.ts";
@@ -21,7 +22,11 @@ async function engineJson(request: ApiRequest): Promise<Json | undefined> {
   if (!passthrough) return undefined;
   const reply = await askLocal(request, { method: "GET", path: "/version" });
   const { Version = "" } = (reply?.status === 200 ? reply.body : {}) as { Version?: string };
-  return { Version, Required: node.hostFacts().runtimes.includes("docker") };
+  return {
+    Version,
+    Required: node.hostFacts().runtimes.includes("docker"),
+    InSwarm: some(Version !== "" && (await askInDockerSwarm(request))),
+  };
 }
 
 /** Status of this swarmd, inside or outside a swarm. */

@@ -14,6 +14,7 @@ import {
   readRemoteAddr,
 } from "../addresses.ts";
 import { JsonObject } from "../json-object.ts";
+import { withDockerSwarm } from "../local/docker-swarm.ts";
 import { looseFlag, strictFlag, versionOf } from "../query.ts";
 import { badRequest, nodeError, RequestError } from "../request-error.ts";
 import { empty, json, type Reply, type Route } from "../route.ts";
@@ -45,6 +46,15 @@ async function act<T>(action: Promise<T>): Promise<T> {
     return await action;
   } catch (error) {
     throw nodeError(error);
+  }
+}
+
+/** Like {@link act}, for an action that makes the node a member. */
+async function enter<T>(request: ApiRequest, action: Promise<T>): Promise<T> {
+  try {
+    return await act(action);
+  } catch (error) {
+    throw await withDockerSwarm(request, error);
   }
 }
 
@@ -103,7 +113,7 @@ function readInit(request: ApiRequest): InitRequest {
 async function init(request: ApiRequest): Promise<Reply> {
   if (!request.body.flag("ForceNewCluster")) refuseMember(request);
   const { node } = request.modules;
-  return json(await act(node.init(readInit(request), request.call.signal)));
+  return json(await enter(request, node.init(readInit(request), request.call.signal)));
 }
 
 function readJoin({ body, modules }: ApiRequest): JoinRequest {
@@ -124,7 +134,7 @@ function readJoin({ body, modules }: ApiRequest): JoinRequest {
 
 async function join(request: ApiRequest): Promise<Reply> {
   refuseMember(request);
-  await act(request.modules.node.join(readJoin(request), request.call.signal));
+  await enter(request, request.modules.node.join(readJoin(request), request.call.signal));
   return empty();
 }
 

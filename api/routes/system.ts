@@ -1,9 +1,11 @@
+import { IN_DOCKER_SWARM } from "../../lib/advice.ts";
 import { NodeRole, ReadConsistency, type Node } from "../../proto/generated.ts";
 import { unstorable } from "../../proto/storable.ts";
 import { isOfHost } from "../addresses.ts";
 import type { ApiRequest } from "../api-request.ts";
 import { dockerRelease, formatVersion, toldVersions } from "../api-version.ts";
 import { askLocal } from "../local/ask-local.ts";
+import { isInDockerSwarm } from "../local/docker-swarm.ts";
 import type { ApiModules } from "../modules.ts";
 import { toHttpError } from "../request-error.ts";
 import { json, type Reply, type Route } from "../route.ts";
@@ -129,7 +131,12 @@ async function info(request: ApiRequest): Promise<Reply> {
   const asks = state.controlAvailable && state.error === "" && modules.control() !== undefined;
   const remotes = state.remoteManagers.map(({ nodeId, addr }) => ({ NodeID: nodeId, Addr: addr }));
   const { Warnings = [], ...asManager } = asks ? await managerInfo(request) : {};
-  const warnings = [...addressWarnings(modules), ...(Warnings as readonly string[])];
+  const local = await askLocal(request, { method: "GET", path: "/info" });
+  const warnings = [
+    ...addressWarnings(modules),
+    ...(isInDockerSwarm(local) ? [`WARNING: ${IN_DOCKER_SWARM}`] : []),
+    ...(Warnings as readonly string[]),
+  ];
   const swarm = {
     NodeID: state.nodeId,
     NodeAddr: state.nodeAddr,
@@ -140,7 +147,6 @@ async function info(request: ApiRequest): Promise<Reply> {
     ...asManager,
     Warnings: some(warnings),
   };
-  const local = await askLocal(request, { method: "GET", path: "/info" });
   const { max } = toldVersions(modules.passthrough?.versions);
   const host =
     local?.status === 200
@@ -150,6 +156,7 @@ async function info(request: ApiRequest): Promise<Reply> {
   return json({
     ...host,
     ID: id,
+    Name: modules.node.hostFacts().hostname,
     SystemTime: timeText(modules.clock.now()),
     Swarm: swarm,
     // `docker info` prints only these.

@@ -213,7 +213,12 @@ export interface Host {
   readonly ReplacedStates: readonly string[];
   readonly Disk: Disk;
   /** Absent when swarmd uses no Docker Engine. An empty version means that the engine does not answer. */
-  readonly Engine?: { readonly Version: string; readonly Required: boolean };
+  readonly Engine?: {
+    readonly Version: string;
+    readonly Required: boolean;
+    /** Whether it is a node of Docker's own swarm mode. */
+    readonly InSwarm?: boolean;
+  };
 }
 
 /** An element of `GET /skep/v1/managers`. */
