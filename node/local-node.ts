@@ -334,9 +334,10 @@ export class LocalNode implements SwarmNode {
           "failed-precondition",
           "only a manager can force a new cluster, and this node is a worker: run the command where a manager was",
         );
+      const listen = request?.listen ?? before.listen;
       const saved: SavedMembership = {
         ...before,
-        listen: request?.listen ?? before.listen,
+        listen,
         advertise: request?.advertise ?? before.advertise,
         dataPathAddr: request?.dataPathAddr || before.dataPathAddr,
         managers: [],
@@ -353,7 +354,10 @@ export class LocalNode implements SwarmNode {
       const forced = await forceNewCluster(state.join("raft"), unlockKey, this.#modules.clock);
       log.warn(forced, "forced a new cluster");
       const start = await this.#membership.earlierMembership(saved, unlockKey);
-      await this.#membership.enter({ ...start, nodeGraceMs: ALONE_GRACE_MS }, signal);
+      // Raft's port follows that of the manager.
+      const raftPort = listen.port === before.listen.port ? before.raftPort : 0;
+      const moved = { ...start, saved: { ...start.saved, raftPort } };
+      await this.#membership.enter({ ...moved, nodeGraceMs: ALONE_GRACE_MS }, signal);
       await this.#firstReady(saved.nodeId, signal);
       return saved.nodeId;
     });
