@@ -14,6 +14,7 @@ import { orchestratorSuite } from "./orchestrator/suite.ts";
 import { pageSuite } from "./page.ts";
 import { processesSuite } from "./processes/suite.ts";
 import { raftSuite } from "./raft/suite.ts";
+import { movingSuite } from "./moving.ts";
 import { stacksSuite } from "./stacks.ts";
 import { startupSuite } from "./startup.ts";
 import { storeSuite } from "./store/suite.ts";
@@ -39,6 +40,7 @@ const SUITES: ReadonlyMap<string, Suite> = new Map([
   ["startup", startupSuite],
   ["traces", tracesSuite],
   ["page", pageSuite],
+  ["moving", movingSuite],
 ]);
 
 async function main(): Promise<void> {

@@ -38,6 +38,9 @@ function addGroups(root: SwarmCommand, context: Context): void {
   root.laterGroup("secret", "Manage Swarm secrets", async (command) => {
     (await import("./commands/secret/index.ts")).addSecretCommands(command, context, "secret");
   });
+  root.laterGroup("migrate", "Move a Docker swarm to Skep, or back", async (command) => {
+    (await import("./commands/migrate.ts")).addMigrateCommands(command, context);
+  });
   root.laterGroup("network", "Manage networks", async (command) => {
     (await import("./commands/network/index.ts")).addNetworkCommands(command, context);
   });
@@ -75,6 +78,10 @@ function addVerbs(root: SwarmCommand, context: Context): void {
   root.later("dashboard", "Show the swarm in a browser", async (command) => {
     (await import("./commands/dashboard.ts")).addDashboard(command, context);
   });
+  const dial = async (command: SwarmCommand): Promise<void> => {
+    (await import("./commands/dial-stdio.ts")).addDialStdio(command, context);
+  };
+  root.later("dial-stdio", "", dial, { hidden: true });
   root.later("doctor", "Diagnose the swarm, and suggest what to do", async (command) => {
     (await import("./commands/doctor.ts")).addDoctor(command, context);
   });
@@ -139,6 +146,9 @@ function addVerbs(root: SwarmCommand, context: Context): void {
   });
   root.later("update", "Update the swarm", async (command) => {
     (await import("./commands/update.ts")).addUpdate(command, context);
+  });
+  root.later("upgrade", "Upgrade Skep on all nodes, one at a time, over SSH", async (command) => {
+    (await import("./commands/upgrade.ts")).addUpgrade(command, context);
   });
   root.later("version", "Show the versions of this program and of swarmd", async (command) => {
     (await import("./commands/version.ts")).addVersion(command, context);

@@ -31,7 +31,7 @@ import { openApi } from "./transport/open-api.ts";
 export type Filters = Readonly<Record<string, readonly string[]>>;
 
 export interface ConnectOptions {
-  /** `unix:///path` or `tcp://host:port`. @default `SWARM_HOST`, or else the user's default socket */
+  /** `unix:///path`, `ssh://user@host` or `tcp://host:port`. @default `SWARM_HOST`, or else the user's default socket */
   readonly host?: string;
   /** Files for TLS over TCP. */
   readonly tls?: CertificateFiles;

@@ -11,6 +11,12 @@ export interface DefaultPaths {
 /** Socket of a swarmd that is run by root. */
 export const SYSTEM_SOCKET = "/run/swarm/swarm.sock";
 
+/** Where Docker's clients look for the engine. */
+export const DOCKER_SOCKET = "/run/docker.sock";
+
+/** Where the engine listens while Skep is at {@link DOCKER_SOCKET}. */
+export const ENGINE_SOCKET = "/run/docker-engine.sock";
+
 /**
  * The default paths for root, or for a user's own swarmd (XDG Base Directory Specification). They differ, so that
  * both can run without flags.

@@ -263,6 +263,7 @@ export function swarmdCommand(
     )
     .addOption(
       new Option("--docker-host <url>", "socket of the Docker Engine")
+        .env("SKEP_DOCKER_HOST")
         .argParser(engineHost)
         .default("unix:///var/run/docker.sock"),
     )

@@ -12,8 +12,9 @@ import { commandStarter, starter, type Command } from "./starter.ts";
 const ROOT = path.join(import.meta.dirname, "..");
 const DIST = path.join(ROOT, "dist");
 
-/** The threads and processes that `swarmd` starts. It looks for them next to itself, by their file names. */
+/** The threads and processes that `swarmd` or systemd starts. They are found next to `swarmd`, by their file names. */
 const HELPERS = [
+  "node/socket-entry.ts",
   "raft/shell/thread/worker.ts",
   "worker/network/kernel/encryption/relay-entry.ts",
   "worker/network/fabric/fabric-entry.ts",

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import fs from "node:fs";
 import path from "node:path";
+import { SECURITY_TESTS } from "./docs/security-claims.ts";
 
 const ROOT = path.join(import.meta.dirname, "..");
 
@@ -36,6 +37,7 @@ const CORES = [
   "client/logs",
   "client/views",
   "health/diagnose.ts",
+  "migrate/core",
   "cli/spec",
   "cli/top/core",
   "compose",
@@ -157,7 +159,7 @@ describe("the source tree", () => {
       /^scripts\//,
       /^docs\/examples\//,
       /-thread\.ts$/,
-      /\/(?:launch|fabric)-entry\.ts$/,
+      /\/(?:launch|fabric|socket)-entry\.ts$/,
       /^demo\/(?:counter|replica)\.ts$/,
       // In-memory versions of what is on disk, for simulations.
       /\/memory-[\w-]+\.ts$/,
@@ -242,18 +244,17 @@ describe("the source tree", () => {
     assert.deepEqual(dead, []);
   });
 
-  it("has the tests that docs/security.md names", () => {
-    const claims = read("docs/security.md").replaceAll(/\s+/g, " ");
-    const named = [...claims.matchAll(/`(test\/[^`]+)`, "([^"]+)"/g)];
-    assert.equal(named.length, claims.split("`test/").length - 1, "each file has a title");
-    const gone = named.filter(([, file = "", title = ""]) => {
-      const titles = tracked.includes(file) ? read(file).matchAll(/\bit\("([^"]+)"/g) : [];
-      return ![...titles].some(([, found]) => found === title);
-    });
-    assert.deepEqual(
-      gone.map(([claim]) => claim),
-      [],
+  it("has the tests for each section of docs/security.md", () => {
+    const sections = [...read("docs/security.md").matchAll(/^## (.+)$/gm)].map(
+      ([, title]) => title,
     );
-    assert.ok(named.length > 0);
+    assert.deepEqual(Object.keys(SECURITY_TESTS), sections);
+    const gone = Object.values(SECURITY_TESTS)
+      .flat()
+      .filter(([file, title]) => {
+        const titles = tracked.includes(file) ? read(file).matchAll(/\bit\("([^"]+)"/g) : [];
+        return ![...titles].some(([, found]) => found === title);
+      });
+    assert.deepEqual(gone, []);
   });
 });

@@ -1,5 +1,5 @@
-import { SwarmError } from "../../lib/errors.ts";
 import { apiOf, type SwarmCommand } from "../command.ts";
+import { confirm } from "../confirm.ts";
 import type { Context } from "../context.ts";
 import { boolFlag, listFlag } from "../flags/option.ts";
 import { applyStack, type ApplyFlags, type Confirm } from "../stack/apply.ts";
@@ -35,12 +35,7 @@ function confirmation(stack: string, { yes }: Flags, context: Context): Confirm 
     }
     context.out.write(`${planText(plan)}\n`);
     if (yes) return true;
-    if (!context.terminal.isInputTTY)
-      throw new SwarmError(
-        "failed-precondition",
-        `the plan must be confirmed: run the command on a terminal, or add --yes, or --planned ${plan.ID} for this plan only`,
-      );
-    const answer = await context.ask(`Apply this to stack ${stack}? [y/N] `, context.signal);
-    return /^y(es)?$/i.test(answer.trim());
+    const flags = `--yes, or --planned ${plan.ID} for this plan only`;
+    return confirm(`Apply this to stack ${stack}?`, flags, context);
   };
 }

@@ -8,15 +8,26 @@ import type { Context } from "../context.ts";
 import { boolFlag, textFlag } from "../flags/option.ts";
 import { BUNDLE_BIN, BUNDLE_NODE, DEB_BUNDLE, isBundle, LOCAL_BUNDLE } from "../install/bundle.ts";
 import {
+  checkDockerSocket,
+  dropEnginePath,
+  hasDockerSocket,
+  releaseDockerSocket,
+  takeDockerSocket,
+} from "../install/docker-socket.ts";
+import {
   commandFiles,
+  dockerSocketFiles,
   GROUP_FILE,
   groupIn,
   machineFiles,
+  RELAY_SERVICE,
+  RELAY_SOCKET,
   SYSTEMD_PATH,
+  UNIT,
   type Machine,
   type MachineFile,
 } from "../install/files.ts";
-import { installOn } from "../install/machine.ts";
+import { installOn, runner } from "../install/machine.ts";
 import {
   folderOf,
   machineOf,
@@ -29,6 +40,7 @@ import {
 const NPM_PACKAGES = ["/usr/local/lib/node_modules/skep", "/usr/lib/node_modules/skep"];
 
 interface InstallFlags extends MachineFlags {
+  readonly dockerSocket?: boolean;
   readonly group?: string;
   readonly upgrade?: boolean;
 }
@@ -49,11 +61,14 @@ export function addMachineFlags(command: SwarmCommand): SwarmCommand {
 /** `swarm install`. */
 export function addInstall(command: SwarmCommand, context: Context): void {
   addMachineFlags(command)
+    .addOption(
+      boolFlag("docker-socket", "Serve the swarm at Docker's socket; =false gives the socket back"),
+    )
     .addOption(textFlag("group", "Group that may use the socket, and so controls the machine"))
     .addOption(
       boolFlag("upgrade", "Restart swarmd if it runs; do not start a stopped or disabled unit"),
     )
-    .action(async ({ group, upgrade = false, ...flags }: InstallFlags) => {
+    .action(async ({ dockerSocket, group, upgrade = false, ...flags }: InstallFlags) => {
       if (group !== undefined && !/^[a-z_][a-z0-9_-]{0,30}$/i.test(group))
         throw new SwarmError("invalid", `invalid group name "${group}"`);
       const options = machineOf(flags, context);
@@ -61,11 +76,20 @@ export function addInstall(command: SwarmCommand, context: Context): void {
       const source = packageRoot(import.meta.dirname);
       const bundle = needsCopy(source, options.root) ? source : undefined;
       const modules = modulesOf(context);
+      const hadSocket = hasDockerSocket(options.root);
+      if (dockerSocket && !hadSocket && options.isLive) await checkDockerSocket(modules);
       await installOn(
         filesFor(source, group ?? earlierGroup(options.root), context),
         { ...options, bundle, isUpgrade: upgrade || bundle !== undefined },
         modules,
       );
+      if (dockerSocket ?? hadSocket)
+        await takeDockerSocket(socketFilesFor(source, context), options, modules);
+      else if (hadSocket) {
+        await releaseDockerSocket(options, modules);
+        await runner(options, modules)(["systemctl", "try-restart", UNIT]);
+        await dropEnginePath(options, modules);
+      }
       if (options.isLive && !options.isDryRun) await waitForSwarmd(modules, context);
       if (options.isLive && isBundle(source)) warnOfNpm(context);
       if (!options.isLive && flags.root === undefined)
@@ -86,13 +110,22 @@ function earlierGroup(root: string): string | undefined {
   return groupIn(readIfThere(path.join(root, GROUP_FILE))?.toString() ?? "");
 }
 
+function readContrib(source: string, file: string): string {
+  return readFileSync(path.join(source, "contrib", file), "utf8");
+}
+
+function socketFilesFor(source: string, context: Context): readonly MachineFile[] {
+  const socket = readContrib(source, `systemd/${RELAY_SOCKET}`);
+  const service = readContrib(source, `systemd/${RELAY_SERVICE}`);
+  return dockerSocketFiles({ socket, service }, programOf(source, context));
+}
+
 function filesFor(
   source: string,
   group: string | undefined,
   context: Context,
 ): readonly MachineFile[] {
-  const contrib = (file: string): string =>
-    readFileSync(path.join(source, "contrib", file), "utf8");
+  const contrib = (file: string): string => readContrib(source, file);
   const files = machineFiles({
     ...programOf(source, context),
     group,

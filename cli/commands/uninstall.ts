@@ -5,6 +5,7 @@ import { SwarmError } from "../../lib/errors.ts";
 import type { SwarmCommand } from "../command.ts";
 import type { Context } from "../context.ts";
 import { boolFlag } from "../flags/option.ts";
+import { dropEnginePath, hasDockerSocket, releaseDockerSocket } from "../install/docker-socket.ts";
 import {
   removeBundle,
   removeFabricNamespace,
@@ -40,7 +41,10 @@ export function addUninstall(command: SwarmCommand, context: Context): void {
       const options = machineOf(flags, context);
       const modules = modulesOf(context);
       const isMember = existsSync(path.join(options.root, STATE, MEMBERSHIP));
+      const hadSocket = hasDockerSocket(options.root);
+      if (hadSocket) await releaseDockerSocket(options, modules);
       await uninstallFrom({ ...options, keepsOverlays: isMember && !purge }, modules);
+      if (hadSocket) await dropEnginePath(options, modules);
       await leaveState(purge, options, modules);
       if (isMember && !purge) modules.print(STILL_A_MEMBER);
       if (!isMember && !options.isDryRun) removeSocketDirectory(options.root);

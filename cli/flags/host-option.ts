@@ -6,7 +6,7 @@ import { Option } from "commander";
 export class HostOption extends Option {
   constructor(
     flags = "-H, --host <url>",
-    description = "Address of swarmd: unix://PATH or tcp://HOST:PORT (env SWARM_HOST)",
+    description = "Address of swarmd: unix://PATH, ssh://USER@HOST or tcp://HOST:PORT (env SWARM_HOST)",
   ) {
     super(flags, description);
   }

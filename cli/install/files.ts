@@ -1,4 +1,4 @@
-import { SYSTEM_SOCKET } from "../../lib/default-paths.ts";
+import { ENGINE_SOCKET, SYSTEM_SOCKET } from "../../lib/default-paths.ts";
 import { COMPLETION_SCRIPTS } from "../complete/scripts.ts";
 import { BUNDLE_BIN, COMMANDS, LOCAL_BUNDLE } from "./bundle.ts";
 
@@ -41,6 +41,21 @@ export const UNIT_DIRECTORY = "/etc/systemd/system";
 
 export const UNIT_FILE = `${UNIT_DIRECTORY}/${UNIT}`;
 
+/** The units that serve Docker's socket. */
+export const RELAY_SOCKET = "skep-docker.socket";
+
+export const RELAY_SERVICE = "skep-docker.service";
+
+/** The paths of {@link dockerSocketFiles}. */
+export const DOCKER_SOCKET_FILES = {
+  socket: `${UNIT_DIRECTORY}/${RELAY_SOCKET}`,
+  service: `${UNIT_DIRECTORY}/${RELAY_SERVICE}`,
+  engine: `${UNIT_DIRECTORY}/docker.socket.d/skep.conf`,
+  swarmd: `${UNIT_FILE}.d/engine-socket.conf`,
+} as const;
+
+const RELAY_ENTRY = "dist/node/socket-entry.js";
+
 /** The program of {@link FABRIC_SERVICE} in the package. */
 const FABRIC_ENTRY = "dist/node/fabric-entry.js";
 
@@ -74,7 +89,7 @@ export function machineFiles(machine: Machine): readonly MachineFile[] {
     },
     {
       path: `${UNIT_DIRECTORY}/${FABRIC_SERVICE}`,
-      content: fabricFor(machine),
+      content: helperUnit(machine.fabricService, FABRIC_ENTRY, machine),
       purpose: "starts the network driver and DNS server",
     },
     ...(group === undefined
@@ -100,6 +115,32 @@ export function machineFiles(machine: Machine): readonly MachineFile[] {
   ];
 }
 
+/** The files that put Skep at Docker's socket. `units` are those in `contrib/`. */
+export function dockerSocketFiles(
+  units: { readonly socket: string; readonly service: string },
+  program: Pick<Machine, "node" | "home">,
+): readonly MachineFile[] {
+  const { socket, service, engine, swarmd } = DOCKER_SOCKET_FILES;
+  return [
+    { path: socket, content: units.socket, purpose: "holds Docker's socket" },
+    {
+      path: service,
+      content: helperUnit(units.service, RELAY_ENTRY, program),
+      purpose: "passes its connections to swarmd",
+    },
+    {
+      path: engine,
+      content: `[Unit]\nWants=${RELAY_SOCKET}\n\n[Socket]\nListenStream=\nListenStream=${ENGINE_SOCKET}\n`,
+      purpose: `moves the engine to ${ENGINE_SOCKET}`,
+    },
+    {
+      path: swarmd,
+      content: `[Service]\nEnvironment=SKEP_DOCKER_HOST=unix://${ENGINE_SOCKET}\n`,
+      purpose: "tells swarmd where the engine is",
+    },
+  ];
+}
+
 /** The files that put the commands of {@link LOCAL_BUNDLE} on everyone's PATH. */
 export function commandFiles(): readonly MachineFile[] {
   return COMMANDS.map((name) => ({
@@ -121,10 +162,14 @@ function unitFor({ unit, swarmd, nodeDir }: Machine): string {
   );
 }
 
-/** The same for {@link FABRIC_SERVICE}. In an argument, `$` begins a variable. */
-function fabricFor({ fabricService, node, home }: Machine): string {
-  const entry = quoted(`${home}/${FABRIC_ENTRY}`).replaceAll("$", () => "$$");
-  return fabricService.replace(
+/** The same for a unit that runs `program` of the package. In an argument, `$` begins a variable. */
+function helperUnit(
+  unit: string,
+  program: string,
+  { node, home }: Pick<Machine, "node" | "home">,
+): string {
+  const entry = quoted(`${home}/${program}`).replaceAll("$", () => "$$");
+  return unit.replace(
     /^ExecStart=\S+((?: --\S+)*) \S+/m,
     (_, flags: string) => `ExecStart=${quoted(node)}${flags} ${entry}`,
   );

@@ -70,7 +70,7 @@ export interface UninstallOptions extends MachineOptions {
 /** In the order in which they are stopped: the socket would start the service again. */
 const FABRIC_UNITS = [FABRIC_SOCKET, FABRIC_SERVICE];
 
-type Run = (command: readonly string[]) => Promise<void>;
+export type Run = (command: readonly string[]) => Promise<void>;
 
 /** Makes the files that are missing or outdated, and lets systemd start swarmd. */
 export async function installOn(
@@ -236,7 +236,8 @@ export function removeBundle(options: MachineOptions, modules: MachineModules): 
   if (!keepsUnit && !options.isDryRun) removeTree(bundle);
 }
 
-function printSteps(
+/** Prints a line for each file. */
+export function printSteps(
   steps: readonly FileStep[],
   { root }: MachineOptions,
   { print }: MachineModules,
@@ -247,7 +248,10 @@ function printSteps(
 }
 
 /** Prints a command of the running system, and runs it. Throws `failed-precondition` when it fails. */
-function runner({ isLive, isDryRun }: MachineOptions, { print, runTool }: MachineModules): Run {
+export function runner(
+  { isLive, isDryRun }: MachineOptions,
+  { print, runTool }: MachineModules,
+): Run {
   return async (command) => {
     if (!isLive) return;
     print(`${"run".padEnd(WORD_COLUMNS)}${command.join(" ")}`);

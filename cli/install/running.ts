@@ -1,7 +1,7 @@
 import { existsSync, realpathSync, statSync } from "node:fs";
 import path from "node:path";
 import { sleep } from "../../lib/clock.ts";
-import { SYSTEM_SOCKET } from "../../lib/default-paths.ts";
+import { DOCKER_SOCKET, ENGINE_SOCKET, SYSTEM_SOCKET } from "../../lib/default-paths.ts";
 import { messageOf, SwarmError } from "../../lib/errors.ts";
 import { parseEndpoint } from "../../client/transport/endpoint.ts";
 import type { Context } from "../context.ts";
@@ -21,9 +21,6 @@ const SYSTEMD_RUNS = "/run/systemd/system";
 const ANSWER_DEADLINE_MS = 30_000;
 
 const POLL_PERIOD_MS = 100;
-
-/** The Docker Engine's socket: where contrib/README.md moves it to, or else the usual one. */
-const ENGINE_SOCKETS = ["/run/docker-engine.sock", "/var/run/docker.sock"];
 
 /**
  * The machine that the flags name: this one, or a directory. Throws `not-found` for a directory that does not exist,
@@ -68,7 +65,7 @@ async function releaseEngine(
   isDryRun: boolean,
   { connect, signal, out, err }: Context,
 ): Promise<void> {
-  const socket = ENGINE_SOCKETS.find((file) => existsSync(file));
+  const socket = [ENGINE_SOCKET, DOCKER_SOCKET].find((file) => existsSync(file));
   if (socket === undefined) return;
   try {
     const api = await connect(parseEndpoint(`unix://${socket}`), signal);

@@ -32,7 +32,7 @@ async function readToken(path: string): Promise<string> {
 
 /** Reads the endpoint's certificates; undefined without TLS. Throws `invalid` for files that cannot be read. */
 export async function readCertificates(endpoint: Endpoint): Promise<Certificates | undefined> {
-  if (endpoint.kind === "unix" || !endpoint.certificates) return undefined;
+  if (endpoint.kind !== "tcp" || !endpoint.certificates) return undefined;
   const { ca, cert, key, token } = endpoint.certificates;
   return {
     ...(ca && { ca: await read(ca, "certificate") }),

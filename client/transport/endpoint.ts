@@ -1,8 +1,23 @@
 import { SwarmError } from "../../lib/errors.ts";
+import { hostPortText, PORT_MAX } from "../../lib/host-port.ts";
+
+/** A machine that `ssh` reaches. What is undefined comes from the user's configuration of ssh. */
+export interface SshHost {
+  readonly host: string;
+  readonly user?: string | undefined;
+  readonly port?: number | undefined;
+}
 
 /** Address of the engine's API. */
 export type Endpoint =
   | { readonly kind: "unix"; readonly path: string; readonly url: string }
+  | {
+      readonly kind: "ssh";
+      readonly machine: SshHost;
+      /** The socket on that machine; undefined for the default one. */
+      readonly path: string | undefined;
+      readonly url: string;
+    }
   | {
       readonly kind: "tcp";
 
@@ -28,13 +43,32 @@ const TCP_PORT = 2375;
 
 const TLS_PORT = 2376;
 
+/** Parses `[user@]host[:port]`, where an IPv6 address with a port is in brackets. Throws `invalid`. */
+export function parseSshHost(text: string): SshHost {
+  const [, user, bracketed, named, port, bare] =
+    /^(?:(\w[\w.@-]*)@)?(?:(?:\[([\da-f:.]+)\]|(\w[\w.-]*))(?::(\d{1,5}))?|([\da-f]*:[\da-f]*:[\da-f:.]+))$/i.exec(
+      text,
+    ) ?? [];
+  const host = bracketed ?? named ?? bare;
+  if (host === undefined || Number(port ?? 1) < 1 || Number(port ?? 1) > PORT_MAX)
+    throw new SwarmError("invalid", `invalid host "${text}": use [user@]host[:port]`);
+  return { host, user, port: port === undefined ? undefined : Number(port) };
+}
+
+/** The reverse of {@link parseSshHost}. */
+export function sshHostText({ host, user, port }: SshHost): string {
+  return `${user === undefined ? "" : `${user}@`}${port === undefined ? host : hostPortText({ host, port })}`;
+}
+
 /**
- * Parses `unix:///path` or `tcp://host[:port]`; with `certificates`, TCP speaks TLS. Throws
+ * Parses `unix:///path`, `ssh://[user@]host[:port][/path]` or `tcp://host[:port]`; with `certificates`, TCP speaks TLS. Throws
  * `invalid`.
  */
 export function parseEndpoint(url: string, certificates?: CertificateFiles): Endpoint {
   const unix = /^unix:\/\/(.+)$/.exec(url);
   if (unix?.[1]) return { kind: "unix", path: unix[1], url };
+  const [, machine, path] = /^ssh:\/\/([^/]+)(?:\/|(\/.+))?$/.exec(url) ?? [];
+  if (machine) return { kind: "ssh", machine: parseSshHost(machine), path, url };
   const tcp = /^(?:tcp|http):\/\/(\[[^\]]+\]|[^:/]+)(?::(\d+))?\/?$/.exec(url);
   if (tcp?.[1])
     return {
@@ -46,6 +80,6 @@ export function parseEndpoint(url: string, certificates?: CertificateFiles): End
     };
   throw new SwarmError(
     "invalid",
-    `invalid host "${url}": use unix:///path/to/swarm.sock or tcp://address:port`,
+    `invalid host "${url}": use unix:///path/to/swarm.sock, ssh://user@host or tcp://address:port`,
   );
 }

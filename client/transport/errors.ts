@@ -1,5 +1,5 @@
 import { messageOf, SwarmError, type ErrorCode } from "../../lib/errors.ts";
-import type { Endpoint } from "./endpoint.ts";
+import { sshHostText, type Endpoint } from "./endpoint.ts";
 
 /** HTTP status → error code, for the cases that commands distinguish. */
 const CODE_BY_STATUS: Readonly<Record<number, ErrorCode>> = {
@@ -109,6 +109,13 @@ function withNextStep(message: string): string {
 export function unreachable(endpoint: Endpoint, cause: unknown): SwarmError {
   const errno = (cause as NodeJS.ErrnoException).code ?? "";
   const reason = REASON_BY_ERRNO[errno] ?? messageOf(cause);
+  const details = { errno, endpoint: endpoint.url };
+  if (endpoint.kind === "ssh")
+    return new SwarmError(
+      "unavailable",
+      `cannot reach ${endpoint.url}: ${reason}\nTo try it by hand: ssh ssh://${sshHostText(endpoint.machine)} swarm version`,
+      { cause, details },
+    );
   const denied = errno === "EACCES" || errno === "EPERM";
   const next = denied
     ? "Run the command as the user that started swarmd, or as root"
@@ -117,6 +124,6 @@ export function unreachable(endpoint: Endpoint, cause: unknown): SwarmError {
   return new SwarmError(
     "unavailable",
     `cannot reach swarmd at ${endpoint.url}: ${reason}. ${next}`,
-    { cause, details: { errno, endpoint: endpoint.url } },
+    { cause, details },
   );
 }

@@ -19,6 +19,8 @@ export interface Target {
   readonly certificates: Certificates | undefined;
   /** Opens the connection for one request. @default connects to the endpoint */
   readonly connect?: () => Duplex;
+  /** Keeps the connections of `connect` for further requests. @default each is used once */
+  readonly agent?: http.Agent;
 }
 
 /** The engine's response: a body to read, or the connection itself when the request was an upgrade. */
@@ -48,14 +50,15 @@ function pathOf({ path, query = {} }: Call): string {
 }
 
 function optionsOf({ endpoint }: Target): http.RequestOptions {
-  return endpoint.kind === "unix"
-    ? { socketPath: endpoint.path }
-    : { host: endpoint.host, port: endpoint.port };
+  return endpoint.kind === "tcp"
+    ? { host: endpoint.host, port: endpoint.port }
+    : { socketPath: endpoint.path };
 }
 
 /** The HTTP client for this connection. The one for TLS is loaded only when it is needed. */
 async function open(target: Target, options: http.RequestOptions): Promise<http.ClientRequest> {
-  const { certificates, connect } = target;
+  const { certificates, connect, agent } = target;
+  if (agent && options.agent !== false) return http.request({ ...options, agent });
   if (connect) return http.request({ ...options, agent: undefined, createConnection: connect });
   const all = { ...optionsOf(target), ...options };
   if (!certificates) return http.request(all);

@@ -9,7 +9,16 @@ import { explained } from "./explain.ts";
 
 /** Opens a client for the engine at `endpoint` without sending anything. `signal` aborts its requests. */
 export async function openApi(endpoint: Endpoint, signal: AbortSignal): Promise<Api> {
-  return apiOver({ endpoint, certificates: await readCertificates(endpoint) }, signal);
+  const target = { endpoint, certificates: await readCertificates(endpoint) };
+  if (endpoint.kind !== "ssh") return apiOver(target, signal);
+  // Loaded on demand.
+  const [{ dialing }, { sshCommand }] = await Promise.all([
+    import("./dial.ts"),
+    import("./ssh.ts"),
+  ]);
+  const socket = endpoint.path === undefined ? [] : ["-H", `unix://${endpoint.path}`];
+  const command = sshCommand(endpoint.machine, ["swarm", ...socket, "dial-stdio"]);
+  return apiOver({ ...target, ...dialing(() => command) }, signal);
 }
 
 /** A client that sends its requests to `target`. `signal` aborts them. */

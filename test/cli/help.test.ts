@@ -32,7 +32,8 @@ describe("help", () => {
     for (const command of await actors(program)) {
       const name = fullName(command);
       command.action(() => void (ran = name));
-      if (!name.includes("__")) names.push(name);
+      // Hidden commands, which only programs run, have no description.
+      if (command.description() !== "") names.push(name);
     }
     assert.ok(names.includes("swarm service create"), names.join());
     for (const name of names)

@@ -11,6 +11,9 @@ export const RUN_ELSEWHERE: readonly (Blocks & { readonly test: string })[] = [
   { page: "README.md", words: "/tmp/skep-tour", test: "test/system/quick-tour.long.test.ts" },
   { page: "docs/operations.md", test: "test/docker/lab/operations.test.ts" },
   { page: "docs/install.md", test: "test/package/server.test.ts" },
+  { page: "docs/migrating.md", test: "test/docker/lab/migrate.test.ts" },
+  { page: "docs/hosts.md", test: "test/docker/lab/add-nodes.test.ts" },
+  { page: "docs/https.md", test: "test/docker/lab/proxies.test.ts" },
   ...["tutorial", "services", "jobs", "secrets", "volumes"].map((name) => ({
     page: `docs/${name}.md`,
     test: "test/docs/examples/manual.long.test.ts",

@@ -14,6 +14,9 @@ export function addNodeCommands(node: SwarmCommand, context: Context): void {
   node.later("activate", "Make nodes available for tasks again", async (command) => {
     (await import("./activate.ts")).addNodeActivate(command, context);
   });
+  node.later("add", "Install Skep on machines over SSH, and join them", async (command) => {
+    (await import("./add.ts")).addNodeAdd(command, context);
+  });
   addNodeDemote(node, context);
   node.later("drain", "Move all tasks away from nodes", async (command) => {
     (await import("./drain.ts")).addNodeDrain(command, context);

@@ -232,7 +232,7 @@ describe("the examples of swarmd", function () {
     await m.run("swarm update --autolock=false");
   });
 
-  it("cli.md, contrib: setting up a machine, and replacing Docker's socket", async () => {
+  it("cli.md: setting up a machine, with groups for both sockets", async () => {
     const setUp = example("docs/cli.md", "swarm install --dry-run");
     const unit = "/etc/systemd/system/swarmd.service";
     assert.ok((await m.run(setUp.next())).includes(unit));
@@ -246,15 +246,7 @@ describe("the examples of swarmd", function () {
       /machine1/,
     );
 
-    m.write(
-      "/etc/systemd/system/docker.socket.d/override.conf",
-      example("contrib/README.md", "[Socket]").rest(),
-    );
-    m.write(`${unit}.d/override.conf`, example("contrib/README.md", "[Service]").rest());
-    // `systemctl edit` does this itself.
-    await m.run("systemctl daemon-reload");
-    const restart = example("contrib/README.md", "systemctl stop docker");
-    for (let i = 0; i < 3; i++) await m.run(restart.next());
+    await m.run("swarm install --docker-socket");
     await untilPrints(m, "runuser -u bob -- docker node ls", /machine1/);
     assert.match(await m.run("docker image ls"), /nginx/);
     // A killed swarmd leaves its sockets behind.

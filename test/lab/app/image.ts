@@ -16,6 +16,8 @@ export interface ImageParts {
   readonly programs: readonly string[];
   /** Programs in TypeScript. */
   readonly scripts: readonly string[];
+  /** @default true */
+  readonly hasNode?: boolean;
 }
 
 /**
@@ -29,7 +31,8 @@ export async function makeImageTar(dir: string, parts: ImageParts): Promise<stri
   for (const name of ["bin", "etc", "tmp", "run", "proc", "sys", "dev"])
     await fs.mkdir(path.join(root, name), { recursive: true });
   await addBusybox(path.join(root, "bin"));
-  for (const program of [process.execPath, ...parts.programs]) await addProgram(root, program);
+  const node = parts.hasNode === false ? [] : [process.execPath];
+  for (const program of [...node, ...parts.programs]) await addProgram(root, program);
   await fs.writeFile(path.join(root, "etc/passwd"), "root:x:0:0:root:/:/bin/sh\n");
   await fs.writeFile(path.join(root, "etc/group"), "root:x:0:\n");
   await fs.writeFile(path.join(root, "etc/nsswitch.conf"), "hosts: files dns\n");

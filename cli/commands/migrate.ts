@@ -1,0 +1,212 @@
+import { join, resolve } from "node:path";
+import { parseSshHost } from "../../client/transport/endpoint.ts";
+import { openHost, THIS_HOST, type Host } from "../../hosts/host.ts";
+import { isSwarmError, SwarmError } from "../../lib/errors.ts";
+import { PRODUCT_NAMES, sourceOf, type Product } from "../../migrate/core/snapshot.ts";
+import { Journal, type MoveRecord, type MoveSettings } from "../../migrate/journal.ts";
+import { Move, type MoveModules } from "../../migrate/move.ts";
+import { catchUp, reversed } from "../../migrate/resume.ts";
+import { runSteps } from "../../migrate/routes.ts";
+import { survey, swarmsOf, type Survey } from "../../migrate/survey.ts";
+import { connectionFlags, type SwarmCommand } from "../command.ts";
+import { confirm } from "../confirm.ts";
+import type { Context } from "../context.ts";
+import { QuietExit } from "../exit.ts";
+import { boolFlag, repeatedFlag, textFlag } from "../flags/option.ts";
+import {
+  addLoginFlags,
+  addPackageFlag,
+  hostWorkOf,
+  loginsOf,
+  packageOf,
+  type LoginFlags,
+  type PackageFlags,
+} from "../hosts.ts";
+import { planText } from "../render/migration-text.ts";
+import { readLogins } from "../service/registry-logins.ts";
+import { addAnswerFlags, printAnswer, type AnswerFlags } from "../verbs/answer.ts";
+
+interface Flags extends LoginFlags, PackageFlags, AnswerFlags {
+  readonly dataPathAddr?: string;
+  readonly dockerSocket?: boolean;
+  readonly dryRun?: boolean;
+  readonly from?: string;
+  readonly journal?: string;
+  readonly secret?: readonly (readonly [name: string, file: string])[];
+  readonly withRegistryAuth?: boolean;
+  readonly yes?: boolean;
+}
+
+type Verb = "run" | "undo" | "export";
+
+function addSurveyFlags(command: SwarmCommand): SwarmCommand {
+  const secret = (text: string): readonly [string, string] => {
+    const [, name, file] = /^([^=]+)=(.+)$/.exec(text) ?? [];
+    if (!name || !file) throw new Error("use NAME=FILE");
+    return [name, resolve(file)];
+  };
+  command.hook("preAction", () => {
+    const { swarmHost, swarmContext } = connectionFlags(command);
+    if (swarmHost !== undefined || swarmContext !== undefined)
+      throw new SwarmError("invalid", "swarm migrate names its manager with --from [USER@]HOST");
+  });
+  return addLoginFlags(command)
+    .addOption(textFlag("from", "A manager of the swarm (default: this machine)", "[user@]host"))
+    .addOption(
+      repeatedFlag("secret", "name=file", "Take a secret's value from a file", secret),
+    ) as SwarmCommand;
+}
+
+function addMoveFlags(command: SwarmCommand): SwarmCommand {
+  return addSurveyFlags(command)
+    .addOption(textFlag("data-path-addr", "Interface of overlay traffic on all hosts"))
+    .addOption(textFlag("journal", "The journal (default ~/.config/skep/migration.json)", "file"))
+    .addOption(boolFlag("with-registry-auth", "Give the services your logins to registries"))
+    .addOption(boolFlag("y,yes", "Do not ask for confirmation")) as SwarmCommand;
+}
+
+/** `swarm migrate …`. */
+export function addMigrateCommands(group: SwarmCommand, context: Context): void {
+  const plan = group.command("plan").description("Show how a Docker swarm would move to Skep");
+  addAnswerFlags(addPackageFlag(addSurveyFlags(plan))).action((flags: Flags) =>
+    showPlan("skep", flags, context),
+  );
+  const run = group.command("run").description("Move a Docker swarm to Skep, or continue the move");
+  addPackageFlag(addMoveFlags(run))
+    .addOption(boolFlag("docker-socket", "Serve the swarm at Docker's socket afterwards"))
+    .action((flags: Flags) => migrate("run", flags, context));
+  const undo = group.command("undo").description("Return to Docker from an unfinished move");
+  addMoveFlags(undo).action((flags: Flags) => migrate("undo", flags, context));
+  const back = group.command("export").description("Move a Skep swarm to Docker's swarm mode");
+  addAnswerFlags(addMoveFlags(back))
+    .addOption(boolFlag("dry-run", "Show the plan and what Docker cannot express, and do nothing"))
+    .action((flags: Flags) =>
+      flags.dryRun ? showPlan("docker", flags, context) : migrate("export", flags, context),
+    );
+}
+
+function modulesOf(flags: Flags, context: Context): MoveModules {
+  const hosts = new Map<string, Host>();
+  return {
+    ...hostWorkOf(context),
+    openHost: (destination) => {
+      const host = hosts.get(destination) ?? openHost(destination, context.signal);
+      hosts.set(destination, host);
+      return host;
+    },
+    pack: packageOf(flags),
+    readFile: context.readFile,
+    readLogins: () => readLogins(context),
+  };
+}
+
+function surveyOf(target: Product, flags: Flags, work: MoveModules): Promise<Survey> {
+  const { from = THIS_HOST, secret = [] } = flags;
+  return survey(work, {
+    target,
+    from: work.openHost(from),
+    logins: loginsOf(flags, parseSshHost(from).user),
+    givenSecrets: secret.map(([name]) => name),
+  });
+}
+
+async function showPlan(target: Product, flags: Flags, context: Context): Promise<void> {
+  const { plan } = await surveyOf(target, flags, modulesOf(flags, context));
+  printAnswer(plan, flags, planText, context);
+  if (plan.Blockers.length > 0) throw new QuietExit(1);
+}
+
+/** A flag that is given again replaces the one that the move began with. */
+function settingsOf(flags: Flags, before?: MoveSettings): MoveSettings {
+  return {
+    dockerSocket: flags.dockerSocket ?? before?.dockerSocket ?? false,
+    dataPathAddr: flags.dataPathAddr ?? before?.dataPathAddr ?? "",
+    withRegistryAuth: flags.withRegistryAuth ?? before?.withRegistryAuth ?? false,
+    secretFiles: { ...before?.secretFiles, ...Object.fromEntries(flags.secret ?? []) },
+  };
+}
+
+/** The record of a new move; undefined if there is nothing to do, or the user declines. */
+async function begin(
+  target: Product,
+  flags: Flags,
+  work: MoveModules,
+  context: Context,
+): Promise<MoveRecord | undefined> {
+  const from = work.openHost(flags.from ?? THIS_HOST);
+  const [only, other] = await swarmsOf(work, from);
+  if (only === target && other === undefined) {
+    const [old, next] = [PRODUCT_NAMES[sourceOf(target)], PRODUCT_NAMES[target]];
+    context.out.write(
+      `Nothing to move: ${from.destination} is in a swarm of ${next}, and in none of ${old}.\n`,
+    );
+    return undefined;
+  }
+  const { snapshot, plan } = await surveyOf(target, flags, work);
+  printAnswer(plan, flags, (shown) => `${planText(shown)}\n`, context);
+  if (plan.Blockers.length > 0) throw new SwarmError("failed-precondition", "nothing was changed");
+  if (
+    !flags.yes &&
+    !(await confirm(`Move this swarm to ${PRODUCT_NAMES[target]}?`, "--yes", context))
+  )
+    return undefined;
+  return { route: `to-${target}`, phase: "prepare", settings: settingsOf(flags), snapshot };
+}
+
+/** The record of an interrupted move, with the flags of this command. */
+function continued(verb: Verb, found: MoveRecord, flags: Flags, path: string): MoveRecord {
+  const isToSkep = found.route === "to-skep";
+  if (verb !== "undo" && isToSkep !== (verb === "run"))
+    throw new SwarmError(
+      "failed-precondition",
+      `${path} has an unfinished move to ${isToSkep ? "Skep" : "Docker"}. ${nextSteps(found)}`,
+    );
+  const named = new Map(flags.ssh);
+  const nodes = found.snapshot.nodes.map((node) => ({
+    ...node,
+    destination: named.get(node.hostname) ?? node.destination,
+  }));
+  const snapshot = { ...found.snapshot, nodes };
+  return { ...found, snapshot, settings: settingsOf(flags, found.settings) };
+}
+
+function nextSteps({ route }: MoveRecord): string {
+  return route === "to-skep"
+    ? "To continue: swarm migrate run. To return to Docker: swarm migrate undo"
+    : `To continue: swarm migrate ${route === "restore" ? "undo" : "export"}`;
+}
+
+async function migrate(verb: Verb, flags: Flags, context: Context): Promise<void> {
+  const work = modulesOf(flags, context);
+  using journal = new Journal(resolve(flags.journal ?? join(context.configDir, "migration.json")));
+  const read = journal.read();
+  // A move to Docker changes nothing while it prepares, so it is planned and confirmed anew.
+  if (read?.route === "to-docker" && read.phase === "prepare") journal.remove();
+  const found = journal.read();
+  const record = found
+    ? continued(verb, found, flags, journal.path)
+    : await begin(verb === "run" ? "skep" : "docker", flags, work, context);
+  if (!record) return;
+  const move = new Move(record, journal, work);
+  try {
+    if (found) {
+      context.out.write(`Continuing from ${journal.path}\n`);
+      await catchUp(move, verb === "run");
+    }
+    if (verb === "undo") await move.save(reversed(move.record));
+    await runSteps(move);
+  } catch (error) {
+    const isDown = move.record.phase !== "prepare";
+    const state = isDown ? "Services may be down" : "The services still run as before";
+    const text = `The move has not finished. ${state}. ${nextSteps(move.record)}`;
+    if (isSwarmError(error) && !context.signal.aborted)
+      throw new SwarmError(error.code, `${error.message}\n${text}`, { cause: error });
+    context.err.write(`${text}\n`);
+    throw error;
+  }
+  journal.remove();
+  const done = `The swarm runs on ${PRODUCT_NAMES[move.target]}`;
+  if (move.problems.length > 0)
+    throw new SwarmError("failed-precondition", `${done}, but:\n${move.problems.join("\n")}`);
+  context.out.write(`${done}.\n`);
+}

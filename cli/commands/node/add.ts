@@ -1,0 +1,41 @@
+import { addNodes } from "../../../hosts/add.ts";
+import { openHost } from "../../../hosts/host.ts";
+import { listNodes } from "../../../hosts/membership.ts";
+import { apiOf, type SwarmCommand } from "../../command.ts";
+import type { Context } from "../../context.ts";
+import { toMap } from "../../flags/fields.ts";
+import { boolFlag, choiceFlag, listFlag, textFlag } from "../../flags/option.ts";
+import { addPackageFlag, hostWorkOf, packageOf, type PackageFlags } from "../../hosts.ts";
+
+interface AddFlags extends PackageFlags {
+  readonly advertiseAddr?: string;
+  readonly dockerSocket?: boolean;
+  readonly init?: boolean;
+  readonly label?: readonly string[];
+  readonly role?: "worker" | "manager";
+}
+
+/** `swarm node add`. */
+export function addNodeAdd(command: SwarmCommand, context: Context): void {
+  addPackageFlag(command.argument("<[USER@]HOST...>"))
+    .addOption(textFlag("advertise-addr", "Interface or address that the hosts advertise"))
+    .addOption(boolFlag("docker-socket", "Serve the swarm at Docker's socket on the hosts"))
+    .addOption(boolFlag("init", "Create the swarm on the first host, unless it has one"))
+    .addOption(listFlag("l,label", 'Label of the nodes ("key=value")'))
+    .addOption(choiceFlag("role", "Role of the nodes (default worker)", ["worker", "manager"]))
+    .action(async (destinations: readonly string[], flags: AddFlags) => {
+      const hosts = [...new Set(destinations)].map((one) => openHost(one, context.signal));
+      const options = {
+        role: flags.role,
+        labels: toMap(flags.label ?? []),
+        advertiseAddr: flags.advertiseAddr ?? "",
+        dockerSocket: flags.dockerSocket ?? false,
+        pack: packageOf(flags),
+      };
+      const manager = flags.init ? undefined : await apiOf(command, context);
+      // Fails with the next step where this is no manager.
+      if (manager) await listNodes(manager);
+      context.out.write("Adding nodes\n");
+      await addNodes(hostWorkOf(context), hosts, manager, options);
+    });
+}

@@ -1,0 +1,35 @@
+import { openHost } from "../../hosts/host.ts";
+import { upgradeNodes } from "../../hosts/upgrade.ts";
+import { SwarmError } from "../../lib/errors.ts";
+import { apiOf, type SwarmCommand } from "../command.ts";
+import type { Context } from "../context.ts";
+import {
+  addLoginFlags,
+  addPackageFlag,
+  hostWorkOf,
+  loginsOf,
+  packageOf,
+  type LoginFlags,
+  type PackageFlags,
+} from "../hosts.ts";
+
+/** `swarm upgrade`. */
+export function addUpgrade(command: SwarmCommand, context: Context): void {
+  addLoginFlags(addPackageFlag(command)).action(async (flags: PackageFlags & LoginFlags) => {
+    const pack = packageOf(flags);
+    if (!pack)
+      throw new SwarmError(
+        "invalid",
+        "this copy of Skep does not include Node.js: name a .deb or .tar.gz of Skep with --package",
+      );
+    const api = await apiOf(command, context);
+    const { endpoint } = api;
+    context.out.write("Upgrading nodes\n");
+    const upgraded = await upgradeNodes(hostWorkOf(context), api, {
+      pack,
+      logins: loginsOf(flags, endpoint.kind === "ssh" ? endpoint.machine.user : undefined),
+      openHost: (destination) => openHost(destination, context.signal),
+    });
+    context.out.write(`Nodes upgraded: ${upgraded}\n`);
+  });
+}

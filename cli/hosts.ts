@@ -1,0 +1,78 @@
+/** What the commands that work on machines over SSH share. */
+import { networkInterfaces } from "node:os";
+import { parseSshHost } from "../client/transport/endpoint.ts";
+import type { Logins } from "../hosts/destinations.ts";
+import { packageFile, packageOfBundle, type Package } from "../hosts/package.ts";
+import type { HostWork } from "../hosts/until.ts";
+import { packageRoot } from "../lib/package-root.ts";
+import type { SwarmCommand } from "./command.ts";
+import type { Context } from "./context.ts";
+import { repeatedFlag, textFlag, valueFlag } from "./flags/option.ts";
+import { isBundle } from "./install/bundle.ts";
+import { printable } from "./render/printable.ts";
+
+export interface PackageFlags {
+  readonly package?: string;
+}
+
+export interface LoginFlags {
+  readonly ssh?: readonly (readonly [node: string, destination: string])[];
+  readonly sshUser?: string;
+}
+
+/** Adds {@link PackageFlags}. */
+export function addPackageFlag(command: SwarmCommand): SwarmCommand {
+  const about = "The .deb or .tar.gz of Skep to install (default: a copy of this program)";
+  return command.addOption(textFlag("package", about, "file")) as SwarmCommand;
+}
+
+/** Adds {@link LoginFlags}. */
+export function addLoginFlags(command: SwarmCommand): SwarmCommand {
+  const named = (text: string): readonly [string, string] => {
+    const [, node, destination] = /^([^=]+)=(.+)$/.exec(text) ?? [];
+    if (!node || !destination) throw new Error("use NODE=[user@]host[:port]");
+    parseSshHost(destination);
+    return [node, destination];
+  };
+  const user = (text: string): string => parseSshHost(`${text}@host`).user ?? "";
+  return command
+    .addOption(
+      repeatedFlag(
+        "ssh",
+        "node=host",
+        "Reach a node at [user@]host[:port], not at its address",
+        named,
+      ),
+    )
+    .addOption(
+      valueFlag("ssh-user", "string", "User for the other nodes (default: as ssh chooses)", user),
+    ) as SwarmCommand;
+}
+
+/** The package that the flags name, or else this program if it includes Node.js. */
+export function packageOf(flags: PackageFlags): Package | undefined {
+  if (flags.package !== undefined) return packageFile(flags.package);
+  const root = packageRoot(import.meta.dirname);
+  return isBundle(root) ? packageOfBundle(root) : undefined;
+}
+
+/** How nodes are reached. `user` is the one with whom the swarm itself is reached. */
+export function loginsOf({ ssh = [], sshUser }: LoginFlags, user: string | undefined): Logins {
+  const interfaces = Object.values(networkInterfaces()).flatMap((entries) => entries ?? []);
+  return {
+    named: Object.fromEntries(ssh),
+    user: sshUser ?? user,
+    ownAddresses: interfaces.map(({ address }) => address),
+  };
+}
+
+/** Prints a line for each step. */
+export function hostWorkOf({ clock, signal, out, err }: Context): HostWork {
+  return {
+    clock,
+    signal,
+    onStep: (text, subject) =>
+      out.write(`${printable(subject === undefined ? text : `  ${subject}: ${text}`)}\n`),
+    onWarning: (text) => err.write(`WARNING: ${printable(text)}\n`),
+  };
+}

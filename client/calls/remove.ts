@@ -1,0 +1,24 @@
+import { isSwarmError, messageOf } from "../../lib/errors.ts";
+import { segment, type Api } from "../api.ts";
+
+type Kind = "configs" | "networks" | "secrets" | "services";
+
+/** Removes an object unless it is gone already. */
+export async function removeIfThere(api: Api, kind: Kind, ref: string): Promise<void> {
+  try {
+    await api.request({ method: "DELETE", path: `/${kind}/${segment(ref)}` });
+  } catch (error) {
+    if (!isSwarmError(error, "not-found")) throw error;
+  }
+}
+
+/** The same for an object that stopping tasks may still use. Returns true, or the refusal. */
+export async function removeWhenUnused(api: Api, kind: Kind, ref: string): Promise<true | string> {
+  try {
+    await removeIfThere(api, kind, ref);
+    return true;
+  } catch (error) {
+    if (isSwarmError(error, "invalid")) return messageOf(error);
+    throw error;
+  }
+}

@@ -1,0 +1,78 @@
+/** HTTP over the standard input and output of a program, such as `ssh HOST swarm dial-stdio`. */
+import type { ChildProcessWithoutNullStreams } from "node:child_process";
+import http from "node:http";
+import type { Socket } from "node:net";
+import { Duplex } from "node:stream";
+import { spawn } from "../../lib/spawn.ts";
+import type { Target } from "./exchange.ts";
+
+/** Characters of a program's standard error that are kept for the message of its failure. */
+export const STDERR_KEPT = 2_000;
+
+/** A connection that is a program. It has those methods of a socket that an {@link http.Agent} calls. */
+class ProgramConnection extends Duplex {
+  readonly #child: ChildProcessWithoutNullStreams;
+
+  constructor([file = "", ...args]: readonly string[]) {
+    super();
+    const child = spawn(file, args);
+    this.#child = child;
+    let said = "";
+    child.stderr.on("data", (chunk) => (said = (said + String(chunk)).slice(-STDERR_KEPT)));
+    child.stdout.on("data", (chunk) => this.push(chunk) || child.stdout.pause());
+    // The exit code and standard error tell why the program has stopped reading.
+    child.stdin.on("error", () => {});
+    child.once("error", (error) => this.destroy(new Error(`cannot run ${file}: ${error.message}`)));
+    // An agent would hand out a connection that has only ended.
+    this.once("end", () => this.destroy());
+    child.once("close", (code) => {
+      if (code === 0) this.push(null);
+      else this.destroy(new Error(said.trim() || `${file} was ended`));
+    });
+  }
+
+  override _read(): void {
+    this.#child.stdout.resume();
+  }
+
+  override _write(chunk: Buffer, _encoding: string, done: () => void): void {
+    this.#child.stdin.write(chunk, () => done());
+  }
+
+  override _final(done: () => void): void {
+    this.#child.stdin.end(() => done());
+  }
+
+  override _destroy(error: Error | null, done: (error: Error | null) => void): void {
+    for (const pipe of this.#pipes()) pipe.destroy();
+    this.#child.kill();
+    done(error);
+  }
+
+  ref(): void {
+    for (const handle of [this.#child, ...this.#pipes()]) handle.ref();
+  }
+
+  /** An idle connection does not keep this process alive. Its program ends with its input. */
+  unref(): void {
+    for (const handle of [this.#child, ...this.#pipes()]) handle.unref();
+  }
+
+  setKeepAlive(): void {}
+
+  setTimeout(): void {}
+
+  #pipes(): readonly Socket[] {
+    const { stdin, stdout, stderr } = this.#child;
+    return [stdin, stdout, stderr] as Socket[];
+  }
+}
+
+/** The means to connect by running `command`. Connections are reused, because each costs a process. */
+export function dialing(command: () => readonly string[]): Pick<Target, "connect" | "agent"> {
+  const connect = (): Duplex => new ProgramConnection(command());
+  return {
+    connect,
+    agent: Object.assign(new http.Agent({ keepAlive: true }), { createConnection: connect }),
+  };
+}

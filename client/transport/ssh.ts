@@ -1,0 +1,49 @@
+/** Runs commands on other machines with the system's `ssh`, so that the user's keys, agent and configuration apply. */
+import { mkdirSync } from "node:fs";
+import { homedir } from "node:os";
+import { join } from "node:path";
+import { isErrnoException } from "../../lib/errno.ts";
+import { shellWord } from "../../lib/words.ts";
+import type { SshHost } from "./endpoint.ts";
+
+/** Seconds until a host that does not answer is given up, and between two signs of life. */
+const ANSWER_SECONDS = 15;
+
+/** Seconds for which an unused login is kept for the next command. */
+const LOGIN_KEPT_SECONDS = 60;
+
+/** The longest path of a unix socket, less the 40 characters of `%C` and the 17 that ssh appends. */
+const CONTROL_PREFIX_MAX = 46;
+
+/** The options that let all commands for a host share one login; none if there is no place for its socket. */
+function sharedLogin(): readonly string[] {
+  const directory = join(homedir(), ".ssh");
+  const prefix = join(directory, "skep-");
+  if (Buffer.byteLength(prefix) > CONTROL_PREFIX_MAX || prefix.includes("%")) return [];
+  try {
+    mkdirSync(directory, { mode: 0o700 });
+  } catch (error) {
+    if (!isErrnoException(error, "EEXIST")) return [];
+  }
+  const options = ["ControlMaster=auto", `ControlPersist=${LOGIN_KEPT_SECONDS}`];
+  return ["-S", `${prefix}%C`, ...options.flatMap((option) => ["-o", option])];
+}
+
+/** The command line that runs `command` on a host. */
+export function sshCommand(
+  { user, host, port }: SshHost,
+  command: readonly string[],
+): readonly string[] {
+  const options = [`ConnectTimeout=${ANSWER_SECONDS}`, `ServerAliveInterval=${ANSWER_SECONDS}`];
+  return [
+    "ssh",
+    "-T",
+    ...options.flatMap((option) => ["-o", option]),
+    ...sharedLogin(),
+    ...(user === undefined ? [] : ["-l", user]),
+    ...(port === undefined ? [] : ["-p", `${port}`]),
+    "--",
+    host,
+    command.map(shellWord).join(" "),
+  ];
+}

@@ -1,0 +1,97 @@
+import { once } from "node:events";
+import type { Readable } from "node:stream";
+import type { Api } from "../client/api.ts";
+import { dialing, STDERR_KEPT } from "../client/transport/dial.ts";
+import { parseSshHost, type SshHost } from "../client/transport/endpoint.ts";
+import { apiOver } from "../client/transport/open-api.ts";
+import { sshCommand } from "../client/transport/ssh.ts";
+import { DOCKER_SOCKET, ENGINE_SOCKET, SYSTEM_SOCKET } from "../lib/default-paths.ts";
+import { messageOf, SwarmError } from "../lib/errors.ts";
+import { spawn } from "../lib/spawn.ts";
+
+/** The destination that stands for this machine, which needs no ssh. */
+export const THIS_HOST = "localhost";
+
+/** Limit for the output of a script. The largest is a batch of secrets. */
+const OUTPUT_BYTES_MAX = 64 * 1024 * 1024;
+
+/** Runs the script in `$0` as root. */
+const AS_ROOT =
+  '[ "$(id -u)" != 0 ] || exec sh -ec "$0"; command -v sudo >/dev/null && exec sudo -n sh -ec "$0"; ' +
+  'echo "the user is not root, and sudo is not installed" >&2; exit 1';
+
+/**
+ * What every script can use: `swarm` and `docker` talk to this machine's swarmd and engine, whatever root's contexts
+ * are. sudo may have removed /usr/local from the path, and an interrupted installation may not have put `swarm` there yet.
+ */
+const PRELUDE = [
+  "PATH=$PATH:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin:/usr/local/lib/skep/bin",
+  `engine=${DOCKER_SOCKET}; [ ! -S ${ENGINE_SOCKET} ] || engine=${ENGINE_SOCKET}`,
+  "unset DOCKER_CONTEXT SWARM_CONTEXT",
+  `export PATH LC_ALL=C DOCKER_HOST=unix://$engine SWARM_HOST=unix://${SYSTEM_SOCKET}`,
+].join("; ");
+
+/** A machine on which commands run as root. */
+export interface Host {
+  /** `[user@]host[:port]`, or {@link THIS_HOST}. */
+  readonly destination: string;
+  /** Its Docker Engine itself, also where Skep has taken Docker's socket. */
+  readonly engine: Api;
+  readonly swarmd: Api;
+  /** Runs a shell script and returns its output. Throws `failed-precondition` with its standard error. */
+  run(script: string, input?: Readable): Promise<string>;
+}
+
+/** Gives the host at a destination, without connecting to it. Throws `invalid`. */
+export type OpenHost = (destination: string) => Host;
+
+/** The {@link OpenHost} for real machines. `signal` aborts everything on the host. */
+export function openHost(destination: string, signal: AbortSignal): Host {
+  const machine: SshHost = parseSshHost(destination);
+  const commandFor = (script: string): readonly string[] => {
+    const command = ["sh", "-c", AS_ROOT, `${PRELUDE}; ${script}`];
+    return destination === THIS_HOST ? command : sshCommand(machine, command);
+  };
+  const apiAt = (path: string, script: string): Api => {
+    const endpoint = { kind: "ssh", machine, path, url: `ssh://${destination}${path}` } as const;
+    return apiOver(
+      { endpoint, certificates: undefined, ...dialing(() => commandFor(script)) },
+      signal,
+    );
+  };
+  return {
+    destination,
+    engine: apiAt(DOCKER_SOCKET, "exec docker system dial-stdio"),
+    swarmd: apiAt(SYSTEM_SOCKET, `exec swarm -H $SWARM_HOST dial-stdio`),
+    run: (script, input) => runCommand(commandFor(script), input, signal),
+  };
+}
+
+async function runCommand(
+  [file = "", ...args]: readonly string[],
+  input: Readable | undefined,
+  signal: AbortSignal,
+): Promise<string> {
+  const child = spawn(file, args, { signal });
+  let [out, err] = ["", ""];
+  child.stdout.setEncoding("utf8").on("data", (text: string) => {
+    out += text;
+    if (out.length > OUTPUT_BYTES_MAX) child.emit("error", new Error("its output is too long"));
+  });
+  child.stderr.on("data", (chunk) => (err = (err + String(chunk)).slice(-STDERR_KEPT)));
+  // The exit code and standard error tell why the program has stopped reading.
+  child.stdin.on("error", () => {});
+  if (input) input.on("error", (error) => child.emit("error", error)).pipe(child.stdin);
+  else child.stdin.end();
+  try {
+    const [code] = (await once(child, "close")) as [number | null];
+    if (code === 0) return out;
+    throw new Error(err.trim() || `${file} ended with exit code ${code}`);
+  } catch (cause) {
+    signal.throwIfAborted();
+    throw new SwarmError("failed-precondition", messageOf(cause), { cause });
+  } finally {
+    child.kill();
+    input?.destroy();
+  }
+}

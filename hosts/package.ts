@@ -1,0 +1,98 @@
+/** Installs a self-contained package of Skep on a host. */
+import { createReadStream, statSync } from "node:fs";
+import type { Readable } from "node:stream";
+import { SwarmError } from "../lib/errors.ts";
+import { spawn } from "../lib/spawn.ts";
+import { shellWord } from "../lib/words.ts";
+import type { Host } from "./host.ts";
+import type { Installation, Obstacle } from "./prerequisites.ts";
+
+/** A package that includes Node.js. */
+export interface Package {
+  readonly kind: "deb" | "tar";
+  open(): Readable;
+}
+
+/** Not in /tmp, which may be small or forbid programs. The fixed name lets the next attempt remove what a killed one left. */
+const INCOMING = "/usr/local/lib/skep.incoming";
+
+/** Waits for an installation that an interrupted command has left running. Programs that stay must not inherit descriptor 9. */
+const LOCK = "exec 9>/run/skep-install.lock; flock 9";
+
+/** The package in a `.deb` or `.tar.gz`. Throws `invalid` and `not-found`. */
+export function packageFile(path: string): Package {
+  if (!/\.(?:deb|tar\.gz)$/.test(path))
+    throw new SwarmError("invalid", `${path} is neither a .deb nor a .tar.gz of Skep`);
+  if (!statSync(path, { throwIfNoEntry: false })?.isFile())
+    throw new SwarmError("not-found", `cannot read ${path}: no such file`);
+  return { kind: path.endsWith(".deb") ? "deb" : "tar", open: () => createReadStream(path) };
+}
+
+/** The package of an unpacked or installed bundle. */
+export function packageOfBundle(directory: string): Package {
+  const open = (): Readable => {
+    const args = ["--create", "--use-compress-program=gzip -1", "--directory", directory, "."];
+    // An archive that ends early is refused on the host.
+    const tar = spawn("tar", args, { stdio: ["ignore", "pipe", "inherit"] });
+    return tar.on("error", (error) => tar.stdout.destroy(error)).stdout;
+  };
+  return { kind: "tar", open };
+}
+
+/** What keeps `pack` from replacing an installation. */
+export function packageObstacles(
+  Subject: string,
+  pack: Package,
+  installation: Installation,
+): readonly Obstacle[] {
+  if (installation === "npm")
+    return [
+      {
+        Subject,
+        Cause: "Skep was installed there with npm",
+        Remedy:
+          "upgrade it with npm, or change it to a .deb or .tar.gz once (docs/install.md of Skep)",
+      },
+    ];
+  if (installation !== "deb" || pack.kind === "deb") return [];
+  return [
+    { Subject, Cause: "Skep was installed there from a .deb", Remedy: "name one with --package" },
+  ];
+}
+
+/**
+ * Installs or upgrades Skep, unless the host runs that version already. The package's program has to run on the host
+ * before anything is replaced. Returns the package's version.
+ * @param running the version of the host's swarmd; empty if that is not known
+ */
+export async function installPackage(
+  host: Host,
+  pack: Package,
+  installation: Installation,
+  running = "",
+): Promise<string> {
+  const unpack =
+    pack.kind === "deb"
+      ? "cat >skep.deb; dpkg-deb --extract skep.deb .; swarm=./usr/lib/skep/bin/swarm"
+      : "tar --extract --gzip --no-same-owner --strip-components=1; swarm=./bin/swarm";
+  const usesDpkg = pack.kind === "deb" && installation !== "tar";
+  const script = `
+    ${LOCK}
+    trap 'rm -rf ${INCOMING}' EXIT
+    rm -rf ${INCOMING}; mkdir -p -m 700 ${INCOMING}; cd ${INCOMING}
+    ${unpack}
+    version=$($swarm --version) || { echo "the package does not run on this $(uname -m) machine" >&2; exit 1; }
+    echo "$version"
+    [ "$version" = ${shellWord(running)} ] || ${usesDpkg ? "dpkg --install skep.deb" : "$swarm install"} >&2 9>&-`;
+  return (await host.run(script, pack.open())).trim();
+}
+
+/** Lets systemd run swarmd on a host, and installs `pack` first if Skep is not there. */
+export async function setUp(
+  host: Host,
+  installation: Installation,
+  pack: Package | undefined,
+): Promise<void> {
+  if (installation === "none" && pack) await installPackage(host, pack, installation);
+  else await host.run(`${LOCK}; systemctl is-active --quiet swarmd || swarm install >&2 9>&-`);
+}

@@ -1,0 +1,128 @@
+import assert from "node:assert/strict";
+import { blocksOf } from "../../docs/blocks.ts";
+import { addImage, LAN } from "../../docs/setting.ts";
+import type { Machine } from "../../lab/machine.ts";
+import { buildServerPackage } from "../../lab/server-package.ts";
+import { useSite } from "../../lab/site.ts";
+import { allowSsh } from "../../lab/ssh.ts";
+
+/** Makes /tmp/next.deb, the same package with another version. */
+const MAKE_NEXT = `dpkg-deb --raw-extract skep_*.deb /tmp/next &&
+  sed -i 's/^  "version": .*/  "version": "99.0.0",/' /tmp/next/usr/lib/skep/package.json &&
+  sed -i 's/^Version: .*/Version: 99.0.0/' /tmp/next/DEBIAN/control &&
+  dpkg-deb -Znone --build /tmp/next /tmp/next.deb && rm -r /tmp/next`;
+
+describe("docs/hosts.md, on four machines with only Docker and sshd", function () {
+  this.timeout(400_000);
+  const site = useSite(LAN);
+  const machine = (n: number): Machine => site().machine(`machine${n}`);
+  const blocks = blocksOf("docs/hosts.md").map(({ text }) => text.split("\n"));
+  const runBlock = async (): Promise<string> => {
+    let output = "";
+    for (const line of blocks.shift() ?? assert.fail("the page has no further example")) {
+      const [, prompt = "", command = ""] = /^(\w+)# (.+)$/.exec(line) ?? assert.fail(line);
+      output += await site()
+        .machine(prompt)
+        .run(command.replace(/skep_\S+\.deb/, "skep_*.deb"));
+    }
+    return output;
+  };
+  const nodes = (): Promise<string> =>
+    machine(1).run(
+      "swarm node ls --format '{{.Hostname}} {{.Status}} {{.ManagerStatus}}' | sed 's/Leader/Reachable/; s/ $//'",
+    );
+  const MANAGERS = [1, 2, 3].map((n) => `machine${n} Ready Reachable`).join("\n");
+
+  before(async () => {
+    for (const n of [1, 2, 3, 4]) await site().add(`machine${n}`);
+    await allowSsh(site(), site().machines);
+    await machine(1).copy([buildServerPackage(site().dir, "deb")]);
+    await Promise.all(
+      site().machines.map(async (one) => {
+        await one.boot();
+        await addImage(one, "nginx:1.26");
+      }),
+    );
+  });
+
+  it("forms three managers that serve a page, with three commands", async () => {
+    await runBlock();
+    assert.equal(await nodes(), MANAGERS);
+    for (const n of [1, 2, 3]) await machine(4).run(`curl -fsS http://10.0.0.${n}:8080/`);
+    assert.equal(await machine(1).run("swarm service ls --format '{{.Name}}'"), "web");
+  });
+
+  it("reports every obstacle of every host, and changes nothing", async () => {
+    await machine(4).run(
+      "mv /usr/sbin/conntrack /root; docker swarm init --advertise-addr 10.0.0.4",
+    );
+    const { code, err } = await machine(1).try("swarm node add 10.0.0.4 nobody@10.0.0.3");
+    assert.equal(code, 1);
+    assert.match(
+      err,
+      /10\.0\.0\.4: programs are missing: conntrack\n +Next: apt install conntrack/,
+    );
+    assert.match(err, /10\.0\.0\.4: it is in Docker's own swarm mode\n +Next: swarm migrate plan/);
+    assert.match(err, /nobody@10\.0\.0\.3: cannot run commands as root: .*Permission denied/);
+    assert.notEqual((await machine(4).try("command -v swarm")).code, 0);
+    await machine(4).run("mv /root/conntrack /usr/sbin; docker swarm leave --force");
+  });
+
+  it("finds a firewall that drops overlay traffic, and succeeds when it is repeated", async () => {
+    const rule =
+      "add table ip wall; add chain ip wall in { type filter hook input priority 0; }; add rule ip wall in udp dport 4789 drop";
+    await machine(4).run(`nft '${rule}'`);
+    const { code, err } = await machine(1).try("swarm node add 10.0.0.4");
+    assert.equal(code, 1);
+    assert.match(err, /machine4: .*4789/);
+    await machine(4).run("nft delete table ip wall");
+    await runBlock();
+    assert.equal(await nodes(), `${MANAGERS}\nmachine4 Ready`);
+    assert.equal(
+      await machine(1).run("swarm node inspect -f '{{.Spec.Labels.zone}}' machine4"),
+      "b",
+    );
+    assert.doesNotMatch(await machine(1).run("swarm network ls"), /skep-check/);
+  });
+
+  it("leaves nodes alone that run the version already", async () => {
+    assert.match(await runBlock(), /^Nodes upgraded: 0$/m);
+  });
+
+  it("is used from another machine", async () => {
+    assert.match(await runBlock(), /machine3[^]*web/);
+    assert.deepEqual(blocks, []);
+    assert.equal(
+      await machine(4).run("echo piped | swarm --context prod service exec -i web busybox cat"),
+      "piped",
+    );
+    const { code, err } = await machine(4).try("swarm -H ssh://nobody@10.0.0.1 node ls");
+    assert.equal(code, 1);
+    assert.match(err, /cannot reach ssh:\/\/nobody@10\.0\.0\.1: .*Permission denied/);
+  });
+
+  it("upgrades node by node, stops at a failure, continues, and replaces no task", async () => {
+    const tasks = (): Promise<string> => machine(1).run("swarm service ps -q web | sort");
+    const upgraded = async (): Promise<readonly boolean[]> =>
+      (await Promise.all(site().machines.map((one) => one.run("swarm --version")))).map((text) =>
+        text.startsWith("99."),
+      );
+    const before = await tasks();
+    await machine(1).run(MAKE_NEXT);
+    await machine(3).run(
+      "mkdir /usr/local/lib/skep.incoming; mount -t tmpfs -o ro none /usr/local/lib/skep.incoming",
+    );
+    const failed = await machine(1).try("swarm upgrade --package /tmp/next.deb");
+    assert.equal(failed.code, 1);
+    assert.match(failed.err, /the upgrade has stopped at machine3: /);
+    assert.deepEqual(await upgraded(), [false, true, false, false]);
+    await machine(3).run("umount /usr/local/lib/skep.incoming");
+    assert.match(
+      await machine(1).run("swarm upgrade --package /tmp/next.deb"),
+      /^Nodes upgraded: 3$/m,
+    );
+    assert.deepEqual(await upgraded(), [true, true, true, true]);
+    assert.equal(await tasks(), before);
+    await machine(1).run("swarm doctor");
+  });
+});

@@ -1,0 +1,191 @@
+import assert from "node:assert/strict";
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { createInterface } from "node:readline";
+import { blocksOf } from "../../docs/blocks.ts";
+import { DockerSwarm, type Application } from "../../lab/docker-swarm.ts";
+import { copyPackage } from "../../lab/install-skep.ts";
+import type { Machine } from "../../lab/machine.ts";
+import { buildServerPackage } from "../../lab/server-package.ts";
+import { useSite } from "../../lab/site.ts";
+
+const LIMIT_MS = 600_000;
+
+/** Runs a command, and kills it as soon as it prints a line for which `isTime` holds. Returns whether it was killed. */
+async function killedAt(
+  machine: Machine,
+  command: string,
+  isTime: (line: string) => boolean,
+): Promise<boolean> {
+  const [program = "", ...args] = machine.command("sh", "-c", `exec ${command} 2>&1`);
+  const child = spawn(program, args, { detached: true });
+  const closed = once(child, "close");
+  const lines: string[] = [];
+  let isKilled = false;
+  for await (const line of createInterface(child.stdout)) {
+    lines.push(line);
+    if (isKilled || !isTime(line)) continue;
+    isKilled = true;
+    await machine.run("kill -9 $(cat ~/.config/skep/migration.json.lock) || true");
+  }
+  const [code] = (await closed) as [number | null];
+  assert.ok(isKilled || code === 0, `${command}\n${lines.join("\n")}`);
+  return isKilled;
+}
+
+/** Repeats a command until it ends by itself, and kills it in each step that it has not been killed in before. */
+async function killedAtEveryStep(machine: Machine, command: string): Promise<number> {
+  const seen = new Set<string>();
+  const isStep = /^(?:[A-Z]\w+ing (?!from )|  machine\d: )/;
+  const isNew = (line: string): boolean => isStep.test(line) && seen.size < seen.add(line).size;
+  while (await killedAt(machine, command, isNew));
+  return seen.size;
+}
+
+/** Docker would run a job again, so it comes back scaled to 0. */
+function backInDocker(application: Application): Application {
+  const job = application.specs["ops_setup"] as object;
+  const scaled = { ...job, Mode: { ReplicatedJob: { MaxConcurrent: 1 } } };
+  return { ...application, specs: { ...application.specs, ops_setup: scaled } };
+}
+
+async function assertOnSkep(swarm: DockerSwarm, expected: Application): Promise<void> {
+  assert.deepEqual(await swarm.read("skep"), expected);
+  for (const { address } of swarm.machines)
+    await swarm.first.run(`curl -fsS -m 5 http://${address}:8000/passwd`);
+  await swarm.first.run("swarm doctor && swarm network doctor");
+  assert.match(await swarm.first.run("swarm info"), /Task History Retention Limit: 3\n/);
+  assert.match(await swarm.first.run("swarm join-token worker"), /:2377$/m);
+  assert.equal(
+    await swarm.first.run("ss -Hltn | grep -oE ':2[34]7[78]' | sort | xargs"),
+    ":2377 :2378",
+  );
+}
+
+async function assertOnDocker(swarm: DockerSwarm, expected: Application): Promise<void> {
+  assert.deepEqual(await swarm.read("docker"), expected);
+  for (const machine of swarm.machines)
+    assert.match(await machine.run("swarm info"), /^Swarm: inactive$/m);
+}
+
+describe("docs/migrating.md, on three managers of which one has the package", function () {
+  this.timeout(LIMIT_MS);
+  const site = useSite();
+  let swarm: DockerSwarm;
+  let original: Application;
+  const blocks = blocksOf("docs/migrating.md").map(({ text }) => text.split("\n"));
+  const runBlock = async (): Promise<string> => {
+    let output = "";
+    for (const line of blocks.shift() ?? assert.fail("the page has no further example")) {
+      const [, prompt = "", command = ""] = /^(\w+)# (.+)$/.exec(line) ?? assert.fail(line);
+      output += await site()
+        .machine(prompt)
+        .run(command.replace(/skep_\S+\.deb/, "skep_*.deb"));
+    }
+    return output;
+  };
+
+  before(async () => {
+    swarm = await DockerSwarm.open(site(), 3, 3);
+    await swarm.first.copy([buildServerPackage(site().dir, "deb")]);
+    original = await swarm.read("docker");
+  });
+
+  it("plans without changing anything", async () => {
+    const plan = await runBlock();
+    assert.match(plan, /^shop_redis +1 +shop_data on machine3$/m);
+    assert.match(plan, /^ops_setup +none: the job has ended/m);
+    assert.match(plan, /^Containers to reconnect: plain on machine3$/m);
+    assert.match(plan, /Nothing blocks the move/);
+    assert.deepEqual(await swarm.read("docker"), original);
+    assert.notEqual((await swarm.last.try("command -v swarm")).code, 0);
+  });
+
+  it("moves everything to Skep, and leaves no secret in a file or a log", async () => {
+    await runBlock();
+    await assertOnSkep(swarm, original);
+    for (const machine of swarm.machines) {
+      const plain = "hunter2-of-the-lab";
+      const patterns = `-e ${plain} -e ${Buffer.from(plain).toString("base64")}`;
+      assert.equal(
+        (await machine.try(`grep -rlsaF ${patterns} /root /tmp /var/tmp /var/log /var/lib/skep`))
+          .out,
+        "",
+      );
+      assert.ok(!machine.journal().includes(plain));
+      assert.equal(await machine.run("docker images --format '{{.Repository}}'"), "app");
+    }
+  });
+
+  it("shows the swarm to the docker command", async () => {
+    assert.match(await runBlock(), /shop_redis/);
+  });
+
+  it("has nothing to do when it is run again", async () => {
+    assert.match(await swarm.first.run("swarm migrate run --yes"), /^Nothing to move/);
+  });
+
+  it("names what Docker cannot do, and changes nothing then", async () => {
+    await swarm.first.run(
+      "swarm service create -d --name lone --replicas 0 --runtime process -- true",
+    );
+    const { code, out } = await swarm.first.try("swarm migrate export --yes");
+    assert.equal(code, 1);
+    assert.match(out, /service lone: Docker cannot run processes without a container/);
+    await swarm.first.run("swarm service rm lone");
+  });
+
+  it("goes back to Docker", async () => {
+    await runBlock();
+    await assertOnDocker(swarm, backInDocker(original));
+    assert.deepEqual(blocks, []);
+  });
+});
+
+for (const size of [1, 3])
+  describe(`an interrupted move of ${size === 1 ? "one machine" : "a manager and two workers"}`, function () {
+    this.timeout(LIMIT_MS);
+    this.bail(true);
+    const site = useSite();
+    let swarm: DockerSwarm;
+    let original: Application;
+    const interrupt = async (step: string): Promise<void> =>
+      assert.ok(await killedAt(swarm.first, "swarm migrate run --yes", (line) => line === step));
+
+    before(async () => {
+      swarm = await DockerSwarm.open(site(), size, 1);
+      for (const machine of swarm.machines) await copyPackage(machine);
+      original = await swarm.read("docker");
+    });
+
+    it("is undone without a restart while it prepares", async () => {
+      const containers = (): Promise<string> => swarm.last.run("docker ps -qf name=shop_ | sort");
+      const running = await containers();
+      await interrupt("Checking the services");
+      await swarm.first.run("swarm migrate undo");
+      await assertOnDocker(swarm, original);
+      assert.equal(await containers(), running);
+    });
+
+    it("is undone after the services have stopped", async () => {
+      await interrupt(size === 1 ? "Stopping the services in Docker" : "Leaving Docker's swarm");
+      await killedAtEveryStep(swarm.first, "swarm migrate undo");
+      await assertOnDocker(swarm, original);
+    });
+
+    it("continues after a kill at every step", async () => {
+      assert.ok((await killedAtEveryStep(swarm.first, "swarm migrate run --yes")) >= 12);
+      await assertOnSkep(swarm, original);
+    });
+
+    it("goes back to Docker with a kill at every step", async () => {
+      assert.ok((await killedAtEveryStep(swarm.first, "swarm migrate export --yes")) >= 10);
+      await assertOnDocker(swarm, backInDocker(original));
+    });
+
+    it("is undone after Docker's swarm has ended", async () => {
+      await interrupt("Starting the services in Skep");
+      await swarm.first.run("swarm migrate undo");
+      await assertOnDocker(swarm, backInDocker(original));
+    });
+  });

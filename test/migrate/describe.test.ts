@@ -1,0 +1,188 @@
+import assert from "node:assert/strict";
+import type { Service, ServiceSpec } from "../../lib/docker-api/service-types.ts";
+import type { Task } from "../../lib/docker-api/types.ts";
+import { describeNetwork, describeService } from "../../migrate/core/describe.ts";
+import { specDifferences, specFor, translateSpec } from "../../migrate/core/translate.ts";
+import { aMovedService, aSpec } from "./snapshots.ts";
+
+const AROUND = {
+  hostnames: new Map([
+    ["a", "m1"],
+    ["b", "w1"],
+  ]),
+  networkNames: new Map([["n1", "back"]]),
+  volumeHosts: new Map([
+    ["lone", ["w1"]],
+    ["twice", ["m1", "w1"]],
+    ["part-2", ["m1"]],
+  ]),
+  anonymousVolumes: new Map(),
+};
+
+let second = 0;
+const task = (Slot: number, NodeID: string, State = "running", DesiredState = "running"): Task => {
+  const CreatedAt = new Date(++second * 1_000).toISOString();
+  return {
+    ID: `t${second}`,
+    CreatedAt,
+    UpdatedAt: CreatedAt,
+    Spec: {},
+    Slot,
+    NodeID,
+    Status: { State },
+    DesiredState,
+  };
+};
+
+const described = (Spec: ServiceSpec, tasks: readonly Task[] = [], more: Partial<Service> = {}) =>
+  describeService(
+    { ID: "s", Version: { Index: 1 }, CreatedAt: "", UpdatedAt: "", Spec, ...more },
+    tasks,
+    AROUND,
+  );
+
+describe("migrate: a service in a snapshot", () => {
+  it("has each slot where it has last run, not where it waits", () => {
+    const tasks = [
+      task(1, "a", "failed", "shutdown"),
+      task(1, "b", "ready", "ready"),
+      task(2, "a", "failed", "shutdown"),
+      task(2, "b"),
+    ];
+    const { slots, runningOn, isRenumbered } = described(aSpec("db", 2, "data"), tasks);
+    assert.deepEqual(
+      { slots, runningOn, isRenumbered },
+      { slots: ["m1", "w1"], runningOn: ["w1"], isRenumbered: false },
+    );
+  });
+
+  it("closes the gaps between slots, and says so", () => {
+    const { slots, isRenumbered } = described(aSpec("db", 2), [task(4, "a"), task(2, "b")]);
+    assert.deepEqual({ slots, isRenumbered }, { slots: ["w1", "m1"], isRenumbered: true });
+  });
+
+  it("finds the data of a slot without tasks, if only one host has its volume", () => {
+    assert.deepEqual(described(aSpec("db", 0, "lone")).slots, ["w1"]);
+    assert.deepEqual(described(aSpec("db", 0, "twice")).slots, [""]);
+    assert.deepEqual(described(aSpec("db", 2, "part-{{ .Task.Slot }}")).slots, ["", "m1"]);
+  });
+
+  it("keeps the ports that the swarm has chosen for the routing mesh", () => {
+    const wanted = [
+      { TargetPort: 80, PublishedPort: 8080 },
+      { TargetPort: 80 },
+      { TargetPort: 80 },
+      { TargetPort: 53, PublishMode: "host" },
+    ];
+    const Ports = [8080, 30_000, 30_001].map((PublishedPort) => ({
+      TargetPort: 80,
+      Protocol: "tcp",
+      PublishedPort,
+    }));
+    const { spec, chosenPorts } = described(
+      { ...aSpec("web"), EndpointSpec: { Ports: wanted } },
+      [],
+      { Endpoint: { Ports } },
+    );
+    assert.deepEqual(
+      spec.EndpointSpec?.Ports?.map((port) => port.PublishedPort),
+      [8080, 30_000, 30_001, undefined],
+    );
+    assert.deepEqual(chosenPorts, [30_000, 30_001]);
+  });
+
+  it("names its networks in the task template, also if an old client has put them beside it", () => {
+    const { spec } = described({ ...aSpec("web"), Networks: [{ Target: "n1", Aliases: ["www"] }] });
+    assert.deepEqual(spec.TaskTemplate.Networks, [{ Target: "back", Aliases: ["www"] }]);
+    assert.equal(spec.Networks, undefined);
+  });
+
+  it("counts a job as ended only if no task of its run is left to do", () => {
+    const job = { ...aSpec("job"), Mode: { ReplicatedJob: { TotalCompletions: 2 } } };
+    const done = task(1, "a", "complete", "complete");
+    assert.equal(
+      described(job, [done, task(2, "a", "running", "complete")]).completions,
+      undefined,
+    );
+    assert.equal(described(job, [done, task(2, "a", "failed", "shutdown")]).completions, 1);
+    assert.equal(described(aSpec("web")).completions, undefined);
+  });
+});
+
+describe("migrate: a network in a snapshot", () => {
+  const network = {
+    Id: "n",
+    Name: "ingress",
+    Created: "",
+    Scope: "swarm",
+    Driver: "overlay",
+    EnableIPv6: true,
+    Options: { "com.docker.network.driver.overlay.vxlanid_list": "4096", encrypted: "" },
+    IPAM: { Config: [{ Subnet: "10.0.0.0/24" }, { Subnet: "fd00::/64" }] },
+  };
+
+  it("keeps its subnets and options, but not its VXLAN id", () => {
+    const { Options, IPAM, EnableIPv6 } = describeNetwork(network);
+    assert.deepEqual(
+      { Options, IPAM, EnableIPv6 },
+      { Options: { encrypted: "" }, IPAM: network.IPAM, EnableIPv6: true },
+    );
+  });
+
+  it("has no IPv6 if it is the ingress network", () => {
+    const { IPAM, EnableIPv6 } = describeNetwork({ ...network, Ingress: true });
+    assert.deepEqual(
+      { IPAM, EnableIPv6 },
+      { IPAM: { Config: [{ Subnet: "10.0.0.0/24" }] }, EnableIPv6: false },
+    );
+  });
+});
+
+describe("migrate: a spec for the new swarm", () => {
+  it("has the new ids of nodes, secrets and configs", () => {
+    const spec = {
+      TaskTemplate: {
+        ContainerSpec: {
+          Secrets: [{ SecretID: "1", SecretName: "key" }],
+          Configs: [{ ConfigID: "2", ConfigName: "key" }],
+        },
+        Placement: {
+          Constraints: ["node.id==old", " Node.ID != OLD", "node.labels.x==old", "node.id==other"],
+        },
+      },
+    };
+    const ids = {
+      nodes: new Map([["old", "new"]]),
+      secrets: new Map([["key", "s"]]),
+      configs: new Map([["key", "c"]]),
+    };
+    assert.deepEqual(translateSpec(spec, ids).TaskTemplate, {
+      ContainerSpec: {
+        Secrets: [{ SecretID: "s", SecretName: "key" }],
+        Configs: [{ ConfigID: "c", ConfigName: "key" }],
+      },
+      Placement: {
+        Constraints: ["node.id==new", " Node.ID != new", "node.labels.x==old", "node.id==other"],
+      },
+    });
+  });
+
+  it("does not let Docker run an ended job again", () => {
+    const job = (Mode: ServiceSpec["Mode"]) =>
+      aMovedService({ ...aSpec("job"), Mode }, { completions: 3 });
+    assert.deepEqual(specFor("docker", job({ ReplicatedJob: { TotalCompletions: 3 } }))?.Mode, {
+      ReplicatedJob: { TotalCompletions: 0 },
+    });
+    assert.equal(specFor("docker", job({ GlobalJob: {} })), undefined);
+    assert.deepEqual(specFor("skep", job({ GlobalJob: {} }))?.Mode, { GlobalJob: {} });
+  });
+
+  it("differs from the stored one by values, not by empty fields", () => {
+    const sent = aSpec("web", 2);
+    assert.deepEqual(
+      specDifferences(sent, { ...sent, Labels: {}, EndpointSpec: { Ports: [] } }),
+      [],
+    );
+    assert.deepEqual(specDifferences(sent, aSpec("web", 3)), ["Replicated.Replicas 2 → 3"]);
+  });
+});

@@ -1,0 +1,94 @@
+import assert from "node:assert/strict";
+import { planText } from "../../cli/render/migration-text.ts";
+import { blockersOf } from "../../migrate/core/findings.ts";
+import { planOf } from "../../migrate/core/plan.ts";
+import type { Product, Snapshot } from "../../migrate/core/snapshot.ts";
+import { changesBetween } from "../../migrate/core/translate.ts";
+import { aMovedNode, aMovedService, aSnapshot, aSpec } from "./snapshots.ts";
+
+const TEMPLATED = { id: "1", Name: "key", Labels: {}, Templating: { Name: "golang" } };
+
+const blocked = (
+  more: Partial<Snapshot>,
+  target: Product = "skep",
+  given: readonly string[] = [],
+) => blockersOf(aSnapshot(more), target, given).map(({ Subject }) => Subject);
+
+describe("migrate: the plan", () => {
+  it("stops services with data last, and lets the manager that was asked leave last", () => {
+    const nodes = [aMovedNode("m1", "manager"), aMovedNode("m2", "manager"), aMovedNode("w1")];
+    const services = [
+      aMovedService(aSpec("db", 1, "data"), { slots: ["w1"], runningOn: ["w1"] }),
+      aMovedService(aSpec("web")),
+    ];
+    const plan = planOf(aSnapshot({ nodes, services }), "skep", []);
+    assert.deepEqual(
+      plan.Hosts.map(({ Hostname }) => Hostname),
+      ["w1", "m2", "m1"],
+    );
+    assert.equal(plan.FirstManager, "m2");
+    assert.deepEqual(
+      plan.Services.map(({ Name, DataHosts }) => [Name, DataHosts]),
+      [
+        ["web", []],
+        ["db", ["w1"]],
+      ],
+    );
+    assert.equal(plan.GraceSeconds, 20);
+  });
+
+  const cases: Readonly<Record<string, readonly [Partial<Snapshot>, string]>> = {
+    "a node that is down": [{ nodes: [aMovedNode("m1", "manager", { state: "down" })] }, "node m1"],
+    Windows: [{ nodes: [aMovedNode("m1", "manager", { os: "windows" })] }, "node m1"],
+    "two nodes of one name": [
+      { nodes: [aMovedNode("m1"), aMovedNode("m1", "worker", { id: "2" })] },
+      "node m1",
+    ],
+    "a templated secret": [{ secrets: [TEMPLATED] }, "secret key"],
+    "a cluster volume": [{ clusterVolumes: ["big"] }, "volume big"],
+    "a plugin service": [{ pluginServices: ["plug"] }, "service plug"],
+    "an update": [{ services: [aMovedService(aSpec("web"), { isUpdating: true })] }, "service web"],
+    "a running job": [
+      { services: [aMovedService({ ...aSpec("job"), Mode: { GlobalJob: {} } })] },
+      "service job",
+    ],
+    "gaps in slots that name volumes": [
+      { services: [aMovedService(aSpec("db", 2, "d{{.Task.Slot}}"), { isRenumbered: true })] },
+      "service db",
+    ],
+  };
+  for (const [what, [more, subject]] of Object.entries(cases))
+    it(`is blocked by ${what}`, () => assert.deepEqual(blocked(more), [subject]));
+
+  it("is not blocked by a secret that the user supplies, nor by gaps that name nothing", () => {
+    const services = [aMovedService(aSpec("db", 2, "data"), { isRenumbered: true })];
+    assert.deepEqual(blocked({ secrets: [TEMPLATED], services }, "skep", ["key"]), []);
+  });
+
+  it("is blocked on the way back by what Docker would do wrongly, and notes what it would ignore", () => {
+    const withLabel = (label: string) => ({
+      services: [aMovedService({ ...aSpec("web"), Labels: { [label]: "x" } })],
+    });
+    for (const label of ["skep.runtime", "skep.schedule", "skep.privileged", "skep.publish.80/tcp"])
+      assert.deepEqual(blocked(withLabel(label), "docker"), ["service web"], label);
+    assert.deepEqual(blocked(withLabel("skep.autoscale"), "docker"), []);
+    assert.match(
+      planText(planOf(aSnapshot(withLabel("skep.autoscale")), "docker", [])),
+      /Docker ignores skep\.autoscale/,
+    );
+  });
+
+  it("prints no control characters of the swarm", () => {
+    const services = [aMovedService(aSpec("db", 1, "data"), { anonymousVolumes: ["/\x1b[2J"] })];
+    assert.ok(!planText(planOf(aSnapshot({ services }), "skep", [])).includes("\x1b"));
+  });
+
+  it("is outdated by changes of users, not by tasks that have moved", () => {
+    const before = aSnapshot({ services: [aMovedService(aSpec("web"))], secrets: [TEMPLATED] });
+    const moved = { ...before, services: [aMovedService(aSpec("web"), { slots: ["w1"] })] };
+    assert.deepEqual(changesBetween(before, moved), []);
+    const services = [aMovedService(aSpec("web", 2)), aMovedService(aSpec("new"))];
+    const changed = { ...before, services, secrets: [{ ...TEMPLATED, id: "2" }] };
+    assert.deepEqual(changesBetween(before, changed), ["secret key", "service web", "service new"]);
+  });
+});
