@@ -1,0 +1,44 @@
+# Traefik routes to every service that has labels like those of "web", and gets its certificate (docs/https.md).
+services:
+  traefik:
+    image: traefik:v3
+    command:
+      - --providers.swarm.exposedByDefault=false
+      - --providers.swarm.network=proxy
+      - --entryPoints.http.address=:80
+      - --entryPoints.http.http.redirections.entryPoint.to=https
+      - --entryPoints.https.address=:443
+      - --entryPoints.https.http.tls.certResolver=acme
+      - --certificatesResolvers.acme.acme.caServer=${ACME_DIRECTORY:-https://acme-v02.api.letsencrypt.org/directory}
+      - --certificatesResolvers.acme.acme.httpChallenge.entryPoint=http
+      - --certificatesResolvers.acme.acme.storage=/data/acme.json
+    ports: ["80:80", "443:443"]
+    networks: [proxy]
+    volumes:
+      - /var/run/docker.sock:/var/run/docker.sock
+      - certificates:/data
+    deploy:
+      labels: [skep.volume=sticky]
+      placement:
+        constraints: [node.role == manager]
+
+  web:
+    image: nginx:1.26
+    networks: [proxy]
+    deploy:
+      replicas: 2
+      update_config:
+        order: start-first
+      labels:
+        - traefik.enable=true
+        - traefik.swarm.lbswarm=true
+        - traefik.http.routers.web.rule=Host(`${DOMAIN:?the name of your site}`)
+        - traefik.http.services.web.loadbalancer.server.port=80
+
+networks:
+  proxy:
+    name: proxy
+    attachable: true
+
+volumes:
+  certificates:

@@ -1,0 +1,142 @@
+import assert from "node:assert/strict";
+import fs from "node:fs";
+import path from "node:path";
+import { blocksOf, ROOT } from "../../docs/blocks.ts";
+import { addImage, addMachine, LAN } from "../../docs/setting.ts";
+import { eventually } from "../../fakes/eventually.ts";
+import type { Machine } from "../../lab/machine.ts";
+import { useSite } from "../../lab/site.ts";
+import { skipWhere } from "../../skip-where.ts";
+
+/** The directory with the programs `caddy`, `traefik` and `docker-compose`. */
+const PROXIES = process.env["SKEP_PROXIES"] ?? "";
+const DOMAIN = "www.example.com";
+const ACME = "10.0.0.2:9443";
+
+/** Caddy's own ACME server, with a new root. It checks challenges at {@link DOMAIN}. */
+const AUTHORITY = `{
+  admin off
+  skip_install_trust
+  auto_https disable_redirects
+  default_sni 10.0.0.2
+}
+https://${ACME} {
+  tls internal
+  acme_server
+}`;
+
+const PLAIN = `
+services:
+  traefik:
+    image: traefik:v3
+    command: [--providers.swarm.exposedByDefault=false, "--entryPoints.http.address=:80"]
+    ports: ["8000:80"]
+    networks: [proxy]
+    volumes: [/var/run/docker.sock:/var/run/docker.sock]
+networks: { proxy: { external: true } }
+`;
+
+describe("docs/https.md, with Caddy, Traefik and a local ACME server", function () {
+  this.timeout(150_000);
+  this.bail(true);
+  const site = useSite(LAN);
+  let [manager, worker] = [] as unknown as [Machine, Machine];
+  const [caddy, traefik] = blocksOf("docs/https.md").map(({ text }) => text.replace(/^\w+# /, ""));
+  const deploy = (command = ""): Promise<string> =>
+    manager.run(`ACME_DIRECTORY=https://${ACME}/acme/local/directory ${command}`);
+  /** Verifies the certificate; prints the status, which is 000 after a timeout. */
+  const CURL = `curl -s -m 3 --cacert root.crt -o /dev/null -w '%{http_code}\\n' https://${DOMAIN}/`;
+  const served = (command = CURL): Promise<unknown> =>
+    eventually(
+      "the site is served",
+      async () => (await worker.try(command)).out === "200\n",
+      90_000,
+    );
+
+  /** The statuses of the requests that are sent during a rolling update, and for a second after it. */
+  async function statusesDuringUpdate(service: string): Promise<readonly string[]> {
+    await worker.run("rm -f stop");
+    const requests = worker.run(`until [ -e stop ]; do ${CURL}; sleep 0.05; done; true`);
+    await manager.run(`swarm service update --quiet --force --update-monitor 1s ${service}`);
+    await worker.run("sleep 1; touch stop");
+    const statuses = (await requests).split("\n");
+    assert.ok(statuses.length > 10);
+    return [...new Set(statuses)].toSorted();
+  }
+
+  /** An image like the official one, which trusts the local authority. */
+  async function addProxyImage(
+    name: string,
+    program: string,
+    changes: readonly string[],
+  ): Promise<void> {
+    await manager.run(`set -e; mkdir -p ${program}/etc/ssl/certs; cp root.crt ${program}/etc/ssl/certs/ca-certificates.crt
+      cp --parents --dereference /lib64/ld-* ${program}
+      tar -c -C ${program} . -C /opt/proxies ${program} | docker import ${changes.map((one) => `-c '${one}'`).join(" ")} - ${name}`);
+  }
+
+  before(async function () {
+    skipWhere(this, PROXIES === "" ? "SKEP_PROXIES names no directory with caddy and traefik" : "");
+    [manager, worker] = [
+      await addMachine(site(), "machine1"),
+      await addMachine(site(), "machine2"),
+    ];
+    for (const machine of site().machines) machine.share(PROXIES, "/opt/proxies");
+    worker.write("/etc/hosts", `127.0.0.1 localhost machine2\n10.0.0.1 ${DOMAIN}\n`);
+    worker.write("/root/Caddyfile", AUTHORITY);
+    const examples = path.join(ROOT, "contrib/stacks");
+    await manager.copy(fs.readdirSync(examples).map((name) => path.join(examples, name)));
+    await Promise.all(
+      site().machines.map(async (machine) => {
+        await machine.boot();
+        await machine.run("swarm install --docker-socket");
+        await addImage(machine, "nginx:1.26");
+      }),
+    );
+    await worker.run(
+      "systemd-run --setenv HOME=/root /opt/proxies/caddy run --config /root/Caddyfile",
+    );
+    const root = worker.file("/root/.local/share/caddy/pki/authorities/local/root.crt");
+    await eventually("the authority has a root", () => fs.existsSync(root));
+    for (const machine of site().machines) await machine.copy([root]);
+    await manager.run("swarm init --advertise-addr 10.0.0.1");
+    await worker.run(
+      `swarm join --token ${await manager.run("swarm join-token -q worker")} 10.0.0.1`,
+    );
+  });
+
+  it("Caddy gets a certificate, and loses no request in an update", async () => {
+    await addProxyImage("caddy:2", "caddy", [
+      "ENV XDG_DATA_HOME=/data",
+      'CMD ["/caddy", "run", "--config", "/etc/caddy/Caddyfile"]',
+    ]);
+    // Only the manager has the image.
+    await manager.run("swarm node update --availability pause machine2");
+    await deploy(caddy);
+    await manager.run("swarm node activate machine2");
+    await served();
+    assert.deepEqual(await statusesDuringUpdate("site_web"), ["200"]);
+    await manager.run("swarm stack rm site");
+  });
+
+  it("Traefik gets a certificate, and loses no request in an update", async () => {
+    await addProxyImage("traefik:v3", "traefik", ['ENTRYPOINT ["/traefik"]']);
+    await deploy(traefik);
+    await served();
+    assert.deepEqual(await statusesDuringUpdate("edge_web"), ["200"]);
+  });
+
+  it("Traefik never waits for a task that is gone", async () => {
+    await manager.run(
+      "swarm service update --quiet --label-rm traefik.swarm.lbswarm edge_web; swarm service restart edge_traefik",
+    );
+    await served();
+    assert.deepEqual(await statusesDuringUpdate("edge_web"), ["200", "502"]);
+  });
+
+  it("Traefik finds services as a plain container, which Docker Compose has started", async () => {
+    manager.write("/root/plain/compose.yml", PLAIN);
+    await manager.run("cd plain; /opt/proxies/docker-compose up --detach");
+    await served(`curl -s -m 3 -o /dev/null -w '%{http_code}\\n' http://${DOMAIN}:8000/`);
+  });
+});
