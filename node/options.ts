@@ -1,12 +1,13 @@
 import { PORT_MAX } from "../lib/host-port.ts";
 import { Command, InvalidArgumentError, Option } from "commander";
+import { existsSync } from "node:fs";
 import { isIP } from "node:net";
 import { SwarmError } from "../lib/errors.ts";
 import { make } from "../proto/codec.ts";
 import type { ScheduleOptions } from "./backup-schedule.ts";
 import type { CsiPluginOptions } from "../proto/csi-plugin.ts";
 import type { GenericResource } from "../proto/generated.ts";
-import type { DefaultPaths } from "../lib/default-paths.ts";
+import { ENGINE_SOCKET, type DefaultPaths } from "../lib/default-paths.ts";
 import type { LogFormat, LogLevel } from "../lib/log.ts";
 import {
   CDI_DIRS,
@@ -265,7 +266,8 @@ export function swarmdCommand(
       new Option("--docker-host <url>", "socket of the Docker Engine")
         .env("SKEP_DOCKER_HOST")
         .argParser(engineHost)
-        .default("unix:///var/run/docker.sock"),
+        // Where Skep has taken Docker's socket, swarmd would meet itself there.
+        .default(`unix://${existsSync(ENGINE_SOCKET) ? ENGINE_SOCKET : "/var/run/docker.sock"}`),
     )
     .addOption(
       new Option("--data-plane <name>", "data plane for the traffic of tasks")

@@ -161,13 +161,17 @@ function continued(verb: Verb, found: MoveRecord, flags: Flags, path: string): M
       "failed-precondition",
       `${path} has an unfinished move to ${isToSkep ? "Skep" : "Docker"}. ${nextSteps(found)}`,
     );
-  const named = new Map(flags.ssh);
-  const nodes = found.snapshot.nodes.map((node) => ({
-    ...node,
-    destination: named.get(node.hostname) ?? node.destination,
-  }));
-  const snapshot = { ...found.snapshot, nodes };
-  return { ...found, snapshot, settings: settingsOf(flags, found.settings) };
+  // The hosts were identified when the move began. Another way might lead to a machine of another swarm.
+  const { nodes, lastManager } = found.snapshot;
+  const ways = [...(flags.ssh ?? []), ...(flags.from ? [[lastManager, flags.from] as const] : [])];
+  for (const [name, way] of ways)
+    if (!nodes.some(({ hostname, destination }) => hostname === name && destination === way))
+      throw new SwarmError(
+        "failed-precondition",
+        `${path} has an unfinished move that does not reach ${name} at ${way}. ` +
+          "Continue it without --from and --ssh, or name another --journal for another swarm",
+      );
+  return { ...found, settings: settingsOf(flags, found.settings) };
 }
 
 function nextSteps({ route }: MoveRecord): string {

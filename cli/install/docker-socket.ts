@@ -41,7 +41,13 @@ export function hasDockerSocket(root: string): boolean {
 }
 
 /** Throws `failed-precondition` if the socket of this machine's engine cannot be moved. */
-export async function checkDockerSocket({ runTool }: MachineModules): Promise<void> {
+export async function checkDockerSocket(modules: MachineModules): Promise<void> {
+  const { runTool, answers } = modules;
+  if (!(await isUnit("active", modules)) && (await answers()))
+    throw new SwarmError(
+      "failed-precondition",
+      `cannot use --docker-socket: systemd has not started this swarmd. Stop it, then: systemctl start ${UNIT}`,
+    );
   for (const [test, text] of OBSTACLES)
     if ((await runTool(["sh", "-c", test])) === 0)
       throw new SwarmError("failed-precondition", `cannot use --docker-socket: ${text}`);

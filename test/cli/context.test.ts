@@ -147,7 +147,7 @@ describe("contexts", () => {
       ["context create default -H unix:///x", /already exists/],
       ["context create ../x -H unix:///x", /invalid context name/],
       ["context create new", /needs an address/],
-      ["context create new -H ssh://host", /invalid host "ssh:\/\/host"/],
+      ["context create new -H ftp://host", /invalid host "ftp:\/\/host"/],
       ["context create new -H tcp://h --tlscacert gone", /cannot read .*gone: no such file/],
       ["context use gone", /no such context: gone\. "swarm context ls" lists them/],
       ["--context gone node ls", /no such context: gone/],

@@ -57,7 +57,7 @@ describe("errors", () => {
   });
 
   it("refuses a host that is no address", async () => {
-    for (const host of ["unix://", "http:/x", "ssh://h", "tcp://h:x"]) {
+    for (const host of ["unix://", "http:/x", "ssh://", "tcp://h:x"]) {
       const run = await runSwarm(["-H", host, "node", "ls"], undefined);
       assert.equal(run.status, 1);
       assert.ok(run.err.includes(`invalid host "${host}": use unix:///path/to/swarm.sock`));

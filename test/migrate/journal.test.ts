@@ -67,6 +67,13 @@ describe("migrate: the journal", () => {
     assert.deepEqual(reversed(back("finish")), back("finish"));
   });
 
+  it("is not continued for another swarm", async () => {
+    const args = ["migrate", "run", "--journal", file, "--from", "other.example"];
+    const { status, err } = await runSwarm(args, undefined);
+    assert.equal(status, 1);
+    assert.match(err, /does not reach machine1 at other\.example/);
+  });
+
   it("keeps a move in the other direction from beginning", async () => {
     const { status, err } = await runSwarm(["migrate", "export", "--journal", file], undefined);
     assert.equal(status, 1);

@@ -24,7 +24,9 @@ interface CreateFlags extends ContentFlags {
 /** Adds {@link ContentFlags}. */
 export function addContentFlags(command: SwarmCommand): SwarmCommand {
   command.addOption(textFlag("description", "Description of the context"));
-  command.addOption(new HostOption(undefined, "Its address: unix://PATH or tcp://HOST:PORT"));
+  command.addOption(
+    new HostOption(undefined, "Its address: unix://PATH, ssh://USER@HOST or tcp://HOST:PORT"),
+  );
   for (const option of tlsOptions()) command.addOption(option);
   return command;
 }
