@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { blocksOf } from "../../docs/blocks.ts";
+import { PageRunner } from "../../docs/page-runner.ts";
 import { addImage, LAN } from "../../docs/setting.ts";
 import type { Machine } from "../../lab/machine.ts";
 import { buildServerPackage } from "../../lab/server-package.ts";
@@ -16,17 +16,7 @@ describe("docs/hosts.md, on four machines with only Docker and sshd", function (
   this.timeout(400_000);
   const site = useSite(LAN);
   const machine = (n: number): Machine => site().machine(`machine${n}`);
-  const blocks = blocksOf("docs/hosts.md").map(({ text }) => text.split("\n"));
-  const runBlock = async (): Promise<string> => {
-    let output = "";
-    for (const line of blocks.shift() ?? assert.fail("the page has no further example")) {
-      const [, prompt = "", command = ""] = /^(\w+)# (.+)$/.exec(line) ?? assert.fail(line);
-      output += await site()
-        .machine(prompt)
-        .run(command.replace(/skep_\S+\.deb/, "skep_*.deb"));
-    }
-    return output;
-  };
+  const page = new PageRunner("docs/hosts.md", site);
   const nodes = (): Promise<string> =>
     machine(1).run(
       "swarm node ls --format '{{.Hostname}} {{.Status}} {{.ManagerStatus}}' | sed 's/Leader/Reachable/; s/ $//'",
@@ -46,7 +36,7 @@ describe("docs/hosts.md, on four machines with only Docker and sshd", function (
   });
 
   it("forms three managers that serve a page, with three commands", async () => {
-    await runBlock();
+    await page.next();
     assert.equal(await nodes(), MANAGERS);
     for (const n of [1, 2, 3]) await machine(4).run(`curl -fsS http://10.0.0.${n}:8080/`);
     assert.equal(await machine(1).run("swarm service ls --format '{{.Name}}'"), "web");
@@ -76,7 +66,7 @@ describe("docs/hosts.md, on four machines with only Docker and sshd", function (
     assert.equal(code, 1);
     assert.match(err, /machine4: .*4789/);
     await machine(4).run("nft delete table ip wall");
-    await runBlock();
+    await page.next();
     assert.equal(await nodes(), `${MANAGERS}\nmachine4 Ready`);
     assert.equal(
       await machine(1).run("swarm node inspect -f '{{.Spec.Labels.zone}}' machine4"),
@@ -86,12 +76,12 @@ describe("docs/hosts.md, on four machines with only Docker and sshd", function (
   });
 
   it("leaves nodes alone that run the version already", async () => {
-    assert.match(await runBlock(), /^Nodes upgraded: 0$/m);
+    assert.match(await page.next(), /^Nodes upgraded: 0$/m);
   });
 
   it("is used from another machine", async () => {
-    assert.match(await runBlock(), /machine3[^]*web/);
-    assert.deepEqual(blocks, []);
+    assert.match(await page.next(), /machine3[^]*web/);
+    assert.deepEqual(page.left, []);
     assert.equal(
       await machine(4).run("echo piped | swarm --context prod service exec -i web busybox cat"),
       "piped",

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { createInterface } from "node:readline";
-import { blocksOf } from "../../docs/blocks.ts";
+import { PageRunner } from "../../docs/page-runner.ts";
 import { DockerSwarm, type Application } from "../../lab/docker-swarm.ts";
 import { copyPackage } from "../../lab/install-skep.ts";
 import type { Machine } from "../../lab/machine.ts";
@@ -73,17 +73,7 @@ describe("docs/migrating.md, on three managers of which one has the package", fu
   const site = useSite();
   let swarm: DockerSwarm;
   let original: Application;
-  const blocks = blocksOf("docs/migrating.md").map(({ text }) => text.split("\n"));
-  const runBlock = async (): Promise<string> => {
-    let output = "";
-    for (const line of blocks.shift() ?? assert.fail("the page has no further example")) {
-      const [, prompt = "", command = ""] = /^(\w+)# (.+)$/.exec(line) ?? assert.fail(line);
-      output += await site()
-        .machine(prompt)
-        .run(command.replace(/skep_\S+\.deb/, "skep_*.deb"));
-    }
-    return output;
-  };
+  const page = new PageRunner("docs/migrating.md", site);
 
   before(async () => {
     swarm = await DockerSwarm.open(site(), 3, 3);
@@ -92,7 +82,7 @@ describe("docs/migrating.md, on three managers of which one has the package", fu
   });
 
   it("plans without changing anything", async () => {
-    const plan = await runBlock();
+    const plan = await page.next();
     assert.match(plan, /^shop_redis +1 +shop_data on machine3$/m);
     assert.match(plan, /^ops_setup +none: the job has ended/m);
     assert.match(plan, /^Containers to reconnect: plain on machine3$/m);
@@ -102,7 +92,7 @@ describe("docs/migrating.md, on three managers of which one has the package", fu
   });
 
   it("moves everything to Skep, and leaves no secret in a file or a log", async () => {
-    await runBlock();
+    await page.next();
     await assertOnSkep(swarm, original);
     for (const machine of swarm.machines) {
       const plain = "hunter2-of-the-lab";
@@ -118,7 +108,7 @@ describe("docs/migrating.md, on three managers of which one has the package", fu
   });
 
   it("shows the swarm to the docker command", async () => {
-    assert.match(await runBlock(), /shop_redis/);
+    assert.match(await page.next(), /shop_redis/);
   });
 
   it("has nothing to do when it is run again", async () => {
@@ -136,9 +126,9 @@ describe("docs/migrating.md, on three managers of which one has the package", fu
   });
 
   it("goes back to Docker", async () => {
-    await runBlock();
+    await page.next();
     await assertOnDocker(swarm, backInDocker(original));
-    assert.deepEqual(blocks, []);
+    assert.deepEqual(page.left, []);
   });
 });
 
