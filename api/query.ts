@@ -1,4 +1,5 @@
 import { uint64Of } from "../lib/int64.ts";
+import type { Page } from "../proto/generated.ts";
 import { badRequest } from "./request-error.ts";
 
 const FALSE_TEXTS = new Set(["", "0", "no", "false", "none"]);
@@ -44,6 +45,15 @@ export function sinceOf(query: URLSearchParams): number {
   if (!/^\d+(\.\d+)?$/.test(text) || !Number.isSafeInteger(ms))
     throw badRequest(`invalid value for "since": "${text}"`);
   return ms;
+}
+
+/** The page that `limit` and `after` ask for; null for the whole list. Throws 400. */
+export function pageOf(query: URLSearchParams): Page | null {
+  const [text, after] = [query.get("limit") ?? "", query.get("after") ?? ""];
+  if (text === "" && after === "") return null;
+  if (!/^[1-9]\d{0,8}$/.test(text))
+    throw badRequest(`invalid value for "limit": "${text}": use a positive number`);
+  return { limit: Number(text), after };
 }
 
 /** Splits a request target into path and query. Throws 400 on a `%` that does not begin an escaped byte. */

@@ -10,6 +10,7 @@ import { diskUsageRoutes } from "./routes/disk-usage.ts";
 import { eventRoutes } from "./routes/events.ts";
 import { healthRoutes } from "./routes/health.ts";
 import { logRoutes } from "./routes/logs.ts";
+import { nodeLoadRoutes } from "./routes/node-load.ts";
 import { nodeNetworkRoutes } from "./routes/node-networks.ts";
 import { nodeRoutes } from "./routes/nodes.ts";
 import { networkRoutes } from "./routes/networks.ts";
@@ -54,6 +55,7 @@ export const ROUTES: readonly Route[] = [
   ...statusRoutes,
   ...healthRoutes,
   ...stackRoutes,
+  ...nodeLoadRoutes,
   ...nodeNetworkRoutes,
   ...taskAccessRoutes,
   ...dashboardRoutes,

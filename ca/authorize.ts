@@ -1,4 +1,3 @@
-import { createHash } from "node:crypto";
 import { unreachable } from "../lib/assert.ts";
 import type { Clock } from "../lib/clock.ts";
 import { SwarmError } from "../lib/errors.ts";
@@ -8,9 +7,6 @@ import type { Incoming } from "../proto/rpc-server.ts";
 import { parseIdentity, type NodeIdentity } from "./identity.ts";
 import { PERMISSIONS, type Permission } from "./permissions.ts";
 import { removedNodeError } from "./removed-node.ts";
-
-/** Maximum number of cached certificates; more than any cluster has nodes. */
-const IDENTITIES_MAX = 16_384;
 
 export interface AuthorizeModules {
   readonly clock: Pick<Clock, "now">;
@@ -24,17 +20,13 @@ function denied(path: string, why: string): SwarmError {
   return new SwarmError("denied", `${path} is refused: ${why}`);
 }
 
-/** Caches parsed certificates: a connection presents the same one with each call. */
+/** Caches parsed certificates: a connection presents the same object with each call. */
 class Identities {
-  readonly #byDigest = new Map<string, NodeIdentity>();
+  readonly #byCertificate = new WeakMap<Buffer, NodeIdentity>();
 
   of(certificate: Buffer): NodeIdentity {
-    const digest = createHash("sha256").update(certificate).digest("base64");
-    const known = this.#byDigest.get(digest);
-    if (known) return known;
-    const identity = parseIdentity(certificate);
-    if (this.#byDigest.size >= IDENTITIES_MAX) this.#byDigest.clear();
-    this.#byDigest.set(digest, identity);
+    const identity = this.#byCertificate.get(certificate) ?? parseIdentity(certificate);
+    this.#byCertificate.set(certificate, identity);
     return identity;
   }
 }

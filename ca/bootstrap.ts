@@ -45,7 +45,7 @@ export async function bootstrapCluster(
   const root = options.root ?? (await createRoot(modules));
   const { key, csr } = await createCsr();
   const subject = { nodeId, role: "manager", clusterId } as const;
-  const issuer = await openIssuer({ ...root, intermediates: "" });
+  const issuer = openIssuer({ ...root, intermediates: "" });
   const certificate = await signLeaf(csr, subject, issuer, expiryMs, modules);
   return {
     material: { roots: root.certificate, certificate, key },

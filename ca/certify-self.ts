@@ -17,7 +17,7 @@ export async function certifySelf(
   modules: CaModules,
 ): Promise<TlsMaterial> {
   const { rootCa, spec, id: clusterId } = cluster;
-  const issuer = await openIssuer(currentIssuer(cluster));
+  const issuer = openIssuer(currentIssuer(cluster));
   const { key, csr } = await createCsr();
   const subject = { nodeId: node.id, role: certifiedRole(node.role), clusterId };
   const expiryMs = certificateExpiryMs(spec?.ca?.nodeCertExpiryNs ?? 0);

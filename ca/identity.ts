@@ -7,9 +7,8 @@ import type { Caller } from "../proto/call.ts";
 import type { NodeTlsInfo } from "../proto/generated.ts";
 import type { TlsMaterial } from "../proto/node-tls.ts";
 import { isIssuedBy } from "./chain.ts";
-import { ROLE_UNITS, type CertifiedRole, type LeafSubject } from "./leaf.ts";
+import { issuerNamesOf, ROLE_UNITS, type CertifiedRole, type LeafSubject } from "./leaf.ts";
 import { parseBundle } from "./root.ts";
-import { x509 } from "./x509.ts";
 
 /** The identity in a node's certificate, and its validity period. */
 export interface NodeIdentity extends LeafSubject {
@@ -57,10 +56,8 @@ export type IssuerInfo = Pick<NodeTlsInfo, "certIssuerSubject" | "certIssuerPubl
 
 /** The issuer in certificates that `ca` signs. */
 export function issuerInfoOf(ca: X509Certificate): IssuerInfo {
-  return {
-    certIssuerSubject: Buffer.from(new x509.X509Certificate(ca.raw).subjectName.toArrayBuffer()),
-    certIssuerPublicKey: ca.publicKey.export({ type: "spki", format: "der" }),
-  };
+  const { name, publicKey } = issuerNamesOf(ca);
+  return { certIssuerSubject: name, certIssuerPublicKey: publicKey };
 }
 
 /**

@@ -11,7 +11,6 @@ import { parseIdentity } from "./identity.ts";
 import { REJOIN } from "./removed-node.ts";
 import { parseRoots } from "./root.ts";
 import { isSealed, isSealedBy, sealKey, unsealKey } from "./sealed-key.ts";
-import { keyPairOf } from "./x509.ts";
 import { replaceFile, syncPath, UNFINISHED_SUFFIX } from "../lib/durable-file.ts";
 
 const ROOT_FILE = "swarm-root-ca.crt";
@@ -56,7 +55,7 @@ async function readIfAny(path: string): Promise<string | null> {
 /** Whether it is a key of the kind that nodes generate. */
 async function isNodeKey(pem: string): Promise<boolean> {
   try {
-    await keyPairOf(pem);
+    await createCsr(pem);
     return true;
   } catch {
     return false;

@@ -1,10 +1,13 @@
+import { assert } from "../lib/assert.ts";
 import { NS_PER_MS } from "../lib/units.ts";
-import type { webcrypto } from "node:crypto";
+import { createHash, X509Certificate, type KeyObject } from "node:crypto";
 import type { Caller } from "../proto/call.ts";
 import { NodeRole } from "../proto/generated.ts";
 import { verifyCsr } from "./csr.ts";
+import { element, fieldsOf, oid, pem, sequence, TAG, time } from "./der.ts";
 import { BACKDATE_MS, normalizePem, type CaModules, type SigningRoot } from "./root.ts";
-import { newSerial, signingKey, wholeSecond, x509 } from "./x509.ts";
+import { algorithmFor, signed } from "./signature.ts";
+import { newSerial, parseCaKey } from "./x509.ts";
 import { DEFAULTS } from "../lib/defaults.ts";
 
 /** Role of a node as given in its certificate. */
@@ -47,41 +50,86 @@ export function certificateExpiryMs(configuredNs: number): number {
   return ms < CERTIFICATE_EXPIRY_MIN_MS ? DEFAULTS.certificateExpiryMs : ms;
 }
 
-/** A parsed {@link LeafIssuer}. Parsing is half of the work of a signature, and is done only once. */
-export interface OpenIssuer {
-  readonly root: x509.X509Certificate;
-  readonly key: webcrypto.CryptoKey;
-  readonly authority: x509.Extension;
+/** A parsed {@link LeafIssuer}. */
+export interface OpenIssuer extends IssuerNames {
+  readonly key: KeyObject;
+  readonly notAfterMs: number;
   /** Normalized PEM, or empty. */
   readonly intermediates: string;
 }
 
 /** Parses an issuer. Throws `invalid` when its key is unusable. */
-export async function openIssuer(issuer: LeafIssuer): Promise<OpenIssuer> {
-  const root = new x509.X509Certificate(issuer.certificate);
+export function openIssuer({ certificate, key, intermediates }: LeafIssuer): OpenIssuer {
+  const root = new X509Certificate(certificate);
   return {
-    root,
-    key: await signingKey(issuer.key),
-    authority: await x509.AuthorityKeyIdentifierExtension.create(root.publicKey),
-    intermediates: issuer.intermediates === "" ? "" : normalizePem(issuer.intermediates),
+    ...issuerNamesOf(root),
+    key: parseCaKey(key),
+    notAfterMs: Date.parse(root.validTo),
+    intermediates: intermediates === "" ? "" : normalizePem(intermediates),
   };
 }
 
-const USAGES: readonly x509.Extension[] = [
-  new x509.BasicConstraintsExtension(false, undefined, true),
-  new x509.KeyUsagesExtension(
-    x509.KeyUsageFlags.digitalSignature | x509.KeyUsageFlags.keyEncipherment,
-    true,
-  ),
-  new x509.ExtendedKeyUsageExtension([
-    x509.ExtendedKeyUsage.serverAuth,
-    x509.ExtendedKeyUsage.clientAuth,
-  ]),
+/** How a CA is named in the certificates that it signs. */
+interface IssuerNames {
+  /** Its subject, DER. */
+  readonly name: Buffer;
+  /** SPKI, DER. */
+  readonly publicKey: Buffer;
+}
+
+/** The subject and key of `ca`, byte for byte as in its certificate. */
+export function issuerNamesOf(ca: X509Certificate): IssuerNames {
+  const [body] = fieldsOf(ca.raw);
+  const fields = fieldsOf(body?.whole ?? ca.raw).filter(({ tag }) => tag === TAG.sequence);
+  const [_algorithm, _issuer, _validity, subject, key] = fields;
+  assert(subject && key, "a certificate that OpenSSL has read has a subject and a key");
+  return { name: subject.whole, publicKey: key.whole };
+}
+
+const VERSION_3 = element(TAG.explicit, element(TAG.integer, Uint8Array.of(2)));
+const CRITICAL = element(TAG.boolean, Uint8Array.of(0xff));
+/** The number of `dNSName` among the kinds of alternative names, and of `extensions` in a certificate. */
+const DNS_NAME = 2;
+const EXTENSIONS = 3;
+
+function extension(id: string, value: Buffer, isCritical = false): Buffer {
+  return sequence(oid(id), ...(isCritical ? [CRITICAL] : []), element(TAG.octets, value));
+}
+
+/** Not a CA; digital signature and key encipherment; TLS server and client (RFC 5280 §4.2.1). */
+const USAGES: readonly Buffer[] = [
+  extension("2.5.29.19", sequence(), true),
+  extension("2.5.29.15", element(TAG.bits, Uint8Array.of(5, 0b1010_0000)), true),
+  extension("2.5.29.37", sequence(oid("1.3.6.1.5.5.7.3.1"), oid("1.3.6.1.5.5.7.3.2"))),
 ];
 
-function namesOf({ nodeId, role }: LeafSubject): x509.Extension {
+/** O, OU and CN. */
+function nameOf({ clusterId, role, nodeId }: LeafSubject): Buffer {
+  const attributes = { "2.5.4.10": clusterId, "2.5.4.11": ROLE_UNITS[role], "2.5.4.3": nodeId };
+  return sequence(
+    ...Object.entries(attributes).map(([id, value]) =>
+      element(TAG.set, sequence(oid(id), element(TAG.utf8, Buffer.from(value)))),
+    ),
+  );
+}
+
+/** The SHA-1 of a key's bits, by which certificates refer to it (RFC 5280 §4.2.1.2). */
+function keyId(publicKey: Buffer): Buffer {
+  const [_algorithm, key] = fieldsOf(publicKey);
+  assert(key, "a key that OpenSSL has read has its bits");
+  return createHash("sha1").update(key.content.subarray(1)).digest();
+}
+
+/** The usages, the alternative names, and the ids of the subject's and the issuer's key. */
+function extensionsOf({ nodeId, role }: LeafSubject, key: Buffer, issuer: OpenIssuer): Buffer {
   const names = [ROLE_UNITS[role], nodeId, ...(role === "manager" ? [CA_SERVER_NAME] : [])];
-  return new x509.SubjectAlternativeNameExtension(names.map((value) => ({ type: "dns", value })));
+  const dnsNames = names.map((name) => element(TAG.implicit + DNS_NAME, Buffer.from(name)));
+  return sequence(
+    ...USAGES,
+    extension("2.5.29.17", sequence(...dnsNames)),
+    extension("2.5.29.14", element(TAG.octets, keyId(key))),
+    extension("2.5.29.35", sequence(element(TAG.implicit, keyId(issuer.publicKey)))),
+  );
 }
 
 /**
@@ -92,30 +140,21 @@ function namesOf({ nodeId, role }: LeafSubject): x509.Extension {
 export async function signLeaf(
   csr: string,
   subject: LeafSubject,
-  { root, key, authority, intermediates }: OpenIssuer,
+  issuer: OpenIssuer,
   expiryMs: number,
   { clock, random }: CaModules,
 ): Promise<string> {
   const publicKey = await verifyCsr(csr);
   const now = clock.now();
-  const certificate = await x509.X509CertificateGenerator.create({
-    serialNumber: newSerial(random),
-    subject: [
-      { O: [subject.clusterId] },
-      { OU: [ROLE_UNITS[subject.role]] },
-      { CN: [subject.nodeId] },
-    ],
-    issuer: root.subjectName,
-    notBefore: wholeSecond(now - BACKDATE_MS),
-    notAfter: wholeSecond(Math.min(now + expiryMs, root.notAfter.getTime())),
+  const body = sequence(
+    VERSION_3,
+    element(TAG.integer, Buffer.from(newSerial(random), "hex")),
+    algorithmFor(issuer.key),
+    issuer.name,
+    sequence(time(now - BACKDATE_MS), time(Math.min(now + expiryMs, issuer.notAfterMs))),
+    nameOf(subject),
     publicKey,
-    signingKey: key,
-    extensions: [
-      ...USAGES,
-      namesOf(subject),
-      await x509.SubjectKeyIdentifierExtension.create(publicKey),
-      authority,
-    ],
-  });
-  return normalizePem(certificate.toString("pem")) + intermediates;
+    element(TAG.explicit + EXTENSIONS, extensionsOf(subject, publicKey, issuer)),
+  );
+  return pem("CERTIFICATE", await signed(body, issuer.key)) + issuer.intermediates;
 }

@@ -34,7 +34,7 @@ export interface SignerModules {
 }
 
 interface SigningModules extends SignerModules {
-  readonly issuerOf: (cluster: Cluster) => Promise<OpenIssuer>;
+  readonly issuerOf: (cluster: Cluster) => OpenIssuer;
 }
 
 /** Whether a node waits for the signer. */
@@ -62,9 +62,9 @@ export function currentIssuer({ rootCa }: Cluster): LeafIssuer {
 }
 
 /** Caches the parsed issuer until the cluster's issuer changes. */
-function issuerCache(): (cluster: Cluster) => Promise<OpenIssuer> {
+function issuerCache(): (cluster: Cluster) => OpenIssuer {
   let last: LeafIssuer | null = null;
-  let open: Promise<OpenIssuer> | null = null;
+  let open: OpenIssuer | null = null;
   return (cluster) => {
     const issuer = currentIssuer(cluster);
     const isSame = last?.key === issuer.key && last.intermediates === issuer.intermediates;
@@ -82,7 +82,7 @@ async function certify(node: Node, modules: SigningModules): Promise<Certificate
   const subject = { nodeId: node.id, role: certifiedRole(node.role), clusterId: cluster.id };
   const expiryMs = certificateExpiryMs(cluster.spec?.ca?.nodeCertExpiryNs ?? 0);
   try {
-    const issuer = await modules.issuerOf(cluster);
+    const issuer = modules.issuerOf(cluster);
     const certificate = await signLeaf(request.csr, subject, issuer, expiryMs, modules);
     return { ...request, certificate, state: IssuanceState.ISSUED, err: "" };
   } catch (error) {

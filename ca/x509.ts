@@ -1,7 +1,8 @@
 // Must be imported first: the library finds its parsers through decorator metadata.
 import "reflect-metadata";
-import { createPrivateKey, createPublicKey, webcrypto, type KeyObject } from "node:crypto";
+import { createPrivateKey, webcrypto, type KeyObject } from "node:crypto";
 import * as x509 from "@peculiar/x509";
+import { assert } from "../lib/assert.ts";
 import { messageOf, SwarmError } from "../lib/errors.ts";
 import type { Random } from "../lib/random.ts";
 
@@ -46,22 +47,6 @@ export function newKeyPair(): Promise<webcrypto.CryptoKeyPair> {
   return webcrypto.subtle.generateKey(algorithm, true, ["sign", "verify"]);
 }
 
-/** The key pair of an ECDSA P-256 key in PEM, as returned by {@link exportKey}. Throws `invalid` for other keys. */
-export async function keyPairOf(pem: string): Promise<webcrypto.CryptoKeyPair> {
-  const key = parseKey(pem);
-  const algorithm = { name: "ECDSA", namedCurve: "P-256" };
-  try {
-    const secret = key.export({ type: "pkcs8", format: "der" });
-    const open = createPublicKey(key).export({ type: "spki", format: "der" });
-    return {
-      privateKey: await webcrypto.subtle.importKey("pkcs8", secret, algorithm, true, ["sign"]),
-      publicKey: await webcrypto.subtle.importKey("spki", open, algorithm, true, ["verify"]),
-    };
-  } catch {
-    throw new SwarmError("invalid", "the private key is not one on the curve P-256");
-  }
-}
-
 /** A private key as PKCS#8 in PEM. */
 export async function exportKey(key: webcrypto.CryptoKey): Promise<string> {
   const der = Buffer.from(await webcrypto.subtle.exportKey("pkcs8", key));
@@ -80,16 +65,21 @@ export function parseKey(pem: string): KeyObject {
   }
 }
 
-/** Parses a signing key. Throws `invalid` when its kind or strength is not accepted. */
-export async function signingKey(pem: string): Promise<webcrypto.CryptoKey> {
+/** Parses a CA's key. Throws `invalid` when its kind or strength is not accepted. */
+export function parseCaKey(pem: string): KeyObject {
   const key = parseKey(pem);
+  if (isKeyAccepted(key)) return key;
+  throw new SwarmError(
+    "invalid",
+    "the CA key must be ECDSA on P-256, P-384 or P-521, or RSA of 2048 bits or more",
+  );
+}
+
+/** Like {@link parseCaKey}, for the X.509 library. */
+export async function signingKey(pem: string): Promise<webcrypto.CryptoKey> {
+  const key = parseCaKey(pem);
   const algorithm = algorithmOf(key);
-  if (algorithm === null) {
-    throw new SwarmError(
-      "invalid",
-      "the CA key must be ECDSA on P-256, P-384 or P-521, or RSA of 2048 bits or more",
-    );
-  }
+  assert(algorithm, "an accepted key has an algorithm");
   const der = key.export({ type: "pkcs8", format: "der" });
   return webcrypto.subtle.importKey("pkcs8", der, algorithm, false, ["sign"]);
 }

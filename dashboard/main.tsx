@@ -1,7 +1,9 @@
 import { render, type JSX } from "preact";
-import { useEffect, useLayoutEffect, useState } from "preact/hooks";
+import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 import { browserClock } from "./browser-clock.ts";
 import { followSwarm, type Followed } from "../client/follow/follow.ts";
+import type { Focus } from "../client/follow/large-swarm.ts";
+import { serviceName } from "../client/views/swarm.ts";
 import { pageApi } from "./api.ts";
 import { useRoute, type Route } from "./route.ts";
 import { ClusterScreen } from "./screens/cluster.tsx";
@@ -81,15 +83,35 @@ function Screen({
   }
 }
 
-function App(): JSX.Element {
-  const route = useRoute();
+/** The object whose tasks the screen shows. */
+function focusOf(route: Route, { swarm }: Followed): Focus | undefined {
+  if (route.screen === "terminal") return { kind: "task", id: route.taskId };
+  if (route.screen !== "service") return undefined;
+  const service = swarm?.services.find((one) => serviceName(one) === route.name);
+  return service && { kind: "service", id: service.ID };
+}
+
+/** Follows the swarm while the page is open. */
+function useSwarm(route: Route): Followed {
   const [known, setKnown] = useState<Followed>({ changes: 0 });
+  const shown = useRef<Focus | undefined>(undefined);
+  const refocus = useRef(() => {});
+  shown.current = focusOf(route, known);
   useEffect(() => {
     const closing = new AbortController();
     const { signal } = closing;
-    followSwarm({ api: pageApi(signal), clock: browserClock, untilWatched, signal }, setKnown);
+    const focus = (): Focus | undefined => shown.current;
+    const modules = { api: pageApi(signal), clock: browserClock, untilWatched, focus, signal };
+    refocus.current = followSwarm(modules, setKnown);
     return () => closing.abort();
   }, []);
+  useEffect(() => refocus.current(), [shown.current?.id]);
+  return known;
+}
+
+function App(): JSX.Element {
+  const route = useRoute();
+  const known = useSwarm(route);
   useLayoutEffect(() => {
     if (route.screen !== "terminal")
       document.title = "name" in route ? `${route.name} – Skep` : "Skep";

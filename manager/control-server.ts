@@ -28,9 +28,11 @@ import { LocalConnection, type LocalPeer } from "../proto/local-connection.ts";
 import type { NodeTls } from "../proto/node-tls.ts";
 import type { RpcService } from "../proto/method.ts";
 import { serve, type Incoming, type ServeHooks } from "../proto/rpc-server.ts";
+import type { Clock } from "../lib/clock.ts";
 import { SwarmError } from "../lib/errors.ts";
 import type { Logger } from "../lib/log.ts";
 import { hostPortText } from "../lib/host-port.ts";
+import { Pings } from "./pings.ts";
 
 /** The APIs that a manager serves on its control port. */
 export interface ManagerApis {
@@ -50,13 +52,11 @@ export interface ManagerApis {
 /** How long calls in progress may continue when the server stops, milliseconds. */
 const STOP_GRACE_MS = 2_000;
 
-/** With a ping every two seconds, a peer that vanished silently is detected within four. */
-const PING_TIMEOUT_MS = 2_000;
-
 const CHANNEL_OPTIONS = {
   // Nothing reads these statistics, and each call would add to them.
   "grpc.enable_channelz": 0,
-  "grpc.keepalive_time_ms": 2_000,
+  // For connections that never make a call; `Pings` watches the others.
+  "grpc.keepalive_time_ms": 120_000,
   "grpc.keepalive_permit_without_calls": 1,
   "grpc.http2.min_ping_interval_without_data_ms": 1_000,
   "grpc.max_receive_message_length": 16 << 20,
@@ -64,6 +64,7 @@ const CHANNEL_OPTIONS = {
 } as const;
 
 export interface ControlServerModules {
+  readonly clock: Clock;
   readonly tls: NodeTls;
   readonly log: Logger;
   readonly authorize: (incoming: Incoming) => Caller;
@@ -74,7 +75,8 @@ export interface ControlServerModules {
  * membership. Until {@link attach} is called, calls fail with `unavailable`.
  */
 export class ControlServer {
-  readonly #server: Server;
+  readonly #server = new Server(CHANNEL_OPTIONS);
+  readonly #pings: Pings;
   readonly #modules: ControlServerModules;
   /** Implementations by service definition. */
   readonly #services = new Map<object, object>();
@@ -84,10 +86,7 @@ export class ControlServer {
 
   /** @param options.timeoutFactor multiplies the time that a peer has to answer a ping */
   constructor(options: { readonly timeoutFactor: number }, modules: ControlServerModules) {
-    this.#server = new Server({
-      ...CHANNEL_OPTIONS,
-      "grpc.keepalive_timeout_ms": PING_TIMEOUT_MS * options.timeoutFactor,
-    });
+    this.#pings = new Pings(options.timeoutFactor, modules.clock);
     this.#modules = modules;
     this.#add(ControlService, "control");
     this.#add(DispatcherService, "dispatcher");
@@ -165,6 +164,7 @@ export class ControlServer {
     const { authorize, log } = this.#modules;
     return {
       authorize,
+      onCall: (connection) => this.#pings.heard(connection),
       onError: (error, path) => log.error({ err: error, path }, "a call failed"),
     };
   }

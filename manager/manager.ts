@@ -123,6 +123,7 @@ export class Manager {
     const changes = await ChangeRecord.open({ directory: options.changesPath }, modules);
     const store = new Store({ ...modules, recorder: changes });
     const server = new ControlServer(options, {
+      clock: modules.clock,
       tls: modules.tls,
       log: modules.log,
       authorize: authorizer({

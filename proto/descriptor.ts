@@ -5844,7 +5844,12 @@ export const descriptor = JSON.parse(`{
        }
       },
       "UpdateTaskStatusResponse": {
-       "fields": {}
+       "fields": {
+        "holdProgressMs": {
+         "type": "uint32",
+         "id": 220
+        }
+       }
       },
       "AssignmentsRequest": {
        "fields": {
@@ -5973,6 +5978,10 @@ export const descriptor = JSON.parse(`{
         "hash": {
          "type": "string",
          "id": 5
+        },
+        "holdProgressMs": {
+         "type": "uint32",
+         "id": 220
         }
        },
        "nested": {

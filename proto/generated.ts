@@ -2498,7 +2498,10 @@ export interface UpdateTaskStatusRequest {
   readonly updates: readonly TaskStatusUpdate[];
 }
 
-export interface UpdateTaskStatusResponse {}
+export interface UpdateTaskStatusResponse {
+  /** For this long the node reports only what the managers may be waiting for: the leader gets many reports. */
+  readonly holdProgressMs: number;
+}
 
 export interface AssignmentsRequest {
   readonly sessionId: string;
@@ -2534,6 +2537,8 @@ export interface AssignmentsMessage {
   readonly changes: readonly AssignmentChange[];
   /** Hash over the ids and versions of all tasks assigned after this message. */
   readonly hash: string;
+  /** As in UpdateTaskStatusResponse. */
+  readonly holdProgressMs: number;
 }
 
 export interface UpdateVolumeStatusRequest {

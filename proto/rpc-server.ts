@@ -1,4 +1,5 @@
 import type { EventEmitter } from "node:events";
+import type { Http2Session } from "node:http2";
 import type {
   Metadata,
   Server,
@@ -10,6 +11,7 @@ import type {
   UntypedServiceImplementation,
 } from "@grpc/grpc-js";
 import type { Call, Caller } from "./call.ts";
+import { connectionOf, verifiedCertificate } from "./connection.ts";
 import type { Method, RpcService } from "./method.ts";
 import { toStatus } from "./rpc-error.ts";
 import { cancelled } from "../lib/abort.ts";
@@ -30,6 +32,8 @@ export interface ServeHooks {
   authorize(incoming: Incoming): Caller;
   /** Called with errors that the caller did not cause. */
   onError(error: unknown, path: string): void;
+  /** Called with the connection of each call from the network. @default nobody is told */
+  onCall?(connection: Http2Session): void;
 }
 
 type AnyCall =
@@ -44,8 +48,14 @@ export function hostOf(peer: string): string {
   return peer.replace(/:\d+$/, "").replace(/^\[|\]$/g, "");
 }
 
-function incomingOf(call: AnyCall, path: string): Incoming {
-  const certificate = call.getAuthContext()?.sslPeerCertificate?.raw;
+/** One object for all calls: grpc-js reports the end of every call as a cancellation, and a stack trace is expensive. */
+const CALLER_GONE = cancelled("the caller went away");
+
+function incomingOf(call: AnyCall, path: string, hooks: ServeHooks): Incoming {
+  const connection = connectionOf(call);
+  if (!connection) throw CALLER_GONE;
+  hooks.onCall?.(connection);
+  const certificate = verifiedCertificate(connection);
   return { certificate, metadata: call.metadata, addr: hostOf(call.getPeer()), path };
 }
 
@@ -82,9 +92,9 @@ async function handle(
   fail: (error: ReturnType<typeof toStatus>) => void,
 ): Promise<void> {
   const controller = new AbortController();
-  (call as EventEmitter).on("cancelled", () => controller.abort(cancelled("the caller went away")));
+  (call as EventEmitter).on("cancelled", () => controller.abort(CALLER_GONE));
   try {
-    const caller = hooks.authorize(incomingOf(call, path));
+    const caller = hooks.authorize(incomingOf(call, path, hooks));
     await run({ signal: controller.signal, caller });
   } catch (error) {
     if (!isSwarmError(error)) hooks.onError(error, path);

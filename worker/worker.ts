@@ -93,6 +93,8 @@ export interface WorkerModules {
   readonly dataPlane?: DataPlane;
   /** Called for every session message: managers, the node's object, keys, trusted roots. */
   readonly onSession: (message: SessionMessage) => void;
+  /** Called when a session has ended. @default nobody is told */
+  readonly onSessionEnd?: () => void;
 }
 
 const NO_DRIVERS: NodeDrivers = new Map();
@@ -184,7 +186,10 @@ export class Worker {
         announcement.observe(message);
         this.#modules.onSession(message);
       },
-      onSessionEnd: (): void => announcement.sessionEnded(),
+      onSessionEnd: (): void => {
+        announcement.sessionEnded();
+        this.#modules.onSessionEnd?.();
+      },
       isDeparting: (): boolean => announcement.departure !== Departure.NONE,
     };
     const onManagers = (addrs: readonly string[]): void => {

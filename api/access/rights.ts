@@ -49,6 +49,7 @@ const TABLE: Readonly<Record<string, Right>> = {
   "DELETE /nodes/:id": ADMIN,
   "GET /skep/v1/nodes/what-if": view("everything"),
   "POST /skep/v1/nodes/evict": ADMIN,
+  "GET /skep/v1/nodes/load": view("everything"),
   "GET /skep/v1/nodes/times": view("common"),
   "GET /skep/v1/nodes/:id/networks": view("common"),
   "POST /skep/v1/nodes/:id/networks/repair": ADMIN,

@@ -3,7 +3,7 @@ import { make } from "../../proto/codec.ts";
 import type { ListFilter, Node } from "../../proto/generated.ts";
 import type { ApiRequest } from "../api-request.ts";
 import { commonFilter, enumFilter, labelFilters, parseFilters } from "../filters.ts";
-import { looseFlag, versionOf } from "../query.ts";
+import { looseFlag, pageOf, versionOf } from "../query.ts";
 import { empty, json, list, param, type Reply, type Route } from "../route.ts";
 import { MEMBERSHIPS, nodeJson, readNodeSpec, ROLES } from "../translate/node.ts";
 
@@ -31,7 +31,8 @@ async function listAll(request: ApiRequest): Promise<Reply> {
   const control = request.control();
   const filter = readFilter(request.query);
   const { consistency, call } = request;
-  const { nodes } = await control.listNodes({ filter, page: null, consistency }, call);
+  const page = pageOf(request.query);
+  const { nodes } = await control.listNodes({ filter, page, consistency }, call);
   return list(nodes, (slice) => slice.map(nodeJson));
 }
 

@@ -1,7 +1,7 @@
 import { NS_PER_MS } from "../../lib/units.ts";
 import { versionAfterFirst } from "../../lib/version.ts";
 import { X509Certificate } from "node:crypto";
-import type { DiskReport, Node } from "../../proto/generated.ts";
+import type { Certificate, DiskReport, Node } from "../../proto/generated.ts";
 import type { ApiRequest } from "../api-request.ts";
 import { askLocal } from "../local/ask-local.ts";
 import { askInDockerSwarm } from "../local/docker-swarm.ts";
@@ -92,16 +92,27 @@ async function recover({ modules, body, call }: ApiRequest): Promise<Reply> {
   return empty();
 }
 
+/** Parsing the certificates of thousands of nodes takes a second, and every health check asks for them. */
+const validities = new WeakMap<Certificate, Json>();
+
+function validityJson(certificate: Certificate | null): Json {
+  if (!certificate?.certificate) return {};
+  let validity = validities.get(certificate);
+  if (!validity) {
+    const { validFrom, validTo } = new X509Certificate(certificate.certificate);
+    const [NotBefore, NotAfter] = [validFrom, validTo].map((text) => timeText(Date.parse(text)));
+    validities.set(certificate, (validity = { NotBefore, NotAfter }));
+  }
+  return validity;
+}
+
 /** For each node, the time of its last change of state and the validity of its certificate. */
 function timesJson({ id, status, certificate }: Node): Json {
-  const pem = certificate?.certificate ?? "";
-  const { validFrom, validTo } = pem === "" ? {} : new X509Certificate(pem);
-  const time = (text: string | undefined): string | undefined => text && timeText(Date.parse(text));
   return {
     ID: id,
     StateSince: timeText(status?.sinceMs ?? 0),
     Held: status?.absence?.held || undefined,
-    Certificate: { NotBefore: time(validFrom), NotAfter: time(validTo) },
+    Certificate: validityJson(certificate),
   };
 }
 

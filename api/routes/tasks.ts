@@ -6,6 +6,7 @@ import { make } from "../../proto/codec.ts";
 import type { ListFilter, Network, Task } from "../../proto/generated.ts";
 import type { ApiRequest } from "../api-request.ts";
 import { commonFilter, enumFilter, parseFilters } from "../filters.ts";
+import { pageOf } from "../query.ts";
 import { json, JsonText, list, param, type Reply, type Route } from "../route.ts";
 import type { Json } from "../translate/common.ts";
 import { taskJson } from "../translate/task.ts";
@@ -90,7 +91,8 @@ async function listAll(request: ApiRequest): Promise<Reply> {
   const control = request.control();
   const filter = await readFilter(request);
   const { consistency, call } = request;
-  const { tasks } = await control.listTasks({ filter, page: null, consistency }, call);
+  const page = pageOf(request.query);
+  const { tasks } = await control.listTasks({ filter, page, consistency }, call);
   const networks = await networksOf(request, tasks);
   return list(tasks, (slice) => slice.map((task) => listed(task, networks)));
 }

@@ -4,10 +4,13 @@ import { readHealth } from "../../client/calls/health.ts";
 import { followSwarm, type Followed } from "../../client/follow/follow.ts";
 import { Mirror } from "../../client/follow/mirror.ts";
 import type { Api } from "../../client/api.ts";
+import type { Focus } from "../../client/follow/large-swarm.ts";
+import type { Swarm } from "../../client/views/swarm.ts";
+import type { Task } from "../../lib/docker-api/types.ts";
 import type { Context } from "../context.ts";
 import { draw, picture } from "./core/draw.ts";
 import { listsOf, type Known } from "./core/lists.ts";
-import { press, START, withLog, type Action, type Shown } from "./core/state.ts";
+import { press, START, withLog, type Action, type Shown, type State } from "./core/state.ts";
 import { smallestChanges } from "./changes.ts";
 import { LogTail } from "./log.ts";
 import { listen, Screen } from "./screen.ts";
@@ -21,10 +24,20 @@ const USAGE_WAIT_MS = 3_000;
 
 async function readSwarm(api: Api): Promise<Omit<Known, "usage" | "now">> {
   const [swarm, { Findings: findings }] = await Promise.all([
-    new Mirror(api).refresh(),
+    new Mirror(api, () => undefined).refresh(),
     readHealth(api),
   ]);
   return { swarm, findings, changes: await smallestChanges(api, findings) };
+}
+
+/** The tasks whose usage adds up to that of the nodes; none if only some are known. */
+function measurable({ tasks, loads }: Swarm): readonly Task[] {
+  return loads ? [] : tasks;
+}
+
+/** The service or node whose tasks or log are open. */
+function focusOf({ views }: State): Focus | undefined {
+  return views.flatMap((view) => ("subject" in view ? view.subject : []))[0];
 }
 
 /** Prints one picture of the swarm. */
@@ -32,7 +45,7 @@ export async function printPicture(api: Api, context: Context): Promise<void> {
   const { clock, out, signal } = context;
   const found = await readSwarm(api);
   const meter = new UsageMeter(api, context);
-  meter.measure(found.swarm.tasks);
+  meter.measure(measurable(found.swarm));
   using waiting = linked(signal);
   await Promise.race([meter.complete(), sleep(clock, USAGE_WAIT_MS, waiting.signal)]);
   waiting.abort();
@@ -51,13 +64,14 @@ export async function showTop(api: Api, context: Context): Promise<void> {
   let state = START;
   let error = "";
   const look = (): Shown => {
-    meter.measure(found.swarm.tasks);
+    meter.measure(measurable(found.swarm));
     const known: Known = { ...found, usage: meter.usage, now: clock.now() };
     return { known, lists: listsOf(known) };
   };
   let shown = look();
 
   let isOpen = true;
+  let refocus = (): void => {};
 
   const redraw = (): void => {
     const canvas = { ...terminal.size(), isColoured: !env["NO_COLOR"] };
@@ -103,7 +117,9 @@ export async function showTop(api: Api, context: Context): Promise<void> {
       };
       const onKey = safely((key: string) => {
         const { state: next, action } = press(state, key, shown);
+        const isRefocused = focusOf(next) !== focusOf(state);
         state = next;
+        if (isRefocused) refocus();
         redraw();
         if (action) act(action);
       });
@@ -130,7 +146,8 @@ export async function showTop(api: Api, context: Context): Promise<void> {
         every(clock, REDRAW_MS, safely(refresh)),
       );
       releases.push(onAbort(link.signal, resolve));
-      followSwarm({ api, clock, signal: link.signal }, safely(onFollowed));
+      const focus = (): Focus | undefined => focusOf(state);
+      refocus = followSwarm({ api, clock, focus, signal: link.signal }, safely(onFollowed));
     });
   } finally {
     screen.close();

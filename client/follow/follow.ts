@@ -4,12 +4,14 @@ import type { Api, Call } from "../api.ts";
 import { readHealth } from "../calls/health.ts";
 import { linesOf } from "../transport/lines.ts";
 import type { Swarm } from "../views/swarm.ts";
+import type { Focus } from "./large-swarm.ts";
 import { Mirror, type SwarmEvent } from "./mirror.ts";
 import { Pacer, type PaceModules } from "./pacer.ts";
 
-const EVENT_FILTERS = JSON.stringify({
-  type: ["config", "network", "node", "secret", "service", "task"],
-});
+const EVENT_TYPES = ["config", "network", "node", "secret", "service"];
+
+/** The tasks of a large swarm have too many events. They are read this often instead. */
+const LARGE_SWARM_MS = 5_000;
 
 /** Wait between attempts to connect again, milliseconds. */
 export const RETRY_MS = 2_000;
@@ -36,15 +38,21 @@ export interface FollowModules extends PaceModules {
   readonly api: Pick<Api, "request"> & {
     stream(call: Call): Promise<AsyncIterable<Uint8Array> & { destroy?(): void }>;
   };
+  /** What is on the screen. @default all tasks are read, however many there are */
+  readonly focus?: () => Focus | undefined;
 }
 
-/** Calls `show` whenever the swarm or its findings have changed, until the signal aborts. It reconnects by itself. */
-export function followSwarm(modules: FollowModules, show: (known: Followed) => void): void {
+/**
+ * Calls `show` whenever the swarm or its findings have changed, until the signal aborts. It reconnects by itself.
+ * @returns a function to call when the focus has changed
+ */
+export function followSwarm(modules: FollowModules, show: (known: Followed) => void): () => void {
   const { api, clock, signal } = modules;
-  const mirror = new Mirror(api);
+  const mirror = new Mirror(api, modules.focus);
   let known: Followed = { changes: 0 };
   let changes = 0;
   let stop = (): void => {};
+  const isPartial = (): boolean => known.swarm?.loads !== undefined;
   const update = (news: Partial<Followed>): void => {
     known = { ...known, ...news };
     if (!signal.aborted) show(known);
@@ -61,7 +69,7 @@ export function followSwarm(modules: FollowModules, show: (known: Followed) => v
   const lists = pace(async () => {
     const counted = changes;
     update({ swarm: await mirror.refresh(), changes: counted, error: undefined });
-    return undefined;
+    return isPartial() ? LARGE_SWARM_MS : undefined;
   });
   const health = pace(async () => {
     const { Findings: findings } = await readHealth(api);
@@ -80,12 +88,10 @@ export function followSwarm(modules: FollowModules, show: (known: Followed) => v
   };
   const listen = async (): Promise<void> => {
     let pauseMs = RETRY_MS;
+    const wasPartial = isPartial();
+    const filters = JSON.stringify({ type: wasPartial ? EVENT_TYPES : [...EVENT_TYPES, "task"] });
     try {
-      const events = await api.stream({
-        method: "GET",
-        path: "/events",
-        query: { filters: EVENT_FILTERS },
-      });
+      const events = await api.stream({ method: "GET", path: "/events", query: { filters } });
       stop = () => events.destroy?.();
       if (signal.aborted) return stop();
       readAll();
@@ -94,6 +100,7 @@ export function followSwarm(modules: FollowModules, show: (known: Followed) => v
         mirror.note(event);
         if (event.Type !== "task") changes++;
         changed();
+        if (isPartial() !== wasPartial) return void listen();
       }
       throw new SwarmError("unavailable", "swarmd has ended the connection. Trying again …");
     } catch (error) {
@@ -107,4 +114,5 @@ export function followSwarm(modules: FollowModules, show: (known: Followed) => v
   };
   signal.addEventListener("abort", () => stop(), { once: true });
   void listen();
+  return () => void (isPartial() && lists.request());
 }

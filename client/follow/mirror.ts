@@ -2,6 +2,7 @@ import type { Service } from "../../lib/docker-api/service-types.ts";
 import type { Node, Task } from "../../lib/docker-api/types.ts";
 import { filtersQuery, type Api, type Query } from "../api.ts";
 import { withLostTasks, type Swarm } from "../views/swarm.ts";
+import { isLarge, readShown, type Focus } from "./large-swarm.ts";
 
 /** With more changed tasks than this, all are read: their ids have to fit into one address. */
 const CHANGED_TASKS_MAX = 200;
@@ -21,8 +22,12 @@ export class Mirror {
   /** Undefined if all are. */
   #staleTasks: Set<string> | undefined;
 
-  constructor(api: Pick<Api, "request">) {
+  readonly #focus: (() => Focus | undefined) | undefined;
+
+  /** With `focus`, only a part of a large swarm's tasks is read: see {@link Swarm.loads}. */
+  constructor(api: Pick<Api, "request">, focus?: () => Focus | undefined) {
     this.#api = api;
+    this.#focus = focus;
   }
 
   note({ Type, Actor }: SwarmEvent): void {
@@ -45,25 +50,34 @@ export class Mirror {
     this.#areNodesStale = false;
     this.#staleTasks = new Set();
     try {
-      const filters = stale && filtersQuery({ id: [...stale] });
-      const [nodes, services, tasks] = await Promise.all([
+      const [nodes, services] = await Promise.all([
         areNodesStale ? this.#list<Node>("/nodes") : this.#nodes,
         this.#list<Service>("/services", { status: true }),
-        stale?.size === 0 ? [] : this.#list<Task>("/tasks", { filters }),
       ]);
       this.#nodes = nodes;
-      const found = new Map(tasks.map((task) => [task.ID, task]));
-      if (!stale) this.#tasks = found;
-      for (const id of stale ?? []) {
-        const task = found.get(id);
-        if (task) this.#tasks.set(id, task);
-        else this.#tasks.delete(id);
-      }
-      return { nodes, services, tasks: withLostTasks([...this.#tasks.values()], nodes) };
+      if (!this.#focus || !isLarge(services))
+        return { nodes, services, tasks: withLostTasks(await this.#allTasks(stale), nodes) };
+      this.#tasks.clear();
+      this.#staleTasks = undefined;
+      const { tasks, loads } = await readShown(this.#list.bind(this), services, this.#focus());
+      return { nodes, services, tasks: withLostTasks(tasks, nodes), loads };
     } catch (error) {
       this.forget();
       throw error;
     }
+  }
+
+  async #allTasks(stale: ReadonlySet<string> | undefined): Promise<readonly Task[]> {
+    const filters = stale && filtersQuery({ id: [...stale] });
+    const tasks = stale?.size === 0 ? [] : await this.#list<Task>("/tasks", { filters });
+    const found = new Map(tasks.map((task) => [task.ID, task]));
+    if (!stale) this.#tasks = found;
+    for (const id of stale ?? []) {
+      const task = found.get(id);
+      if (task) this.#tasks.set(id, task);
+      else this.#tasks.delete(id);
+    }
+    return [...this.#tasks.values()];
   }
 
   #list<T>(path: string, query: Query = {}): Promise<readonly T[]> {

@@ -22,25 +22,37 @@ function reservedBy(service: Service): Room {
   return { cpu: NanoCPUs, memory: MemoryBytes };
 }
 
-/** What the tasks of each node reserve together, by the node's id. */
-export function allocated({ services, tasks }: Swarm): ReadonlyMap<string, Room> {
+/** How many tasks are to run on a node, and what they reserve together. */
+export interface Load extends Room {
+  readonly count: number;
+}
+
+/** The load of a node without tasks. */
+export const NO_LOAD: Load = { ...NONE, count: 0 };
+
+/** The load of each node that has tasks, by its id. */
+export function loadsOf({ services, tasks, loads }: Swarm): ReadonlyMap<string, Load> {
+  if (loads)
+    return new Map(
+      loads.map((one) => [
+        one.ID,
+        { cpu: one.NanoCPUs, memory: one.MemoryBytes, count: one.Tasks },
+      ]),
+    );
   const rooms = new Map(services.map((service) => [service.ID, reservedBy(service)]));
-  const total = (there: readonly Task[]): Room =>
-    there.reduce((room, { ServiceID = "" }) => sum(room, rooms.get(ServiceID) ?? NONE), NONE);
+  const total = (there: readonly Task[]): Load => ({
+    ...there.reduce((room, { ServiceID = "" }) => sum(room, rooms.get(ServiceID) ?? NONE), NONE),
+    count: there.length,
+  });
   return new Map([...tasksByNode(tasks)].map(([node, there]) => [node, total(there)]));
 }
 
 /** The ready node with the most reserved memory, then CPUs, then tasks; undefined if none has tasks. */
 export function fullestNode(swarm: Swarm): Node | undefined {
-  const rooms = allocated(swarm);
-  const tasks = tasksByNode(swarm.tasks);
-  const loads = swarm.nodes
-    .filter(({ ID, Status }) => Status.State === "ready" && tasks.has(ID))
-    .map((node) => ({
-      node,
-      ...(rooms.get(node.ID) ?? NONE),
-      count: tasks.get(node.ID)?.length ?? 0,
-    }));
-  return loads.toSorted((a, b) => b.memory - a.memory || b.cpu - a.cpu || b.count - a.count)[0]
+  const loads = loadsOf(swarm);
+  const loaded = swarm.nodes
+    .filter(({ ID, Status }) => Status.State === "ready" && loads.has(ID))
+    .map((node) => ({ node, ...(loads.get(node.ID) ?? NO_LOAD) }));
+  return loaded.toSorted((a, b) => b.memory - a.memory || b.cpu - a.cpu || b.count - a.count)[0]
     ?.node;
 }

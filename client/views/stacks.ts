@@ -66,11 +66,11 @@ export function dependencyText({ Service, Condition, Met }: DependencyStatus, st
 }
 
 /** Why a service is not ready, dependencies aside; empty when it is. */
-function waitsFor(service: Service, all: readonly Task[]): string {
+function waitsFor(service: Service, all: readonly Task[], swarm: Swarm): string {
   const { State = "", Message = "" } = service.UpdateStatus ?? {};
   if (State.endsWith("paused")) return Message || "its update is paused";
   const tasks = currentTasks(service, all);
-  const { running, goal } = countOf(service, tasks);
+  const { running, goal } = countOf(service, tasks, swarm);
   if (isJob(service) && (goal === 0 || hasCompleted(service, tasks))) return "";
   const idle = tasks.filter((task) => isWanted(task) && task.Status.State !== "running");
   const reason = idle.map(reasonOf).find((text) => text !== "");
@@ -79,16 +79,16 @@ function waitsFor(service: Service, all: readonly Task[]): string {
   return releaseText(service) ?? (State === "updating" ? "its update is in progress" : "");
 }
 
-function memberOf(service: Service, stack: string, tasksOf: TasksOf): Member {
+function memberOf(service: Service, stack: string, tasksOf: TasksOf, swarm: Swarm): Member {
   const name = serviceName(service);
   const tasks = tasksOf(service);
   const dependencies = service.ServiceStatus?.Dependencies ?? [];
-  const waits = waitsFor(service, tasks);
+  const waits = waitsFor(service, tasks, swarm);
   return {
     name,
     shortName: shortName(name, stack),
     dependencies,
-    ...countOf(service, tasks),
+    ...countOf(service, tasks, swarm),
     waits,
     // Tasks that run already are not affected by a dependency that is no longer met.
     isHeld: waits !== "" && dependencies.some(({ Met }) => !Met),
@@ -126,7 +126,8 @@ function blockers(members: readonly Member[], stack: string): readonly string[] 
 }
 
 /** All stacks; those that wait for something come first. */
-export function stacksOf({ services, tasks }: Swarm): readonly Stack[] {
+export function stacksOf(swarm: Swarm): readonly Stack[] {
+  const { services, tasks } = swarm;
   const byService = tasksByService(tasks);
   const tasksOf: TasksOf = ({ ID }) => byService.get(ID) ?? [];
   const groups = new Map<string, Service[]>();
@@ -138,7 +139,7 @@ export function stacksOf({ services, tasks }: Swarm): readonly Stack[] {
     .map(([name, own]) => {
       const sorted = own.toSorted((a, b) => byName(serviceName(a), serviceName(b)));
       const members = inOrder(sorted, ({ Spec }) => Spec).map((service) =>
-        memberOf(service, name, tasksOf),
+        memberOf(service, name, tasksOf, swarm),
       );
       return { name, steps: stepsOf(members), waitsFor: blockers(members, name) };
     })

@@ -2,6 +2,7 @@ import { placeOf } from "./task-place.ts";
 import { hasEnded } from "../progress/snapshot.ts";
 import { byName } from "../../lib/by-name.ts";
 import type { Service } from "../../lib/docker-api/service-types.ts";
+import type { NodeLoad } from "../../lib/docker-api/skep-types.ts";
 import type { Node, Task } from "../../lib/docker-api/types.ts";
 
 /** One reading of the swarm's lists. */
@@ -9,6 +10,8 @@ export interface Swarm {
   readonly nodes: readonly Node[];
   readonly services: readonly Service[];
   readonly tasks: readonly Task[];
+  /** Set if the swarm is so large that `tasks` has only those that need attention, those of jobs and those in focus. */
+  readonly loads?: readonly NodeLoad[];
 }
 
 /** The tasks that a slot of a service has had, or a node for a global service; the oldest first, at least one. */
@@ -106,8 +109,15 @@ export interface Count {
   readonly goal: number;
 }
 
-/** Counts the tasks of `service`, which are `tasks`. A job between its runs has none to run. */
-export function countOf({ Spec }: Service, tasks: readonly Task[]): Count {
+/** Counts the tasks of `service`, of which `swarm` has `tasks`. A job between its runs has none to run. */
+export function countOf(
+  service: Service,
+  tasks: readonly Task[],
+  swarm: Pick<Swarm, "loads">,
+): Count {
+  const { Spec, ServiceStatus } = service;
+  if (swarm.loads && ServiceStatus && !isJob(service))
+    return { running: ServiceStatus.RunningTasks, goal: ServiceStatus.DesiredTasks };
   const wanted = tasks.filter(isWanted);
   const running = wanted.filter(({ Status }) => Status.State === "running").length;
   return { running, goal: Spec.Mode?.Replicated?.Replicas ?? wanted.length };

@@ -2,7 +2,7 @@ import { placeOf } from "../../client/views/task-place.ts";
 import { byName } from "../../lib/by-name.ts";
 import type { Service } from "../../lib/docker-api/service-types.ts";
 import type { Node, Task } from "../../lib/docker-api/types.ts";
-import { allocated, capacityOf, type Room } from "../../client/views/room.ts";
+import { capacityOf, loadsOf, NO_LOAD, type Load, type Room } from "../../client/views/room.ts";
 import {
   nodeName,
   reasonOf,
@@ -28,10 +28,10 @@ export interface Tile {
 export interface Column {
   readonly node: Node;
   readonly name: string;
-  /** Those that are to run there. */
+  /** Those that are to run there, as far as they are known. */
   readonly tasks: readonly Task[];
   readonly capacity: Room;
-  readonly allocated: Room;
+  readonly allocated: Load;
 }
 
 /** Number of colours for services. More could not be told apart. */
@@ -67,7 +67,7 @@ function stateOf({ Status }: Task): Tile["state"] {
 
 /** The nodes in order of their names, each with the tasks that are to run there. */
 export function columnsOf(swarm: Swarm): readonly Column[] {
-  const reserved = allocated(swarm);
+  const reserved = loadsOf(swarm);
   const tasks = tasksByNode(swarm.tasks);
   return swarm.nodes
     .map((node) => ({
@@ -75,7 +75,7 @@ export function columnsOf(swarm: Swarm): readonly Column[] {
       name: nodeName(node),
       tasks: tasks.get(node.ID) ?? [],
       capacity: capacityOf(node),
-      allocated: reserved.get(node.ID) ?? { cpu: 0, memory: 0 },
+      allocated: reserved.get(node.ID) ?? NO_LOAD,
     }))
     .toSorted((a, b) => byName(a.name, b.name));
 }

@@ -65,10 +65,12 @@ interface Paint {
 /** The tasks of a node, each with a link to its service. */
 function Tiles(props: {
   readonly tasks: Column["tasks"];
+  readonly count: number;
   readonly paint: Paint;
   readonly only: string;
 }): JSX.Element {
-  const { tasks, paint, only } = props;
+  const { tasks, count, paint, only } = props;
+  const others = count - Math.min(tasks.length, TILES_MAX);
   return (
     <div class="tiles">
       {tilesOf(tasks, paint.names, paint.hues).map(({ id, service, hue, state, title }) => (
@@ -83,7 +85,7 @@ function Tiles(props: {
           aria-label={title}
         />
       ))}
-      {tasks.length > TILES_MAX && <span class="quiet">+{tasks.length - TILES_MAX}</span>}
+      {others > 0 && <span class="quiet">+{others}</span>}
     </div>
   );
 }
@@ -117,7 +119,7 @@ function NodeColumn(props: {
       {isNear && (
         <>
           <p class="tags">{tags.join(" · ") || "worker"}</p>
-          <Tiles tasks={tasks} paint={paint} only={only} />
+          <Tiles tasks={tasks} count={allocated.count} paint={paint} only={only} />
           <Gauge name="CPU" reserved={allocated.cpu} used={used?.cpu} of={capacity.cpu} />
           <Gauge
             name="memory"
@@ -190,7 +192,7 @@ function Services(props: {
     <ul class="services">
       {shown.slice(0, SERVICES_MAX).map((service) => {
         const name = serviceName(service);
-        const { running, goal } = countOf(service, tasks.get(service.ID) ?? []);
+        const { running, goal } = countOf(service, tasks.get(service.ID) ?? [], swarm);
         return (
           <li key={service.ID}>
             <a href={serviceLink(name)}>
@@ -259,7 +261,7 @@ export function ClusterScreen(props: {
       <Services swarm={swarm} hues={paint.hues} only={only} />
       <div class="heading">
         <h2>Nodes</h2>
-        <UsageButton tasks={swarm.tasks} onUsage={setUsed} />
+        {!swarm.loads && <UsageButton tasks={swarm.tasks} onUsage={setUsed} />}
       </div>
       <div class="map">
         {columns.slice(0, NODES_MAX).map((column) => (

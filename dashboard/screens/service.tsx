@@ -4,6 +4,7 @@ import { shortImage } from "../../client/views/service-changes.ts";
 import type { Service } from "../../lib/docker-api/service-types.ts";
 import type { Task } from "../../lib/docker-api/types.ts";
 import { shellWord } from "../../lib/words.ts";
+import { SHOWN_TASKS_MAX } from "../../client/follow/large-swarm.ts";
 import { steering, type Steering } from "../../client/views/rollout.ts";
 import {
   hasFailed,
@@ -126,6 +127,9 @@ export function ServiceScreen(props: {
       <Findings findings={findings.filter(({ Subject }) => Subject.ID === service.ID)} />
       <Rollout service={service} now={now} />
       <h2>Slots</h2>
+      {swarm.loads && (service.ServiceStatus?.DesiredTasks ?? 0) > SHOWN_TASKS_MAX && (
+        <p class="quiet">A sample of its tasks, and those that need attention.</p>
+      )}
       <TerminalKey slots={slots} />
       <Slots slots={slots} names={names} now={now} />
       <h2>Revisions</h2>

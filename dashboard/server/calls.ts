@@ -4,7 +4,7 @@ const READS: readonly RegExp[] = [
   /^\/services\/[^/]+$/,
   /^\/(?:services|tasks)\/[^/]+\/logs$/,
   /^\/skep\/v1\/(?:changes|health|managers|stats)$/,
-  /^\/skep\/v1\/nodes\/what-if$/,
+  /^\/skep\/v1\/nodes\/(?:load|what-if)$/,
   /^\/skep\/v1\/networks\/usage$/,
   /^\/skep\/v1\/nodes\/[^/]+\/networks$/,
   /^\/skep\/v1\/services\/[^/]+\/history$/,

@@ -331,6 +331,14 @@ export interface Health {
   readonly Well: readonly string[];
 }
 
+/** An element of `GET /skep/v1/nodes/load`: the tasks that are to run on a node, and their reservations. */
+export interface NodeLoad {
+  readonly ID: string;
+  readonly Tasks: number;
+  readonly NanoCPUs: number;
+  readonly MemoryBytes: number;
+}
+
 /** One measurement of a task in `GET /skep/v1/stats`. Unknown values are omitted. */
 export interface Sample {
   readonly TaskID: string;

@@ -83,6 +83,11 @@ export class Autoscaler implements Controller {
     await scope.join();
   }
 
+  /** Whether any service is scaled by its load. */
+  get isMeasuring(): boolean {
+    return this.#plans.size > 0;
+  }
+
   /** Takes what a node has measured, with its heartbeat. Returns what it is to measure before the next one. */
   exchange(nodeId: string, { samples, connections, awaitedServiceIds }: Measured): Asked {
     if (this.#plans.size === 0) return NOTHING;

@@ -19,6 +19,8 @@ const OLD_FILES_MAX = 7;
 const WAITING_LINES_MAX = 10_000;
 /** Maximum number of commits that wait to be turned into lines. */
 const NOTED_COMMITS_MAX = 1_000;
+/** Time in which lines are collected for one write, so that a change does not have to share the CPU with its own line. */
+const COLLECT_MS = 100;
 /** Lines written at once. */
 const BATCH_LINES = 1_000;
 /** Delay before a failed write is retried, milliseconds. */
@@ -63,6 +65,8 @@ export class ChangeRecord implements Recorder {
   #isBusy = false;
   #work: Promise<void> = Promise.resolve();
   #cancelRetry: Cancel = () => {};
+  /** Set while lines are collected. */
+  #cancelCollecting: Cancel | undefined;
 
   /**
    * Opens the record of earlier runs. An incomplete last line is removed; the Raft log delivers its changes again.
@@ -94,14 +98,18 @@ export class ChangeRecord implements Recorder {
 
   get hash(): string {
     this.#makeLines();
+    // It goes into a snapshot, after which the Raft log does not deliver these changes again.
+    this.#flush();
     return this.#last.hash;
   }
 
   note(commit: Commit): void {
     if (commit.version <= this.#last.version || !commit.events.some(concernsUsers)) return;
     this.#noted.push(commit);
-    if (this.#noted.length >= NOTED_COMMITS_MAX) this.#makeLines();
-    this.#start();
+    this.#cancelCollecting ??= this.#modules.clock.after(COLLECT_MS, () => this.#flush());
+    if (this.#noted.length < NOTED_COMMITS_MAX) return;
+    this.#makeLines();
+    this.#flush();
   }
 
   restored(version: number, hash: string): void {
@@ -157,8 +165,17 @@ export class ChangeRecord implements Recorder {
 
   /** Resolves when everything has been written, or writing has failed. */
   async close(): Promise<void> {
+    this.#flush();
     await this.#work;
     this.#cancelRetry();
+  }
+
+  /** Begins to write the lines that are being collected. */
+  #flush(): void {
+    if (!this.#cancelCollecting) return;
+    this.#cancelCollecting();
+    this.#cancelCollecting = undefined;
+    this.#start();
   }
 
   #start(): void {
@@ -256,6 +273,7 @@ export class ChangeRecord implements Recorder {
 
   /** All lines, including those not written yet; undefined for a line that cannot be read. */
   async *#newestFirst(): AsyncIterable<Line | undefined> {
+    this.#flush();
     await this.#work;
     yield* this.#waiting.toReversed();
     for (const part of this.#file.parts) {

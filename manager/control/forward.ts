@@ -3,7 +3,13 @@ import { isSwarmError, SwarmError } from "../../lib/errors.ts";
 import { backoffMs, type Backoff } from "../../lib/retry.ts";
 import type { Random } from "../../lib/random.ts";
 import type { Call } from "../../proto/call.ts";
-import { ControlService, ReadConsistency, type ControlApi } from "../../proto/generated.ts";
+import { make } from "../../proto/codec.ts";
+import {
+  ControlService,
+  NodeRole,
+  ReadConsistency,
+  type ControlApi,
+} from "../../proto/generated.ts";
 import { mustBeStorable, type Unstorable } from "../store/unstorable.ts";
 import { DOCKER_TEXTS } from "../../model/docker-texts.ts";
 import { deadline } from "../../lib/deadline.ts";
@@ -53,9 +59,6 @@ type Unary = (request: unknown, call: Call) => Promise<unknown>;
 type Name = keyof ControlApi;
 
 const isRead = (name: string): boolean => /^(?:get|list|read)[A-Z]/.test(name);
-
-/** Reads that only the leader can answer fully: it knows which managers are reachable. */
-const LEADER_READS: readonly string[] = ["getNode", "listNodes"];
 
 /** Whether the call certainly changed nothing, because it reached no leader. */
 function isUnapplied(error: unknown): boolean {
@@ -163,25 +166,49 @@ function localRead(modules: ForwardModules, wait: LeaderWait, name: Name): Unary
   };
 }
 
-/** Asks the leader, which knows more. Answers from the local state if the leader does not respond. */
-function leaderRead(modules: ForwardModules, wait: LeaderWait, name: Name): Unary {
-  const here = localRead(modules, wait, name);
-  return async (request, call) => {
-    const late = new SwarmError("deadline", "the leader did not answer in time");
-    using link = deadline(modules.clock, LEADER_READ_MS, call.signal, late);
-    try {
-      const route = modules.leader();
-      if (route && !route.local)
-        return await (route.api[name] as Unary)(request, { ...call, signal: link.signal });
-    } catch (error) {
-      if (!isTransient(error) && error !== late) throw error;
-    }
-    return here(request, call);
+/** Asks the leader, which knows which managers are reachable; undefined if it is this manager, or does not respond. */
+async function askLeader<T>(
+  modules: ForwardModules,
+  call: Call,
+  ask: (api: ControlApi, call: Call) => Promise<T>,
+): Promise<T | undefined> {
+  const route = modules.leader();
+  if (!route || route.local) return undefined;
+  const late = new SwarmError("deadline", "the leader did not answer in time");
+  using link = deadline(modules.clock, LEADER_READ_MS, call.signal, late);
+  try {
+    return await ask(route.api, { ...call, signal: link.signal });
+  } catch (error) {
+    if (!isTransient(error) && error !== late) throw error;
+    return undefined;
+  }
+}
+
+/** The reads of nodes. Of a list, which may have thousands, only the managers are asked of the leader. */
+function nodeReads(
+  modules: ForwardModules,
+  here: ControlApi,
+): Pick<ControlApi, "getNode" | "listNodes"> {
+  const managers = make("ListNodesRequest", {
+    filter: make("ListFilter", { roles: [NodeRole.MANAGER] }),
+  });
+  return {
+    getNode: async (request, call) =>
+      (await askLeader(modules, call, (api, inner) => api.getNode(request, inner))) ??
+      here.getNode(request, call),
+    listNodes: async (request, call) => {
+      const [own, told] = await Promise.all([
+        here.listNodes(request, call),
+        askLeader(modules, call, (api, inner) => api.listNodes(managers, inner)),
+      ]);
+      if (!told) return own;
+      const known = new Map(told.nodes.map((node) => [node.id, node]));
+      return { ...own, nodes: own.nodes.map((node) => known.get(node.id) ?? node) };
+    },
   };
 }
 
 function forward(modules: ForwardModules, wait: LeaderWait, name: Name): Unary {
-  if (LEADER_READS.includes(name)) return leaderRead(modules, wait, name);
   return isRead(name) ? localRead(modules, wait, name) : forwardWrite(modules, wait, name);
 }
 
@@ -194,8 +221,10 @@ export function forwardingControl(modules: ForwardModules): ControlApi {
   const names = Object.keys(ControlService.methods) as Name[];
   const wait = new LeaderWait(modules);
   const unary = names.map((name) => [name, forward(modules, wait, name)] as const);
+  const api = Object.fromEntries(unary) as unknown as ControlApi;
   return {
-    ...(Object.fromEntries(unary) as unknown as ControlApi),
+    ...api,
+    ...nodeReads(modules, api),
     watch: (request, call) => modules.local.watch(request, call),
   };
 }

@@ -36,6 +36,12 @@ function differs(sent: Task, task: Task): boolean {
   );
 }
 
+/** Whether a change of a task may lead to a message for a node. Most changes are the node's own reports. */
+export function concernsNode(old: Task | undefined, task: Task): boolean {
+  if (!old || old.nodeId !== task.nodeId || isAssigned(old) !== isAssigned(task)) return true;
+  return differs(old, task) || dependenciesOf(old).length !== dependenciesOf(task).length;
+}
+
 /** The task as its node gets it. */
 function asSent(stored: Task, view: StoreView): Task {
   const isOlder = !hasFeature(view.node.get(stored.nodeId), "port-addresses");
@@ -181,7 +187,7 @@ export class AssignmentSet {
   #message(changes: readonly AssignmentChange[], type: AssignmentsMessageType): AssignmentsMessage {
     const appliesTo = this.#sequence++;
     const hash = this.#digest.toString();
-    return { type, appliesTo, resultsIn: this.#sequence, changes, hash };
+    return { type, appliesTo, resultsIn: this.#sequence, changes, hash, holdProgressMs: 0 };
   }
 }
 

@@ -1,5 +1,6 @@
 import { trustedRoots } from "../../ca/rotation.ts";
 import { onAbort } from "../../lib/abort.ts";
+import { sleep } from "../../lib/clock.ts";
 import { isSwarmError, SwarmError } from "../../lib/errors.ts";
 import { gracesOf } from "../../model/graces.ts";
 import { isEncrypted } from "../../model/overlay.ts";
@@ -23,10 +24,11 @@ import { ChangeKind } from "../../proto/generated.ts";
 import type { StoreEvent, StoreView } from "../store/tables.ts";
 import { NetworkMaps } from "./networks/network-maps.ts";
 import { Admission, reconnectSpreadMs } from "./admission.ts";
-import { AssignmentSet } from "./assignment-set.ts";
+import { AssignmentSet, concernsNode } from "./assignment-set.ts";
 import { NodeHealth } from "./node-health.ts";
 import { DISPATCHER_TIMES, type DispatcherModules, type DispatcherTimes } from "./options.ts";
 import { Orphans } from "./orphans.ts";
+import { heartbeatPeriodMs, Turns } from "./pace.ts";
 import { Sessions, type Session } from "./sessions.ts";
 import { Signals } from "./signals.ts";
 import { isReportable, StatusWriter } from "./status-writer.ts";
@@ -61,6 +63,8 @@ export class Dispatcher implements DispatcherApi {
   readonly #assignments = new Signals();
   /** Signals a node's stream when its session message may have changed. */
   readonly #nodes = new Signals();
+  readonly #assignmentTurns: Turns;
+  readonly #reportTurns: Turns;
   #stopped = false;
 
   constructor(options: DispatcherOptions, modules: DispatcherModules) {
@@ -74,6 +78,8 @@ export class Dispatcher implements DispatcherApi {
       modules,
     );
     this.#statuses = new StatusWriter(options.nodeId, modules);
+    this.#assignmentTurns = new Turns(modules.clock);
+    this.#reportTurns = new Turns(modules.clock);
     this.networkMaps = new NetworkMaps({ ...modules, sessions: this.#sessions });
   }
 
@@ -150,7 +156,7 @@ export class Dispatcher implements DispatcherApi {
       reports.push({ taskId, status });
     }
     await this.#statuses.report(reports);
-    return make("UpdateTaskStatusResponse");
+    return { holdProgressMs: this.#turnOf(this.#reportTurns) };
   }
 
   async *assignments(request: AssignmentsRequest, call: Call): AsyncIterable<AssignmentsMessage> {
@@ -163,10 +169,13 @@ export class Dispatcher implements DispatcherApi {
       yield set.complete(this.#modules.store.view);
       for (;;) {
         await wakeup.wait();
+        const waitMs = this.#stopped ? 0 : this.#turnOf(this.#assignmentTurns);
+        // It rejects only when the call ends.
+        if (waitMs > 0) await sleep(this.#modules.clock, waitMs, call.signal).catch(() => {});
         if (call.signal.aborted) return;
         session.signal.throwIfAborted();
         const message = set.incremental(this.#modules.store.view, wakeup.take());
-        if (message) yield message;
+        if (message) yield { ...message, holdProgressMs: this.#turnOf(this.#reportTurns) };
       }
     } finally {
       release();
@@ -269,13 +278,21 @@ export class Dispatcher implements DispatcherApi {
 
   #heartbeat(): { readonly periodMs: number; readonly expiryMs: number } {
     const [cluster] = this.#modules.store.view.cluster.all();
-    const periodMs = gracesOf(cluster).heartbeatMs;
-    return { periodMs, expiryMs: periodMs * this.#times.missedHeartbeatsMax };
+    const setMs = gracesOf(cluster).heartbeatMs;
+    const slowMs = heartbeatPeriodMs(setMs, this.#modules.store.view.node.size);
+    // The load of services travels with the heartbeats.
+    const periodMs = this.#modules.meter?.isMeasuring ? setMs : slowMs;
+    return { periodMs, expiryMs: slowMs * this.#times.missedHeartbeatsMax };
+  }
+
+  #turnOf(turns: Turns): number {
+    return turns.take(this.#modules.store.view.node.size);
   }
 
   #mark(event: StoreEvent): void {
     switch (event.kind) {
       case "task":
+        if (event.change === ChangeKind.UPDATE && !concernsNode(event.old, event.object)) return;
         if (event.object.nodeId) this.#assignments.ring(event.object.nodeId, event.object.id);
         if (event.old?.nodeId && event.old.nodeId !== event.object.nodeId)
           this.#assignments.ring(event.old.nodeId, event.object.id);

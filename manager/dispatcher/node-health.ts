@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
 import type { Cancel } from "../../lib/clock.ts";
 import { SwarmError } from "../../lib/errors.ts";
+import { firstOf } from "../../lib/first-of.ts";
 import { graceMs, gracesOf, type Graces } from "../../model/graces.ts";
 import { isLost, isShuttingDown } from "../../model/task-state.ts";
 import type { Call } from "../../proto/call.ts";
@@ -172,7 +173,7 @@ export class NodeHealth implements Controller {
   }
 
   async act(signal: AbortSignal): Promise<number | undefined> {
-    const batch = [...this.#verdicts].slice(0, CHANGES_PER_TRANSACTION_MAX);
+    const batch = firstOf(this.#verdicts, CHANGES_PER_TRANSACTION_MAX);
     if (batch.length === 0) return undefined;
     for (const [nodeId] of batch) this.#verdicts.delete(nodeId);
     const done = this.#write(batch, signal);

@@ -8,6 +8,8 @@ import type { Store } from "../store/store.ts";
 
 /** Learns the load of services from the nodes' heartbeats. */
 export interface LoadMeter {
+  /** Whether any service is scaled by its load. */
+  readonly isMeasuring: boolean;
   /** Takes what a node has measured. Returns what it is to measure before its next heartbeat. */
   exchange(
     nodeId: string,

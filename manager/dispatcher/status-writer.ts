@@ -1,4 +1,5 @@
 import { SwarmError } from "../../lib/errors.ts";
+import { firstOf } from "../../lib/first-of.ts";
 import { TaskState, type Task, type TaskStatus } from "../../proto/generated.ts";
 import type { Transaction } from "../store/transaction.ts";
 import { CHANGES_PER_TRANSACTION_MAX, type DispatcherModules } from "./options.ts";
@@ -74,7 +75,7 @@ export class StatusWriter {
   async #drain(): Promise<void> {
     this.#writing = true;
     while (this.#queue.size > 0) {
-      const slice = [...this.#queue].slice(0, CHANGES_PER_TRANSACTION_MAX);
+      const slice = firstOf(this.#queue, CHANGES_PER_TRANSACTION_MAX);
       for (const [taskId] of slice) this.#queue.delete(taskId);
       let failure: { readonly error: unknown } | undefined;
       try {

@@ -20,6 +20,14 @@ import { WorkQueue } from "./work-queue.ts";
 /** Tasks planned in one transaction, after which the event loop gets its turn. */
 const SLICE_TASKS_MAX = 5_000;
 
+/**
+ * After a plan that had room for all its changes, a service rests for a millisecond for each so many of its tasks. Events
+ * are collected meanwhile: otherwise a large service would be read again for each task that reports.
+ */
+const TASKS_PER_REST_MS = 100;
+/** Smaller services do not rest. */
+const REST_TASKS_MIN = 2_000;
+
 /** Plans one service from its slots and records the changes in `draft`. */
 type ServicePlan = (
   ctx: ServiceContext,
@@ -55,6 +63,8 @@ export class ServiceController implements Controller {
   readonly #modules: Modules;
   readonly #dirty = new WorkQueue<true>();
   readonly #triggers = new Map<string, Triggers>();
+  /** Until when services rest, on the monotonic clock, and whether they have to be planned then. */
+  readonly #rests = new Map<string, { readonly untilMs: number; isDue: boolean }>();
   readonly #dependents = new Dependents();
   #looksForStrays = false;
   readonly #tables = new Map<string, SlotTable>();
@@ -92,11 +102,33 @@ export class ServiceController implements Controller {
     await this.#findStrays(signal);
     const now = this.#modules.clock.now();
     for (const [id, { wakeAt }] of this.#triggers) if (wakeAt <= now) this.#dirty.add(id, true);
+    this.#endRests();
     const retryMs = await this.#dirty.process(this.#modules, (tx) => this.#plan(tx), signal);
     if (retryMs !== undefined) return retryMs;
     let next = Infinity;
     for (const { wakeAt } of this.#triggers.values()) next = Math.min(next, wakeAt);
-    return next === Infinity ? undefined : lookIn(this.#modules.clock, next);
+    const { clock } = this.#modules;
+    let waitMs = next === Infinity ? next : lookIn(clock, next);
+    for (const { untilMs } of this.#rests.values())
+      waitMs = Math.min(waitMs, untilMs - clock.monotonic());
+    return waitMs === Infinity ? undefined : waitMs;
+  }
+
+  /** Marks the services that had events while they rested. */
+  #endRests(): void {
+    const nowMs = this.#modules.clock.monotonic();
+    for (const [id, { untilMs, isDue }] of this.#rests) {
+      if (untilMs > nowMs) continue;
+      this.#rests.delete(id);
+      if (isDue) this.#dirty.add(id, true);
+    }
+  }
+
+  /** Marks a service after a change of a task or a node. What users change is never delayed. */
+  #markAfterRest(id: string): void {
+    const rest = this.#rests.get(id);
+    if (rest) rest.isDue = true;
+    else this.#dirty.add(id, true);
   }
 
   /** Marks services that were removed while there was no leader. */
@@ -131,12 +163,17 @@ export class ServiceController implements Controller {
     const service = view.service.get(id);
     const tasks = view.task.by("service", id);
     draft.clearTriggers();
+    draft.widenFor(tasks.size);
     if (!service || service.pendingDelete) {
       planRemoval(tasks, draft);
       if (service && tasks.size === 0) draft.removeService(service);
     } else {
       const ctx = contextOf(service, view, this.#modules.clock.now());
       this.#mode.plan(ctx, this.#table(id, tasks), draft, view);
+    }
+    if (tasks.size >= REST_TASKS_MIN && !draft.full) {
+      const untilMs = this.#modules.clock.monotonic() + tasks.size / TASKS_PER_REST_MS;
+      this.#rests.set(id, { untilMs, isDue: false });
     }
     const { wakeAt, awaitsRunning } = draft;
     if (wakeAt === Infinity && !awaitsRunning) this.#triggers.delete(id);
@@ -176,7 +213,7 @@ export class ServiceController implements Controller {
     const service = this.#modules.store.view.service.get(task.serviceId);
     if (!service || !this.#owns(service)) return;
     const awaitsRunning = this.#triggers.get(service.id)?.awaitsRunning ?? false;
-    if (isTaskChange(event, awaitsRunning, this.#node)) this.#dirty.add(service.id, true);
+    if (isTaskChange(event, awaitsRunning, this.#node)) this.#markAfterRest(service.id);
   }
 
   #markNode(event: StoreEvent & { readonly kind: "node" }): void {
@@ -191,7 +228,7 @@ export class ServiceController implements Controller {
   }
 
   #markOwned(service: Service | undefined): void {
-    if (service && this.#owns(service)) this.#dirty.add(service.id, true);
+    if (service && this.#owns(service)) this.#markAfterRest(service.id);
   }
 
   #owns(service: Service): boolean {

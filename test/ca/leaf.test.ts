@@ -1,14 +1,17 @@
 import assert from "node:assert/strict";
-import { X509Certificate } from "node:crypto";
+import { createPublicKey, KeyObject, webcrypto, X509Certificate } from "node:crypto";
+import fc from "fast-check";
 import { createCsr, verifyCsr } from "../../ca/csr.ts";
 import { certificateExpiryMs, openIssuer, signLeaf } from "../../ca/leaf.ts";
 import { crossSign, createRoot, parseBundle } from "../../ca/root.ts";
+import { exportKey, x509 } from "../../ca/x509.ts";
 import { systemClock } from "../../lib/clock.ts";
 import { isSwarmError } from "../../lib/errors.ts";
 import { systemRandom } from "../../lib/random.ts";
 import { createTestCa } from "../fakes/certificates.ts";
 
 const MODULES = { clock: systemClock, random: systemRandom };
+const SUBJECT = { nodeId: "n", role: "worker", clusterId: "c" } as const;
 const HOUR_MS = 3_600_000;
 
 describe("node certificate", () => {
@@ -47,13 +50,66 @@ describe("node certificate", () => {
     const [current, next] = [await createRoot(MODULES), await createRoot(MODULES)];
     const cross = await crossSign(current, next.certificate, MODULES);
     const { csr } = await createCsr();
-    const subject = { nodeId: "n", role: "worker", clusterId: "c" } as const;
-    const issuer = await openIssuer({ ...next, intermediates: cross });
-    const chain = await signLeaf(csr, subject, issuer, 1e9, MODULES);
+    const issuer = openIssuer({ ...next, intermediates: cross });
+    const chain = await signLeaf(csr, SUBJECT, issuer, 1e9, MODULES);
     const [leaf, intermediate, ...more] = parseBundle(chain);
     assert.equal(more.length, 0);
     assert.equal(intermediate?.toString(), cross);
     assert.ok(leaf?.verify(intermediate.publicKey));
+  });
+
+  it("and its request are what another implementation reads, up to any year", async () => {
+    const root = await createRoot(MODULES);
+    const { csr, key } = await createCsr();
+    assert.ok(await new x509.Pkcs10CertificateRequest(csr).verify());
+    const issuer = { ...openIssuer({ ...root, intermediates: "" }), notAfterMs: Date.UTC(2051, 0) };
+    const pem = await signLeaf(csr, SUBJECT, issuer, 1e13, MODULES);
+    assert.equal(new X509Certificate(pem).toString(), pem);
+    assert.ok(new X509Certificate(pem).publicKey.equals(createPublicKey(key)));
+    const leaf = new x509.X509Certificate(pem);
+    const { publicKey } = new x509.X509Certificate(root.certificate);
+    assert.ok(await leaf.verify({ publicKey, signatureOnly: true }));
+    assert.equal(leaf.notAfter.toISOString(), "2051-01-01T00:00:00.000Z");
+    const { digitalSignature, keyEncipherment } = x509.KeyUsageFlags;
+    const expected = [
+      new x509.BasicConstraintsExtension(false, undefined, true),
+      new x509.KeyUsagesExtension(digitalSignature | keyEncipherment, true),
+      await x509.SubjectKeyIdentifierExtension.create(leaf.publicKey),
+      await x509.AuthorityKeyIdentifierExtension.create(publicKey),
+    ];
+    for (const one of expected) assert.ok(leaf.getExtension(one.type)?.equal(one), one.type);
+  });
+
+  const RSA = { modulusLength: 2048, publicExponent: Uint8Array.of(1, 0, 1) };
+  for (const algorithm of [
+    { name: "ECDSA", namedCurve: "P-384", hash: "SHA-384" },
+    { name: "RSASSA-PKCS1-v1_5", hash: "SHA-256", ...RSA },
+  ])
+    it(`is made for a request and by a root of another implementation, with ${algorithm.name}`, async () => {
+      const keys = await webcrypto.subtle.generateKey(algorithm, true, ["sign", "verify"]);
+      const made = { name: "CN=x, O=é", keys, signingAlgorithm: algorithm };
+      const csr = (await x509.Pkcs10CertificateRequestGenerator.create(made)).toString("pem");
+      const certificate = (await x509.X509CertificateGenerator.createSelfSigned(made)).toString();
+      const root = { certificate, key: await exportKey(keys.privateKey), intermediates: "" };
+      const leaf = new X509Certificate(
+        await signLeaf(csr, SUBJECT, openIssuer(root), 1e9, MODULES),
+      );
+      const key = KeyObject.from(keys.publicKey);
+      assert.ok(leaf.verify(key) && leaf.publicKey.equals(key));
+      assert.equal(leaf.issuer, new X509Certificate(certificate).subject);
+    });
+
+  it("is never made for another key, whichever byte of a request is changed", async () => {
+    const { csr } = await createCsr();
+    const key = await verifyCsr(csr);
+    const der = Buffer.from(csr.replace(/-----[^-]+-----|\n/g, ""), "base64");
+    const property = fc.asyncProperty(fc.nat(der.length - 1), fc.nat(255), async (at, byte) => {
+      const changed = Buffer.from(der).fill(byte, at, at + 1);
+      const text = csr.replace(/\n[^-]+/, `\n${changed.toString("base64")}\n`);
+      const outcome = await verifyCsr(text).catch((error: unknown) => error);
+      assert.ok(isSwarmError(outcome, "invalid") || key.equals(outcome as Buffer));
+    });
+    await fc.assert(property, { numRuns: 300 });
   });
 
   it("is refused for a CSR that is unreadable, forged or of another key kind", async () => {

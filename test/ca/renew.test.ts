@@ -142,7 +142,7 @@ describe("certificate renewal", () => {
       const { rootCa } = cluster.store.cluster() ?? {};
       assert.ok(rootCa);
       const { caCert: roots, caKey } = rootCa;
-      const issuer = await openIssuer({ certificate: roots, key: caKey, intermediates: "" });
+      const issuer = openIssuer({ certificate: roots, key: caKey, intermediates: "" });
       const subject = { nodeId: "w1", role: "worker", clusterId: "cluster1" } as const;
       const modules = { clock: systemClock, random: systemRandom };
       return { roots, key, certificate: await signLeaf(csr, subject, issuer, -60_000, modules) };

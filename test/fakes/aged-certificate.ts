@@ -42,7 +42,7 @@ export async function ageCertificate(
   const certificate = await signLeaf(
     (await createCsr(material.key)).csr,
     parseIdentity(material.certificate),
-    await openIssuer(root),
+    openIssuer(root),
     DEFAULTS.certificateExpiryMs,
     { clock: THEN, random: systemRandom },
   );

@@ -33,7 +33,7 @@ export async function createTestCa(
 ): Promise<TestCa> {
   const modules = { clock, random: systemRandom };
   const root = await createRoot(modules);
-  const issuer = await openIssuer({ ...root, intermediates: "" });
+  const issuer = openIssuer({ ...root, intermediates: "" });
   return {
     root,
     clusterId,

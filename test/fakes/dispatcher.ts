@@ -255,6 +255,7 @@ export class FakeDispatcher implements DispatcherApi, LogBrokerApi, ReachBrokerA
       resultsIn: this.#sequence,
       changes: assignments.map((assignment) => ({ action, assignment })),
       hash: digest.toString(),
+      holdProgressMs: 0,
     };
   }
 }

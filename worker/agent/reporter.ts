@@ -60,6 +60,8 @@ export class Reporter {
   readonly #acknowledged = new Condition();
   /** The managers may be waiting for a pending status. */
   #isUrgent = false;
+  /** The monotonic time before which only urgent statuses are sent. */
+  #heldUntil = -Infinity;
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -82,6 +84,11 @@ export class Reporter {
     this.#wakeup.set();
   }
 
+  /** Sends only urgent statuses for that long, as a busy leader asks. */
+  holdProgress(ms: number): void {
+    this.#heldUntil = this.#clock.monotonic() + ms;
+  }
+
   /** Drops the task: nothing more is reported of it. */
   forget(taskId: string): void {
     this.#pending.delete(taskId);
@@ -93,6 +100,10 @@ export class Reporter {
   /** Returns when the managers have the task's latest status, or after {@link ACKNOWLEDGE_MAX_MS}. */
   async whenAcknowledged(taskId: string, signal: AbortSignal): Promise<void> {
     using link = deadline(this.#clock, ACKNOWLEDGE_MAX_MS, signal);
+    if (this.#pending.has(taskId) && this.#heldUntil > this.#clock.monotonic()) {
+      this.#isUrgent = true;
+      this.#wakeup.set();
+    }
     try {
       while (this.#unacknowledged.has(taskId)) await this.#acknowledged.wait(link.signal);
     } catch (error) {
@@ -109,6 +120,8 @@ export class Reporter {
         if (this.#pending.size === 0) await this.#wakeup.wait();
         signal.throwIfAborted();
         if (this.#pending.size === 0) continue;
+        if (this.#heldUntil > this.#clock.monotonic())
+          await this.#waitForBatch(this.#heldUntil, signal);
         const began = this.#clock.monotonic();
         await this.#sendBatch(send);
         const waitMs = began + REPORT_PERIOD_MS - this.#clock.monotonic();

@@ -157,12 +157,14 @@ export class Session {
 
   /** Reads assignments; reopens the stream if a message was lost. */
   async #assignments(signal: AbortSignal): Promise<void> {
-    const { assignments, tasks, clock, log } = this.#modules;
+    const { assignments, tasks, reporter, clock, log } = this.#modules;
     for (;;) {
       try {
         const request = { sessionId: this.#id };
-        for await (const message of this.#dispatcher.assignments(request, this.#call(signal)))
+        for await (const message of this.#dispatcher.assignments(request, this.#call(signal))) {
+          reporter.holdProgress(message.holdProgressMs);
           await tasks.apply(assignments.apply(message));
+        }
         throw new SwarmError("unavailable", "the manager ended the assignments");
       } catch (error) {
         if (!isSwarmError(error, "lagged")) throw error;
@@ -173,10 +175,12 @@ export class Session {
   }
 
   #reports(signal: AbortSignal): Promise<void> {
-    return this.#modules.reporter.run(async (updates) => {
-      await this.#within(RPC_TIMEOUT_MS, signal, (call) =>
+    const { reporter } = this.#modules;
+    return reporter.run(async (updates) => {
+      const { holdProgressMs } = await this.#within(RPC_TIMEOUT_MS, signal, (call) =>
         this.#dispatcher.updateTaskStatus({ sessionId: this.#id, updates }, call),
       );
+      reporter.holdProgress(holdProgressMs);
     }, signal);
   }
 

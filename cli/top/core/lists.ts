@@ -2,7 +2,7 @@ import type { Service } from "../../../lib/docker-api/service-types.ts";
 import type { Node, Task } from "../../../lib/docker-api/types.ts";
 import { formatBytes } from "../../../lib/units.ts";
 import { shellWord } from "../../../lib/words.ts";
-import { allocated, capacityOf } from "../../../client/views/room.ts";
+import { capacityOf, loadsOf, NO_LOAD } from "../../../client/views/room.ts";
 import {
   isUnplaced,
   nodeName,
@@ -146,15 +146,17 @@ const bytesText = (bytes: number): string => formatBytes(bytes).replace(/(\.\d)\
 const cpusText = (cpus: number): string => String(Number(cpus.toFixed(2)));
 
 function nodeEntries({ swarm, usage }: Known, findings: readonly Finding[]): readonly Entry[] {
-  const reserved = allocated(swarm);
+  const loads = loadsOf(swarm);
   const tasks = tasksByNode(swarm.tasks);
   const entries = swarm.nodes.map((node) => {
     const name = nodeName(node);
     const there = tasks.get(node.ID) ?? [];
     const running = there.filter(({ Status }) => Status.State === "running");
-    const cpus = sum(running.map(({ ID }) => usage.get(ID)?.cpus));
-    const memory = sum(running.map(({ ID }) => usage.get(ID)?.memory));
-    const room = reserved.get(node.ID) ?? { cpu: 0, memory: 0 };
+    // Of a large swarm, only some tasks are known.
+    const used = (key: keyof Usage): number | undefined =>
+      swarm.loads ? undefined : sum(running.map(({ ID }) => usage.get(ID)?.[key]));
+    const [cpus, memory] = [used("cpus"), used("memory")];
+    const room = loads.get(node.ID) ?? NO_LOAD;
     const all = capacityOf(node);
     const own = findings.filter(({ Subject }) => Subject.ID === node.ID);
     const word = shellWord(name);
@@ -164,7 +166,7 @@ function nodeEntries({ swarm, usage }: Known, findings: readonly Finding[]): rea
       [
         name,
         stateOf(node),
-        String(there.length),
+        String(room.count),
         cpus === undefined ? UNKNOWN : cpusText(cpus),
         `${cpusText(room.cpu / 1e9)}/${cpusText(all.cpu / 1e9)}`,
         memory === undefined ? UNKNOWN : bytesText(memory),

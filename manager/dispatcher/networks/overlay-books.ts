@@ -57,8 +57,8 @@ export class OverlayBooks {
   readonly #turned = new Set<string>();
   /** Nodes whose tasks get traffic only while no others can serve. */
   readonly #doubtful = new Set<string>();
-  /** Whether that may have changed. */
-  #isDoubtMarked = false;
+  /** Services for which that may have changed. */
+  readonly #doubted = new Set<string>();
   /** Numbers the messages to the nodes. Several nodes may be sent the same message. */
   readonly nextNumber: () => number = () => ++this.#messages;
   #messages = 0;
@@ -105,11 +105,7 @@ export class OverlayBooks {
   catchUp(view: StoreView, max: number): News {
     const changed: OverlayBook[] = [];
     if (this.#networks.size > 0) this.#renew(view);
-    if (this.#isDoubtMarked) for (const id of this.#doubtful) this.#turned.add(id);
-    this.#isDoubtMarked = false;
-    for (const id of this.#turned)
-      for (const task of view.task.by("node", id)) this.#markOn(task.networks, "task", task.id);
-    this.#turned.clear();
+    this.#markTurned(view);
     let left = max;
     for (const book of this.#books.values()) {
       if (!book.isMarked) continue;
@@ -156,11 +152,25 @@ export class OverlayBooks {
     return book;
   }
 
+  /** Marks the tasks of nodes whose state has changed, and those on doubtful nodes that may stand in for them. */
+  #markTurned(view: StoreView): void {
+    for (const id of this.#turned)
+      for (const task of view.task.by("node", id)) {
+        this.#markOn(task.networks, "task", task.id);
+        if (task.networks.length > 0) this.#doubted.add(task.serviceId);
+      }
+    this.#turned.clear();
+    for (const id of this.#doubtful.size > 0 ? this.#doubted : [])
+      for (const task of view.task.by("service", id))
+        if (this.#doubtful.has(task.nodeId)) this.#markOn(task.networks, "task", task.id);
+    this.#doubted.clear();
+  }
+
   #markTask({ object, old }: Event<"task">): void {
     if (object.networks.length > 0) this.#markOn(object.networks, "task", object.id);
     if (old && old.networks !== object.networks) this.#markOn(old.networks, "task", object.id);
     if (object.networks.length > 0 && old && isServing(old) !== isServing(object))
-      this.#isDoubtMarked = true;
+      this.#doubted.add(object.serviceId);
     if (isBesideMesh(object) || (old && isBesideMesh(old)))
       this.#books.get(this.#ingressId)?.mark("service", object.serviceId);
   }
@@ -191,7 +201,6 @@ export class OverlayBooks {
       change !== ChangeKind.UPDATE ||
       old?.status?.state !== object.status?.state ||
       wasDoubtful !== this.#doubtful.has(id);
-    this.#isDoubtMarked ||= isTurned;
     if (isTurned || old?.attachments !== attachments) this.#turned.add(id);
   }
 

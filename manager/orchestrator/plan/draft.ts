@@ -9,6 +9,9 @@ import type { Slot } from "./slot.ts";
  */
 export const TRANSACTION_CHANGES_MAX = 128;
 
+/** A plan reads all slots of its service. It may change this share of them, so that its cost per change stays the same. */
+const SLOTS_PER_CHANGE = 32;
+
 /** Limit for the estimated size of one transaction, well below what the store refuses. */
 export const TRANSACTION_SIZE_MAX_BYTES = 1 << 20;
 
@@ -37,7 +40,7 @@ export class Draft {
   readonly #services = new Map<string, Service>();
   readonly #removals = new Map<string, Task>();
   readonly #goneServices = new Map<string, Service>();
-  readonly #changesMax: number;
+  #changesMax: number;
   readonly #touched = new Map<Slot, Pick<Slot, "wanted" | "past" | "steady">>();
   #bytes = 0;
   #wakeAt = Infinity;
@@ -91,6 +94,11 @@ export class Draft {
   /** Whether the service has to be planned again when a task reaches RUNNING, not only when one ends. */
   get awaitsRunning(): boolean {
     return this.#awaitsRunning;
+  }
+
+  /** Makes room for a plan that has to read that many slots. The limit for the size stays. */
+  widenFor(slots: number): void {
+    this.#changesMax = Math.max(this.#changesMax, Math.floor(slots / SLOTS_PER_CHANGE));
   }
 
   /** Asks for another run at `time`. */

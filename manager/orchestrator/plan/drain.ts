@@ -11,6 +11,7 @@ import { mayRestart, originAfterMove } from "./restart-policy.ts";
 import { isLeaving, placeTask, type ServiceContext } from "./service-context.ts";
 import { newestOf } from "../../../model/newest-task.ts";
 import { type Slot } from "./slot.ts";
+import type { SortedSlots } from "./steady.ts";
 
 /** How long a drained task waits for a successor that has no node yet. */
 export const DRAIN_PLACE_WAIT_MS = 60_000;
@@ -26,7 +27,7 @@ export const SHUTDOWN_START_WAIT_MS = 60_000;
 export const DRAIN_ATTEMPTS_MAX = 5;
 
 /**
- * Moves running tasks away from nodes that are drained or shut down. `unsettled` holds those of `slots` that may have such tasks. With
+ * Moves running tasks away from nodes that are drained or shut down. `unsettled` holds the slots that may have such tasks. With
  * start-first order, each task runs until its successor does, and {@link planSurplus} then ends it. With stop-first
  * order, the service keeps its last running task until another one runs. Both waits are limited, so that a drained
  * node always becomes empty.
@@ -34,11 +35,12 @@ export const DRAIN_ATTEMPTS_MAX = 5;
 export function planDrain(
   ctx: ServiceContext,
   unsettled: readonly Slot[],
-  slots: readonly Slot[],
+  sorted: Pick<SortedSlots, "all">,
   draft: Draft,
 ): void {
   const leaving = unsettled.filter((slot) => slot.wanted.some((task) => isLeaving(ctx, task)));
   if (leaving.length === 0) return;
+  const slots = sorted.all;
   const startFirst = startsFirst(ctx.service);
   let running = countRunning(slots);
   for (const slot of leaving) {

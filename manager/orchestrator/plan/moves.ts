@@ -16,6 +16,7 @@ import { newTask } from "./new-task.ts";
 import { originAfterMove } from "./restart-policy.ts";
 import { goalOf, isOccupied, placeTask, type ServiceContext } from "./service-context.ts";
 import type { Slot } from "./slot.ts";
+import type { SortedSlots } from "./steady.ts";
 import { updateOptions, type UpdateOptions } from "./update-options.ts";
 import { endOfWait } from "../../../model/end-of-wait.ts";
 
@@ -34,7 +35,7 @@ export const MOVE_HELD_WAIT_MS = 60_000;
 export function planMoves(
   ctx: ServiceContext,
   unsettled: readonly Slot[],
-  slots: readonly Slot[],
+  slots: Pick<SortedSlots, "all">,
   draft: Draft,
 ): void {
   for (const slot of unsettled) if (!draft.full) replaceStranded(ctx, slot, draft);
@@ -43,7 +44,7 @@ export function planMoves(
   const options = updateOptions(ctx.service);
   const waiting = moving.filter((slot) => !draft.full && !follow(ctx, slot, options, draft));
   const isBusy = isUpdating(ctx) || ctx.held !== "";
-  let free = isBusy ? 0 : options.parallelism - underWay(ctx, slots, options, draft);
+  let free = isBusy ? 0 : options.parallelism - underWay(ctx, slots.all, options, draft);
   for (const slot of waiting.sort((a, b) => a.slot - b.slot)) {
     if (draft.full) return;
     const task = slot.wanted.find(isMoving);

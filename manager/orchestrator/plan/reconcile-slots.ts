@@ -14,26 +14,23 @@ export function reconcileSlots(ctx: ServiceContext, slots: SortedSlots, draft: D
   const unsettled: Slot[] = [];
   for (const slot of slots.others)
     if (!slot.steady && !steadyOf(slot, ctx.node)) unsettled.push(slot);
-  const reached = ctx.heldBack
-    ? unsettled.filter((slot) => contextAt(ctx, slot) === ctx)
-    : unsettled;
+  const reached: Slot[] = [];
+  const heldBack: Slot[] = [];
+  for (const slot of unsettled) (contextAt(ctx, slot) === ctx ? reached : heldBack).push(slot);
   if (reached.length > 0) settle(ctx, reached, slots, draft);
-  if (ctx.heldBack && reached.length < unsettled.length) {
-    const others = unsettled.filter((slot) => !reached.includes(slot));
-    settle(ctx.heldBack, others, slots, draft);
-  }
+  if (ctx.heldBack && heldBack.length > 0) settle(ctx.heldBack, heldBack, slots, draft);
   planUpdate(ctx, slots, draft);
 }
 
 function settle(
   ctx: ServiceContext,
   unsettled: readonly Slot[],
-  { all }: SortedSlots,
+  slots: SortedSlots,
   draft: Draft,
 ): void {
   planRestarts(ctx, unsettled, draft);
   planSurplus(ctx, unsettled, draft);
-  planMoves(ctx, unsettled, all, draft);
-  planDrain(ctx, unsettled, all, draft);
+  planMoves(ctx, unsettled, slots, draft);
+  planDrain(ctx, unsettled, slots, draft);
   planStarts(ctx, unsettled, draft);
 }

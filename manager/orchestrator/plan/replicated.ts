@@ -13,8 +13,9 @@ import { unsorted, type ServiceSlots } from "./steady.ts";
 export function planReplicated(ctx: ServiceContext, table: ServiceSlots, draft: Draft): void {
   assert(ctx.service.spec?.mode === "replicated", "a replicated service");
   const replicas = replicasOf(ctx.service);
-  if (isAtScale(table, replicas)) reconcileSlots(ctx, table, draft);
-  else reconcileSlots(ctx, unsorted(planScale(ctx, table.slots, replicas, draft)), draft);
+  if (isAtScale(table, replicas)) return reconcileSlots(ctx, table, draft);
+  const kept = planScale(ctx, table.slots, replicas, draft);
+  if (!draft.full) reconcileSlots(ctx, unsorted(kept), draft);
 }
 
 /**
@@ -31,21 +32,19 @@ export function planScale(
   const live: Slot[] = [];
   const dead: Slot[] = [];
   for (const slot of slots.values())
-    (holdsPlace(slot, contextAt(ctx, slot).service) ? live : dead).push(slot);
-  const kept = live.length > replicas ? bySeniority(live).slice(0, replicas) : live;
-  const numbers = new Set(kept.map((slot) => slot.slot));
-  if (live.length > replicas) {
-    for (const slot of live) if (!numbers.has(slot.slot)) discard(slot, draft);
-  }
-  for (let number = 1; kept.length < replicas && !draft.full; number++) {
-    if (numbers.has(number)) continue;
+    (slot.steady || holdsPlace(slot, contextAt(ctx, slot).service) ? live : dead).push(slot);
+  const ranked = live.length > replicas ? bySeniority(live) : live;
+  for (const slot of ranked.splice(replicas)) discard(slot, draft);
+  const unused = new Set(dead);
+  for (let number = 1; ranked.length < replicas && !draft.full; number++) {
+    const known = slots.get(number);
+    if (known && !unused.delete(known)) continue;
     const slot = slotAt(slots, BY_NUMBER, number);
     placeTask(contextAt(ctx, slot), slot, draft);
-    kept.push(slot);
-    numbers.add(number);
+    ranked.push(slot);
   }
-  for (const slot of dead) if (!numbers.has(slot.slot)) discard(slot, draft);
-  return kept;
+  for (const slot of unused) discard(slot, draft);
+  return ranked;
 }
 
 /** Whether the service has the right number of slots. A quick check for the common case. */

@@ -21,6 +21,24 @@ describe("/tasks", () => {
     return rig.control.services.find(name);
   }
 
+  it("sums what the tasks of each node reserve", async () => {
+    const resources = make("ResourceRequirements", {
+      reservations: make("Resources", { nanoCpus: 5, memoryBytes: 7 }),
+    });
+    const put = (nodeId: string, state: TaskState) =>
+      rig.control.putTask(web, {
+        nodeId,
+        spec: make("TaskSpec", { resources }),
+        desiredState: TaskState.RUNNING,
+        status: make("TaskStatus", { state }),
+      });
+    for (const state of [TaskState.RUNNING, TaskState.STARTING, TaskState.FAILED]) put("a", state);
+    put("", TaskState.PENDING);
+    assert.deepEqual((await rig.get("/skep/v1/nodes/load")).json(), [
+      { ID: "a", Tasks: 2, NanoCPUs: 10, MemoryBytes: 14 },
+    ]);
+  });
+
   it("prints a running task exactly as Docker does", async () => {
     const network = rig.control.putNetwork(
       make("Network", {

@@ -37,7 +37,7 @@ describe("control: forwarding", () => {
     caughtUp = 0;
     const local = answering(async (name) => {
       calls.push(`local ${name}`);
-      return { where: "local" };
+      return name === "listNodes" ? { nodes: [] } : { where: "local" };
     });
     api = forwardingControl({
       local,
@@ -57,7 +57,7 @@ describe("control: forwarding", () => {
       calls.push(`leader ${name}`);
       const error = errors.shift();
       if (error) throw error;
-      return { where: "leader" };
+      return name === "listNodes" ? { nodes: [] } : { where: "leader" };
     }),
   });
 
@@ -228,7 +228,7 @@ describe("control: forwarding", () => {
     await late;
   });
 
-  it("asks the leader about nodes, and answers itself when the leader does not", async () => {
+  it("lists nodes itself, and asks the leader about the managers as long as it answers", async () => {
     route = failing();
     const list = make("ListNodesRequest");
     await api.listNodes(list, leader.call);
@@ -240,12 +240,8 @@ describe("control: forwarding", () => {
     const answer = api.listNodes(list, leader.call);
     await clock.advance(2_000);
     await answer;
-    assert.deepEqual(calls, [
-      "leader listNodes",
-      "leader listNodes",
-      "local listNodes",
-      "local listNodes",
-    ]);
+    const count = (name: string): number => calls.filter((call) => call === name).length;
+    assert.deepEqual([count("leader listNodes"), count("local listNodes")], [2, 3]);
   });
 
   it("stops waiting when the caller goes away", async () => {

@@ -37,6 +37,7 @@ class Leader {
       appliesTo,
       resultsIn: this.#sequence,
       hash: digest.toString(),
+      holdProgressMs: 0,
       changes: changes.map(([id, version]) => ({
         action: version === null ? Action.REMOVE : Action.UPDATE,
         assignment: task(id, version ?? 0),

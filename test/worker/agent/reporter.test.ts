@@ -37,6 +37,29 @@ function open(earlyMs = 0) {
 }
 
 describe("reporter", () => {
+  it("holds progress back for a busy leader, but nothing that somebody waits for", async () => {
+    const { clock, reporter, calls, stop } = open();
+    reporter.holdProgress(5_000);
+    for (const id of ["a", "b"]) reporter.report(task(id), status(TaskState.STARTING));
+    await clock.advance(1_000);
+    assert.equal(calls.length, 0);
+    reporter.report(task("b"), status(TaskState.FAILED));
+    await clock.advance(0);
+    assert.equal(calls.length, 1);
+    reporter.report(task("c"), status(TaskState.STARTING));
+    await clock.advance(1_000);
+    const acknowledged = reporter.whenAcknowledged("c", new AbortController().signal);
+    await clock.advance(0);
+    assert.equal(calls.length, 2);
+    await acknowledged;
+    reporter.report(task("d"), status(TaskState.STARTING));
+    await clock.advance(2_900);
+    assert.equal(calls.length, 2);
+    await clock.advance(100);
+    assert.equal(calls.length, 3);
+    await stop();
+  });
+
   it("reports at once what comes after a pause, and together what comes soon after", async () => {
     const { clock, reporter, calls, stop } = open();
     reporter.report(task("a"), status(TaskState.STARTING));

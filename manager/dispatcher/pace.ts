@@ -1,0 +1,38 @@
+/** How often the leader and its nodes talk. Small swarms and small changes are never slowed down. */
+import type { Clock } from "../../lib/clock.ts";
+
+/** Heartbeats are spread to 50 a second, as far as the longest period allows. */
+const HEARTBEAT_MS_PER_NODE = 20;
+const HEARTBEAT_PERIOD_MAX_MS = 60_000;
+
+/** Messages of one kind are spread to 250 a second after a burst of as many, as far as the longest wait allows. */
+const MESSAGE_INTERVAL_MS = 4;
+const BURST_MS = 1_000;
+const WAIT_MAX_MS = 5_000;
+
+/** The heartbeat period in a swarm of that size; never shorter than the one that was set. */
+export function heartbeatPeriodMs(setMs: number, nodes: number): number {
+  return Math.max(setMs, Math.min(HEARTBEAT_PERIOD_MAX_MS, nodes * HEARTBEAT_MS_PER_NODE));
+}
+
+/**
+ * Gives out turns for messages. A message costs the leader several times as much as a task in it, so while many nodes
+ * have news, each waits for its turn and its news are collected.
+ */
+export class Turns {
+  readonly #clock: Pick<Clock, "monotonic">;
+  #nextMs = -Infinity;
+
+  constructor(clock: Pick<Clock, "monotonic">) {
+    this.#clock = clock;
+  }
+
+  /** Takes the next turn. Returns the milliseconds until it has come: at most one round of all `nodes`. */
+  take(nodes: number): number {
+    const nowMs = this.#clock.monotonic();
+    const roundMs = Math.min(WAIT_MAX_MS, nodes * MESSAGE_INTERVAL_MS);
+    const atMs = Math.max(nowMs - BURST_MS, this.#nextMs) + MESSAGE_INTERVAL_MS;
+    this.#nextMs = Math.min(atMs, nowMs + roundMs);
+    return Math.max(0, Math.round(this.#nextMs - nowMs));
+  }
+}

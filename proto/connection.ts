@@ -1,0 +1,30 @@
+import type { Http2Session } from "node:http2";
+import type { TLSSocket } from "node:tls";
+
+/** The private fields of grpc-js that lead from a call of a server to its connection. */
+interface CallInside {
+  readonly call: { readonly stream: { readonly session: Http2Session | undefined } };
+}
+
+/**
+ * The connection that carries a call of a server; undefined once it is closed. grpc-js has no public way to it, and
+ * converts the peer's whole certificate for each call that asks who is calling. Its version is pinned, and every test
+ * with a server fails if these fields change.
+ */
+export function connectionOf(call: object): Http2Session | undefined {
+  return (call as CallInside).call.stream.session;
+}
+
+const certificates = new WeakMap<Http2Session, Buffer | undefined>();
+
+/** The peer's leaf certificate as DER if TLS has verified it. HTTP/2 allows no renegotiation, so it never changes. */
+export function verifiedCertificate(connection: Http2Session): Buffer | undefined {
+  if (!certificates.has(connection)) {
+    const socket = connection.socket as Partial<TLSSocket> | undefined;
+    certificates.set(
+      connection,
+      socket?.authorized ? socket.getPeerCertificate?.().raw : undefined,
+    );
+  }
+  return certificates.get(connection);
+}

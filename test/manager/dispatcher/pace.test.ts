@@ -1,0 +1,35 @@
+import assert from "node:assert/strict";
+import { heartbeatPeriodMs, Turns } from "../../../manager/dispatcher/pace.ts";
+
+describe("the pace of the dispatcher", () => {
+  let nowMs: number;
+  let turns: Turns;
+  const take = (count: number, nodes: number): number[] =>
+    Array.from({ length: count }, () => turns.take(nodes));
+  beforeEach(() => {
+    nowMs = 0;
+    turns = new Turns({ monotonic: () => nowMs });
+  });
+
+  it("slows heartbeats down only above 250 nodes, to a minute at most", () => {
+    const periods = [3, 250, 1_000, 10_000].map((nodes) => heartbeatPeriodMs(5_000, nodes));
+    assert.deepEqual(periods, [5_000, 5_000, 20_000, 60_000]);
+    assert.equal(heartbeatPeriodMs(120_000, 10_000), 120_000);
+  });
+
+  it("lets a burst of messages pass, and spreads the rest", () => {
+    assert.deepEqual(new Set(take(250, 1_000)), new Set([0]));
+    assert.deepEqual(take(3, 1_000), [4, 8, 12]);
+  });
+
+  it("lets nobody wait for longer than a round of all nodes, or five seconds", () => {
+    assert.equal(take(10_000, 5).at(-1), 20);
+    assert.equal(take(10_000, 5_000).at(-1), 5_000);
+  });
+
+  it("is back to no waits after a quiet time", () => {
+    take(10_000, 5_000);
+    nowMs += 6_000;
+    assert.deepEqual(new Set(take(250, 5_000)), new Set([0]));
+  });
+});

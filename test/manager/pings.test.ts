@@ -1,0 +1,66 @@
+import assert from "node:assert/strict";
+import { EventEmitter } from "node:events";
+import { Pings } from "../../manager/pings.ts";
+import { SimClock } from "../fakes/sim-clock.ts";
+
+class Peer extends EventEmitter {
+  destroyed = false;
+  answers = true;
+  pings = 0;
+
+  ping(answered: (error: Error | null) => void): boolean {
+    this.pings++;
+    if (this.answers) queueMicrotask(() => answered(null));
+    return true;
+  }
+
+  destroy(): void {
+    this.destroyed = true;
+    this.emit("close");
+  }
+}
+
+describe("pings of a manager", () => {
+  let clock: SimClock;
+  let pings: Pings;
+  beforeEach(() => {
+    clock = new SimClock();
+    pings = new Pings(1, clock);
+  });
+
+  it("close the connection of a peer that has been silent for four seconds, and no other", async () => {
+    const [gone, there] = [new Peer(), new Peer()];
+    gone.answers = false;
+    pings.heard(gone);
+    pings.heard(there);
+    await clock.advance(3_900);
+    assert.equal(gone.destroyed, false);
+    await clock.advance(100);
+    assert.equal(gone.destroyed, true);
+    await clock.advance(60_000);
+    assert.deepEqual([gone.pings, there.destroyed], [1, false]);
+  });
+
+  it("leave a peer alone that makes calls", async () => {
+    const peer = new Peer();
+    for (let second = 0; second < 10; second++) {
+      pings.heard(peer);
+      await clock.advance(1_000);
+    }
+    assert.equal(peer.pings, 0);
+  });
+
+  it("are spread over ten seconds with a thousand connections", async () => {
+    const peers = Array.from({ length: 1_000 }, () => new Peer());
+    for (const peer of peers) pings.heard(peer);
+    await clock.advance(25_000);
+    assert.deepEqual(new Set(peers.map((peer) => peer.pings)), new Set([2]));
+    const gone = new Peer();
+    gone.answers = false;
+    pings.heard(gone);
+    await clock.advance(19_900);
+    assert.equal(gone.destroyed, false);
+    await clock.advance(100);
+    assert.equal(gone.destroyed, true);
+  });
+});
