@@ -28,3 +28,8 @@ export function cpuSeconds(pids: readonly number[]): number {
 export function cpuSecondsOfEnded(): number {
   return secondsAt(process.pid, CHILDREN);
 }
+
+/** CPU time used so far by the main thread of a process, in seconds. */
+export function mainThreadSeconds(pid: number): number {
+  return Number(readFileSync(`/proc/${pid}/schedstat`, "latin1").split(" ")[0]) / 1e9;
+}

@@ -6,10 +6,12 @@ import { systemClock } from "../lib/clock.ts";
 import { allocatorSuite } from "./allocator.ts";
 import { autoscaleSuite } from "./autoscale.ts";
 import { hasSwarmdFlags, runWithSwarmdFlags } from "./node-flags.ts";
+import { clusterSuite } from "./cluster/suite.ts";
 import { containersSuite } from "./containers/suite.ts";
 import { parseCommandLine } from "./options.ts";
 import { metricsSuite } from "./metrics.ts";
 import { networksSuite } from "./networks/suite.ts";
+import { nomadSuite } from "./nomad/suite.ts";
 import { orchestratorSuite } from "./orchestrator/suite.ts";
 import { pageSuite } from "./page.ts";
 import { processesSuite } from "./processes/suite.ts";
@@ -33,8 +35,10 @@ const SUITES: ReadonlyMap<string, Suite> = new Map([
   ["autoscale", autoscaleSuite],
   ["metrics", metricsSuite],
   ["writes", writesSuite],
+  ["cluster", clusterSuite],
   ["processes", processesSuite],
   ["containers", containersSuite],
+  ["nomad", nomadSuite],
   ["networks", networksSuite],
   ["stacks", stacksSuite],
   ["startup", startupSuite],

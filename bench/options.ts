@@ -8,13 +8,19 @@ export interface CommandLine extends BenchOptions {
 }
 
 const RUNS_MAX = 1000;
+const NODES_MAX = 10_000;
+const TASKS_MAX = 1_000_000;
 
-function count(value: string): number {
-  const parsed = Number(value);
-  if (!Number.isInteger(parsed) || parsed < 0 || parsed > RUNS_MAX)
-    throw new InvalidArgumentError(`use a whole number from 0 to ${RUNS_MAX}.`);
-  return parsed;
+function upTo(most: number): (value: string) => number {
+  return (value) => {
+    const parsed = Number(value);
+    if (!Number.isInteger(parsed) || parsed < 0 || parsed > most)
+      throw new InvalidArgumentError(`use a whole number from 0 to ${most}.`);
+    return parsed;
+  };
 }
+
+const count = upTo(RUNS_MAX);
 
 function collect(value: string, before: readonly string[]): readonly string[] {
   return [...before, ...value.split(",")];
@@ -38,6 +44,14 @@ export function parseCommandLine(argv: readonly string[], names: readonly string
         .argParser(count)
         .default(0),
     )
+    .addOption(
+      new Option("--nodes <n>", "cluster: hollow nodes").argParser(upTo(NODES_MAX)).default(1_000),
+    )
+    .addOption(
+      new Option("--tasks <n>", "cluster: their tasks").argParser(upTo(TASKS_MAX)).default(30_000),
+    )
+    .addOption(new Option("--minutes <n>", "cluster: of churn").argParser(count).default(0))
+    .addOption(new Option("--profile <dir>", "cluster: write CPU profiles there").default(""))
     .parse(argv as string[], { from: "user" });
   const [name] = command.args;
   if (!name || !names.includes(name))

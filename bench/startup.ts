@@ -1,4 +1,5 @@
 import { join } from "node:path";
+import { hasEngines } from "./containers/engine.ts";
 import { cpuSeconds, cpuSecondsOfEnded } from "./cpu-time.ts";
 import { isInstalled } from "./installed.ts";
 import { BenchNetwork } from "./network.ts";
@@ -28,7 +29,8 @@ async function measure(start: StartDaemon, client: string, signal: AbortSignal):
   const startAndWait = async (index: number): Promise<Daemon> => {
     const daemon = await start(index);
     await answering(daemon, signal);
-    [started, host] = [cpuSeconds([daemon.process.pid ?? 0]), `unix://${daemon.socketPath}`];
+    started = cpuSeconds(daemon.pids?.() ?? [daemon.process.pid ?? 0]);
+    host = `unix://${daemon.socketPath}`;
     return daemon;
   };
   await using swarm = await Swarm.form(startAndWait, 1, signal);
@@ -45,7 +47,7 @@ export async function startupSuite(
   options: BenchOptions,
   { directory, say, signal }: BenchModules,
 ): Promise<readonly CaseResult[]> {
-  const withDocker = BenchNetwork.isPossible() && ["dockerd", "docker"].every(isInstalled);
+  const withDocker = BenchNetwork.isPossible() && hasEngines() && isInstalled("docker");
   if (!withDocker) say("without Docker: that needs root, dockerd and docker");
   await using network = withDocker ? await BenchNetwork.create(1) : null;
   const site = network?.site ?? loopback(1);
@@ -53,7 +55,7 @@ export async function startupSuite(
   for (let round = 0; round < options.rounds; round++) {
     const home = join(directory, `${round}`);
     ours.push(await measure(skepDaemons(home, site), SWARM, signal));
-    if (withDocker) peer.push(await measure(dockerDaemons(home, site), "docker", signal));
+    if (withDocker) peer.push(await measure(dockerDaemons(home, site, signal), "docker", signal));
     say(`round ${round + 1} of ${options.rounds}`);
   }
   return CASES.filter((name) => isWanted(options, name)).map((name) => {

@@ -11,6 +11,13 @@ export interface BenchOptions {
   readonly runs: number;
   /** Number of kills in the soak case; 0 skips it. */
   readonly kills: number;
+  /** Size of the swarm in the suite `cluster`. */
+  readonly nodes: number;
+  readonly tasks: number;
+  /** Duration of its case `churn`; 0 skips it. */
+  readonly minutes: number;
+  /** Directory for CPU profiles of that suite; empty for none. */
+  readonly profile: string;
 }
 
 /** The environment of a suite. */

@@ -11,7 +11,7 @@ const RUNNING_POLL_MS = 100;
 const GONE_POLL_MS = 50;
 
 /** Exits as soon as it is told to, so that the grace period is not measured. */
-const PROGRAM = ["/bin/sh", "-c", 'trap "exit 0" TERM; sleep 1000000 & wait'];
+export const PROGRAM = ["/bin/sh", "-c", 'trap "exit 0" TERM; sleep 1000000 & wait'];
 
 /** The fields of a task that the measurements read. */
 export interface TaskInfo {

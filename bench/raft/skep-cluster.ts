@@ -7,7 +7,7 @@ import type { BenchModules } from "../suite.ts";
 import { until } from "../waiting.ts";
 import type { Site } from "../site.ts";
 import type { Cluster } from "./cluster.ts";
-import { buildMember, type Program } from "./member-program.ts";
+import { buildProgram, type Program } from "../program.ts";
 import { MemberProcess } from "./member-process.ts";
 import { numbered } from "./numbers-machine.ts";
 import { PROPOSE_PATH } from "./propose-service.ts";
@@ -76,7 +76,9 @@ export class SkepCluster implements Cluster {
       const client = connect(clientAddr, clientTls);
       members.push({ config, namespace: namespaces[i] ?? null, client, process: undefined });
     }
-    const cluster = new SkepCluster(await buildMember(), members, signal);
+    const helpers = { worker: "raft/shell/thread/worker.ts" };
+    const program = await buildProgram("bench/raft/member-main.ts", helpers);
+    const cluster = new SkepCluster(program, members, signal);
     for (const member of members.keys()) await cluster.#begin(member);
     await cluster.whole();
     return cluster;

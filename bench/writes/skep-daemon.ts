@@ -41,6 +41,8 @@ export function skepDaemons(
     await mkdir(home, { recursive: true });
     const socketPath = join(home, "swarm.sock");
     const port = await reservePort();
+    // A manager takes the next port for Raft.
+    await reservePort();
     const args = [
       ...SWARMD_NODE_FLAGS,
       ...program(),

@@ -1,5 +1,5 @@
+import { describeEngine, hasEngines } from "../containers/engine.ts";
 import { closedLoop, type LoadResult } from "../load.ts";
-import { isInstalled } from "../installed.ts";
 import { BenchNetwork } from "../network.ts";
 import { loopback, type Site } from "../site.ts";
 import { resultOf, type CaseResult } from "../report.ts";
@@ -35,8 +35,8 @@ export async function writesSuite(
   options: BenchOptions,
   modules: BenchModules,
 ): Promise<readonly CaseResult[]> {
-  const withDocker = BenchNetwork.isPossible() && isInstalled("dockerd");
-  if (!withDocker) modules.say("without Docker: that needs root and dockerd");
+  const withDocker = BenchNetwork.isPossible() && hasEngines();
+  modules.say(withDocker ? describeEngine() : "without Docker: that needs root and an engine");
   await using network = withDocker ? await BenchNetwork.create(HOSTS) : null;
   const site = network?.site ?? loopback(HOSTS);
   const results: CaseResult[] = [];
@@ -58,7 +58,9 @@ async function withManagers(
   const form = (start: StartDaemon): Promise<Swarm> => Swarm.form(start, managers, modules.signal);
   const directory = `${modules.directory}/${managers}`;
   await using ours = await form(skepDaemons(directory, site));
-  await using peer = withDocker ? await form(dockerDaemons(directory, site)) : undefined;
+  await using peer = withDocker
+    ? await form(dockerDaemons(directory, site, modules.signal))
+    : undefined;
   modules.say(`${managers} manager(s) of each system are up`);
   const pair = { ours, peer };
   await throughput(pair, WARM_UP_CLIENTS, { ...options, rounds: WARM_UP_ROUNDS }, modules);

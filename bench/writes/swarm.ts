@@ -16,6 +16,9 @@ export interface Daemon {
   readonly addr: string;
   /** The signal that ends it. @default SIGTERM */
   readonly endWith?: NodeJS.Signals;
+  /** For a daemon on a host of its own, whose `process` only waits for it: ends it, and finds it. */
+  readonly stop?: () => Promise<void>;
+  readonly pids?: () => readonly number[];
 }
 
 /** Starts daemon number `index` of a system. */
@@ -95,13 +98,15 @@ export class Swarm implements AsyncDisposable {
 
   /** Process ids of the daemons. */
   get pids(): readonly number[] {
-    return this.#daemons.map(({ daemon }) => daemon.process.pid ?? 0);
+    return this.#daemons.flatMap(({ daemon }) => daemon.pids?.() ?? daemon.process.pid ?? 0);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
     for (const { client } of this.#daemons) client.close();
     await Promise.all(
-      this.#daemons.map(({ daemon }) => end(daemon.process, daemon.endWith ?? "SIGTERM")),
+      this.#daemons.map(
+        ({ daemon }) => daemon.stop?.() ?? end(daemon.process, daemon.endWith ?? "SIGTERM"),
+      ),
     );
     for (const { daemon } of this.#daemons) await rm(daemon.socketPath, { force: true });
   }

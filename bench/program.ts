@@ -2,7 +2,7 @@ import { mkdir, mkdtemp, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { build } from "esbuild";
 
-const ROOT = join(import.meta.dirname, "../..");
+const ROOT = join(import.meta.dirname, "..");
 
 /** Inside the project, so that packages can be resolved from there. */
 const BUILDS = join(ROOT, ".bench");
@@ -14,16 +14,19 @@ export interface Program {
 }
 
 /**
- * Builds the member's program like swarmd. Compiling the sources at each start would dominate a run with many
- * restarts.
+ * Builds a program like swarmd: compiling the sources at each start would dominate a run with many restarts, and the
+ * compiled code would be slower.
+ * @param helpers further entries by name, which the program finds next to its own file
  */
-export async function buildMember(): Promise<Program> {
+export async function buildProgram(
+  main: string,
+  helpers: Readonly<Record<string, string>> = {},
+): Promise<Program> {
   await mkdir(BUILDS, { recursive: true });
-  const directory = await mkdtemp(join(BUILDS, "member-"));
+  const directory = await mkdtemp(join(BUILDS, "program-"));
   await build({
     absWorkingDir: ROOT,
-    // The Raft thread is started from a file next to the program.
-    entryPoints: { member: "bench/raft/member-main.ts", worker: "raft/shell/thread/worker.ts" },
+    entryPoints: { main, ...helpers },
     outdir: directory,
     bundle: true,
     platform: "node",
@@ -34,7 +37,7 @@ export async function buildMember(): Promise<Program> {
     logLevel: "warning",
   });
   return {
-    entry: join(directory, "member.js"),
+    entry: join(directory, "main.js"),
     remove: () => rm(directory, { recursive: true }),
   };
 }

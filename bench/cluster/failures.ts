@@ -1,0 +1,69 @@
+import { get } from "node:http";
+import { createInterface } from "node:readline";
+import { sleep } from "../../lib/clock.ts";
+import type { CaseResult } from "../report.ts";
+import type { Manager } from "./managers.ts";
+import { figure, measure, usageResults, type Cluster } from "./meter.ts";
+import { probing, WRITE } from "./probes.ts";
+import { untilCounted, untilRunning } from "./services.ts";
+
+/** How long a wrong verdict is waited for after all nodes are back. */
+const AFTERMATH_MS = 10_000;
+
+interface NodeEvent {
+  readonly Actor: { readonly ID: string; readonly Attributes: Readonly<Record<string, string>> };
+}
+
+/** Collects the hollow nodes that are declared down until it is disposed. */
+function watchDown({ socketPath }: Manager): Disposable & { readonly ids: ReadonlySet<string> } {
+  const ids = new Set<string>();
+  const filters = encodeURIComponent(JSON.stringify({ type: ["node"] }));
+  const request = get({ socketPath, path: `/events?filters=${filters}` }, (response) => {
+    createInterface(response)
+      .on("line", (line) => {
+        const { ID, Attributes } = (JSON.parse(line) as NodeEvent).Actor;
+        if (Attributes["state.new"] === "down" && Attributes["name"]?.startsWith("hollow"))
+          ids.add(ID);
+      })
+      // The connection is cut when the watch ends.
+      .on("error", () => {});
+  });
+  return { ids, [Symbol.dispose]: () => void request.destroy() };
+}
+
+/** SIGKILL of the leader, until all nodes have registered with the next one. */
+export async function killLeader(cluster: Cluster): Promise<readonly CaseResult[]> {
+  const { managers, hollow, modules } = cluster;
+  const leader = await managers.leader();
+  using down = watchDown(managers.all.find((one) => one !== leader) as Manager);
+  const [nodes, started] = [hollow.count("nodes"), hollow.count("started")];
+  const sessions = hollow.count("sessions") + nodes;
+  const isBack = (): boolean =>
+    hollow.count("sessions") >= sessions && hollow.count("connected") === nodes;
+  await managers.kill(leader);
+  let writes: readonly CaseResult[] = [];
+  const usage = await measure(cluster, "kill", async () => {
+    const probes = { name: "kill", probes: { write: WRITE } };
+    writes = await probing(probes, await managers.leader(), modules, () =>
+      untilCounted(cluster, "all nodes are back", isBack),
+    );
+  });
+  await sleep(modules.clock, AFTERMATH_MS, modules.signal);
+  return [
+    figure("kill", (usage.main * 1000) / nodes, "ms of main thread a node"),
+    figure("kill/down", down.ids.size, "nodes"),
+    figure("kill/replaced", hollow.count("started") - started, "tasks"),
+    ...usageResults("kill", usage),
+    ...writes,
+  ];
+}
+
+/** SIGKILL of a tenth of the nodes, until their tasks run on the others. */
+export async function loseNodes(cluster: Cluster): Promise<readonly CaseResult[]> {
+  const { managers, hollow } = cluster;
+  const leader = await managers.leader();
+  const tasks = hollow.running;
+  await hollow.killTenth();
+  const usage = await measure(cluster, "lose", () => untilRunning(cluster, leader, tasks));
+  return usageResults("lose", usage);
+}

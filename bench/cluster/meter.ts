@@ -1,0 +1,107 @@
+import { writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { cpuSeconds, mainThreadSeconds } from "../cpu-time.ts";
+import { resultOf, type CaseResult } from "../report.ts";
+import type { BenchModules, BenchOptions } from "../suite.ts";
+import type { HollowNodes } from "./hollow-nodes.ts";
+import { Inspector } from "./inspector.ts";
+import type { Managers } from "./managers.ts";
+
+/** The swarm under test. */
+export interface Cluster {
+  readonly managers: Managers;
+  readonly hollow: HollowNodes;
+  readonly options: BenchOptions;
+  readonly modules: BenchModules;
+}
+
+/** The seconds that a case took, and the CPU seconds of each side. */
+export interface Usage {
+  readonly seconds: number;
+  /** The leader's main thread. */
+  readonly main: number;
+  /** All threads of the leader. */
+  readonly leader: number;
+  readonly followers: number;
+  readonly nodes: number;
+}
+
+/** Starts CPU profiles of the managers and of one process of nodes. Returns a function that writes them. */
+async function profile(
+  { managers, hollow, options, modules }: Cluster,
+  name: string,
+): Promise<() => Promise<void>> {
+  const subjects = options.profile === "" ? [] : [...managers.all, ...hollow.groups.slice(0, 1)];
+  const profiled = await Promise.all(
+    subjects.map(async (subject) => {
+      const inspector = await Inspector.of(subject.process, subject.inspectPort, modules.signal);
+      await inspector.startProfile();
+      return { inspector, whose: "hostname" in subject ? subject.hostname : "hollow" };
+    }),
+  );
+  return async () => {
+    for (const { inspector, whose } of profiled) {
+      using _ = inspector;
+      const file = join(options.profile, `${name}-${whose}.cpuprofile`);
+      await writeFile(file, await inspector.stopProfile());
+    }
+  };
+}
+
+/** Runs the case `name` and measures it. The leader is the manager that leads at its end. */
+export async function measure(
+  cluster: Cluster,
+  name: string,
+  work: () => Promise<void>,
+): Promise<Usage> {
+  const { managers, hollow, modules } = cluster;
+  const writeProfiles = await profile(cluster, name);
+  const read = (pid: number) => ({ cpu: cpuSeconds([pid]), main: mainThreadSeconds(pid) });
+  const pids = (): readonly number[] => [
+    ...managers.all.map(({ process }) => process.pid ?? 0),
+    ...hollow.pids,
+  ];
+  const before = new Map(pids().map((pid) => [pid, read(pid)]));
+  const began = modules.clock.monotonic();
+  await work();
+  const seconds = (modules.clock.monotonic() - began) / 1000;
+  const after = new Map(pids().map((pid) => [pid, read(pid)]));
+  const used = (of: readonly (number | undefined)[], key: "cpu" | "main"): number =>
+    of.reduce<number>(
+      (sum, pid = 0) => sum + (after.get(pid)?.[key] ?? 0) - (before.get(pid)?.[key] ?? 0),
+      0,
+    );
+  await writeProfiles();
+  const leader = await managers.leader();
+  const others = managers.all.filter((one) => one !== leader).map(({ process }) => process.pid);
+  const usage = {
+    seconds,
+    main: used([leader.process.pid], "main"),
+    leader: used([leader.process.pid], "cpu"),
+    followers: used(others, "cpu"),
+    nodes: used(hollow.pids, "cpu"),
+  };
+  const figures = Object.entries(usage).map(([key, value]) => `${key} ${value.toFixed(2)}`);
+  modules.say(`${name}, led by ${leader.hostname}: ${figures.join(", ")}`);
+  return usage;
+}
+
+/** A result of one run, of which less is better unless `better` says otherwise. */
+export function figure(
+  name: string,
+  value: number,
+  unit: string,
+  better: CaseResult["better"] = "lower",
+): CaseResult {
+  return resultOf({ case: name, unit, better, ours: [value] });
+}
+
+/** The time of a case, and what it has cost each side. */
+export function usageResults(name: string, usage: Usage): readonly CaseResult[] {
+  return [
+    figure(`${name}/time`, usage.seconds, "s"),
+    ...(["main", "leader", "followers", "nodes"] as const).map((side) =>
+      figure(`${name}/cpu/${side}`, usage[side], "CPU s"),
+    ),
+  ];
+}
