@@ -6,6 +6,7 @@ import { configRoutes } from "./routes/configs.ts";
 import { containerReadRoutes } from "./routes/container-reads.ts";
 import { containerRoutes } from "./routes/containers.ts";
 import { dashboardRoutes } from "./routes/dashboard.ts";
+import { dataRoutes, dataUpgrades } from "./routes/data.ts";
 import { diskUsageRoutes } from "./routes/disk-usage.ts";
 import { eventRoutes } from "./routes/events.ts";
 import { healthRoutes } from "./routes/health.ts";
@@ -58,11 +59,16 @@ export const ROUTES: readonly Route[] = [
   ...nodeLoadRoutes,
   ...nodeNetworkRoutes,
   ...taskAccessRoutes,
+  ...dataRoutes,
   ...dashboardRoutes,
 ];
 
 /** Routes that take over their connection. */
-export const UPGRADE_ROUTES: readonly UpgradeRoute[] = [...taskAccessUpgrades, ...backupUpgrades];
+export const UPGRADE_ROUTES: readonly UpgradeRoute[] = [
+  ...taskAccessUpgrades,
+  ...backupUpgrades,
+  ...dataUpgrades,
+];
 
 /** A route and the values of its path parameters. */
 export interface Found<R> {

@@ -29,6 +29,8 @@ export interface UpgradeRoute {
   readonly method: "POST";
   /** In find-my-way's syntax, without the version. */
   readonly path: string;
+  /** `open` may take minutes, and is aborted if the client ends its side of the connection meanwhile. */
+  readonly opensSlowly?: boolean;
   /** Does everything that may fail with an HTTP status before the connection is taken over. */
   readonly open: (request: ApiRequest) => Promise<Takeover>;
 }
@@ -175,6 +177,7 @@ export class Upgrades {
     socket.once("close", () => abort.abort(cancelled("the client went away")));
     try {
       const body = await readBody(upgrade);
+      if (route.opensSlowly) socket.once("end", () => socket.destroy()).read(0);
       const all = { ...target, params, headers: request.headers, body };
       const asked = received(all, abort.signal);
       await authorizer.checkObjects(target.person, rightTo(route.method, route.path), asked);

@@ -8,6 +8,7 @@ import { autoscaleSuite } from "./autoscale.ts";
 import { hasSwarmdFlags, runWithSwarmdFlags } from "./node-flags.ts";
 import { clusterSuite } from "./cluster/suite.ts";
 import { containersSuite } from "./containers/suite.ts";
+import { dataSuite } from "./data.ts";
 import { parseCommandLine } from "./options.ts";
 import { metricsSuite } from "./metrics.ts";
 import { networksSuite } from "./networks/suite.ts";
@@ -39,6 +40,7 @@ const SUITES: ReadonlyMap<string, Suite> = new Map([
   ["processes", processesSuite],
   ["containers", containersSuite],
   ["nomad", nomadSuite],
+  ["data", dataSuite],
   ["networks", networksSuite],
   ["stacks", stacksSuite],
   ["startup", startupSuite],

@@ -3,7 +3,12 @@ import { textOf } from "../worker/runtime/proc.ts";
 
 /** Resident memory of a process, in megabytes. */
 export function residentMb(pid: number): number {
-  const status = readFileSync(`/proc/${pid}/status`, "latin1");
+  return residentMbIn(`/proc/${pid}`);
+}
+
+/** The same by the process's directory, which may be in the `/proc` of another machine. */
+export function residentMbIn(directory: string): number {
+  const status = readFileSync(`${directory}/status`, "latin1");
   return Number(/^VmRSS:\s+(\d+) kB/m.exec(status)?.[1]) / 1024;
 }
 

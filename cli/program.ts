@@ -38,6 +38,9 @@ function addGroups(root: SwarmCommand, context: Context): void {
   root.laterGroup("secret", "Manage Swarm secrets", async (command) => {
     (await import("./commands/secret/index.ts")).addSecretCommands(command, context, "secret");
   });
+  root.laterGroup("image", "Manage the images on the nodes", async (command) => {
+    (await import("./commands/image/index.ts")).addImageCommands(command, context);
+  });
   root.laterGroup("migrate", "Move a Docker swarm to Skep, or back", async (command) => {
     (await import("./commands/migrate.ts")).addMigrateCommands(command, context);
   });
@@ -55,6 +58,9 @@ function addGroups(root: SwarmCommand, context: Context): void {
   });
   root.laterGroup("task", "Inspect tasks, and run commands in them", async (command) => {
     (await import("./commands/task/index.ts")).addTaskCommands(command, context);
+  });
+  root.laterGroup("volume", "Manage the volumes on the nodes", async (command) => {
+    (await import("./commands/volume/index.ts")).addVolumeCommands(command, context);
   });
 }
 
@@ -131,6 +137,9 @@ function addVerbs(root: SwarmCommand, context: Context): void {
   });
   root.later("restore", "Restore a swarm from a backup", async (command) => {
     (await import("./commands/restore.ts")).addRestore(command, context);
+  });
+  root.later("run", "Run a command in a one-off task of a service", async (command) => {
+    (await import("./commands/run.ts")).addRun(command, context);
   });
   root.later("top", "Show nodes, services and waiting tasks, live", async (command) => {
     (await import("./commands/top.ts")).addTop(command, context);

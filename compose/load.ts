@@ -2,6 +2,7 @@ import type { ServiceSpec } from "../lib/docker-api/service-types.ts";
 import { wrongDnsName } from "../lib/docker-api/object-rules.ts";
 import { SwarmError } from "../lib/errors.ts";
 import { textOf } from "../lib/text-file.ts";
+import { buildOf, type Build } from "./build.ts";
 import type { Value } from "./document.ts";
 import { findCircle } from "./dependencies.ts";
 import { withoutResets } from "./merge.ts";
@@ -14,6 +15,7 @@ import {
 } from "./objects.ts";
 import { Problems, type Place, type Problem } from "./problems.ts";
 import { Section } from "./section.ts";
+import type { ServiceContext } from "./service-context.ts";
 import { serviceSpec } from "./service.ts";
 import { SourceFiles, type ComposeFile, type Surroundings } from "./source-files.ts";
 
@@ -24,6 +26,8 @@ export interface LoadOptions extends Surroundings {
   readonly unnamed?: string;
   /** Profiles whose services are included, besides those of `COMPOSE_PROFILES`. */
   readonly profiles: readonly string[];
+  /** Whether `build` is read. @default false: it gives a warning */
+  readonly build?: boolean;
 }
 
 /** An application, ready to be deployed. */
@@ -32,6 +36,8 @@ export interface Stack {
   /** The Compose files that were named, as they are written. None if one of them contains a secret. */
   readonly files: readonly ComposeFile[];
   readonly services: readonly ServiceSpec[];
+  /** The images to build, if that was asked for. */
+  readonly builds?: readonly Build[];
   /** Those that services use. */
   readonly networks: readonly StackNetwork[];
   readonly secrets: readonly StackFile[];
@@ -115,23 +121,27 @@ function readStack(
     if (why !== undefined)
       root.section("services")?.error(key, `it cannot be called "${stack}_${key}": ${why}`);
   }
-  const specs = [...sections].map(([key, section]) =>
-    serviceSpec(key, section, {
-      stack,
-      problems,
-      variable,
-      pathOf,
-      readText: (path, place) => {
-        const bytes = readFile(path, place);
-        return bytes && textOf(bytes, path);
-      },
-      volume: (name) => volumes.get(name),
-      network: (name) => networks.get(name),
-      file: (kind, name) => (kind === "secrets" ? secrets : configs).get(name),
-      hasService: (name) => sections.has(name),
-      profilesOf: (name) => inactive.get(name) ?? [],
-    }),
-  );
+  const around: ServiceContext = {
+    stack,
+    problems,
+    variable,
+    pathOf,
+    readText: (path, place) => {
+      const bytes = readFile(path, place);
+      return bytes && textOf(bytes, path);
+    },
+    volume: (name) => volumes.get(name),
+    network: (name) => networks.get(name),
+    file: (kind, name) => (kind === "secrets" ? secrets : configs).get(name),
+    hasService: (name) => sections.has(name),
+    profilesOf: (name) => inactive.get(name) ?? [],
+  };
+  const builds: Build[] = [];
+  const specs = [...sections].map(([key, section]) => {
+    const build = options.build ? buildOf(key, section, around) : undefined;
+    if (build) builds.push(build);
+    return serviceSpec(key, section, around, build);
+  });
   const circle = findCircle(sections);
   if (circle) {
     const [first = ""] = circle;
@@ -147,6 +157,7 @@ function readStack(
   return {
     name: stack,
     services: specs,
+    ...(options.build && { builds }),
     networks: [...networks.values()].filter(({ name }) => used.has(name)),
     secrets: [...secrets.values()],
     configs: [...configs.values()],

@@ -1,6 +1,7 @@
 import { withPortLabels } from "../lib/docker-api/port-labels.ts";
 import { isSwarmError } from "../lib/errors.ts";
 import type { ServiceSpec } from "../lib/docker-api/service-types.ts";
+import type { Build } from "./build.ts";
 import { containerSpec } from "./container.ts";
 import { modeOf, placementOf, resourcesOf, restartPolicy, updateConfig } from "./deploy.ts";
 import { endpointOf, networksOf } from "./endpoint.ts";
@@ -17,7 +18,6 @@ export const DEPENDS_LABEL = "skep.depends-on";
 
 /** Compose fields that a swarm ignores, and what to use instead. */
 const IGNORED: Readonly<Record<string, string>> = {
-  build: "has no effect in a swarm: build the image, push it, and name it in image",
   develop: "has no effect in a swarm: it is for work on one machine",
   container_name: "has no effect in a swarm: tasks have names of their own",
   expose: "has no effect in a swarm: services on one network reach all ports of each other",
@@ -78,13 +78,19 @@ const IGNORED: Readonly<Record<string, string>> = {
 };
 
 /** The spec of a service in Docker's JSON: what `docker stack deploy` sends, and the gates of `depends_on`. */
-export function serviceSpec(key: string, service: Section, context: ServiceContext): ServiceSpec {
+export function serviceSpec(
+  key: string,
+  service: Section,
+  context: ServiceContext,
+  build?: Build,
+): ServiceSpec {
   const { stack } = context;
   const deploy = service.section("deploy") ?? emptySection(service, "deploy", context);
-  const image = service.text("image") ?? "";
+  const image = build?.image ?? service.text("image") ?? "";
   if (image === "") service.error("image", "each service needs an image");
   service.value("profiles");
   service.ignore(IGNORED);
+  if (!build) service.ignore({ build: "has no effect without swarm stack deploy --build" });
   const update = updateConfig(deploy.section("update_config"));
   const rollback = updateConfig(deploy.section("rollback_config"));
   const dependencies = dependenciesOf(service, context);

@@ -46,7 +46,24 @@ function unpinned(service: Service): Finding | undefined {
   };
 }
 
-/** Finds services that have left their local volumes behind, or would do so when their node is lost. */
+function failedBackup(service: Service): readonly Finding[] {
+  const { Error: error, MadeAt = "" } = service.BackupStatus ?? {};
+  if (!error) return [];
+  const name = serviceName(service);
+  const last = MadeAt === "" ? "there is none yet" : `the last one is from ${MadeAt}`;
+  return [
+    {
+      Code: "volume-backup-failed",
+      Level: "warning",
+      Subject: aboutService(service),
+      Cause: `the volumes of service ${name} were not backed up; ${last}`,
+      Evidence: error,
+      Next: "swarm volume ls",
+    },
+  ];
+}
+
+/** Finds failed backups, and services that have left their local volumes behind, or would do so when their node is lost. */
 export const volumes: Check = ({ services = [], nodes = [], tasks = [] }) => {
   const byService = tasksByService(tasks);
   const findings = services.flatMap(
@@ -55,5 +72,5 @@ export const volumes: Check = ({ services = [], nodes = [], tasks = [] }) => {
       (nodes.length > 1 ? unpinned(service) : undefined) ??
       [],
   );
-  return { well: "", findings };
+  return { well: "", findings: [...findings, ...services.flatMap(failedBackup)] };
 };

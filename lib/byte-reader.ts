@@ -22,6 +22,12 @@ export class ByteReader {
     return this.#cut(Math.min(count, this.#held.length));
   }
 
+  /** Whether the unread bytes begin with `prefix`. They stay unread. */
+  async beginsWith(prefix: Uint8Array): Promise<boolean> {
+    while (this.#held.length < prefix.length && (await this.#more()));
+    return this.#held.subarray(0, prefix.length).equals(prefix);
+  }
+
   /** The unread rest of the stream. A reader that stops early can continue with another call. */
   async *rest(): AsyncIterable<Uint8Array> {
     if (this.#held.length > 0) yield this.#cut(this.#held.length);

@@ -19,6 +19,8 @@ export const DEFAULTS = {
   /** Number of ended tasks kept for each slot. */
   taskHistoryLimit: 5,
   heartbeatPeriodMs: 5_000,
+  /** Scheduled backups that are kept of each volume. */
+  volumeBackupsKept: 7,
   /** How long a node may be silent before it is down, and stateless replicas are replaced. Also the shortest grace. */
   statelessGraceMs: 3_000,
   /** The same for other tasks, in heartbeat periods. Docker waits three, and then the restart delay. */

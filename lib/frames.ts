@@ -33,7 +33,8 @@ export function writeFrameHeader(
 
 /** Encodes a frame. */
 export function encodeFrame(type: number, payload: Uint8Array): Buffer {
-  const frame = Buffer.alloc(FRAME_HEADER_BYTES + payload.byteLength);
+  const frame = Buffer.allocUnsafe(FRAME_HEADER_BYTES + payload.byteLength);
+  frame.fill(0, 0, FRAME_HEADER_BYTES);
   frame.set(payload, writeFrameHeader(frame, 0, type, payload.byteLength));
   return frame;
 }
@@ -42,6 +43,9 @@ export function encodeFrame(type: number, payload: Uint8Array): Buffer {
 export class FrameSplitter {
   readonly #payloadBytesMax: number;
   #rest: Buffer = Buffer.alloc(0);
+  /** The chunks after `#rest` while a long frame is incomplete, and how many bytes it still lacks. */
+  readonly #more: Uint8Array[] = [];
+  #missing = 0;
 
   /** @param payloadBytesMax a longer payload means that the stream is malformed */
   constructor(payloadBytesMax: number) {
@@ -50,13 +54,16 @@ export class FrameSplitter {
 
   /** The frames completed by `chunk`. Throws `invalid` for a frame that is too long. */
   push(chunk: Uint8Array): readonly Frame[] {
-    this.#rest = this.#rest.length === 0 ? Buffer.from(chunk) : Buffer.concat([this.#rest, chunk]);
+    this.#more.push(chunk);
+    if ((this.#missing -= chunk.length) > 0) return [];
+    this.#rest = Buffer.concat([this.#rest as Uint8Array].concat(this.#more.splice(0)));
     const frames: Frame[] = [];
     while (this.#rest.length >= FRAME_HEADER_BYTES) {
       const length = this.#rest.readUInt32BE(4);
       if (length > this.#payloadBytesMax)
         throw new SwarmError("invalid", "the stream is damaged: a frame is too long");
-      if (this.#rest.length < FRAME_HEADER_BYTES + length) break;
+      this.#missing = FRAME_HEADER_BYTES + length - this.#rest.length;
+      if (this.#missing > 0) break;
       const payload = this.#rest.subarray(FRAME_HEADER_BYTES, FRAME_HEADER_BYTES + length);
       frames.push({ type: this.#rest[0] ?? 0, payload });
       this.#rest = this.#rest.subarray(FRAME_HEADER_BYTES + length);
@@ -81,6 +88,10 @@ export const EXEC_FRAMES = {
   resize: 6,
   /** Name of a signal to send to the command. */
   signal: 7,
+  /** In an operation on images or volumes: a `WorkProgress` as JSON. */
+  progress: 8,
+  /** The node waits for an image, and has that many of its lowest layers; in decimal. */
+  knownLayers: 9,
 } as const;
 
 /** Maximum payload size on such a stream. */

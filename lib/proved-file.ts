@@ -132,3 +132,15 @@ export async function writeProved<T>(
     await rm(temporary, { force: true });
   }
 }
+
+/** Like {@link writeProved}, for content that has no check of its own. Returns the size of the file in bytes. */
+export async function writeCopy(
+  options: ProvedFileOptions,
+  chunks: AsyncIterable<Uint8Array>,
+  modules: ProvedFileModules,
+): Promise<number> {
+  const isReadable = async (written: AsyncIterable<Uint8Array>): Promise<void> => {
+    await written[Symbol.asyncIterator]().next();
+  };
+  return (await writeProved(options, chunks, isReadable, modules)).size;
+}

@@ -10,9 +10,7 @@ import type { Random } from "./random.ts";
  * salt and therefore its own key.
  */
 
-const FIRST_LINE = "skep-sealed 1";
-/** Longer than any first line written here, encrypted or not. Used to recognise other files. */
-export const FIRST_LINE_BYTES_MAX = 1 << 20;
+const FIRST_LINE = Buffer.from("skep-sealed 1\n");
 const ALGORITHM = "aes-256-gcm";
 const SALT_BYTES = 16;
 const KEY_BYTES = 32;
@@ -63,7 +61,7 @@ export async function* sealed(
 ): AsyncIterable<Uint8Array> {
   const salt = random.bytes(SALT_BYTES);
   const key = await keyOf(passphrase, salt);
-  yield Buffer.concat([Buffer.from(`${FIRST_LINE}\n`), salt]);
+  yield Buffer.concat([FIRST_LINE, salt]);
   let count = 0;
   for await (const { bytes, isLast } of pieces(chunks, PIECE_BYTES)) {
     const cipher: CipherGCM = createCipheriv(ALGORITHM, key, nonceOf(count++, isLast));
@@ -83,17 +81,16 @@ export async function* unsealed(
   { mustBeSealed = false } = {},
 ): AsyncIterable<Uint8Array> {
   const reader = new ByteReader(chunks);
-  const line = await reader.line(FIRST_LINE_BYTES_MAX);
-  if (line !== FIRST_LINE) {
+  if (!(await reader.beginsWith(FIRST_LINE))) {
     if (mustBeSealed)
       throw new SwarmError(
         "invalid",
         "the file is not encrypted, and a passphrase was given: omit it if you trust the file",
       );
-    if (line !== undefined) yield Buffer.from(`${line}\n`);
     yield* reader.rest();
     return;
   }
+  await reader.take(FIRST_LINE.length);
   const salt = await reader.take(SALT_BYTES);
   const key = await keyOf(await passphrase(), salt);
   let count = 0;

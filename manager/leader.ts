@@ -11,6 +11,10 @@ import { runAllocator } from "./allocator/allocator.ts";
 import { Autoscaler } from "./autoscale/autoscaler.ts";
 import { ReplicatedCaStore } from "./ca-store.ts";
 import { createObjects, type BootstrapObject } from "./control/bootstrap.ts";
+import { VolumeBackups, type BackupPlace } from "./data/backup-schedule.ts";
+import { Leases } from "./data/leases.ts";
+import { NodeCalls } from "./data/node-calls.ts";
+import { DataWork } from "./data/work.ts";
 import { Dispatcher } from "./dispatcher/dispatcher.ts";
 import { widenedTimes, type DispatcherTimes } from "./dispatcher/options.ts";
 import { runLeadership, type LeaderLoop } from "./store/leader-loops.ts";
@@ -25,6 +29,7 @@ import { ExternalSchedulers } from "./scheduler/external/external-schedulers.ts"
 import { runRebalancer } from "./scheduler/rebalance/rebalancer.ts";
 import { runScheduler } from "./scheduler/scheduler.ts";
 import { decidedBy } from "./store/asker.ts";
+import { runController } from "./store/controller.ts";
 import { isLeadershipLoss, type Store } from "./store/store.ts";
 import type { ControllerDrivers } from "./volumes/controller-driver.ts";
 import { runVolumes } from "./volumes/volumes.ts";
@@ -54,6 +59,8 @@ export interface LeaderModules {
   readonly audit: Pick<AuditLog, "record">;
   /** Reads the metrics that releases have to meet. */
   readonly readMetric: MetricReader;
+  /** @default scheduled backups of volumes fail */
+  readonly backupPlace?: BackupPlace | undefined;
 }
 
 /**
@@ -165,7 +172,10 @@ export class Leader {
     this.#dispatcher = dispatcher;
     const broker = new LogBroker(modules);
     this.#broker = broker;
-    const taskAccess = new AccessBroker({}, modules);
+    const nodes = new NodeCalls(store, (...args) => taskAccess.call(...args));
+    const data = { ...modules, nodes, leases: new Leases(store) };
+    const work = new DataWork(data, signal);
+    const taskAccess: AccessBroker = new AccessBroker({}, { ...modules, work });
     this.#taskAccess = taskAccess;
     const schedulers = new ExternalSchedulers(modules);
     this.#schedulers = schedulers;
@@ -179,6 +189,8 @@ export class Leader {
       autoscaler: (inner) => autoscaler.run(inner),
       logs: (inner) => broker.run(inner),
       taskAccess: (inner) => taskAccess.run(inner),
+      leases: (inner) => runController(data.leases, modules, inner),
+      volumeBackups: (inner) => new VolumeBackups(modules.backupPlace, data).run(inner),
       gates: (inner) => runGates({ ...modules, nodeId, taskAccess }, inner),
       roles: (inner) => runRoles(modules, inner),
       volumes: (inner) => runVolumes({ ...modules, drivers: modules.csi }, inner),

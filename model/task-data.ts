@@ -24,7 +24,8 @@ function isVolume({ type }: Mount): boolean {
   return type === MountType.VOLUME || type === MountType.CLUSTER;
 }
 
-function isLocal({ type, source, volume }: Mount): boolean {
+/** Whether the mount is a named volume that exists on one node only. */
+export function isLocalMount({ type, source, volume }: Mount): boolean {
   const { name: driver = "", options } = volume?.driver ?? {};
   const fileSystem = options?.["type"] ?? "";
   return type === MountType.VOLUME && isLocalVolume({ source, driver, fileSystem });
@@ -37,10 +38,15 @@ export function hasData(spec: MaybeSpec): boolean {
 
 /** Whether the task has a volume that exists on its node only. */
 export function hasLocalVolume(spec: MaybeSpec): boolean {
-  return mounts(spec, isLocal);
+  return mounts(spec, isLocalMount);
 }
 
-/** Whether the task has such a volume, or a writable bind mount. */
+/** Whether the task has a bind mount that it can write to. */
+export function hasWritableBind(spec: MaybeSpec): boolean {
+  return mounts(spec, isWritableBind);
+}
+
+/** Whether the task has a local volume, or a writable bind mount. */
 export function hasDataOnNode(spec: MaybeSpec): boolean {
   return hasLocalVolume(spec) || mounts(spec, isWritableBind);
 }

@@ -1,16 +1,15 @@
 import { mkdir, readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { lookIn, sleep, type Clock } from "../lib/clock.ts";
-import { isSwarmError, SwarmError } from "../lib/errors.ts";
+import { isSwarmError } from "../lib/errors.ts";
 import type { Logger } from "../lib/log.ts";
 import type { BackupSummary } from "../lib/prove-backup.ts";
 import { writeProved } from "../lib/proved-file.ts";
 import type { Random } from "../lib/random.ts";
 import { sealed, unsealed } from "../lib/sealed-stream.ts";
-import { readInput } from "../lib/read-input.ts";
-import { textOf } from "../lib/text-file.ts";
 import type { SwarmNode } from "../api/swarm-node.ts";
 import { fileTime } from "../lib/units.ts";
+import { backupPlaceOf } from "./backup-place.ts";
 
 /** How often backups are made, and how many are kept. */
 export interface BackupRule {
@@ -132,7 +131,7 @@ export class BackupSchedule {
 
   async #make(path: string, signal: AbortSignal): Promise<void> {
     const { clock, random, log, node, prove } = this.#modules;
-    const passphrase = await this.#passphrase();
+    const passphrase = await backupPlaceOf(this.#options).passphrase();
     const state = await node.backup(signal);
     const content = passphrase === undefined ? state : sealed(state, passphrase, random);
     try {
@@ -154,13 +153,5 @@ export class BackupSchedule {
       // Another manager that shares the directory has just made this backup.
       if (!isSwarmError(error, "exists")) throw error;
     }
-  }
-
-  async #passphrase(): Promise<string | undefined> {
-    const { passphraseFile: file } = this.#options;
-    if (file === undefined) return undefined;
-    const passphrase = textOf(await readInput(file), file).replace(/\r?\n$/, "");
-    if (passphrase !== "") return passphrase;
-    throw new SwarmError("invalid", `${file} is empty: write the passphrase for backups into it`);
   }
 }

@@ -6,7 +6,9 @@ import type { BootstrapObject } from "../manager/control/bootstrap.ts";
 import { Manager, type ManagerModules } from "../manager/manager.ts";
 import type { CsiPlugin } from "../proto/csi-plugin.ts";
 import type { NodeTls } from "../proto/node-tls.ts";
+import { backupPlaceOf } from "./backup-place.ts";
 import type { Disk } from "./disk.ts";
+import type { SwarmdOptions } from "./options.ts";
 import { leaveRaft, openRaftMember } from "./raft-member.ts";
 import type { SavedMembership, StateDir } from "./state-dir.ts";
 import { splitHostPort } from "../lib/host-port.ts";
@@ -17,6 +19,7 @@ export interface ManagerRoleModules {
   readonly log: Logger;
   readonly state: StateDir;
   readonly disk: Disk;
+  readonly options: Pick<SwarmdOptions, "backups">;
   /** See `OwnNode`. */
   readonly beginAnew: () => void;
   /** Version of this program. */
@@ -82,6 +85,7 @@ export class ManagerRole {
       { ...options, nodeGraceMs, timeoutFactor, ...(bootstrap ? { bootstrap } : {}) },
       {
         ...modules,
+        backupPlace: modules.options.backups && backupPlaceOf(modules.options.backups),
         own: { ...modules, disk: () => modules.disk.report() },
         openRaft: (stateMachine, controlAddr) =>
           openRaftMember(

@@ -28,3 +28,14 @@ export function verifiedCertificate(connection: Http2Session): Buffer | undefine
   }
   return certificates.get(connection);
 }
+
+/** Bytes that may be under way to one receiver. HTTP/2's own 64 KiB would allow 3 MB/s over 20 ms. More would delay pings. */
+export const WINDOW_BYTES = 1 << 20;
+
+/** Gives a server's connection {@link WINDOW_BYTES}, for which grpc-js has no option. */
+export function widenWindow(connection: Http2Session): void {
+  if (connection.destroyed || (connection.state.effectiveLocalWindowSize ?? 0) >= WINDOW_BYTES)
+    return;
+  connection.settings({ initialWindowSize: WINDOW_BYTES });
+  connection.setLocalWindowSize(WINDOW_BYTES);
+}

@@ -3291,6 +3291,51 @@ export const descriptor = JSON.parse(`{
         "imported": {
          "type": "Imported",
          "id": 220
+        },
+        "holds": {
+         "rule": "repeated",
+         "type": "SlotHold",
+         "id": 230
+        },
+        "backupStatus": {
+         "type": "BackupStatus",
+         "id": 231
+        },
+        "isOneOff": {
+         "type": "bool",
+         "id": 232
+        }
+       }
+      },
+      "SlotHold": {
+       "fields": {
+        "slot": {
+         "type": "uint64",
+         "id": 1
+        },
+        "nodeId": {
+         "type": "string",
+         "id": 2
+        },
+        "isReleased": {
+         "type": "bool",
+         "id": 3
+        }
+       }
+      },
+      "BackupStatus": {
+       "fields": {
+        "triedAtMs": {
+         "type": "int64",
+         "id": 1
+        },
+        "error": {
+         "type": "string",
+         "id": 2
+        },
+        "madeAtMs": {
+         "type": "int64",
+         "id": 3
         }
        }
       },
@@ -4387,6 +4432,10 @@ export const descriptor = JSON.parse(`{
         "ownEngineSocket": {
          "type": "bool",
          "id": 32
+        },
+        "awaitsAttach": {
+         "type": "bool",
+         "id": 230
         }
        }
       },
@@ -5093,6 +5142,34 @@ export const descriptor = JSON.parse(`{
         "replaceAfter": {
          "type": "Grace",
          "id": 210
+        },
+        "volumeBackup": {
+         "type": "VolumeBackup",
+         "id": 230
+        }
+       }
+      },
+      "VolumeBackup": {
+       "fields": {
+        "cron": {
+         "type": "string",
+         "id": 1
+        },
+        "timeZone": {
+         "type": "string",
+         "id": 2
+        },
+        "keep": {
+         "type": "uint32",
+         "id": 3
+        },
+        "command": {
+         "type": "string",
+         "id": 4
+        },
+        "stop": {
+         "type": "bool",
+         "id": 5
         }
        }
       },
@@ -5672,6 +5749,444 @@ export const descriptor = JSON.parse(`{
         "changeHash": {
          "type": "string",
          "id": 10
+        }
+       }
+      },
+      "NodeImage": {
+       "fields": {
+        "id": {
+         "type": "string",
+         "id": 1
+        },
+        "tags": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 2
+        },
+        "digests": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 3
+        },
+        "sizeBytes": {
+         "type": "int64",
+         "id": 4
+        },
+        "createdAtMs": {
+         "type": "int64",
+         "id": 5
+        },
+        "taggedAtMs": {
+         "type": "int64",
+         "id": 6
+        },
+        "os": {
+         "type": "string",
+         "id": 7
+        },
+        "architecture": {
+         "type": "string",
+         "id": 8
+        },
+        "layers": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 9
+        },
+        "nodeId": {
+         "type": "string",
+         "id": 10
+        }
+       }
+      },
+      "VolumeName": {
+       "fields": {
+        "runtime": {
+         "type": "string",
+         "id": 1
+        },
+        "name": {
+         "type": "string",
+         "id": 2
+        }
+       }
+      },
+      "VolumeUser": {
+       "fields": {
+        "serviceName": {
+         "type": "string",
+         "id": 1
+        },
+        "slot": {
+         "type": "uint64",
+         "id": 2
+        },
+        "taskId": {
+         "type": "string",
+         "id": 3
+        }
+       }
+      },
+      "NodeVolume": {
+       "fields": {
+        "volume": {
+         "type": "VolumeName",
+         "id": 1
+        },
+        "sizeBytes": {
+         "type": "int64",
+         "id": 2
+        },
+        "labels": {
+         "keyType": "string",
+         "type": "string",
+         "id": 3
+        },
+        "isLocal": {
+         "type": "bool",
+         "id": 4
+        },
+        "isMounted": {
+         "type": "bool",
+         "id": 5
+        },
+        "nodeId": {
+         "type": "string",
+         "id": 6
+        },
+        "users": {
+         "rule": "repeated",
+         "type": "VolumeUser",
+         "id": 7
+        }
+       }
+      },
+      "ListImagesWork": {
+       "fields": {
+        "reference": {
+         "type": "string",
+         "id": 1
+        }
+       }
+      },
+      "ListVolumesWork": {
+       "fields": {
+        "name": {
+         "type": "string",
+         "id": 1
+        },
+        "withSizes": {
+         "type": "bool",
+         "id": 2
+        },
+        "node": {
+         "type": "string",
+         "id": 3
+        }
+       }
+      },
+      "SaveImageWork": {
+       "fields": {
+        "image": {
+         "type": "NodeImage",
+         "id": 1
+        },
+        "knownLayers": {
+         "type": "uint32",
+         "id": 2
+        }
+       }
+      },
+      "LoadImageWork": {
+       "fields": {
+        "image": {
+         "type": "NodeImage",
+         "id": 1
+        },
+        "name": {
+         "type": "string",
+         "id": 2
+        },
+        "isPushed": {
+         "type": "bool",
+         "id": 3
+        }
+       }
+      },
+      "VolumeWork": {
+       "fields": {
+        "step": {
+         "type": "Step",
+         "id": 1
+        },
+        "volume": {
+         "type": "VolumeName",
+         "id": 2
+        },
+        "labels": {
+         "keyType": "string",
+         "type": "string",
+         "id": 3
+        },
+        "neededBytes": {
+         "type": "int64",
+         "id": 4
+        },
+        "overwrite": {
+         "type": "bool",
+         "id": 5
+        },
+        "mustRest": {
+         "type": "bool",
+         "id": 6
+        }
+       },
+       "nested": {
+        "Step": {
+         "values": {
+          "STEP_PREPARE": 0,
+          "STEP_SEND": 1,
+          "STEP_RECEIVE": 2,
+          "STEP_COMPARE": 3,
+          "STEP_REPAIR": 4,
+          "STEP_EXPORT": 5,
+          "STEP_IMPORT": 6,
+          "STEP_COMMIT": 7,
+          "STEP_DISCARD": 8,
+          "STEP_REMOVE": 9
+         }
+        }
+       }
+      },
+      "NodeWork": {
+       "oneofs": {
+        "kind": {
+         "oneof": [
+          "listImages",
+          "saveImage",
+          "loadImage",
+          "listVolumes",
+          "volume"
+         ]
+        }
+       },
+       "fields": {
+        "listImages": {
+         "type": "ListImagesWork",
+         "id": 1
+        },
+        "saveImage": {
+         "type": "SaveImageWork",
+         "id": 2
+        },
+        "loadImage": {
+         "type": "LoadImageWork",
+         "id": 3
+        },
+        "listVolumes": {
+         "type": "ListVolumesWork",
+         "id": 4
+        },
+        "volume": {
+         "type": "VolumeWork",
+         "id": 5
+        }
+       }
+      },
+      "PushImageWork": {
+       "fields": {
+        "name": {
+         "type": "string",
+         "id": 1
+        },
+        "nodes": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 2
+        },
+        "upload": {
+         "type": "NodeImage",
+         "id": 3
+        },
+        "toOneNode": {
+         "type": "bool",
+         "id": 4
+        }
+       }
+      },
+      "MoveWork": {
+       "fields": {
+        "service": {
+         "type": "string",
+         "id": 1
+        },
+        "slot": {
+         "type": "uint64",
+         "id": 2
+        },
+        "node": {
+         "type": "string",
+         "id": 3
+        },
+        "overwrite": {
+         "type": "bool",
+         "id": 4
+        }
+       }
+      },
+      "UserVolumeWork": {
+       "fields": {
+        "volume": {
+         "type": "VolumeName",
+         "id": 1
+        },
+        "node": {
+         "type": "string",
+         "id": 2
+        },
+        "stop": {
+         "type": "bool",
+         "id": 3
+        },
+        "command": {
+         "type": "string",
+         "id": 4
+        },
+        "overwrite": {
+         "type": "bool",
+         "id": 5
+        },
+        "sizeBytes": {
+         "type": "int64",
+         "id": 6
+        }
+       }
+      },
+      "SwarmWork": {
+       "oneofs": {
+        "kind": {
+         "oneof": [
+          "listImages",
+          "pushImage",
+          "listVolumes",
+          "move",
+          "backup",
+          "restore",
+          "removeVolume"
+         ]
+        }
+       },
+       "fields": {
+        "listImages": {
+         "type": "ListImagesWork",
+         "id": 1
+        },
+        "pushImage": {
+         "type": "PushImageWork",
+         "id": 2
+        },
+        "listVolumes": {
+         "type": "ListVolumesWork",
+         "id": 3
+        },
+        "move": {
+         "type": "MoveWork",
+         "id": 4
+        },
+        "backup": {
+         "type": "UserVolumeWork",
+         "id": 5
+        },
+        "restore": {
+         "type": "UserVolumeWork",
+         "id": 6
+        },
+        "removeVolume": {
+         "type": "UserVolumeWork",
+         "id": 7
+        }
+       }
+      },
+      "UnaskedNode": {
+       "fields": {
+        "nodeId": {
+         "type": "string",
+         "id": 1
+        },
+        "reason": {
+         "type": "string",
+         "id": 2
+        },
+        "isOlder": {
+         "type": "bool",
+         "id": 3
+        }
+       }
+      },
+      "Inventory": {
+       "fields": {
+        "images": {
+         "rule": "repeated",
+         "type": "NodeImage",
+         "id": 1
+        },
+        "volumes": {
+         "rule": "repeated",
+         "type": "NodeVolume",
+         "id": 2
+        },
+        "unasked": {
+         "rule": "repeated",
+         "type": "UnaskedNode",
+         "id": 3
+        }
+       }
+      },
+      "WorkProgress": {
+       "fields": {
+        "step": {
+         "type": "string",
+         "id": 1
+        },
+        "subject": {
+         "type": "string",
+         "id": 2
+        },
+        "node": {
+         "type": "string",
+         "id": 3
+        },
+        "doneBytes": {
+         "type": "int64",
+         "id": 4
+        },
+        "totalBytes": {
+         "type": "int64",
+         "id": 5
+        },
+        "message": {
+         "type": "string",
+         "id": 6
+        }
+       }
+      },
+      "ObtainImageRequest": {
+       "fields": {
+        "taskId": {
+         "type": "string",
+         "id": 1
+        },
+        "search": {
+         "type": "bool",
+         "id": 2
+        }
+       }
+      },
+      "ObtainImageResponse": {
+       "fields": {
+        "id": {
+         "type": "string",
+         "id": 1
         }
        }
       },
@@ -7514,6 +8029,18 @@ export const descriptor = JSON.parse(`{
         }
        }
       },
+      "RunAsk": {
+       "fields": {
+        "service": {
+         "type": "string",
+         "id": 1
+        },
+        "exec": {
+         "type": "ExecAsk",
+         "id": 2
+        }
+       }
+      },
       "AccessRequest": {
        "oneofs": {
         "kind": {
@@ -7522,7 +8049,11 @@ export const descriptor = JSON.parse(`{
           "top",
           "stats",
           "dial",
-          "networks"
+          "networks",
+          "work",
+          "run",
+          "nodeWork",
+          "attach"
          ]
         }
        },
@@ -7551,6 +8082,22 @@ export const descriptor = JSON.parse(`{
         "networks": {
          "type": "NetworksAsk",
          "id": 40
+        },
+        "work": {
+         "type": "SwarmWork",
+         "id": 230
+        },
+        "run": {
+         "type": "RunAsk",
+         "id": 231
+        },
+        "nodeWork": {
+         "type": "NodeWork",
+         "id": 232
+        },
+        "attach": {
+         "type": "ExecAsk",
+         "id": 233
         },
         "nodeId": {
          "type": "string",
@@ -7690,7 +8237,10 @@ export const descriptor = JSON.parse(`{
           "exit",
           "processes",
           "samples",
-          "networks"
+          "networks",
+          "inventory",
+          "progress",
+          "knownLayers"
          ]
         }
        },
@@ -7726,6 +8276,18 @@ export const descriptor = JSON.parse(`{
         "networks": {
          "type": "NetworkReport",
          "id": 40
+        },
+        "inventory": {
+         "type": "Inventory",
+         "id": 230
+        },
+        "progress": {
+         "type": "WorkProgress",
+         "id": 231
+        },
+        "knownLayers": {
+         "type": "uint32",
+         "id": 232
         }
        }
       },
@@ -7794,6 +8356,11 @@ export const descriptor = JSON.parse(`{
          "requestType": "ServeAccessRequest",
          "requestStream": true,
          "responseType": "AccessInput",
+         "responseStream": true
+        },
+        "ObtainImage": {
+         "requestType": "ObtainImageRequest",
+         "responseType": "ObtainImageResponse",
          "responseStream": true
         }
        }

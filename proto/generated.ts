@@ -249,6 +249,20 @@ export const ChangeKind = {
 } as const;
 export type ChangeKind = (typeof ChangeKind)[keyof typeof ChangeKind];
 
+export const VolumeWorkStep = {
+  PREPARE: 0,
+  SEND: 1,
+  RECEIVE: 2,
+  COMPARE: 3,
+  REPAIR: 4,
+  EXPORT: 5,
+  IMPORT: 6,
+  COMMIT: 7,
+  DISCARD: 8,
+  REMOVE: 9,
+} as const;
+export type VolumeWorkStep = (typeof VolumeWorkStep)[keyof typeof VolumeWorkStep];
+
 export const AssignmentChangeAction = {
   UPDATE: 0,
   REMOVE: 1,
@@ -1602,6 +1616,28 @@ export interface Service {
   readonly loadScale: LoadScale | null;
   /** Null unless the service has run in another swarm before. Written only by control, when it creates the service. */
   readonly imported: Imported | null;
+  /** Added and released by manager/data; the orchestrator removes a released one when it starts the replica again. */
+  readonly holds: readonly SlotHold[];
+  /** Null until spec.volume_backup was first due. Written only by manager/data. */
+  readonly backupStatus: BackupStatus | null;
+  /** Whether `swarm run` has created it for one task. It is removed when its client has gone. */
+  readonly isOneOff: boolean;
+}
+
+/** Keeps a replica stopped while its volumes are copied. */
+export interface SlotHold {
+  readonly slot: number;
+  /** The node that has all its data, where it starts again. */
+  readonly nodeId: string;
+  readonly isReleased: boolean;
+}
+
+export interface BackupStatus {
+  /** The latest attempt, and why it failed; empty if it did not. */
+  readonly triedAtMs: number;
+  readonly error: string;
+  /** The latest success; 0 = none. */
+  readonly madeAtMs: number;
 }
 
 /** What a service has done in the swarm that it comes from. */
@@ -1990,6 +2026,8 @@ export interface ContainerSpec {
   readonly privileged: boolean;
   /** A bind mount of the node's engine socket leads to the engine itself, not to the swarm's API in front of it. */
   readonly ownEngineSocket: boolean;
+  /** The container starts only when a client has attached to it. For `swarm run`. */
+  readonly awaitsAttach: boolean;
 }
 
 /** A plain process supervised by the worker, without a container engine. */
@@ -2218,7 +2256,21 @@ export type ServiceSpec = {
   readonly autoscale: Autoscale | null;
   /** How long a node may be silent before the service's tasks on it are replaced. Null = as the cluster says. */
   readonly replaceAfter: Grace | null;
+  /** Null = its local volumes are not backed up on a schedule. */
+  readonly volumeBackup: VolumeBackup | null;
 } & ({ readonly mode: "replicated"; readonly replicated: ReplicatedMode } | { readonly mode: "global"; readonly global: GlobalMode } | { readonly mode: "replicatedJob"; readonly replicatedJob: ReplicatedJobMode } | { readonly mode: "globalJob"; readonly globalJob: GlobalJobMode } | { readonly mode?: undefined });
+
+export interface VolumeBackup {
+  /** As in Schedule. */
+  readonly cron: string;
+  readonly timeZone: string;
+  /** Backups to keep of each volume; 0 = the default. */
+  readonly keep: number;
+  /** A shell command to run in the task first. */
+  readonly command: string;
+  /** Whether the task is stopped meanwhile. */
+  readonly stop: boolean;
+}
 
 export interface NetworkSpec {
   readonly annotations: Annotations | null;
@@ -2417,6 +2469,177 @@ export interface StoreSnapshotChunk {
   readonly last: boolean;
   /** Only in the last chunk: hash of the last line in the record of changes at that time; empty = unknown. */
   readonly changeHash: string;
+}
+
+/** An image in the engine of one node. */
+export interface NodeImage {
+  /** `sha256:…` */
+  readonly id: string;
+  readonly tags: readonly string[];
+  /** `name@sha256:…` in registries. */
+  readonly digests: readonly string[];
+  readonly sizeBytes: number;
+  readonly createdAtMs: number;
+  readonly taggedAtMs: number;
+  readonly os: string;
+  readonly architecture: string;
+  /** Digests of the uncompressed layers, the lowest first. Only in the answer for one reference. */
+  readonly layers: readonly string[];
+  /** Added by the leader. */
+  readonly nodeId: string;
+}
+
+export interface VolumeName {
+  /** `docker` or `process`: each runtime has its own volumes. Empty in a user's request = whichever has the name. */
+  readonly runtime: string;
+  readonly name: string;
+}
+
+/** A replica whose task mounts a volume. */
+export interface VolumeUser {
+  readonly serviceName: string;
+  readonly slot: number;
+  readonly taskId: string;
+}
+
+/** A volume on one node. */
+export interface NodeVolume {
+  readonly volume: VolumeName | null;
+  /** Disk space that it takes; -1 = not measured. */
+  readonly sizeBytes: number;
+  readonly labels: { readonly [key: string]: string };
+  /** Whether it is a directory on the node's disk, and not a file system or a volume of a plugin. */
+  readonly isLocal: boolean;
+  /** Whether a container that runs, or is about to, has it. That may be one outside the swarm. */
+  readonly isMounted: boolean;
+  /** Added by the leader. */
+  readonly nodeId: string;
+  readonly users: readonly VolumeUser[];
+}
+
+export interface ListImagesWork {
+  /** A name or id; empty = all images. */
+  readonly reference: string;
+}
+
+export interface ListVolumesWork {
+  /** Empty = all volumes. */
+  readonly name: string;
+  readonly withSizes: boolean;
+  /** In a user's request; empty = all nodes. */
+  readonly node: string;
+}
+
+/** Sends an image as `docker save` writes it. */
+export interface SaveImageWork {
+  readonly image: NodeImage | null;
+  /** That many of the lowest layers are left out. */
+  readonly knownLayers: number;
+}
+
+/** The node answers with `known_layers`, takes the archive and answers with the image. If it has the image, it only gives that answer. */
+export interface LoadImageWork {
+  readonly image: NodeImage | null;
+  /** The image's name with its tag. */
+  readonly name: string;
+  /** Whether a user has sent it: the name is moved to the image, and the node never removes it by itself. */
+  readonly isPushed: boolean;
+}
+
+/** One step of a transfer. New data is collected in a separate volume, and replaces the real one in a single step. */
+export interface VolumeWork {
+  readonly step: VolumeWorkStep;
+  readonly volume: VolumeName | null;
+  readonly labels: { readonly [key: string]: string };
+  readonly neededBytes: number;
+  /** Whether data in the volume may be replaced. */
+  readonly overwrite: boolean;
+  /** SEND and EXPORT fail while a container has the volume. */
+  readonly mustRest: boolean;
+}
+
+/** What the leader asks of one node. */
+export type NodeWork = {
+
+} & ({ readonly kind: "listImages"; readonly listImages: ListImagesWork } | { readonly kind: "saveImage"; readonly saveImage: SaveImageWork } | { readonly kind: "loadImage"; readonly loadImage: LoadImageWork } | { readonly kind: "listVolumes"; readonly listVolumes: ListVolumesWork } | { readonly kind: "volume"; readonly volume: VolumeWork } | { readonly kind?: undefined });
+
+export interface PushImageWork {
+  /** Name and tag. */
+  readonly name: string;
+  /** Empty = every node that can run it. */
+  readonly nodes: readonly string[];
+  /** The image on the user's machine, whose archive the client sends after `known_layers`. Null = a node has it. */
+  readonly upload: NodeImage | null;
+  /** Whether one node is enough: the others fetch the image when they need it. */
+  readonly toOneNode: boolean;
+}
+
+export interface MoveWork {
+  readonly service: string;
+  /** 0 = its only replica. */
+  readonly slot: number;
+  /** Empty = the suitable node with the fewest tasks. */
+  readonly node: string;
+  readonly overwrite: boolean;
+}
+
+/** A backup, restore or removal of a volume. */
+export interface UserVolumeWork {
+  readonly volume: VolumeName | null;
+  /** Empty = the only node that has it. */
+  readonly node: string;
+  /** Stops the tasks that use it meanwhile. */
+  readonly stop: boolean;
+  /** Backup: a shell command to run in such a task first. */
+  readonly command: string;
+  /** Restore: whether data may be replaced, and the size of the archive if it is known. */
+  readonly overwrite: boolean;
+  readonly sizeBytes: number;
+}
+
+/** What a user asks of the leader. */
+export type SwarmWork = {
+
+} & ({ readonly kind: "listImages"; readonly listImages: ListImagesWork } | { readonly kind: "pushImage"; readonly pushImage: PushImageWork } | { readonly kind: "listVolumes"; readonly listVolumes: ListVolumesWork } | { readonly kind: "move"; readonly move: MoveWork } | { readonly kind: "backup"; readonly backup: UserVolumeWork } | { readonly kind: "restore"; readonly restore: UserVolumeWork } | { readonly kind: "removeVolume"; readonly removeVolume: UserVolumeWork } | { readonly kind?: undefined });
+
+/** A node that has not answered. */
+export interface UnaskedNode {
+  readonly nodeId: string;
+  readonly reason: string;
+  /** Whether its version of swarmd does not know the request. */
+  readonly isOlder: boolean;
+}
+
+export interface Inventory {
+  readonly images: readonly NodeImage[];
+  readonly volumes: readonly NodeVolume[];
+  readonly unasked: readonly UnaskedNode[];
+}
+
+/** What a long operation is doing. */
+export interface WorkProgress {
+  /** docs/api.md lists them. */
+  readonly step: string;
+  /** The image, volume or replica, and the node's host name. */
+  readonly subject: string;
+  readonly node: string;
+  /** Bytes sent in this step so far, and about how many there may be; 0 = unknown. */
+  readonly doneBytes: number;
+  readonly totalBytes: number;
+  /** For people, with the step `warning`. */
+  readonly message: string;
+}
+
+export interface ObtainImageRequest {
+  /** A task of the caller. */
+  readonly taskId: string;
+  /** Whether nodes are searched for the image. Otherwise it is sent only if the leader knows a node that has it. */
+  readonly search: boolean;
+}
+
+export interface ObtainImageResponse {
+  /** The image that the node has now; empty if no node could give it. */
+  readonly id: string;
 }
 
 export interface SessionRequest {
@@ -3105,6 +3328,12 @@ export interface NetworksAsk {
   readonly fix: boolean;
 }
 
+/** Runs a command in a new task that is like those of a service. */
+export interface RunAsk {
+  readonly service: string;
+  readonly exec: ExecAsk | null;
+}
+
 /** A request for one or more tasks on the same node, or for the node itself. */
 export type AccessRequest = {
   /** One task; several for stats; none for the node itself. */
@@ -3113,7 +3342,7 @@ export type AccessRequest = {
   readonly nodeId: string;
   /** The client's description of itself, for the audit log. It is not verified. */
   readonly client: string;
-} & ({ readonly kind: "exec"; readonly exec: ExecAsk } | { readonly kind: "top"; readonly top: TopAsk } | { readonly kind: "stats"; readonly stats: StatsAsk } | { readonly kind: "dial"; readonly dial: DialAsk } | { readonly kind: "networks"; readonly networks: NetworksAsk } | { readonly kind?: undefined });
+} & ({ readonly kind: "exec"; readonly exec: ExecAsk } | { readonly kind: "top"; readonly top: TopAsk } | { readonly kind: "stats"; readonly stats: StatsAsk } | { readonly kind: "dial"; readonly dial: DialAsk } | { readonly kind: "networks"; readonly networks: NetworksAsk } | { readonly kind: "work"; readonly work: SwarmWork } | { readonly kind: "run"; readonly run: RunAsk } | { readonly kind: "nodeWork"; readonly nodeWork: NodeWork } | { readonly kind: "attach"; readonly attach: ExecAsk } | { readonly kind?: undefined });
 
 /** Messages to the node. The first one is the request (`ask`). */
 export type AccessInput = {
@@ -3154,7 +3383,7 @@ export interface TaskSamples {
 /** Messages from the node. */
 export type AccessOutput = {
 
-} & ({ readonly kind: "started"; readonly started: boolean } | { readonly kind: "stdout"; readonly stdout: Uint8Array } | { readonly kind: "stderr"; readonly stderr: Uint8Array } | { readonly kind: "end"; readonly end: boolean } | { readonly kind: "exit"; readonly exit: number } | { readonly kind: "processes"; readonly processes: TaskProcesses } | { readonly kind: "samples"; readonly samples: TaskSamples } | { readonly kind: "networks"; readonly networks: NetworkReport } | { readonly kind?: undefined });
+} & ({ readonly kind: "started"; readonly started: boolean } | { readonly kind: "stdout"; readonly stdout: Uint8Array } | { readonly kind: "stderr"; readonly stderr: Uint8Array } | { readonly kind: "end"; readonly end: boolean } | { readonly kind: "exit"; readonly exit: number } | { readonly kind: "processes"; readonly processes: TaskProcesses } | { readonly kind: "samples"; readonly samples: TaskSamples } | { readonly kind: "networks"; readonly networks: NetworkReport } | { readonly kind: "inventory"; readonly inventory: Inventory } | { readonly kind: "progress"; readonly progress: WorkProgress } | { readonly kind: "knownLayers"; readonly knownLayers: number } | { readonly kind?: undefined });
 
 export interface ListenAccessRequest {
   readonly sessionId: string;
@@ -3586,6 +3815,8 @@ export interface Messages {
   ScaleStep: ScaleStep;
   LoadScale: LoadScale;
   Service: Service;
+  SlotHold: SlotHold;
+  BackupStatus: BackupStatus;
   Imported: Imported;
   TaskOrigin: TaskOrigin;
   LeftVolumes: LeftVolumes;
@@ -3652,6 +3883,7 @@ export interface Messages {
   Autoscale: Autoscale;
   Grace: Grace;
   ServiceSpec: ServiceSpec;
+  VolumeBackup: VolumeBackup;
   NetworkSpec: NetworkSpec;
   OrchestrationConfig: OrchestrationConfig;
   RaftConfig: RaftConfig;
@@ -3678,6 +3910,25 @@ export interface Messages {
   StoreChange: StoreChange;
   StoreTransaction: StoreTransaction;
   StoreSnapshotChunk: StoreSnapshotChunk;
+  NodeImage: NodeImage;
+  VolumeName: VolumeName;
+  VolumeUser: VolumeUser;
+  NodeVolume: NodeVolume;
+  ListImagesWork: ListImagesWork;
+  ListVolumesWork: ListVolumesWork;
+  SaveImageWork: SaveImageWork;
+  LoadImageWork: LoadImageWork;
+  VolumeWork: VolumeWork;
+  NodeWork: NodeWork;
+  PushImageWork: PushImageWork;
+  MoveWork: MoveWork;
+  UserVolumeWork: UserVolumeWork;
+  SwarmWork: SwarmWork;
+  UnaskedNode: UnaskedNode;
+  Inventory: Inventory;
+  WorkProgress: WorkProgress;
+  ObtainImageRequest: ObtainImageRequest;
+  ObtainImageResponse: ObtainImageResponse;
   SessionRequest: SessionRequest;
   ManagerPeer: ManagerPeer;
   SessionMessage: SessionMessage;
@@ -3761,6 +4012,7 @@ export interface Messages {
   StatsAsk: StatsAsk;
   DialAsk: DialAsk;
   NetworksAsk: NetworksAsk;
+  RunAsk: RunAsk;
   AccessRequest: AccessRequest;
   AccessInput: AccessInput;
   TaskProcesses: TaskProcesses;
@@ -4104,12 +4356,15 @@ export const ReachService: RpcService<ReachApi> = {
 export interface ReachBrokerApi {
   listenReach(request: ListenAccessRequest, call: Call): AsyncIterable<AccessNotice>;
   serveReach(request: AsyncIterable<ServeAccessRequest>, call: Call): AsyncIterable<AccessInput>;
+  /** One response, which may take long. */
+  obtainImage(request: ObtainImageRequest, call: Call): AsyncIterable<ObtainImageResponse>;
 }
 
 export const ReachBrokerService: RpcService<ReachBrokerApi> = {
   methods: {
     listenReach: method("skep.v1.ReachBroker/ListenReach", "ListenAccessRequest", "AccessNotice", false, true),
     serveReach: method("skep.v1.ReachBroker/ServeReach", "ServeAccessRequest", "AccessInput", true, true),
+    obtainImage: method("skep.v1.ReachBroker/ObtainImage", "ObtainImageRequest", "ObtainImageResponse", false, true),
   },
 };
 

@@ -1,3 +1,4 @@
+import { asBulk } from "./bulk-garbage.ts";
 import { codec } from "./codec.ts";
 import type { Messages } from "./generated.ts";
 
@@ -22,6 +23,9 @@ export interface RpcService<Api> {
   readonly [API]?: Api;
 }
 
+/** The requests of access sessions, which carry images and volumes in both directions. */
+const BULK_REQUESTS: readonly (keyof Messages)[] = ["AccessInput", "ServeAccessRequest"];
+
 /** Describes an RPC. Codecs are created at the first call, so that importing is cheap. */
 export function method(
   path: string,
@@ -30,14 +34,15 @@ export function method(
   requestStream: boolean,
   responseStream: boolean,
 ): Method {
+  const pass = BULK_REQUESTS.includes(request) ? asBulk : (bytes: Buffer): Buffer => bytes;
   return {
     path: `/${path}`,
     request,
     requestStream,
     responseStream,
-    requestSerialize: (message) => codec(request).encode(message as never),
-    requestDeserialize: (bytes) => codec(request).decode(bytes),
-    responseSerialize: (message) => codec(response).encode(message as never),
-    responseDeserialize: (bytes) => codec(response).decode(bytes),
+    requestSerialize: (message) => pass(codec(request).encode(message as never)),
+    requestDeserialize: (bytes) => codec(request).decode(pass(bytes)),
+    responseSerialize: (message) => pass(codec(response).encode(message as never)),
+    responseDeserialize: (bytes) => codec(response).decode(pass(bytes)),
   };
 }

@@ -11,6 +11,7 @@ import {
   type ClientWritableStream,
 } from "@grpc/grpc-js";
 import type { Call, Caller } from "./call.ts";
+import { WINDOW_BYTES } from "./connection.ts";
 import type { Method, RpcService } from "./method.ts";
 import { fromStatus } from "./rpc-error.ts";
 import { onAbort } from "../lib/abort.ts";
@@ -61,6 +62,7 @@ function channelOptions(options: ClientOptions): ChannelOptions {
     "grpc.max_reconnect_backoff_ms": 2_000,
     "grpc.max_receive_message_length": 16 << 20,
     "grpc.max_send_message_length": 16 << 20,
+    "grpc-node.flow_control_window": WINDOW_BYTES,
     // Each client has its own connection, with its own credentials.
     "grpc.use_local_subchannel_pool": 1,
     "grpc.enable_retries": 0,

@@ -11,7 +11,7 @@ import type {
   UntypedServiceImplementation,
 } from "@grpc/grpc-js";
 import type { Call, Caller } from "./call.ts";
-import { connectionOf, verifiedCertificate } from "./connection.ts";
+import { connectionOf, verifiedCertificate, widenWindow } from "./connection.ts";
 import type { Method, RpcService } from "./method.ts";
 import { toStatus } from "./rpc-error.ts";
 import { cancelled } from "../lib/abort.ts";
@@ -115,6 +115,9 @@ function adapt(
         ? stream.iterator({ destroyOnReturn: false })
         : stream.request;
       const run = async (context: Call): Promise<void> => {
+        // These are the calls that carry images and volumes.
+        const connection = method.requestStream && connectionOf(stream);
+        if (connection) widenWindow(connection);
         await pump(stream, handler(input, context) as AsyncIterable<unknown>, context.signal);
         stream.end();
       };

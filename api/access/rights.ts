@@ -76,6 +76,8 @@ const TABLE: Readonly<Record<string, Right>> = {
   "GET /services/:id/logs": operate("service"),
   "POST /skep/v1/services/plan": operate("common", "service"),
   "POST /skep/v1/services/rebalance": operate("everything"),
+  "POST /skep/v1/services/:id/run": operate("service", "command"),
+  "POST /skep/v1/services/:id/move": operate("everything"),
   "GET /skep/v1/moves": view("everything"),
 
   "GET /tasks": view("list"),
@@ -116,6 +118,13 @@ const TABLE: Readonly<Record<string, Right>> = {
   "PUT /volumes/:name": ADMIN,
   "DELETE /volumes/:name": ADMIN,
   "POST /volumes/prune": ADMIN,
+  "GET /skep/v1/volumes": view("everything"),
+  "DELETE /skep/v1/volumes/:name": ADMIN,
+  "POST /skep/v1/volumes/:name/backup": ADMIN,
+  "POST /skep/v1/volumes/:name/restore": ADMIN,
+  "GET /skep/v1/images": view("everything"),
+  // It moves a tag on the nodes, which a privileged service or a container outside the swarm may use.
+  "POST /skep/v1/images/push": ADMIN,
   "POST /containers/create": ADMIN,
   "GET /containers/json": view("everything"),
   "GET /containers/:id/json": view("everything"),

@@ -35,6 +35,11 @@ function metricUrls(spec: ServiceSpec | null): readonly string[] {
   return metrics.flatMap((metric) => metric?.url || []);
 }
 
+/** The commands that managers run in the tasks of a service. */
+function commandsOf(spec: ServiceSpec | null): readonly string[] {
+  return [spec?.release?.gateCommand ?? "", spec?.volumeBackup?.command ?? ""];
+}
+
 /** Checks the objects of one request. */
 class ScopeCheck {
   readonly #person: Person;
@@ -53,12 +58,13 @@ class ScopeCheck {
       case "service": {
         const service = await findService(request, param(request, "id"));
         this.#own(service.spec, "the service");
+        if (brings === "command") return this.#checkCommand(service.spec?.task ?? null);
         if (brings === "previous") return this.#checkTasks(service, service.previousSpec);
         return brings && this.#checkSpec(service);
       }
       case "task": {
         const task = await this.#checkTask(param(request, "id"));
-        return brings && this.#checkCommand(task);
+        return brings && this.#checkCommand(task.spec);
       }
       case "tasks":
         for (const ref of (request.query.get("task") ?? "").split(",")) await this.#checkTask(ref);
@@ -103,7 +109,7 @@ class ScopeCheck {
   }
 
   /** A command in a task gets the task's privileges. */
-  async #checkCommand({ spec }: Task): Promise<void> {
+  async #checkCommand(spec: TaskSpec | null): Promise<void> {
     const privileges = await this.#privilegesOf(spec);
     const isOthers = spec?.runtime === "process" && this.#request.body.text("User") !== "";
     if (isOthers) privileges.push("a process of another user");
@@ -163,16 +169,15 @@ class ScopeCheck {
     await this.#checkTasks(service, spec);
   }
 
-  /** The tasks of `spec`, and the gates of its releases, have no more power than those of `service` now. */
+  /** The tasks of `spec`, and the commands that run in them, have no more power than those of `service` now. */
   async #checkTasks(service: Service | null, spec: ServiceSpec | null): Promise<void> {
-    const [before, after] = [service?.spec?.release, spec?.release];
     const known = metricUrls(service?.spec ?? null);
     if (metricUrls(spec).some((url) => !known.includes(url)))
       throw this.#refuse(
         "may not name a metric: the managers would read it from their own network",
       );
-    const command = after?.gateCommand ?? "";
-    const isSameCommand = command === "" || command === before?.gateCommand;
+    const before = commandsOf(service?.spec ?? null);
+    const isSameCommand = commandsOf(spec).every((one, at) => one === "" || one === before[at]);
     const task = spec?.task ?? null;
     if (isSameCommand && isEquivalent(service?.spec?.task ?? null, task)) return;
     const privileges = await this.#privilegesOf(task);

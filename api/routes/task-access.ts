@@ -1,5 +1,6 @@
 import { SwarmError } from "../../lib/errors.ts";
 import { make } from "../../proto/codec.ts";
+import type { ExecAsk } from "../../proto/generated.ts";
 import type { ApiRequest } from "../api-request.ts";
 import { looseFlag } from "../query.ts";
 import { dialTakeover } from "../task-access/dial.ts";
@@ -9,6 +10,7 @@ import { sampleLines } from "../task-access/samples.ts";
 import { badRequest } from "../request-error.ts";
 import { json, param, type Reply, type Route } from "../route.ts";
 import { wantsUpgrade, type Takeover, type UpgradeRoute } from "../upgrades.ts";
+import { findService } from "./services.ts";
 import { findTask } from "./tasks.ts";
 
 /** Interval between two samples of a task's usage; the same as in Docker. */
@@ -16,12 +18,10 @@ const STATS_PERIOD_MS = 1_000;
 /** Maximum number of tasks in one request for samples. */
 const STATS_TASKS_MAX = 1_000;
 
-/** Runs a command in a task: `{Command, Env, User, Dir, Stdin, Tty, Rows, Columns}`. */
-async function exec(request: ApiRequest): Promise<Takeover> {
-  const { body } = request;
-  const { id } = await findTask(request, param(request, "id"));
+/** `{Command, Env, User, Dir, Stdin, Tty, Rows, Columns}`. */
+function commandIn({ body }: ApiRequest): ExecAsk {
   const window = { rows: body.unsigned("Rows"), columns: body.unsigned("Columns") };
-  const ask = make("ExecAsk", {
+  return make("ExecAsk", {
     command: body.texts("Command"),
     env: body.texts("Env"),
     user: body.text("User"),
@@ -29,7 +29,20 @@ async function exec(request: ApiRequest): Promise<Takeover> {
     stdin: body.flag("Stdin") ?? false,
     terminal: body.flag("Tty") ? make("TerminalWindow", window) : null,
   });
-  return execTakeover(openAccess(request, { kind: "exec", exec: ask, taskIds: [id] }));
+}
+
+/** Runs a command in a task. */
+async function exec(request: ApiRequest): Promise<Takeover> {
+  const { id } = await findTask(request, param(request, "id"));
+  const ask = { kind: "exec", exec: commandIn(request), taskIds: [id] } as const;
+  return execTakeover(openAccess(request, ask));
+}
+
+/** Runs a command in a new task that is like those of a service. */
+async function run(request: ApiRequest): Promise<Takeover> {
+  const { id } = await findService(request, param(request, "id"));
+  const ask = { service: id, exec: commandIn(request) };
+  return execTakeover(openAccess(request, { kind: "run", run: ask }));
 }
 
 /** Connects to a TCP port of a task: `?port=`. */
@@ -73,10 +86,12 @@ export const taskAccessRoutes: readonly Route[] = [
   { method: "GET", path: "/skep/v1/stats", streams: true, handle: stats },
   { method: "POST", path: "/skep/v1/tasks/:id/exec", handle: wantsUpgrade },
   { method: "POST", path: "/skep/v1/tasks/:id/dial", handle: wantsUpgrade },
+  { method: "POST", path: "/skep/v1/services/:id/run", handle: wantsUpgrade },
 ];
 
 /** Routes that take over their connection. */
 export const taskAccessUpgrades: readonly UpgradeRoute[] = [
   { method: "POST", path: "/skep/v1/tasks/:id/exec", open: exec },
   { method: "POST", path: "/skep/v1/tasks/:id/dial", open: dial },
+  { method: "POST", path: "/skep/v1/services/:id/run", opensSlowly: true, open: run },
 ];

@@ -10,6 +10,7 @@ import type { Frame } from "../../lib/frames.ts";
 import { write } from "../../lib/stream-write.ts";
 import { make } from "../../proto/codec.ts";
 import type { AccessInput, AccessOutput } from "../../proto/generated.ts";
+import { progressJson } from "../translate/data.ts";
 import type { Takeover } from "../upgrades.ts";
 import { started, type OpenAccess } from "./open.ts";
 
@@ -46,6 +47,12 @@ function frameOf(output: AccessOutput): Buffer | null {
       return encodeFrame(EXEC_FRAMES.stderr, output.stderr);
     case "exit":
       return encodeFrame(EXEC_FRAMES.exit, Buffer.from(String(output.exit)));
+    case "progress": {
+      const json = JSON.stringify(progressJson(output.progress));
+      return encodeFrame(EXEC_FRAMES.progress, Buffer.from(json));
+    }
+    case "knownLayers":
+      return encodeFrame(EXEC_FRAMES.knownLayers, Buffer.from(String(output.knownLayers)));
     default:
       return null;
   }

@@ -19,6 +19,7 @@ import {
   type ServiceDependency,
   type ServiceSpec,
   type Task,
+  type VolumeBackup,
 } from "../../proto/generated.ts";
 import { badRequest } from "../request-error.ts";
 import { autoscaleLabel, readAutoscale } from "./autoscale.ts";
@@ -73,6 +74,8 @@ export interface ServiceExtensions {
   readonly autoscale: Autoscale | null;
   /** Null when the cluster's grace periods apply. */
   readonly replaceAfter: Grace | null;
+  /** Null without a schedule for backups. */
+  readonly volumeBackup: VolumeBackup | null;
   /** The labels with the addresses of published ports. */
   readonly portLabels: Labels;
 }
@@ -176,6 +179,27 @@ function readSchedule(labels: ExtensionLabels): Schedule | null {
   });
 }
 
+function readVolumeBackup(labels: ExtensionLabels): VolumeBackup | null {
+  const take = (name: string): string => labels.take(`backup.${name}`);
+  const [cron, timeZone, command] = [take("schedule"), take("time-zone"), take("command")];
+  const [keep, stop] = [take("keep"), readFlag(labels, "backup.stop")];
+  if (cron === "") {
+    if (timeZone || command || keep || stop)
+      throw badRequest(`the labels ${PREFIX}backup.… need ${PREFIX}backup.schedule`);
+    return null;
+  }
+  if (!/^(?:[1-9]\d{0,3})?$/.test(keep))
+    throw badRequest(`${PREFIX}backup.keep: "${keep}" is not a number from 1 to 9999`);
+  return { cron, timeZone, command, keep: Number(keep), stop };
+}
+
+function volumeBackupLabels(backup: VolumeBackup | null): Labels {
+  if (!backup) return {};
+  const { cron: schedule, timeZone, command, keep, stop } = backup;
+  const counted = keep === 0 ? "" : String(keep);
+  return { schedule, "time-zone": timeZone, command, keep: counted, stop: stop ? "true" : "" };
+}
+
 function readDependency(text: string): ServiceDependency {
   const [serviceName = "", condition = ""] = text.split(":", 2);
   return make("ServiceDependency", {
@@ -192,10 +216,10 @@ function readRuntime(labels: ExtensionLabels): "container" | "process" {
   return runtime;
 }
 
-function readPrivileged(labels: ExtensionLabels): boolean {
-  const text = labels.take("privileged");
+function readFlag(labels: ExtensionLabels, name: string): boolean {
+  const text = labels.take(name);
   if (text !== "" && text !== "true" && text !== "false")
-    throw badRequest(`invalid ${PREFIX}privileged: "${text}" is neither true nor false`);
+    throw badRequest(`invalid ${PREFIX}${name}: "${text}" is neither true nor false`);
   return text === "true";
 }
 
@@ -216,7 +240,7 @@ export function readServiceLabels(labels: Labels): {
     runtime: readRuntime(reader),
     rootFs: reader.take("root-fs"),
     devices: reader.takeList("devices"),
-    privileged: readPrivileged(reader),
+    privileged: readFlag(reader, "privileged"),
     ownEngineSocket: readEngineSocket(reader),
     placement: readPlacement(reader),
     schedule: readSchedule(reader),
@@ -234,6 +258,7 @@ export function readServiceLabels(labels: Labels): {
     }),
     autoscale: readAutoscale(reader.take("autoscale")),
     replaceAfter: readGrace(reader, "replace-after"),
+    volumeBackup: readVolumeBackup(reader),
     portLabels: reader.takeAll(PORT_LABEL_PREFIX),
   };
   reader.finish();
@@ -291,6 +316,7 @@ export function serviceLabelsJson(spec: ServiceSpec): Labels {
     ...within("network", clientPolicyLabels(spec.clientPolicy)),
     autoscale: autoscaleLabel(spec.autoscale),
     "replace-after": graceText(spec.replaceAfter),
+    ...within("backup", volumeBackupLabels(spec.volumeBackup)),
   };
   return { ...spec.annotations?.labels, ...prefixed(values), ...portLabelsJson(spec.endpoint) };
 }

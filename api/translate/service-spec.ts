@@ -146,5 +146,6 @@ export function readServiceSpec(
     clientPolicy: extensions.clientPolicy,
     autoscale,
     replaceAfter: extensions.replaceAfter,
+    volumeBackup: extensions.volumeBackup,
   });
 }

@@ -64,6 +64,12 @@ function jobStatusJson(status: JobStatus | null): Json | undefined {
   };
 }
 
+function backupStatusJson({ spec, backupStatus: status }: Service): Json | undefined {
+  if (!status || !spec?.volumeBackup) return undefined;
+  const MadeAt = status.madeAtMs === 0 ? undefined : timeText(status.madeAtMs);
+  return { TriedAt: timeText(status.triedAtMs), MadeAt, Error: some(status.error) };
+}
+
 function countsJson(counts: ServiceTaskCounts | undefined): Json | undefined {
   if (!counts) return undefined;
   return {
@@ -92,6 +98,7 @@ export function serviceJson(service: Service, counts?: ServiceTaskCounts): Json 
     UpdateStatus: updateStatusJson(service),
     ServiceStatus: countsJson(counts),
     JobStatus: jobStatusJson(service.jobStatus),
+    BackupStatus: backupStatusJson(service),
   };
 }
 

@@ -57,6 +57,7 @@ const KINDS_BY_FLAG: Readonly<Record<string, NameKind>> = {
   "--network": "network",
   "--network-add": "network",
   "--network-rm": "network",
+  "--node": "node",
   "--secret": "secret",
   "--secret-add": "secret",
   "--secret-rm": "secret",

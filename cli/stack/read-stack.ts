@@ -9,6 +9,7 @@ export interface StackSource {
   /** Compose files, `-` for standard input; empty = the one in this directory. */
   readonly composeFile?: readonly string[];
   readonly profile?: readonly string[];
+  readonly build?: boolean;
 }
 
 /** Names that are looked for when none is given, in the order of the Compose specification. */
@@ -20,12 +21,12 @@ const FILE_NAMES = ["compose.yaml", "compose.yml", "docker-compose.yaml", "docke
  */
 export async function readStack(
   name: string,
-  { composeFile = [], profile = [] }: StackSource,
+  { composeFile = [], profile = [], build = false }: StackSource,
   context: Context,
   unnamed = "",
 ): Promise<Stack> {
   const files = composeFile.length > 0 ? composeFile : [await findComposeFile(context)];
-  const options = { stack: name, unnamed, profiles: profile, variables: context.env };
+  const options = { stack: name, unnamed, profiles: profile, build, variables: context.env };
   const stack = await readStackFiles(files, options, context.readFile);
   for (const warning of stack.warnings) context.err.write(`${problemText(warning)}\n`);
   return stack;

@@ -6,9 +6,10 @@ import {
   EXEC_FRAMES,
   EXEC_PAYLOAD_BYTES_MAX,
   FrameSplitter,
+  type Frame,
 } from "../../lib/frames.ts";
 import { write } from "../../lib/stream-write.ts";
-import { segment, type Api } from "../api.ts";
+import { segment, type Api, type Call } from "../api.ts";
 import { CLIENT_HEADER } from "../../lib/docker-api/extensions.ts";
 
 /** How the user's terminal is connected. */
@@ -35,9 +36,8 @@ export interface ExecTerminal {
   onInterrupt(listener: (signal: NodeJS.Signals) => void): () => void;
 }
 
-/** A command for a running task. */
-export interface TaskCommand extends ExecMode {
-  readonly taskId: string;
+/** A command to run in a task. */
+export interface Command extends ExecMode {
   readonly words: readonly string[];
   /** `KEY=value`. */
   readonly env: readonly string[];
@@ -46,28 +46,44 @@ export interface TaskCommand extends ExecMode {
   readonly dir: string;
 }
 
+/** A command for a running task. */
+export interface TaskCommand extends Command {
+  readonly taskId: string;
+}
+
+type Size = ReturnType<ExecTerminal["size"]>;
+
+function callOf(path: string, command: Command, { rows, columns }: Size, client: string): Call {
+  const { words, env, user, dir, stdin, tty } = command;
+  const body = { Command: words, Env: env, User: user, Dir: dir, Stdin: stdin, Tty: tty };
+  return {
+    method: "POST",
+    path,
+    body: { ...body, Rows: rows, Columns: columns },
+    headers: { [CLIENT_HEADER]: client },
+  };
+}
+
 /** Starts a command in a task; the result is for {@link runExec}. `client` is who asks, for the audit log. */
 export function startExec(
   api: Pick<Api, "upgrade">,
-  { taskId, words, env, user, dir, stdin, tty }: TaskCommand,
-  { rows, columns }: ReturnType<ExecTerminal["size"]>,
+  command: TaskCommand,
+  size: Size,
   client: string,
 ): Promise<Duplex> {
-  return api.upgrade({
-    method: "POST",
-    path: `/skep/v1/tasks/${segment(taskId)}/exec`,
-    body: {
-      Command: words,
-      Env: env,
-      User: user,
-      Dir: dir,
-      Stdin: stdin,
-      Tty: tty,
-      Rows: rows,
-      Columns: columns,
-    },
-    headers: { [CLIENT_HEADER]: client },
-  });
+  const path = `/skep/v1/tasks/${segment(command.taskId)}/exec`;
+  return api.upgrade(callOf(path, command, size, client));
+}
+
+/** Like {@link startExec}, in a new task that is like those of the service. It is removed with the connection. */
+export function startRun(
+  api: Pick<Api, "upgrade">,
+  command: Command & { readonly service: string },
+  size: Size,
+  client: string,
+): Promise<Duplex> {
+  const path = `/skep/v1/services/${segment(command.service)}/run`;
+  return api.upgrade(callOf(path, command, size, client));
 }
 
 /** Copies the user's input until it or the command ends. */
@@ -95,23 +111,30 @@ async function* chunksOf(socket: Duplex): AsyncIterable<Uint8Array> {
   }
 }
 
+/** The frames that arrive. The reader stops at the last one: the end of the connection is an error. */
+export async function* framesOf(socket: Duplex): AsyncIterable<Frame> {
+  const splitter = new FrameSplitter(EXEC_PAYLOAD_BYTES_MAX);
+  for await (const chunk of chunksOf(socket)) yield* splitter.push(chunk);
+  throw new SwarmError("unavailable", CUT);
+}
+
 /** Copies the command's output and returns its exit status. */
 async function receive(
   socket: Duplex,
   terminal: ExecTerminal,
   signal: AbortSignal,
 ): Promise<number> {
-  const splitter = new FrameSplitter(EXEC_PAYLOAD_BYTES_MAX);
-  for await (const chunk of chunksOf(socket)) {
-    for (const { type, payload } of splitter.push(chunk)) {
-      const text = (): string => payload.toString();
-      if (type === EXEC_FRAMES.stdout) await write(terminal.output, payload, signal);
-      else if (type === EXEC_FRAMES.stderr) await write(terminal.errors, payload, signal);
-      else if (type === EXEC_FRAMES.exit) return Number(text());
-      else if (type === EXEC_FRAMES.error) throw new SwarmError("aborted", text());
+  let status = 0;
+  for await (const { type, payload } of framesOf(socket)) {
+    if (type === EXEC_FRAMES.stdout) await write(terminal.output, payload, signal);
+    else if (type === EXEC_FRAMES.stderr) await write(terminal.errors, payload, signal);
+    else if (type === EXEC_FRAMES.error) throw new SwarmError("aborted", payload.toString());
+    else if (type === EXEC_FRAMES.exit) {
+      status = Number(payload);
+      break;
     }
   }
-  throw new SwarmError("unavailable", CUT);
+  return status;
 }
 
 function sendSize(socket: Duplex, terminal: ExecTerminal): void {

@@ -1,8 +1,10 @@
-import { PROCESS_IMAGE, registryOf, withDefaultTag } from "../../lib/docker-api/image.ts";
+import type { NodeImage } from "../../lib/docker-api/data-types.ts";
+import { pinnedId, PROCESS_IMAGE, registryOf, withDefaultTag } from "../../lib/docker-api/image.ts";
 import type { Placement, ServiceSpec } from "../../lib/docker-api/service-types.ts";
 import { isSwarmError, type SwarmError } from "../../lib/errors.ts";
 import { segment, type Api } from "../api.ts";
 import type { Work } from "../work.ts";
+import { listImages } from "./images.ts";
 
 /** A login to a registry, as Docker's header `X-Registry-Auth` has it. */
 export interface RegistryLogin {
@@ -48,7 +50,8 @@ export function registryHeaders(
   return { "X-Registry-Auth": encoded.replaceAll("+", "-").replaceAll("/", "_") };
 }
 
-function withImage(
+/** The spec with another image, which runs on `Platforms` only. */
+export function withImage(
   spec: ServiceSpec,
   Image: string,
   Platforms: Placement["Platforms"],
@@ -66,7 +69,8 @@ function withImage(
 
 /**
  * Pins the spec's image to the registry's current digest, and restricts placement to the image's platforms. When the
- * registry cannot be queried, the service keeps the digest that it has for this tag, or else the tag stays.
+ * registry cannot be queried, it is pinned to the image that was built on a node or pushed to one under that name. Failing
+ * that, the service keeps the digest that it has for this tag, or else the tag stays.
  */
 export async function pinImage(
   { api, onWarning }: Pick<Work, "api" | "onWarning">,
@@ -87,6 +91,12 @@ export async function pinImage(
   }
   const [tag = "", pinned] = imageOf(before).split("@");
   const isKept = pinned !== undefined && withDefaultTag(tag) === withDefaultTag(image);
+  const built = await findBuilt(api, image, isKept ? imageOf(before) : undefined);
+  if (built) {
+    const { ID, OS, Architecture, NodeID } = built;
+    onWarning(`No registry has answered for ${image}: using the image of node ${NodeID}.`);
+    return withImage(spec, `${withDefaultTag(image)}@${ID}`, [{ OS, Architecture }]);
+  }
   onWarning(
     `The registry could not be queried for the digest of ${image}: ` +
       (isKept
@@ -97,6 +107,31 @@ export async function pinImage(
   return isKept
     ? withImage(spec, imageOf(before), before?.TaskTemplate.Placement?.Platforms)
     : spec;
+}
+
+/** The nodes' copies of an image; none unless every node could fetch one. */
+async function copiesOf(api: Api, reference: string): Promise<readonly NodeImage[]> {
+  const found = await listImages(api, reference).catch((error: unknown) => {
+    // The manager may be older, or the user may not list images.
+    if (!isSwarmError(error)) throw error;
+  });
+  return !found || found.Unasked.some(({ IsOlder }) => IsOlder) ? [] : found.Images;
+}
+
+/**
+ * The image that was given this name last. No node's own image may replace one of a registry that is only down, so there
+ * is none if a copy, or the service's image so far, comes from a registry.
+ */
+async function findBuilt(api: Api, image: string, before?: string): Promise<NodeImage | undefined> {
+  const copies = await copiesOf(api, image);
+  const taggedAt = ({ TaggedAt = "" }: NodeImage): string => TaggedAt;
+  const [last] = copies.toSorted((a, b) => taggedAt(b).localeCompare(taggedAt(a)));
+  // Nodes of different architectures each need their own build.
+  const isAlike = ({ Architecture, Digests }: NodeImage): boolean =>
+    Architecture === last?.Architecture && Digests.length === 0;
+  if (!last || !copies.every(isAlike)) return undefined;
+  if (before === undefined) return last;
+  return (await copiesOf(api, before)).some(({ ID }) => ID === pinnedId(before)) ? last : undefined;
 }
 
 async function readDistribution(

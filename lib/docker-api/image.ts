@@ -22,3 +22,23 @@ export function registryOf(image: string): string {
   const isHost = rest.length > 0 && (/[.:]/.test(first) || first === "localhost");
   return isHost ? registryAt(first) : DOCKER_HUB;
 }
+
+/**
+ * The digest in `name@sha256:…`, or an id by itself; undefined for a tag. An image that comes from no registry has its id
+ * in the place of the digest.
+ */
+export function pinnedId(image: string): string | undefined {
+  return /(?:^|@)(sha256:[0-9a-f]{64})$/.exec(image)?.[1];
+}
+
+/** The repository and the tag of `name:tag`. */
+export function splitTag(name: string): readonly [string, string] {
+  const tagged = withDefaultTag(name);
+  const at = tagged.lastIndexOf(":");
+  return [tagged.slice(0, at), tagged.slice(at + 1)];
+}
+
+/** The name that an image keeps on the nodes that it was sent to, wherever its own tag moves later. */
+export function copyTag(name: string, id: string): string {
+  return `${splitTag(name)[0]}:skep-${id.replace("sha256:", "").slice(0, 12)}`;
+}

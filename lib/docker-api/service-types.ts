@@ -27,6 +27,12 @@ export interface Service {
     readonly CompletedTasks?: number;
     readonly Dependencies?: readonly DependencyStatus[];
   };
+  /** Of the scheduled backups of its volumes. */
+  readonly BackupStatus?: {
+    readonly TriedAt: string;
+    readonly MadeAt?: string;
+    readonly Error?: string;
+  };
   readonly JobStatus?: { readonly JobIteration: Version; readonly LastExecution?: string };
 }
 

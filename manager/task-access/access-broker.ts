@@ -14,6 +14,9 @@ import type {
   AccessInput,
   AccessNotice,
   AccessOutput,
+  AccessRequest,
+  ObtainImageRequest,
+  ObtainImageResponse,
   ServeAccessRequest,
 } from "../../proto/generated.ts";
 import type { Store } from "../store/store.ts";
@@ -40,6 +43,18 @@ export interface AccessBrokerModules {
   readonly random: Random;
   readonly log: Logger;
   readonly audit: Pick<AuditLog, "record">;
+  /** Serves the requests that concern no single node. @default they are refused */
+  readonly work?: LeaderWork;
+}
+
+/** What the leader does itself, with sessions of its own to nodes. */
+export interface LeaderWork {
+  serve(
+    ask: AccessRequest,
+    inputs: AsyncIterable<AccessInput>,
+    call: Call,
+  ): AsyncIterable<AccessOutput>;
+  obtainImage(request: ObtainImageRequest, call: Call): Promise<string>;
 }
 
 /**
@@ -78,23 +93,45 @@ export class AccessBroker implements ReachApi, ReachBrokerApi {
    *   `unavailable` when its node is disconnected, `exhausted`, `not-leader`, and errors from the node
    */
   async *open(request: AsyncIterable<AccessInput>, call: Call): AsyncIterable<AccessOutput> {
-    const { store, random } = this.#modules;
-    const inputs = request[Symbol.asyncIterator]();
-    const first = await abortable(inputs.next(), call.signal);
+    const { store, work } = this.#modules;
+    const rest = request[Symbol.asyncIterator]();
+    const inputs = { [Symbol.asyncIterator]: () => ({ next: () => rest.next() }) };
+    const first = await abortable(rest.next(), call.signal);
     if (this.#stopped) throw this.#stopped;
     if (first.done || first.value.kind !== "ask")
       throw new SwarmError("invalid", "the first message must contain the request");
     const checked = checkAsk(store.view, first.value.ask);
+    const { nodeId, ask } = checked;
+    const outputs =
+      nodeId === "" ? work?.serve(ask, inputs, call) : this.call(nodeId, ask, inputs, call.signal);
+    if (!outputs) throw new SwarmError("unimplemented", "this leader cannot serve the request");
+    yield* checked.action === "list" ? outputs : this.#audited(outputs, checked, call);
+  }
+
+  /** Opens a session to a node, without checks and without a record. */
+  async *call(
+    nodeId: string,
+    ask: AccessRequest,
+    inputs: AsyncIterable<AccessInput>,
+    signal: AbortSignal,
+  ): AsyncIterable<AccessOutput> {
+    if (this.#stopped) throw this.#stopped;
     if (this.#sessions.size >= SESSIONS_MAX)
       throw new SwarmError("exhausted", `${SESSIONS_MAX} task sessions are already open`);
-    const { nodeId, ask } = checked;
-    using session = new AccessSession({ id: newId(random), nodeId, ask }, inputs, call.signal);
-    this.#sessions.set(session.id, session);
+    const id = newId(this.#modules.random);
+    using session = new AccessSession({ id, nodeId, ask }, inputs[Symbol.asyncIterator](), signal);
+    this.#sessions.set(id, session);
     try {
-      yield* this.#audited(session, checked, call);
+      await this.#ask(session);
+      yield* session.outputs();
     } finally {
-      this.#sessions.delete(session.id);
+      this.#sessions.delete(id);
     }
+  }
+
+  /** Has another node send the caller the image of one of its tasks. */
+  async *obtainImage(request: ObtainImageRequest, call: Call): AsyncIterable<ObtainImageResponse> {
+    yield { id: (await this.#modules.work?.obtainImage(request, call)) ?? "" };
   }
 
   /** Sends a node the requests for its tasks. A new stream of the same node replaces the old one. */
@@ -142,12 +179,12 @@ export class AccessBroker implements ReachApi, ReachBrokerApi {
   }
 
   async *#audited(
-    session: AccessSession,
+    outputs: AsyncIterable<AccessOutput>,
     checked: CheckedAsk,
     { caller }: Call,
   ): AsyncIterable<AccessOutput> {
-    const { audit, clock } = this.#modules;
-    const fields = { id: session.id, manager: caller.nodeId, ...auditFields(checked) };
+    const { audit, clock, random } = this.#modules;
+    const fields = { id: newId(random), manager: caller.nodeId, ...auditFields(checked) };
     const entry = (event: AuditEntry["event"]): AuditEntry => ({
       time: new Date(clock.now()).toISOString(),
       event,
@@ -156,8 +193,7 @@ export class AccessBroker implements ReachApi, ReachBrokerApi {
     await audit.record(entry("begin"));
     let ending: Pick<AuditEntry, "exitCode" | "error"> = { error: "the client disconnected" };
     try {
-      await this.#ask(session);
-      for await (const output of session.outputs()) {
+      for await (const output of outputs) {
         if (output.kind === "exit") ending = { exitCode: output.exit };
         // A client may disconnect as soon as the connection into the task has ended.
         if (output.kind === "end") ending = {};

@@ -1,6 +1,13 @@
 import { PORT_MAX } from "../../lib/host-port.ts";
 import { SwarmError } from "../../lib/errors.ts";
-import { TaskState, type AccessRequest, type Task } from "../../proto/generated.ts";
+import { make } from "../../proto/codec.ts";
+import {
+  TaskState,
+  type AccessRequest,
+  type ExecAsk,
+  type SwarmWork,
+  type Task,
+} from "../../proto/generated.ts";
 import type { StoreView } from "../store/tables.ts";
 import { auditCommand, type AuditEntry } from "./audit-log.ts";
 import { stateOf } from "../../model/task-state.ts";
@@ -20,9 +27,21 @@ const ACTIONS = {
   stats: "stats",
   dial: "port-forward",
   networks: "network-doctor",
+  run: "run",
 } as const;
 
-/** A valid request and its tasks, all on one node; none if the request concerns the node itself. */
+/** The same for the leader's own work. Lists are not recorded. */
+const WORK_ACTIONS = {
+  listImages: "list",
+  listVolumes: "list",
+  pushImage: "image-push",
+  move: "move",
+  backup: "volume-backup",
+  restore: "volume-restore",
+  removeVolume: "volume-remove",
+} as const;
+
+/** A valid request and its tasks, all on one node; none if the request concerns the node itself, and no node if the leader serves it. */
 export interface CheckedAsk {
   readonly ask: AccessRequest;
   readonly action: AuditEntry["action"];
@@ -46,19 +65,27 @@ function runningTask(view: StoreView, id: string): Task {
   );
 }
 
+function checkCommand({ command, env, terminal }: ExecAsk): void {
+  if (!command[0]) throw invalid("a command is required");
+  const bytes = [...command, ...env].reduce((sum, word) => sum + Buffer.byteLength(word), 0);
+  if (bytes > COMMAND_BYTES_MAX) throw invalid("the command and its environment are too long");
+  if ([...command, ...env].some((word) => word.includes("\0")))
+    throw invalid("the command and its environment must not contain a zero byte");
+  if (terminal && (terminal.rows > WINDOW_MAX || terminal.columns > WINDOW_MAX))
+    throw invalid("the terminal is too large");
+}
+
 function checkKind(ask: AccessRequest): AuditEntry["action"] {
   switch (ask.kind) {
-    case "exec": {
-      const { command, env, terminal } = ask.exec;
-      if (!command[0]) throw invalid("a command is required");
-      const bytes = [...command, ...env].reduce((sum, word) => sum + Buffer.byteLength(word), 0);
-      if (bytes > COMMAND_BYTES_MAX) throw invalid("the command and its environment are too long");
-      if ([...command, ...env].some((word) => word.includes("\0")))
-        throw invalid("the command and its environment must not contain a zero byte");
-      if (terminal && (terminal.rows > WINDOW_MAX || terminal.columns > WINDOW_MAX))
-        throw invalid("the terminal is too large");
+    case "exec":
+      checkCommand(ask.exec);
       return ACTIONS.exec;
-    }
+    case "run":
+      checkCommand(ask.run.exec ?? make("ExecAsk"));
+      return ACTIONS.run;
+    case "work":
+      if (ask.work.kind === undefined) throw invalid("unknown kind of request");
+      return WORK_ACTIONS[ask.work.kind];
     case "dial":
       if (ask.dial.port < 1 || ask.dial.port > PORT_MAX)
         throw invalid(`port ${ask.dial.port} is not between 1 and ${PORT_MAX}`);
@@ -78,6 +105,7 @@ function checkKind(ask: AccessRequest): AuditEntry["action"] {
  */
 export function checkAsk(view: StoreView, ask: AccessRequest): CheckedAsk {
   const action = checkKind(ask);
+  if (ask.kind === "work" || ask.kind === "run") return { ask, action, nodeId: "", tasks: [] };
   if (action === ACTIONS.networks)
     return { ask, action, nodeId: view.node.resolve(ask.nodeId).id, tasks: [] };
   const ids = [...new Set(ask.taskIds)];
@@ -89,6 +117,16 @@ export function checkAsk(view: StoreView, ask: AccessRequest): CheckedAsk {
   if (tasks.some((task) => task.nodeId !== nodeId))
     throw invalid("the tasks of a request must be on the same node");
   return { ask, action, nodeId, tasks };
+}
+
+function workFields(work: SwarmWork): Pick<AuditEntry, "subject" | "command"> {
+  if (work.kind === "pushImage") return { subject: work.pushImage.name };
+  if (work.kind === "move") return { subject: work.move.service };
+  if (work.kind === "restore") return { subject: work.restore.volume?.name };
+  if (work.kind === "removeVolume") return { subject: work.removeVolume.volume?.name };
+  if (work.kind !== "backup") return {};
+  const { volume, command } = work.backup;
+  return { subject: volume?.name, ...(command !== "" && { command: auditCommand([command]) }) };
 }
 
 /** The fields of an audit entry that are the same at the begin and the end of a request. */
@@ -106,10 +144,13 @@ export function auditFields({
     node: nodeId,
   };
   if (ask.kind === "dial") return { ...fields, port: ask.dial.port };
-  if (ask.kind !== "exec") return fields;
-  const { command, env, user } = ask.exec;
+  if (ask.kind === "work") return { ...fields, ...workFields(ask.work) };
+  const exec = ask.kind === "run" ? ask.run.exec : ask.kind === "exec" ? ask.exec : null;
+  if (!exec) return fields;
+  const { command, env, user } = exec;
   return {
     ...fields,
+    ...(ask.kind === "run" && { subject: ask.run.service }),
     command: auditCommand(command),
     ...(env.length > 0 ? { env: env.map((entry) => entry.split("=", 1)[0] ?? "") } : {}),
     ...(user === "" ? {} : { user }),

@@ -18,7 +18,8 @@ export interface AuditEntry {
   /** Id of the session, the same for its begin and its end. */
   readonly id: string;
   readonly event: "begin" | "end";
-  readonly action: "exec" | "top" | "stats" | "port-forward" | "network-doctor";
+  /** docs/cli.md lists them. */
+  readonly action: string;
   /** Node id of the manager that received the request, as proven by its certificate. */
   readonly manager: string;
   /** The client's own statement of who it is; not verified. */
@@ -26,6 +27,8 @@ export interface AuditEntry {
   readonly tasks: readonly string[];
   readonly services: readonly string[];
   readonly node: string;
+  /** The image, volume or service of a request that the leader serves itself. */
+  readonly subject?: string;
   /** The command of an exec, cut at 1,024 characters. */
   readonly command?: string;
   /** Names of the environment variables added for the command. */

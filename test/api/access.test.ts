@@ -312,6 +312,11 @@ describe("people over TCP", () => {
       `POST /services/root/update?version=${control.services.find("root").meta?.version?.index}`;
     const gated = { ...root, Labels: { "skep.update.gate.command": "cat /etc/shadow" } };
     assert.equal(await status("otto", path(), gated), 403);
+    const Labels = {
+      "skep.backup.schedule": "* * * * *",
+      "skep.backup.command": "cat /etc/shadow",
+    };
+    assert.equal(await status("otto", path(), { ...root, Labels }), 403);
     assert.equal(await status("ada", path(), { ...gated, TaskTemplate: web.TaskTemplate }), 200);
     assert.equal(await status("otto", "POST /skep/v1/services/root/abort"), 403);
     assert.equal(await status("otto", "POST /skep/v1/services/root/pause"), 200);

@@ -63,3 +63,57 @@ describe("an image in a private registry", () => {
     assert.equal(written().image, `${IMAGE}0`);
   });
 });
+
+describe("an image that is in no registry", () => {
+  let api: FakeDockerApi;
+  afterEach(() => api.close());
+
+  const copy = (digit: string, more: object = {}) => ({
+    ID: digest(digit),
+    NodeID: `node${digit}`,
+    OS: "linux",
+    Architecture: "amd64",
+    Digests: [],
+    TaggedAt: `2026-01-0${digit}T00:00:00.000Z`,
+    ...more,
+  });
+
+  /** The image of a service that had `before` and is updated to the tag. `pinned` are the copies of `before`. */
+  async function updated(
+    { Images = [] as object[], Unasked = [] as object[] },
+    before = "other",
+    pinned: object[] = [],
+  ) {
+    api = await FakeDockerApi.open();
+    api.script(({ path, query }) => {
+      if (path.endsWith("/update")) return { json: {} };
+      if (path.startsWith("/distribution/")) return { status: 500, json: { message: "refused" } };
+      if (path !== "/skep/v1/images") return undefined;
+      return { json: { Images: query["reference"] === IMAGE ? Images : pinned, Unasked } };
+    });
+    const TaskTemplate = { ContainerSpec: { Image: before } };
+    const Spec = { Name: "web", TaskTemplate, Mode: { Replicated: { Replicas: 1 } } };
+    api.objects.services.push({ ID: "s".repeat(25), Version: { Index: 1 }, Spec });
+    await runSwarm(`service update -d --image ${IMAGE} web`.split(" "), api);
+    const { body } = api.received("POST", "/services/").at(-1)!;
+    return (body as ServiceSpec).TaskTemplate.ContainerSpec?.Image;
+  }
+
+  it("is pinned to the copy that was built last", async () => {
+    const Images = [copy("2"), copy("3"), copy("1")];
+    const image = await updated({ Images }, `${IMAGE}@${digest("1")}`, [copy("1")]);
+    assert.equal(image, `${IMAGE}@${digest("3")}`);
+  });
+
+  it("does not replace the digest of a registry that is down", async () => {
+    const before = `${IMAGE}@${digest("9")}`;
+    assert.equal(await updated({ Images: [copy("2")] }, before, [copy("1")]), before);
+  });
+
+  for (const [why, found] of Object.entries({
+    "a node has pulled the name": { Images: [copy("2"), copy("1", { Digests: ["web@sha256:9"] })] },
+    "architectures differ": { Images: [copy("2"), copy("1", { Architecture: "arm64" })] },
+    "a node is older": { Images: [copy("2")], Unasked: [{ IsOlder: true }] },
+  }))
+    it(`keeps its tag if ${why}`, async () => assert.equal(await updated(found), IMAGE));
+});

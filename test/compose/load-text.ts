@@ -7,12 +7,20 @@ interface LoadTextOptions {
   readonly variables?: Readonly<Record<string, string>>;
   readonly stack?: string;
   readonly profiles?: readonly string[];
+  readonly build?: boolean;
 }
 
 /** Loads Compose files from memory: the first one, and others that are merged into it or lie beside it. */
 export function loadText(
   text: string,
-  { files = {}, merged = [], variables = {}, stack = "app", profiles = [] }: LoadTextOptions = {},
+  {
+    files = {},
+    merged = [],
+    variables = {},
+    stack = "app",
+    profiles = [],
+    build = false,
+  }: LoadTextOptions = {},
 ): Stack {
   const sources = [text, ...merged].map((source, index) => ({
     path: index === 0 ? "compose.yml" : `compose.${index}.yml`,
@@ -22,5 +30,5 @@ export function loadText(
     const content = files[path];
     return content === undefined ? undefined : Buffer.from(content);
   };
-  return loadStack(sources, { stack, profiles, directory: "/project", variables, readFile });
+  return loadStack(sources, { stack, profiles, build, directory: "/project", variables, readFile });
 }

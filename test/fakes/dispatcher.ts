@@ -232,6 +232,10 @@ export class FakeDispatcher implements DispatcherApi, LogBrokerApi, ReachBrokerA
   /** No requests for access to tasks are sent to this fake's agents. */
   async *serveReach(): AsyncIterable<AccessInput> {}
 
+  async *obtainImage() {
+    yield { id: "" };
+  }
+
   #require(sessionId: string): void {
     if (sessionId !== `session${this.sessions}`) throw new SwarmError("invalid", "session invalid");
   }
@@ -275,6 +279,7 @@ function refusing(error: SwarmError): object {
     publishLogs: reject,
     listenReach: stream,
     serveReach: stream,
+    obtainImage: stream,
     follow: stream,
     settle: reject,
   };

@@ -17,6 +17,10 @@ export class LabDisk {
     execFileSync("mount", ["-t", "tmpfs", "-o", options, "skep-lab", this.path]);
   }
 
+  resize(megabytes: number): void {
+    execFileSync("mount", ["-o", `remount,size=${megabytes}m`, this.path]);
+  }
+
   /** Writes until the disk is full. */
   fill(): void {
     const file = fs.openSync(this.#filler, "w");

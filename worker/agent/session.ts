@@ -19,6 +19,7 @@ import type { RpcConnection } from "../../proto/rpc-client.ts";
 import { runLogPublisher } from "../logs/publisher.ts";
 import { followMaps } from "../network/follow-maps.ts";
 import type { NodeNetwork } from "../network/node-network.ts";
+import type { Runtime } from "../runtime/runtime.ts";
 import { runAccessListener } from "../task-access/listener.ts";
 import { LoadSamples } from "../task-access/load-samples.ts";
 import type { NodeVolumes } from "../volumes/node-volumes.ts";
@@ -54,6 +55,8 @@ export interface SessionModules {
   readonly reporter: Reporter;
   readonly volumes: Pick<NodeVolumes, "report">;
   readonly network: NodeNetwork;
+  /** @default no images and no volumes */
+  readonly runtime: Pick<Runtime, "controller" | "data">;
   readonly describe: (signal: AbortSignal) => Promise<NodeDescription>;
   /** Registers a listener for changes of the description that must be sent at once; returns the unsubscriber. */
   readonly onNews: (listener: () => void) => () => void;
@@ -240,10 +243,11 @@ export class Session {
   }
 
   async #taskAccess(signal: AbortSignal): Promise<void> {
-    const { clock, log, tasks, network } = this.#modules;
+    const { clock, log, tasks, network, runtime } = this.#modules;
     const broker = this.#connection.api(ReachBrokerService);
     const options = { sessionId: this.#id, caller: this.#caller };
-    await runAccessListener(options, { broker, tasks, network, clock, log }, signal);
+    const modules = { broker, tasks, network, clock, log, data: runtime?.data };
+    await runAccessListener(options, modules, signal);
   }
 
   async #within<T>(ms: number, signal: AbortSignal, work: (call: Call) => Promise<T>): Promise<T> {

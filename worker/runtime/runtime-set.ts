@@ -1,6 +1,7 @@
 import { isRetryable, isSwarmError, messageOf, SwarmError } from "../../lib/errors.ts";
 import type { Logger } from "../../lib/log.ts";
 import type { Task } from "../../proto/generated.ts";
+import type { NodeData } from "./node-data.ts";
 import type {
   Runtime,
   RuntimeDescription,
@@ -22,6 +23,7 @@ export class RuntimeSet implements Runtime {
   readonly #all: readonly Runtime[];
   readonly #log: Logger;
   readonly onEngine: Runtime["onEngine"];
+  readonly data: NodeData;
   /** Why the node's engine offers no containers, so that each reason is logged once; empty if it does. */
   #refusal = "";
 
@@ -31,6 +33,8 @@ export class RuntimeSet implements Runtime {
     const { container } = kinds;
     this.onEngine = container?.onEngine && ((listener) => container.onEngine!(listener));
     this.#all = kinds.container ? [kinds.container, kinds.process] : [kinds.process];
+    const volumes = this.#all.flatMap(({ data }) => data?.volumes ?? []);
+    this.data = { images: container?.data?.images, volumes };
   }
 
   async describe(signal: AbortSignal): Promise<RuntimeDescription> {

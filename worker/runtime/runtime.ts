@@ -6,6 +6,7 @@ import type {
   Secret,
   Task,
 } from "../../proto/generated.ts";
+import type { NodeData } from "./node-data.ts";
 import type { TaskAccess } from "./task-access.ts";
 
 /** What a runtime offers. It becomes part of the node's description. */
@@ -205,6 +206,8 @@ export interface Runtime {
    * host's firewall. Returns the unsubscriber. @default there is no engine
    */
   onEngine?(listener: () => void): () => void;
+  /** Its images and volumes. @default none */
+  readonly data?: NodeData;
   /** Closes files and connections. Tasks keep running. */
   close(): Promise<void>;
 }

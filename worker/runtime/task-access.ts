@@ -78,6 +78,8 @@ export interface TaskAccess {
    * unknown user or directory; a command that does not exist exits with 127.
    */
   exec(request: ExecRequest, signal: AbortSignal): Promise<ExecSession>;
+  /** Connects to the task's own program, which has waited for that. @default the runtime cannot */
+  attach?(request: ExecRequest, signal: AbortSignal): Promise<ExecSession>;
   top(signal: AbortSignal): Promise<ProcessList>;
   usage(signal: AbortSignal): Promise<TaskUsage>;
   /**

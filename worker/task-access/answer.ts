@@ -2,6 +2,7 @@ import type { Clock } from "../../lib/clock.ts";
 import { SwarmError } from "../../lib/errors.ts";
 import type { NetworkReport, AccessInput, AccessOutput } from "../../proto/generated.ts";
 import type { TaskRunner } from "../agent/task-runner.ts";
+import type { NodeData } from "../runtime/node-data.ts";
 import type { TaskAccess } from "../runtime/task-access.ts";
 
 /** The node's side of one request for access to a task or to the node itself. */
@@ -28,6 +29,8 @@ export interface AnswerModules {
   readonly tasks: AccessibleTasks;
   readonly network: ExaminableNetworks;
   readonly clock: Clock;
+  /** @default no images and no volumes */
+  readonly data?: NodeData | undefined;
 }
 
 /** Access to a task of this node. Throws `not-found` if the task is not here. */

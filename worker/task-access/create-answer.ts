@@ -2,6 +2,8 @@ import { sleep } from "../../lib/clock.ts";
 import { SwarmError, messageOf } from "../../lib/errors.ts";
 import { make } from "../../proto/codec.ts";
 import type { AccessRequest, AccessOutput, TaskSample } from "../../proto/generated.ts";
+import { dataAnswer } from "../data/data-answer.ts";
+import type { ExecRequest, ExecSession } from "../runtime/task-access.ts";
 import { accessOf, type Answer, type AnswerModules } from "./answer.ts";
 import { DialAnswer } from "./dial-answer.ts";
 import { ExecAnswer } from "./exec-answer.ts";
@@ -20,7 +22,11 @@ export function createAnswer(
   const [taskId = ""] = ask.taskIds;
   switch (ask.kind) {
     case "exec":
-      return new ExecAnswer(ask.exec, () => accessOf(tasks, taskId), signal);
+      return new ExecAnswer(ask.exec, (run) => accessOf(tasks, taskId).exec(run, signal), signal);
+    case "attach":
+      return new ExecAnswer(ask.attach, (run) => attach(taskId, run, modules, signal), signal);
+    case "nodeWork":
+      return dataAnswer(ask.nodeWork, modules.data ?? { volumes: [] }, signal);
     case "dial":
       return new DialAnswer(ask.dial.port, () => accessOf(tasks, taskId), signal);
     case "top":
@@ -44,6 +50,17 @@ export function refusal(error: SwarmError): Answer {
 /** An answer that takes no input. */
 function speaking(outputs: () => AsyncIterable<AccessOutput>): Answer {
   return { outputs, take: () => Promise.resolve(), close: () => Promise.resolve() };
+}
+
+function attach(
+  taskId: string,
+  request: ExecRequest,
+  { tasks }: AnswerModules,
+  signal: AbortSignal,
+): Promise<ExecSession> {
+  const session = accessOf(tasks, taskId).attach?.(request, signal);
+  if (session) return session;
+  throw new SwarmError("failed-precondition", `task ${taskId} does not wait for a client`);
 }
 
 async function* report(

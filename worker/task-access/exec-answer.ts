@@ -2,7 +2,7 @@ import { constants } from "node:os";
 import { SwarmError } from "../../lib/errors.ts";
 import { write } from "../../lib/stream-write.ts";
 import type { ExecAsk, AccessInput, AccessOutput } from "../../proto/generated.ts";
-import type { ExecRequest, ExecSession, TaskAccess } from "../runtime/task-access.ts";
+import type { ExecRequest, ExecSession } from "../runtime/task-access.ts";
 import type { Answer } from "./answer.ts";
 
 function requestOf({ command, env, user, dir, stdin, terminal }: ExecAsk): ExecRequest {
@@ -17,16 +17,20 @@ function signalName(text: string): NodeJS.Signals {
 /** A command in a task, from its start to its exit status. */
 export class ExecAnswer implements Answer {
   readonly #ask: ExecAsk;
-  readonly #taskAccess: () => TaskAccess;
+  readonly #open: (request: ExecRequest) => Promise<ExecSession>;
   readonly #signal: AbortSignal;
   readonly #session: Promise<ExecSession | null>;
   #settle: (session: ExecSession | null) => void = () => {};
   #begun = false;
 
-  /** @param taskAccess finds the task; throws if it is not on this node */
-  constructor(ask: ExecAsk, taskAccess: () => TaskAccess, signal: AbortSignal) {
+  /** @param open starts the command; throws if the task is not on this node */
+  constructor(
+    ask: ExecAsk,
+    open: (request: ExecRequest) => Promise<ExecSession>,
+    signal: AbortSignal,
+  ) {
     this.#ask = ask;
-    this.#taskAccess = taskAccess;
+    this.#open = open;
     this.#signal = signal;
     this.#session = new Promise((resolve) => {
       this.#settle = resolve;
@@ -67,7 +71,7 @@ export class ExecAnswer implements Answer {
   async #start(): Promise<ExecSession> {
     this.#begun = true;
     try {
-      const session = await this.#taskAccess().exec(requestOf(this.#ask), this.#signal);
+      const session = await this.#open(requestOf(this.#ask));
       this.#settle(session);
       return session;
     } catch (error) {

@@ -7,6 +7,7 @@ import type { Caller } from "../../proto/call.ts";
 import { make } from "../../proto/codec.ts";
 import type { ReachBrokerApi, AccessNotice, ServeAccessRequest } from "../../proto/generated.ts";
 import { keepListening } from "../keep-listening.ts";
+import type { ObtainImage } from "../runtime/node-data.ts";
 import type { Answer, AnswerModules } from "./answer.ts";
 import { createAnswer, refusal } from "./create-answer.ts";
 
@@ -39,7 +40,24 @@ export async function runAccessListener(
   modules: AccessListenerModules,
   signal: AbortSignal,
 ): Promise<void> {
-  await keepListening("task access", () => listen(options, modules, signal), modules, signal);
+  const release = modules.data?.images?.usePeers(peersOver(modules.broker, options.caller));
+  try {
+    await keepListening("task access", () => listen(options, modules, signal), modules, signal);
+  } finally {
+    release?.();
+  }
+}
+
+function peersOver(broker: ReachBrokerApi, caller: Caller): ObtainImage {
+  return async (request, signal) => {
+    try {
+      for await (const { id } of broker.obtainImage(request, { caller, signal })) return id;
+    } catch (error) {
+      // The leader is an older version.
+      if (!isSwarmError(error, "unimplemented")) throw error;
+    }
+    return "";
+  };
 }
 
 async function listen(

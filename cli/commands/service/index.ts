@@ -24,6 +24,9 @@ export function addServiceCommands(service: SwarmCommand, context: Context): voi
   addServiceInspect(service, context);
   addLogs(service, context, "SERVICE|TASK");
   addServiceLs(service, context);
+  service.later("move", "Move a replica to another node, with its volumes", async (command) => {
+    (await import("./move.ts")).addServiceMove(command, context);
+  });
   addPortForward(service, context);
   addServicePs(service, context);
   addServiceRm(service, context);

@@ -1,3 +1,4 @@
+import { SwarmError } from "../../../lib/errors.ts";
 import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { boolFlag, choiceFlag, listFlag, textFlag } from "../../flags/option.ts";
@@ -47,11 +48,22 @@ export function addStackDeploy(parent: SwarmCommand, context: Context): void {
     .command("deploy")
     .alias("up")
     .description("Deploy a new stack or update an existing stack")
-    .argument("[STACK]") as SwarmCommand;
+    .argument("[STACK]")
+    .addOption(
+      boolFlag("build", "Build images with your docker first, and send them to the nodes"),
+    ) as SwarmCommand;
   addApplyFlags(addSourceFlags(command)).action(
     async (name: string | undefined, flags: StackSource & ApplyFlags) => {
-      const stack = await readStack(name ?? "", flags, context);
-      await applyStack(await apiOf(command, context), stack, flags, context);
+      if (flags.build && (flags.plan || flags.planned !== undefined))
+        throw new SwarmError(
+          "invalid",
+          "a build changes the plan: omit --build, or --plan and --planned",
+        );
+      const read = await readStack(name ?? "", flags, context);
+      const api = await apiOf(command, context);
+      const builder = flags.build ? await import("../../stack/build-stack.ts") : undefined;
+      const stack = (await builder?.buildStack(api, read, context)) ?? read;
+      await applyStack(api, stack, flags, context);
     },
   );
 }

@@ -34,6 +34,8 @@ import { checkDnsName } from "./names.ts";
 import { checkNumbers } from "./numbers.ts";
 import { checkRelease } from "./release.ts";
 import { checkConstraints } from "../../../model/constraint.ts";
+import { hasLocalVolume } from "../../../model/task-data.ts";
+import { make } from "../../../proto/codec.ts";
 import { isJob } from "../../../model/workload.ts";
 
 /** The smallest share of a CPU that the kernel accepts. */
@@ -234,6 +236,16 @@ function checkMode(spec: ServiceSpec): void {
     throw invalid("a schedule needs the mode replicated-job or global-job");
 }
 
+function checkVolumeBackup({ volumeBackup: backup, task, mode }: ServiceSpec): void {
+  if (!backup) return;
+  checkSchedule(make("Schedule", { cron: backup.cron, timeZone: backup.timeZone }));
+  if (!hasLocalVolume(task)) throw invalid("a backup schedule needs a named local volume");
+  if (mode !== "replicated" && (backup.stop || mode !== "global"))
+    throw invalid(
+      "scheduled backups are for replicated services, and without stop for global ones",
+    );
+}
+
 /**
  * Checks a service spec by itself, in the order in which Docker reports errors. Values in `before`, which an
  * earlier version has stored, may stay.
@@ -255,6 +267,7 @@ export function checkService(
   checkUpdate(spec.rollback);
   if (spec.release) checkRelease(spec.release, spec.update);
   if (spec.schedule) checkSchedule(spec.schedule);
+  checkVolumeBackup(spec);
   checkDependencies(name, spec.dependsOn);
   checkGrace(spec.replaceAfter, "the time until tasks are replaced");
   checkNumbers(spec);

@@ -3,6 +3,7 @@ import { replicasOf } from "../../../model/scale.ts";
 import { stateOf } from "../../../model/task-state.ts";
 import { TaskState, UpdateStatusState, type Service } from "../../../proto/generated.ts";
 import type { Draft } from "./draft.ts";
+import { planHolds } from "./holds.ts";
 import { reconcileSlots } from "./reconcile-slots.ts";
 import { mayRestart } from "./restart-policy.ts";
 import { contextAt, placeTask, type ServiceContext } from "./service-context.ts";
@@ -13,14 +14,16 @@ import { unsorted, type ServiceSlots } from "./steady.ts";
 export function planReplicated(ctx: ServiceContext, table: ServiceSlots, draft: Draft): void {
   assert(ctx.service.spec?.mode === "replicated", "a replicated service");
   const replicas = replicasOf(ctx.service);
-  if (isAtScale(table, replicas)) return reconcileSlots(ctx, table, draft);
-  const kept = planScale(ctx, table.slots, replicas, draft);
+  const held = ctx.service.holds.length;
+  if (held === 0 && isAtScale(table, replicas)) return reconcileSlots(ctx, table, draft);
+  if (held > 0 && planHolds(ctx, table.slots, draft)) return;
+  const kept = planScale(ctx, table.slots, Math.max(0, replicas - held), draft);
   if (!draft.full) reconcileSlots(ctx, unsorted(kept), draft);
 }
 
 /**
  * Brings the number of slots to `replicas`. New slots take the lowest free numbers; surplus slots are removed from
- * the end of the order of {@link bySeniority}. A slot never changes its number.
+ * the end of the order of {@link bySeniority}. A slot never changes its number. Slots that are held are left out.
  * @returns the remaining slots
  */
 export function planScale(
@@ -31,14 +34,16 @@ export function planScale(
 ): readonly Slot[] {
   const live: Slot[] = [];
   const dead: Slot[] = [];
+  const held = new Set(ctx.service.holds.map(({ slot }) => slot));
   for (const slot of slots.values())
-    (slot.steady || holdsPlace(slot, contextAt(ctx, slot).service) ? live : dead).push(slot);
+    if (!held.has(slot.slot))
+      (slot.steady || holdsPlace(slot, contextAt(ctx, slot).service) ? live : dead).push(slot);
   const ranked = live.length > replicas ? bySeniority(live) : live;
   for (const slot of ranked.splice(replicas)) discard(slot, draft);
   const unused = new Set(dead);
   for (let number = 1; ranked.length < replicas && !draft.full; number++) {
     const known = slots.get(number);
-    if (known && !unused.delete(known)) continue;
+    if (held.has(number) || (known && !unused.delete(known))) continue;
     const slot = slotAt(slots, BY_NUMBER, number);
     placeTask(contextAt(ctx, slot), slot, draft);
     ranked.push(slot);

@@ -10,11 +10,17 @@ import { nameOf, nodes, type Filter } from "./filter.ts";
 const PURPOSES: Readonly<Record<NodeFeature, string>> = {
   "native-networks": "non-overlay networks",
   "port-addresses": "ports on certain addresses",
+  data: "one-off tasks",
 };
+
+function awaitsAttach({ spec }: Task): boolean {
+  return spec?.runtime === "container" && spec.container.awaitsAttach;
+}
 
 function lackOf(task: Task, { node, facts }: NodeInfo): NodeFeature | undefined {
   if (!hasFeature(node, "port-addresses") && hasRestrictedPort(task.endpoint))
     return "port-addresses";
+  if (awaitsAttach(task) && !hasFeature(node, "data")) return "data";
   if (hasFeature(node, "native-networks")) return undefined;
   const native = nativeNetworksOf(task.spec, (id) => facts.network(id));
   return native.length > 0 ? "native-networks" : undefined;
@@ -25,7 +31,8 @@ export const featureFilter: Filter = {
   name: "version",
   about: "node",
   prepare(task) {
-    if (!hasNetworks(task.spec) && !hasRestrictedPort(task.endpoint)) return undefined;
+    if (!hasNetworks(task.spec) && !hasRestrictedPort(task.endpoint) && !awaitsAttach(task))
+      return undefined;
     return (info) => !lackOf(task, info);
   },
   shortages(task, info) {

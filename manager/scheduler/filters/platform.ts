@@ -1,19 +1,6 @@
+import { architectureOf } from "../../../model/platform.ts";
 import type { Platform } from "../../../proto/generated.ts";
 import { nameOf, nodes, type Filter } from "./filter.ts";
-
-/** Aliases of the same architecture. */
-const ARCHITECTURES: Readonly<Record<string, string>> = {
-  x86_64: "amd64",
-  aarch64: "arm64",
-  armv5tel: "arm",
-  armv6l: "arm",
-  armv7l: "arm",
-  armv8l: "arm",
-  i386: "386",
-  i686: "386",
-};
-
-const architecture = (name: string): string => ARCHITECTURES[name] ?? name;
 
 /** Whether an image for `platforms` runs on `own`. A node that has not reported its platform is accepted. */
 function runsOn(platforms: readonly Platform[], own: Platform | null | undefined): boolean {
@@ -22,7 +9,7 @@ function runsOn(platforms: readonly Platform[], own: Platform | null | undefined
     (wanted) =>
       (wanted.os === "" || wanted.os === own.os) &&
       (wanted.architecture === "" ||
-        architecture(wanted.architecture) === architecture(own.architecture)),
+        architectureOf(wanted.architecture) === architectureOf(own.architecture)),
   );
 }
 

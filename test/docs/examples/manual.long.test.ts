@@ -1,10 +1,11 @@
 import assert from "node:assert/strict";
+import { addRsync } from "../../lab/data-lab.ts";
 import { useSite } from "../../lab/site.ts";
 import { blocksOf } from "../blocks.ts";
 import { addImage, addMachine, LAN, TEST_LIMIT_MS, untilPrints } from "../setting.ts";
 
 /** The tutorial forms the swarm that the other pages use. */
-const PAGES = ["tutorial.md", "services.md", "jobs.md", "secrets.md", "volumes.md"];
+const PAGES = ["tutorial.md", "services.md", "jobs.md", "secrets.md", "volumes.md", "images.md"];
 
 describe("the tutorial and the topics, on three machines", function () {
   this.timeout(TEST_LIMIT_MS);
@@ -16,6 +17,7 @@ describe("the tutorial and the topics, on three machines", function () {
     await Promise.all(
       site().machines.map(async (machine) => {
         await machine.boot();
+        await addRsync(machine);
         await machine.run("swarm install");
         for (const image of ["nginx:1.26", "nginx:1.27"]) await addImage(machine, image);
       }),

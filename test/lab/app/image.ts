@@ -71,10 +71,14 @@ async function addBusybox(bin: string): Promise<void> {
     await fs.link(busybox, path.join(bin, applet));
 }
 
+/** The shared libraries of a program of this machine. */
+export async function librariesOf(program: string): Promise<readonly string[]> {
+  return (await run("ldd", [program])).stdout.match(/\/[^ )]+/g) ?? [];
+}
+
 async function addProgram(root: string, program: string): Promise<void> {
   await fs.symlink(program, path.join(root, "bin", path.basename(program)));
-  const { stdout } = await run("ldd", [program]);
-  for (const library of stdout.match(/\/[^ )]+/g) ?? []) {
+  for (const library of await librariesOf(program)) {
     const place = path.join(root, library);
     await fs.mkdir(path.dirname(place), { recursive: true });
     await fs.symlink(library, place).catch((error: NodeJS.ErrnoException) => {

@@ -84,6 +84,8 @@ export function toContainer(
     WorkingDir: spec.dir,
     Tty: spec.tty,
     OpenStdin: spec.openStdin,
+    // The end of the client's input ends that of the process.
+    ...(spec.awaitsAttach && { StdinOnce: spec.openStdin }),
     ...(spec.command.length > 0 && { Entrypoint: [...spec.command] }),
     ...(spec.args.length > 0 && { Cmd: [...spec.args] }),
     ...(spec.stopSignal !== "" && { StopSignal: spec.stopSignal }),

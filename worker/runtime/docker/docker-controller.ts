@@ -50,6 +50,7 @@ import {
 import { containerListensOn } from "./container-ports.ts";
 import { exitOf, unhealthyReason, ContainerView } from "./container-view.ts";
 import { disconnectedReason, type Endpoints } from "./disconnection.ts";
+import { Attachment } from "./docker-attach.ts";
 import { DockerTaskAccess, type DockerTaskAccessModules } from "./docker-task-access.ts";
 import type { EngineEvents } from "./engine-events.ts";
 import { readEngineLog } from "./engine-log.ts";
@@ -102,6 +103,10 @@ export class DockerController implements TaskController {
   /** Undefined if the task is on none of the cluster's networks. */
   readonly #network: TaskNetworking | undefined;
   readonly #modules: DockerModules;
+  /** Undefined unless the container waits for a client. */
+  readonly #attachment: Attachment | undefined;
+  /** The name or id by which the engine knows the task's image. */
+  #image: string;
   /** This controller has created the container and not started it yet. */
   #created = false;
   /** This controller has asked the engine to stop the container. */
@@ -119,8 +124,11 @@ export class DockerController implements TaskController {
     { files, network }: ControllerContext,
     modules: DockerModules,
   ) {
-    containerSpec(task);
+    const { image, awaitsAttach } = containerSpec(task);
     this.#task = task;
+    this.#image = image;
+    if (awaitsAttach)
+      this.#attachment = new Attachment(modules.docker.getContainer(containerName(task)));
     const membership = task.networks.length > 0 ? modules.membership : undefined;
     this.#view = new ContainerView(task.id, containerName(task), { ...modules, membership });
     this.#scope = scope;
@@ -158,7 +166,7 @@ export class DockerController implements TaskController {
         tracer.add(imageSpan(this.#task, { startMs, endMs: clock.now() }, isFailed));
     };
     try {
-      await images.ensure(image, registryAuth, signal);
+      this.#image = await images.ensure(image, registryAuth, signal, this.#task.id);
       end(false);
     } catch (error) {
       end(true);
@@ -174,7 +182,8 @@ export class DockerController implements TaskController {
     this.#created = false;
     if (created) {
       this.#checkBinds();
-      await starts.run(() => this.#run(signal), signal);
+      const run = (): Promise<void> => starts.run(() => this.#run(signal), signal);
+      await (this.#attachment?.thenStart(run, this.#modules.clock, signal) ?? run());
     }
     const found = await this.#existing(signal);
     const [check = "NONE"] = found.Config.Healthcheck?.Test ?? [];
@@ -246,7 +255,7 @@ export class DockerController implements TaskController {
   }
 
   taskAccess(): TaskAccess {
-    return new DockerTaskAccess(containerName(this.#task), this.#modules);
+    return new DockerTaskAccess(containerName(this.#task), this.#modules, this.#attachment);
   }
 
   /** Takes the task out of the load balancers as soon as somebody else stops its container. */
@@ -374,7 +383,7 @@ export class DockerController implements TaskController {
     const spec = make("TaskSpec", {
       ...this.#task.spec,
       runtime: "container",
-      container: { ...containerSpec(this.#task), mounts },
+      container: { ...containerSpec(this.#task), image: this.#image, mounts },
     });
     return { ...this.#task, spec };
   }

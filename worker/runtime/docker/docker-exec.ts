@@ -42,9 +42,7 @@ export class DockerExec implements ExecSession {
     this.#parts = parts;
     this.input = parts.stream;
     parts.stream.on("error", () => {});
-    this.output = this.#observed(
-      parts.hasTerminal ? raw(parts.stream) : demultiplexed(parts.stream),
-    );
+    this.output = this.#observed(outputOf(parts.stream, parts.hasTerminal));
   }
 
   async wait(signal: AbortSignal): Promise<number> {
@@ -125,6 +123,11 @@ interface ExecState {
 
 function hasEnded({ Running: running, ExitCode: code }: ExecState): boolean {
   return !running && code !== null;
+}
+
+/** The output on a connection that the engine has handed over. */
+export function outputOf(stream: Duplex, hasTerminal: boolean): AsyncIterable<OutputChunk> {
+  return hasTerminal ? raw(stream) : demultiplexed(stream);
 }
 
 function chunksOf(stream: Duplex): AsyncIterable<Uint8Array> {

@@ -10,6 +10,7 @@ import type { Tracer } from "../../../lib/tracer.ts";
 import type { Task } from "../../../proto/generated.ts";
 import type { NodeInterfaces } from "../../network/port-addresses.ts";
 import { NetworkDialer } from "../network-dialer.ts";
+import type { NodeData } from "../node-data.ts";
 import type {
   Runtime,
   RuntimeDescription,
@@ -31,9 +32,11 @@ import { EnginePresence } from "./engine-presence.ts";
 import type { CollectionRules } from "./images/collection.ts";
 import { engineDiskUse, runImageCollector } from "./images/image-collector.ts";
 import { ImageRecords } from "./images/image-records.ts";
+import { EngineImageStore } from "./images/image-store.ts";
 import { Images, type ImagesOptions } from "./images/images.ts";
 import { OverlayNetworks } from "./overlay-networks.ts";
 import { Stops } from "./stops.ts";
+import { EngineVolumeStore } from "./volume-store.ts";
 
 /**
  * Containers created at once per CPU. A creation mostly waits for the disk, and overlaps with the starts of other
@@ -84,13 +87,19 @@ export interface DockerRuntimeModules {
 
 /** Runs tasks as containers of the local Docker Engine. */
 class DockerRuntime implements Runtime {
+  readonly data: NodeData;
   readonly #node: NodeScope;
   readonly #modules: DockerModules & DockerRuntimeModules;
   readonly #scope: Scope;
   #described: RuntimeDescription | null = null;
   readonly #holders: AddressHolders;
 
-  constructor(node: NodeScope, modules: DockerModules & DockerRuntimeModules, scope: Scope) {
+  constructor(
+    { node, data }: { readonly node: NodeScope; readonly data: NodeData },
+    modules: DockerModules & DockerRuntimeModules,
+    scope: Scope,
+  ) {
+    this.data = data;
     this.#node = node;
     this.#modules = modules;
     this.#scope = scope;
@@ -231,5 +240,9 @@ export async function openDockerRuntime(
     const parts = { docker, records, diskUse, ...modules };
     scope.run((inner) => runImageCollector(collect, parts, inner));
   }
-  return new DockerRuntime(node, shared, scope);
+  const data = {
+    images: new EngineImageStore(shared.images, { docker, records, ...modules }),
+    volumes: [new EngineVolumeStore(docker)],
+  };
+  return new DockerRuntime({ node, data }, shared, scope);
 }

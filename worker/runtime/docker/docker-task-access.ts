@@ -11,6 +11,7 @@ import type {
   TaskAccess,
   TaskUsage,
 } from "../task-access.ts";
+import type { Attachment } from "./docker-attach.ts";
 import { DockerExec } from "./docker-exec.ts";
 import { engineCall } from "./engine-client.ts";
 
@@ -52,8 +53,11 @@ export class DockerTaskAccess implements TaskAccess {
   readonly #container: Docker.Container;
   readonly #modules: DockerTaskAccessModules;
 
+  readonly attach: TaskAccess["attach"];
+
   /** @param name name of the container */
-  constructor(name: string, modules: DockerTaskAccessModules) {
+  constructor(name: string, modules: DockerTaskAccessModules, attachment?: Attachment) {
+    this.attach = attachment?.attach.bind(attachment);
     this.#container = modules.docker.getContainer(name);
     this.#modules = modules;
   }

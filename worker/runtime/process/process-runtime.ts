@@ -172,5 +172,6 @@ export async function openProcessRuntime(
     ports: new TaskPorts(join(dir, PORTS_DIR), { clock, log, reach }),
     covers: new CoverWatch({ clock, log, table, isolation }),
   };
-  return new ProcessRuntime(options.node, launcher, modules);
+  const data = { volumes: [new Volumes(join(dir, "volumes"))] };
+  return Object.assign(new ProcessRuntime(options.node, launcher, modules), { data });
 }

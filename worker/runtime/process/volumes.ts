@@ -1,9 +1,11 @@
 import { execFile } from "node:child_process";
 import { existsSync, mkdirSync, readdirSync, readFileSync } from "node:fs";
+import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { SwarmError } from "../../../lib/errors.ts";
 import type { MountVolumeOptions } from "../../../proto/generated.ts";
+import type { StoredVolume, VolumeStore } from "../node-data.ts";
 import { invalidMount } from "../mounts.ts";
 import { expand, type TemplateScope } from "../../../model/template.ts";
 import { replaceFileSync } from "../../../lib/durable-file.ts";
@@ -37,9 +39,10 @@ function expandAll(
 
 /**
  * Local volumes of the process runtime, one directory each. The first task that names a volume creates it. A named
- * volume stays until a user deletes its directory; an anonymous one ends with its task.
+ * volume stays until a user removes it; an anonymous one ends with its task.
  */
-export class Volumes {
+export class Volumes implements VolumeStore {
+  readonly runtime = "process";
   readonly #dir: string;
   readonly #making = new Map<string, Promise<void>>();
 
@@ -53,6 +56,35 @@ export class Volumes {
     return readdirSync(this.#dir).filter((name) => NAME.test(name));
   }
 
+  list(only: string): Promise<readonly StoredVolume[]> {
+    const names = this.names().filter(
+      (name) => (only === "" || name === only) && existsSync(this.#recordOf(name)),
+    );
+    return Promise.resolve(
+      names.map((name) => {
+        const { labels, options }: VolumeRecord = JSON.parse(
+          readFileSync(this.#recordOf(name), "utf8"),
+        );
+        const path = Object.keys(options).length > 0 ? "" : join(this.#dir, name, "_data");
+        return { name, path, labels, isMounted: false };
+      }),
+    );
+  }
+
+  async create(name: string, labels: StoredVolume["labels"]): Promise<void> {
+    if (!existsSync(this.#recordOf(name))) await this.#write(name, { labels, options: {} }, null);
+  }
+
+  async remove(name: string): Promise<void> {
+    await rm(this.#recordOf(name), { force: true });
+    await rm(join(this.#dir, name), { recursive: true, force: true });
+  }
+
+  #recordOf(name: string): string {
+    if (!NAME.test(name)) throw invalidMount(`"${name}" is not a valid volume name`);
+    return join(this.#dir, name, "volume.json");
+  }
+
   /**
    * The volume `name`. If it is missing, it is created, and the directory `content` is copied into it; an existing
    * volume keeps its options. Throws `unimplemented` for a driver other than `local`.
@@ -62,7 +94,7 @@ export class Volumes {
     request: { readonly options: MountVolumeOptions | null; readonly scope: TemplateScope },
     content: string | null,
   ): Promise<Volume> {
-    if (!NAME.test(name)) throw invalidMount(`"${name}" is not a valid volume name`);
+    const path = this.#recordOf(name);
     const driver = request.options?.driver?.name ?? "";
     if (driver !== "" && driver !== "local")
       throw new SwarmError(
@@ -70,9 +102,8 @@ export class Volumes {
         `volume driver "${driver}" needs a Docker Engine: processes have local volumes only`,
       );
     const dir = join(this.#dir, name);
-    const path = join(dir, "volume.json");
     if (!existsSync(path)) {
-      const making = this.#making.get(name) ?? this.#make(dir, request, content);
+      const making = this.#making.get(name) ?? this.#make(name, request, content);
       this.#making.set(name, making);
       await making.finally(() => this.#making.delete(name));
     }
@@ -80,8 +111,8 @@ export class Volumes {
     return { name, path: Object.keys(options).length > 0 ? "" : join(dir, "_data"), options };
   }
 
-  async #make(
-    dir: string,
+  #make(
+    name: string,
     {
       options,
       scope,
@@ -92,11 +123,16 @@ export class Volumes {
       labels: expandAll(options?.labels ?? {}, scope),
       options: expandAll(options?.driver?.options ?? {}, scope),
     };
-    const data = join(dir, "_data");
+    const copies = !options?.noCopy && Object.keys(record.options).length === 0;
+    return this.#write(name, record, copies ? content : null);
+  }
+
+  async #write(name: string, record: VolumeRecord, content: string | null): Promise<void> {
+    const data = join(this.#dir, name, "_data");
     // Tasks of any user pass through this directory; the files in it are protected by their own modes.
     mkdirSync(data, { recursive: true, mode: 0o755 });
-    const copies = content !== null && !options?.noCopy && Object.keys(record.options).length === 0;
-    if (copies && readdirSync(data).length === 0) await run("cp", ["-a", `${content}/.`, data]);
-    replaceFileSync(join(dir, "volume.json"), JSON.stringify(record));
+    if (content !== null && readdirSync(data).length === 0)
+      await run("cp", ["-a", `${content}/.`, data]);
+    replaceFileSync(this.#recordOf(name), JSON.stringify(record));
   }
 }

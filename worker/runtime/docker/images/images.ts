@@ -2,8 +2,10 @@ import type Docker from "dockerode";
 import type { ImageInspectInfo } from "dockerode";
 import { abortable, cancelled } from "../../../../lib/abort.ts";
 import type { Clock } from "../../../../lib/clock.ts";
+import { pinnedId } from "../../../../lib/docker-api/image.ts";
 import { isSwarmError } from "../../../../lib/errors.ts";
 import type { Logger } from "../../../../lib/log.ts";
+import type { ObtainImage } from "../../node-data.ts";
 import { engineCall, fromEngine } from "../engine-client.ts";
 import type { ImageRecords } from "./image-records.ts";
 import { isPinned, PullFailures } from "./pull-rules.ts";
@@ -32,7 +34,7 @@ interface Pull {
 /**
  * The images of the local engine. A tag is pulled for each task, as it may have moved in the registry; tasks that
  * need it at the same time share one pull. An image named by its digest or id is pulled only if it is missing. If a
- * pull fails, the local image is used, and the registry is not asked again for a while.
+ * pull fails, the local image or that of another node is used, and the registry is not asked again for a while.
  */
 export class Images {
   readonly #options: ImagesOptions;
@@ -41,6 +43,8 @@ export class Images {
   /** Lookups of local images in progress. */
   readonly #looks = new Map<string, Promise<ImageInspectInfo>>();
   readonly #failures = new PullFailures();
+  /** Undefined while the node has no session. */
+  #peers: ObtainImage | undefined;
 
   constructor(options: ImagesOptions, modules: ImagesModules) {
     this.#options = options;
@@ -48,16 +52,46 @@ export class Images {
   }
 
   /**
-   * Makes sure that the image is available. Throws `not-found` with the registry's reason if it is neither local
-   * nor can be pulled; until the next attempt is due, the same error is thrown at once.
+   * Makes sure that the image is available, and returns the name or id by which the engine knows it. Throws `not-found`
+   * with the registry's reason if it is not local, cannot be pulled, and no other node has it for the task `taskId`.
    */
-  async ensure(image: string, registryAuth: string, signal: AbortSignal): Promise<void> {
+  async ensure(image: string, auth: string, signal: AbortSignal, taskId = ""): Promise<string> {
     const { records, clock } = this.#modules;
     const present = await this.#found(() => this.#look(image), signal);
     const isEnough = present && (this.#options.preferLocal || isPinned(image, present));
-    if (!isEnough) await this.#ask(image, registryAuth, present, signal);
-    const id = isEnough ? present : await this.#find(image, signal);
+    const name = isEnough ? image : await this.#fetch({ image, auth, taskId }, present, signal);
+    const id = isEnough ? present : await this.#find(name, signal);
     if (id) records.used(id, clock.now());
+    return name;
+  }
+
+  /** See `ImageStore`. */
+  usePeers(obtain: ObtainImage): () => void {
+    this.#peers = obtain;
+    return () => {
+      if (this.#peers === obtain) this.#peers = undefined;
+    };
+  }
+
+  /** An image that is pinned to its id is in no registry, so the nodes that are known to have it come first. */
+  async #fetch(
+    { image, auth, taskId }: Record<"image" | "auth" | "taskId", string>,
+    present: string | null,
+    signal: AbortSignal,
+  ): Promise<string> {
+    const fromPeers = async (search: boolean): Promise<string | undefined> =>
+      (await this.#peers?.({ taskId, search }, signal)) || undefined;
+    const pinned = present ? undefined : pinnedId(image);
+    const byId = pinned && ((await this.#find(pinned, signal)) ?? (await fromPeers(false)));
+    if (byId) return byId;
+    try {
+      await this.#ask(image, auth, present, signal);
+      return image;
+    } catch (error) {
+      const id = isSwarmError(error, "not-found") ? await fromPeers(true) : undefined;
+      if (id === undefined) throw error;
+      return id;
+    }
   }
 
   /** Tasks that ask at the same time share one lookup: those of a service all have the same image. */

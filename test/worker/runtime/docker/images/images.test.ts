@@ -42,7 +42,7 @@ describe("images that are here", () => {
     await rm(dir, { recursive: true });
   });
 
-  const ensure = (): Promise<void> => images.ensure(ID, "", signal);
+  const ensure = () => images.ensure(ID, "", signal);
 
   it("are looked for once by tasks that ask at a time, and again by a later one", async () => {
     await Promise.all([ensure(), ensure(), ensure()]);

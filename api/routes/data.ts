@@ -1,0 +1,129 @@
+/** Images and local volumes of all nodes. The leader does the work (`manager/data`). */
+import type { SwarmImages, SwarmVolumes } from "../../lib/docker-api/data-types.ts";
+import { make } from "../../proto/codec.ts";
+import type { AccessOutput, Inventory, SwarmWork, UserVolumeWork } from "../../proto/generated.ts";
+import type { ApiRequest } from "../api-request.ts";
+import { looseFlag } from "../query.ts";
+import { badRequest } from "../request-error.ts";
+import { empty, json, param, type Reply, type Route } from "../route.ts";
+import { execTakeover } from "../task-access/exec.ts";
+import { openAccess } from "../task-access/open.ts";
+import { nodeImageJson, nodeVolumeJson, unaskedJson } from "../translate/data.ts";
+import { wantsUpgrade, type Takeover, type UpgradeRoute } from "../upgrades.ts";
+
+const RUNTIMES = ["", "docker", "process"];
+
+async function inventoriesOf(request: ApiRequest, work: SwarmWork): Promise<readonly Inventory[]> {
+  const parts: Inventory[] = [];
+  for await (const output of openAccess(request, { kind: "work", work }).outputs)
+    if (output.kind === "inventory") parts.push(output.inventory);
+  return parts;
+}
+
+async function listImages(request: ApiRequest): Promise<Reply> {
+  const reference = request.query.get("reference") ?? "";
+  const parts = await inventoriesOf(request, { kind: "listImages", listImages: { reference } });
+  return json({
+    Images: parts.flatMap(({ images }) => images.map(nodeImageJson)),
+    Unasked: parts.flatMap(({ unasked }) => unasked.map(unaskedJson)),
+  } satisfies SwarmImages);
+}
+
+async function listVolumes(request: ApiRequest): Promise<Reply> {
+  const { query } = request;
+  const asked = {
+    name: query.get("name") ?? "",
+    node: query.get("node") ?? "",
+    withSizes: looseFlag(query, "size"),
+  };
+  const parts = await inventoriesOf(request, { kind: "listVolumes", listVolumes: asked });
+  return json({
+    Volumes: parts.flatMap(({ volumes }) => volumes.map(nodeVolumeJson)),
+    Unasked: parts.flatMap(({ unasked }) => unasked.map(unaskedJson)),
+  } satisfies SwarmVolumes);
+}
+
+/** The volume in the path, on `?node=` in `?runtime=`. */
+function volumeIn(request: ApiRequest): UserVolumeWork {
+  const runtime = request.query.get("runtime") ?? "";
+  if (!RUNTIMES.includes(runtime)) throw badRequest("runtime must be docker or process");
+  const volume = { runtime, name: param(request, "name") };
+  return make("UserVolumeWork", { volume, node: request.query.get("node") ?? "" });
+}
+
+async function removeVolume(request: ApiRequest): Promise<Reply> {
+  await inventoriesOf(request, { kind: "removeVolume", removeVolume: volumeIn(request) });
+  return empty(204);
+}
+
+/** The connection carries the frames of `work`, as it does those of a command. The last says that it has succeeded. */
+function takeOver(request: ApiRequest, work: SwarmWork): Promise<Takeover> {
+  const access = openAccess(request, { kind: "work", work });
+  async function* withEnd(): AsyncIterable<AccessOutput> {
+    yield* access.outputs;
+    yield { kind: "exit", exit: 0 };
+  }
+  return execTakeover({ ...access, outputs: withEnd() });
+}
+
+function pushImage(request: ApiRequest): Promise<Takeover> {
+  const { body } = request;
+  const name = body.text("Name");
+  if (name === "") throw badRequest("Name must name an image");
+  const own = body.has("Upload") ? body.object("Upload") : undefined;
+  const upload = own && {
+    id: own.text("ID"),
+    os: own.text("OS"),
+    architecture: own.text("Architecture"),
+    layers: own.texts("Layers"),
+  };
+  const push = {
+    name,
+    nodes: body.texts("Nodes"),
+    upload: upload ? make("NodeImage", upload) : null,
+    toOneNode: body.flag("ToOneNode") ?? false,
+  };
+  return takeOver(request, { kind: "pushImage", pushImage: push });
+}
+
+function move(request: ApiRequest): Promise<Takeover> {
+  const { body } = request;
+  const asked = {
+    service: param(request, "id"),
+    slot: body.unsigned("Slot"),
+    node: body.text("Node"),
+    overwrite: body.flag("Overwrite") ?? false,
+  };
+  return takeOver(request, { kind: "move", move: asked });
+}
+
+function backUp(request: ApiRequest): Promise<Takeover> {
+  const { body } = request;
+  const asked = { stop: body.flag("Stop") ?? false, command: body.text("Command") };
+  return takeOver(request, { kind: "backup", backup: { ...volumeIn(request), ...asked } });
+}
+
+function restore(request: ApiRequest): Promise<Takeover> {
+  const { body } = request;
+  const asked = {
+    stop: body.flag("Stop") ?? false,
+    overwrite: body.flag("Overwrite") ?? false,
+    sizeBytes: body.unsigned("Size"),
+  };
+  return takeOver(request, { kind: "restore", restore: { ...volumeIn(request), ...asked } });
+}
+
+/** Routes that take over their connection. */
+export const dataUpgrades: readonly UpgradeRoute[] = [
+  { method: "POST", path: "/skep/v1/images/push", open: pushImage },
+  { method: "POST", path: "/skep/v1/services/:id/move", open: move },
+  { method: "POST", path: "/skep/v1/volumes/:name/backup", open: backUp },
+  { method: "POST", path: "/skep/v1/volumes/:name/restore", open: restore },
+];
+
+export const dataRoutes: readonly Route[] = [
+  { method: "GET", path: "/skep/v1/images", untimed: true, handle: listImages },
+  { method: "GET", path: "/skep/v1/volumes", untimed: true, handle: listVolumes },
+  { method: "DELETE", path: "/skep/v1/volumes/:name", untimed: true, handle: removeVolume },
+  ...dataUpgrades.map(({ method, path }) => ({ method, path, handle: wantsUpgrade })),
+];

@@ -1,0 +1,58 @@
+import { listImages, pushImage } from "../../../client/calls/images.ts";
+import { apiOf, type SwarmCommand } from "../../command.ts";
+import type { Context } from "../../context.ts";
+import { dataWorkOf } from "../../data/data-work.ts";
+import { readNodeNames, warnOfUnasked } from "../../data/inventory.ts";
+import { addFormatFlags } from "../../flags/list.ts";
+import { boolFlag, listFlag } from "../../flags/option.ts";
+import { IMAGE_LISTING, imageRows } from "../../render/data-rows.ts";
+import { renderListing, type ListOptions } from "../../render/listing.ts";
+
+interface PushFlags {
+  readonly fromNodes?: boolean;
+  readonly node?: readonly string[];
+  readonly quiet?: boolean;
+}
+
+/** `swarm image …`. */
+export function addImageCommands(image: SwarmCommand, context: Context): void {
+  addLs(image, context);
+  addPush(image, context);
+}
+
+function addLs(parent: SwarmCommand, context: Context): void {
+  const command = parent
+    .command("ls")
+    .alias("list")
+    .description("List images, and the nodes that have them")
+    .argument("[IMAGE]") as SwarmCommand;
+  addFormatFlags(command, "Only display image IDs").action(
+    async (name: string | undefined, flags: ListOptions) => {
+      const api = await apiOf(command, context);
+      const [{ Images, Unasked }, nameOf] = await Promise.all([
+        listImages(api, name),
+        readNodeNames(api),
+      ]);
+      const rows = imageRows(Images, nameOf, context.clock.now());
+      context.out.write(renderListing(IMAGE_LISTING, rows, flags));
+      warnOfUnasked(Unasked, context);
+    },
+  );
+}
+
+function addPush(parent: SwarmCommand, context: Context): void {
+  const command = parent
+    .command("push")
+    .description("Copy an image from this machine, or from a node, to the nodes")
+    .argument("IMAGE")
+    .addOption(boolFlag("from-nodes", "Take the image from a node, even if this machine has it"))
+    .addOption(listFlag("node", "Copy only to this node (default: all that can run it)"))
+    .addOption(boolFlag("q,quiet", "Suppress progress output")) as SwarmCommand;
+  command.action(async (name: string, flags: PushFlags) => {
+    const api = await apiOf(command, context);
+    const { ownImage } = await import("../../data/own-docker.ts");
+    const upload = flags.fromNodes ? undefined : await ownImage(name, context);
+    using work = dataWorkOf(api, context, flags);
+    context.out.write(`${await pushImage(work, { name, nodes: flags.node, upload })}\n`);
+  });
+}

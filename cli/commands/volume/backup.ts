@@ -1,0 +1,63 @@
+import { backUpVolume } from "../../../client/calls/volumes.ts";
+import { SwarmError } from "../../../lib/errors.ts";
+import { writeCopy } from "../../../lib/proved-file.ts";
+import { sealed } from "../../../lib/sealed-stream.ts";
+import { write } from "../../../lib/stream-write.ts";
+import { formatBytes } from "../../../lib/units.ts";
+import { addPassphraseFlag, newPassphrase, type PassphraseFlags } from "../../backup/passphrase.ts";
+import { apiOf, type SwarmCommand } from "../../command.ts";
+import type { Context } from "../../context.ts";
+import { dataWorkOf } from "../../data/data-work.ts";
+import { boolFlag, textFlag } from "../../flags/option.ts";
+import { addPlaceFlags, type PlaceFlags } from "./place.ts";
+
+interface BackupFlags extends PlaceFlags, PassphraseFlags {
+  readonly encrypt?: boolean;
+  readonly exec?: string;
+  readonly force?: boolean;
+  readonly quiet?: boolean;
+  readonly stop?: boolean;
+}
+
+/** `swarm volume backup VOLUME FILE`. */
+export function addVolumeBackup(command: SwarmCommand, context: Context): void {
+  command
+    .argument("VOLUME")
+    .argument("file|-")
+    .addOption(boolFlag("encrypt", "Encrypt the file with a passphrase"))
+    .addOption(textFlag("exec", "Shell command to run first, in the task that uses it", "command"))
+    .addOption(boolFlag("f,force", "Replace the file if it exists"))
+    .addOption(boolFlag("q,quiet", "Suppress progress output"))
+    .addOption(boolFlag("stop", "Stop the tasks that use the volume while it is read"));
+  addPassphraseFlag(addPlaceFlags(command)).action(
+    async (name: string, file: string, flags: BackupFlags) => {
+      const size = await backUp(name, file, flags, command, context);
+      if (file !== "-") context.out.write(`Backed up ${name} to ${file} (${formatBytes(size)}).\n`);
+    },
+  );
+}
+
+/** Returns the size of the file. */
+async function backUp(
+  name: string,
+  path: string,
+  flags: BackupFlags,
+  command: SwarmCommand,
+  context: Context,
+): Promise<number> {
+  const { signal, clock } = context;
+  if (path === "-" && context.out.isTTY)
+    throw new SwarmError("invalid", "standard output is a terminal: redirect it, or name a file");
+  const api = await apiOf(command, context);
+  const isSealed = flags.encrypt === true || flags.passphraseFile !== undefined;
+  const passphrase = isSealed ? await newPassphrase(flags, context) : undefined;
+  const random = await context.random();
+  using work = dataWorkOf(api, context, flags);
+  const volume = { name, node: flags.node, runtime: flags.runtime };
+  const archive = backUpVolume(work, volume, { stop: flags.stop, command: flags.exec });
+  const content = passphrase === undefined ? archive : sealed(archive, passphrase, random);
+  if (path !== "-")
+    return writeCopy({ path, replace: flags.force === true, signal }, content, { clock, random });
+  for await (const chunk of content) await write(context.terminal.output, chunk, signal);
+  return 0;
+}

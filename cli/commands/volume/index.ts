@@ -1,0 +1,66 @@
+import { listVolumes, removeVolume } from "../../../client/calls/volumes.ts";
+import { apiOf, type SwarmCommand } from "../../command.ts";
+import type { Context } from "../../context.ts";
+import { readNodeNames, warnOfUnasked } from "../../data/inventory.ts";
+import { addFormatFlags } from "../../flags/list.ts";
+import { boolFlag, textFlag } from "../../flags/option.ts";
+import { isUnused, VOLUME_LISTING, volumeRows } from "../../render/data-rows.ts";
+import { renderListing, type ListOptions } from "../../render/listing.ts";
+import { forEachName } from "../../verbs/each.ts";
+import { addPlaceFlags, type PlaceFlags } from "./place.ts";
+
+interface LsFlags extends ListOptions {
+  readonly node?: string;
+  readonly size?: boolean;
+  readonly unused?: boolean;
+}
+
+/** `swarm volume …`. */
+export function addVolumeCommands(volume: SwarmCommand, context: Context): void {
+  volume.later("backup", "Write a volume to a tar archive", async (command) => {
+    (await import("./backup.ts")).addVolumeBackup(command, context);
+  });
+  addLs(volume, context);
+  volume.later("restore", "Fill a volume from a tar archive", async (command) => {
+    (await import("./restore.ts")).addVolumeRestore(command, context);
+  });
+  addRm(volume, context);
+}
+
+function addLs(parent: SwarmCommand, context: Context): void {
+  const command = parent
+    .command("ls")
+    .alias("list")
+    .description("List the volumes of all nodes, and what uses them")
+    .addOption(textFlag("node", "List only those of this node"))
+    .addOption(boolFlag("no-size", "Do not measure them, which is faster"))
+    .addOption(boolFlag("unused", "List only those that nothing uses")) as SwarmCommand;
+  addFormatFlags(command, "Only display volume names").action(async (flags: LsFlags) => {
+    const api = await apiOf(command, context);
+    const [{ Volumes, Unasked }, nameOf] = await Promise.all([
+      listVolumes(api, { node: flags.node, size: flags.size !== false && !flags.quiet }),
+      readNodeNames(api),
+    ]);
+    const rows = volumeRows(flags.unused ? Volumes.filter(isUnused) : Volumes, nameOf);
+    context.out.write(renderListing(VOLUME_LISTING, rows, flags));
+    warnOfUnasked(Unasked, context);
+  });
+}
+
+function addRm(parent: SwarmCommand, context: Context): void {
+  const command = parent
+    .command("rm")
+    .alias("remove")
+    .description("Remove volumes that nothing uses, with their data")
+    .argument("VOLUME")
+    .argument("[VOLUME...]") as SwarmCommand;
+  addPlaceFlags(command).action(
+    async (first: string, rest: readonly string[], { node, runtime }: PlaceFlags) => {
+      const api = await apiOf(command, context);
+      await forEachName([first, ...rest], context, async (name) => {
+        await removeVolume(api, { name, node, runtime });
+        context.out.write(`${name}\n`);
+      });
+    },
+  );
+}

@@ -1,0 +1,54 @@
+import type { Command } from "../../client/calls/exec.ts";
+import { SwarmError } from "../../lib/errors.ts";
+import type { SwarmCommand } from "../command.ts";
+import type { Context } from "../context.ts";
+import { boolFlag, listFlag, textFlag } from "../flags/option.ts";
+
+/** How a command runs in a task. */
+export interface CommandFlags {
+  readonly env?: readonly string[];
+  readonly interactive?: boolean;
+  readonly tty?: boolean;
+  readonly user?: string;
+  readonly workdir?: string;
+}
+
+/** Adds the command's words as the last arguments, and {@link CommandFlags}. */
+export function addCommandFlags(command: SwarmCommand): SwarmCommand {
+  return command
+    .argument("COMMAND")
+    .argument("[ARG...]")
+    .passThroughOptions()
+    .addOption(
+      listFlag("e,env", "Set environment variables (KEY=value, or KEY to pass on your own value)"),
+    )
+    .addOption(boolFlag("i,interactive", "Pass standard input to the command"))
+    .addOption(boolFlag("t,tty", "Allocate a pseudo-TTY"))
+    .addOption(textFlag("u,user", "User to run as (<name|uid>[:<group|gid>])"))
+    .addOption(textFlag("w,workdir", "Working directory inside the task")) as SwarmCommand;
+}
+
+/**
+ * `KEY` without a value takes the value from this process's environment, and is dropped when it is not set there.
+ */
+function environment(entries: readonly string[], env: Context["env"]): readonly string[] {
+  return entries.flatMap((entry) => {
+    if (entry.includes("=")) return [entry];
+    const value = env[entry];
+    return value === undefined ? [] : [`${entry}=${value}`];
+  });
+}
+
+/** The command that the user means. Its words may begin with `--`. */
+export function commandOf(
+  given: readonly string[],
+  flags: CommandFlags,
+  { terminal, env }: Context,
+): Command {
+  const words = given[0] === "--" ? given.slice(1) : given;
+  const { interactive: stdin = false, tty = false, user = "", workdir: dir = "" } = flags;
+  if (words.length === 0) throw new SwarmError("invalid", "name the command to run");
+  if (stdin && tty && !terminal.isInputTTY)
+    throw new SwarmError("invalid", "the input is not a terminal: omit --tty");
+  return { words, env: environment(flags.env ?? [], env), user, dir, stdin, tty };
+}

@@ -1,0 +1,37 @@
+import type { EngineImage, SwarmImages } from "../../lib/docker-api/data-types.ts";
+import { withDefaultTag } from "../../lib/docker-api/image.ts";
+import type { Api } from "../api.ts";
+import { finish, operation, type DataWork, type Uploads } from "./operation.ts";
+
+/** The images of all nodes, or their copies of the one that `reference` names. */
+export function listImages(api: Api, reference?: string): Promise<SwarmImages> {
+  return api.request<SwarmImages>({ method: "GET", path: "/skep/v1/images", query: { reference } });
+}
+
+export interface ImagePush {
+  readonly name: string;
+  /** @default every node that can run it */
+  readonly nodes?: readonly string[] | undefined;
+  /** Whether one node is enough, from which the others fetch it when they need it. */
+  readonly toOneNode?: boolean;
+  /** The image on the user's machine. @default a node has it */
+  readonly upload?:
+    | { readonly image: EngineImage; readonly archive: NonNullable<Uploads["image"]> }
+    | undefined;
+}
+
+/** Copies an image to nodes. Returns the reference that pins a service to it. */
+export async function pushImage(
+  work: DataWork,
+  { name, nodes, toOneNode, upload }: ImagePush,
+): Promise<string> {
+  let id = "";
+  const onProgress: DataWork["onProgress"] = (progress) => {
+    if (progress.Step === "pushed") id = progress.Subject;
+    else work.onProgress(progress);
+  };
+  const body = { Name: name, Nodes: nodes, ToOneNode: toOneNode, Upload: upload?.image };
+  const call = { path: "/skep/v1/images/push", body };
+  await finish(operation({ ...work, onProgress }, call, upload && { image: upload.archive }));
+  return `${withDefaultTag(name.replace(/@.*/, ""))}@${id}`;
+}

@@ -1,0 +1,91 @@
+import type { Section } from "./section.ts";
+import type { ServiceContext } from "./service-context.ts";
+
+/** How `docker build` makes the image of a service. */
+export interface Build {
+  readonly image: string;
+  /** A directory or a URL. */
+  readonly context: string;
+  /** Flags, each with its value. */
+  readonly options: readonly string[];
+  /** The values of the build arguments, which other users could read in a command line. */
+  readonly variables: Readonly<Record<string, string>>;
+}
+
+const REMOTE = /^(?:[a-z][a-z0-9+.-]*:\/\/|git@)/i;
+/** Variables that would change docker itself. Arguments with these names go on the command line. */
+const DOCKERS_OWN = /^(?:PATH|HOME|TMPDIR|(?:DOCKER|BUILDX|BUILDKIT|LD|XDG|SSH)_.*|.*_PROXY)$/i;
+
+/** Fields with one value or a list, and switches, with their flags. */
+const VALUES = {
+  target: "target",
+  network: "network",
+  shm_size: "shm-size",
+  platforms: "platform",
+  tags: "tag",
+  cache_from: "cache-from",
+  cache_to: "cache-to",
+  ssh: "ssh",
+} as const;
+const SWITCHES = { no_cache: "no-cache", pull: "pull" } as const;
+const UNSUPPORTED = [
+  "dockerfile_inline",
+  "entitlements",
+  "isolation",
+  "privileged",
+  "provenance",
+  "sbom",
+  "secrets",
+  "ulimits",
+];
+
+function optionsOf(build: Section, directory: string, place: (path: string) => string): string[] {
+  const file = build.text("dockerfile");
+  const isBeside = file !== undefined && !file.startsWith("/") && !REMOTE.test(directory);
+  const hosts = [...build.pairs("extra_hosts")].map((pair) => pair.filter(Boolean).join(":"));
+  return [
+    ...(file === undefined ? [] : [`--file=${isBeside ? `${directory}/${file}` : file}`]),
+    ...Object.entries(VALUES).flatMap(([key, flag]) =>
+      build.texts(key).map((value) => `--${flag}=${value}`),
+    ),
+    ...Object.entries(SWITCHES).flatMap(([key, flag]) => (build.flag(key) ? [`--${flag}`] : [])),
+    ...Object.entries(build.labels("labels")).map(([key, value]) => `--label=${key}=${value}`),
+    ...Object.entries(build.labels("additional_contexts")).map(
+      ([name, path]) => `--build-context=${name}=${place(path)}`,
+    ),
+    ...hosts.map((host) => `--add-host=${host}`),
+  ];
+}
+
+/** The `build` of a service; undefined if it has none. Without `image`, the image is named as Compose names it. */
+export function buildOf(key: string, service: Section, context: ServiceContext): Build | undefined {
+  const value = service.value("build");
+  if (!value) return undefined;
+  const place = (path: string): string =>
+    REMOTE.test(path) ? path : context.pathOf(path, value.at);
+  const image = service.text("image") || `${context.stack}-${key}`.toLowerCase();
+  const build = value.kind === "scalar" ? undefined : service.section("build");
+  if (!build)
+    return { image, context: place(service.text("build") ?? "."), options: [], variables: {} };
+  const directory = place(build.text("context") ?? ".");
+  const options = optionsOf(build, directory, place);
+  const variables: Record<string, string> = {};
+  for (const [name, given] of build.pairs("args")) {
+    const text = given ?? context.variable(name, value.at);
+    if (text === undefined) continue;
+    if (DOCKERS_OWN.test(name)) options.push(`--build-arg=${name}=${text}`);
+    else {
+      variables[name] = text;
+      options.push(`--build-arg=${name}`);
+    }
+  }
+  if (build.texts("platforms").length > 1)
+    build.error("platforms", "--build makes an image for one platform: use a registry for several");
+  for (const field of UNSUPPORTED.filter((name) => build.value(name)))
+    build.error(
+      field,
+      "--build does not support it: use docker compose build and swarm image push",
+    );
+  build.finish();
+  return { image, context: directory, options, variables };
+}

@@ -1,0 +1,81 @@
+/** Archives of images, as `docker save` writes and `docker load` reads them. */
+import { posix } from "node:path";
+import { pipeline, Readable } from "node:stream";
+import { buffer } from "node:stream/consumers";
+import tar, { type Headers } from "tar-stream";
+import { SwarmError } from "../errors.ts";
+
+/** The lists of an archive's images are small. */
+const LIST_BYTES_MAX = 1 << 20;
+
+/** Files that are named by their content, and those of engines before 25. */
+const CONTENT =
+  /^(?:oci-layout|blobs\/sha256\/[0-9a-f]{64}|[0-9a-f]{64}(?:\.json|\/(?:layer\.tar|json|VERSION)))$/;
+
+/** What becomes of an entry: it stays, is left out, or gets another content. */
+type Fate = "keep" | "drop" | ((content: Buffer) => string);
+
+async function pass(header: Headers, body: Readable, fate: Fate, pack: tar.Pack): Promise<void> {
+  if (fate === "drop") return new Promise((resolve) => body.on("end", resolve).resume());
+  const changed = fate === "keep" ? undefined : Buffer.from(fate(await buffer(body)));
+  const { name, type, linkname, mode, size } = header;
+  await new Promise<void>((resolve, reject) => {
+    const done = (error?: Error | null): void => (error ? reject(error) : resolve());
+    const own = { name, type, linkname, mode, size };
+    if (changed) pack.entry(own, changed, done);
+    else if (type === "file") body.pipe(pack.entry(own, done));
+    else pack.entry(own, done);
+  });
+  body.resume();
+}
+
+function repacked(archive: Readable, fateOf: (header: Headers) => Fate): Readable {
+  const [extract, pack] = [tar.extract(), tar.pack()];
+  extract.on("entry", (header, body, next) => {
+    const named = { ...header, name: posix.normalize(header.name) };
+    pass(named, body, fateOf(named), pack).then(
+      () => next(),
+      (error: Error) => extract.destroy(error),
+    );
+  });
+  pipeline(archive, extract, (error) => (error ? pack.destroy(error) : pack.finalize()));
+  const result = new Readable({ highWaterMark: LIST_BYTES_MAX }).wrap(pack);
+  return result.once("close", () => archive.destroy());
+}
+
+/**
+ * Leaves out the lowest `known` of `layers`. An engine does not open the file of a layer that it has. Only archives of
+ * Engine 25 and later name these files by their digests; others stay whole.
+ */
+export function withoutLayers(
+  archive: Readable,
+  layers: readonly string[],
+  known: number,
+): Readable {
+  const needed = new Set(layers.slice(known));
+  const skipped = layers.slice(0, known).filter((layer) => !needed.has(layer));
+  const names = new Set(skipped.map((layer) => `blobs/${layer.replace(":", "/")}`));
+  if (names.size === 0) return archive;
+  return repacked(archive, ({ name }) => (names.has(name) ? "drop" : "keep"));
+}
+
+function withoutNames(content: Buffer): string {
+  try {
+    // Go matches the keys of JSON without regard to case, so only known ones may stay.
+    const kept = ["Config", "Layers", "schemaVersion", "manifests", "mediaType", "digest", "size"];
+    return JSON.stringify(JSON.parse(content.toString()), kept);
+  } catch (cause) {
+    throw new SwarmError("invalid", "the archive of the image is damaged", { cause });
+  }
+}
+
+/** Removes everything with which an archive could name an image: its sender must not move the receiver's tags. */
+export function nameless(archive: Readable): Readable {
+  return repacked(archive, ({ name, type, size = 0 }) => {
+    if (name === "manifest.json" || name === "index.json")
+      return type === "file" && size <= LIST_BYTES_MAX ? withoutNames : "drop";
+    // Engines before 25 link to a layer that occurs twice.
+    const isFile = type === "file" || (type === "symlink" && name.endsWith("/layer.tar"));
+    return isFile && CONTENT.test(name) ? "keep" : "drop";
+  });
+}

@@ -1,0 +1,36 @@
+/** Which node's copy of an image another node may get. Pure. */
+import { pinnedId } from "../../lib/docker-api/image.ts";
+import { architectureOf } from "../../model/platform.ts";
+import type { Node, NodeImage } from "../../proto/generated.ts";
+
+/** Whether `node` can run the image without emulation. */
+export function isRunnableOn({ os, architecture }: NodeImage, node: Node): boolean {
+  const platform = node.description?.platform;
+  return (
+    os === platform?.os && architectureOf(architecture) === architectureOf(platform.architecture)
+  );
+}
+
+/** The copy whose tag was set last. */
+export function newestOf(copies: readonly NodeImage[]): NodeImage | undefined {
+  return copies.toSorted((a, b) => b.taggedAtMs - a.taggedAtMs)[0];
+}
+
+/**
+ * The copies that may be taken for `reference`. An id is verified by the receiver, so any node may send it. Only a
+ * registry could verify its digest, so that is taken from nodes that `isTrusted`. A tag means the image that was given
+ * it last, by the word of a trusted node if one has it.
+ */
+export function sourcesOf(
+  reference: string,
+  copies: readonly NodeImage[],
+  isTrusted: (nodeId: string) => boolean,
+): readonly NodeImage[] {
+  const pinned = pinnedId(reference);
+  const verifiable = copies.filter(({ id }) => id === pinned);
+  if (verifiable.length > 0) return verifiable;
+  const trusted = copies.filter(({ nodeId }) => isTrusted(nodeId));
+  const candidates = pinned !== undefined || trusted.length > 0 ? trusted : copies;
+  const chosen = newestOf(candidates);
+  return candidates.filter(({ id }) => id === chosen?.id);
+}

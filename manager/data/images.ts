@@ -1,0 +1,254 @@
+import { linked } from "../../lib/abort.ts";
+import { BoundedMap } from "../../lib/bounded-map.ts";
+import { pinnedId, withDefaultTag } from "../../lib/docker-api/image.ts";
+import { isSwarmError, messageOf, SwarmError } from "../../lib/errors.ts";
+import { Limit } from "../../lib/limit.ts";
+import { hasEnded } from "../../model/task-state.ts";
+import { make } from "../../proto/codec.ts";
+import {
+  NodeRole,
+  NodeState,
+  type Inventory,
+  type LoadImageWork,
+  type Node,
+  type NodeImage,
+  type ObtainImageRequest,
+  type PushImageWork,
+  type Task,
+} from "../../proto/generated.ts";
+import { isRunnableOn, newestOf, sourcesOf } from "./image-sources.ts";
+import { engineNodes, listImages } from "./inventory.ts";
+import type { Client, DataModules } from "./modules.ts";
+import { Feed, hostnameOf } from "./node-calls.ts";
+
+/** Copies at once, in the whole swarm: they all pass through the leader. */
+const COPIES_MAX = 4;
+/** Images whose places are remembered, and places of each. */
+const KNOWN_IMAGES_MAX = 1_000;
+const KNOWN_COPIES_MAX = 8;
+/** Nodes that are tried for one copy. */
+const ATTEMPTS_MAX = 3;
+
+/** Yields the archive of an image without its lowest `knownLayers`. */
+type Archive = (knownLayers: number, signal: AbortSignal) => AsyncIterable<Uint8Array>;
+
+/** Whom a copy is made for. */
+type Waiter = Pick<Client, "signal" | "tell">;
+
+function imageOf(task: Task | undefined): string {
+  return task?.spec?.runtime === "container" ? task.spec.container.image : "";
+}
+
+/** The name and tag in a reference; empty for an id. */
+function nameIn(reference: string): string {
+  return reference.startsWith("sha256:") ? "" : withDefaultTag(reference.replace(/@.*/, ""));
+}
+
+/** Copies images between nodes. */
+export class ImageCopies {
+  readonly #modules: DataModules;
+  readonly #copies = new Limit(COPIES_MAX);
+  /** Where images were seen, by id. */
+  readonly #known = new BoundedMap<string, readonly NodeImage[]>(KNOWN_IMAGES_MAX);
+  /** The tasks of a service ask for their image together. */
+  readonly #searches = new Map<string, Promise<readonly NodeImage[]>>();
+  /** A node gets one image after another, so that it never gets the same one twice. */
+  readonly #receivers = new BoundedMap<string, Limit>(KNOWN_IMAGES_MAX);
+  readonly #life: AbortSignal;
+
+  /** @param life aborts when the leadership ends */
+  constructor(modules: DataModules, life: AbortSignal) {
+    this.#modules = modules;
+    this.#life = life;
+  }
+
+  /** The images of all nodes, or their copies of one. */
+  async list(reference: string, signal: AbortSignal): Promise<Inventory> {
+    const nodes = engineNodes(this.#modules.store.view);
+    const found = await listImages(this.#modules, reference, nodes, signal);
+    if (reference !== "") for (const image of found.images) this.#note(image);
+    return found;
+  }
+
+  /** Gives a node the image of one of its tasks. Returns its id; empty if no node has given it. */
+  async obtain(
+    { taskId, search }: ObtainImageRequest,
+    nodeId: string,
+    signal: AbortSignal,
+  ): Promise<string> {
+    const { store, log } = this.#modules;
+    const task = store.view.task.get(taskId);
+    const node = store.view.node.get(nodeId);
+    if (!task || !node || task.nodeId !== nodeId || hasEnded(task))
+      throw new SwarmError("denied", `task ${taskId} is not one of node ${nodeId}`);
+    const reference = imageOf(task);
+    const known = this.#known.get(pinnedId(reference) ?? "") ?? [];
+    const sources = search && reference !== "" ? await this.#sourcesFor(task, node) : known;
+    if (sources.length === 0) return "";
+    try {
+      const work = { name: nameIn(reference), isPushed: false };
+      return (await this.#copy(sources, nodeId, work, { signal, tell: () => {} })).id;
+    } catch (error) {
+      if (signal.aborted || !isSwarmError(error)) throw error;
+      log.warn({ nodeId, image: reference, reason: error.message }, "an image could not be copied");
+      // The search may find other sources. After it, the task fails with this reason.
+      if (!search) return "";
+      const text = `image ${reference} could not be copied from another node: ${error.message}`;
+      throw new SwarmError("not-found", text, { cause: error });
+    }
+  }
+
+  /** Copies the image that a task runs to the node of its successor, so that this need not wait for it. */
+  async sendAhead(task: Task, nodeId: string, waiter: Waiter): Promise<void> {
+    const reference = imageOf(task);
+    const { node } = this.#modules.store.view;
+    const [from, to] = [node.get(task.nodeId), node.get(nodeId)];
+    if (reference === "" || !from || !to) return;
+    const { images } = await listImages(this.#modules, reference, [from], waiter.signal);
+    const sources = images.filter((image) => isRunnableOn(image, to));
+    const work = { name: nameIn(reference), isPushed: false };
+    if (sources.length > 0) await this.#copy(sources, nodeId, work, waiter);
+  }
+
+  /** See `PushImageWork`. Returns the image as the nodes have it. */
+  async push(request: PushImageWork, client: Client): Promise<NodeImage> {
+    const name = nameIn(request.name);
+    const copies = request.upload ? [] : (await this.list(request.name, client.signal)).images;
+    let image = request.upload ?? newestOf(copies);
+    if (!image)
+      throw new SwarmError(
+        "not-found",
+        `neither this machine nor a node has the image ${request.name}: build or pull it first`,
+      );
+    const targets = this.#targets(request, image);
+    if (request.upload) {
+      const work = { image, name, isPushed: true };
+      image = await this.#load(targets.shift()?.id ?? "", work, uploadOf(client), client);
+    }
+    const { id } = image;
+    const failures: string[] = [];
+    const push = (node: Node): Promise<unknown> =>
+      this.#copy(this.#known.get(id) ?? [], node.id, { name, isPushed: true }, client).catch(
+        (error: unknown) => failures.push(messageOf(error)),
+      );
+    await Promise.all(targets.map(push));
+    client.signal.throwIfAborted();
+    if (failures.length === 0) return image;
+    const text = `${failures.length} of the nodes did not get the image: ${failures[0]}`;
+    throw new SwarmError("failed-precondition", text);
+  }
+
+  #targets({ nodes, toOneNode, name }: PushImageWork, image: NodeImage): Node[] {
+    const { view } = this.#modules.store;
+    const suits = (node: Node): boolean =>
+      node.status?.state === NodeState.READY && isRunnableOn(image, node);
+    const all =
+      nodes.length > 0
+        ? nodes.map((ref) => view.node.resolve(ref))
+        : engineNodes(view).filter(suits);
+    const unfit = all.find((node) => !suits(node));
+    if (all.length > 0 && !unfit) return toOneNode ? all.slice(0, 1) : all;
+    const which = unfit ? `node ${hostnameOf(unfit)} is not` : "no node is";
+    throw new SwarmError(
+      "failed-precondition",
+      `${name} is an image for ${image.os}/${image.architecture}, and ${which} ready to run it: build it with another --platform`,
+    );
+  }
+
+  async #sourcesFor(task: Task, target: Node): Promise<readonly NodeImage[]> {
+    const reference = imageOf(task);
+    const search =
+      this.#searches.get(reference) ??
+      this.list(reference, this.#life)
+        .then(({ images }) => images)
+        .finally(() => this.#searches.delete(reference));
+    this.#searches.set(reference, search);
+    const copies = (await search).filter((image) => isRunnableOn(image, target));
+    const { view } = this.#modules.store;
+    const isTrusted = (nodeId: string): boolean =>
+      view.node.get(nodeId)?.role === NodeRole.MANAGER ||
+      [...view.task.by("node", nodeId)].some((other) => imageOf(other) === reference);
+    return sourcesOf(reference, copies, isTrusted);
+  }
+
+  #note(image: NodeImage): void {
+    const others = (this.#known.get(image.id) ?? []).filter((one) => one.nodeId !== image.nodeId);
+    this.#known.set(image.id, [image, ...others].slice(0, KNOWN_COPIES_MAX));
+  }
+
+  /** Copies from the first of `sources` that works. */
+  async #copy(
+    sources: readonly NodeImage[],
+    nodeId: string,
+    work: Omit<LoadImageWork, "image">,
+    waiter: Waiter,
+  ): Promise<NodeImage> {
+    const { nodes } = this.#modules;
+    let failure: unknown = new SwarmError("not-found", "no node has the image any more");
+    for (const image of sources.slice(0, ATTEMPTS_MAX)) {
+      const archive: Archive = async function* (knownLayers, signal) {
+        const save = { kind: "saveImage", saveImage: { image, knownLayers } } as const;
+        for await (const output of nodes.outputs({ nodeId: image.nodeId, work: save }, signal))
+          if (output.kind === "stdout") yield output.stdout;
+      };
+      try {
+        const receiver = this.#receivers.get(nodeId) ?? new Limit(1);
+        this.#receivers.set(nodeId, receiver);
+        const load = (): Promise<NodeImage> =>
+          this.#load(nodeId, { ...work, image }, archive, waiter);
+        return await receiver.run(() => this.#copies.run(load, waiter.signal), waiter.signal);
+      } catch (error) {
+        if (waiter.signal.aborted || !isSwarmError(error)) throw error;
+        failure = error;
+      }
+    }
+    throw failure;
+  }
+
+  async #load(
+    nodeId: string,
+    work: LoadImageWork,
+    archive: Archive,
+    { signal, tell }: Waiter,
+  ): Promise<NodeImage> {
+    const { nodes } = this.#modules;
+    const step = { subject: work.name || (work.image?.id ?? ""), node: nodes.nameOf(nodeId) };
+    using link = linked(signal);
+    const feed = new Feed();
+    let doneBytes = 0;
+    const fill = async (knownLayers: number): Promise<void> => {
+      for await (const chunk of archive(knownLayers, link.signal)) {
+        tell({ ...step, step: "image", doneBytes: (doneBytes += chunk.length) });
+        await feed.put(chunk, link.signal);
+      }
+      feed.end();
+    };
+    let loaded: NodeImage | undefined;
+    try {
+      const end = { nodeId, work: { kind: "loadImage", loadImage: work } } as const;
+      for await (const output of nodes.outputs(end, link.signal, feed.inputs(link.signal))) {
+        if (output.kind === "knownLayers")
+          fill(output.knownLayers).catch((error: unknown) => link.abort(error));
+        if (output.kind === "inventory") [loaded] = output.inventory.images;
+      }
+    } finally {
+      link.abort();
+    }
+    const image = make("NodeImage", { ...loaded, nodeId });
+    this.#note(image);
+    tell({ ...step, step: "image-done", doneBytes });
+    return image;
+  }
+}
+
+/** The archive that the client sends. */
+function uploadOf(client: Client): Archive {
+  return async function* (knownLayers) {
+    await client.send({ kind: "knownLayers", knownLayers });
+    for await (const input of client.inputs) {
+      if (input.kind !== "data") return;
+      yield input.data;
+    }
+    throw new SwarmError("cancelled", "the client has gone");
+  };
+}

@@ -1,0 +1,33 @@
+import { deadline } from "../../lib/deadline.ts";
+import { messageOf } from "../../lib/errors.ts";
+import { VolumeWorkStep, type VolumeName } from "../../proto/generated.ts";
+import type { DataModules } from "./modules.ts";
+import { volumeWork } from "./node-calls.ts";
+
+const DISCARD_WAIT_MS = 60_000;
+
+/** A volume on one node. */
+export interface PlacedVolume {
+  readonly nodeId: string;
+  readonly volume: VolumeName;
+}
+
+/** The lease on a volume. Throws if another operation has it. */
+export function leaseVolume({ leases }: DataModules, { nodeId, volume }: PlacedVolume): Disposable {
+  return leases.take(`${nodeId}/${volume.runtime}/${volume.name}`, `volume ${volume.name}`);
+}
+
+/**
+ * Removes the volume that has collected new data for `placed`, also after the client has gone. If its node is away, it
+ * stays until the next attempt, and is listed as unused.
+ */
+export async function discardIncoming(
+  { nodes, clock, log }: DataModules,
+  { nodeId, volume }: PlacedVolume,
+): Promise<void> {
+  using limit = deadline(clock, DISCARD_WAIT_MS, new AbortController().signal);
+  const work = volumeWork({ step: VolumeWorkStep.DISCARD, volume });
+  await nodes.call({ nodeId, work }, limit.signal).catch((error: unknown) => {
+    log.warn({ nodeId, volume: volume.name, reason: messageOf(error) }, "a partial copy is left");
+  });
+}

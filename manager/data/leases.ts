@@ -1,0 +1,91 @@
+import { SwarmError } from "../../lib/errors.ts";
+import type { Service, SlotHold } from "../../proto/generated.ts";
+import { decidedBy } from "../store/asker.ts";
+import type { Controller } from "../store/controller.ts";
+import type { Store } from "../store/store.ts";
+import type { StoreEvent, StoreView } from "../store/tables.ts";
+
+/** The key of a lease on a replica, which covers its hold. */
+export function slotLease(serviceId: string, slot: number): string {
+  return `${serviceId}/${slot}`;
+}
+
+/**
+ * What the running operations of this leader work on: replicas, volumes, and the services of `swarm run`. A hold or such
+ * a service without a lease was left by an operation or a leader that has gone. Its replica starts again where its data
+ * is, and the service is removed.
+ */
+export class Leases implements Controller {
+  readonly name = "data-leases";
+  readonly kinds = ["service"] as const;
+  readonly #store: Store;
+  readonly #taken = new Set<string>();
+  /** Services that have holds or are one-off. */
+  readonly #watched = new Set<string>();
+  #wake: () => void = () => {};
+
+  constructor(store: Store) {
+    this.#store = store;
+  }
+
+  /**
+   * Takes a lease until it is disposed.
+   * @throws SwarmError `failed-precondition` if another operation has it; `what` names it
+   */
+  take(key: string, what: string): Disposable {
+    if (this.#taken.has(key))
+      throw new SwarmError(
+        "failed-precondition",
+        `another command is moving, backing up or restoring ${what}: try again when it has ended`,
+      );
+    this.#taken.add(key);
+    return {
+      [Symbol.dispose]: () => {
+        this.#taken.delete(key);
+        this.#wake();
+      },
+    };
+  }
+
+  init(view: StoreView, wake: () => void): void {
+    this.#wake = wake;
+    for (const service of view.service.all()) this.#note(service);
+  }
+
+  mark(event: StoreEvent): void {
+    if (event.kind === "service") this.#note(event.object);
+  }
+
+  async act(signal: AbortSignal): Promise<undefined> {
+    if (this.#watched.size === 0) return undefined;
+    await this.#store.update(
+      (tx) => {
+        for (const id of this.#watched) {
+          const service = tx.view.service.get(id);
+          if (!service) this.#watched.delete(id);
+          else if (service.isOneOff && !this.#taken.has(id)) tx.remove("service", service);
+          else if (service.holds.some((hold) => this.#isLeft(id, hold)))
+            tx.update("service", this.#released(service));
+        }
+      },
+      decidedBy("the end of a command", signal),
+    );
+    return undefined;
+  }
+
+  #note({ id, holds, isOneOff }: Service): void {
+    if (isOneOff || holds.length > 0) this.#watched.add(id);
+    else this.#watched.delete(id);
+  }
+
+  #isLeft(serviceId: string, { slot, isReleased }: SlotHold): boolean {
+    return !isReleased && !this.#taken.has(slotLease(serviceId, slot));
+  }
+
+  #released(service: Service): Service {
+    const holds = service.holds.map((hold) =>
+      this.#isLeft(service.id, hold) ? { ...hold, isReleased: true } : hold,
+    );
+    return { ...service, holds };
+  }
+}

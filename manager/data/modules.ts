@@ -1,0 +1,30 @@
+import type { Clock } from "../../lib/clock.ts";
+import type { Logger } from "../../lib/log.ts";
+import type { Random } from "../../lib/random.ts";
+import type { Fields } from "../../proto/codec.ts";
+import type { AccessInput, AccessOutput, WorkProgress } from "../../proto/generated.ts";
+import type { Store } from "../store/store.ts";
+import type { Leases } from "./leases.ts";
+import type { NodeCalls } from "./node-calls.ts";
+
+/** What all operations of one leadership share. */
+export interface DataModules {
+  readonly store: Store;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly log: Logger;
+  readonly nodes: NodeCalls;
+  readonly leases: Leases;
+}
+
+/** The client of one operation. */
+export interface Client {
+  /** Aborts when it has gone, or the leadership has ended. */
+  readonly signal: AbortSignal;
+  /** Its messages after the request. */
+  readonly inputs: AsyncIterable<AccessInput>;
+  /** Resolves when there is room for more. */
+  send(output: AccessOutput): Promise<void>;
+  /** Reports a step. Further reports on the same one are thinned out. */
+  tell(progress: Fields<WorkProgress>): void;
+}

@@ -1,0 +1,144 @@
+import { BoundedQueue } from "../../lib/bounded-queue.ts";
+import { CHUNK_BYTES } from "../../lib/chunks.ts";
+import { isSwarmError, SwarmError } from "../../lib/errors.ts";
+import { Scope } from "../../lib/scope.ts";
+import { hasFeature } from "../../model/node-features.ts";
+import { make, type Fields } from "../../proto/codec.ts";
+import type {
+  AccessInput,
+  AccessOutput,
+  AccessRequest,
+  Inventory,
+  Node,
+  NodeWork,
+  VolumeWork,
+} from "../../proto/generated.ts";
+import type { Store } from "../store/store.ts";
+
+/** Opens an access session that the leader itself is the client of. */
+export type OpenSession = (
+  nodeId: string,
+  ask: AccessRequest,
+  inputs: AsyncIterable<AccessInput>,
+  signal: AbortSignal,
+) => AsyncIterable<AccessOutput>;
+
+/** The name of a node for people. */
+export function hostnameOf({ id, description }: Node): string {
+  return description?.hostname || id;
+}
+
+/** A request for one step on a volume. */
+export function volumeWork(fields: Fields<VolumeWork>): NodeWork {
+  return { kind: "volume", volume: make("VolumeWork", fields) };
+}
+
+/** The input of a node, which is written while its output is read. */
+export class Feed {
+  readonly #queue = new BoundedQueue<AccessInput>(CHUNK_BYTES, (input) =>
+    input.kind === "data" ? input.data.length : 0,
+  );
+
+  /** Resolves when there is room for more. */
+  async put(data: Uint8Array, signal: AbortSignal): Promise<void> {
+    await this.#queue.put({ kind: "data", data }, signal);
+  }
+
+  /** Tells the node that the data is complete. */
+  end(): void {
+    this.#queue.add({ kind: "end", end: true });
+    this.#queue.end();
+  }
+
+  /** Nobody reads any more: further data is dropped. */
+  close(): void {
+    this.#queue.end();
+  }
+
+  async *inputs(signal: AbortSignal): AsyncIterable<AccessInput> {
+    for (let items; (items = await this.#queue.take(signal));) yield* items;
+  }
+}
+
+/** One node's part in a transfer. */
+export interface End {
+  readonly nodeId: string;
+  readonly work: NodeWork;
+}
+
+async function* nothing(): AsyncIterable<AccessInput> {}
+
+/** The leader's requests to nodes. Their errors name the node. */
+export class NodeCalls {
+  readonly #store: Store;
+  readonly #open: OpenSession;
+
+  constructor(store: Store, open: OpenSession) {
+    this.#store = store;
+    this.#open = open;
+  }
+
+  /** The name of a node for people. */
+  nameOf(nodeId: string): string {
+    const node = this.#store.view.node.get(nodeId);
+    return node ? hostnameOf(node) : nodeId;
+  }
+
+  /** Any request, such as one for a command in a task. */
+  async *ask(
+    nodeId: string,
+    fields: Fields<AccessRequest>,
+    signal: AbortSignal,
+    inputs: AsyncIterable<AccessInput> = nothing(),
+  ): AsyncIterable<AccessOutput> {
+    try {
+      if (!hasFeature(this.#store.view.node.get(nodeId), "data"))
+        throw new SwarmError("unimplemented", "its swarmd is too old for this: upgrade it");
+      yield* this.#open(nodeId, make("AccessRequest", fields), inputs, signal);
+    } catch (error) {
+      if (signal.aborted || !isSwarmError(error)) throw error;
+      const text = `node ${this.nameOf(nodeId)}: ${error.message}`;
+      throw new SwarmError(error.code, text, { cause: error });
+    }
+  }
+
+  /** The outputs of work on a node. */
+  outputs(
+    { nodeId, work }: End,
+    signal: AbortSignal,
+    inputs?: AsyncIterable<AccessInput>,
+  ): AsyncIterable<AccessOutput> {
+    return this.ask(nodeId, { kind: "nodeWork", nodeWork: work }, signal, inputs);
+  }
+
+  /** Has a node do work that needs no data from the leader. Returns what it has listed, if anything. */
+  async call(end: End, signal: AbortSignal): Promise<Inventory> {
+    let inventory = make("Inventory");
+    for await (const output of this.outputs(end, signal))
+      if (output.kind === "inventory") inventory = output.inventory;
+    return inventory;
+  }
+
+  /** Connects the output of each node with the input of the other, until both are done. `onSent` counts the sender's bytes. */
+  async connect(
+    { sender, receiver }: { readonly sender: End; readonly receiver: End },
+    onSent: (bytes: number) => void,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const scope = new Scope(signal);
+    const [toSender, toReceiver] = [new Feed(), new Feed()];
+    const pump = async (end: End, own: Feed, other: Feed, inner: AbortSignal): Promise<void> => {
+      for await (const output of this.outputs(end, inner, own.inputs(inner))) {
+        if (output.kind !== "stdout") continue;
+        if (end === sender) onSent(output.stdout.length);
+        await other.put(output.stdout, inner);
+      }
+      own.close();
+      other.end();
+    };
+    scope.run((inner) => pump(sender, toSender, toReceiver, inner));
+    scope.run((inner) => pump(receiver, toReceiver, toSender, inner));
+    await scope.join();
+    signal.throwIfAborted();
+  }
+}

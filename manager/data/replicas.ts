@@ -1,0 +1,156 @@
+/** The replicas whose volumes are copied: what they mount, and how they are stopped and started again. */
+import { deadline } from "../../lib/deadline.ts";
+import { SwarmError } from "../../lib/errors.ts";
+import { isLocalMount } from "../../model/task-data.ts";
+import { slotOf } from "../../model/task-name.ts";
+import { taskScope } from "../../model/task-scope.ts";
+import { hasEnded, isLost, isWanted, stateOf } from "../../model/task-state.ts";
+import { expand } from "../../model/template.ts";
+import { workloadOf } from "../../model/workload.ts";
+import { TaskState, type Node, type Task, type VolumeName } from "../../proto/generated.ts";
+import { factsOf } from "../scheduler/cluster-facts.ts";
+import { NodeInfo } from "../scheduler/node-info.ts";
+import { judge } from "../scheduler/verdict.ts";
+import { decidedBy } from "../store/asker.ts";
+import { slotKey } from "../store/schema.ts";
+import type { Store } from "../store/store.ts";
+import type { StoreView } from "../store/tables.ts";
+import type { Client, DataModules } from "./modules.ts";
+import { hostnameOf } from "./node-calls.ts";
+import { untilStored } from "./until-stored.ts";
+
+/** How long a replica may take to run again before the command stops waiting for it. */
+const START_WAIT_MS = 300_000;
+
+/** `service.slot`, or with the node's id for a global service. */
+export function replicaName(task: Task): string {
+  return `${task.serviceAnnotations?.name ?? ""}.${slotOf(task)}`;
+}
+
+/** The local volumes that the task mounts when it runs on `node`, in the order of its mounts. */
+export function volumesOf(task: Task, node: Node): readonly VolumeName[] {
+  const { architecture = "", os = "" } = node.description?.platform ?? {};
+  const scope = taskScope(task, { nodeId: node.id, hostname: hostnameOf(node), architecture, os });
+  const runtime = task.spec?.runtime === "process" ? "process" : "docker";
+  const mounts = (workloadOf(task.spec)?.mounts ?? []).filter(isLocalMount);
+  return [...new Set(mounts.map(({ source }) => expand(source, scope)))].map((name) => ({
+    runtime,
+    name,
+  }));
+}
+
+/** The tasks on `node` that mount the volume, and run or are about to. */
+export function usersOf(view: StoreView, node: Node, volume: VolumeName): readonly Task[] {
+  const isIt = ({ runtime, name }: VolumeName): boolean =>
+    runtime === volume.runtime && name === volume.name;
+  return [...view.task.by("node", node.id)].filter(
+    (task) => !hasEnded(task) && volumesOf(task, node).some(isIt),
+  );
+}
+
+/** What would have to change for the task's successor to be placed on `node`; empty if nothing. */
+export function obstacleOn(store: Store, task: Task, node: Node): string {
+  const info = new NodeInfo(node, factsOf(store));
+  for (const other of store.view.task.by("node", node.id)) info.add(other);
+  const { lacks } = judge({ ...task, volumeNodeId: "" }, info);
+  return lacks.map(({ change }) => change).join(", and ");
+}
+
+function refusal(task: Task, why: string): SwarmError {
+  return new SwarmError("failed-precondition", `${replicaName(task)} cannot be stopped: ${why}`);
+}
+
+/** Throws unless the replica can be stopped now, and started again on its node. */
+export function mustBeHoldable(store: Store, task: Task): void {
+  const { view } = store;
+  const service = view.service.get(task.serviceId);
+  const node = view.node.get(task.nodeId);
+  if (service?.spec?.mode !== "replicated")
+    throw refusal(task, "it does not belong to a replicated service");
+  if (service.holds.some(({ slot }) => slot === task.slot))
+    throw refusal(task, "it is being started again");
+  const others = [...view.task.by("slot", slotKey(task))].filter(
+    (other) => other.id !== task.id && (isWanted(other) || !hasEnded(other)),
+  );
+  const now = view.task.get(task.id);
+  if (!node || !now || !isWanted(now) || hasEnded(now) || others.length > 0)
+    throw refusal(task, "it is being replaced. Try again when it runs");
+  const obstacle = obstacleOn(store, now, node);
+  if (obstacle !== "")
+    throw refusal(task, `it could not start again on its node. First ${obstacle}`);
+}
+
+/** Stops a replica, and resolves when its task has ended. The caller has the lease of its slot. */
+export async function hold(
+  { store, nodes }: DataModules,
+  task: Task,
+  client: Client,
+): Promise<void> {
+  const { serviceId, slot, nodeId } = task;
+  client.tell({ step: "stop", subject: replicaName(task), node: nodes.nameOf(nodeId) });
+  await store.update(
+    (tx) => {
+      mustBeHoldable(store, task);
+      const service = tx.view.service.resolve(serviceId);
+      const holds = [...service.holds, { slot, nodeId, isReleased: false }];
+      tx.update("service", { ...service, holds });
+    },
+    decidedBy("a copy of volumes", client.signal),
+    true,
+  );
+  const hasStopped = (view: StoreView): true | undefined => {
+    const tasks = [...view.task.by("slot", slotKey(task))];
+    // It may have failed and been replaced between the check and the hold.
+    if (tasks.some((other) => other.nodeId !== "" && other.nodeId !== nodeId && !hasEnded(other)))
+      throw refusal(task, "it has been replaced on another node");
+    if (tasks.every(hasEnded)) return true;
+    if (isLost(view.node.get(nodeId))) throw refusal(task, "its node is down");
+    return undefined;
+  };
+  await untilStored(store, hasStopped, client.signal);
+}
+
+/** Lets a replica that is held start on `nodeId`, which has all its data. */
+export async function release(
+  { store }: DataModules,
+  { serviceId, slot }: Task,
+  nodeId: string,
+  signal: AbortSignal,
+): Promise<void> {
+  await store.update(
+    (tx) => {
+      const service = tx.view.service.resolve(serviceId);
+      const holds = service.holds.map((one) =>
+        one.slot === slot && !one.isReleased ? { slot, nodeId, isReleased: true } : one,
+      );
+      tx.update("service", { ...service, holds });
+    },
+    decidedBy("a copy of volumes", signal),
+  );
+}
+
+/** Waits until the successor of a task that was held runs. Throws if it fails. */
+export async function untilRunsAgain(
+  { store, clock, nodes }: DataModules,
+  { task, nodeId }: { readonly task: Task; readonly nodeId: string },
+  client: Client,
+): Promise<void> {
+  const [subject, node] = [replicaName(task), nodes.nameOf(nodeId)];
+  const failure = (why: string): SwarmError =>
+    new SwarmError(
+      "failed-precondition",
+      `${subject} has its data on node ${node}, but ${why}. Next: swarm service ps ${task.serviceAnnotations?.name}`,
+    );
+  client.tell({ step: "start", subject, node });
+  using limit = deadline(clock, START_WAIT_MS, client.signal, failure("does not run yet"));
+  const runs = (view: StoreView): true | undefined => {
+    const { holds } = view.service.resolve(task.serviceId);
+    if (holds.some(({ slot }) => slot === task.slot)) return undefined;
+    const wanted = [...view.task.by("slot", slotKey(task))].filter(isWanted);
+    const ended = wanted.find(hasEnded);
+    if (ended) throw failure(`has ended: ${ended.status?.err || ended.status?.message}`);
+    // None is wanted if the service has been scaled down meanwhile.
+    return wanted.every((one) => stateOf(one) === TaskState.RUNNING) || undefined;
+  };
+  await untilStored(store, runs, limit.signal);
+}

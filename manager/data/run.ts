@@ -1,0 +1,158 @@
+/** `swarm run`: one task that is like those of a service, for as long as its client is there. */
+import { deadline } from "../../lib/deadline.ts";
+import { SwarmError } from "../../lib/errors.ts";
+import { newId } from "../../lib/ids.ts";
+import { plainEndpoint } from "../../model/endpoint.ts";
+import { hasEnded, stateOf } from "../../model/task-state.ts";
+import type { Call } from "../../proto/call.ts";
+import { make } from "../../proto/codec.ts";
+import {
+  EndpointSpecMode,
+  MountType,
+  RestartPolicyCondition,
+  TaskState,
+  type ExecAsk,
+  type Mount,
+  type RunAsk,
+  type ServiceSpec,
+  type Task,
+  type TaskSpec,
+} from "../../proto/generated.ts";
+import type { StoreView } from "../store/tables.ts";
+import type { Client, DataModules } from "./modules.ts";
+import { untilStored } from "./until-stored.ts";
+
+/** How long the task may wait for a node. Pulling its image is not limited. */
+const PLACE_WAIT_MS = 30_000;
+/** Names of services have at most 63 characters. */
+const NAME_CHARS_MAX = 52;
+const SUFFIX_CHARS = 6;
+/** A process has no input that a client could attach to. Its task runs this, and the command beside it. */
+const IDLE = ["sleep", "2147483647"];
+
+/** The service's own task may be writing to its volumes, or have them on another node. */
+function withoutVolumes(mounts: readonly Mount[]): readonly Mount[] {
+  return mounts.filter(({ type }) => type !== MountType.VOLUME && type !== MountType.CLUSTER);
+}
+
+function workloadFor(
+  task: TaskSpec,
+  { command, env, user, dir, stdin, terminal }: ExecAsk,
+): TaskSpec {
+  if (task.runtime === "process") {
+    const { process: own } = task;
+    const changed = { command: IDLE, healthcheck: null, labels: {} };
+    return { ...task, process: { ...own, ...changed, mounts: withoutVolumes(own.mounts) } };
+  }
+  if (task.runtime !== "container")
+    throw new SwarmError(
+      "failed-precondition",
+      "the service runs neither containers nor processes",
+    );
+  const { container: own } = task;
+  const container = {
+    ...own,
+    args: command,
+    env: [...own.env, ...env],
+    user: user || own.user,
+    dir: dir || own.dir,
+    tty: terminal !== null,
+    openStdin: stdin,
+    awaitsAttach: true,
+    healthcheck: make("HealthConfig", { test: ["NONE"] }),
+    labels: {},
+    mounts: withoutVolumes(own.mounts),
+  };
+  return { ...task, container };
+}
+
+/**
+ * The spec of the one-off service. It has no ports, aliases or labels, by which load balancers, DNS or a proxy could send
+ * it the traffic of the original.
+ */
+export function oneOffSpec(
+  { annotations, task }: ServiceSpec,
+  id: string,
+  exec: ExecAsk,
+): ServiceSpec {
+  const name = `${annotations?.name.slice(0, NAME_CHARS_MAX)}-run-${id.slice(0, SUFFIX_CHARS)}`;
+  const own = workloadFor(task ?? make("TaskSpec"), exec);
+  return make("ServiceSpec", {
+    annotations: { name, labels: {} },
+    task: {
+      ...own,
+      restart: make("RestartPolicy", { condition: RestartPolicyCondition.NONE }),
+      placement: own.placement && { ...own.placement, stickyVolumes: false },
+      networks: own.networks.map((network) => ({ ...network, aliases: [], addresses: [] })),
+    },
+    mode: "replicated",
+    replicated: { replicas: 1 },
+    endpoint: { mode: EndpointSpecMode.DNSRR, ports: [] },
+  });
+}
+
+/** Waits until the service's task has reached `state`. Throws if it ends before. */
+function untilTask(
+  { store }: DataModules,
+  { serviceId, state }: { readonly serviceId: string; readonly state: TaskState },
+  signal: AbortSignal,
+): Promise<Task> {
+  const look = (view: StoreView): Task | undefined => {
+    const [task] = view.task.by("service", view.service.resolve(serviceId).id);
+    if (!task || !hasEnded(task)) return task && stateOf(task) >= state ? task : undefined;
+    const why = task.status?.err || task.status?.message;
+    throw new SwarmError("failed-precondition", `the task could not be started: ${why}`);
+  };
+  return untilStored(store, look, signal);
+}
+
+async function untilPlaced(
+  modules: DataModules,
+  serviceId: string,
+  signal: AbortSignal,
+): Promise<void> {
+  using limit = deadline(modules.clock, PLACE_WAIT_MS, signal);
+  try {
+    await untilTask(modules, { serviceId, state: TaskState.ASSIGNED }, limit.signal);
+  } catch (error) {
+    if (signal.aborted || !limit.signal.aborted) throw error;
+    const [task] = modules.store.view.task.by("service", serviceId);
+    throw new SwarmError("failed-precondition", `no node can run the task: ${task?.status?.err}`);
+  }
+}
+
+/** Creates the task and connects the client with its command. The end of the lease removes it. */
+export async function runOnce(
+  { service: ref, exec }: RunAsk,
+  modules: DataModules,
+  client: Client & Call,
+): Promise<void> {
+  const { store, random, leases, nodes } = modules;
+  const { signal } = client;
+  const ask = exec ?? make("ExecAsk");
+  const id = newId(random);
+  using _ = leases.take(id, "the service");
+  await store.update(
+    (tx) => {
+      const spec = oneOffSpec(tx.view.service.resolve(ref).spec ?? make("ServiceSpec"), id, ask);
+      const fields = { id, spec, specVersion: { index: store.version }, isOneOff: true };
+      tx.create("service", make("Service", { ...fields, endpoint: plainEndpoint(spec) }));
+    },
+    client,
+    true,
+  );
+  await untilPlaced(modules, id, signal);
+  const isProcess = store.view.service.get(id)?.spec?.task?.runtime === "process";
+  const state = isProcess ? TaskState.RUNNING : TaskState.STARTING;
+  const task = await untilTask(modules, { serviceId: id, state }, signal);
+  const kind = isProcess
+    ? ({ kind: "exec", exec: ask } as const)
+    : ({ kind: "attach", attach: ask } as const);
+  for await (const output of nodes.ask(
+    task.nodeId,
+    { ...kind, taskIds: [task.id] },
+    signal,
+    client.inputs,
+  ))
+    await client.send(output);
+}

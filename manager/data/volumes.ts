@@ -1,0 +1,210 @@
+/** Backups, restores and removals of one volume. */
+import { SwarmError } from "../../lib/errors.ts";
+import { stateOf } from "../../model/task-state.ts";
+import { make } from "../../proto/codec.ts";
+import {
+  TaskState,
+  VolumeWorkStep as Step,
+  type AccessInput,
+  type NodeVolume,
+  type Task,
+  type UserVolumeWork,
+} from "../../proto/generated.ts";
+import { discardIncoming, leaseVolume, type PlacedVolume } from "./incoming.ts";
+import { listVolumes } from "./inventory.ts";
+import { slotLease } from "./leases.ts";
+import type { Client, DataModules } from "./modules.ts";
+import { volumeWork } from "./node-calls.ts";
+import { hold, mustBeHoldable, release, replicaName, untilRunsAgain, usersOf } from "./replicas.ts";
+
+/** How much of a failed command's output is shown. */
+const OUTPUT_CHARS_MAX = 1_000;
+
+/** The one volume that the user means; undefined if no node has it. */
+async function find(
+  { volume, node }: UserVolumeWork,
+  modules: DataModules,
+  { signal }: Client,
+  withSizes = false,
+): Promise<(PlacedVolume & NodeVolume) | undefined> {
+  const { name = "", runtime = "" } = volume ?? {};
+  if (name === "") throw new SwarmError("invalid", "name a volume");
+  const { volumes, unasked } = await listVolumes(modules, { name, node, withSizes }, signal);
+  const all = volumes.filter((one) => runtime === "" || one.volume?.runtime === runtime);
+  const [found, other] = all;
+  const [silent] = unasked;
+  if (silent && !other)
+    throw new SwarmError(
+      "unavailable",
+      silent.reason + (node ? "" : ". Name the node with --node"),
+    );
+  if (!found?.volume) return undefined;
+  if (!other) return { ...found, volume: found.volume };
+  const places = all.map(({ nodeId }) => modules.nodes.nameOf(nodeId));
+  const [how, flag] =
+    new Set(places).size > 1
+      ? [`on ${places.join(", ")}`, "--node"]
+      : ["in two runtimes", "--runtime"];
+  throw new SwarmError("invalid", `there is a volume ${name} ${how}: choose one with ${flag}`);
+}
+
+function missing({ volume, node }: UserVolumeWork): SwarmError {
+  const where = node === "" ? "no node has a" : `node ${node} has no`;
+  return new SwarmError("not-found", `${where} volume ${volume?.name}. Next: swarm volume ls`);
+}
+
+function tasksOn({ store }: DataModules, { nodeId, volume }: PlacedVolume): readonly Task[] {
+  return usersOf(store.view, store.view.node.resolve(nodeId), volume);
+}
+
+function mustBeUnused(modules: DataModules, placed: PlacedVolume, advice: string): void {
+  const [user] = tasksOn(modules, placed);
+  if (!user) return;
+  const text = `${replicaName(user)} uses volume ${placed.volume.name}: ${advice}`;
+  throw new SwarmError("failed-precondition", text);
+}
+
+/** Runs `work` while the replicas that use the volume are stopped, and waits until they run again. */
+async function whileStopped(
+  modules: DataModules,
+  placed: PlacedVolume,
+  client: Client,
+  work: () => Promise<void>,
+): Promise<void> {
+  const tasks = tasksOn(modules, placed);
+  for (const task of tasks) mustBeHoldable(modules.store, task);
+  const taken: Disposable[] = [];
+  try {
+    for (const task of tasks)
+      taken.push(modules.leases.take(slotLease(task.serviceId, task.slot), replicaName(task)));
+    for (const task of tasks) await hold(modules, task, client);
+    await work();
+    for (const task of tasks) await release(modules, task, task.nodeId, client.signal);
+  } finally {
+    for (const lease of taken) lease[Symbol.dispose]();
+  }
+  for (const task of tasks) await untilRunsAgain(modules, { task, nodeId: task.nodeId }, client);
+}
+
+async function runFirst(
+  command: string,
+  placed: PlacedVolume,
+  modules: DataModules,
+  client: Client,
+): Promise<void> {
+  const task = tasksOn(modules, placed).find((one) => stateOf(one) === TaskState.RUNNING);
+  const text = `no running task uses volume ${placed.volume.name}, so the command cannot be run`;
+  if (!task) throw new SwarmError("failed-precondition", text);
+  const subject = replicaName(task);
+  client.tell({ step: "command", subject, node: modules.nodes.nameOf(task.nodeId) });
+  const exec = make("ExecAsk", { command: ["sh", "-c", command] });
+  const ask = { kind: "exec", exec, taskIds: [task.id] } as const;
+  let output = "";
+  for await (const next of modules.nodes.ask(task.nodeId, ask, client.signal)) {
+    if (next.kind === "stderr")
+      output = (output + Buffer.from(next.stderr).toString()).slice(-OUTPUT_CHARS_MAX);
+    if (next.kind === "exit" && next.exit !== 0)
+      throw new SwarmError(
+        "failed-precondition",
+        `the command in ${subject} ended with exit code ${next.exit}, so no backup was made: ${output.trim()}`,
+      );
+  }
+}
+
+/** Sends the client a tar archive of the volume. */
+export async function backUpVolume(
+  request: UserVolumeWork,
+  modules: DataModules,
+  client: Client,
+): Promise<void> {
+  const found = await find(request, modules, client, true);
+  if (!found) throw missing(request);
+  const { nodeId, volume } = found;
+  using _ = leaseVolume(modules, found);
+  if (request.command !== "") await runFirst(request.command, found, modules, client);
+  const totalBytes = Math.max(0, found.sizeBytes);
+  const progress = { subject: volume.name, node: modules.nodes.nameOf(nodeId), totalBytes };
+  const work = volumeWork({ step: Step.EXPORT, volume, mustRest: request.stop });
+  const copy = async (): Promise<void> => {
+    let doneBytes = 0;
+    for await (const output of modules.nodes.outputs({ nodeId, work }, client.signal)) {
+      if (output.kind === "stdout")
+        client.tell({
+          ...progress,
+          step: "backup",
+          doneBytes: (doneBytes += output.stdout.length),
+        });
+      await client.send(output);
+    }
+  };
+  await (request.stop ? whileStopped(modules, found, client, copy) : copy());
+}
+
+/** Where a volume that does not exist yet is restored. */
+function newPlace(request: UserVolumeWork, { store }: DataModules): PlacedVolume {
+  const { name = "", runtime = "" } = request.volume ?? {};
+  const [only, other] = store.view.node.all();
+  const node =
+    request.node === "" ? (other ? undefined : only) : store.view.node.resolve(request.node);
+  if (!node)
+    throw new SwarmError("invalid", `no node has a volume ${name} yet: choose one with --node`);
+  const usual = node.description?.runtimes.includes("docker") ? "docker" : "process";
+  return { nodeId: node.id, volume: { runtime: runtime || usual, name } };
+}
+
+/** Fills the volume from the client's tar archive. Its old data stays until all of the new is on the disk. */
+export async function restoreVolume(
+  request: UserVolumeWork,
+  modules: DataModules,
+  client: Client,
+): Promise<void> {
+  const { stop, overwrite, sizeBytes: totalBytes } = request;
+  const placed = (await find(request, modules, client)) ?? newPlace(request, modules);
+  const { nodeId, volume } = placed;
+  using _ = leaseVolume(modules, placed);
+  const advice = "add --stop to stop it while the data is replaced";
+  if (!stop) mustBeUnused(modules, placed, advice);
+  const endOf = (step: Step) => {
+    const mustRest = !stop || step === Step.COMMIT;
+    return {
+      nodeId,
+      work: volumeWork({ step, volume, overwrite, mustRest, neededBytes: totalBytes }),
+    };
+  };
+  const progress = { subject: volume.name, node: modules.nodes.nameOf(nodeId), totalBytes };
+  async function* counted(): AsyncIterable<AccessInput> {
+    let doneBytes = 0;
+    for await (const input of client.inputs) {
+      if (input.kind === "data")
+        client.tell({ ...progress, step: "restore", doneBytes: (doneBytes += input.data.length) });
+      yield input;
+    }
+  }
+  const commit = async (): Promise<void> => {
+    mustBeUnused(modules, placed, advice);
+    await modules.nodes.call(endOf(Step.COMMIT), client.signal);
+  };
+  try {
+    await modules.nodes.call(endOf(Step.PREPARE), client.signal);
+    for await (const output of modules.nodes.outputs(endOf(Step.IMPORT), client.signal, counted()))
+      await client.send(output);
+    await (stop ? whileStopped(modules, placed, client, commit) : commit());
+  } finally {
+    await discardIncoming(modules, placed);
+  }
+  client.tell({ ...progress, step: "restored" });
+}
+
+/** Removes a volume that nothing uses. */
+export async function removeVolume(
+  request: UserVolumeWork,
+  modules: DataModules,
+  client: Client,
+): Promise<void> {
+  const found = await find(request, modules, client);
+  if (!found) throw missing(request);
+  using _ = leaseVolume(modules, found);
+  mustBeUnused(modules, found, "remove or move it first");
+  const work = volumeWork({ step: Step.REMOVE, volume: found.volume });
+  await modules.nodes.call({ nodeId: found.nodeId, work }, client.signal);
+}

@@ -1,0 +1,99 @@
+import { linked, onAbort } from "../../lib/abort.ts";
+import { SwarmError } from "../../lib/errors.ts";
+import type { Call } from "../../proto/call.ts";
+import { make } from "../../proto/codec.ts";
+import type {
+  AccessInput,
+  AccessOutput,
+  AccessRequest,
+  Inventory,
+  ObtainImageRequest,
+  SwarmWork,
+} from "../../proto/generated.ts";
+import { ImageCopies } from "./images.ts";
+import { listVolumes } from "./inventory.ts";
+import type { Client, DataModules } from "./modules.ts";
+import { moveReplica } from "./move.ts";
+import { operate } from "./operation.ts";
+import { runOnce } from "./run.ts";
+import { backUpVolume, removeVolume, restoreVolume } from "./volumes.ts";
+
+/** Most images or volumes in one message. */
+const LISTED_AT_ONCE = 1_000;
+
+async function sendInventory(
+  { images, volumes, unasked }: Inventory,
+  client: Client,
+): Promise<void> {
+  const send = (fields: Partial<Inventory>): Promise<void> =>
+    client.send({ kind: "inventory", inventory: make("Inventory", fields) });
+  await send({ unasked });
+  for (let at = 0; at < Math.max(images.length, volumes.length); at += LISTED_AT_ONCE) {
+    const end = at + LISTED_AT_ONCE;
+    await send({ images: images.slice(at, end), volumes: volumes.slice(at, end) });
+  }
+}
+
+/** The requests about images, volumes and one-off tasks that the leader serves itself, during one leadership. */
+export class DataWork {
+  readonly #modules: DataModules;
+  readonly #images: ImageCopies;
+  readonly #life: AbortSignal;
+
+  /** @param life aborts when the leadership ends */
+  constructor(modules: DataModules, life: AbortSignal) {
+    this.#modules = modules;
+    this.#images = new ImageCopies(modules, life);
+    this.#life = life;
+  }
+
+  /** Serves a request of the kind `work` or `run`. */
+  async *serve(
+    ask: AccessRequest,
+    inputs: AsyncIterable<AccessInput>,
+    { caller, signal }: Call,
+  ): AsyncIterable<AccessOutput> {
+    using link = linked(signal);
+    const gone = new SwarmError("not-leader", "the leader of the swarm has changed: try again");
+    const release = onAbort(this.#life, () => link.abort(gone));
+    const work = async (client: Client): Promise<void> => {
+      if (ask.kind === "run") await runOnce(ask.run, this.#modules, { ...client, caller });
+      else if (ask.kind === "work") await this.#do(ask.work, client);
+    };
+    try {
+      yield* operate(work, inputs, this.#modules.clock, link.signal);
+    } finally {
+      release();
+    }
+  }
+
+  /** See {@link ImageCopies.obtain}. */
+  obtainImage(request: ObtainImageRequest, { caller, signal }: Call): Promise<string> {
+    return this.#images.obtain(request, caller.nodeId, signal);
+  }
+
+  async #do(work: SwarmWork, client: Client): Promise<void> {
+    const [modules, images, { signal }] = [this.#modules, this.#images, client];
+    await client.send({ kind: "started", started: true });
+    switch (work.kind) {
+      case "listImages":
+        return sendInventory(await images.list(work.listImages.reference, signal), client);
+      case "pushImage": {
+        const pushed = await images.push(work.pushImage, client);
+        return client.tell({ step: "pushed", subject: pushed.id });
+      }
+      case "listVolumes":
+        return sendInventory(await listVolumes(modules, work.listVolumes, signal), client);
+      case "move":
+        return moveReplica(work.move, { ...modules, images }, client);
+      case "backup":
+        return backUpVolume(work.backup, modules, client);
+      case "restore":
+        return restoreVolume(work.restore, modules, client);
+      case "removeVolume":
+        return removeVolume(work.removeVolume, modules, client);
+      default:
+        throw new SwarmError("unimplemented", "the leader does not support this request");
+    }
+  }
+}

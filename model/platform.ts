@@ -1,0 +1,16 @@
+/** Aliases of the same architecture. */
+const ARCHITECTURES: Readonly<Record<string, string>> = {
+  x86_64: "amd64",
+  aarch64: "arm64",
+  armv5tel: "arm",
+  armv6l: "arm",
+  armv7l: "arm",
+  armv8l: "arm",
+  i386: "386",
+  i686: "386",
+};
+
+/** The name that images have for an architecture, which a node reports as its kernel names it. */
+export function architectureOf(name: string): string {
+  return ARCHITECTURES[name] ?? name;
+}

@@ -1,0 +1,39 @@
+import assert from "node:assert/strict";
+import { loadText } from "./load-text.ts";
+
+const load = (service: string) =>
+  loadText(`services:\n  Web: ${service}\n`, { build: true, variables: { TOKEN: "secret" } });
+
+describe("build in a Compose file", () => {
+  it("names the image as Compose does, unless the service has one", () => {
+    const stack = load("{ build: ./web }");
+    const build = { image: "app-web", context: "/project/web", options: [], variables: {} };
+    assert.deepEqual([stack.builds, stack.warnings], [[build], []]);
+    assert.equal(stack.services[0]?.TaskTemplate.ContainerSpec?.Image, "app-web");
+    assert.equal(load("{ build: ., image: shop:1 }").builds?.[0]?.image, "shop:1");
+  });
+
+  it("keeps the values of arguments out of the command line, unless they would change docker", () => {
+    const args = "[TOKEN, UNSET, A=b, DOCKER_HOST=x]";
+    const [build] = load(`{ build: { dockerfile: Other, target: last, args: ${args} } }`).builds!;
+    assert.deepEqual(build?.variables, { TOKEN: "secret", A: "b" });
+    assert.deepEqual(build.options, [
+      "--file=/project/Other",
+      "--target=last",
+      "--build-arg=TOKEN",
+      "--build-arg=A",
+      "--build-arg=DOCKER_HOST=x",
+    ]);
+  });
+
+  it("refuses what it cannot pass on", () => {
+    assert.throws(() => load("{ build: { secrets: [a] } }"), /secrets.*does not support/);
+    assert.throws(() => load("{ build: { platforms: [a, b] } }"), /for one platform/);
+    assert.throws(() => load("{ build: { contxt: . } }"), /contxt/);
+  });
+
+  it("is only a warning without --build", () => {
+    const { warnings } = loadText("services:\n  web: { image: a, build: { secrets: [a] } }\n");
+    assert.match(JSON.stringify(warnings), /stack deploy --build/);
+  });
+});

@@ -1,0 +1,146 @@
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import fs from "node:fs";
+import path from "node:path";
+import { gzipSync } from "node:zlib";
+import { sandboxRefusal } from "../../worker/runtime/process/sandbox.ts";
+import { skipWhere } from "../skip-where.ts";
+import { until, useCluster } from "./cluster.ts";
+
+/** A hard link, a symbolic link, a hole, a time with fractions, odd modes, and a name that is not ASCII. */
+const FILL = `mkdir -m 2750 dir && echo one >dir/fïle && chmod 604 dir/fïle && ln dir/fïle twin && ln -s /nowhere link &&
+  truncate -s 64M sparse && head -c 3000000 /dev/urandom >random && touch -d '2001-02-03 04:05:06.789' twin`;
+const DESCRIBE = `find . -mindepth 1 -printf '%p %y %m %U %n %l %T@ %k\\n' | sort && cksum random twin sparse`;
+
+describe("local volumes of processes", function () {
+  const cluster = useCluster(0, 0);
+  const file = (name: string): string => path.join(cluster.root, name);
+  const swarm = (line: string, ...more: string[]) =>
+    cluster.node("m1").swarm(...line.split(" "), ...more);
+  async function done(line: string, ...more: string[]): Promise<string> {
+    const { code, out, err } = await swarm(line, ...more);
+    assert.equal(code, 0, err);
+    return out + err;
+  }
+  async function refused(line: string, why: RegExp, ...more: string[]): Promise<void> {
+    const { code, err } = await swarm(line, ...more);
+    assert.match(err, why);
+    assert.notEqual(code, 0);
+  }
+  /** Runs a script in a volume's directory. */
+  function inVolume(node: string, script: string, name = "data"): string {
+    const find = [cluster.node(node).dir, "-type", "d", "-path", `*/${name}/_data`];
+    const cwd = execFileSync("find", find, { encoding: "utf8" }).trim();
+    assert.notEqual(cwd, "", `${node} has no volume ${name}`);
+    return execFileSync("sh", ["-ec", script], { cwd, encoding: "utf8" });
+  }
+  async function home(): Promise<string> {
+    const [task] = await cluster.running("db", 1);
+    const nodes = await cluster.list();
+    return nodes.find(({ ID }) => ID === task?.NodeID)?.Description?.Hostname ?? "";
+  }
+  const shape = (labels: Record<string, string> = {}) => ({
+    script: "exec sleep 3600",
+    env: ["COLOUR=green"],
+    container: { Mounts: [{ Type: "volume", Source: "data", Target: file("mnt") }] },
+    spec: { Labels: { "skep.runtime": "process", ...labels } },
+  });
+  let content = "";
+
+  before(async function () {
+    // Only root can mount volumes for processes.
+    skipWhere(this, sandboxRefusal());
+    fs.mkdirSync(file("mnt"));
+    const flags = ["--runtime", "process", "--backup-dir", file("scheduled")];
+    await cluster.init(await cluster.add("m1", flags));
+    await cluster.create("db", shape());
+    await cluster.join(await cluster.add("w1"), "Worker");
+    assert.equal(await home(), "m1");
+    await cluster.allReady();
+    content = inVolume("m1", `${FILL} && ${DESCRIBE}`);
+  });
+
+  it("move with their replica, unchanged, and stay on the source", async () => {
+    assert.match(await done("service move db.1 --to w1"), /db\.1 runs on w1\./);
+    assert.equal(await home(), "w1");
+    assert.deepEqual([inVolume("w1", DESCRIBE), inVolume("m1", DESCRIBE)], [content, content]);
+    assert.match(await done("volume ls"), /^data +m1 +2\.\d+MiB +\(unused\)\ndata +w1 .* db\.1$/m);
+  });
+
+  it("are not overwritten by a move, or removed while they are used", async () => {
+    await refused("service move db --to m1", /--overwrite/);
+    await refused("node drain --with-data w1", /--overwrite/);
+    await refused("volume rm data", /choose one with --node/);
+    await refused("volume rm --node w1 data", /db\.1 uses volume data/);
+    assert.equal(await home(), "w1");
+  });
+
+  it("leave a node that is drained with its data", async () => {
+    await done("volume rm --node m1 data");
+    await done("node drain --with-data --wait w1");
+    assert.equal(await home(), "m1");
+    assert.equal(inVolume("m1", DESCRIBE), content);
+    await done("volume rm --node w1 data");
+  });
+
+  it("are backed up and restored, also encrypted or compressed", async () => {
+    fs.writeFileSync(file("pass"), "sesame\n");
+    await done("volume backup --stop data", file("a.tar"));
+    await done(`volume backup --passphrase-file ${file("pass")} data`, file("a.enc"));
+    fs.writeFileSync(file("a.tgz"), gzipSync(fs.readFileSync(file("a.tar"))));
+    await done("volume restore --node w1 plain", file("a.tar"));
+    await done("volume restore --node w1 zipped", file("a.tgz"));
+    await done(`volume restore --node w1 --passphrase-file ${file("pass")} sealed`, file("a.enc"));
+    for (const name of ["plain", "zipped", "sealed"])
+      assert.equal(inVolume("w1", DESCRIBE, name), content);
+  });
+
+  it("keep their data when a restore is not allowed or its archive is damaged", async () => {
+    fs.writeFileSync(file("cut.tar"), fs.readFileSync(file("a.tar")).subarray(0, 1 << 20));
+    fs.writeFileSync(file("cut.tgz"), fs.readFileSync(file("a.tgz")).subarray(0, 1 << 20));
+    await refused("volume restore plain", /--overwrite/, file("a.tar"));
+    await refused("volume restore --overwrite data", /--stop/, file("a.tar"));
+    await refused("volume restore --overwrite plain", /EOF|incomplete/, file("cut.tar"));
+    await refused("volume restore --overwrite plain", /is damaged/, file("cut.tgz"));
+    await refused("volume restore --overwrite plain", /tar|archive/, file("pass"));
+    assert.equal(inVolume("w1", DESCRIBE, "plain"), content);
+    inVolume("m1", "rm random && touch stray");
+    await done("volume restore --overwrite --stop data", file("a.tar"));
+    assert.equal(inVolume("m1", DESCRIBE), content);
+    await until("no partial copy is left", async () => {
+      assert.equal(await done("volume ls -q"), "data\nplain\nsealed\nzipped\n");
+      return true;
+    });
+  });
+
+  it("are not backed up if the command before fails", async () => {
+    const command = ["--exec", "echo $COLOUR >&2; exit 3", "data", file("b.tar")];
+    await refused("volume backup", /exit code 3.*green/, ...command);
+    assert.equal(fs.existsSync(file("b.tar")), false);
+  });
+
+  it("are left out of a one-off task, which ends with its command's exit code", async () => {
+    const run = await swarm("run db -- sh -c", "echo $COLOUR; exit 5");
+    assert.deepEqual(run, { code: 5, out: "green\n", err: "" });
+    await until("the one-off task is removed", async () => {
+      assert.equal(await done("service ls --format {{.Name}}"), "db\n");
+      return true;
+    });
+    await cluster.processCount(1);
+  });
+
+  it("are backed up on a schedule, and only the newest backups are kept", async () => {
+    const dir = file("scheduled/volumes/db.1/data");
+    const old = ["20010101T000000Z.tar", "20020101T000000Z.tar"];
+    fs.mkdirSync(dir, { recursive: true });
+    for (const name of old) fs.writeFileSync(path.join(dir, name), "");
+    const labels = { "skep.backup.schedule": "* * * * *", "skep.backup.keep": "2" };
+    await cluster.update("db", shape(labels));
+    const isGone = async () => !fs.existsSync(path.join(dir, old[0] ?? "")) || undefined;
+    await until("the oldest backup is removed", isGone, 100_000);
+    const [kept, made = "", ...others] = fs.readdirSync(dir).toSorted();
+    assert.deepEqual([kept, others], [old[1], []]);
+    await done("volume restore --node w1 nightly", path.join(dir, made));
+    assert.equal(inVolume("w1", DESCRIBE, "nightly"), content);
+  });
+});

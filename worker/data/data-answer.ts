@@ -1,0 +1,101 @@
+import { PassThrough, type Readable } from "node:stream";
+import { onAbort } from "../../lib/abort.ts";
+import { CHUNK_BYTES, chunksOf } from "../../lib/chunks.ts";
+import { isErrnoException } from "../../lib/errno.ts";
+import { messageOf, SwarmError } from "../../lib/errors.ts";
+import { write } from "../../lib/stream-write.ts";
+import { make, type Fields } from "../../proto/codec.ts";
+import type {
+  AccessOutput,
+  Inventory,
+  LoadImageWork,
+  NodeWork,
+  SaveImageWork,
+} from "../../proto/generated.ts";
+import type { ImageStore, NodeData } from "../runtime/node-data.ts";
+import type { Answer } from "../task-access/answer.ts";
+import { listVolumes, VolumeStep } from "./volume-work.ts";
+
+function inventory(fields: Fields<Inventory>): AccessOutput {
+  return { kind: "inventory", inventory: make("Inventory", fields) };
+}
+
+function imagesOf({ images }: NodeData): ImageStore {
+  if (images) return images;
+  throw new SwarmError("failed-precondition", "it has no container engine");
+}
+
+async function* saveImage(
+  { image, knownLayers }: SaveImageWork,
+  store: ImageStore,
+  signal: AbortSignal,
+): AsyncIterable<AccessOutput> {
+  const { withoutLayers } = await import("../../lib/docker-api/image-archive.ts");
+  const archive = await store.save(image?.id ?? "", signal);
+  for await (const stdout of chunksOf(withoutLayers(archive, image?.layers ?? [], knownLayers)))
+    yield { kind: "stdout", stdout };
+}
+
+async function* loadImage(
+  work: LoadImageWork,
+  store: ImageStore,
+  input: Readable,
+  signal: AbortSignal,
+): AsyncIterable<AccessOutput> {
+  const { id = "", layers = [] } = work.image ?? {};
+  if (id === "") throw new SwarmError("invalid", "an image needs an id");
+  const isThere = (await store.list(id, signal)).length > 0;
+  if (!isThere) yield { kind: "knownLayers", knownLayers: await store.countKnown(layers, signal) };
+  yield inventory({ images: [await store.load(work, isThere ? null : input, signal)] });
+}
+
+async function* outputsOf(
+  work: NodeWork,
+  data: NodeData,
+  input: Readable,
+  signal: AbortSignal,
+): AsyncIterable<AccessOutput> {
+  switch (work.kind) {
+    case "listImages":
+      return yield inventory({
+        images: (await data.images?.list(work.listImages.reference, signal)) ?? [],
+      });
+    case "saveImage":
+      return yield* saveImage(work.saveImage, imagesOf(data), signal);
+    case "loadImage":
+      return yield* loadImage(work.loadImage, imagesOf(data), input, signal);
+    case "listVolumes":
+      return yield inventory({
+        volumes: await listVolumes(work.listVolumes, data.volumes, signal),
+      });
+    case "volume":
+      return yield* new VolumeStep(work.volume, data.volumes, signal).run(input);
+    default:
+      throw new SwarmError("unimplemented", "the node does not support this request");
+  }
+}
+
+/** The answer to the leader's request about images or volumes. Input that is cut off never looks complete. */
+export function dataAnswer(work: NodeWork, data: NodeData, signal: AbortSignal): Answer {
+  const input = new PassThrough({ highWaterMark: CHUNK_BYTES }).on("error", () => {});
+  const release = onAbort(signal, () => input.destroy(signal.reason as Error));
+  return {
+    async *outputs() {
+      try {
+        yield* outputsOf(work, data, input, signal);
+      } catch (error) {
+        if (!isErrnoException(error)) throw error;
+        const code = isErrnoException(error, "ENOSPC") ? "exhausted" : "failed-precondition";
+        throw new SwarmError(code, messageOf(error), { cause: error });
+      } finally {
+        // Nobody reads on, and the leader must not wait for that.
+        input.destroy();
+      }
+    },
+    take: async (next) => {
+      if (next.kind === "data") await write(input, next.data, signal);
+      else input.end();
+    },
+    close: () => Promise.resolve(release()),
+  };
+}

@@ -1,0 +1,88 @@
+/** The two ends of an rsync run, which talk over an access session instead of SSH. */
+import { once } from "node:events";
+import { mkdtemp, rm, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import type { Duplex, Readable, Writable } from "node:stream";
+import { chunksOf } from "../../lib/chunks.ts";
+import { isErrnoException } from "../../lib/errno.ts";
+import { SwarmError } from "../../lib/errors.ts";
+import { outputOf, startTool } from "./tool.ts";
+
+/** Files have vanished while they were copied, as they do while their task runs. */
+const VANISHED = 24;
+/** Some files were not copied. While their task runs that may pass; the comparison at the end finds it otherwise. */
+const PARTIAL = 23;
+
+/** Owners, modes, times, links, devices, extended attributes, ACLs and holes are kept. Times are compared exactly. */
+const EXACT =
+  "--archive --hard-links --xattrs --acls --sparse --numeric-ids --modify-window=-1 --delete";
+
+/** How a run finds and treats the files that differ. */
+const PASSES = {
+  // Only the blocks that have changed are written.
+  copy: ["--inplace"],
+  compare: ["--checksum", "--dry-run", "--out-format=%i %n"],
+  // Writing in place cannot separate files that are no longer hard links of each other.
+  repair: ["--checksum"],
+} as const;
+
+/** Instead of SSH, rsync runs this: it connects rsync to descriptor 3, and ends when the other side does. */
+const TRANSPORT = "sh -c 'exec 4<&0; cat <&4 >&3 & exec cat <&3'";
+
+/**
+ * Offers `path` as a daemon does, so that the other node can neither write nor read anything else. As root it works in a
+ * chroot, out of which no link leads that a running task may create.
+ */
+function configOf(path: string): string {
+  const asRoot =
+    process.getuid?.() === 0 ? "use chroot = yes\nuid = 0\ngid = 0" : "use chroot = no";
+  return `log file = /dev/null\nreverse lookup = no\n[volume]\npath = ${path}\nread only = yes\nnumeric ids = yes\nmunge symlinks = no\n${asRoot}\n`;
+}
+
+/** Sends the directory `path`. Takes the receiver's bytes, and yields those for it. */
+export async function* send(
+  path: string,
+  input: Readable,
+  signal: AbortSignal,
+): AsyncIterable<Uint8Array> {
+  const directory = await mkdtemp(join(tmpdir(), "skep-rsync-"));
+  try {
+    const config = join(directory, "rsyncd.conf");
+    await writeFile(config, configOf(path));
+    const tool = startTool(["rsync", "--server", "--daemon", `--config=${config}`, "."], signal);
+    input.pipe(tool.child.stdin as Writable);
+    yield* chunksOf(tool.child.stdout as Readable);
+    await tool.ended([0, VANISHED, PARTIAL]);
+  } finally {
+    await rm(directory, { recursive: true });
+  }
+}
+
+/**
+ * Makes the directory `path` equal to the sender's, or compares the two.
+ * @throws SwarmError `aborted` if the comparison finds a difference
+ */
+export async function* receive(
+  { path, pass }: { readonly path: string; readonly pass: keyof typeof PASSES },
+  input: Readable,
+  signal: AbortSignal,
+): AsyncIterable<Uint8Array> {
+  const transport = ["--no-motd", "--blocking-io", `--rsh=${TRANSPORT}`];
+  const options = [...EXACT.split(" "), ...PASSES[pass], ...transport];
+  const tool = startTool(["rsync", ...options, "source::volume/", `${path}/`], signal, 1);
+  const { stdio, stdout } = tool.child;
+  const differences = outputOf(tool);
+  const isRead = stdout && once(stdout, "close");
+  const link = stdio[3] as Duplex | null | undefined;
+  try {
+    if (link) yield* chunksOf(input.pipe(link));
+  } catch (error) {
+    // rsync has ended with input left unread. Its exit code says more.
+    if (!isErrnoException(error, "ECONNRESET", "EPIPE")) throw error;
+  }
+  await tool.ended(pass === "copy" ? [0, VANISHED, PARTIAL] : [0]);
+  await isRead;
+  const [first = ""] = differences().split("\n");
+  if (first !== "") throw new SwarmError("aborted", `the copy differs from the original: ${first}`);
+}

@@ -1,0 +1,44 @@
+/** Backups of volumes are archives of GNU tar. */
+import type { Readable, Writable } from "node:stream";
+import { chunksOf } from "../../lib/chunks.ts";
+import { SwarmError } from "../../lib/errors.ts";
+import { write } from "../../lib/stream-write.ts";
+import { startTool } from "./tool.ts";
+
+const EXACT = ["--numeric-owner", "--acls", "--xattrs", "--xattrs-include=*"];
+/** Some files have changed while they were read. */
+const CHANGED = 1;
+/** An archive ends with two blocks of zeros. tar does not miss them if it is cut off between two files. */
+const END_BYTES = 1024;
+
+/** The archive of the directory `path`. `warn` is told of files that changed meanwhile. */
+export async function* pack(
+  path: string,
+  warn: (message: string) => void,
+  signal: AbortSignal,
+): AsyncIterable<Uint8Array> {
+  // Without access times and process ids, unchanged files give the same bytes again, which deduplication needs.
+  const stable = "--pax-option=exthdr.name=%d/PaxHeaders/%f,delete=atime,delete=ctime";
+  const options = ["--format=posix", stable, "--sort=name", "--sparse", "--blocking-factor=128"];
+  const tool = startTool(["tar", "-c", ...EXACT, ...options, "-C", path, "."], signal);
+  yield* chunksOf(tool.child.stdout as Readable);
+  if ((await tool.ended([0, CHANGED])) === CHANGED) warn(tool.messages());
+}
+
+/** Extracts an archive into the empty directory `path`. Throws unless all of it was read and written. */
+export async function unpack(path: string, input: Readable, signal: AbortSignal): Promise<void> {
+  const options = ["--same-permissions", "--delay-directory-restore", "--read-full-records"];
+  const tool = startTool(["tar", "-x", ...EXACT, ...options, "-C", path], signal);
+  const stdin = tool.child.stdin as Writable;
+  let tail = Buffer.alloc(0);
+  const feed = async (): Promise<void> => {
+    for await (const chunk of input as AsyncIterable<Buffer>) {
+      tail = Buffer.concat([tail, chunk.subarray(-END_BYTES)]).subarray(-END_BYTES);
+      await write(stdin, chunk, signal);
+    }
+    stdin.end();
+  };
+  await Promise.all([feed(), tool.ended()]);
+  if (tail.length < END_BYTES || tail.some((byte) => byte !== 0))
+    throw new SwarmError("invalid", "the archive is incomplete: its end is missing");
+}

@@ -1,0 +1,188 @@
+import { existsSync } from "node:fs";
+import { mkdir, readdir, rename, rm, statfs } from "node:fs/promises";
+import { dirname, join } from "node:path";
+import type { Readable } from "node:stream";
+import { unreachable } from "../../lib/assert.ts";
+import { syncPath } from "../../lib/durable-file.ts";
+import { SwarmError } from "../../lib/errors.ts";
+import { formatBytes } from "../../lib/units.ts";
+import { make } from "../../proto/codec.ts";
+import {
+  VolumeWorkStep as Step,
+  type AccessOutput,
+  type ListVolumesWork,
+  type NodeVolume,
+  type VolumeWork,
+} from "../../proto/generated.ts";
+import type { StoredVolume, VolumeStore } from "../runtime/node-data.ts";
+import { receive, send } from "./rsync.ts";
+import { pack, unpack } from "./tar.ts";
+import { runTool } from "./tool.ts";
+
+/** The volume that collects the new data of another one has this after that one's name. */
+const INCOMING = ".skep-incoming";
+/** Space that has to stay free besides the data, which may grow while it is copied. */
+const SPARE_BYTES = 64 << 20;
+const SPARE_SHARE = 0.1;
+/** du could not read a file: it has vanished meanwhile. */
+const DU_INCOMPLETE = 1;
+
+async function sizeOf({ path }: StoredVolume, signal: AbortSignal): Promise<number> {
+  if (path === "") return -1;
+  const output = await runTool(["du", "-skx", "--", path], signal, [0, DU_INCOMPLETE]);
+  return output === "" ? -1 : Number.parseInt(output, 10) * 1024;
+}
+
+/** The volumes of all runtimes. */
+export async function listVolumes(
+  { name, withSizes }: ListVolumesWork,
+  stores: readonly VolumeStore[],
+  signal: AbortSignal,
+): Promise<readonly NodeVolume[]> {
+  const all: NodeVolume[] = [];
+  for (const store of stores)
+    for (const found of await store.list(name, signal))
+      all.push(
+        make("NodeVolume", {
+          volume: { runtime: store.runtime, name: found.name },
+          sizeBytes: withSizes ? await sizeOf(found, signal) : -1,
+          labels: found.labels,
+          isLocal: found.path !== "",
+          isMounted: found.isMounted,
+        }),
+      );
+  return all;
+}
+
+async function* dataOf(chunks: AsyncIterable<Uint8Array>): AsyncIterable<AccessOutput> {
+  for await (const stdout of chunks) yield { kind: "stdout", stdout };
+}
+
+/** One step of a transfer, on one volume of this node. */
+export class VolumeStep {
+  readonly #work: VolumeWork;
+  readonly #name: string;
+  readonly #store: VolumeStore;
+  readonly #signal: AbortSignal;
+
+  constructor(work: VolumeWork, stores: readonly VolumeStore[], signal: AbortSignal) {
+    const { runtime = "", name = "" } = work.volume ?? {};
+    const store = stores.find((one) => one.runtime === runtime);
+    if (!store || name === "")
+      throw new SwarmError("failed-precondition", `it has no volumes of the runtime "${runtime}"`);
+    this.#work = work;
+    this.#name = name;
+    this.#store = store;
+    this.#signal = signal;
+  }
+
+  async *run(input: Readable): AsyncIterable<AccessOutput> {
+    const { step } = this.#work;
+    switch (step) {
+      case Step.PREPARE:
+        return await this.#prepare();
+      case Step.SEND:
+        return yield* dataOf(send(await this.#source(), input, this.#signal));
+      case Step.RECEIVE:
+        return yield* this.#receive("copy", input);
+      case Step.COMPARE:
+        return yield* this.#receive("compare", input);
+      case Step.REPAIR:
+        return yield* this.#receive("repair", input);
+      case Step.EXPORT:
+        return yield* this.#export();
+      case Step.IMPORT:
+        return await unpack(await this.#pathOf(this.#incoming), input, this.#signal);
+      case Step.COMMIT:
+        return await this.#commit();
+      case Step.DISCARD:
+        return await this.#store.remove(this.#incoming, this.#signal);
+      case Step.REMOVE:
+        await this.#mustRest();
+        return await this.#store.remove(this.#name, this.#signal);
+      default:
+        return unreachable(step, "step");
+    }
+  }
+
+  get #incoming(): string {
+    return this.#name + INCOMING;
+  }
+
+  async #pathOf(name: string): Promise<string> {
+    const [found] = await this.#store.list(name, this.#signal);
+    if (!found) throw new SwarmError("not-found", `there is no volume ${name}`);
+    // The engine may be on another machine.
+    if (found.path !== "" && existsSync(dirname(found.path))) return found.path;
+    const text = `volume ${name} is not a directory on this node's disk, so it cannot be copied`;
+    throw new SwarmError("failed-precondition", text);
+  }
+
+  async #mustRest(): Promise<void> {
+    const [found] = await this.#store.list(this.#name, this.#signal);
+    if (!found?.isMounted) return;
+    const text = `a container uses volume ${this.#name}: see "docker ps -a --filter volume=${this.#name}" there`;
+    throw new SwarmError("failed-precondition", text);
+  }
+
+  async #source(): Promise<string> {
+    if (this.#work.mustRest) await this.#mustRest();
+    return this.#pathOf(this.#name);
+  }
+
+  async #mustBeWritable(): Promise<void> {
+    if ((await this.#store.list(this.#name, this.#signal)).length === 0) return;
+    const path = await this.#pathOf(this.#name);
+    if (this.#work.mustRest) await this.#mustRest();
+    if (this.#work.overwrite || !existsSync(path) || (await readdir(path)).length === 0) return;
+    const text = `volume ${this.#name} contains data already: to replace it, use --overwrite`;
+    throw new SwarmError("exists", text);
+  }
+
+  async #prepare(): Promise<void> {
+    await this.#mustBeWritable();
+    await this.#store.remove(this.#incoming, this.#signal);
+    await this.#store.create(this.#incoming, {}, this.#signal);
+    const { bavail, bsize } = await statfs(await this.#pathOf(this.#incoming));
+    const needed = Math.ceil(this.#work.neededBytes * (1 + SPARE_SHARE)) + SPARE_BYTES;
+    if (bavail * bsize >= needed) return;
+    const text = `volume ${this.#name} needs ${formatBytes(needed)}, but only ${formatBytes(bavail * bsize)} are free`;
+    throw new SwarmError("exhausted", text);
+  }
+
+  async *#receive(
+    pass: "copy" | "compare" | "repair",
+    input: Readable,
+  ): AsyncIterable<AccessOutput> {
+    const path = await this.#pathOf(this.#incoming);
+    yield* dataOf(receive({ path, pass }, input, this.#signal));
+    // After each run, so that little is left to write while the task is stopped.
+    if (pass !== "compare") await this.#sync(path);
+  }
+
+  async *#export(): AsyncIterable<AccessOutput> {
+    const warnings: string[] = [];
+    yield* dataOf(pack(await this.#source(), (text) => warnings.push(text), this.#signal));
+    for (const message of warnings)
+      yield { kind: "progress", progress: make("WorkProgress", { step: "warning", message }) };
+  }
+
+  async #sync(path: string): Promise<void> {
+    await runTool(["sync", "-f", path], this.#signal);
+  }
+
+  /** Gives the volume the new data by renaming directories. What it had stays with the incoming volume. */
+  async #commit(): Promise<void> {
+    const incoming = await this.#pathOf(this.#incoming);
+    await this.#sync(incoming);
+    await this.#mustBeWritable();
+    await this.#store.create(this.#name, this.#work.labels, this.#signal);
+    const path = await this.#pathOf(this.#name);
+    const replaced = join(dirname(incoming), "replaced");
+    await rm(replaced, { recursive: true, force: true });
+    if (existsSync(path)) await rename(path, replaced);
+    await rename(incoming, path);
+    await mkdir(incoming);
+    await syncPath(dirname(path));
+  }
+}

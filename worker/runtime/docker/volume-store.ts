@@ -1,0 +1,60 @@
+import type Docker from "dockerode";
+import type { ContainerInfo } from "dockerode";
+import { isSwarmError } from "../../../lib/errors.ts";
+import type { StoredVolume, VolumeStore } from "../node-data.ts";
+import { TASK_ID_LABEL } from "./container-config.ts";
+import { engineCall } from "./engine-client.ts";
+
+function hasEnded({ State }: ContainerInfo): boolean {
+  return State === "exited" || State === "dead";
+}
+
+/** The volumes of the local engine. */
+export class EngineVolumeStore implements VolumeStore {
+  readonly runtime = "docker";
+  readonly #docker: Docker;
+
+  constructor(docker: Docker) {
+    this.#docker = docker;
+  }
+
+  async list(name: string, signal: AbortSignal): Promise<readonly StoredVolume[]> {
+    const { Volumes: all } = await engineCall(() => this.#docker.listVolumes(), signal);
+    const wanted = (all ?? []).filter(({ Name }) => name === "" || Name === name);
+    if (wanted.length === 0) return [];
+    const containers = (await this.#containers(name, signal)).filter((one) => !hasEnded(one));
+    const mounted = new Set(containers.flatMap(({ Mounts }) => Mounts.map(({ Name }) => Name)));
+    return wanted.map(({ Name, Driver, Options, Mountpoint, Labels }) => ({
+      name: Name,
+      path: Driver === "local" && Object.keys(Options ?? {}).length === 0 ? Mountpoint : "",
+      labels: Labels ?? {},
+      isMounted: mounted.has(Name),
+    }));
+  }
+
+  async create(Name: string, Labels: StoredVolume["labels"], signal: AbortSignal): Promise<void> {
+    await engineCall(() => this.#docker.createVolume({ Name, Labels }), signal);
+  }
+
+  /** The containers of tasks that have ended are kept for their logs. They would prevent the removal, and go too. */
+  async remove(name: string, signal: AbortSignal): Promise<void> {
+    const ended = (await this.#containers(name, signal)).filter(
+      (one) => hasEnded(one) && TASK_ID_LABEL in one.Labels,
+    );
+    const removals = [
+      ...ended.map(({ Id }) => this.#docker.getContainer(Id)),
+      this.#docker.getVolume(name),
+    ];
+    for (const object of removals)
+      try {
+        await engineCall(() => object.remove(), signal);
+      } catch (error) {
+        if (!isSwarmError(error, "not-found")) throw error;
+      }
+  }
+
+  #containers(volume: string, signal: AbortSignal): Promise<readonly ContainerInfo[]> {
+    const filters: Record<string, string[]> = volume === "" ? {} : { volume: [volume] };
+    return engineCall(() => this.#docker.listContainers({ all: true, filters }), signal);
+  }
+}

@@ -1,0 +1,46 @@
+/** What a runtime keeps beyond its tasks, and can give to other nodes. */
+import type { Readable } from "node:stream";
+import type { LoadImageWork, NodeImage, ObtainImageRequest } from "../../proto/generated.ts";
+
+/** Has the leader send this node the image of a task. Returns its id; empty if no node has it. */
+export type ObtainImage = (request: ObtainImageRequest, signal: AbortSignal) => Promise<string>;
+
+export interface ImageStore {
+  /** All images, or the one that `reference` means here. */
+  list(reference: string, signal: AbortSignal): Promise<readonly NodeImage[]>;
+  /** The archive of an image. */
+  save(id: string, signal: AbortSignal): Promise<Readable>;
+  /** How many of an image's lowest layers the archive for {@link load} may lack. */
+  countKnown(layers: readonly string[], signal: AbortSignal): Promise<number>;
+  /** Loads the archive, checks that it is the expected image, and names it. Without one, the image is there already. */
+  load(work: LoadImageWork, archive: Readable | null, signal: AbortSignal): Promise<NodeImage>;
+  /** Sets how missing images are obtained from other nodes, until the returned function is called. */
+  usePeers(obtain: ObtainImage): () => void;
+}
+
+export interface StoredVolume {
+  readonly name: string;
+  /** The directory with its data; empty if it is a file system, or belongs to a plugin. */
+  readonly path: string;
+  readonly labels: Readonly<Record<string, string>>;
+  /** Whether a container that runs, or is about to, has it. The leader knows that of tasks anyway. */
+  readonly isMounted: boolean;
+}
+
+/** The volumes of one runtime. Each local one is a directory in a directory of its own, all on one file system. */
+export interface VolumeStore {
+  /** `docker` or `process`. */
+  readonly runtime: string;
+  /** All volumes, or the one of that name. */
+  list(name: string, signal: AbortSignal): Promise<readonly StoredVolume[]>;
+  /** Creates an empty local volume, unless there is one of that name. */
+  create(name: string, labels: StoredVolume["labels"], signal: AbortSignal): Promise<void>;
+  /** Removes a volume if it exists. */
+  remove(name: string, signal: AbortSignal): Promise<void>;
+}
+
+export interface NodeData {
+  /** Undefined on a node without a container engine. */
+  readonly images?: ImageStore | undefined;
+  readonly volumes: readonly VolumeStore[];
+}
