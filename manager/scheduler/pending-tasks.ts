@@ -149,7 +149,10 @@ function isOpen(
   for (const [nodeId, opening] of openings) {
     if (opening === "room" && !explanation.lacksRoom) continue;
     const info = nodes.get(nodeId);
-    if (info && pipeline.fits(info)) return true;
+    if (!info) continue;
+    const refusal = pipeline.refusalOf(info);
+    // If only room is lacking there now, the group has to know, or it would miss the opening of that room.
+    if (!refusal || (refusal.about === "room" && !explanation.lacksRoom)) return true;
   }
   return false;
 }

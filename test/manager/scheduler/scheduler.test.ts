@@ -8,6 +8,7 @@ import type { StoreView } from "../../../manager/store/tables.ts";
 import { make, type Fields } from "../../../proto/codec.ts";
 import {
   NodeAvailability,
+  NodeState,
   PlacementStrategy,
   TaskState,
   type Placement,
@@ -79,6 +80,24 @@ describe("scheduler", () => {
     const task = store.view.task.get("web1")!;
     assert.equal(task.status?.state, TaskState.ASSIGNED);
     assert.equal(task.status?.message, "scheduler assigned task to node");
+  });
+
+  it("places a task on a node that comes back first, and has room only later", async () => {
+    const whole = spec({}, 8 * GIB);
+    await addNodes(aNode("n1"));
+    await create(1, whole, "old");
+    await assigned(1);
+    const setState = (state: NodeState) =>
+      store.update((tx) => {
+        tx.update("node", { ...tx.view.node.get("n1")!, status: make("NodeStatus", { state }) });
+      });
+    await setState(NodeState.DOWN);
+    await create(1, whole, "new");
+    await until((view) => /not available/.test(view.task.get("new1")?.status?.err ?? ""));
+    await setState(NodeState.READY);
+    await until((view) => /insufficient resources/.test(view.task.get("new1")?.status?.err ?? ""));
+    await store.update((tx) => tx.remove("task", tx.view.task.get("old1")!));
+    await until((view) => view.task.get("new1")?.nodeId === "n1");
   });
 
   it("fills one node before the next with binpack", async () => {
