@@ -27,6 +27,7 @@ import { steeringRoutes } from "./routes/steering.ts";
 import { swarmRoutes } from "./routes/swarm.ts";
 import { systemRoutes } from "./routes/system.ts";
 import { taskRoutes } from "./routes/tasks.ts";
+import { usageRoutes } from "./routes/usage.ts";
 import { volumeRoutes } from "./routes/volumes.ts";
 import type { Route } from "./route.ts";
 import type { UpgradeRoute } from "./upgrades.ts";
@@ -60,6 +61,7 @@ export const ROUTES: readonly Route[] = [
   ...nodeNetworkRoutes,
   ...taskAccessRoutes,
   ...dataRoutes,
+  ...usageRoutes,
   ...dashboardRoutes,
 ];
 

@@ -2,6 +2,8 @@ import { spawn, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
 import { silentLog } from "../lib/log.ts";
 import { systemRandom } from "../lib/random.ts";
+import { DEFAULTS } from "../lib/defaults.ts";
+import { UsageHistory } from "../manager/usage/usage-history.ts";
 import { Autoscaler } from "../manager/autoscale/autoscaler.ts";
 import { SAMPLE_PERIOD_MS } from "../manager/autoscale/samples.ts";
 import { Store } from "../manager/store/store.ts";
@@ -19,6 +21,8 @@ import { isWanted, type BenchModules, type BenchOptions } from "./suite.ts";
 const NODE_TASKS = 200;
 /** Services whose clients come to each node. */
 const NODE_SERVICES = 20;
+/** Simulated time of one round of `history`. */
+const HISTORY_MS = 300_000;
 const TASKS = 10_000;
 const SERVICES = 1_000;
 /** Services changed by one transaction. */
@@ -110,6 +114,39 @@ async function measureLeader(
   return times.slice(2);
 }
 
+/** The share of a core that a leader needs to decode and keep the samples of the dashboard's charts. */
+async function measureHistory(rounds: number): Promise<readonly number[]> {
+  const clock = new SimClock();
+  const store = new Store({ clock, random: systemRandom });
+  store.attach(new LocalRaft(store));
+  await fillStore(store, TASKS, SERVICES);
+  const status = make("NodeStatus", { state: NodeState.READY });
+  const nodes = [...store.view.node.all()];
+  await store.update((tx) => nodes.forEach((node) => tx.update("node", { ...node, status })));
+  const history = new UsageHistory({ store, clock });
+  const ended = new AbortController();
+  const running = history.run(ended.signal).catch(() => {});
+  const kind = codec("HeartbeatRequest");
+  const shares: number[] = [];
+  for (let round = 0; round < rounds; round++) {
+    const before = process.cpuUsage();
+    for (let passedMs = 0; passedMs < HISTORY_MS; passedMs += DEFAULTS.heartbeatPeriodMs) {
+      for (const { id } of nodes) {
+        const asked = history.exchange(id, []);
+        if (asked.length > 0)
+          history.exchange(id, kind.decode(kind.encode(heartbeat(asked, [], clock.now()))).samples);
+      }
+      await clock.advance(DEFAULTS.heartbeatPeriodMs);
+    }
+    shares.push((100 * cpuMs(before)) / HISTORY_MS);
+  }
+  if (!history.report({ id: "" }).points.at(-1)?.cpus) throw new Error("nothing was measured");
+  ended.abort();
+  await running;
+  store.close();
+  return shares;
+}
+
 /** What scaling by load costs the nodes and the leader, once in each period of 15 seconds. */
 export async function autoscaleSuite(
   options: BenchOptions,
@@ -125,6 +162,10 @@ export async function autoscaleSuite(
     results.push(
       resultOf({ case: "heartbeat/200", unit: "bytes", better: "lower", ours: [bytes] }),
     );
+  }
+  if (isWanted(options, "history/10k")) {
+    const ours = await measureHistory(options.rounds);
+    results.push(resultOf({ case: "history/10k", unit: "% of a core", better: "lower", ours }));
   }
   if (isWanted(options, "leader/10k"))
     results.push(

@@ -4,6 +4,7 @@ import type { Browser, Page } from "playwright-core";
 import { readPage } from "../dashboard/server/page-files.ts";
 import type { Swarm } from "../client/views/swarm.ts";
 import { sleep } from "../lib/clock.ts";
+import type { Usage } from "../lib/docker-api/skep-types.ts";
 import { chromiumPath, openBrowser, WITH_DASHBOARD } from "../test/dashboard/open-browser.ts";
 import { findingsIn, MINUTE, node, service, swarm, task } from "../test/fakes/lists.ts";
 import { SystemCluster } from "../test/system/cluster.ts";
@@ -86,6 +87,17 @@ function largeSwarm(failed: number): Swarm {
   });
 }
 
+const HOUR: Usage = {
+  Points: Array.from({ length: 120 }, (_, at) => ({
+    Time: new Date((at * MINUTE) / 2).toISOString(),
+    CPUs: at % 7,
+    MemoryBytes: at << 20,
+    Failures: at % 2,
+  })),
+  Deployments: [],
+  Latest: {},
+};
+
 /** Serves the page with lists that the benchmark changes. */
 class PageServer implements AsyncDisposable {
   #swarm = largeSwarm(0);
@@ -115,6 +127,7 @@ class PageServer implements AsyncDisposable {
 
   #answer(name: string, url: string): unknown {
     if (name === "skep/v1/health") return { Findings: findingsIn(this.#swarm), Well: [] };
+    if (name === "skep/v1/usage") return HOUR;
     if (name === "tasks" && url.includes("filters=")) return this.#swarm.tasks.slice(0, CHANGES);
     return this.#swarm[name as keyof Swarm];
   }
@@ -138,7 +151,7 @@ async function longestFrames(browser: Browser, server: PageServer, url: string):
   const page = await browser.newPage();
   const open = await longestTask(browser, page, async () => {
     await page.goto(url);
-    await page.locator(".tile.running").nth(SERVICES).waitFor();
+    await page.locator(".tile.running").first().waitFor();
   });
   const change = await longestTask(browser, page, async () => {
     for (let failed = 1; failed <= CHANGES; failed++) {
@@ -158,7 +171,7 @@ async function longestFrames(browser: Browser, server: PageServer, url: string):
   const search = await longestTask(browser, page, async () => {
     await page.keyboard.press("/");
     await page.keyboard.type("service42", { delay: 100 });
-    await page.locator(".services li:only-child").waitFor();
+    await page.getByRole("option", { name: "service42 service", selected: true }).waitFor();
   });
   await page.close();
   server.show(largeSwarm(0));

@@ -28,6 +28,9 @@ export interface Api {
   upgrade(call: Call): Promise<Duplex>;
 }
 
+/** The part of {@link Api} that a browser has too. */
+export type Requests = Pick<Api, "request">;
+
 /** The calls of {@link Api} that leave the answer unread. */
 export type ApiStreams = Pick<Api, "stream" | "upgrade">;
 

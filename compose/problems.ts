@@ -17,6 +17,16 @@ export interface Problem {
 /** More errors than these are not worth reading, and neither are more warnings. */
 const PROBLEMS_MAX = 100;
 
+/** The errors of Compose files, each with its place. */
+export class ProblemsError extends SwarmError {
+  readonly problems: readonly Problem[];
+
+  constructor(problems: readonly Problem[]) {
+    super("invalid", problems.map(problemText).join("\n"));
+    this.problems = problems;
+  }
+}
+
 /** Collects problems, so that one run names them all. */
 export class Problems {
   readonly #known = new Set<string>();
@@ -39,7 +49,7 @@ export class Problems {
   /** Throws `invalid` with every error, when there is one. */
   throwErrors(): void {
     const errors = this.#all.filter(({ level }) => level === "error");
-    if (errors.length > 0) throw new SwarmError("invalid", errors.map(problemText).join("\n"));
+    if (errors.length > 0) throw new ProblemsError(errors);
   }
 
   #add(problem: Problem): void {

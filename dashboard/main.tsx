@@ -1,149 +1,79 @@
 import { render, type JSX } from "preact";
-import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
+import { useEffect, useLayoutEffect, useMemo, useState } from "preact/hooks";
+import type { Caller } from "../lib/docker-api/skep-types.ts";
+import type { Action } from "./actions/action.ts";
 import { browserClock } from "./browser-clock.ts";
-import { followSwarm, type Followed } from "../client/follow/follow.ts";
-import type { Focus } from "../client/follow/large-swarm.ts";
-import { serviceName } from "../client/views/swarm.ts";
-import { pageApi } from "./api.ts";
-import { useRoute, type Route } from "./route.ts";
-import { ClusterScreen } from "./screens/cluster.tsx";
-import { HistoryScreen } from "./screens/history.tsx";
-import { JobsScreen } from "./screens/jobs.tsx";
-import { ManagersScreen } from "./screens/managers.tsx";
-import { NetworksScreen } from "./screens/networks.tsx";
-import { ServiceScreen } from "./screens/service.tsx";
-import { StackScreen, StacksScreen } from "./screens/stacks.tsx";
-import { TerminalScreen } from "./screens/terminal.tsx";
+import { PageContext, type Page } from "./page-context.ts";
+import { useRoute } from "./route.ts";
+import { Header, Menu } from "./screens/frame.tsx";
+import { Screen } from "./screens/screen.tsx";
+import { Search } from "./screens/search.tsx";
+import { ActionDialog } from "./ui/action-dialog.tsx";
+import { useAnswer } from "./use-answer.ts";
+import { useKey } from "./use-key.ts";
+import { useSwarm } from "./use-swarm.ts";
 
-/** The screens that every page leads to. */
-const MENU = [
-  { title: "Cluster", link: "#/", screens: ["cluster"] },
-  { title: "Stacks", link: "#/stacks", screens: ["stacks", "stack"] },
-  { title: "Jobs", link: "#/jobs", screens: ["jobs"] },
-  { title: "Networks", link: "#/networks", screens: ["networks"] },
-  { title: "Managers", link: "#/managers", screens: ["managers"] },
-  { title: "History", link: "#/history", screens: ["history"] },
-];
-
-/** Times such as "5 seconds ago" are renewed this often. */
-const TICK_MS = 5_000;
-
-/** The current time, renewed while the page is open. Asks nobody. */
-function useNow(): number {
-  const [now, setNow] = useState(browserClock.now());
-  useEffect(() => browserClock.after(TICK_MS, () => setNow(browserClock.now())), [now]);
-  return Math.max(now, browserClock.now());
-}
-
-/** Resolves when the page is visible. */
-async function untilWatched(): Promise<void> {
-  while (document.hidden)
-    await new Promise((resolve) =>
-      document.addEventListener("visibilitychange", resolve, { once: true }),
-    );
-}
-
-function Screen({
-  known,
-  route,
-}: {
-  readonly known: Followed;
-  readonly route: Route;
-}): JSX.Element {
-  const now = useNow();
-  const { swarm, findings = [] } = known;
-  if (!swarm) return <p class="quiet">{known.error === undefined ? "Reading the swarm …" : ""}</p>;
-  switch (route.screen) {
-    case "jobs":
-      return <JobsScreen swarm={swarm} now={now} />;
-    case "networks":
-      return <NetworksScreen swarm={swarm} findings={findings} />;
-    case "managers":
-      return <ManagersScreen swarm={swarm} />;
-    case "history":
-      return <HistoryScreen swarm={swarm} changes={known.changes} now={now} />;
-    case "stacks":
-      return <StacksScreen swarm={swarm} />;
-    case "stack":
-      return <StackScreen name={route.name} swarm={swarm} findings={findings} />;
-    case "service":
-      return (
-        <ServiceScreen
-          key={route.name}
-          name={route.name}
-          swarm={swarm}
-          findings={findings}
-          now={now}
-        />
-      );
-    case "terminal":
-      return <TerminalScreen key={route.taskId} taskId={route.taskId} swarm={swarm} />;
-    case "cluster":
-      return <ClusterScreen swarm={swarm} findings={known.findings} />;
-  }
-}
-
-/** The object whose tasks the screen shows. */
-function focusOf(route: Route, { swarm }: Followed): Focus | undefined {
-  if (route.screen === "terminal") return { kind: "task", id: route.taskId };
-  if (route.screen !== "service") return undefined;
-  const service = swarm?.services.find((one) => serviceName(one) === route.name);
-  return service && { kind: "service", id: service.ID };
-}
-
-/** Follows the swarm while the page is open. */
-function useSwarm(route: Route): Followed {
-  const [known, setKnown] = useState<Followed>({ changes: 0 });
-  const shown = useRef<Focus | undefined>(undefined);
-  const refocus = useRef(() => {});
-  shown.current = focusOf(route, known);
-  useEffect(() => {
-    const closing = new AbortController();
-    const { signal } = closing;
-    const focus = (): Focus | undefined => shown.current;
-    const modules = { api: pageApi(signal), clock: browserClock, untilWatched, focus, signal };
-    refocus.current = followSwarm(modules, setKnown);
-    return () => closing.abort();
-  }, []);
-  useEffect(() => refocus.current(), [shown.current?.id]);
-  return known;
-}
+/** How long the page says that an action has ended. */
+const NOTICE_MS = 5_000;
 
 function App(): JSX.Element {
   const route = useRoute();
-  const known = useSwarm(route);
+  const [action, begin] = useState<Action>();
+  const [isSearching, setSearching] = useState(false);
+  const [notice, setNotice] = useState("");
+  const [done, setDone] = useState(0);
+  const known = useSwarm(route, done);
+  // A role may change during a session.
+  const { value: caller } = useAnswer<Caller>(
+    "/skep/v1/whoami",
+    {},
+    `${route.screen} ${known.error}`,
+  );
+  const page = useMemo<Page>(
+    () => ({ may: (needs) => caller?.Allowed.includes(needs) ?? false, begin, done }),
+    [caller?.Allowed.join(), done],
+  );
+  useKey("/", () => setSearching(true));
+  useEffect(() => browserClock.after(NOTICE_MS, () => setNotice("")), [done]);
   useLayoutEffect(() => {
-    if (route.screen !== "terminal")
-      document.title = "name" in route ? `${route.name} – Skep` : "Skep";
+    const name = "name" in route && route.screen !== "node" ? route.name : "";
+    if (route.screen !== "terminal") document.title = name === "" ? "Skep" : `${name} – Skep`;
   }, [route]);
+  const finish = ({ title, leadsTo }: Action): void => {
+    setDone(done + 1);
+    setNotice(`${title}: done`);
+    if (leadsTo !== undefined) location.hash = leadsTo;
+  };
   return (
-    <>
-      <header>
-        <strong class="brand">Skep</strong>
-        <nav>
-          {MENU.map(({ title, link, screens }) => (
-            <a
-              key={link}
-              href={link}
-              aria-current={screens.includes(route.screen) ? "page" : undefined}
-            >
-              {title}
-            </a>
-          ))}
-        </nav>
-        <span class={known.error === undefined ? "live" : "live off"}>
-          {known.error === undefined ? "live" : "not live"}
-        </span>
-      </header>
-      {known.error !== undefined && (
-        <p class="banner" role="alert">
-          {known.error}
-        </p>
-      )}
+    <PageContext.Provider value={page}>
+      <Header
+        caller={caller}
+        isLive={known.error === undefined}
+        onSearch={() => setSearching(true)}
+      />
+      <Menu screen={route.screen} />
       <main>
+        {known.error !== undefined && (
+          <p class="banner" role="alert">
+            {known.error}
+          </p>
+        )}
         <Screen known={known} route={route} />
+        <p class="notice" role="status">
+          {notice}
+        </p>
       </main>
-    </>
+      {isSearching && known.swarm && (
+        <Search swarm={known.swarm} onClose={() => setSearching(false)} />
+      )}
+      {action && (
+        <ActionDialog
+          action={action}
+          onDone={() => finish(action)}
+          onClose={() => begin(undefined)}
+        />
+      )}
+    </PageContext.Provider>
   );
 }
 

@@ -1,15 +1,27 @@
 import { useLayoutEffect, useState } from "preact/hooks";
 
-/** Screens without a name in their address, which is `#/managers` and so on; that of the cluster is `#/`. */
-const PLAIN = ["stacks", "jobs", "networks", "managers", "history"] as const;
+/** Screens without a name in their address, which is `#/managers` and so on; that of the overview is `#/`. */
+const PLAIN = [
+  "services",
+  "stacks",
+  "jobs",
+  "nodes",
+  "managers",
+  "networks",
+  "volumes",
+  "images",
+  "secrets",
+  "configs",
+  "history",
+] as const;
 
-/**
- * What the address shows. A service's is `#/services/NAME`, that of one stack `#/stacks/NAME`, and a
- * shell's `#/tasks/ID/terminal`.
- */
+/** Screens of one object, by the first word of their address, as in `#/services/NAME`. */
+const NAMED = { services: "service", stacks: "stack", nodes: "node", deploy: "editor" } as const;
+
+/** What the address shows. The editor of a new stack has no name, and a shell is at `#/tasks/ID/terminal`. */
 export type Route =
-  | { readonly screen: "cluster" | (typeof PLAIN)[number] }
-  | { readonly screen: "service" | "stack"; readonly name: string }
+  | { readonly screen: "overview" | (typeof PLAIN)[number] }
+  | { readonly screen: (typeof NAMED)[keyof typeof NAMED]; readonly name: string }
   | { readonly screen: "terminal"; readonly taskId: string };
 
 /** The address of a service's page. */
@@ -22,18 +34,33 @@ export function stackLink(name: string): string {
   return `#/stacks/${encodeURIComponent(name)}`;
 }
 
-/** Reads the part of an address after `#`; an unknown one is the cluster. */
+/** The address of the editor for a stack's files; without a name, for a new stack. */
+export function editorLink(name = ""): string {
+  return `#/deploy/${encodeURIComponent(name)}`;
+}
+
+/** The address of a node's page. It has the id, because host names need not be unique. */
+export function nodeLink(id: string): string {
+  return `#/nodes/${encodeURIComponent(id)}`;
+}
+
+/** The address of a shell in a task. */
+export function terminalLink(taskId: string): string {
+  return `#/tasks/${taskId}/terminal`;
+}
+
+/** Reads the part of an address after `#`; an unknown one is the overview. */
 export function routeOf(hash: string): Route {
   const plain = PLAIN.find((screen) => hash === `#/${screen}`);
   if (plain) return { screen: plain };
   const taskId = /^#\/tasks\/(\w+)\/terminal$/.exec(hash)?.[1];
   if (taskId !== undefined) return { screen: "terminal", taskId };
-  const [, kind, name = ""] = /^#\/(service|stack)s\/([^/]+)$/.exec(hash) ?? [];
-  if (kind === undefined) return { screen: "cluster" };
+  const [, word, name = ""] = /^#\/(services|stacks|nodes|deploy)\/([^/]*)$/.exec(hash) ?? [];
+  if (word === undefined) return { screen: "overview" };
   try {
-    return { screen: kind === "stack" ? "stack" : "service", name: decodeURIComponent(name) };
+    return { screen: NAMED[word as keyof typeof NAMED], name: decodeURIComponent(name) };
   } catch {
-    return { screen: "cluster" };
+    return { screen: "overview" };
   }
 }
 
@@ -47,9 +74,4 @@ export function useRoute(): Route {
     return () => removeEventListener("hashchange", follow);
   }, []);
   return routeOf(hash);
-}
-
-/** The address of a shell in a task. */
-export function terminalLink(taskId: string): string {
-  return `#/tasks/${taskId}/terminal`;
 }

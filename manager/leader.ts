@@ -8,6 +8,8 @@ import type { RaftNode } from "../raft/index.ts";
 import { runGates } from "./gates/gates.ts";
 import type { MetricReader } from "./metric/ask-metric.ts";
 import { runAllocator } from "./allocator/allocator.ts";
+import { withHistory } from "./usage/meter.ts";
+import { UsageHistory } from "./usage/usage-history.ts";
 import { Autoscaler } from "./autoscale/autoscaler.ts";
 import { ReplicatedCaStore } from "./ca-store.ts";
 import { createObjects, type BootstrapObject } from "./control/bootstrap.ts";
@@ -74,6 +76,7 @@ export class Leader {
   #schedulers: ExternalSchedulers | undefined;
   #dispatcher: Dispatcher | undefined;
   #autoscaler: Autoscaler | undefined;
+  #usage: UsageHistory | undefined;
   #taskAccess: AccessBroker | undefined;
   #hasLed = false;
 
@@ -90,6 +93,11 @@ export class Leader {
   /** Scales services by load; undefined while this manager is not the leader. */
   get autoscaler(): Autoscaler | undefined {
     return this.#autoscaler;
+  }
+
+  /** Undefined unless this manager leads. */
+  get usage(): UsageHistory | undefined {
+    return this.#usage;
   }
 
   /** Carries logs from agents to readers; undefined while this manager is not the leader. */
@@ -165,9 +173,11 @@ export class Leader {
     }
     const autoscaler = new Autoscaler(modules);
     this.#autoscaler = autoscaler;
+    const usage = new UsageHistory(modules);
+    this.#usage = usage;
     const dispatcher = new Dispatcher(
       { nodeId, times: this.#times() },
-      { ...modules, meter: autoscaler },
+      { ...modules, meter: withHistory(autoscaler, usage) },
     );
     this.#dispatcher = dispatcher;
     const broker = new LogBroker(modules);
@@ -187,6 +197,7 @@ export class Leader {
       rebalancer: (inner) => runRebalancer(planning, inner),
       dispatcher: (inner) => dispatcher.run(inner),
       autoscaler: (inner) => autoscaler.run(inner),
+      usage: (inner) => usage.run(inner),
       logs: (inner) => broker.run(inner),
       taskAccess: (inner) => taskAccess.run(inner),
       leases: (inner) => runController(data.leases, modules, inner),
@@ -204,6 +215,7 @@ export class Leader {
       await runLeadership(loops, modules, signal);
     } finally {
       this.#autoscaler = undefined;
+      this.#usage = undefined;
       this.#dispatcher = undefined;
       this.#broker = undefined;
       this.#taskAccess = undefined;

@@ -180,6 +180,7 @@ export class Manager {
         raft: this.raft,
         changes: parts.changes,
         scalePlan: (serviceId) => this.#leader.autoscaler?.planOf(serviceId),
+        usage: (request) => this.#leader.usage?.report(request),
         evict: (nodeIds, call) => this.#leader.dispatcher?.evict(nodeIds, call),
       }),
     );

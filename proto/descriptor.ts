@@ -1644,6 +1644,81 @@ export const descriptor = JSON.parse(`{
         }
        }
       },
+      "ReportUsageRequest": {
+       "fields": {
+        "id": {
+         "type": "string",
+         "id": 1
+        }
+       }
+      },
+      "UsagePoint": {
+       "fields": {
+        "atMs": {
+         "type": "int64",
+         "id": 1
+        },
+        "cpus": {
+         "type": "double",
+         "id": 2
+        },
+        "memoryBytes": {
+         "type": "int64",
+         "id": 3
+        },
+        "failures": {
+         "type": "uint32",
+         "id": 4
+        }
+       }
+      },
+      "Deployment": {
+       "fields": {
+        "atMs": {
+         "type": "int64",
+         "id": 1
+        },
+        "serviceId": {
+         "type": "string",
+         "id": 2
+        },
+        "name": {
+         "type": "string",
+         "id": 3
+        }
+       }
+      },
+      "LatestUsage": {
+       "fields": {
+        "id": {
+         "type": "string",
+         "id": 1
+        },
+        "point": {
+         "type": "UsagePoint",
+         "id": 2
+        }
+       }
+      },
+      "ReportUsageResponse": {
+       "fields": {
+        "points": {
+         "rule": "repeated",
+         "type": "UsagePoint",
+         "id": 1
+        },
+        "deployments": {
+         "rule": "repeated",
+         "type": "Deployment",
+         "id": 2
+        },
+        "latest": {
+         "rule": "repeated",
+         "type": "LatestUsage",
+         "id": 3
+        }
+       }
+      },
       "RebalanceRequest": {
        "fields": {
         "services": {
@@ -2842,6 +2917,10 @@ export const descriptor = JSON.parse(`{
         "WhatIf": {
          "requestType": "WhatIfRequest",
          "responseType": "WhatIfResponse"
+        },
+        "ReportUsage": {
+         "requestType": "ReportUsageRequest",
+         "responseType": "ReportUsageResponse"
         },
         "ExplainScale": {
          "requestType": "ExplainScaleRequest",

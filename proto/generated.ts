@@ -1008,6 +1008,40 @@ export interface ExplainScaleResponse {
   readonly steps: readonly ScaleStep[];
 }
 
+export interface ReportUsageRequest {
+  /** Id of a service or node; empty = the whole swarm. */
+  readonly id: string;
+}
+
+/** What some tasks use at one time. */
+export interface UsagePoint {
+  readonly atMs: number;
+  readonly cpus: number;
+  readonly memoryBytes: number;
+  /** Tasks that have failed since the point before. */
+  readonly failures: number;
+}
+
+/** The creation of a service, or the start of a rollout. */
+export interface Deployment {
+  readonly atMs: number;
+  readonly serviceId: string;
+  readonly name: string;
+}
+
+export interface LatestUsage {
+  readonly id: string;
+  readonly point: UsagePoint | null;
+}
+
+/** What this leader has seen, oldest first. */
+export interface ReportUsageResponse {
+  readonly points: readonly UsagePoint[];
+  readonly deployments: readonly Deployment[];
+  /** For the whole swarm: the last point of each service and node. */
+  readonly latest: readonly LatestUsage[];
+}
+
 export interface RebalanceRequest {
   /** Ids, names or prefixes of ids; empty = all services. */
   readonly services: readonly string[];
@@ -2703,7 +2737,7 @@ export interface HeartbeatRequest {
 export interface HeartbeatResponse {
   /** When to send the next one. */
   readonly periodNs: number;
-  /** Tasks to measure before the next one: some of services that are scaled by load. */
+  /** Tasks to measure before the next one: for scaling by load, and for the charts. */
   readonly measuredTaskIds: readonly string[];
   /** Whether to report connections too. */
   readonly countsConnections: boolean;
@@ -3709,6 +3743,11 @@ export interface Messages {
   PlanServiceResponse: PlanServiceResponse;
   ExplainScaleRequest: ExplainScaleRequest;
   ExplainScaleResponse: ExplainScaleResponse;
+  ReportUsageRequest: ReportUsageRequest;
+  UsagePoint: UsagePoint;
+  Deployment: Deployment;
+  LatestUsage: LatestUsage;
+  ReportUsageResponse: ReportUsageResponse;
   RebalanceRequest: RebalanceRequest;
   TaskMoveState: TaskMoveState;
   RebalanceResponse: RebalanceResponse;
@@ -4126,6 +4165,7 @@ export interface ControlApi {
   explainTask(request: ExplainTaskRequest, call: Call): Promise<ExplainTaskResponse>;
   planService(request: PlanServiceRequest, call: Call): Promise<PlanServiceResponse>;
   whatIf(request: WhatIfRequest, call: Call): Promise<WhatIfResponse>;
+  reportUsage(request: ReportUsageRequest, call: Call): Promise<ReportUsageResponse>;
   explainScale(request: ExplainScaleRequest, call: Call): Promise<ExplainScaleResponse>;
   rebalance(request: RebalanceRequest, call: Call): Promise<RebalanceResponse>;
   listMoves(request: ListMovesRequest, call: Call): Promise<ListMovesResponse>;
@@ -4189,6 +4229,7 @@ export const ControlService: RpcService<ControlApi> = {
     explainTask: method("skep.v1.Control/ExplainTask", "ExplainTaskRequest", "ExplainTaskResponse", false, false),
     planService: method("skep.v1.Control/PlanService", "PlanServiceRequest", "PlanServiceResponse", false, false),
     whatIf: method("skep.v1.Control/WhatIf", "WhatIfRequest", "WhatIfResponse", false, false),
+    reportUsage: method("skep.v1.Control/ReportUsage", "ReportUsageRequest", "ReportUsageResponse", false, false),
     explainScale: method("skep.v1.Control/ExplainScale", "ExplainScaleRequest", "ExplainScaleResponse", false, false),
     rebalance: method("skep.v1.Control/Rebalance", "RebalanceRequest", "RebalanceResponse", false, false),
     listMoves: method("skep.v1.Control/ListMoves", "ListMovesRequest", "ListMovesResponse", false, false),

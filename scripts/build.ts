@@ -84,6 +84,7 @@ const metafiles = await Promise.all([
     entryPoints: PAGE,
     splitting: true,
     minify: true,
+    external: ["icon.svg"],
     target: ["chrome115", "firefox115", "safari17"],
     tsconfig: path.join(ROOT, "dashboard/tsconfig.json"),
     legalComments: "linked",

@@ -1,4 +1,4 @@
-import type { Role } from "./person.ts";
+import { hasRole, type Person, type Role } from "./person.ts";
 
 /**
  * The objects that a request concerns, for people who are restricted to a label:
@@ -53,6 +53,10 @@ const TABLE: Readonly<Record<string, Right>> = {
   "GET /skep/v1/nodes/times": view("common"),
   "GET /skep/v1/nodes/:id/networks": view("common"),
   "POST /skep/v1/nodes/:id/networks/repair": ADMIN,
+  "GET /skep/v1/usage": view("everything"),
+  "GET /skep/v1/nodes/:id/usage": view("everything"),
+  "GET /skep/v1/services/:id/usage": view("service"),
+  "GET /skep/v1/whoami": view("common"),
   "GET /skep/v1/managers": view("common"),
   "GET /skep/v1/host": view("common"),
   // These consist of other requests, as does the dashboard. Each of those is checked by itself.
@@ -155,6 +159,13 @@ export const RIGHTS: ReadonlyMap<string, Right> = new Map(Object.entries(TABLE))
 /** The rights that a route requires. A route without an entry is for admins only. */
 export function rightTo(method: string, path: string): Right {
   return RIGHTS.get(`${method} ${path}`) ?? ADMIN;
+}
+
+/** The routes that a person may use, for some objects at least. */
+export function routesOf(person: Person): readonly string[] {
+  const allows = ({ role, about }: Right): boolean =>
+    hasRole(person, role) && (person.label === "" || about !== "everything");
+  return [...RIGHTS].flatMap(([route, right]) => (allows(right) ? [route] : []));
 }
 
 /** Requests to a container engine that only read, and return no files. */

@@ -1,5 +1,7 @@
+import type { Caller } from "../../lib/docker-api/skep-types.ts";
 import { isLoopback } from "../listener.ts";
 import { LOCAL } from "../access/person.ts";
+import { routesOf } from "../access/rights.ts";
 import type { ApiRequest } from "../api-request.ts";
 import { badRequest, nodeError, RequestError } from "../request-error.ts";
 import { json, type Reply, type Route } from "../route.ts";
@@ -39,7 +41,13 @@ async function link(request: ApiRequest): Promise<Reply> {
   }
 }
 
-/** Logins to the dashboard. */
+function whoAmI({ person }: ApiRequest): Reply {
+  const { name: Name, role: Role, label: Label } = person;
+  return json({ Name, Role, Label, Allowed: routesOf(person) } satisfies Caller);
+}
+
+/** Logins to the dashboard, and who is logged in. */
 export const dashboardRoutes: readonly Route[] = [
   { method: "POST", path: "/skep/v1/dashboard/links", handle: link },
+  { method: "GET", path: "/skep/v1/whoami", handle: whoAmI },
 ];

@@ -4,9 +4,11 @@ import { planStack } from "../../client/stack/plan.ts";
 import { removeStack } from "../../client/stack/remove.ts";
 import type { StackStep, StackWork } from "../../client/stack/steps.ts";
 import type { Stack } from "../../compose/load.ts";
-import { problemText } from "../../compose/problems.ts";
+import { ProblemsError, problemText, type Problem } from "../../compose/problems.ts";
 import { linked } from "../../lib/abort.ts";
+import type { FileProblem } from "../../lib/docker-api/skep-types.ts";
 import type { ApiRequest } from "../api-request.ts";
+import { looseFlag } from "../query.ts";
 import { nodeError } from "../request-error.ts";
 import { json, param, type Reply } from "../route.ts";
 import { readOptions, readStack } from "./read-stack.ts";
@@ -39,9 +41,20 @@ function stackOf(request: ApiRequest, { onWarning }: StackWork): Stack {
   return stack;
 }
 
-/** What deploying the stack in the body would change. */
+function problemJson({ at, message }: Problem): FileProblem {
+  return { File: at.file, Line: at.line, Column: at.column, Message: message };
+}
+
+/** What deploying the stack in the body would change. With `?problems=true`, errors in its files are the answer instead. */
 export function plan(request: ApiRequest): Promise<Reply> {
-  return run(request, (work) => planStack(work, stackOf(request, work), readOptions(request.body)));
+  return run(request, async (work) => {
+    try {
+      return await planStack(work, stackOf(request, work), readOptions(request.body));
+    } catch (error) {
+      if (!(error instanceof ProblemsError) || !looseFlag(request.query, "problems")) throw error;
+      return { Problems: error.problems.map(problemJson) };
+    }
+  });
 }
 
 /** Deploys the stack in the body, and does not wait for its tasks. */

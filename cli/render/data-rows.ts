@@ -1,7 +1,7 @@
+import { isUnused, swarmImages, userName } from "../../client/views/inventory.ts";
 import { ago } from "../../lib/ago.ts";
 import { byName } from "../../lib/by-name.ts";
 import type { NodeImage, NodeVolume } from "../../lib/docker-api/data-types.ts";
-import { copyTag } from "../../lib/docker-api/image.ts";
 import { formatBytes } from "../../lib/units.ts";
 import { labelReader, labelText } from "./labels.ts";
 import { OBJECT, type Listing, type Row } from "./listing.ts";
@@ -19,38 +19,23 @@ export const IMAGE_LISTING: Listing = {
   quiet: "{{.ID}}",
 };
 
-/** The names that users gave the image; failing that, those that it was sent or pulled by. */
-function namesOf(copies: readonly NodeImage[]): readonly string[] {
-  const tags = copies.flatMap(({ Tags }) => Tags);
-  const given = tags.filter((tag) => tag !== copyTag(tag, copies[0]?.ID ?? ""));
-  const pulled = copies.flatMap(({ Digests }) => Digests.map((name) => name.replace(/@.*/, "")));
-  return [...new Set([given, tags, pulled].find((names) => names.length > 0) ?? ["<none>"])];
-}
-
 /** One row for each name of each image, sorted by name, the newest first. */
 export function imageRows(
   images: readonly NodeImage[],
   nameOf: NameOf,
   nowMs: number,
 ): readonly Row[] {
-  const byId = new Map<string, NodeImage[]>();
-  for (const image of images)
-    if (byId.get(image.ID)?.push(image) === undefined) byId.set(image.ID, [image]);
-  const rows = [...byId].flatMap(([ID, copies]) => {
-    const { Size = 0, CreatedAt = "" } = copies[0] ?? {};
+  return swarmImages(images).map(({ copies, ...image }) => {
     const Nodes = copies.map(({ NodeID }) => nameOf(NodeID)).toSorted(byName);
-    return namesOf(copies).map((Name) => ({
-      [OBJECT]: { Name, ID, Size, CreatedAt, Nodes },
-      Name,
-      ID: ID.replace("sha256:", "").slice(0, 12),
-      CreatedSince: ago(CreatedAt, nowMs),
-      Size: formatBytes(Size),
+    return {
+      [OBJECT]: { ...image, Nodes },
+      Name: image.Name,
+      ID: image.ID.replace("sha256:", "").slice(0, 12),
+      CreatedSince: ago(image.CreatedAt, nowMs),
+      Size: formatBytes(image.Size),
       Nodes: Nodes.length > NAMED_NODES_MAX ? `${Nodes.length} nodes` : Nodes.join(", "),
-    }));
+    };
   });
-  return rows.toSorted(
-    (a, b) => byName(a.Name, b.Name) || b[OBJECT].CreatedAt.localeCompare(a[OBJECT].CreatedAt),
-  );
 }
 
 /** `volume ls`. */
@@ -68,15 +53,9 @@ export const VOLUME_LISTING: Listing<NodeVolume> = {
   wide: { RUNTIME: ({ Runtime }) => Runtime, LABELS: ({ Labels }) => labelText(Labels) },
 };
 
-/** Whether no task and no container has the volume. */
-export function isUnused({ Users, IsMounted }: NodeVolume): boolean {
-  return Users.length === 0 && !IsMounted;
-}
-
 function usersText(volume: NodeVolume): string {
   if (isUnused(volume)) return "(unused)";
-  const names = volume.Users.map(({ Service, Slot }) => (Slot ? `${Service}.${Slot}` : Service));
-  return names.toSorted(byName).join(", ") || "(a container)";
+  return volume.Users.map(userName).toSorted(byName).join(", ") || "(a container)";
 }
 
 /** Rows sorted by name and node. */

@@ -4,7 +4,7 @@ import { byName } from "../../lib/by-name.ts";
 import { familiarImage } from "./image.ts";
 import { labelText } from "./labels.ts";
 import { OBJECT, type Listing, type Row } from "./listing.ts";
-import { formatPorts } from "./ports.ts";
+import { formatPorts } from "../../client/views/ports.ts";
 
 /** `service ls`. */
 export const SERVICE_LISTING: Listing<Service> = {

@@ -6,7 +6,7 @@ import { ago, capitalize } from "../../lib/ago.ts";
 import { byName } from "../../lib/by-name.ts";
 import { ellipsis, familiarImage } from "./image.ts";
 import { OBJECT, type Listing, type Row } from "./listing.ts";
-import { formatPorts } from "./ports.ts";
+import { formatPorts } from "../../client/views/ports.ts";
 
 /** `service ps` and `node ps`. */
 export const TASK_LISTING: Listing<Task> = {

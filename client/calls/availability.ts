@@ -1,11 +1,11 @@
 import type { Node } from "../../lib/docker-api/types.ts";
-import type { Api } from "../api.ts";
+import type { Requests } from "../api.ts";
 import { readNode, writeNode } from "./nodes.ts";
 import { readModifyWrite, type Retrying } from "./read-modify-write.ts";
 
 /** Sets whether the node that `name` refers to takes tasks. Returns the node. */
 export function setAvailability(
-  api: Api,
+  api: Requests,
   name: string,
   availability: "active" | "drain",
   context: Retrying,

@@ -1,12 +1,6 @@
-import type { EngineImage, SwarmImages } from "../../lib/docker-api/data-types.ts";
+import type { EngineImage } from "../../lib/docker-api/data-types.ts";
 import { withDefaultTag } from "../../lib/docker-api/image.ts";
-import type { Api } from "../api.ts";
 import { finish, operation, type DataWork, type Uploads } from "./operation.ts";
-
-/** The images of all nodes, or their copies of the one that `reference` names. */
-export function listImages(api: Api, reference?: string): Promise<SwarmImages> {
-  return api.request<SwarmImages>({ method: "GET", path: "/skep/v1/images", query: { reference } });
-}
 
 export interface ImagePush {
   readonly name: string;

@@ -6,12 +6,13 @@ import { CLIENT_HEADER } from "../../lib/docker-api/extensions.ts";
 import { SwarmError } from "../../lib/errors.ts";
 import { encodeFrame, EXEC_FRAMES, EXEC_PAYLOAD_BYTES_MAX } from "../../lib/frames.ts";
 import { write } from "../../lib/stream-write.ts";
-import type { Call } from "../api.ts";
+import type { Api, Call } from "../api.ts";
 import type { Work } from "../work.ts";
 import { framesOf } from "./exec.ts";
 
 /** What such an operation needs. */
-export interface DataWork extends Pick<Work, "api" | "signal" | "onWarning"> {
+export interface DataWork extends Pick<Work, "signal" | "onWarning"> {
+  readonly api: Pick<Api, "upgrade">;
   /** Who asks, for the audit log. */
   readonly client: string;
   readonly onProgress: (progress: WorkProgress) => void;

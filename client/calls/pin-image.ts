@@ -2,9 +2,9 @@ import type { NodeImage } from "../../lib/docker-api/data-types.ts";
 import { pinnedId, PROCESS_IMAGE, registryOf, withDefaultTag } from "../../lib/docker-api/image.ts";
 import type { Placement, ServiceSpec } from "../../lib/docker-api/service-types.ts";
 import { isSwarmError, type SwarmError } from "../../lib/errors.ts";
-import { segment, type Api } from "../api.ts";
+import { segment, type Requests } from "../api.ts";
 import type { Work } from "../work.ts";
-import { listImages } from "./images.ts";
+import { listImages } from "./inventory.ts";
 
 /** A login to a registry, as Docker's header `X-Registry-Auth` has it. */
 export interface RegistryLogin {
@@ -73,7 +73,7 @@ export function withImage(
  * that, the service keeps the digest that it has for this tag, or else the tag stays.
  */
 export async function pinImage(
-  { api, onWarning }: Pick<Work, "api" | "onWarning">,
+  { api, onWarning }: Pick<Work, "onWarning"> & { readonly api: Requests },
   spec: ServiceSpec,
   { headers, before }: PinOptions,
 ): Promise<ServiceSpec> {
@@ -110,7 +110,7 @@ export async function pinImage(
 }
 
 /** The nodes' copies of an image; none unless every node could fetch one. */
-async function copiesOf(api: Api, reference: string): Promise<readonly NodeImage[]> {
+async function copiesOf(api: Requests, reference: string): Promise<readonly NodeImage[]> {
   const found = await listImages(api, reference).catch((error: unknown) => {
     // The manager may be older, or the user may not list images.
     if (!isSwarmError(error)) throw error;
@@ -122,7 +122,11 @@ async function copiesOf(api: Api, reference: string): Promise<readonly NodeImage
  * The image that was given this name last. No node's own image may replace one of a registry that is only down, so there
  * is none if a copy, or the service's image so far, comes from a registry.
  */
-async function findBuilt(api: Api, image: string, before?: string): Promise<NodeImage | undefined> {
+async function findBuilt(
+  api: Requests,
+  image: string,
+  before?: string,
+): Promise<NodeImage | undefined> {
   const copies = await copiesOf(api, image);
   const taggedAt = ({ TaggedAt = "" }: NodeImage): string => TaggedAt;
   const [last] = copies.toSorted((a, b) => taggedAt(b).localeCompare(taggedAt(a)));
@@ -135,7 +139,7 @@ async function findBuilt(api: Api, image: string, before?: string): Promise<Node
 }
 
 async function readDistribution(
-  api: Api,
+  api: Requests,
   image: string,
   headers: PinOptions["headers"],
 ): Promise<Distribution | SwarmError> {

@@ -1,21 +1,16 @@
-import { isSwarmError } from "../../lib/errors.ts";
-import { retry, type RetryOptions } from "../../lib/retry.ts";
 import type { Clock } from "../../lib/clock.ts";
+import { isSwarmError } from "../../lib/errors.ts";
 import type { Random } from "../../lib/random.ts";
 
-/** What it takes to try again. */
+/** What it takes to try again. Browsers have it too, unlike what `lib/retry.ts` needs. */
 export interface Retrying {
-  readonly clock: Clock;
-  readonly random: () => Promise<Random>;
+  readonly clock: Pick<Clock, "after">;
+  readonly random: () => Promise<Pick<Random, "float">>;
   readonly signal: AbortSignal;
 }
 
-/** Attempts, and the delays between them, when an object was changed in the meantime. */
-const STALE_RETRY: RetryOptions = {
-  backoff: { firstMs: 50, maxMs: 500, factor: 2 },
-  attemptsMax: 5,
-  when: (error) => isSwarmError(error, "out-of-sequence"),
-};
+/** The longest delay before each further attempt. The real one is up to half shorter. */
+const DELAYS_MS = [50, 100, 200, 400];
 
 /**
  * Runs `attempt`, which reads an object, changes it and writes it back. Runs it again when the object was changed
@@ -25,5 +20,15 @@ export async function readModifyWrite<T>(
   attempt: () => Promise<T>,
   { clock, random, signal }: Retrying,
 ): Promise<T> {
-  return retry(attempt, STALE_RETRY, { clock, random: await random() }, signal);
+  for (const delayMs of DELAYS_MS) {
+    try {
+      return await attempt();
+    } catch (error) {
+      if (!isSwarmError(error, "out-of-sequence")) throw error;
+    }
+    const waitMs = delayMs * (1 - (await random()).float() / 2);
+    await new Promise<void>((resolve) => clock.after(waitMs, resolve));
+    signal.throwIfAborted();
+  }
+  return attempt();
 }

@@ -1,10 +1,10 @@
 import { isSwarmError } from "../../lib/errors.ts";
-import { filtersQuery, segment, type Api } from "../api.ts";
+import { filtersQuery, segment, type Requests } from "../api.ts";
 import type { Revision, Revisions } from "../../lib/docker-api/skep-types.ts";
 import type { Service, ServiceSpec } from "../../lib/docker-api/service-types.ts";
 
 /** Reads the service that `name` refers to: an ID, a name or a prefix of an ID. */
-export function readService(api: Api, name: string, insertDefaults = false): Promise<Service> {
+export function readService(api: Requests, name: string, insertDefaults = false): Promise<Service> {
   return api.request<Service>({
     method: "GET",
     path: `/services/${segment(name)}`,
@@ -13,13 +13,13 @@ export function readService(api: Api, name: string, insertDefaults = false): Pro
 }
 
 /** Reads the kept revisions of a service, the newest last. */
-export async function readRevisions(api: Api, name: string): Promise<readonly Revision[]> {
+export async function readRevisions(api: Requests, name: string): Promise<readonly Revision[]> {
   const path = `/skep/v1/services/${segment(name)}/history`;
   return (await api.request<Revisions>({ method: "GET", path })).Revisions;
 }
 
 /** Like {@link readRevisions}; empty from an engine that keeps none, such as docker's. */
-export async function revisionsIfKept(api: Api, name: string): Promise<readonly Revision[]> {
+export async function revisionsIfKept(api: Requests, name: string): Promise<readonly Revision[]> {
   try {
     return await readRevisions(api, name);
   } catch (error) {
@@ -39,7 +39,7 @@ export interface WriteOptions {
 
 /** Creates a service. `headers` may have the login to its registry. */
 export async function createService(
-  api: Api,
+  api: Requests,
   spec: ServiceSpec,
   headers: WriteOptions["headers"] = {},
 ): Promise<{ readonly ID: string; readonly Warnings: readonly string[] }> {
@@ -54,7 +54,7 @@ export async function createService(
 
 /** Writes a service's changed spec. Fails when the service has changed since it was read. */
 export async function writeService(
-  api: Api,
+  api: Requests,
   service: Service,
   spec: ServiceSpec,
   options: WriteOptions = {},
@@ -75,7 +75,7 @@ export async function writeService(
 
 /** Lists the services that match `filters`. `withStatus` adds the task counts. */
 export function listServices(
-  api: Api,
+  api: Requests,
   filters: Readonly<Record<string, readonly string[]>>,
   withStatus: boolean,
 ): Promise<Service[]> {

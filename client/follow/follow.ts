@@ -44,13 +44,14 @@ export interface FollowModules extends PaceModules {
 
 /**
  * Calls `show` whenever the swarm or its findings have changed, until the signal aborts. It reconnects by itself.
- * @returns a function to call when the focus has changed
+ * @returns a function to call when the focus has changed, or the user has changed something
  */
 export function followSwarm(modules: FollowModules, show: (known: Followed) => void): () => void {
   const { api, clock, signal } = modules;
   const mirror = new Mirror(api, modules.focus);
   let known: Followed = { changes: 0 };
   let changes = 0;
+  let hasEvents = true;
   let stop = (): void => {};
   const isPartial = (): boolean => known.swarm?.loads !== undefined;
   const update = (news: Partial<Followed>): void => {
@@ -94,6 +95,7 @@ export function followSwarm(modules: FollowModules, show: (known: Followed) => v
       const events = await api.stream({ method: "GET", path: "/events", query: { filters } });
       stop = () => events.destroy?.();
       if (signal.aborted) return stop();
+      hasEvents = true;
       readAll();
       for await (const line of linesOf(events)) {
         const event = JSON.parse(line) as SwarmEvent;
@@ -106,6 +108,7 @@ export function followSwarm(modules: FollowModules, show: (known: Followed) => v
     } catch (error) {
       if (signal.aborted) return;
       if (isSwarmError(error, "denied")) {
+        hasEvents = false;
         readAll();
         pauseMs = WITHOUT_EVENTS_MS;
       } else update({ error: messageOf(error) });
@@ -114,5 +117,5 @@ export function followSwarm(modules: FollowModules, show: (known: Followed) => v
   };
   signal.addEventListener("abort", () => stop(), { once: true });
   void listen();
-  return () => void (isPartial() && lists.request());
+  return () => (hasEvents ? void (isPartial() && lists.request()) : readAll());
 }

@@ -1,6 +1,7 @@
 /** The Compose files that a stack was deployed from, kept in a config of the stack so that every client removes them with it. */
 import type { Stack } from "../../compose/load.ts";
 import { NAMESPACE_LABEL } from "../../compose/objects.ts";
+import { STACK_FILES_LABEL } from "../../lib/docker-api/labels.ts";
 import type { SecretOrConfig } from "../../lib/docker-api/types.ts";
 import { isSwarmError, SwarmError } from "../../lib/errors.ts";
 import { filtersQuery, segment, type Api } from "../api.ts";
@@ -8,9 +9,6 @@ import type { Work } from "../work.ts";
 import { stackFilters } from "./stack-objects.ts";
 
 const FORMAT = 1;
-
-/** The label that marks the config. Its value counts the deployments with other files. */
-const VERSION_LABEL = "skep.stack-files";
 
 /** A Compose file as it was written, before variables were replaced. */
 export interface KeptFile {
@@ -25,7 +23,8 @@ interface Kept {
   readonly Files?: readonly KeptFile[];
 }
 
-const versionOf = ({ Spec }: SecretOrConfig): number => Number(Spec.Labels?.[VERSION_LABEL]) || 0;
+const versionOf = ({ Spec }: SecretOrConfig): number =>
+  Number(Spec.Labels?.[STACK_FILES_LABEL]) || 0;
 
 /** The configs with the stack's files, the newest first. There are several only after an interrupted deployment. */
 async function readConfigs(api: Api, stack: string): Promise<readonly SecretOrConfig[]> {
@@ -61,7 +60,7 @@ export async function keepFiles({ api, onWarning }: Work, stack: Stack): Promise
   const Labels = {
     ...commonLabels(stack),
     [NAMESPACE_LABEL]: stack.name,
-    [VERSION_LABEL]: version,
+    [STACK_FILES_LABEL]: version,
   };
   const body = { Name: `${stack.name}.compose.${version}`, Labels, Data };
   const attempt = async (method: "POST" | "DELETE", path: string): Promise<void> => {

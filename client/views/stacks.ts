@@ -148,3 +148,8 @@ export function stacksOf(swarm: Swarm): readonly Stack[] {
         Number(b.waitsFor.length > 0) - Number(a.waitsFor.length > 0) || byName(a.name, b.name),
     );
 }
+
+/** The stack that the service belongs to; empty if none. */
+export function stackOf({ Spec }: Service): string {
+  return Spec.Labels?.[NAMESPACE_LABEL] ?? "";
+}

@@ -1,15 +1,8 @@
 import { placeOf } from "../../client/views/task-place.ts";
 import { byName } from "../../lib/by-name.ts";
-import type { Service } from "../../lib/docker-api/service-types.ts";
 import type { Node, Task } from "../../lib/docker-api/types.ts";
 import { capacityOf, loadsOf, NO_LOAD, type Load, type Room } from "../../client/views/room.ts";
-import {
-  nodeName,
-  reasonOf,
-  serviceName,
-  tasksByNode,
-  type Swarm,
-} from "../../client/views/swarm.ts";
+import { nodeName, reasonOf, tasksByNode, type Swarm } from "../../client/views/swarm.ts";
 
 /** Most tiles drawn for one node; the rest is a number. */
 export const TILES_MAX = 120;
@@ -18,7 +11,6 @@ export const TILES_MAX = 120;
 export interface Tile {
   readonly id: string;
   readonly service: string;
-  readonly hue: number;
   readonly state: "running" | "starting" | "failed";
   /** Name, state and reason. */
   readonly title: string;
@@ -32,32 +24,6 @@ export interface Column {
   readonly tasks: readonly Task[];
   readonly capacity: Room;
   readonly allocated: Load;
-}
-
-/** Number of colours for services. More could not be told apart. */
-const HUES = 15;
-/** The first hue and the distance to the next, in degrees. They leave out red, which means failure. */
-const HUE_FIRST = 35;
-const HUE_STEP = 20;
-
-/**
- * The colours of services by their names, as hues in degrees. A name mostly keeps its colour; of two that would have
- * the same, the younger service takes the next one that is free.
- */
-export function huesOf(services: readonly Service[]): ReadonlyMap<string, number> {
-  const hues = new Map<string, number>();
-  const taken = new Set<number>();
-  const byAge = services.toSorted((a, b) => (a.CreatedAt < b.CreatedAt ? -1 : 1));
-  for (const name of byAge.map(serviceName)) {
-    let hash = 0;
-    for (const char of name) hash = (Math.imul(hash, 31) + (char.codePointAt(0) ?? 0)) >>> 0;
-    if (taken.size === HUES) taken.clear();
-    // Neighbours are far apart on the colour wheel.
-    while (taken.has(hash % HUES)) hash += 4;
-    taken.add(hash % HUES);
-    hues.set(name, HUE_FIRST + (hash % HUES) * HUE_STEP);
-  }
-  return hues;
 }
 
 function stateOf({ Status }: Task): Tile["state"] {
@@ -84,7 +50,6 @@ export function columnsOf(swarm: Swarm): readonly Column[] {
 export function tilesOf(
   tasks: readonly Task[],
   names: ReadonlyMap<string, string>,
-  hues: ReadonlyMap<string, number>,
 ): readonly Tile[] {
   return tasks
     .map((task) => {
@@ -93,7 +58,7 @@ export function tilesOf(
       const place = placeOf(task);
       const slot = /^\d+$/.test(place) ? `.${place}` : "";
       const title = `${service}${slot}: ${task.Status.State}${reason && `, ${reason}`}`;
-      return { id: task.ID, service, hue: hues.get(service) ?? 0, state: stateOf(task), title };
+      return { id: task.ID, service, state: stateOf(task), title };
     })
     .toSorted((a, b) => byName(a.title, b.title))
     .slice(0, TILES_MAX);

@@ -4,11 +4,12 @@ import type { Finding, Problem, TaskVerdicts } from "../../lib/docker-api/skep-t
 import { LogReader, merge, type Line } from "../../client/logs/log-lines.ts";
 import { capitalize } from "../../lib/ago.ts";
 import { chunks, read } from "../api.ts";
-import { serviceLink } from "../route.ts";
-import { Command } from "./command.tsx";
+import { LogText } from "../ui/log-text.tsx";
+import { nodeLink, serviceLink } from "../route.ts";
+import { Command } from "../ui/command.tsx";
 
 /** Findings shown at first. */
-const SHOWN = 6;
+const SHOWN = 3;
 
 /** What the scheduler says would let a task run. It is asked once for each task and reason. */
 function SmallestChange({
@@ -53,7 +54,15 @@ function LastOutput({ task }: { readonly task: string }): JSX.Element {
     return () => closing.abort();
   }, [first]);
   const text = lines.map((line) => line.text).join("\n");
-  return <>{text !== "" && <pre>{text}</pre>}</>;
+  return (
+    <>
+      {text !== "" && (
+        <pre tabIndex={0}>
+          <LogText text={text} />
+        </pre>
+      )}
+    </>
+  );
 }
 
 /** Something that is wrong, with its evidence and the next command. */
@@ -64,12 +73,14 @@ export function FindingCard({
 }): JSX.Element {
   const { Code, Level, Subject, Cause, Evidence, Next, TaskID } = finding;
   const title = capitalize(Cause);
+  const link =
+    Subject?.Kind === "service"
+      ? serviceLink(Subject.Name)
+      : Subject?.Kind === "node" && Subject.ID && nodeLink(Subject.ID);
   const isWaiting = Code === "tasks-unscheduled";
   return (
     <li class={`finding ${Level}`}>
-      <h2>
-        {Subject?.Kind === "service" ? <a href={serviceLink(Subject.Name)}>{title}</a> : title}
-      </h2>
+      <h2>{link ? <a href={link}>{title}</a> : title}</h2>
       <p>{Evidence}</p>
       {TaskID !== undefined &&
         (isWaiting ? (
@@ -86,9 +97,10 @@ export function FindingCard({
 export function Findings({ findings }: { readonly findings: readonly Finding[] }): JSX.Element {
   const [isAll, setAll] = useState(false);
   const shown = isAll ? findings : findings.slice(0, SHOWN);
+  if (findings.length === 0) return <></>;
   return (
-    <>
-      <ul class="findings">
+    <div class="card findings">
+      <ul>
         {shown.map((finding) => (
           <FindingCard
             key={`${finding.Code} ${finding.Subject.ID || finding.Cause}`}
@@ -97,10 +109,10 @@ export function Findings({ findings }: { readonly findings: readonly Finding[] }
         ))}
       </ul>
       {shown.length < findings.length && (
-        <button type="button" onClick={() => setAll(true)}>
+        <button type="button" class="more" onClick={() => setAll(true)}>
           Show {findings.length - shown.length} more
         </button>
       )}
-    </>
+    </div>
   );
 }

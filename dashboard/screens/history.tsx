@@ -1,67 +1,114 @@
 import type { JSX } from "preact";
-import type { Change, Changes } from "../../lib/docker-api/skep-types.ts";
+import { useState } from "preact/hooks";
+import { nodeName } from "../../client/views/swarm.ts";
 import { ago } from "../../lib/ago.ts";
-import { nodeName, type Swarm } from "../../client/views/swarm.ts";
+import type { Change, Changes } from "../../lib/docker-api/skep-types.ts";
+import { clockText } from "../core/text.ts";
+import { usePage } from "../page-context.ts";
 import { serviceLink } from "../route.ts";
+import { Command } from "../ui/command.tsx";
+import { Filter, Title } from "../ui/layout.tsx";
+import { Table, type Column } from "../ui/table.tsx";
 import { useAnswer } from "../use-answer.ts";
-import { Command } from "./command.tsx";
+import type { View } from "./view.ts";
 
-/** Changes shown, the newest. */
-const LIMIT = 200;
+/** Changes that are read, the newest. */
+const LIMIT = 1_000;
 
-function ChangeRow(props: {
-  readonly change: Change;
-  readonly names: ReadonlyMap<string, string>;
-  readonly now: number;
-}): JSX.Element {
-  const { change, names, now } = props;
-  const { Action, Kind, ID, Name, Time, Person, Verb, Fields } = change;
-  if (Action === "missing") return <li class="quiet">Earlier changes are missing here.</li>;
-  const text = `${Action} ${Kind} ${Name || (names.get(ID) ?? ID)}`;
-  return (
-    <li>
-      <time dateTime={Time} title={Time}>
-        {ago(Time, now)}
-      </time>
-      <div>
-        {Kind === "service" && Action !== "remove" ? <a href={serviceLink(Name)}>{text}</a> : text}{" "}
-        <span class="quiet">by {Person || Verb || "unknown"}</span>
-        {Fields.length > 0 && <p class="quiet">{Fields.join(", ")}</p>}
-      </div>
-    </li>
+const KINDS = ["service", "node", "secret", "config", "network", "volume", "join-token", "cluster"];
+/** Hours, and their names. */
+const PERIODS = [
+  [1, "Last hour"],
+  [24, "Last day"],
+  [168, "Last week"],
+] as const;
+
+const whoOf = ({ Person, Verb }: Change): string => Person || Verb || "unknown";
+
+/** Who changed what, the newest first. */
+export function HistoryScreen({ swarm, changes, now }: View): JSX.Element {
+  const [kind, setKind] = useState("");
+  const [hours, setHours] = useState("");
+  const [only, setOnly] = useState("");
+  const since = hours === "" ? undefined : Math.floor(now / 1000) - Number(hours) * 3600;
+  const key = [changes, usePage().done, kind, hours].join();
+  const { value, error } = useAnswer<Changes>(
+    "/skep/v1/changes",
+    { limit: LIMIT, kind, since },
+    key,
   );
-}
-
-/** Who changed what, the newest first. `changes` grows when there may be more. */
-export function HistoryScreen(props: {
-  readonly swarm: Swarm;
-  readonly changes: number;
-  readonly now: number;
-}): JSX.Element {
-  const { swarm, changes, now } = props;
   const names = new Map(swarm.nodes.map((node) => [node.ID, nodeName(node)]));
-  const { value, error } = useAnswer<Changes>("/skep/v1/changes", { limit: LIMIT }, changes);
+  const textOf = ({ Action, Kind, ID, Name }: Change): string =>
+    Action === "missing"
+      ? "Earlier changes are missing here."
+      : `${Action} ${Kind} ${Name || (names.get(ID) ?? ID)}`;
   const all = value?.Changes.toSorted((a, b) => b.Version - a.Version) ?? [];
+  const rows = all.filter((one) =>
+    `${textOf(one)} ${whoOf(one)}`.toLowerCase().includes(only.toLowerCase()),
+  );
+  const columns: readonly Column<Change>[] = [
+    {
+      title: "Time",
+      cell: ({ Time, Action }) =>
+        Action !== "missing" && (
+          <time dateTime={Time} title={ago(Time, now)}>
+            {clockText(Time)}
+          </time>
+        ),
+    },
+    {
+      title: "Change",
+      cell: (one) =>
+        one.Kind === "service" && one.Action !== "remove" ? (
+          <a href={serviceLink(one.Name)}>{textOf(one)}</a>
+        ) : (
+          textOf(one)
+        ),
+    },
+    { title: "By", cell: whoOf },
+    {
+      title: "Fields",
+      class: "minor",
+      cell: ({ Fields }) => <span class="quiet">{Fields.join(", ")}</span>,
+    },
+  ];
   return (
     <>
-      <h1>History</h1>
+      <Title text="History">
+        <select
+          aria-label="Kind"
+          value={kind}
+          onChange={(event) => setKind(event.currentTarget.value)}
+        >
+          <option value="">All kinds</option>
+          {KINDS.map((one) => (
+            <option key={one}>{one}</option>
+          ))}
+        </select>
+        <select
+          aria-label="Period"
+          value={hours}
+          onChange={(event) => setHours(event.currentTarget.value)}
+        >
+          <option value="">Any time</option>
+          {PERIODS.map(([count, name]) => (
+            <option key={count} value={count}>
+              {name}
+            </option>
+          ))}
+        </select>
+        <Filter label="Filter by name or person" value={only} onChange={setOnly} />
+      </Title>
       {error !== "" && <p class="banner">{error}</p>}
-      <ol class="history">
-        {all.map((change) => (
-          <ChangeRow
-            key={`${change.Version} ${change.ID}`}
-            change={change}
-            names={names}
-            now={now}
-          />
-        ))}
-      </ol>
-      {all.length === LIMIT && (
-        <>
-          <p class="quiet">Older ones:</p>
-          <Command text={`swarm history --limit ${10 * LIMIT}`} />
-        </>
+      {value && (
+        <Table
+          columns={columns}
+          rows={rows}
+          idOf={({ Version, ID }) => `${Version} ${ID}`}
+          empty="No such changes."
+        />
       )}
+      {all.length === LIMIT && <Command text={`swarm history --limit ${10 * LIMIT}`} />}
     </>
   );
 }

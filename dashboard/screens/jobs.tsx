@@ -2,14 +2,13 @@ import type { JSX } from "preact";
 import { useMemo } from "preact/hooks";
 import type { Swarm } from "../../client/views/swarm.ts";
 import { ago, capitalize } from "../../lib/ago.ts";
-import { shellWord } from "../../lib/words.ts";
 import { browserClock } from "../browser-clock.ts";
 import { jobsOf, PLANNED_MAX, plannedRuns, type Job, type Run } from "../core/jobs.ts";
-import { restart } from "../api.ts";
+import { restart } from "../actions/service.ts";
 import { serviceLink } from "../route.ts";
 import { useLater } from "../use-later.ts";
-import { ChangeButton } from "./change.tsx";
-import { Command } from "./command.tsx";
+import { Actions } from "../ui/layout.tsx";
+import { Command } from "../ui/command.tsx";
 
 /** Most jobs drawn; each has a page of its own. */
 const JOBS_MAX = 100;
@@ -134,11 +133,7 @@ function JobCard({ job, now }: { readonly job: Job; readonly now: number }): JSX
       ) : (
         <p>It has not run yet.</p>
       )}
-      <ChangeButton
-        label={last ? "Run it again" : "Run it now"}
-        command={`swarm service restart ${shellWord(name)}`}
-        run={(signal) => restart(service.ID, signal)}
-      />
+      <Actions of={[{ ...restart(service), label: last ? "Run it again" : "Run it now" }]} />
     </li>
   );
 }

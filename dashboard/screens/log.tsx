@@ -2,26 +2,14 @@ import type { JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import { LogReader, merge, type Line } from "../../client/logs/log-lines.ts";
 import { chunks } from "../api.ts";
+import { Card, Filter } from "../ui/layout.tsx";
+import { LogText, plainText } from "../ui/log-text.tsx";
 
 /** Lines read from before the page was opened, for each slot. */
 const TAIL = 100;
 
 /** Lines drawn at once, the newest. */
 const SHOWN_MAX = 300;
-
-/** A line's text, with what was searched for marked. */
-function Marked({ text, search }: { readonly text: string; readonly search: string }): JSX.Element {
-  const at = search === "" ? -1 : text.toLowerCase().indexOf(search.toLowerCase());
-  if (at < 0) return <span>{text}</span>;
-  const end = at + search.length;
-  return (
-    <span>
-      {text.slice(0, at)}
-      <mark>{text.slice(at, end)}</mark>
-      {text.slice(end)}
-    </span>
-  );
-}
 
 /** The output of all tasks of a service in the order of time, new tasks included, with a search. */
 export function ServiceLog(props: {
@@ -55,28 +43,20 @@ export function ServiceLog(props: {
     );
     return () => closing.abort();
   }, [serviceId, attempt]);
-  const found = lines.filter(({ text }) => text.toLowerCase().includes(search.toLowerCase()));
+  const found = lines.filter(({ text }) =>
+    plainText(text).toLowerCase().includes(search.toLowerCase()),
+  );
   return (
-    <>
-      <div class="heading">
-        <h2>Log</h2>
-        <input
-          type="search"
-          placeholder="Search the log"
-          aria-label="Search the log"
-          value={search}
-          onInput={(event) => setSearch(event.currentTarget.value)}
-        />
-      </div>
+    <Card title="Log" tools={<Filter label="Search the log" value={search} onChange={setSearch} />}>
       <ol class="log" tabIndex={0} aria-label="Log, the newest line first">
         {found
           .slice(-SHOWN_MAX)
           .toReversed()
           .map(({ key, time, taskId, text }) => (
             <li key={key}>
-              <time>{time.slice(11, 19)}</time>
+              <time>{time && new Date(time).toTimeString().slice(0, 8)}</time>
               <b>{places.get(taskId) ?? taskId.slice(0, 6)}</b>
-              <Marked text={text} search={search} />
+              <LogText text={text} search={search} />
             </li>
           ))}
         {found.length === 0 && <li class="quiet">No lines{search && ` with “${search}”`}</li>}
@@ -89,6 +69,6 @@ export function ServiceLog(props: {
           </button>
         </p>
       )}
-    </>
+    </Card>
   );
 }

@@ -25,12 +25,12 @@ function Report({ manager, newest }: { manager: Manager; newest: number }): JSX.
   const { Term, LastIndex, Disk, Version } = report;
   return (
     <>
-      <td>{Term}</td>
-      <td>{LastIndex}</td>
+      <td class="minor">{Term}</td>
+      <td class="minor">{LastIndex}</td>
       <td>{newest - LastIndex}</td>
       <td>{formatBytes(Disk.FreeBytes)}</td>
-      <td>{Math.ceil(Disk.SyncTime / NS_PER_MS)} ms</td>
-      <td>{Version}</td>
+      <td class="minor">{Math.ceil(Disk.SyncTime / NS_PER_MS)} ms</td>
+      <td class="minor">{Version}</td>
     </>
   );
 }
@@ -56,7 +56,7 @@ export function ManagersScreen({ swarm }: { readonly swarm: Swarm }): JSX.Elemen
   const newest = Math.max(0, ...managers.map(({ Report }) => Report?.LastIndex ?? 0));
   return (
     <>
-      <h1 class={quorum.spare > 0 && quorum.isLed ? "well" : ""}>{headline(quorum)}</h1>
+      <h1>{headline(quorum)}</h1>
       <p class="quiet">
         {quorum.up} of {quorum.total} managers answer.
       </p>
@@ -66,12 +66,12 @@ export function ManagersScreen({ swarm }: { readonly swarm: Swarm }): JSX.Elemen
           <thead>
             <tr>
               <th>Manager</th>
-              <th>Term</th>
-              <th>Log</th>
+              <th class="minor">Term</th>
+              <th class="minor">Log</th>
               <th>Behind</th>
               <th>Disk free</th>
-              <th>Durable in</th>
-              <th>Version</th>
+              <th class="minor">Durable in</th>
+              <th class="minor">Version</th>
             </tr>
           </thead>
           <tbody>

@@ -8,10 +8,12 @@ import { capitalize } from "../../lib/ago.ts";
 import type { Node } from "../../lib/docker-api/types.ts";
 import { addressesOf } from "../core/addresses.ts";
 import { isSwarmError } from "../../lib/errors.ts";
+import { CREATE_NETWORK } from "../actions/objects.ts";
+import { Actions, Title } from "../ui/layout.tsx";
 import { read } from "../api.ts";
 import { serviceLink } from "../route.ts";
 import { useAnswer } from "../use-answer.ts";
-import { Command } from "./command.tsx";
+import { Command } from "../ui/command.tsx";
 import { FindingCard, Findings } from "./findings.tsx";
 
 /** Addresses drawn; the search finds the others. */
@@ -26,11 +28,11 @@ function UsageRow({ name, usage }: { name: string; usage: SubnetUsage }): JSX.El
     <tr>
       <th scope="row">{name}</th>
       <td>{Subnet}</td>
-      <td>
+      <td class="minor">
         <meter max={Math.max(1, Used + Free)} high={(Used + Free) * 0.9} value={Used} />
       </td>
       <td>{Used}</td>
-      <td>{Reserved}</td>
+      <td class="minor">{Reserved}</td>
       <td>{Free}</td>
     </tr>
   );
@@ -54,9 +56,9 @@ function Usage({ swarm }: { readonly swarm: Swarm }): JSX.Element {
             <tr>
               <th>Network</th>
               <th>Subnet</th>
-              <th>Use</th>
+              <th class="minor">Use</th>
               <th>In use</th>
-              <th>Reserved</th>
+              <th class="minor">Reserved</th>
               <th>Free</th>
             </tr>
           </thead>
@@ -107,7 +109,7 @@ function Addresses({ swarm }: { readonly swarm: Swarm }): JSX.Element {
                 <th>Network</th>
                 <th>Address</th>
                 <th>Owner</th>
-                <th>Where</th>
+                <th class="minor">Where</th>
               </tr>
             </thead>
             <tbody>
@@ -118,7 +120,9 @@ function Addresses({ swarm }: { readonly swarm: Swarm }): JSX.Element {
                   <th scope="row">
                     {service === undefined ? owner : <a href={serviceLink(service)}>{owner}</a>}
                   </th>
-                  <td class={place === "" ? "quiet" : ""}>{place || "virtual, on every node"}</td>
+                  <td class={place === "" ? "minor quiet" : "minor"}>
+                    {place || "virtual, on every node"}
+                  </td>
                 </tr>
               ))}
             </tbody>
@@ -202,7 +206,7 @@ function Doctor({ nodes }: { readonly nodes: readonly Node[] }): JSX.Element {
           {examined.length} of {nodes.length} nodes examined, {findings.length || "no"} faults
         </p>
       )}
-      <ul class="findings">
+      <ul class="card findings">
         {findings.map(({ name, Cause, ...finding }) => (
           <FindingCard
             key={`${name} ${Cause}`}
@@ -225,7 +229,9 @@ export function NetworksScreen(props: {
   const { swarm, findings } = props;
   return (
     <>
-      <h1>Networks</h1>
+      <Title text="Networks">
+        <Actions of={[CREATE_NETWORK]} />
+      </Title>
       <Findings findings={findings.filter(({ Code }) => NETWORK_CODES.has(Code))} />
       <Usage swarm={swarm} />
       <Addresses swarm={swarm} />

@@ -4,11 +4,10 @@ import { ago } from "../../lib/ago.ts";
 import { serviceChanges } from "../../client/views/service-changes.ts";
 import { changeText } from "../../client/views/spec-changes.ts";
 import type { Service } from "../../lib/docker-api/service-types.ts";
-import { shellWord } from "../../lib/words.ts";
-import { serviceName } from "../../client/views/swarm.ts";
-import { rollBack } from "../api.ts";
+import { rollBack } from "../actions/service.ts";
+import { clockText } from "../core/text.ts";
+import { Actions } from "../ui/layout.tsx";
 import { useAnswer } from "../use-answer.ts";
-import { ChangeButton } from "./change.tsx";
 
 /** The revisions of a service, the newest first, with what each changed and the way back to it. */
 export function RevisionList({ service, now }: { service: Service; now: number }): JSX.Element {
@@ -29,10 +28,13 @@ export function RevisionList({ service, now }: { service: Service; now: number }
     <ol class="revisions">
       {rows.toReversed().map(({ revision: { Revision, Current, Time, Person }, changes }) => (
         <li key={Revision}>
-          <h3>
-            Revision {Revision} {Current && <b class="badge">current</b>}
-          </h3>
-          <p class="quiet">
+          <div class="heading">
+            <h3>
+              Revision {Revision} {Current && <b class="badge">current</b>}
+            </h3>
+            {!Current && <Actions of={[rollBack(service, Revision)]} />}
+          </div>
+          <p class="quiet" title={clockText(Time)}>
             {ago(Time, now)}
             {Person && ` by ${Person}`}
           </p>
@@ -41,13 +43,6 @@ export function RevisionList({ service, now }: { service: Service; now: number }
               <li key={text}>{text}</li>
             ))}
           </ul>
-          {!Current && (
-            <ChangeButton
-              label={`Roll back to ${Revision}`}
-              command={`swarm service rollback --to ${Revision} ${shellWord(serviceName(service))}`}
-              run={(signal) => rollBack(ID, Revision, signal)}
-            />
-          )}
         </li>
       ))}
     </ol>

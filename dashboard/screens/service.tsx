@@ -1,140 +1,83 @@
 import type { JSX } from "preact";
-import { ago, capitalize } from "../../lib/ago.ts";
-import { shortImage } from "../../client/views/service-changes.ts";
-import type { Service } from "../../lib/docker-api/service-types.ts";
-import type { Task } from "../../lib/docker-api/types.ts";
-import { shellWord } from "../../lib/words.ts";
 import { SHOWN_TASKS_MAX } from "../../client/follow/large-swarm.ts";
-import { steering, type Steering } from "../../client/views/rollout.ts";
-import {
-  hasFailed,
-  nodeName,
-  reasonOf,
-  serviceName,
-  slotsOf,
-  type Slot,
-  type Swarm,
-} from "../../client/views/swarm.ts";
-import type { Finding } from "../../lib/docker-api/skep-types.ts";
-import { change } from "../api.ts";
-import { ChangeButton, type Change } from "./change.tsx";
+import { stackOf } from "../../client/views/stacks.ts";
+import { nodeName, serviceName, slotsOf } from "../../client/views/swarm.ts";
+import { serviceActions } from "../actions/service.ts";
+import { serviceRows } from "../core/service-rows.ts";
+import { stackLink } from "../route.ts";
+import { Actions, Card, Missing, Title } from "../ui/layout.tsx";
+import { StateLabel } from "../ui/state.tsx";
+import { usePage } from "../page-context.ts";
+import { Charts, useUsage } from "./charts.tsx";
+import { Findings } from "./findings.tsx";
 import { ServiceLog } from "./log.tsx";
 import { RevisionList } from "./revisions.tsx";
-import { TerminalKey, TerminalLink } from "./terminal.tsx";
-import { Findings } from "./findings.tsx";
+import { Rollout } from "./rollout.tsx";
+import { ServiceFacts } from "./service-facts.tsx";
+import { SlotTable } from "./tasks.tsx";
+import { TerminalKey } from "./terminal.tsx";
+import type { View } from "./view.ts";
 
-/** Slots drawn; a service may have thousands. */
-const SLOTS_MAX = 100;
+function UsageOf({ id, now }: { readonly id: string; readonly now: number }): JSX.Element {
+  return <Charts usage={useUsage(`/services/${id}`, now)} />;
+}
 
-type NodeNames = ReadonlyMap<string, string>;
-
-/** A task as a part of its slot's life. */
-function Life({ task, names, now }: { task: Task; names: NodeNames; now: number }): JSX.Element {
-  const { State, Timestamp, ContainerStatus } = task.Status;
-  const kind = State === "running" ? "running" : hasFailed(task) ? "failed" : "other";
-  const exit = ContainerStatus?.ExitCode;
-  const reason = reasonOf(task) || (hasFailed(task) && exit ? `exit status ${exit}` : "");
-  return (
-    <li class={`life ${kind}`}>
-      <b>{State}</b> <span class="quiet">{ago(Timestamp, now)}</span>
-      {task.NodeID && <span> on {names.get(task.NodeID) ?? task.NodeID}</span>}
-      {reason !== "" && <p>{reason}</p>}
-      <TerminalLink task={task} />
-    </li>
+/** A service: what is wrong, its rollout, tasks and log, what it uses, its settings and revisions. */
+export function ServiceScreen({ name, ...view }: View & { readonly name: string }): JSX.Element {
+  const { swarm, findings, now } = view;
+  const { may } = usePage();
+  const [row] = serviceRows(
+    swarm,
+    findings,
+    swarm.services.filter((one) => serviceName(one) === name),
   );
-}
-
-function Slots(props: { slots: readonly Slot[]; names: NodeNames; now: number }): JSX.Element {
-  const { slots, names, now } = props;
-  if (slots.length === 0) return <p class="quiet">It has no tasks.</p>;
-  return (
-    <ul class="slots">
-      {slots.slice(0, SLOTS_MAX).map(({ place, tasks }) => (
-        <li key={place}>
-          <h3>{names.get(place) ?? place}</h3>
-          <ol>
-            {tasks.toReversed().map((task) => (
-              <Life key={task.ID} task={task} names={names} now={now} />
-            ))}
-          </ol>
-        </li>
-      ))}
-      {slots.length > SLOTS_MAX && <li class="quiet">and {slots.length - SLOTS_MAX} more</li>}
-    </ul>
-  );
-}
-
-/** The change that a steering command makes. */
-function changeOf(verb: Steering, service: Service): Change {
-  return {
-    label: `${capitalize(verb)} the rollout`,
-    command: `swarm service update --${verb} ${shellWord(serviceName(service))}`,
-    run: (signal) => change(`/skep/v1/services/${service.ID}/${verb}`, {}, signal),
-  };
-}
-
-function Rollout({ service, now }: { service: Service; now: number }): JSX.Element {
-  const { State, Message = "", StartedAt, CompletedAt } = service.UpdateStatus ?? {};
-  if (!State) return <></>;
-  return (
-    <section>
-      <h2>Rollout</h2>
-      <p>
-        <b>{State.replaceAll("_", " ")}</b>{" "}
-        <span class="quiet">{ago(CompletedAt || StartedAt, now)}</span> {Message}
-      </p>
-      {steering(service).map((verb) => (
-        <ChangeButton key={verb} {...changeOf(verb, service)} />
-      ))}
-    </section>
-  );
-}
-
-/** A service: its slots with deaths and reasons, its rollout, revisions and log. */
-export function ServiceScreen(props: {
-  readonly name: string;
-  readonly swarm: Swarm;
-  readonly findings: readonly Finding[];
-  readonly now: number;
-}): JSX.Element {
-  const { name, swarm, findings, now } = props;
-  const service = swarm.services.find((one) => serviceName(one) === name);
-  if (!service)
-    return (
-      <>
-        <h1>No service is called {name}</h1>
-        <p>
-          It may have been removed. <a href="#/">See all services</a>
-        </p>
-      </>
-    );
-  const { Image = "", Args = [] } = service.Spec.TaskTemplate.ContainerSpec ?? {};
-  const isProcess = service.Spec.Labels?.["skep.runtime"] === "process";
+  if (!row) return <Missing kind="service" name={name} />;
+  const { service, state, running, goal } = row;
   const names = new Map(swarm.nodes.map((node) => [node.ID, nodeName(node)]));
-  const slots = slotsOf(
-    swarm.tasks.filter(({ ServiceID }) => ServiceID === service.ID),
-    names,
-  );
+  const tasks = swarm.tasks.filter(({ ServiceID }) => ServiceID === service.ID);
+  const slots = slotsOf(tasks, names);
   const places = new Map(
-    slots.flatMap(({ place, tasks }) =>
-      tasks.map(({ ID }) => [ID, names.get(place) ?? place] as const),
+    slots.flatMap(({ place, tasks: all }) =>
+      all.map(({ ID }) => [ID, names.get(place) ?? place] as const),
     ),
+  );
+  const stack = stackOf(service);
+  const about = (
+    <>
+      {running} of {goal} tasks run
+      {stack !== "" && (
+        <>
+          {" "}
+          · stack <a href={stackLink(stack)}>{stack}</a>
+        </>
+      )}
+    </>
   );
   return (
     <>
-      <h1>{name}</h1>
-      <p class="quiet">{isProcess ? Args.join(" ") : shortImage(Image)}</p>
+      <Title text={name} state={<StateLabel {...state} />} about={about}>
+        <Actions of={serviceActions(service)} />
+      </Title>
       <Findings findings={findings.filter(({ Subject }) => Subject.ID === service.ID)} />
-      <Rollout service={service} now={now} />
-      <h2>Slots</h2>
-      {swarm.loads && (service.ServiceStatus?.DesiredTasks ?? 0) > SHOWN_TASKS_MAX && (
-        <p class="quiet">A sample of its tasks, and those that need attention.</p>
-      )}
-      <TerminalKey slots={slots} />
-      <Slots slots={slots} names={names} now={now} />
-      <h2>Revisions</h2>
-      <RevisionList service={service} now={now} />
-      <ServiceLog serviceId={service.ID} places={places} />
+      <Rollout service={service} tasks={tasks} goal={goal} now={now} />
+      <div class="columns">
+        <div>
+          <Card title="Tasks" tools={<TerminalKey slots={slots} />}>
+            {swarm.loads && goal > SHOWN_TASKS_MAX && (
+              <p class="quiet">A sample of its tasks, and those that need attention.</p>
+            )}
+            <SlotTable service={service} slots={slots} names={names} now={now} />
+          </Card>
+          {may("GET /services/:id/logs") && <ServiceLog serviceId={service.ID} places={places} />}
+          <UsageOf id={service.ID} now={now} />
+        </div>
+        <div>
+          <ServiceFacts service={service} tasks={tasks} />
+          <Card title="Revisions">
+            <RevisionList service={service} now={now} />
+          </Card>
+        </div>
+      </div>
     </>
   );
 }

@@ -1,21 +1,47 @@
 import type { JSX } from "preact";
 import { capitalize } from "../../lib/ago.ts";
-import { shellWord } from "../../lib/words.ts";
-import { dependencyText, stacksOf, type Member, type Stack } from "../../client/views/stacks.ts";
-import type { Swarm } from "../../client/views/swarm.ts";
-import type { Finding } from "../../lib/docker-api/skep-types.ts";
+import {
+  dependencyText,
+  stackOf,
+  stacksOf,
+  type Member,
+  type Stack,
+} from "../../client/views/stacks.ts";
+import { removeStack } from "../actions/service.ts";
+import { serviceRows, type ServiceRow } from "../core/service-rows.ts";
+import type { Tone } from "../core/states.ts";
 import { serviceLink, stackLink } from "../route.ts";
-import { Command } from "./command.tsx";
+import { Actions, Card, Missing, Title } from "../ui/layout.tsx";
+import { DeployLink } from "./deploy-link.tsx";
 import { Findings } from "./findings.tsx";
+import { Rollout } from "./rollout.tsx";
+import { ServiceTable } from "./services.tsx";
+import type { View } from "./view.ts";
+
+/** The states of services, by name. */
+type Tones = ReadonlyMap<string, Tone>;
+
+const tonesOf = (rows: readonly ServiceRow[]): Tones =>
+  new Map(rows.map(({ name, state }) => [name, state.tone]));
 
 /** Most stacks drawn; each has an address of its own. */
 const STACKS_MAX = 100;
 
-function MemberCard({ member, stack }: { member: Member; stack: string }): JSX.Element {
+function MemberCard({
+  member,
+  stack,
+  tones,
+}: {
+  member: Member;
+  stack: string;
+  tones: Tones;
+}): JSX.Element {
   const { name, shortName, dependencies, waits, isHeld, running, goal } = member;
   return (
-    <li class={`member ${waits === "" ? "" : "waits"}`}>
-      <a href={serviceLink(name)}>{shortName}</a>
+    <li class="member">
+      <a class={`state ${tones.get(name) ?? "idle"}`} href={serviceLink(name)}>
+        {shortName}
+      </a>
       <b>{goal === 0 ? "" : `${running}/${goal}`}</b>
       {waits !== "" && !isHeld && <p>{capitalize(waits)}</p>}
       {dependencies.length > 0 && (
@@ -32,7 +58,7 @@ function MemberCard({ member, stack }: { member: Member; stack: string }): JSX.E
 }
 
 /** The services of a stack from left to right, in the order in which their dependencies let them start. */
-function Steps({ stack }: { readonly stack: Stack }): JSX.Element {
+function Steps({ stack, tones }: { readonly stack: Stack; readonly tones: Tones }): JSX.Element {
   const { name, steps, waitsFor } = stack;
   return (
     <>
@@ -46,7 +72,7 @@ function Steps({ stack }: { readonly stack: Stack }): JSX.Element {
           <li key={at}>
             <ul>
               {members.map((member) => (
-                <MemberCard key={member.name} member={member} stack={name} />
+                <MemberCard key={member.name} member={member} stack={name} tones={tones} />
               ))}
             </ul>
           </li>
@@ -57,23 +83,23 @@ function Steps({ stack }: { readonly stack: Stack }): JSX.Element {
 }
 
 /** All stacks, with what each waits for. */
-export function StacksScreen({ swarm }: { readonly swarm: Swarm }): JSX.Element {
+export function StacksScreen({ swarm, findings }: View): JSX.Element {
   const stacks = stacksOf(swarm);
+  const tones = tonesOf(serviceRows(swarm, findings));
   return (
     <>
-      <h1>Stacks</h1>
+      <Title text="Stacks">
+        <DeployLink />
+      </Title>
       {stacks.length === 0 && (
-        <>
-          <p class="quiet">No stacks yet. A Compose file becomes one with:</p>
-          <Command text="swarm stack deploy --compose-file compose.yaml NAME" />
-        </>
+        <p class="empty">No stacks. A stack is the services of a Compose file.</p>
       )}
       {stacks.slice(0, STACKS_MAX).map((stack) => (
-        <section key={stack.name}>
+        <section key={stack.name} class="card">
           <h2>
             <a href={stackLink(stack.name)}>{stack.name}</a>
           </h2>
-          <Steps stack={stack} />
+          <Steps stack={stack} tones={tones} />
         </section>
       ))}
       {stacks.length > STACKS_MAX && <p class="quiet">and {stacks.length - STACKS_MAX} more</p>}
@@ -81,34 +107,35 @@ export function StacksScreen({ swarm }: { readonly swarm: Swarm }): JSX.Element 
   );
 }
 
-/** One stack, with what is wrong in it. */
-export function StackScreen(props: {
-  readonly name: string;
-  readonly swarm: Swarm;
-  readonly findings: readonly Finding[];
-}): JSX.Element {
-  const { name, swarm, findings } = props;
+/** One stack: what is wrong in it, its rollouts and its services. */
+export function StackScreen({ name, ...view }: View & { readonly name: string }): JSX.Element {
+  const { swarm, findings, now } = view;
   const stack = stacksOf(swarm).find((one) => one.name === name);
-  if (!stack)
-    return (
-      <>
-        <h1>No stack is called {name}</h1>
-        <p>
-          It may have been removed. <a href="#/stacks">See all stacks</a>
-        </p>
-      </>
-    );
-  const names = new Set(stack.steps.flat().map((member) => member.name));
+  if (!stack) return <Missing kind="stack" name={name} />;
+  const rows = serviceRows(
+    swarm,
+    findings,
+    swarm.services.filter((one) => stackOf(one) === name),
+  );
+  const tones = tonesOf(rows);
   return (
     <>
-      <h1>{name}</h1>
+      <Title text={name}>
+        <DeployLink stack={name} />
+        <Actions of={[removeStack(name, [...tones.keys()])]} />
+      </Title>
       <Findings
         findings={findings.filter(
-          ({ Subject }) => Subject.Kind === "service" && names.has(Subject.Name),
+          ({ Subject }) => Subject.Kind === "service" && tones.has(Subject.Name),
         )}
       />
-      <Steps stack={stack} />
-      <Command text={`swarm stack ps ${shellWord(name)}`} />
+      {rows.map(({ service, goal }) => (
+        <Rollout key={service.ID} service={service} goal={goal} now={now} tasks={swarm.tasks} />
+      ))}
+      <ServiceTable rows={rows} now={now} />
+      <Card title="Order of start">
+        <Steps stack={stack} tones={tones} />
+      </Card>
     </>
   );
 }

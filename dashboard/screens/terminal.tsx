@@ -7,34 +7,25 @@ import type { Task } from "../../lib/docker-api/types.ts";
 import { firstRunning, successorOf } from "../core/place.ts";
 import { ENDED } from "../api.ts";
 import { serviceLink, terminalLink } from "../route.ts";
-import { Command } from "./command.tsx";
+import { usePage } from "../page-context.ts";
+import { Command } from "../ui/command.tsx";
+import { useKey } from "../use-key.ts";
+
+const EXEC = "POST /skep/v1/tasks/:id/exec";
 
 /** Leads from a running task to a shell in it. */
 export function TerminalLink({ task }: { readonly task: Task }): JSX.Element {
-  if (task.Status.State !== "running") return <></>;
-  return (
-    <p>
-      <a href={terminalLink(task.ID)}>Terminal</a>
-    </p>
-  );
+  const isOffered = usePage().may(EXEC) && task.Status.State === "running";
+  return <>{isOffered && <a href={terminalLink(task.ID)}>Terminal</a>}</>;
 }
 
 /** Opens a shell in the first running task of a service when `t` is pressed. */
 export function TerminalKey({ slots }: { readonly slots: readonly Slot[] }): JSX.Element {
-  const taskId = firstRunning(slots)?.ID;
-  // The key works as soon as the page names it.
-  useLayoutEffect(() => {
-    if (taskId === undefined) return undefined;
-    const open = ({ key, target, ctrlKey, altKey, metaKey }: KeyboardEvent): void => {
-      if (key !== "t" || ctrlKey || altKey || metaKey || target instanceof HTMLInputElement) return;
-      location.hash = terminalLink(taskId);
-    };
-    addEventListener("keydown", open);
-    return () => removeEventListener("keydown", open);
-  }, [taskId]);
+  const taskId = usePage().may(EXEC) ? firstRunning(slots)?.ID : undefined;
+  useKey("t", taskId === undefined ? undefined : () => (location.hash = terminalLink(taskId)));
   if (taskId === undefined) return <></>;
   return (
-    <p class="quiet">
+    <p class="quiet minor">
       <kbd>t</kbd> opens a terminal in the first that runs.
     </p>
   );

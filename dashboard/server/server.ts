@@ -1,16 +1,14 @@
 import http from "node:http";
 import type { Duplex } from "node:stream";
-import { pipeline } from "node:stream/promises";
-import { createGzip } from "node:zlib";
 import { onAbort } from "../../lib/abort.ts";
 import type { Clock } from "../../lib/clock.ts";
-import { CLIENT_HEADER, DASHBOARD_PATH } from "../../lib/docker-api/extensions.ts";
+import { DASHBOARD_PATH } from "../../lib/docker-api/extensions.ts";
 import { ERROR_CODES, messageOf, SwarmError } from "../../lib/errors.ts";
 import type { Random } from "../../lib/random.ts";
 import type { ApiStreams } from "../../client/api.ts";
-import { isOfPage } from "./calls.ts";
 import { foreign, foreignToPage, foreignToSocket, SECURITY_HEADERS } from "./guard.ts";
 import type { PageFile } from "./page-files.ts";
+import { passOn } from "./pass-on.ts";
 import { Session } from "./session.ts";
 import { Terminals } from "./terminals.ts";
 
@@ -123,7 +121,8 @@ export class DashboardServer {
     if (rest.startsWith(`${API}/`)) {
       if (known) deny(foreignToPage(method, headers, known.origin));
       if (!known?.session.accepts(headers.cookie)) throw new SwarmError("unauthenticated", OVER);
-      return passOn({ method, path: rest.slice(API.length), search }, response, known);
+      const asker = { ...known, signal: known.session.signal };
+      return passOn(request, { path: rest.slice(API.length), search }, response, asker);
     }
     const visit =
       known ?? [...this.#visits.values()].find(({ session }) => session.isOpenedBy(path));
@@ -144,31 +143,6 @@ export class DashboardServer {
 
 function deny(reason: string | undefined): void {
   if (reason !== undefined) throw new SwarmError("denied", reason);
-}
-
-/** Sends the page's request to swarmd, and swarmd's answer to the page. */
-async function passOn(
-  asked: { readonly method: string; readonly path: string; readonly search: string },
-  response: http.ServerResponse,
-  { api, client, session }: Visit,
-): Promise<void> {
-  const { method, path, search } = asked;
-  if (!isOfPage(method, path))
-    throw new SwarmError("denied", "the dashboard may not send this request");
-  const query = Object.fromEntries(new URLSearchParams(search));
-  const headers = { [CLIENT_HEADER]: client };
-  const body = await api.stream({ method, path, query, headers });
-  // The browser may have gone while swarmd was thinking.
-  if (response.destroyed) return void body.destroy();
-  // Streams have to arrive at once; lists are long.
-  const isStream = /^\/events$|\/logs$/.test(path);
-  response.writeHead(200, isStream ? {} : { "Content-Encoding": "gzip" });
-  response.flushHeaders();
-  const parts = isStream ? [body, response] : [body, createGzip(), response];
-  const release = onAbort(session.signal, () => response.destroy());
-  // One side has hung up: the page notices, and connects again.
-  await pipeline(parts).catch(() => response.destroy());
-  release();
 }
 
 function statusOf(error: unknown): number {

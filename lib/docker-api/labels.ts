@@ -3,3 +3,6 @@ export const LEFT_VOLUMES_LABEL = "skep.volumes-left-on";
 
 /** The label for the cron expression of a job; further ones begin with it and a dot. */
 export const SCHEDULE_LABEL = "skep.schedule";
+
+/** The label of the config with the Compose files of a stack. Its value counts the deployments with other files. */
+export const STACK_FILES_LABEL = "skep.stack-files";

@@ -353,3 +353,38 @@ export interface Sample {
   readonly BlockReadBytes?: number;
   readonly BlockWrittenBytes?: number;
 }
+
+/** What some tasks use at one time. */
+export interface UsagePoint {
+  readonly Time: string;
+  readonly CPUs: number;
+  readonly MemoryBytes: number;
+  /** Tasks that have failed since the point before. */
+  readonly Failures: number;
+}
+
+/** `GET /skep/v1/usage`, and that of a service or node. Oldest first. */
+export interface Usage {
+  readonly Points: readonly UsagePoint[];
+  readonly Deployments: readonly { readonly Time: string; readonly Service: string }[];
+  /** For the whole swarm: the last point of each service and node, by id. */
+  readonly Latest: Readonly<Record<string, UsagePoint>>;
+}
+
+/** `GET /skep/v1/whoami`. */
+export interface Caller {
+  readonly Name: string;
+  readonly Role: string;
+  /** The label that they are limited to, if any. */
+  readonly Label: string;
+  /** The routes that their role allows, as in `DELETE /services/:id`. An object may still be refused. */
+  readonly Allowed: readonly string[];
+}
+
+/** An error in a Compose file. */
+export interface FileProblem {
+  readonly File: string;
+  readonly Line: number;
+  readonly Column: number;
+  readonly Message: string;
+}

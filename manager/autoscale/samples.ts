@@ -19,7 +19,8 @@ interface Measured {
   readonly receivedMs: number;
 }
 
-function cpusBetween(before: LoadSample | undefined, after: LoadSample): number | undefined {
+/** The CPUs that a task has used between two samples; undefined without an earlier one. */
+export function cpusBetween(before: LoadSample | undefined, after: LoadSample): number | undefined {
   const ms = after.atMs - (before?.atMs ?? after.atMs);
   return before && ms > 0 ? Math.max(0, after.cpuNs - before.cpuNs) / (ms * 1e6) : undefined;
 }

@@ -8,6 +8,8 @@ import {
   type ListChangesRequest,
   type RecordedChange,
   type Version,
+  type ReportUsageRequest,
+  type ReportUsageResponse,
 } from "../../proto/generated.ts";
 import type { RaftNode } from "../../raft/index.ts";
 import type { Store } from "../store/store.ts";
@@ -58,6 +60,8 @@ export interface ControlModules {
   readonly scalePlan?: (
     serviceId: string,
   ) => { readonly replicas: number; readonly reason: string } | undefined;
+  /** The leader's `UsageHistory.report`; undefined on other managers. @default nothing is measured */
+  readonly usage?: (request: ReportUsageRequest) => ReportUsageResponse | undefined;
   /** The leader's `Dispatcher.evict`; undefined on other managers. @default this one does not lead */
   readonly evict?: (
     nodeIds: readonly string[],

@@ -1,3 +1,4 @@
+import { make } from "../../proto/codec.ts";
 import type { ControlApi } from "../../proto/generated.ts";
 import { changeApi } from "./changes.ts";
 import { clusterApi } from "./clusters.ts";
@@ -35,6 +36,7 @@ export function openControl({
     ...taskApi(modules),
     ...explainApi(modules),
     ...explainScaleApi(modules),
+    reportUsage: async (request) => modules.usage?.(request) ?? make("ReportUsageResponse"),
     ...rebalanceApi(modules),
     ...networkApi(modules),
     ...secretApi(modules),

@@ -323,6 +323,18 @@ describe("people over TCP", () => {
     assert.equal(await status("vera", "POST /skep/v1/services/root/pause"), 403);
   });
 
+  it("are told which routes their role allows", async () => {
+    const allowed = async (who: string): Promise<string[]> =>
+      JSON.parse((await ask(who, "GET /skep/v1/whoami")).text).Allowed;
+    assert.ok((await allowed("vera")).every((route) => !route.startsWith("DELETE")));
+    const routes = ["DELETE /services/:id", "POST /skep/v1/images/push"];
+    const operator = await allowed("otto");
+    assert.deepEqual(
+      routes.map((route) => operator.includes(route)),
+      [true, false],
+    );
+  });
+
   it("get new rights when the file changes, and keep the old ones while it is invalid", async () => {
     await writeFile(file, "admin cn=vera\n");
     assert.equal(await status("vera", "GET /swarm"), 403);

@@ -97,11 +97,19 @@ describe("the server of the dashboard", () => {
     assert.deepEqual([status, body], [200, "[]"]);
     const query = { consistency: "local" };
     const inUsersName = { "X-Skep-Client": "ada@pc" };
-    assert.deepEqual(calls, [{ method: "GET", path: "/tasks", query, headers: inUsersName }]);
-    for (const other of ["swarm", "secrets", "tasks/../swarm", "skep/v1/backup", "containers/json"])
+    assert.deepEqual(calls, [
+      { method: "GET", path: "/tasks", query, body: undefined, headers: inUsersName },
+    ]);
+    for (const other of [
+      "swarm",
+      "distribution/%2e%2E/json",
+      "tasks/../swarm",
+      "skep/v1/backup",
+      "containers/json",
+    ])
       assert.equal((await ask(`${path}api/${other}`, { Cookie })).status, 403, other);
     const headers = { Cookie, Origin: url.origin };
-    assert.equal((await ask(`${path}api/services/web`, headers, "DELETE")).status, 403);
+    assert.equal((await ask(`${path}api/containers/web`, headers, "DELETE")).status, 403);
     assert.equal(calls.length, 1);
   });
 

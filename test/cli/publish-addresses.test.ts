@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { parsePublish } from "../../cli/flags/port.ts";
-import { formatPorts } from "../../cli/render/ports.ts";
+import { formatPorts } from "../../client/views/ports.ts";
 import { updateServiceSpec } from "../../cli/spec/update.ts";
 import type { UpdateFlags } from "../../cli/spec/service-flags.ts";
 import { JsonObject } from "../../api/json-object.ts";

@@ -1,11 +1,13 @@
 import assert from "node:assert/strict";
 import { addressesOf } from "../../dashboard/core/addresses.ts";
-import { columnsOf, huesOf, tilesOf, TILES_MAX } from "../../dashboard/core/columns.ts";
+import { columnsOf, tilesOf, TILES_MAX } from "../../dashboard/core/columns.ts";
 import type { Service } from "../../lib/docker-api/service-types.ts";
 import type { Task } from "../../lib/docker-api/types.ts";
-import { usageByNode } from "../../dashboard/core/usage.ts";
+import { changedEntries, changesOf, editable, pairOf } from "../../dashboard/core/pairs.ts";
+import { serviceRows } from "../../dashboard/core/service-rows.ts";
+import { base64Of, fileText } from "../../dashboard/core/text.ts";
 import { jobsOf, plannedRuns } from "../../dashboard/core/jobs.ts";
-import { MINUTE, NOW, service, swarm, task } from "../fakes/lists.ts";
+import { findingsIn, MINUTE, NOW, service, swarm, task } from "../fakes/lists.ts";
 
 describe("the map of a swarm", () => {
   it("draws the tasks that are to run, and counts those that are too many", () => {
@@ -14,11 +16,11 @@ describe("the map of a swarm", () => {
     );
     const [column] = columnsOf(swarm({ tasks: [...tasks, task("failed", MINUTE)] }));
     assert.equal(column?.tasks.length, TILES_MAX + 2);
-    const tiles = tilesOf(column.tasks, new Map([["web", "shop"]]), new Map([["shop", 24]]));
+    const tiles = tilesOf(column.tasks, new Map([["web", "shop"]]));
     assert.equal(tiles.length, TILES_MAX);
     const { id: _, ...first } = tiles[0]!;
     const title = "shop.1: running";
-    assert.deepEqual(first, { service: "shop", hue: 24, state: "running", title });
+    assert.deepEqual(first, { service: "shop", state: "running", title });
   });
 
   it("draws the task of a job until it has ended", () => {
@@ -26,31 +28,48 @@ describe("the map of a swarm", () => {
     const tasks = [task("running", MINUTE, job), task("complete", MINUTE, job)];
     assert.equal(columnsOf(swarm({ tasks }))[0]?.tasks.length, 1);
   });
+});
 
-  it("gives fifteen services fifteen colours, none of them red", () => {
-    const services = Array.from({ length: 15 }, (_, i) => service(`s${i}`));
-    assert.equal(new Set(huesOf(services).values()).size, 15);
-    for (const hue of huesOf(services).values()) assert.ok(hue > 30 && hue < 330, `${hue}`);
-    assert.equal(huesOf([...services, service("one more")]).size, 16);
+describe("the state of a service", () => {
+  it("is not good while the server has a finding about it, even if its tasks run", () => {
+    const tasks = [1, 2, 3].map((Slot) => task("running", MINUTE, { Slot }));
+    const toneOf = (lists = swarm({ tasks })) =>
+      serviceRows(lists, findingsIn(lists))[0]?.state.tone;
+    assert.equal(toneOf(), "good");
+    const UpdateStatus = { State: "paused", Message: "update paused due to failure" };
+    assert.match(
+      toneOf(swarm({ tasks, services: [service("web", { UpdateStatus })] })) ?? "",
+      /warn|bad/,
+    );
   });
 });
 
-describe("what tasks use", () => {
-  it("is the sum over the tasks of each node, from two measurements", () => {
-    const tasks = ["a", "b", "c"].map((ID) =>
-      task("running", MINUTE, { ID, NodeID: ID === "c" ? "n2" : "n1" }),
-    );
-    const sample = (TaskID: string, seconds: number, cpuSeconds: number) => ({
-      TaskID,
-      Time: new Date(NOW + seconds * 1_000).toISOString(),
-      CPUNanoseconds: cpuSeconds * 1e9,
-      MemoryBytes: 1_000,
-    });
-    const first = [sample("a", 0, 5), sample("b", 0, 7)];
-    const second = [sample("a", 2, 6), sample("b", 2, 8), sample("c", 2, 9)];
-    const used = usageByNode(tasks, first, second);
-    assert.deepEqual(used.get("n1"), { cpu: 1e9, memory: 2_000 });
-    assert.deepEqual(used.get("n2"), { cpu: 0, memory: 1_000 });
+describe("an edit of variables", () => {
+  const entries = ["A=1", "KEY=two\nlines", "B=x=y", "BARE"];
+  const before = editable(entries.map(pairOf));
+
+  it("changes only the lines that were changed, also of what others have written meanwhile", () => {
+    const changes = changesOf(before, "A=2\r\n\nBARE=\n C=3");
+    assert.deepEqual(changedEntries([...entries, "NEW=theirs"], changes), [
+      "A=2",
+      "KEY=two\nlines",
+      "BARE",
+      "NEW=theirs",
+      "C=3",
+    ]);
+  });
+
+  it("refuses a line without a key", () => {
+    for (const text of ["A", "=1"]) assert.throws(() => changesOf(before, text), /KEY=value/);
+  });
+});
+
+describe("an uploaded Compose file", () => {
+  it("is read with a byte-order mark and in UTF-16, and refused in Latin-1", () => {
+    const read = (text: string, encoding: BufferEncoding): string =>
+      fileText(base64Of(Buffer.from(text, encoding)), "f");
+    assert.deepEqual([read("\uFEFFé", "utf8"), read("\uFEFFé", "utf16le")], ["é", "é"]);
+    assert.throws(() => read("é: 1", "latin1"), /f is not text in UTF-8/);
   });
 });
 

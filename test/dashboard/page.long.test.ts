@@ -1,18 +1,18 @@
 import assert from "node:assert/strict";
-import axe from "axe-core";
 import type { Browser, BrowserContext, Page } from "playwright-core";
 import { readPage } from "../../dashboard/server/page-files.ts";
 import { skipWhere } from "../skip-where.ts";
 import { useCluster, type SystemService } from "../system/cluster.ts";
 import type { RunningCommand } from "../system/swarm-process.ts";
 import { chromiumPath, isLive, linkOf, openBrowser } from "./open-browser.ts";
+import { assertReadable } from "./readable.ts";
 
 /** Longest wait for something on the page, milliseconds; generous for a busy machine. */
 const WAIT_MS = 60_000;
 
 const MARKUP = `<img src=x onerror="document.title='owned'">`;
 
-/** Addresses of the screens in the menu. */
+/** Addresses of some screens. daily.long.test.ts looks at all of them. */
 const SCREENS = ["", "stacks", "jobs", "networks", "managers", "history"];
 
 describe("the dashboard in a browser", function () {
@@ -114,25 +114,15 @@ describe("the dashboard in a browser", function () {
     await page.locator('nav a[aria-current="page"]', { hasText: "Managers" }).waitFor();
   });
 
-  it("measures what tasks use, when asked", async () => {
-    await open();
-    await page.getByRole("button", { name: "Measure what is used" }).click();
-    await page
-      .getByText(/^memory .* free of .*, .*[KM]iB in use$/)
-      .first()
-      .waitFor();
-  });
-
   it("is used with the keyboard alone, and shows markup in a log as text", async () => {
     await open();
     await page.keyboard.press("/");
     await page.keyboard.type("crash");
-    await page.locator(".services li:only-child").waitFor();
-    await page.keyboard.press("Tab");
+    await page.getByRole("option", { name: "crashes service", selected: true }).waitFor();
     await page.keyboard.press("Enter");
     await page.getByRole("heading", { name: "crashes", exact: true }).waitFor();
     await page.locator(".log").getByText(MARKUP).first().waitFor();
-    await page.locator(".life.failed").first().waitFor();
+    await page.locator("td .short", { hasText: "non-zero exit (3)" }).first().waitFor();
     assert.equal(await page.title(), "crashes – Skep");
     assert.equal(await page.locator("img").count(), 0);
   });
@@ -142,7 +132,7 @@ describe("the dashboard in a browser", function () {
     await page.goto(`${address}#/services/web`);
     await page.getByRole("button", { name: "Roll back to 1" }).click();
     await page.getByText("swarm service rollback --to 1 web", { exact: true }).waitFor();
-    await page.getByRole("button", { name: "Run it" }).click();
+    await page.getByRole("button", { name: "Roll back to 1" }).last().click();
     await page.getByText("Revision 3").waitFor();
     const { Spec } = await cluster.service("web");
     assert.match(JSON.stringify(Spec), /echo hello/);
@@ -172,7 +162,7 @@ describe("the dashboard in a browser", function () {
     await page.locator(".dependency.met", { hasText: "db has started" }).waitFor();
     await page.getByText("Everything runs.").waitFor();
     await page.getByRole("link", { name: "shop", exact: true }).click();
-    await page.getByText("swarm stack ps shop", { exact: true }).waitFor();
+    await page.getByRole("heading", { name: "Order of start" }).waitFor();
     assert.equal(await page.title(), "shop – Skep");
   });
 
@@ -235,7 +225,12 @@ describe("the dashboard in a browser", function () {
       Spec: { ...(one as SystemService).Spec, Name: MARKUP, Labels },
     }));
     await replace("tasks", () => ({ Status: { State: "failed", Err: MARKUP } }));
-    for (const screen of [...SCREENS, `services/${encodeURIComponent(MARKUP)}`]) {
+    for (const screen of [
+      ...SCREENS,
+      "nodes",
+      "services",
+      `services/${encodeURIComponent(MARKUP)}`,
+    ]) {
       await page.goto(`${address}#/${screen}`);
       await page.locator("main").getByText(MARKUP).first().waitFor();
       assert.equal(await page.locator("img").count(), 0);
@@ -251,15 +246,22 @@ describe("the dashboard in a browser", function () {
       for (const screen of [...SCREENS, "services/crashes"]) {
         await page.goto(`${address}#/${screen}`);
         await page.locator("h1").waitFor();
-        const width = await page.evaluate<number>("document.documentElement.scrollWidth");
-        assert.equal(width, 360, `the width of ${screen}`);
-        // Evaluated, because the page loads no scripts of others.
-        await page.evaluate(axe.source);
-        const { violations } = await page.evaluate<axe.AxeResults>("axe.run()");
-        const found = violations.map(({ help, nodes }) => [help, ...nodes.map(({ html }) => html)]);
-        assert.deepEqual(found, [], screen);
+        await assertReadable(page, screen);
       }
     });
+
+  it("writes out characters that would reorder its own text", async () => {
+    await cluster.create("reversed", { script: 'echo "$TEXT"; exit 3', env: ["TEXT=a\u202eb"] });
+    await page.goto(`${address}#/services/reversed`);
+    await page
+      .locator(".log")
+      .getByText(String.raw`a\u202eb`)
+      .first()
+      .waitFor();
+    await page.getByRole("button", { name: "Show values" }).click();
+    await page.getByText(String.raw`TEXT=a\u202eb`).waitFor();
+    assert.doesNotMatch(await page.content(), /\u202e/);
+  });
 
   it("opens for nobody without the link, and for nobody twice", async () => {
     const other = await browser.newContext();

@@ -64,6 +64,15 @@ export async function swarm(lab: Lab, ...args: readonly string[]): Promise<strin
   return out.trimEnd();
 }
 
+/** A client that keeps writing. */
+interface Writer {
+  /** The numbers whose commits were confirmed. */
+  readonly committed: readonly number[];
+  /** Resolves with the next commit, to the longest time without one so far, in milliseconds. */
+  untilCommits(): Promise<number>;
+  stop(): Promise<void>;
+}
+
 /** The service `db`, and clients on the host outside the swarm. They try each worker's own port. */
 export class Postgres {
   readonly #lab: Lab;
@@ -103,7 +112,7 @@ export class Postgres {
   }
 
   /** Commits one number after another, ten a second, until it is stopped. */
-  write(): { stop(): Promise<{ committed: readonly number[]; longestGapMs: number }> } {
+  write(): Writer {
     const insert = `"insert into written values ($n) returning n"`;
     const loop = `n=${++this.#writers * WRITES_MAX}; until [ -e "$0" ]; do n=$((n+1)); "$@" -c ${insert} 2>/dev/null; sleep 0.1; done`;
     const stopFile = path.join(fs.mkdtempSync(path.join(this.#lab.site.dir, "writer-")), "stop");
@@ -119,18 +128,15 @@ export class Postgres {
       note();
     });
     return {
-      async stop() {
+      committed,
+      async untilCommits() {
         const count = committed.length;
-        try {
-          await until(
-            "the client commits again",
-            async () => committed.length > count || undefined,
-          );
-        } finally {
-          fs.writeFileSync(stopFile, "");
-          await once(child, "close");
-        }
-        return { committed, longestGapMs };
+        await until("the client commits again", async () => committed.length > count || undefined);
+        return longestGapMs;
+      },
+      async stop() {
+        fs.writeFileSync(stopFile, "");
+        await once(child, "close");
       },
     };
   }

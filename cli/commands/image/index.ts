@@ -1,4 +1,5 @@
-import { listImages, pushImage } from "../../../client/calls/images.ts";
+import { pushImage } from "../../../client/calls/images.ts";
+import { listImages } from "../../../client/calls/inventory.ts";
 import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { dataWorkOf } from "../../data/data-work.ts";

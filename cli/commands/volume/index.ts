@@ -1,10 +1,11 @@
-import { listVolumes, removeVolume } from "../../../client/calls/volumes.ts";
+import { listVolumes, removeVolume } from "../../../client/calls/inventory.ts";
+import { isUnused } from "../../../client/views/inventory.ts";
 import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { readNodeNames, warnOfUnasked } from "../../data/inventory.ts";
 import { addFormatFlags } from "../../flags/list.ts";
 import { boolFlag, textFlag } from "../../flags/option.ts";
-import { isUnused, VOLUME_LISTING, volumeRows } from "../../render/data-rows.ts";
+import { VOLUME_LISTING, volumeRows } from "../../render/data-rows.ts";
 import { renderListing, type ListOptions } from "../../render/listing.ts";
 import { forEachName } from "../../verbs/each.ts";
 import { addPlaceFlags, type PlaceFlags } from "./place.ts";

@@ -186,11 +186,12 @@ describe("images and data on machines without a registry", function () {
           if ((await db.home()) !== from) moved++;
         }
         await swarm(lab, "service", "move", "--overwrite", "db");
+        await writer.untilCommits();
       } finally {
-        const { committed } = await writer.stop();
-        assert.deepEqual(await db.lost(committed), []);
-        process.stdout.write(`        ${committed.length} rows, ${moved} moves completed\n`);
+        await writer.stop();
       }
+      assert.deepEqual(await db.lost(writer.committed), []);
+      process.stdout.write(`        ${writer.committed.length} rows, ${moved} moves completed\n`);
       assert.equal(await db.ask("select count(*) from ballast"), String(32 * 1024));
     });
 

@@ -1,0 +1,59 @@
+/** Changes of a single part of a service. */
+import type { ContainerSpec, ServiceSpec } from "../../lib/docker-api/service-types.ts";
+import { SwarmError } from "../../lib/errors.ts";
+import type { Requests } from "../api.ts";
+import { readModifyWrite, type Retrying } from "./read-modify-write.ts";
+import { readService, writeService } from "./services.ts";
+
+/** Writes what `edit` makes of the service's present spec. Returns the service's id and the manager's warnings. */
+export function editService(
+  api: Requests,
+  name: string,
+  edit: (spec: ServiceSpec) => ServiceSpec | Promise<ServiceSpec>,
+  retrying: Retrying,
+): Promise<{ readonly id: string; readonly warnings: readonly string[] }> {
+  return readModifyWrite(async () => {
+    const service = await readService(api, name);
+    return { id: service.ID, warnings: await writeService(api, service, await edit(service.Spec)) };
+  }, retrying);
+}
+
+/** The spec with that many replicas, or completions of a job. */
+export function scaled(spec: ServiceSpec, replicas: number): ServiceSpec {
+  const { Replicated, ReplicatedJob } = spec.Mode ?? {};
+  if (Replicated) return { ...spec, Mode: { Replicated: { Replicas: replicas } } };
+  if (ReplicatedJob)
+    return { ...spec, Mode: { ReplicatedJob: { ...ReplicatedJob, TotalCompletions: replicas } } };
+  const text = `${spec.Name}: scale can only be used with replicated or replicated-job mode`;
+  throw new SwarmError("invalid", text);
+}
+
+/** The spec with other fields for its container or process. */
+export function withContainer(spec: ServiceSpec, fields: ContainerSpec): ServiceSpec {
+  const { TaskTemplate: task } = spec;
+  return {
+    ...spec,
+    TaskTemplate: { ...task, ContainerSpec: { ...task.ContainerSpec, ...fields } },
+  };
+}
+
+/** The spec with another secret or config in the place of the one with the id `old`, at the same path. */
+export function withReplaced(
+  spec: ServiceSpec,
+  old: string,
+  { ID, Name }: { readonly ID: string; readonly Name: string },
+): ServiceSpec {
+  const { Secrets, Configs } = spec.TaskTemplate.ContainerSpec ?? {};
+  return withContainer(spec, {
+    ...(Secrets && {
+      Secrets: Secrets.map((one) =>
+        one.SecretID === old ? { ...one, SecretID: ID, SecretName: Name } : one,
+      ),
+    }),
+    ...(Configs && {
+      Configs: Configs.map((one) =>
+        one.ConfigID === old ? { ...one, ConfigID: ID, ConfigName: Name } : one,
+      ),
+    }),
+  });
+}

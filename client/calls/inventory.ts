@@ -1,0 +1,55 @@
+/** The images and local volumes of all nodes. */
+import type { SwarmImages, SwarmVolumes } from "../../lib/docker-api/data-types.ts";
+import { segment, type Call, type Requests } from "../api.ts";
+import { readService } from "./services.ts";
+
+/** A local volume. The node and the runtime are needed only if there are several of that name. */
+export interface VolumeRef {
+  readonly name: string;
+  readonly node?: string | undefined;
+  readonly runtime?: string | undefined;
+}
+
+/** One replica of a service; slot 0 is its only one. */
+export interface Replica {
+  readonly service: string;
+  readonly slot: number;
+}
+
+/** The address of a volume, or of something that is done with it, such as `/backup`. */
+export function volumeCall(
+  { name, node, runtime }: VolumeRef,
+  verb = "",
+): Required<Pick<Call, "path" | "query">> {
+  return { path: `/skep/v1/volumes/${segment(name)}${verb}`, query: { node, runtime } };
+}
+
+/** The images of all nodes, or their copies of the one that `reference` names. */
+export function listImages(api: Requests, reference?: string): Promise<SwarmImages> {
+  return api.request<SwarmImages>({ method: "GET", path: "/skep/v1/images", query: { reference } });
+}
+
+/** The volumes of all nodes, or of one. To measure them, each node reads all their directories. */
+export function listVolumes(
+  api: Requests,
+  query: { readonly node?: string | undefined; readonly size: boolean },
+): Promise<SwarmVolumes> {
+  return api.request<SwarmVolumes>({ method: "GET", path: "/skep/v1/volumes", query });
+}
+
+/** Removes a volume that nothing uses. */
+export function removeVolume(api: Requests, volume: VolumeRef): Promise<void> {
+  return api.request({ method: "DELETE", ...volumeCall(volume) });
+}
+
+/** The replicas of replicated services that use the local ones of `volumes`. */
+export async function replicasUsing(
+  api: Requests,
+  volumes: SwarmVolumes["Volumes"],
+): Promise<readonly Replica[]> {
+  const replicas = new Map<string, Replica>();
+  for (const { Service, Slot } of volumes.flatMap(({ IsLocal, Users }) => (IsLocal ? Users : [])))
+    if ((await readService(api, Service)).Spec.Mode?.Replicated)
+      replicas.set(`${Service}.${Slot}`, { service: Service, slot: Slot });
+  return [...replicas.values()];
+}

@@ -1,0 +1,65 @@
+/** The images and volumes of all nodes, and the services that use objects. */
+import { byName } from "../../lib/by-name.ts";
+import type { NodeImage, NodeVolume } from "../../lib/docker-api/data-types.ts";
+import { copyTag, pinnedId, withDefaultTag } from "../../lib/docker-api/image.ts";
+import { STACK_FILES_LABEL } from "../../lib/docker-api/labels.ts";
+import type { Service } from "../../lib/docker-api/service-types.ts";
+import type { SecretOrConfig } from "../../lib/docker-api/types.ts";
+
+/** One name of an image, with all nodes that have the image. */
+export interface SwarmImage {
+  readonly Name: string;
+  readonly ID: string;
+  readonly Size: number;
+  readonly CreatedAt: string;
+  readonly copies: readonly NodeImage[];
+}
+
+/** The names that users gave the image; failing that, those that it was sent or pulled by. */
+function namesOf(copies: readonly NodeImage[]): readonly string[] {
+  const tags = copies.flatMap(({ Tags }) => Tags);
+  const given = tags.filter((tag) => tag !== copyTag(tag, copies[0]?.ID ?? ""));
+  const pulled = copies.flatMap(({ Digests }) => Digests.map((name) => name.replace(/@.*/, "")));
+  return [...new Set([given, tags, pulled].find((names) => names.length > 0) ?? ["<none>"])];
+}
+
+/** Each name of each image, sorted by name, the newest first. */
+export function swarmImages(images: readonly NodeImage[]): readonly SwarmImage[] {
+  const byId = new Map<string, NodeImage[]>();
+  for (const image of images)
+    if (byId.get(image.ID)?.push(image) === undefined) byId.set(image.ID, [image]);
+  const all = [...byId].flatMap(([ID, copies]) => {
+    const { Size = 0, CreatedAt = "" } = copies[0] ?? {};
+    return namesOf(copies).map((Name) => ({ Name, ID, Size, CreatedAt, copies }));
+  });
+  return all.toSorted((a, b) => byName(a.Name, b.Name) || b.CreatedAt.localeCompare(a.CreatedAt));
+}
+
+/** Whether the service's spec names the image, by its id, a digest, or else its tag. */
+export function usesImage({ Spec }: Service, { ID, Name, copies }: SwarmImage): boolean {
+  const reference = Spec.TaskTemplate.ContainerSpec?.Image ?? "";
+  const pinned = pinnedId(reference);
+  if (pinned === undefined) return withDefaultTag(reference) === Name;
+  return pinned === ID || copies.some(({ Digests }) => Digests.some((one) => one.endsWith(pinned)));
+}
+
+/** Whether the service has the secret or config with that id. */
+export function usesObject({ Spec }: Service, id: string): boolean {
+  const { Secrets = [], Configs = [] } = Spec.TaskTemplate.ContainerSpec ?? {};
+  return Secrets.some((one) => one.SecretID === id) || Configs.some((one) => one.ConfigID === id);
+}
+
+/** Whether no task and no container has the volume. */
+export function isUnused({ Users, IsMounted }: NodeVolume): boolean {
+  return Users.length === 0 && !IsMounted;
+}
+
+/** `service.slot`, or the name of a global service. */
+export function userName({ Service: name, Slot }: NodeVolume["Users"][number]): string {
+  return Slot ? `${name}.${Slot}` : name;
+}
+
+/** Whether a config holds the Compose files of a stack. */
+export function isStackFiles({ Spec }: SecretOrConfig): boolean {
+  return Spec.Labels?.[STACK_FILES_LABEL] !== undefined;
+}

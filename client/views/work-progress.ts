@@ -1,0 +1,31 @@
+import type { WorkProgress } from "../../lib/docker-api/data-types.ts";
+import { formatBytes } from "../../lib/units.ts";
+
+const TEXTS: Readonly<Record<string, (progress: WorkProgress) => string>> = {
+  image: ({ Subject, Node }) => `Sending ${Subject} to ${Node}`,
+  "image-done": ({ Subject, Node, Done }) => `${Node} has ${Subject} (${formatBytes(Done)} sent)`,
+  copy: ({ Subject, Node }) => `Copying volume ${Subject} to ${Node}`,
+  "copy-changes": ({ Subject }) => `Copying what has changed in ${Subject}`,
+  verify: ({ Subject }) => `Comparing the checksums of ${Subject}`,
+  repair: ({ Subject }) => `Copying the files of ${Subject} that differ`,
+  stop: ({ Subject, Node }) => `Stopping ${Subject} on ${Node}`,
+  start: ({ Subject, Node }) => `Starting ${Subject} on ${Node}`,
+  moved: ({ Subject, Node }) => `${Subject} runs on ${Node}.`,
+  kept: ({ Subject, Node }) =>
+    `The old data stays on ${Node}. To remove it: swarm volume rm --node ${Node} ${Subject}`,
+  command: ({ Subject }) => `Running the command in ${Subject}`,
+  backup: ({ Subject, Node }) => `Reading volume ${Subject} on ${Node}`,
+  restore: ({ Subject, Node }) => `Writing volume ${Subject} on ${Node}`,
+  restored: ({ Subject, Node }) => `Volume ${Subject} on ${Node} is restored.`,
+};
+
+/** A step of an operation on images or volumes in words; empty for one that is not shown. */
+export function stepText(progress: WorkProgress): string {
+  return TEXTS[progress.Step]?.(progress) ?? "";
+}
+
+/** What follows those words: the bytes that have been sent, if any. */
+export function sentText({ Step, Done, Total }: WorkProgress): string {
+  if (Done === 0 || Step === "image-done") return "";
+  return `: ${formatBytes(Done)}${Total > Done ? ` of about ${formatBytes(Total)}` : ""}`;
+}

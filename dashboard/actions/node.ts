@@ -1,0 +1,162 @@
+import { readNode, writeNode } from "../../client/calls/nodes.ts";
+import { readModifyWrite } from "../../client/calls/read-modify-write.ts";
+import { nodeName, type Swarm } from "../../client/views/swarm.ts";
+import { capitalize } from "../../lib/ago.ts";
+import type { JoinToken, NodeLoss } from "../../lib/docker-api/skep-types.ts";
+import type { Node, NodeSpec } from "../../lib/docker-api/types.ts";
+import { NS_PER_MS } from "../../lib/units.ts";
+import { read } from "../api.ts";
+import { changesOf, editable, linesText } from "../core/pairs.ts";
+import { counted } from "../core/text.ts";
+import { pairFlags, swarmLine, type Action, type ActionWork } from "./action.ts";
+
+const UPDATE = "POST /nodes/:id/update";
+const HOUR_NS = 3_600_000 * NS_PER_MS;
+
+function edit(
+  { ID }: Node,
+  work: ActionWork,
+  change: (spec: NodeSpec) => Partial<NodeSpec>,
+): Promise<void> {
+  return readModifyWrite(async () => {
+    const node = await readNode(work.api, ID);
+    await writeNode(work.api, node, { ...node.Spec, ...change(node.Spec) });
+  }, work);
+}
+
+/** What the scheduler expects for the tasks of a node that takes none any more. */
+async function lossOf({ ID }: Node, signal: AbortSignal): Promise<readonly string[]> {
+  const { Services } = await read<NodeLoss>("/skep/v1/nodes/what-if", { down: ID }, signal);
+  const moved = Services.reduce((sum, { Moved }) => sum + Moved, 0);
+  const lost = Services.filter(({ Lost }) => Lost > 0).map(
+    ({ Name, Lost, Explanation }) =>
+      `${counted(Lost, "task")} of ${Name} cannot run elsewhere: ${Explanation}.`,
+  );
+  return [`${counted(moved, "task")} will move to other nodes.`, ...lost];
+}
+
+/** An action that sets one field of the node's spec, as `swarm node VERB` does. */
+function setting(node: Node, verb: string, fields: Partial<NodeSpec>, affects: string): Action {
+  const name = nodeName(node);
+  return {
+    label: capitalize(verb),
+    title: `${capitalize(verb)} node ${name}`,
+    needs: UPDATE,
+    affects: [affects],
+    command: () => swarmLine(`node ${verb}`, name),
+    run: (_, work) => edit(node, work, () => fields),
+  };
+}
+
+function editLabels(node: Node): Action {
+  const name = nodeName(node);
+  const before = editable(Object.entries(node.Spec.Labels ?? {}));
+  const field = { label: "Labels", hint: "One key=value on each line", isOptional: true };
+  return {
+    label: "Edit labels",
+    title: `Edit the labels of node ${name}`,
+    needs: UPDATE,
+    fields: [{ ...field, name: "labels", kind: "lines", value: linesText(before) }],
+    affects: ["Tasks whose constraints no longer match the node are moved."],
+    command: (values) =>
+      swarmLine("node update", ...pairFlags("label", changesOf(before, values("labels"))), name),
+    run: (values, work) =>
+      edit(node, work, ({ Labels }) => {
+        const { set, removed } = changesOf(before, values("labels"));
+        const kept = Object.entries(Labels ?? {}).filter(([key]) => !removed.includes(key));
+        return { Labels: Object.fromEntries([...kept, ...set]) };
+      }),
+  };
+}
+
+function remove(node: Node): Action {
+  const name = nodeName(node);
+  const force = node.Status.State !== "down";
+  return {
+    label: "Remove",
+    title: `Remove node ${name}`,
+    needs: "DELETE /nodes/:id",
+    isDestructive: true,
+    affects: [
+      `${force ? "The node is not down. " : ""}Its certificate is revoked, so it can only join again as a new node.`,
+      "Replicas that wait for their local volumes on it start elsewhere, without that data.",
+    ],
+    forecast: (signal) => lossOf(node, signal),
+    command: () => swarmLine(force ? "node rm --force" : "node rm", name),
+    run: (_, { api }) =>
+      api.request({ method: "DELETE", path: `/nodes/${node.ID}`, query: { force } }),
+    leadsTo: "#/nodes",
+  };
+}
+
+/** What can be done with a node now. A manager has to be demoted before it is removed. */
+export function nodeActions(node: Node, { nodes }: Swarm): readonly Action[] {
+  const { Availability, Role } = node.Spec;
+  const isLast = nodes.filter(({ Spec }) => Spec.Role === "manager").length === 1;
+  const stays =
+    "Data in local volumes stays on this node: move those replicas first, under Volumes.";
+  const drain = {
+    ...setting(node, "drain", { Availability: "drain" }, stays),
+    isDestructive: true,
+    forecast: (signal: AbortSignal) => lossOf(node, signal),
+  };
+  const copy = "It gets a copy of the swarm's state with all secrets, and counts for the quorum.";
+  const demote = setting(node, "demote", { Role: "worker" }, "It no longer counts for the quorum.");
+  return [
+    ...(Availability === "active"
+      ? []
+      : [setting(node, "activate", { Availability: "active" }, "It takes new tasks again.")]),
+    editLabels(node),
+    ...(Role === "worker" ? [setting(node, "promote", { Role: "manager" }, copy)] : []),
+    ...(Role === "manager" && !isLast ? [demote] : []),
+    ...(Availability === "drain" ? [] : [drain]),
+    ...(Role === "worker" ? [remove(node)] : []),
+  ];
+}
+
+/** Creates a join token, and shows the command for the new machine. */
+export function addNode({ nodes }: Swarm): Action {
+  const addr = nodes.find(({ ManagerStatus }) => ManagerStatus?.Leader)?.ManagerStatus?.Addr ?? "";
+  const choices = ["worker", "manager"].map((role) => [role, role] as const);
+  return {
+    label: "Add a node",
+    title: "Create a join token",
+    needs: "POST /skep/v1/join-tokens",
+    fields: [
+      { name: "role", label: "Role", choices, value: "worker" },
+      {
+        name: "uses",
+        label: "Nodes that may join",
+        kind: "number",
+        value: "1",
+        hint: "0 for any number",
+      },
+      { name: "hours", label: "Valid for hours", kind: "number", value: "24", hint: "0 for ever" },
+    ],
+    command: (values) =>
+      swarmLine(
+        `join-token create --role ${values("role")} --uses ${values("uses")} --expires ${values("hours")}h`,
+      ),
+    async run(values, { api, onWarning, onNext }) {
+      const Lifetime = Number(values("hours")) * HOUR_NS;
+      const body = { Role: values("role"), UsesMax: Number(values("uses")), Lifetime };
+      const path = "/skep/v1/join-tokens";
+      const { Token } = await api.request<{ Token: string }>({ method: "POST", path, body });
+      onWarning("Run this on the new machine. The token is not shown again.");
+      onNext(swarmLine("join --token", Token, addr));
+    },
+  };
+}
+
+/** Removes a join token. */
+export function revoke({ ID, Name = ID }: JoinToken): Action {
+  return {
+    label: "Revoke",
+    title: `Revoke join token ${Name}`,
+    needs: "DELETE /skep/v1/join-tokens/:id",
+    isDestructive: true,
+    affects: ["No further node can join with it. Nodes that have joined stay."],
+    command: () => swarmLine("join-token rm", Name),
+    run: (_, { api }) => api.request({ method: "DELETE", path: `/skep/v1/join-tokens/${ID}` }),
+  };
+}

@@ -1,0 +1,141 @@
+/** Secrets, configs and networks. */
+import { withReplaced } from "../../client/calls/edit-service.ts";
+import { usesObject } from "../../client/views/inventory.ts";
+import { stackOf } from "../../client/views/stacks.ts";
+import { serviceName, type Swarm } from "../../client/views/swarm.ts";
+import type { Service } from "../../lib/docker-api/service-types.ts";
+import type { SecretOrConfig } from "../../lib/docker-api/types.ts";
+import { messageOf, SwarmError } from "../../lib/errors.ts";
+import { namesText, swarmLine, type Action, type ActionWork, type Field } from "./action.ts";
+import { edit } from "./service.ts";
+
+export type ObjectKind = "secret" | "config";
+
+const CONTENT: Field = { name: "content", label: "Content", kind: "content" };
+
+async function create(kind: ObjectKind, body: object, { api }: ActionWork): Promise<string> {
+  return (await api.request<{ ID: string }>({ method: "POST", path: `/${kind}s/create`, body })).ID;
+}
+
+/** Creates a secret or config. */
+export function createObject(kind: ObjectKind): Action {
+  return {
+    label: `New ${kind}`,
+    title: `Create a ${kind}`,
+    needs: `POST /${kind}s/create`,
+    fields: [{ name: "name", label: "Name" }, CONTENT],
+    command: (values) => swarmLine(`${kind} create`, values("name") || "NAME", "FILE"),
+    run: (values, work) => create(kind, { Name: values("name"), Data: values("content") }, work),
+  };
+}
+
+/** The update that gives a service the object `name` wherever it has `old`. */
+function updateLine(kind: ObjectKind, service: Service, old: SecretOrConfig, name: string): string {
+  const { Secrets = [], Configs = [] } = service.Spec.TaskTemplate.ContainerSpec ?? {};
+  const files = [
+    ...Secrets.filter(({ SecretID }) => SecretID === old.ID),
+    ...Configs.filter(({ ConfigID }) => ConfigID === old.ID),
+  ].flatMap(({ File }) => File ?? []);
+  const added = files.flatMap(({ Name, UID, GID, Mode }) => [
+    `--${kind}-add`,
+    `source=${name},target=${Name},uid=${UID || 0},gid=${GID || 0},mode=0${Mode.toString(8)}`,
+  ]);
+  return swarmLine(`service update --${kind}-rm`, old.Spec.Name, ...added, serviceName(service));
+}
+
+/** The content of such an object cannot change, so its services get a new one. */
+function rotate(kind: ObjectKind, old: SecretOrConfig, users: readonly Service[]): Action {
+  const [, stem = "", version = "1"] = /^(.*?)(?:_v(\d+))?$/.exec(old.Spec.Name) ?? [];
+  const stacks = [...new Set(users.map(stackOf))].filter((stack) => stack !== "");
+  const labels = Object.entries(old.Spec.Labels ?? {}).filter(([key]) => !key.startsWith("skep."));
+  return {
+    label: "Rotate",
+    title: `Rotate ${kind} ${old.Spec.Name}`,
+    needs: `POST /${kind}s/create`,
+    fields: [
+      { name: "name", label: "New name", value: `${stem}_v${Number(version) + 1}` },
+      CONTENT,
+    ],
+    affects: [
+      `A rolling update gives the new ${kind} to ${namesText(users.map(serviceName))}, at the same path.`,
+      `The old ${kind} stays for rollbacks until you remove it.`,
+      ...stacks.map(
+        (stack) => `Name the new one in the file of stack ${stack} before you deploy it again.`,
+      ),
+    ],
+    command: (values) =>
+      [
+        swarmLine(`${kind} create`, values("name"), "FILE"),
+        ...users.map((service) => updateLine(kind, service, old, values("name"))),
+      ].join("\n"),
+    async run(values, work) {
+      const Name = values("name");
+      const Labels = Object.fromEntries(labels);
+      const ID = await create(kind, { ...old.Spec, Name, Labels, Data: values("content") }, work);
+      const left: string[] = [];
+      for (const service of users)
+        await edit(service, work, (spec) => withReplaced(spec, old.ID, { ID, Name })).catch(
+          (error: unknown) => left.push(`${serviceName(service)} (${messageOf(error)})`),
+        );
+      const text = `${Name} was created, but these services still have the old ${kind}: ${left.join(", ")}`;
+      if (left.length > 0) throw new SwarmError("aborted", text);
+    },
+  };
+}
+
+/** What can be done with a secret or config: one that is in use cannot be removed. */
+export function objectActions(
+  kind: ObjectKind,
+  object: SecretOrConfig,
+  { services }: Swarm,
+): readonly Action[] {
+  const users = services.filter((service) => usesObject(service, object.ID));
+  if (users.length > 0) return object.Spec.Driver ? [] : [rotate(kind, object, users)];
+  const remove: Action = {
+    label: "Remove",
+    title: `Remove ${kind} ${object.Spec.Name}`,
+    needs: `DELETE /${kind}s/:id`,
+    isDestructive: true,
+    affects: [
+      "Its content is deleted. No service uses it, but a rollback to a revision that did will fail.",
+    ],
+    command: () => swarmLine(`${kind} rm`, object.Spec.Name),
+    run: (_, { api }) => api.request({ method: "DELETE", path: `/${kind}s/${object.ID}` }),
+  };
+  return [remove];
+}
+
+export const CREATE_NETWORK: Action = {
+  label: "New network",
+  title: "Create an overlay network",
+  needs: "POST /networks/create",
+  fields: [
+    { name: "name", label: "Name" },
+    {
+      name: "subnet",
+      label: "Subnet",
+      hint: "Empty for one from the address pool",
+      isOptional: true,
+    },
+    { name: "attachable", label: "Containers outside the swarm may attach", kind: "check" },
+    { name: "encrypted", label: "Encrypt its traffic", kind: "check" },
+  ],
+  command: (values) =>
+    swarmLine(
+      "network create",
+      ...(values("subnet") ? ["--subnet", values("subnet")] : []),
+      ...(values("attachable") ? ["--attachable"] : []),
+      ...(values("encrypted") ? ["--opt", "encrypted"] : []),
+      values("name") || "NAME",
+    ),
+  run: (values, { api }) => {
+    const body = {
+      Name: values("name"),
+      Driver: "overlay",
+      Attachable: values("attachable") !== "",
+      Options: values("encrypted") ? { encrypted: "" } : {},
+      IPAM: { Config: values("subnet") ? [{ Subnet: values("subnet") }] : [] },
+    };
+    return api.request({ method: "POST", path: "/networks/create", body });
+  },
+};

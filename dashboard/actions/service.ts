@@ -1,0 +1,187 @@
+import { segment } from "../../client/api.ts";
+import { editService, scaled, withContainer } from "../../client/calls/edit-service.ts";
+import { pinImage } from "../../client/calls/pin-image.ts";
+import { readModifyWrite } from "../../client/calls/read-modify-write.ts";
+import { readService, writeService } from "../../client/calls/services.ts";
+import { formatPorts } from "../../client/views/ports.ts";
+import { steering } from "../../client/views/rollout.ts";
+import { stackOf } from "../../client/views/stacks.ts";
+import { isJob, serviceName } from "../../client/views/swarm.ts";
+import { capitalize } from "../../lib/ago.ts";
+import { PROCESS_IMAGE } from "../../lib/docker-api/image.ts";
+import type { Service, ServiceSpec } from "../../lib/docker-api/service-types.ts";
+import { changedEntries, changesOf, editable, linesText, pairOf } from "../core/pairs.ts";
+import { counted } from "../core/text.ts";
+import { namesText, pairFlags, swarmLine, type Action, type ActionWork } from "./action.ts";
+
+const UPDATE = "POST /services/:id/update";
+
+/** Changes the spec that the service has by now, and passes the manager's warnings on. */
+export async function edit(
+  { ID }: Service,
+  work: ActionWork,
+  change: (spec: ServiceSpec) => ServiceSpec | Promise<ServiceSpec>,
+): Promise<void> {
+  (await editService(work.api, ID, change, work)).warnings.forEach(work.onWarning);
+}
+
+function stackNote(service: Service): readonly string[] {
+  const stack = stackOf(service);
+  return stack === "" ? [] : [`The next deployment of stack ${stack} restores what its file says.`];
+}
+
+function replaces(service: Service): string {
+  const tasks = counted(service.ServiceStatus?.DesiredTasks ?? 0, "task");
+  return isJob(service) ? "The job runs again." : `A rolling update replaces ${tasks}.`;
+}
+
+function scale(service: Service): Action {
+  const name = serviceName(service);
+  const value = String(service.Spec.Mode?.Replicated?.Replicas ?? 1);
+  return {
+    label: "Scale",
+    title: `Scale ${name}`,
+    needs: UPDATE,
+    fields: [{ name: "replicas", label: "Replicas", kind: "number", value }],
+    affects: stackNote(service),
+    command: (values) => swarmLine("service scale", `${name}=${values("replicas")}`),
+    run: (values, work) => edit(service, work, (spec) => scaled(spec, Number(values("replicas")))),
+  };
+}
+
+function changeImage(service: Service, image: string): Action {
+  const name = serviceName(service);
+  return {
+    label: "Change image",
+    title: `Change the image of ${name}`,
+    needs: UPDATE,
+    fields: [{ name: "image", label: "Image", value: image.replace(/@.*/, "") }],
+    affects: [replaces(service), ...stackNote(service)],
+    command: (values) => swarmLine("service update --image", values("image").trim(), name),
+    run: (values, work) =>
+      edit(service, work, (before) => {
+        const spec = withContainer(before, { Image: values("image").trim() });
+        return pinImage(work, spec, { headers: {}, before });
+      }),
+  };
+}
+
+function editEnvironment(service: Service): Action {
+  const name = serviceName(service);
+  const before = editable((service.Spec.TaskTemplate.ContainerSpec?.Env ?? []).map(pairOf));
+  const field = { label: "Variables", hint: "One KEY=value on each line", isOptional: true };
+  return {
+    label: "Edit environment",
+    title: `Edit the environment of ${name}`,
+    needs: UPDATE,
+    fields: [{ ...field, name: "env", kind: "lines", value: linesText(before) }],
+    affects: [replaces(service), ...stackNote(service)],
+    command: (values) =>
+      swarmLine("service update", ...pairFlags("env", changesOf(before, values("env"))), name),
+    run: (values, work) =>
+      edit(service, work, (spec) => {
+        const { Env = [] } = spec.TaskTemplate.ContainerSpec ?? {};
+        return withContainer(spec, { Env: changedEntries(Env, changesOf(before, values("env"))) });
+      }),
+  };
+}
+
+/** Replaces the tasks of a service, or starts a run of a job. */
+export function restart(service: Service): Action {
+  const name = serviceName(service);
+  return {
+    label: isJob(service) ? "Run it now" : "Restart",
+    title: isJob(service) ? `Run ${name}` : `Restart ${name}`,
+    needs: UPDATE,
+    affects: [replaces(service)],
+    command: () => swarmLine("service restart", name),
+    run: (_, work) =>
+      readModifyWrite(async () => {
+        const { ID, Version } = await readService(work.api, service.ID);
+        const query = { version: Version.Index, restart: true };
+        await work.api.request({ method: "POST", path: `/services/${ID}/update`, query });
+      }, work),
+  };
+}
+
+/** Restores a revision of a service, or else its previous spec. */
+export function rollBack(service: Service, revision?: number): Action {
+  const name = serviceName(service);
+  const to = revision === undefined ? "" : ` to ${revision}`;
+  return {
+    label: `Roll back${to}`,
+    title: `Roll back ${name}${to.replace("to", "to revision")}`,
+    needs: UPDATE,
+    affects: ["Tasks that differ from that revision are replaced."],
+    command: () => swarmLine(`service rollback${to.replace("to", "--to")}`, name),
+    run: (_, work) =>
+      readModifyWrite(async () => {
+        const now = await readService(work.api, service.ID);
+        const rollback = revision ?? "previous";
+        (await writeService(work.api, now, now.Spec, { rollback })).forEach(work.onWarning);
+      }, work),
+  };
+}
+
+function remove(service: Service): Action {
+  const name = serviceName(service);
+  const ports = formatPorts(service.Endpoint?.Ports);
+  return {
+    label: "Remove",
+    title: `Remove service ${name}`,
+    needs: "DELETE /services/:id",
+    isDestructive: true,
+    affects: [
+      `This stops ${counted(service.ServiceStatus?.RunningTasks ?? 0, "running task")}, and deletes the service's revisions and logs.`,
+      ...(ports === "" ? [] : [`These ports are closed: ${ports}.`]),
+      "Named volumes stay.",
+    ],
+    command: () => swarmLine("service rm", name),
+    run: (_, { api }) => api.request({ method: "DELETE", path: `/services/${service.ID}` }),
+    leadsTo: "#/services",
+  };
+}
+
+/** What can be done about the rollout that is under way. */
+export function rolloutActions(service: Service): readonly Action[] {
+  const name = serviceName(service);
+  return steering(service).map((verb) => ({
+    label: `${capitalize(verb)} the rollout`,
+    title: `${capitalize(verb)} the rollout of ${name}`,
+    needs: `POST /skep/v1/services/:id/${verb}`,
+    command: () => swarmLine(`service update --${verb}`, name),
+    run: (_, { api }) =>
+      api.request({ method: "POST", path: `/skep/v1/services/${service.ID}/${verb}` }),
+  }));
+}
+
+/** What can be done with a service now. */
+export function serviceActions(service: Service): readonly Action[] {
+  const { Image = PROCESS_IMAGE } = service.Spec.TaskTemplate.ContainerSpec ?? {};
+  return [
+    ...(service.Spec.Mode?.Replicated ? [scale(service)] : []),
+    editEnvironment(service),
+    ...(service.Spec.Labels?.["skep.runtime"] === "process" ? [] : [changeImage(service, Image)]),
+    restart(service),
+    ...(service.PreviousSpec ? [rollBack(service)] : []),
+    remove(service),
+  ];
+}
+
+/** Removes a stack that has `services`. */
+export function removeStack(name: string, services: readonly string[]): Action {
+  return {
+    label: "Remove",
+    title: `Remove stack ${name}`,
+    needs: "DELETE /skep/v1/stacks/:name",
+    isDestructive: true,
+    affects: [
+      `This removes ${counted(services.length, "service")}: ${namesText(services)}.`,
+      "The stack's networks, secrets, configs and stored Compose files are deleted. Named volumes stay.",
+    ],
+    command: () => swarmLine("stack rm", name),
+    run: (_, { api }) =>
+      api.request({ method: "DELETE", path: `/skep/v1/stacks/${segment(name)}` }),
+    leadsTo: "#/stacks",
+  };
+}

@@ -1,0 +1,64 @@
+/** Colour means state: these are all the states that have one. */
+import { hasFailed, isJob, type Count } from "../../client/views/swarm.ts";
+import type { Service } from "../../lib/docker-api/service-types.ts";
+import type { Finding } from "../../lib/docker-api/skep-types.ts";
+import type { Node, Task } from "../../lib/docker-api/types.ts";
+
+export type Tone = "good" | "busy" | "warn" | "bad" | "idle";
+
+/** A state in a word or two. */
+export interface State {
+  readonly tone: Tone;
+  readonly text: string;
+}
+
+const ROLLOUTS: Readonly<Record<string, State>> = {
+  updating: { tone: "busy", text: "updating" },
+  rollback_started: { tone: "busy", text: "rolling back" },
+  paused: { tone: "warn", text: "paused" },
+  rollback_paused: { tone: "warn", text: "paused" },
+};
+
+/** The worst level of the server's findings about each object, by its id. */
+export function levelsOf(findings: readonly Finding[]): ReadonlyMap<string, Finding["Level"]> {
+  const worstLast = ["warning", "broken"].flatMap((level) =>
+    findings.filter(({ Level }) => Level === level),
+  );
+  return new Map(worstLast.map(({ Subject, Level }) => [Subject.ID, Level]));
+}
+
+/** The state of a service. A finding decides before the number of its tasks. */
+export function serviceState(
+  service: Service,
+  { running, goal }: Count,
+  level: Finding["Level"] | undefined,
+): State {
+  if (level === "broken") return { tone: "bad", text: "broken" };
+  const rollout = ROLLOUTS[service.UpdateStatus?.State ?? ""];
+  if (rollout) return rollout;
+  if (level === "warning") return { tone: "warn", text: "warning" };
+  if (goal === 0) return { tone: "idle", text: isJob(service) ? "job" : "stopped" };
+  return running < goal ? { tone: "busy", text: "starting" } : { tone: "good", text: "running" };
+}
+
+/** The state of a node. */
+export function nodeState({ Status, Spec }: Node): State {
+  if (Status.State !== "ready")
+    return { tone: Status.State === "down" ? "bad" : "warn", text: Status.State };
+  if (Spec.Availability === "active") return { tone: "good", text: "ready" };
+  return { tone: "idle", text: Spec.Availability === "drain" ? "drained" : "paused" };
+}
+
+/** The state of a task. */
+export function taskState(task: Task): State {
+  const { State: text } = task.Status;
+  if (hasFailed(task)) return { tone: "bad", text };
+  if (text === "running") return { tone: "good", text };
+  if (text === "unknown" || text === "orphaned") return { tone: "warn", text };
+  return { tone: ["complete", "shutdown", "remove"].includes(text) ? "idle" : "busy", text };
+}
+
+/** `leader`, `manager` or `worker`. */
+export function roleOf({ ManagerStatus, Spec }: Node): string {
+  return ManagerStatus?.Leader ? "leader" : Spec.Role;
+}

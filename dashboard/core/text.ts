@@ -1,0 +1,54 @@
+import { SwarmError } from "../../lib/errors.ts";
+import { formatBytes } from "../../lib/units.ts";
+
+/** Characters that change the direction of the text after them. */
+const BIDI = /[\u202a-\u202e\u2066-\u2069]/g;
+
+const escaped = (character: string): string => `\\u${character.charCodeAt(0).toString(16)}`;
+
+/** `text` with such characters written out, so that they cannot reorder what the page says around it. */
+export function withoutBidi(text: string): string {
+  return text.replace(BIDI, escaped);
+}
+
+/** The same for all strings in a text of JSON. */
+export function jsonWithoutBidi(json: string): string {
+  return json.replace(BIDI, (character) => `\\${escaped(character)}`);
+}
+
+/** `1 task`, `2 tasks`. */
+export function counted(count: number, noun: string): string {
+  return `${count} ${noun}${count === 1 ? "" : "s"}`;
+}
+
+/** A size with one decimal at most. */
+export function sizeText(bytes: number): string {
+  return formatBytes(bytes).replace(/(\.\d)\d+/, "$1");
+}
+
+/** A number of CPUs with two significant digits, or as a whole number. */
+export function cpusText(cpus: number): string {
+  return String(cpus >= 100 ? Math.round(cpus) : Number(Number(cpus.toFixed(3)).toPrecision(2)));
+}
+
+/** The date and time on the user's clock. */
+export function clockText(time: string): string {
+  return new Date(time).toLocaleString([], { dateStyle: "medium", timeStyle: "medium" });
+}
+
+/** Bytes or UTF-8 text in base64. */
+export function base64Of(content: Uint8Array | string): string {
+  const bytes = typeof content === "string" ? new TextEncoder().encode(content) : content;
+  return btoa(Array.from(bytes, (byte) => String.fromCharCode(byte)).join(""));
+}
+
+/** The text of a file that is given in base64: UTF-8, or UTF-16 with a byte-order mark. Throws `invalid` for others. */
+export function fileText(base64: string, path: string): string {
+  const bytes = Uint8Array.from(atob(base64), (character) => character.charCodeAt(0));
+  const marked = { "255,254": "utf-16le", "254,255": "utf-16be" }[bytes.subarray(0, 2).join()];
+  try {
+    return new TextDecoder(marked ?? "utf-8", { fatal: true }).decode(bytes);
+  } catch (cause) {
+    throw new SwarmError("invalid", `${path} is not text in UTF-8: save it as that`, { cause });
+  }
+}

@@ -1,0 +1,62 @@
+import type { JSX } from "preact";
+import type { ServiceChange, StackPlan } from "../../client/stack/plan.ts";
+import { shortImage } from "../../client/views/service-changes.ts";
+import { counted } from "../core/text.ts";
+
+/** A line of the difference: added, removed, changed, or a remark. */
+type Line = readonly [sign: "+" | "-" | "~" | "", text: string];
+
+const CLASSES = { "+": "added", "-": "removed", "~": "changed", "": "quiet" } as const;
+
+function tasksText({ Tasks }: ServiceChange): string {
+  const placed = Tasks.Placements.map((one) => `${one.Tasks} on ${one.Hostname}`);
+  const parts = [
+    Tasks.Kept > 0 && `${Tasks.Kept} kept`,
+    Tasks.Replaced > 0 && `${Tasks.Replaced} replaced`,
+    Tasks.Removed > 0 && `${Tasks.Removed} removed`,
+    placed.length > 0 && `${placed.join(", ")} started`,
+  ];
+  return `tasks: ${parts.filter(Boolean).join("; ") || "none"}`;
+}
+
+function serviceLines(change: ServiceChange): readonly Line[] {
+  const { Action, Name, Spec, Fields, Tasks } = change;
+  const image = shortImage(Spec.TaskTemplate.ContainerSpec?.Image ?? "");
+  const fields = Fields.flatMap(({ Field, Before, After, Entries }): Line[] => [
+    ...(Before === undefined ? [] : [["-", `  ${Field}: ${Before}`] as const]),
+    ...(After === undefined ? [] : [["+", `  ${Field}: ${After}`] as const]),
+    ...(Entries === undefined ? [] : [["~", `  ${Field}: ${Entries}`] as const]),
+  ]);
+  const waiting: Line = [
+    "~",
+    `  ${counted(Tasks.Waiting, "task")} would wait: ${Tasks.Explanation}`,
+  ];
+  return [
+    Action === "create" ? ["+", `service ${Name} (${image})`] : ["~", `service ${Name}`],
+    ...fields,
+    ["", `  ${tasksText(change)}`],
+    ...(Tasks.Waiting > 0 ? [waiting] : []),
+  ];
+}
+
+/** What deploying a stack would change, as a difference. */
+export function PlanDiff({ plan }: { readonly plan: StackPlan }): JSX.Element {
+  const lines: readonly Line[] = [
+    ...plan.Objects.map(({ Action, Kind, Name }): Line =>
+      Action === "create" ? ["+", `${Kind} ${Name}`] : ["~", `${Kind} ${Name}: other content`],
+    ),
+    ...plan.Services.flatMap(serviceLines),
+    ...plan.Removed.map((name): Line => ["-", `service ${name}`]),
+    ...plan.LeftOver.map((name): Line => ["", `service ${name} is not in the files, and stays`]),
+  ];
+  if (lines.length === 0) return <p>Nothing would change but the stored files.</p>;
+  return (
+    <ol class="diff">
+      {lines.map(([sign, text], at) => (
+        <li key={at} class={CLASSES[sign]}>
+          {sign || " "} {text}
+        </li>
+      ))}
+    </ol>
+  );
+}

@@ -1,0 +1,85 @@
+import type { JSX } from "preact";
+import { useEffect, useRef, useState } from "preact/hooks";
+import type { Usage, UsagePoint } from "../../lib/docker-api/skep-types.ts";
+import { cpusText, sizeText } from "../core/text.ts";
+import type { Plot, PlotOptions } from "../ui/plot.ts";
+import { useAnswer, type Answer } from "../use-answer.ts";
+
+/** Half of the shortest time between two points. */
+const REFRESH_MS = 15_000;
+
+interface Measure extends Omit<PlotOptions, "onPoint"> {
+  readonly title: string;
+  readonly of: (point: UsagePoint) => number;
+}
+
+const MEASURES: readonly Measure[] = [
+  { title: "CPUs", kind: "cpus", format: cpusText, of: ({ CPUs }) => CPUs },
+  { title: "Memory", kind: "bytes", format: sizeText, of: ({ MemoryBytes }) => MemoryBytes },
+  { title: "Restarts", kind: "count", format: String, of: ({ Failures }) => Failures },
+];
+
+const seconds = ({ Time }: { readonly Time: string }): number => Date.parse(Time) / 1000;
+
+/** The history of the swarm, or of `object`, such as `/nodes/ID`. */
+export function useUsage(object: string, now: number): Answer<Usage> {
+  return useAnswer<Usage>(`/skep/v1${object}/usage`, {}, Math.floor(now / REFRESH_MS));
+}
+
+/** The time of a point, and the services that were deployed since the one before. */
+function momentOf({ Points, Deployments }: Usage, at: number): string {
+  const { Time = "" } = Points[at] ?? {};
+  const since = Points[at - 1]?.Time ?? "";
+  const names = Deployments.filter((one) => one.Time > since && one.Time <= Time);
+  const deployed =
+    names.length > 0 ? `, deployed ${names.map((one) => one.Service).join(", ")}` : "";
+  return new Date(Time).toLocaleTimeString() + deployed;
+}
+
+function Chart({ measure, usage }: { measure: Measure; usage: Usage }): JSX.Element {
+  const { title, kind, format, of } = measure;
+  const element = useRef<HTMLDivElement>(null);
+  const [plot, setPlot] = useState<Plot>();
+  const [at, setAt] = useState<number>();
+  useEffect(() => {
+    const opening = import("../ui/plot.ts").then(({ openPlot }) => {
+      const opened = element.current && openPlot(element.current, { kind, format, onPoint: setAt });
+      setPlot(opened ?? undefined);
+      return opened;
+    });
+    // Without the chart, its figure is still shown.
+    const opened = opening.catch(() => null);
+    return () => void opened.then((one) => one?.remove());
+  }, [kind, format]);
+  const values = usage.Points.map(of);
+  useEffect(() => {
+    plot?.show({ times: usage.Points.map(seconds), values, marks: usage.Deployments.map(seconds) });
+  }, [plot, usage]);
+  const isTotal = kind === "count" && at === undefined;
+  const value = isTotal ? values.reduce((sum, one) => sum + one, 0) : (values.at(at ?? -1) ?? 0);
+  return (
+    <figure class="chart">
+      <figcaption>
+        <span>{title}</span> <b>{format(value)}</b>{" "}
+        <small>{at === undefined ? (isTotal ? "in this time" : "now") : momentOf(usage, at)}</small>
+      </figcaption>
+      <div ref={element} aria-hidden="true" />
+    </figure>
+  );
+}
+
+/** CPUs, memory and restarts of tasks over time. Dashed lines are deployments. Nothing if the user may not see them. */
+export function Charts({ usage: { value } }: { readonly usage: Answer<Usage> }): JSX.Element {
+  if (!value) return <></>;
+  if (value.Points.length < 2)
+    return (
+      <p class="card empty">The charts begin a minute after a manager has become the leader.</p>
+    );
+  return (
+    <div class="charts">
+      {MEASURES.map((measure) => (
+        <Chart key={measure.title} measure={measure} usage={value} />
+      ))}
+    </div>
+  );
+}

@@ -1,0 +1,65 @@
+import type { JSX } from "preact";
+import type { Caller } from "../../lib/docker-api/skep-types.ts";
+import type { Info } from "../../lib/docker-api/types.ts";
+import { MENU } from "../menu.ts";
+import { usePage } from "../page-context.ts";
+import type { Route } from "../route.ts";
+import { StateLabel } from "../ui/state.tsx";
+import { useAnswer } from "../use-answer.ts";
+
+/** Names the swarm and the user, and opens the search. */
+export function Header(props: {
+  readonly caller: Caller | undefined;
+  readonly isLive: boolean;
+  readonly onSearch: () => void;
+}): JSX.Element {
+  const { caller, isLive, onSearch } = props;
+  const { value: info } = useAnswer<Info>("/info", {}, isLive);
+  const { ID = "", Spec } = info?.Swarm.Cluster ?? {};
+  const name = Spec?.Name === undefined || Spec.Name === "default" ? ID.slice(0, 12) : Spec.Name;
+  return (
+    <header>
+      <a class="brand" href="#/">
+        Skep
+      </a>
+      {info && (
+        <span class="place">
+          swarm <b>{name}</b> <span class="minor">through {info.Name}</span>
+        </span>
+      )}
+      <button type="button" class="search" onClick={onSearch}>
+        Search <span class="minor">objects and actions</span> <kbd>/</kbd>
+      </button>
+      <StateLabel tone={isLive ? "good" : "bad"} text={isLive ? "live" : "not live"} />
+      {caller && (
+        <span class="user">
+          <b>{caller.Name}</b> {[caller.Role, caller.Label].filter(Boolean).join(" for ")}
+        </span>
+      )}
+    </header>
+  );
+}
+
+/** The screens that the user may see. */
+export function Menu({ screen }: { readonly screen: Route["screen"] }): JSX.Element {
+  const { may } = usePage();
+  return (
+    <nav aria-label="Screens">
+      {MENU.map((group, at) => (
+        <div key={at}>
+          {group
+            .filter(({ needs }) => needs === undefined || may(needs))
+            .map(({ title, link, screens }) => (
+              <a
+                key={link}
+                href={link}
+                aria-current={screens.includes(screen) ? "page" : undefined}
+              >
+                {title}
+              </a>
+            ))}
+        </div>
+      ))}
+    </nav>
+  );
+}

@@ -1,0 +1,61 @@
+import type { JSX } from "preact";
+import { swarmImages, usesImage, type SwarmImage } from "../../client/views/inventory.ts";
+import { nodeName } from "../../client/views/swarm.ts";
+import { ago } from "../../lib/ago.ts";
+import type { SwarmImages } from "../../lib/docker-api/data-types.ts";
+import { namesText } from "../actions/action.ts";
+import { sizeText } from "../core/text.ts";
+import { Title } from "../ui/layout.tsx";
+import { Table, type Column } from "../ui/table.tsx";
+import { useAnswer } from "../use-answer.ts";
+import { ServiceLinks } from "./services.tsx";
+import { Unasked } from "./unasked.tsx";
+import type { View } from "./view.ts";
+
+/** The images of all nodes, and the services that use them. */
+export function ImagesScreen({ swarm, now }: View): JSX.Element {
+  const answer = useAnswer<SwarmImages>("/skep/v1/images", {}, "");
+  const names = new Map(swarm.nodes.map((node) => [node.ID, nodeName(node)]));
+  const columns: readonly Column<SwarmImage>[] = [
+    { title: "Name", key: ({ Name }) => Name, cell: ({ Name }) => Name },
+    {
+      title: "ID",
+      class: "minor",
+      cell: ({ ID }) => <code>{ID.replace("sha256:", "").slice(0, 12)}</code>,
+    },
+    { title: "Size", class: "number", key: ({ Size }) => Size, cell: ({ Size }) => sizeText(Size) },
+    {
+      title: "Created",
+      class: "minor",
+      key: ({ CreatedAt }) => CreatedAt,
+      cell: ({ CreatedAt }) => ago(CreatedAt, now),
+    },
+    {
+      title: "Nodes",
+      class: "minor",
+      key: ({ copies }) => copies.length,
+      cell: ({ copies }) =>
+        namesText(copies.map(({ NodeID }) => names.get(NodeID) ?? NodeID).toSorted(), 4),
+    },
+    {
+      title: "Used by",
+      cell: (image) => (
+        <ServiceLinks of={swarm.services.filter((one) => usesImage(one, image))} none="unused" />
+      ),
+    },
+  ];
+  return (
+    <>
+      <Title text="Images" />
+      <Unasked {...answer} />
+      {answer.value && (
+        <Table
+          columns={columns}
+          rows={swarmImages(answer.value.Images)}
+          idOf={({ ID, Name }) => ID + Name}
+          empty="No node has an image."
+        />
+      )}
+    </>
+  );
+}

@@ -1,0 +1,53 @@
+import type { JSX } from "preact";
+import { isStackFiles, usesObject } from "../../client/views/inventory.ts";
+import { ago, capitalize } from "../../lib/ago.ts";
+import type { SecretOrConfig } from "../../lib/docker-api/types.ts";
+import { createObject, objectActions, type ObjectKind } from "../actions/objects.ts";
+import { usePage } from "../page-context.ts";
+import { Actions, Title } from "../ui/layout.tsx";
+import { Table, type Column } from "../ui/table.tsx";
+import { useAnswer } from "../use-answer.ts";
+import { ServiceLinks } from "./services.tsx";
+import type { View } from "./view.ts";
+
+/** The secrets or configs, and the services that use them. */
+export function ObjectsScreen({
+  kind,
+  ...view
+}: View & { readonly kind: ObjectKind }): JSX.Element {
+  const { swarm, changes, now } = view;
+  const key = `${changes} ${usePage().done}`;
+  const { value, error } = useAnswer<readonly SecretOrConfig[]>(`/${kind}s`, {}, key);
+  const rows = value?.filter((one) => !isStackFiles(one)) ?? [];
+  const columns: readonly Column<SecretOrConfig>[] = [
+    { title: "Name", key: ({ Spec }) => Spec.Name, cell: ({ Spec }) => Spec.Name },
+    {
+      title: "Used by",
+      cell: ({ ID }) => (
+        <ServiceLinks of={swarm.services.filter((one) => usesObject(one, ID))} none="unused" />
+      ),
+    },
+    {
+      title: "Created",
+      class: "minor",
+      key: ({ CreatedAt }) => CreatedAt,
+      cell: ({ CreatedAt }) => ago(CreatedAt, now),
+    },
+    {
+      title: "Actions",
+      class: "tools",
+      cell: (one) => <Actions of={objectActions(kind, one, swarm)} />,
+    },
+  ];
+  return (
+    <>
+      <Title text={`${capitalize(kind)}s`}>
+        <Actions of={[createObject(kind)]} />
+      </Title>
+      {error !== "" && <p class="banner">{error}</p>}
+      {value && (
+        <Table columns={columns} rows={rows} idOf={({ ID }) => ID} empty={`No ${kind}s.`} />
+      )}
+    </>
+  );
+}

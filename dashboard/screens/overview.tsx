@@ -1,0 +1,114 @@
+import type { ComponentChildren, JSX } from "preact";
+import { useMemo } from "preact/hooks";
+import { quorumNow } from "../../client/views/quorum.ts";
+import { fullestNode } from "../../client/views/room.ts";
+import { nodeName, type Swarm } from "../../client/views/swarm.ts";
+import type { NodeLoss } from "../../lib/docker-api/skep-types.ts";
+import type { Node } from "../../lib/docker-api/types.ts";
+import { serviceRows } from "../core/service-rows.ts";
+import type { Tone } from "../core/states.ts";
+import { Title } from "../ui/layout.tsx";
+import { useAnswer } from "../use-answer.ts";
+import { useLater } from "../use-later.ts";
+import { Charts, useUsage } from "./charts.tsx";
+import { Findings } from "./findings.tsx";
+import { NodeMap } from "./node-map.tsx";
+import { DeployLink } from "./deploy-link.tsx";
+import type { View } from "./view.ts";
+
+function Figure(props: {
+  readonly title: string;
+  readonly link: string;
+  readonly tone: Tone;
+  readonly value: number;
+  readonly children: ComponentChildren;
+}): JSX.Element {
+  return (
+    <a class="card figure" href={props.link}>
+      <span class={`state ${props.tone}`}>{props.title}</span>
+      <b>{props.value}</b> <span class="quiet">{props.children}</span>
+    </a>
+  );
+}
+
+/** The scheduler's forecast for the loss of a node. It is asked again when nodes or tasks come or go. */
+function Loss({ node, swarm }: { readonly node: Node; readonly swarm: Swarm }): JSX.Element {
+  const states = swarm.nodes.map(({ Version }) => Version.Index).join();
+  const key = `${node.ID} ${states} ${swarm.tasks.length}`;
+  const { value } = useAnswer<NodeLoss>("/skep/v1/nodes/what-if", { down: node.ID }, key);
+  // Not every role may ask.
+  if (!value) return <></>;
+  const lost = value.Services.reduce((total, { Lost }) => total + Lost, 0);
+  return (
+    <p class="quiet">
+      If {nodeName(node)}, the fullest node, fails,{" "}
+      {lost === 0 ? "its tasks can" : `${lost} of its tasks cannot`} run elsewhere.
+    </p>
+  );
+}
+
+function Figures({ swarm, findings }: View): JSX.Element {
+  const rows = useMemo(() => serviceRows(swarm, findings), [swarm, findings]);
+  const { total, spare } = quorumNow(swarm.nodes);
+  const ready = swarm.nodes.filter(({ Status }) => Status.State === "ready").length;
+  const tones = rows.map(({ state }) => state.tone);
+  const unwell = tones.filter((tone) => tone === "bad" || tone === "warn").length;
+  const worst = (["bad", "warn", "busy"] as const).find((tone) => tones.includes(tone)) ?? "good";
+  const sum = (key: "running" | "goal"): number => rows.reduce((all, row) => all + row[key], 0);
+  return (
+    <div class="figures">
+      <Figure title="Services" link="#/services" tone={worst} value={rows.length}>
+        {unwell === 0 ? "none in trouble" : `${unwell} in trouble`}
+      </Figure>
+      <Figure
+        title="Tasks"
+        link="#/services"
+        tone={sum("running") < sum("goal") ? "warn" : "good"}
+        value={sum("running")}
+      >
+        of {sum("goal")} run
+      </Figure>
+      <Figure
+        title="Nodes"
+        link="#/nodes"
+        tone={ready < swarm.nodes.length ? "bad" : "good"}
+        value={ready}
+      >
+        of {swarm.nodes.length} ready
+      </Figure>
+      <Figure
+        title="Managers"
+        link="#/managers"
+        tone={spare > 0 ? "good" : total === 1 ? "idle" : "warn"}
+        value={total}
+      >
+        {spare > 0 ? `${spare} more may fail` : total === 1 ? "the only one" : "none may fail"}
+      </Figure>
+    </div>
+  );
+}
+
+/** The first screen: the swarm in figures, what is wrong now, and where everything runs. */
+export function OverviewScreen(view: View & { readonly isChecked: boolean }): JSX.Element {
+  const { swarm, findings, isChecked, now } = view;
+  const usage = useUsage("", now);
+  const fullest = useLater(() => fullestNode(swarm), [swarm]);
+  const isWell = findings.every(({ Level }) => Level === "note");
+  return (
+    <>
+      <Title text={isChecked ? (isWell ? "Nothing is wrong" : "What is wrong now") : "Checking …"}>
+        <DeployLink />
+      </Title>
+      <Figures {...view} />
+      <div class={findings.length > 0 ? "beside" : ""}>
+        <Findings findings={findings} />
+        <Charts usage={usage} />
+      </div>
+      <div class="heading">
+        <h2>Nodes</h2>
+        {fullest && swarm.nodes.length > 1 && <Loss node={fullest} swarm={swarm} />}
+      </div>
+      <NodeMap swarm={swarm} usage={usage.value} />
+    </>
+  );
+}

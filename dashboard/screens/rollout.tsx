@@ -1,0 +1,79 @@
+import type { JSX } from "preact";
+import { isRunning } from "../../client/views/choose-task.ts";
+import { isCurrent } from "../../client/views/rollout.ts";
+import { serviceName } from "../../client/views/swarm.ts";
+import { ago } from "../../lib/ago.ts";
+import type { ReleaseStatus, Service } from "../../lib/docker-api/service-types.ts";
+import type { Task } from "../../lib/docker-api/types.ts";
+import { rolloutActions } from "../actions/service.ts";
+import { Actions, Card } from "../ui/layout.tsx";
+
+/** A rollout that has ended is shown for this long. */
+const SHOWN_MS = 600_000;
+
+const PHASES: Readonly<Record<ReleaseStatus["Phase"], string>> = {
+  tasks: "replacing tasks",
+  pause: "pausing",
+  gates: "checking gates",
+  wait: "waiting for you",
+};
+
+function Steps({ Step, Steps: count, Phase }: ReleaseStatus): JSX.Element {
+  return (
+    <ol class="release">
+      {Array.from({ length: count }, (_, at) => at + 1).map((step) => (
+        <li
+          key={step}
+          class={step < Step ? "done" : ""}
+          aria-current={step === Step ? "step" : undefined}
+        >
+          Step {step}
+          {step === Step && `: ${PHASES[Phase]}`}
+        </li>
+      ))}
+    </ol>
+  );
+}
+
+/** How far the service's rollout is, and what can be done about it. */
+export function Rollout(props: {
+  readonly service: Service;
+  readonly tasks: readonly Task[];
+  readonly goal: number;
+  readonly now: number;
+}): JSX.Element {
+  const { service, tasks, goal, now } = props;
+  const {
+    State = "",
+    Message = "",
+    StartedAt,
+    CompletedAt = "",
+    Release,
+  } = service.UpdateStatus ?? {};
+  if (State.endsWith("completed"))
+    return now - Date.parse(CompletedAt) < SHOWN_MS ? (
+      <p class="quiet outcome">
+        {serviceName(service)}: {Message} {ago(CompletedAt, now).toLowerCase()}.
+      </p>
+    ) : (
+      <></>
+    );
+  if (State === "") return <></>;
+  const running = tasks.filter((task) => task.ServiceID === service.ID && isRunning(task));
+  const current = running.filter((task) => isCurrent(task, service)).length;
+  return (
+    <Card
+      title={`Rollout of ${serviceName(service)}: ${State.replaceAll("_", " ")}`}
+      tools={<Actions of={rolloutActions(service)} />}
+    >
+      <progress max={Math.max(1, goal)} value={current} aria-label="New tasks that run" />
+      {Release && Release.Steps > 0 && <Steps {...Release} />}
+      <p>
+        {current} of {goal} new tasks run, and {running.length - current} old ones.{" "}
+        <span class="quiet">
+          Started {ago(StartedAt, now).toLowerCase()}: {Message}
+        </span>
+      </p>
+    </Card>
+  );
+}

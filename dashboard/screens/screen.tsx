@@ -1,0 +1,73 @@
+import type { JSX } from "preact";
+import { useEffect, useState } from "preact/hooks";
+import type { Followed } from "../../client/follow/follow.ts";
+import { browserClock } from "../browser-clock.ts";
+import type { Route } from "../route.ts";
+import { HistoryScreen } from "./history.tsx";
+import { ImagesScreen } from "./images.tsx";
+import { JobsScreen } from "./jobs.tsx";
+import { ManagersScreen } from "./managers.tsx";
+import { NetworksScreen } from "./networks.tsx";
+import { NodeScreen, NodesScreen } from "./nodes.tsx";
+import { ObjectsScreen } from "./objects.tsx";
+import { OverviewScreen } from "./overview.tsx";
+import { ServiceScreen } from "./service.tsx";
+import { ServicesScreen } from "./services.tsx";
+import { StackEditorScreen } from "./stack-editor.tsx";
+import { StackScreen, StacksScreen } from "./stacks.tsx";
+import { TerminalScreen } from "./terminal.tsx";
+import { VolumesScreen } from "./volumes.tsx";
+
+/** Times such as "5 seconds ago" are renewed this often. */
+const TICK_MS = 5_000;
+
+/** The current time, renewed while the page is open. Asks nobody. */
+function useNow(): number {
+  const [now, setNow] = useState(browserClock.now());
+  useEffect(() => browserClock.after(TICK_MS, () => setNow(browserClock.now())), [now]);
+  return Math.max(now, browserClock.now());
+}
+
+/** The screen that the address names. */
+export function Screen({ known, route }: { known: Followed; route: Route }): JSX.Element {
+  const now = useNow();
+  const { swarm, findings = [], changes } = known;
+  if (!swarm) return <p class="empty">{known.error === undefined ? "Reading the swarm …" : ""}</p>;
+  const view = { swarm, findings, changes, now };
+  switch (route.screen) {
+    case "overview":
+      return <OverviewScreen {...view} isChecked={known.findings !== undefined} />;
+    case "services":
+      return <ServicesScreen {...view} />;
+    case "service":
+      return <ServiceScreen key={route.name} name={route.name} {...view} />;
+    case "stacks":
+      return <StacksScreen {...view} />;
+    case "stack":
+      return <StackScreen name={route.name} {...view} />;
+    case "editor":
+      return <StackEditorScreen key={route.name} name={route.name} />;
+    case "jobs":
+      return <JobsScreen {...view} />;
+    case "nodes":
+      return <NodesScreen {...view} />;
+    case "node":
+      return <NodeScreen key={route.name} id={route.name} {...view} />;
+    case "managers":
+      return <ManagersScreen {...view} />;
+    case "networks":
+      return <NetworksScreen {...view} />;
+    case "volumes":
+      return <VolumesScreen {...view} />;
+    case "images":
+      return <ImagesScreen {...view} />;
+    case "secrets":
+      return <ObjectsScreen key="secret" kind="secret" {...view} />;
+    case "configs":
+      return <ObjectsScreen key="config" kind="config" {...view} />;
+    case "history":
+      return <HistoryScreen {...view} />;
+    case "terminal":
+      return <TerminalScreen key={route.taskId} taskId={route.taskId} swarm={swarm} />;
+  }
+}

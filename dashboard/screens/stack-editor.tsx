@@ -1,0 +1,176 @@
+import type { JSX } from "preact";
+import { useEffect, useState } from "preact/hooks";
+import type { StackPlan } from "../../client/stack/plan.ts";
+import { isSwarmError, messageOf } from "../../lib/errors.ts";
+import { DraftOptions, chosenFiles } from "../editor/draft-options.tsx";
+import {
+  deploy,
+  deployLine,
+  draftOf,
+  readDraft,
+  review,
+  type Draft,
+  type Review,
+} from "../editor/draft.ts";
+import { FileEditor } from "../editor/file-editor.tsx";
+import { PlanDiff } from "../editor/plan.tsx";
+import { stackLink } from "../route.ts";
+import { Command } from "../ui/command.tsx";
+import { FormField } from "../ui/field.tsx";
+import { Card, Title } from "../ui/layout.tsx";
+
+/** A review, and the draft that it is about. It is void once that has changed. */
+interface Reviewed {
+  readonly draft: Draft;
+  readonly answer: Review;
+}
+
+/** Asks before the browser leaves the page with unsaved work. */
+function useUnsaved(isUnsaved: boolean): void {
+  useEffect(() => {
+    const ask = (event: Event): void => event.preventDefault();
+    if (isUnsaved) addEventListener("beforeunload", ask);
+    return () => removeEventListener("beforeunload", ask);
+  }, [isUnsaved]);
+}
+
+/** Edited drafts by the name in their address, so that a look at another screen loses nothing. */
+const unsaved = new Map<string, Draft>();
+
+/** Edits the stored Compose files of the stack `name`, or those of a new stack; shows the plan, and deploys it. */
+export function StackEditorScreen({ name }: { readonly name: string }): JSX.Element {
+  const [draft, setDraft] = useState(unsaved.get(name) ?? (name === "" ? draftOf("") : undefined));
+  const [uploads, setUploads] = useState(0);
+  const [reviewed, setReviewed] = useState<Reviewed>();
+  const [error, setError] = useState("");
+  const [isBusy, setBusy] = useState(false);
+  const [closing] = useState(() => new AbortController());
+  const { signal } = closing;
+  useUnsaved(unsaved.has(name));
+  const attempt = (work: () => Promise<void>): void => {
+    setBusy(true);
+    setError("");
+    void work()
+      .catch((cause: unknown) => setError(messageOf(cause)))
+      .finally(() => setBusy(false));
+  };
+  useEffect(() => {
+    const load = (): Promise<Draft> =>
+      readDraft(name, signal).catch((cause: unknown) => {
+        if (!isSwarmError(cause, "not-found")) throw cause;
+        setError(cause.message);
+        return draftOf(name);
+      });
+    if (!draft) attempt(async () => setDraft(await load()));
+    return () => closing.abort();
+  }, []);
+  const title = name === "" ? "Deploy a stack" : `Edit stack ${name}`;
+  if (!draft) return <Title text={title} about={error || "Reading its files …"} />;
+  const apply = (fields: Partial<Draft>): void =>
+    setDraft((before = draft) => {
+      const after = { ...before, ...fields };
+      unsaved.set(name, after);
+      return after;
+    });
+  const change = (fields: Partial<Draft> | Promise<Partial<Draft>>): void =>
+    fields instanceof Promise ? attempt(async () => apply(await fields)) : apply(fields);
+  const upload = (input: HTMLInputElement): void =>
+    attempt(async () => {
+      const chosen = await chosenFiles(input);
+      if (chosen.length === 0) return;
+      apply({ files: draftOf(name, chosen).files });
+      setUploads(uploads + 1);
+    });
+  const check = (event: Event): void => {
+    event.preventDefault();
+    attempt(async () => setReviewed({ draft, answer: await review(draft, signal) }));
+  };
+  const carryOut = (plan: StackPlan): void =>
+    attempt(async () => {
+      // It is not cut off halfway if the user goes to another screen.
+      await deploy(draft, plan, new AbortController().signal).finally(() => setReviewed(undefined));
+      unsaved.delete(name);
+      if (!signal.aborted) location.hash = stackLink(draft.name);
+    });
+  const { answer } = reviewed ?? {};
+  const problems = answer && "Problems" in answer ? answer.Problems : [];
+  const plan = reviewed?.draft === draft && answer && "ID" in answer ? answer : undefined;
+  const isOwn = (file: string): boolean => draft.files.some(({ path }) => path === file);
+  const elsewhere = problems.filter(({ File }) => !isOwn(File));
+  return (
+    <form onSubmit={check}>
+      <Title
+        text={title}
+        about="Paste or upload a Compose file, review what would change, and deploy it."
+      />
+      <div class="columns halves">
+        <div>
+          {draft.files.map(({ path, text }, at) => (
+            <Card key={`${uploads} ${path}`} title={path}>
+              <FileEditor
+                path={path}
+                text={text}
+                problems={problems.filter(({ File }) => File === path)}
+                onChange={(now) => apply({ files: draft.files.with(at, { path, text: now }) })}
+              />
+            </Card>
+          ))}
+        </div>
+        <div>
+          <Card title="Stack">
+            {name === "" && (
+              <FormField
+                field={{ name: "name", label: "Name" }}
+                value={draft.name}
+                onChange={(value) => apply({ name: value })}
+              />
+            )}
+            <label class="field">
+              Upload Compose files
+              <input
+                type="file"
+                multiple
+                accept=".yaml,.yml"
+                onChange={(event) => upload(event.currentTarget)}
+              />
+            </label>
+            <DraftOptions draft={draft} onChange={change} />
+            {[error, ...elsewhere.map(({ File, Line, Message }) => `${File}:${Line}: ${Message}`)]
+              .filter(Boolean)
+              .map((text) => (
+                <p key={text} class="banner" role="alert">
+                  {text}
+                </p>
+              ))}
+            <footer>
+              <button type="submit" class={plan ? "" : "primary"} disabled={isBusy}>
+                Review the plan
+              </button>
+            </footer>
+          </Card>
+          {plan && (
+            <Card title="Plan">
+              <PlanDiff plan={plan} />
+              {plan.Warnings.map((text) => (
+                <p key={text} class="banner warn">
+                  {text}
+                </p>
+              ))}
+              <Command text={deployLine(draft)} />
+              <footer>
+                <button
+                  type="button"
+                  class={plan.Removed.length > 0 ? "primary danger" : "primary"}
+                  disabled={isBusy}
+                  onClick={() => carryOut(plan)}
+                >
+                  Deploy this plan
+                </button>
+              </footer>
+            </Card>
+          )}
+        </div>
+      </div>
+    </form>
+  );
+}

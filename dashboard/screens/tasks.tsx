@@ -1,0 +1,99 @@
+import type { JSX } from "preact";
+import { isCurrent } from "../../client/views/rollout.ts";
+import { hasFailed, isWanted, reasonOf, type Slot } from "../../client/views/swarm.ts";
+import { ago } from "../../lib/ago.ts";
+import type { Service } from "../../lib/docker-api/service-types.ts";
+import type { Task } from "../../lib/docker-api/types.ts";
+import { taskState } from "../core/states.ts";
+import { clockText } from "../core/text.ts";
+import { nodeLink } from "../route.ts";
+import { StateLabel } from "../ui/state.tsx";
+import { Table, type Column } from "../ui/table.tsx";
+import { TerminalLink } from "./terminal.tsx";
+
+type NodeNames = ReadonlyMap<string, string>;
+
+/** The task's own reason for its state, or the exit code of one that has failed. */
+export function whyOf(task: Task): string {
+  const exit = task.Status.ContainerStatus?.ExitCode;
+  return reasonOf(task) || (hasFailed(task) && exit ? `exit code ${exit}` : "");
+}
+
+/** The columns that every list of tasks has. */
+export function taskColumns<T>(taskOf: (row: T) => Task, now: number): readonly Column<T>[] {
+  const timeOf = (row: T): string => taskOf(row).Status.Timestamp ?? taskOf(row).UpdatedAt;
+  return [
+    {
+      title: "State",
+      key: (row) => taskOf(row).Status.State,
+      cell: (row) => <StateLabel {...taskState(taskOf(row))} />,
+    },
+    {
+      title: "Since",
+      class: "minor",
+      key: timeOf,
+      cell: (row) => <time title={clockText(timeOf(row))}>{ago(timeOf(row), now)}</time>,
+    },
+  ];
+}
+
+/** Why the slot's task waits or has ended, and on request the tasks before it. */
+function Earlier({ tasks, now }: { tasks: readonly Task[]; now: number }): JSX.Element {
+  const [last, ...before] = tasks.toReversed();
+  const failed = [last, before[0]].find((task) => task && hasFailed(task));
+  const text = (last && whyOf(last)) || (failed && whyOf(failed));
+  const summary = (
+    <span class={failed ? "short" : "quiet"}>{text || `${before.length} earlier`}</span>
+  );
+  if (before.length === 0) return text ? summary : <></>;
+  return (
+    <details>
+      <summary>{summary}</summary>
+      {before.map((task) => (
+        <p key={task.ID}>
+          <StateLabel {...taskState(task)} /> {ago(task.Status.Timestamp, now)} {whyOf(task)}
+        </p>
+      ))}
+    </details>
+  );
+}
+
+/** One row for each slot of a service, with its newest task. */
+export function SlotTable(props: {
+  readonly service: Service;
+  readonly slots: readonly Slot[];
+  readonly names: NodeNames;
+  readonly now: number;
+}): JSX.Element {
+  const { service, slots, names, now } = props;
+  const rows = slots.flatMap((slot) => slot.tasks.slice(-1).map((task) => ({ ...slot, task })));
+  type Row = (typeof rows)[number];
+  const isMixed = slots.some(({ tasks }) =>
+    tasks.some((one) => isWanted(one) && !isCurrent(one, service)),
+  );
+  const nodeOf = ({ task }: Row): string => names.get(task.NodeID ?? "") ?? "";
+  const slotCell = ({ place, task }: Row): JSX.Element => {
+    const age = isCurrent(task, service) ? "new" : "old";
+    return (
+      <>
+        {names.has(place) ? "–" : place} {isMixed && <span class={`badge ${age}`}>{age}</span>}
+      </>
+    );
+  };
+  const columns: readonly Column<Row>[] = [
+    { title: "Slot", key: ({ place }) => names.get(place) ?? place, cell: slotCell },
+    {
+      title: "Node",
+      key: nodeOf,
+      cell: (row) => nodeOf(row) && <a href={nodeLink(row.task.NodeID ?? "")}>{nodeOf(row)}</a>,
+    },
+    ...taskColumns<Row>(({ task }) => task, now),
+    { title: "Details", class: "rest", cell: ({ tasks }) => <Earlier tasks={tasks} now={now} /> },
+    { title: "Terminal", class: "tools", cell: ({ task }) => <TerminalLink task={task} /> },
+  ];
+  return (
+    <div class="scrolled" tabIndex={0} role="group" aria-label="Slots">
+      <Table columns={columns} rows={rows} idOf={({ place }) => place} empty="It has no tasks." />
+    </div>
+  );
+}

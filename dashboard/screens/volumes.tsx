@@ -1,0 +1,61 @@
+import type { JSX } from "preact";
+import { isUnused, userName } from "../../client/views/inventory.ts";
+import { nodeName } from "../../client/views/swarm.ts";
+import type { NodeVolume, SwarmVolumes } from "../../lib/docker-api/data-types.ts";
+import { volumeActions } from "../actions/volume.ts";
+import { sizeText } from "../core/text.ts";
+import { usePage } from "../page-context.ts";
+import { nodeLink, serviceLink } from "../route.ts";
+import { Actions, Title } from "../ui/layout.tsx";
+import { Table, type Column } from "../ui/table.tsx";
+import { useAnswer } from "../use-answer.ts";
+import { Unasked } from "./unasked.tsx";
+import type { View } from "./view.ts";
+
+function usersOf(volume: NodeVolume): JSX.Element {
+  if (volume.Users.length === 0)
+    return <span class="quiet">{isUnused(volume) ? "unused" : "a container"}</span>;
+  return (
+    <span class="list">
+      {volume.Users.map((user) => (
+        <a key={user.TaskID} href={serviceLink(user.Service)}>
+          {userName(user)}
+        </a>
+      ))}
+    </span>
+  );
+}
+
+/** The volumes of all nodes. Measuring them is work, so they are read again only after an action. */
+export function VolumesScreen({ swarm }: View): JSX.Element {
+  const answer = useAnswer<SwarmVolumes>("/skep/v1/volumes", { size: true }, usePage().done);
+  const names = new Map(swarm.nodes.map((node) => [node.ID, nodeName(node)]));
+  const nodeOf = ({ NodeID }: NodeVolume): string => names.get(NodeID) ?? NodeID;
+  const columns: readonly Column<NodeVolume>[] = [
+    { title: "Name", key: ({ Name }) => Name, cell: ({ Name }) => Name },
+    { title: "Node", key: nodeOf, cell: (one) => <a href={nodeLink(one.NodeID)}>{nodeOf(one)}</a> },
+    {
+      title: "Size",
+      class: "minor number",
+      key: ({ Size }) => Size,
+      cell: ({ Size }) => (Size < 0 ? "" : sizeText(Size)),
+    },
+    { title: "Used by", key: ({ Users }) => Users.map(userName).join(), cell: usersOf },
+    { title: "Actions", class: "tools", cell: (one) => <Actions of={volumeActions(one, swarm)} /> },
+  ];
+  const idOf = ({ NodeID, Runtime, Name }: NodeVolume): string => `${NodeID} ${Runtime} ${Name}`;
+  return (
+    <>
+      <Title text="Volumes" />
+      <Unasked {...answer} />
+      {answer.value && (
+        <Table
+          columns={columns}
+          rows={answer.value.Volumes}
+          idOf={idOf}
+          empty="No node has a volume."
+        />
+      )}
+    </>
+  );
+}

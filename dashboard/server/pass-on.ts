@@ -1,0 +1,99 @@
+import type http from "node:http";
+import { Readable } from "node:stream";
+import { pipeline } from "node:stream/promises";
+import { createGzip } from "node:zlib";
+import type { ApiStreams, Call } from "../../client/api.ts";
+import { finish, operation } from "../../client/calls/operation.ts";
+import { linked, onAbort } from "../../lib/abort.ts";
+import { CLIENT_HEADER } from "../../lib/docker-api/extensions.ts";
+import { messageOf, SwarmError } from "../../lib/errors.ts";
+import { isOfPage, operationOf, type OperationLine } from "./calls.ts";
+
+/** The files of a stack have 1 MiB at most, and a third more in base64. */
+const BODY_BYTES_MAX = 2 << 20;
+
+/** For whom a request is passed on. */
+export interface Asker {
+  readonly api: ApiStreams;
+  /** Who they are, for the audit log. */
+  readonly client: string;
+  /** Aborts when their session ends. */
+  readonly signal: AbortSignal;
+}
+
+async function bodyOf(request: http.IncomingMessage): Promise<unknown> {
+  const chunks: Buffer[] = [];
+  let bytes = 0;
+  for await (const chunk of request.iterator({ destroyOnReturn: false }) as AsyncIterable<Buffer>) {
+    if ((bytes += chunk.length) > BODY_BYTES_MAX)
+      throw new SwarmError("invalid", `the request is larger than ${BODY_BYTES_MAX >> 20} MiB`);
+    chunks.push(chunk);
+  }
+  try {
+    return bytes === 0 ? undefined : JSON.parse(Buffer.concat(chunks).toString());
+  } catch (cause) {
+    throw new SwarmError("invalid", "the body of the request is not JSON", { cause });
+  }
+}
+
+async function passAnswer(call: Call, response: http.ServerResponse, asker: Asker): Promise<void> {
+  const body = await asker.api.stream({ ...call, headers: { [CLIENT_HEADER]: asker.client } });
+  // The browser may have gone while swarmd was thinking.
+  if (response.destroyed) return void body.destroy();
+  // Streams have to arrive at once; lists are long.
+  const isStream = /^\/events$|\/logs$/.test(call.path);
+  response.writeHead(200, isStream ? {} : { "Content-Encoding": "gzip" });
+  response.flushHeaders();
+  const parts = isStream ? [body, response] : [body, createGzip(), response];
+  // One side has hung up: the page notices, and connects again.
+  await pipeline(parts).catch(() => response.destroy());
+}
+
+/** Answers with a line of JSON for each step of an operation, and one for its end. */
+async function passSteps(call: Call, response: http.ServerResponse, asker: Asker): Promise<void> {
+  const tell = (line: OperationLine): void => void response.write(`${JSON.stringify(line)}\n`);
+  const onWarning = (Warning: string): void => tell({ Warning });
+  try {
+    await finish(
+      operation({ ...asker, onProgress: (Progress) => tell({ Progress }), onWarning }, call),
+    );
+    tell({ Done: true });
+  } catch (error) {
+    tell({ Error: messageOf(error) });
+  }
+  response.end();
+}
+
+/** Answers with the bytes of an operation. If it fails after the first, the answer is cut off. */
+async function passBytes(call: Call, response: http.ServerResponse, asker: Asker): Promise<void> {
+  const ignore = (): void => {};
+  const work = { ...asker, onProgress: ignore, onWarning: ignore };
+  const chunks = operation(work, call)[Symbol.asyncIterator]();
+  const first = await chunks.next();
+  response.writeHead(200, { "Content-Type": "application/x-tar" });
+  if (!first.done) response.write(first.value);
+  await pipeline(Readable.from({ [Symbol.asyncIterator]: () => chunks }), response);
+}
+
+/** Sends the page's request to swarmd, and swarmd's answer to the page. Browsers cannot take over a connection, so that is done here. */
+export async function passOn(
+  request: http.IncomingMessage,
+  { path, search }: { readonly path: string; readonly search: string },
+  response: http.ServerResponse,
+  asker: Asker,
+): Promise<void> {
+  const { method = "" } = request;
+  if (!isOfPage(method, path))
+    throw new SwarmError("denied", "the dashboard may not send this request");
+  const query = Object.fromEntries(new URLSearchParams(search));
+  const call = { method, path, query, body: await bodyOf(request) };
+  using link = linked(asker.signal);
+  const release = onAbort(asker.signal, () => response.destroy());
+  response.once("close", () => {
+    release();
+    link.abort();
+  });
+  const kind = method === "POST" ? operationOf(path) : undefined;
+  const pass = kind === "steps" ? passSteps : kind === "bytes" ? passBytes : passAnswer;
+  await pass(call, response, { ...asker, signal: link.signal });
+}

@@ -1,0 +1,138 @@
+import type { JSX } from "preact";
+import { useEffect, useState } from "preact/hooks";
+import { messageOf } from "../../lib/errors.ts";
+import type { Action, ActionWork } from "../actions/action.ts";
+import { changeApi } from "../api.ts";
+import { browserClock } from "../browser-clock.ts";
+import { withoutBidi } from "../core/text.ts";
+import { Command } from "./command.tsx";
+import { Dialog } from "./dialog.tsx";
+import { FormField } from "./field.tsx";
+
+/** How far an action has come. */
+interface Run {
+  readonly phase: "asking" | "running" | "done";
+  readonly step?: string;
+  readonly notes?: readonly string[];
+  readonly next?: string;
+  readonly error?: string;
+}
+
+/** What the action affects, with the manager's forecast once that has come. */
+function useAffects({ affects = [], forecast }: Action, signal: AbortSignal): readonly string[] {
+  const [told, setTold] = useState<readonly string[]>([]);
+  useEffect(() => {
+    forecast?.(signal).then(setTold, (error: unknown) => {
+      setTold([`There is no forecast for its tasks: ${messageOf(error)}`]);
+    });
+  }, [forecast, signal]);
+  return [...told, ...affects];
+}
+
+function commandOf(action: Action, values: Readonly<Record<string, string>>) {
+  try {
+    return { command: action.command((name) => values[name] ?? ""), wrong: "" };
+  } catch (error) {
+    return { command: "", wrong: messageOf(error) };
+  }
+}
+
+/** Asks for an action's values, says what it affects and which command does the same, and runs it. */
+export function ActionDialog(props: {
+  readonly action: Action;
+  /** Called when it has run, and when the dialog is to go. */
+  readonly onDone: () => void;
+  readonly onClose: () => void;
+}): JSX.Element {
+  const { action, onDone, onClose } = props;
+  const { title, label, fields = [], isDestructive = false } = action;
+  const [values, setValues] = useState(() =>
+    Object.fromEntries(fields.map(({ name, value = "" }) => [name, value])),
+  );
+  const [run, setRun] = useState<Run>({ phase: "asking" });
+  const [closing] = useState(() => new AbortController());
+  useEffect(() => () => closing.abort(), [closing]);
+  const affects = useAffects(action, closing.signal);
+  const { command, wrong } = commandOf(action, values);
+  const start = async (): Promise<void> => {
+    const { signal } = closing;
+    const notes: string[] = [];
+    const note = (more: Partial<Run>): void => setRun((before) => ({ ...before, ...more }));
+    const work: ActionWork = {
+      api: changeApi(signal),
+      clock: browserClock,
+      // The retries of one person need not be spread.
+      random: () => Promise.resolve({ float: () => 0 }),
+      signal,
+      onWarning: (text) => notes.push(withoutBidi(text)),
+      onStep: (step) => note({ step }),
+      onNext: (next) => note({ next }),
+    };
+    setRun({ phase: "running" });
+    try {
+      await action.run((name) => values[name] ?? "", work);
+    } catch (error) {
+      return setRun({ phase: "asking", error: messageOf(error), notes });
+    }
+    onDone();
+    if (notes.length === 0) onClose();
+    else note({ phase: "done", step: "", notes });
+  };
+  const submit = (event: Event): void => {
+    event.preventDefault();
+    if (run.phase === "asking" && wrong === "") void start();
+  };
+  return (
+    <Dialog label={title} onClose={onClose}>
+      <form onSubmit={submit}>
+        <h2>{title}</h2>
+        {run.phase !== "done" && (
+          <fieldset disabled={run.phase === "running"}>
+            {fields.map((field) => (
+              <FormField
+                key={field.name}
+                field={field}
+                value={values[field.name] ?? ""}
+                onChange={(value) => setValues((before) => ({ ...before, [field.name]: value }))}
+              />
+            ))}
+            {affects.length > 0 && (
+              <ul class={isDestructive ? "affects danger" : "affects"}>
+                {affects.map((text) => (
+                  <li key={text}>{text}</li>
+                ))}
+              </ul>
+            )}
+            {command !== "" && <Command text={command} />}
+          </fieldset>
+        )}
+        <div role="status">
+          {[run.step, ...(run.notes ?? [])].filter(Boolean).map((text) => (
+            <p key={text}>{text}</p>
+          ))}
+        </div>
+        {run.next !== undefined && <Command text={run.next} />}
+        {(wrong || run.error) && (
+          <p class="banner" role="alert">
+            {wrong || run.error}
+          </p>
+        )}
+        <footer>
+          <button type="button" autofocus={isDestructive} onClick={onClose}>
+            {run.phase === "done" ? "Close" : "Cancel"}
+          </button>
+          {run.phase !== "done" && (
+            <button
+              type="submit"
+              class={isDestructive ? "primary danger" : "primary"}
+              autofocus={!isDestructive && fields.length === 0}
+              aria-disabled={run.phase === "running" || wrong !== ""}
+            >
+              {run.phase === "running" ? "Working …" : fields.length > 0 ? "Apply" : label}
+            </button>
+          )}
+        </footer>
+      </form>
+    </Dialog>
+  );
+}

@@ -1,0 +1,23 @@
+import type { ComponentChildren, JSX } from "preact";
+import { useLayoutEffect, useRef } from "preact/hooks";
+
+/** A modal dialog that is open while it is drawn. The browser keeps the focus in it, and gives it back. */
+export function Dialog(props: {
+  readonly label: string;
+  readonly class?: string;
+  /** Called for Escape. */
+  readonly onClose: () => void;
+  readonly children: ComponentChildren;
+}): JSX.Element {
+  const dialog = useRef<HTMLDialogElement>(null);
+  useLayoutEffect(() => {
+    const element = dialog.current;
+    element?.showModal();
+    return () => element?.close();
+  }, []);
+  return (
+    <dialog ref={dialog} class={props.class} aria-label={props.label} onCancel={props.onClose}>
+      {props.children}
+    </dialog>
+  );
+}

@@ -1,0 +1,42 @@
+import { useEffect, useRef, useState } from "preact/hooks";
+import { followSwarm, type Followed } from "../client/follow/follow.ts";
+import type { Focus } from "../client/follow/large-swarm.ts";
+import { serviceName } from "../client/views/swarm.ts";
+import { pageApi } from "./api.ts";
+import { browserClock } from "./browser-clock.ts";
+import type { Route } from "./route.ts";
+
+/** Resolves when the page is visible. */
+async function untilWatched(): Promise<void> {
+  while (document.hidden)
+    await new Promise((resolve) =>
+      document.addEventListener("visibilitychange", resolve, { once: true }),
+    );
+}
+
+/** The object whose tasks the screen shows. */
+function focusOf(route: Route, { swarm }: Followed): Focus | undefined {
+  if (route.screen === "terminal") return { kind: "task", id: route.taskId };
+  if (route.screen === "node") return { kind: "node", id: route.name };
+  if (route.screen !== "service") return undefined;
+  const service = swarm?.services.find((one) => serviceName(one) === route.name);
+  return service && { kind: "service", id: service.ID };
+}
+
+/** Follows the swarm while the page is open. It is read again when the focus or `done` changes. */
+export function useSwarm(route: Route, done: number): Followed {
+  const [known, setKnown] = useState<Followed>({ changes: 0 });
+  const shown = useRef<Focus | undefined>(undefined);
+  const renew = useRef(() => {});
+  shown.current = focusOf(route, known);
+  useEffect(() => {
+    const closing = new AbortController();
+    const { signal } = closing;
+    const focus = (): Focus | undefined => shown.current;
+    const modules = { api: pageApi(signal), clock: browserClock, untilWatched, focus, signal };
+    renew.current = followSwarm(modules, setKnown);
+    return () => closing.abort();
+  }, []);
+  useEffect(() => renew.current(), [shown.current?.id, done]);
+  return known;
+}

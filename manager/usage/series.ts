@@ -1,0 +1,29 @@
+import type { UsagePoint } from "../../proto/generated.ts";
+
+/** Points that are kept: a little more than an hour at the shortest period. */
+export const POINTS_MAX = 128;
+
+/** What some tasks use at one time, and how many have failed since the point before. */
+export type Use = Omit<UsagePoint, "atMs">;
+
+export const NO_USE: Use = { cpus: 0, memoryBytes: 0, failures: 0 };
+
+const FIELDS = 3;
+
+/** The last points of one service or node, in a ring of fixed size. Those before its first are zero. */
+export class Series {
+  readonly #values = new Float32Array(POINTS_MAX * FIELDS);
+  #last = 0;
+
+  push({ cpus, memoryBytes, failures }: Use = NO_USE): void {
+    this.#last = (this.#last + 1) % POINTS_MAX;
+    this.#values.set([cpus, memoryBytes, failures], this.#last * FIELDS);
+  }
+
+  /** The point that is `age` periods old. */
+  at(age: number): Use {
+    const from = ((this.#last - age + POINTS_MAX) % POINTS_MAX) * FIELDS;
+    const [cpus = 0, memoryBytes = 0, failures = 0] = this.#values.subarray(from, from + FIELDS);
+    return { cpus, memoryBytes: Math.round(memoryBytes), failures };
+  }
+}

@@ -1,0 +1,175 @@
+import { sleep, type Clock } from "../../lib/clock.ts";
+import { inSlices } from "../../lib/in-slices.ts";
+import { stateOf } from "../../model/task-state.ts";
+import { make } from "../../proto/codec.ts";
+import {
+  ChangeKind,
+  NodeState,
+  TaskState,
+  type Deployment,
+  type LoadSample,
+  type ReportUsageRequest,
+  type ReportUsageResponse,
+  type Task,
+  type UsagePoint,
+} from "../../proto/generated.ts";
+import { cpusBetween } from "../autoscale/samples.ts";
+import type { Store } from "../store/store.ts";
+import type { StoreEvent } from "../store/tables.ts";
+import { NO_USE, POINTS_MAX, Series, type Use } from "./series.ts";
+
+/** Time between two points. A swarm with many tasks has a longer one, so that the leader gets 200 samples a second at most. */
+const PERIOD_MIN_MS = 30_000;
+const PERIOD_MS_PER_TASK = 5;
+/** Tasks that a node measures in one period. One with more takes turns. */
+const NODE_TASKS_MAX = 200;
+/** Services and nodes that have a history, which takes 1.5 kB for each. */
+const SERIES_MAX = 10_000;
+const DEPLOYMENTS_MAX = 200;
+/** The key of the whole swarm among the ids of services and nodes. */
+const SWARM = "";
+
+interface Measured {
+  readonly sample: LoadSample;
+  /** CPUs in use since the sample before, or since its start. */
+  readonly cpus: number;
+  readonly receivedMs: number;
+}
+
+const runs = (task: Task | undefined): boolean => !!task && stateOf(task) === TaskState.RUNNING;
+const hasFailed = (task: Task): boolean =>
+  stateOf(task) === TaskState.FAILED || stateOf(task) === TaskState.REJECTED;
+
+/** What the tasks of the swarm, each node and each service have used lately. Kept in the leader's memory only. */
+export class UsageHistory {
+  readonly #store: Store;
+  readonly #clock: Clock;
+  readonly #tasks = new Map<string, Measured>();
+  /** When each node was last asked. */
+  readonly #askedMs = new Map<string, number>();
+  /** Nodes on which a task has started since. */
+  readonly #started = new Set<string>();
+  readonly #series = new Map<string, Series>();
+  #times: readonly number[] = [];
+  #deployments: readonly Deployment[] = [];
+  /** The sums for the next point. Until it is due, they have only failures. */
+  #sums = new Map<string, Use>();
+
+  constructor({ store, clock }: { readonly store: Store; readonly clock: Clock }) {
+    this.#store = store;
+    this.#clock = clock;
+  }
+
+  /** Adds a point in every period until `signal` aborts. */
+  async run(signal: AbortSignal): Promise<void> {
+    const unsubscribe = this.#store.onCommit(({ events }) => events.forEach((e) => this.#mark(e)));
+    try {
+      for (;;) {
+        await sleep(this.#clock, this.#periodMs, signal);
+        await inSlices([...this.#tasks.keys()], (id) => this.#count(id), this.#clock, signal);
+        this.#addPoint();
+      }
+    } finally {
+      unsubscribe();
+    }
+  }
+
+  /** Takes the samples of a node's own tasks. Returns those that it is to measure next. */
+  exchange(nodeId: string, samples: readonly LoadSample[]): readonly string[] {
+    const { task: tasks } = this.#store.view;
+    const nowMs = this.#clock.monotonic();
+    for (const sample of samples.slice(0, NODE_TASKS_MAX)) {
+      const task = tasks.get(sample.taskId);
+      if (task?.nodeId !== nodeId) continue;
+      // A first sample is spread over a period at least, or each start would look like a peak.
+      const atMs = Math.min(task.status?.timestampMs ?? 0, sample.atMs - PERIOD_MIN_MS);
+      const start = { ...sample, atMs, cpuNs: 0 };
+      const cpus = cpusBetween(this.#tasks.get(task.id)?.sample ?? start, sample) ?? 0;
+      this.#tasks.set(task.id, { sample, cpus, receivedMs: nowMs });
+    }
+    const periodMs = this.#periodMs;
+    const isDue = nowMs - (this.#askedMs.get(nodeId) ?? -Infinity) >= periodMs;
+    // New tasks do not wait for their turn, or each rollout would look like a drop.
+    const hasNew = this.#started.delete(nodeId) && periodMs === PERIOD_MIN_MS;
+    if (!isDue && !hasNew) return [];
+    if (isDue) this.#askedMs.set(nodeId, nowMs);
+    const lastMs = ({ id }: Task): number => this.#tasks.get(id)?.receivedMs ?? -1;
+    return [...tasks.by("node", nodeId)]
+      .filter((task) => runs(task) && (isDue || !this.#tasks.has(task.id)))
+      .toSorted((a, b) => lastMs(a) - lastMs(b))
+      .slice(0, NODE_TASKS_MAX)
+      .map(({ id }) => id);
+  }
+
+  /** The history of a service or node; without an id, that of the swarm and the last point of all others. */
+  report({ id }: ReportUsageRequest): ReportUsageResponse {
+    const series = this.#series.get(id);
+    const pointOf = (one: Series | undefined, age: number): UsagePoint => ({
+      ...(one?.at(age) ?? NO_USE),
+      atMs: this.#times.at(-1 - age) ?? 0,
+    });
+    const others = id === SWARM ? [...this.#series].filter(([key]) => key !== SWARM) : [];
+    return make("ReportUsageResponse", {
+      points: this.#times.map((_, at, all) => pointOf(series, all.length - 1 - at)),
+      deployments: this.#deployments.filter(({ serviceId }) => id === SWARM || id === serviceId),
+      latest: others.map(([key, one]) => ({ id: key, point: pointOf(one, 0) })),
+    });
+  }
+
+  get #periodMs(): number {
+    return Math.max(PERIOD_MIN_MS, this.#store.view.task.size * PERIOD_MS_PER_TASK);
+  }
+
+  #mark(event: StoreEvent): void {
+    if (event.kind === "task" && event.change === ChangeKind.UPDATE) {
+      if (runs(event.object) && !runs(event.old)) this.#started.add(event.object.nodeId);
+      if (hasFailed(event.object) && event.old && !hasFailed(event.old))
+        this.#add(event.object, { ...NO_USE, failures: 1 });
+    } else if (event.kind === "service" && event.change !== ChangeKind.REMOVE) {
+      const { id: serviceId, spec, updateStatus } = event.object;
+      const startedAtMs = updateStatus?.startedAtMs ?? 0;
+      const isRollout = startedAtMs > 0 && startedAtMs !== event.old?.updateStatus?.startedAtMs;
+      if (event.object.isOneOff || (event.old && !isRollout)) return;
+      const made = { atMs: this.#clock.now(), serviceId, name: spec?.annotations?.name ?? "" };
+      this.#deployments = [...this.#deployments.slice(1 - DEPLOYMENTS_MAX), made];
+    }
+  }
+
+  #count(taskId: string): void {
+    const { view } = this.#store;
+    const [task, measured] = [view.task.get(taskId), this.#tasks.get(taskId)];
+    const isReady = view.node.get(task?.nodeId ?? "")?.status?.state === NodeState.READY;
+    if (!task || !measured || !runs(task) || !isReady) this.#tasks.delete(taskId);
+    else
+      this.#add(task, {
+        cpus: measured.cpus,
+        memoryBytes: measured.sample.memoryBytes,
+        failures: 0,
+      });
+  }
+
+  #add({ serviceId, nodeId }: Task, { cpus, memoryBytes, failures }: Use): void {
+    for (const key of new Set([SWARM, serviceId, nodeId])) {
+      const sum = this.#sums.get(key) ?? NO_USE;
+      this.#sums.set(key, {
+        cpus: sum.cpus + cpus,
+        memoryBytes: sum.memoryBytes + memoryBytes,
+        failures: sum.failures + failures,
+      });
+    }
+  }
+
+  #addPoint(): void {
+    const { service, node } = this.#store.view;
+    for (const key of this.#sums.keys())
+      if (!this.#series.has(key) && this.#series.size < SERIES_MAX)
+        this.#series.set(key, new Series());
+    for (const [key, series] of this.#series)
+      if (key === SWARM || service.get(key) || node.get(key)) series.push(this.#sums.get(key));
+      else this.#series.delete(key);
+    for (const known of [this.#askedMs, this.#started])
+      for (const id of known.keys()) if (!node.get(id)) known.delete(id);
+    this.#times = [...this.#times.slice(1 - POINTS_MAX), this.#clock.now()];
+    this.#sums = new Map();
+  }
+}

@@ -1,0 +1,93 @@
+import assert from "node:assert/strict";
+import { runReplicated } from "../../../manager/orchestrator/service-modes.ts";
+import { UsageHistory } from "../../../manager/usage/usage-history.ts";
+import { make } from "../../../proto/codec.ts";
+import { NodeState, TaskState, type LoadSample } from "../../../proto/generated.ts";
+import { aService } from "../../fakes/objects.ts";
+import { Harness } from "../orchestrator/harness.ts";
+
+describe("the history of what tasks use", () => {
+  let cluster: Harness;
+  let history: UsageHistory;
+  let ended: AbortController;
+
+  async function open(replicas: number): Promise<void> {
+    cluster = await Harness.open({ loops: [runReplicated], nodes: 2 });
+    history = new UsageHistory(cluster);
+    ended = new AbortController();
+    history.run(ended.signal).catch(() => {});
+    await cluster.add(aService("web", { replicas }));
+    await cluster.converged("web", replicas);
+  }
+
+  afterEach(() => {
+    ended.abort();
+    return cluster.stop();
+  });
+
+  /** Lets the nodes send heartbeats. Each task uses half a CPU and 1,000 bytes. */
+  async function beat(seconds: number): Promise<void> {
+    const sampleOf = (taskId: string): LoadSample => {
+      const atMs = cluster.clock.now();
+      return { taskId, atMs, cpuNs: cluster.clock.monotonic() * 5e5, memoryBytes: 1_000 };
+    };
+    for (let passed = 0; passed < seconds; passed += 5) {
+      for (const id of ["node1", "node2"])
+        history.exchange(id, history.exchange(id, []).map(sampleOf));
+      await cluster.clock.advance(5_000);
+    }
+  }
+
+  function last(id: string): number[] {
+    const { cpus, memoryBytes, failures } = history.report({ id }).points.at(-1)!;
+    return [cpus, memoryBytes, failures];
+  }
+
+  it("has the sums of the swarm, each service and each node, for an hour and no longer", async () => {
+    await open(4);
+    await beat(2 * 3_600);
+    assert.deepEqual(["", "web", "node1"].map(last), [
+      [2, 4_000, 0],
+      [2, 4_000, 0],
+      [1, 2_000, 0],
+    ]);
+    const { points, latest, deployments } = history.report({ id: "" });
+    assert.equal(points.at(-1)!.atMs - points[0]!.atMs, 127 * 30_000);
+    assert.deepEqual(latest.map(({ id }) => id).toSorted(), ["node1", "node2", "web"]);
+    assert.deepEqual(
+      deployments.map(({ serviceId }) => serviceId),
+      ["web"],
+    );
+  });
+
+  it("has new tasks with their first heartbeat", async () => {
+    await open(2);
+    await beat(35);
+    await cluster.newImage("web", "other");
+    await beat(26);
+    assert.equal(last("web")[1], 2_000);
+  });
+
+  it("covers all tasks of a node that measures only some at a time", async () => {
+    await open(600);
+    await beat(180);
+    assert.deepEqual(last("web"), [300, 600_000, 0]);
+  });
+
+  it("counts failures once, and leaves out a node that is down or reports on another's tasks", async () => {
+    await open(2);
+    await beat(60);
+    const task = cluster.running("web").find(({ nodeId }) => nodeId === "node1")!;
+    history.exchange("node2", [make("LoadSample", { taskId: task.id, memoryBytes: 1e9 })]);
+    await cluster.setNodeState("node2", NodeState.DISCONNECTED);
+    await cluster.clock.advance(30_000);
+    assert.deepEqual(last(""), [0.5, 1_000, 0]);
+    const status = make("TaskStatus", { state: TaskState.FAILED });
+    await cluster.store.update((tx) =>
+      tx.update("task", { ...tx.view.task.get(task.id)!, status }),
+    );
+    await cluster.clock.advance(90_000);
+    const failures = history.report({ id: "node1" }).points.map((point) => point.failures);
+    assert.deepEqual(failures.filter(Boolean), [1]);
+  });
+});
