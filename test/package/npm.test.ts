@@ -123,6 +123,7 @@ describe("the npm package, installed without a compiler", function () {
       absWorkingDir: ROOT,
       entryPoints: ["dashboard/main.tsx", "dashboard/*.css"],
       bundle: true,
+      external: ["icon.svg"],
       outdir: directory,
       write: false,
       metafile: true,
