@@ -40,9 +40,14 @@ async function measureRound(lab: Lab, db: Postgres, { clock }: BenchModules): Pr
   const move = m1.run(
     "swarm service move db 2>&1 | while read -r line; do echo $EPOCHREALTIME $line; done",
   );
-  const [lines, longestGapMs] = await move
-    .then(async (output) => [output.split("\n"), await writer.untilCommits()] as const)
-    .finally(() => writer.stop());
+  let lines: readonly string[];
+  let longestGapMs: number;
+  try {
+    lines = (await move).split("\n");
+    longestGapMs = await writer.untilCommits();
+  } finally {
+    await writer.stop();
+  }
   if ((await db.lost(writer.committed)).length > 0) throw new Error("the move has lost rows");
   await swarm(lab, "volume", "rm", "--node", from.name, "pgdata");
   const times = [lines.findIndex((line) => line.includes("Copying volume"))];
