@@ -1,7 +1,5 @@
 # What .ci/run and .ci/release share. They source it at the top of the checkout.
 export SKEP_CI=1 DEBIAN_FRONTEND=noninteractive PATH=$PWD/node_modules/.bin:$PATH
-passed=0
-failed=0
 scratch=$(mktemp -d)
 trap 'rm -rf "$scratch"' EXIT
 
@@ -29,31 +27,42 @@ install_tools() {
 suite() {
   mocha --forbid-only --fail-zero "$@"
 }
-export -f packages install_tools suite
 
-# sum EXPRESSION: adds the numbers that a sed expression picks out of the last step's output.
+# as_user COMMAND: runs it as nobody, in a copy of the checkout that only nobody may enter and whose path has a blank.
+# It has a network of its own, because the demo uses port 8080.
+as_user() {
+  local home
+  home=$(mktemp -d --suffix ' home') || return
+  trap "rm -rf '$home'" EXIT
+  cp -a . "$home/skep" && chown -R nobody "$home" && cd "$home/skep" || return
+  unshare --net sh -c 'ip link set lo up && exec "$@"' sh \
+    setpriv --reuid nobody --regid nogroup --clear-groups env --unset SKEP_CI HOME="$home" sh -c "$1"
+}
+export -f packages install_tools suite as_user
+
+# sum FILE EXPRESSION: adds the numbers that a sed expression picks out of a file.
 sum() {
-  sed -nE "$1" "$scratch/log" | awk '{ total += $1 } END { print total + 0 }'
+  sed -nE "$2" "$1" | awk '{ total += $1 } END { print total + 0 }'
 }
 
 # step NAME COMMAND…: runs it, and notes its time and the tests that it counts. A step without tests counts as one.
+# All is noted in files, so that a step may run in the background.
 step() {
-  local name=$1 from=$SECONDS status good bad result=ok
+  local name=$1 from=$SECONDS log=$scratch/log.$BASHPID status good bad result=ok
   shift
   printf '\n== %s\n' "$name"
-  timeout --foreground "$limit" bash -c '"$@"' step "$@" >"$scratch/log" 2>&1 </dev/null
+  timeout --foreground "$limit" bash -c '"$@"' step "$@" >"$log" 2>&1 </dev/null
   status=$?
-  good=$(sum 's/^ *([0-9]+) passing.*/\1/p; s/^([0-9]+) passed, [0-9]+ failed$/\1/p')
-  bad=$(sum 's/^ *([0-9]+) failing$/\1/p; s/^[0-9]+ passed, ([0-9]+) failed$/\1/p')
+  good=$(sum "$log" 's/^ *([0-9]+) passing.*/\1/p; s/^([0-9]+) passed, [0-9]+ failed$/\1/p')
+  bad=$(sum "$log" 's/^ *([0-9]+) failing$/\1/p; s/^[0-9]+ passed, ([0-9]+) failed$/\1/p')
   if [ $status -eq 0 ]; then
-    passed=$((passed + (good > 0 ? good : 1)))
-    tail -n 4 "$scratch/log" | sed 's/^/  /'
+    echo "$((good > 0 ? good : 1)) 0" >>"$scratch/counts"
+    tail -n 4 "$log" | sed 's/^/  /'
   else
-    passed=$((passed + good))
-    failed=$((failed + (bad > 0 ? bad : 1)))
+    echo "$good $((bad > 0 ? bad : 1))" >>"$scratch/counts"
     result="FAILED ($([ $status -eq 124 ] && echo "no end after $limit" || echo "exit code $status"))"
-    tail -n 1000 "$scratch/log" | sed 's/^/  /'
-    { echo "failed: $name" && { grep -E -m 2 -A 8 '^ *[0-9]+ failing|^FAILED' "$scratch/log" || tail -n 8 "$scratch/log"; }; } |
+    tail -n 1000 "$log" | sed 's/^/  /'
+    { echo "failed: $name" && { grep -E -m 2 -A 8 '^ *[0-9]+ failing|^FAILED' "$log" || tail -n 8 "$log"; }; } |
       cut -c 1-200 >>"$scratch/failures"
   fi
   printf '%5d s  %s: %s\n' $((SECONDS - from)) "$name" "$result" | tee -a "$scratch/times"
@@ -66,6 +75,6 @@ finish() {
   [ ! -f "$scratch/failures" ] || cat "$scratch/failures"
   cat "$scratch/times"
   printf '%5d s  in all\n' $SECONDS
-  echo "$passed passed, $failed failed"
-  exit $((failed > 0))
+  awk '{ passed += $1; failed += $2 } END { print passed " passed, " failed " failed"; exit (failed > 0) }' "$scratch/counts"
+  exit
 }
