@@ -17,6 +17,7 @@ import {
   moveManager,
   networksGone,
   promoteLast,
+  removeReplacedStates,
   restoreRoles,
   setDockerSocket,
   SIDE_PORT,
@@ -56,6 +57,7 @@ const TO_SKEP: Readonly<Record<Phase, readonly Step[]>> = {
     [
       "Restoring the roles of the nodes",
       (move) => moveManager(move, MANAGER_PORT),
+      removeReplacedStates,
       restoreRoles,
       (move) =>
         move.record.settings.dockerSocket ? setDockerSocket(move, true) : Promise.resolve(),

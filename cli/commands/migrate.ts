@@ -2,7 +2,7 @@ import { join, resolve } from "node:path";
 import { parseSshHost } from "../../client/transport/endpoint.ts";
 import { openHost, THIS_HOST, type Host } from "../../hosts/host.ts";
 import { isSwarmError, SwarmError } from "../../lib/errors.ts";
-import { PRODUCT_NAMES, sourceOf, type Product } from "../../migrate/core/snapshot.ts";
+import { PRODUCT_NAMES, sourceOf, type MovedNode, type Product } from "../../migrate/core/snapshot.ts";
 import { Journal, type MoveRecord, type MoveSettings } from "../../migrate/journal.ts";
 import { Move, type MoveModules } from "../../migrate/move.ts";
 import { catchUp, reversed } from "../../migrate/resume.ts";
@@ -171,6 +171,14 @@ function continued(verb: Verb, found: MoveRecord, flags: Flags, path: string): M
         `${path} has an unfinished move that does not reach ${name} at ${way}. ` +
           "Continue it without --from and --ssh, or name another --journal for another swarm",
       );
+  const { sshUser } = flags;
+  const isAsUser = ({ destination }: MovedNode): boolean =>
+    parseSshHost(destination).user === sshUser;
+  if (sshUser !== undefined && !nodes.some(isAsUser) && nodes.length > 1)
+    throw new SwarmError(
+      "failed-precondition",
+      `${path} has an unfinished move that does not log in as ${sshUser}. Continue it without --ssh-user`,
+    );
   return { ...found, settings: settingsOf(flags, found.settings) };
 }
 

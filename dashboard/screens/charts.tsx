@@ -1,6 +1,7 @@
 import type { JSX } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
 import type { Usage, UsagePoint } from "../../lib/docker-api/skep-types.ts";
+import { ENDED } from "../api.ts";
 import { cpusText, sizeText } from "../core/text.ts";
 import type { Plot, PlotOptions } from "../ui/plot.ts";
 import { useAnswer, type Answer } from "../use-answer.ts";
@@ -41,14 +42,14 @@ function Chart({ measure, usage }: { measure: Measure; usage: Usage }): JSX.Elem
   const element = useRef<HTMLDivElement>(null);
   const [plot, setPlot] = useState<Plot>();
   const [at, setAt] = useState<number>();
+  const [error, setError] = useState("");
   useEffect(() => {
     const opening = import("../ui/plot.ts").then(({ openPlot }) => {
       const opened = element.current && openPlot(element.current, { kind, format, onPoint: setAt });
       setPlot(opened ?? undefined);
       return opened;
     });
-    // Without the chart, its figure is still shown.
-    const opened = opening.catch(() => null);
+    const opened = opening.catch(() => setError(ENDED));
     return () => void opened.then((one) => one?.remove());
   }, [kind, format]);
   const values = usage.Points.map(of);
@@ -64,6 +65,7 @@ function Chart({ measure, usage }: { measure: Measure; usage: Usage }): JSX.Elem
         <small>{at === undefined ? (isTotal ? "in this time" : "now") : momentOf(usage, at)}</small>
       </figcaption>
       <div ref={element} aria-hidden="true" />
+      {error !== "" && <p class="banner">{error}</p>}
     </figure>
   );
 }

@@ -13,9 +13,11 @@ import {
 import { setUp } from "../../hosts/package.ts";
 import type { HostFacts } from "../../hosts/prerequisites.ts";
 import { about, until } from "../../hosts/until.ts";
+import type { Host } from "../../lib/docker-api/skep-types.ts";
 import type { Cluster, NodeSpec } from "../../lib/docker-api/types.ts";
 import { SwarmError } from "../../lib/errors.ts";
 import { hostPortText, splitHostPort } from "../../lib/host-port.ts";
+import { shellWord } from "../../lib/words.ts";
 import type { ListedNetwork } from "../core/describe.ts";
 import { leavingOrder } from "../core/plan.ts";
 import { PRODUCT_NAMES, type MovedNode, type Product } from "../core/snapshot.ts";
@@ -82,6 +84,14 @@ export async function moveManager(move: Move, port: number): Promise<void> {
     await api.request({ method: "POST", path: "/swarm/init", body });
     return `Skep has not moved to port ${port}`;
   });
+}
+
+/** Removes the copy of the state that {@link moveManager} left. It has the secrets, and `--autolock` would not protect it. */
+export async function removeReplacedStates(move: Move): Promise<void> {
+  if (!isAlone(move)) return;
+  const { ReplacedStates } = await get<Host>(move.api(move.last, "skep"), "/skep/v1/host");
+  const script = `rm -rf -- ${ReplacedStates.map(shellWord).join(" ")}`;
+  await about(move.last.hostname, move.host(move.last).run(script));
 }
 
 function initBody(move: Move, port: number): object {

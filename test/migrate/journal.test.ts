@@ -74,6 +74,13 @@ describe("migrate: the journal", () => {
     assert.match(err, /does not reach machine1 at other\.example/);
   });
 
+  it("is not continued as another user", async () => {
+    const args = ["migrate", "run", "--journal", file, "--ssh-user", "other"];
+    const { status, err } = await runSwarm(args, undefined);
+    assert.equal(status, 1);
+    assert.match(err, /does not log in as other\. Continue it without --ssh-user/);
+  });
+
   it("keeps a move in the other direction from beginning", async () => {
     const { status, err } = await runSwarm(["migrate", "export", "--journal", file], undefined);
     assert.equal(status, 1);

@@ -60,6 +60,7 @@ async function assertOnSkep(swarm: DockerSwarm, expected: Application): Promise<
     await swarm.first.run("ss -Hltn | grep -oE ':2[34]7[78]' | sort | xargs"),
     ":2377 :2378",
   );
+  assert.equal(await swarm.first.run("find /var/lib/skep -name 'raft.replaced-*'"), "");
 }
 
 async function assertOnDocker(swarm: DockerSwarm, expected: Application): Promise<void> {
