@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import path from "node:path";
 import { sleep, systemClock } from "../../lib/clock.ts";
+import { TIMEOUT_FACTOR } from "../fakes/timeouts.ts";
 import { until, useCluster } from "../system/cluster.ts";
 import { buildRelease, type RELEASE_COMMITS } from "../system/releases.ts";
 import { THIS_BUILD, type Build, type SwarmProcess } from "../system/swarm-process.ts";
@@ -64,14 +65,13 @@ for (const release of RELEASES)
     before(function () {
       this.timeout(ROUND_LIMIT_MS);
       const dir = path.join(builds.root, release.version);
-      buildRelease(release.version, dir);
+      buildRelease(release.version, dir, TIMEOUT_FACTOR);
       released = { swarmd: path.join(dir, "dist", "node", "main.js"), flags: release.flags };
     });
 
     for (let round = 1; round <= UPGRADES; round++)
       describe(`round ${round}`, () => {
-        // The releases cannot widen their timeouts, so this test needs a machine that does nothing else.
-        const cluster = useCluster(0, 0).withRealTimeouts();
+        const cluster = useCluster(0, 0);
         let writers: readonly Writer[] = [];
         let programs: readonly number[] = [];
 
