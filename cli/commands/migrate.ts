@@ -2,7 +2,12 @@ import { join, resolve } from "node:path";
 import { parseSshHost } from "../../client/transport/endpoint.ts";
 import { openHost, THIS_HOST, type Host } from "../../hosts/host.ts";
 import { isSwarmError, SwarmError } from "../../lib/errors.ts";
-import { PRODUCT_NAMES, sourceOf, type MovedNode, type Product } from "../../migrate/core/snapshot.ts";
+import {
+  PRODUCT_NAMES,
+  sourceOf,
+  type MovedNode,
+  type Product,
+} from "../../migrate/core/snapshot.ts";
 import { Journal, type MoveRecord, type MoveSettings } from "../../migrate/journal.ts";
 import { Move, type MoveModules } from "../../migrate/move.ts";
 import { catchUp, reversed } from "../../migrate/resume.ts";

@@ -1,3 +1,4 @@
+import { hasLocalVolume } from "../../model/task-data.ts";
 import { make } from "../../proto/codec.ts";
 import {
   TaskState,
@@ -6,7 +7,7 @@ import {
   type Task,
 } from "../../proto/generated.ts";
 import { schedulerOf, waitingForScheduler } from "./decision.ts";
-import { GroupPass, type PlaceOptions } from "./group-pass.ts";
+import { assign, GroupPass, type PlaceOptions } from "./group-pass.ts";
 import { groupKey, isActive } from "./node-info.ts";
 import type { NodeSet } from "./node-set.ts";
 import { Pipeline } from "./pipeline.ts";
@@ -100,12 +101,47 @@ export function forecastService(
   const kept = Math.min(current.length, wanted);
   const missing = wanted - kept;
   const replaced = Math.min(old.length, missing);
-  const tasks = Array.from({ length: missing }, (_, at) => plannedTask(service, at + 1));
-  const removed = present.length - kept - replaced;
+  const counts = { kept, replaced, removed: present.length - kept - replaced };
+  const { bound, atData } = placeAtData(service, old.slice(0, replaced), nodes);
+  const tasks = Array.from({ length: missing - bound }, (_, at) => plannedTask(service, at + 1));
   const forecast = placeAll(tasks, nodes, options);
-  if (!startFirst || forecast.waiting === 0 || old.length === 0)
-    return { ...forecast, kept, replaced, removed };
-  return { ...placeAfter(old, tasks, forecast, nodes, options), kept, replaced, removed };
+  const isLate = startFirst && forecast.waiting > 0 && old.length > 0;
+  const others = isLate ? placeAfter(old, tasks, forecast, nodes, options) : forecast;
+  return { ...sum(atData, others), ...counts };
+}
+
+function isSticky({ spec }: Task): boolean {
+  return spec?.placement?.stickyVolumes ?? false;
+}
+
+/**
+ * Places the successors of the `old` tasks that have local volumes on the nodes of those. One that does not fit there is
+ * left to the caller, unless its volumes are sticky: then it waits. `bound` counts the ones that are not left.
+ */
+function placeAtData(
+  service: PlannedService,
+  old: readonly Task[],
+  nodes: NodeSet,
+): { readonly bound: number; readonly atData: Forecast } {
+  const placed = new Map<string, number>();
+  const sample = plannedTask(service, 0);
+  const pipeline = new Pipeline(sample);
+  const remembers = hasLocalVolume(sample.spec) && schedulerOf(sample) === "";
+  let [bound, waiting, explanation] = [0, 0, ""];
+  for (const task of old) {
+    const info = nodes.get(task.nodeId);
+    if (!info || !(isSticky(sample) || (remembers && hasLocalVolume(task.spec)))) continue;
+    nodes.forget(task);
+    if (pipeline.fits(info)) {
+      assign({ ...sample, id: `successor-${task.id}`, slot: task.slot }, info);
+      placed.set(info.id, (placed.get(info.id) ?? 0) + 1);
+    } else if (isSticky(sample)) {
+      waiting++;
+      explanation ||= pipeline.explain([info]).text;
+    } else continue;
+    bound++;
+  }
+  return { bound, atData: { placed, waiting, explanation } };
 }
 
 /** Places the tasks for which there is no room next to the `old` ones, which then stop first. */
@@ -154,10 +190,12 @@ export function forecastLoss(
   const groups = new Map<string, Task[]>();
   for (const task of lost) {
     if (!isActive(task) || task.slot === 0) continue;
-    const orphan = { ...task, nodeId: "", assignedGenericResources: [] };
-    const group = groups.get(groupKey(task));
+    // Without sticky volumes, a replica leaves its data behind after its grace period.
+    const volumeNodeId = isSticky(task) ? task.nodeId : "";
+    const orphan = { ...task, nodeId: "", volumeNodeId, assignedGenericResources: [] };
+    const group = groups.get(groupKey(orphan));
     if (group) group.push(orphan);
-    else groups.set(groupKey(task), [orphan]);
+    else groups.set(groupKey(orphan), [orphan]);
   }
   const forecasts = new Map<string, Forecast>();
   for (const tasks of groups.values()) {

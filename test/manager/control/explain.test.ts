@@ -289,6 +289,49 @@ describe("control: what would happen", () => {
     assert.match(startFirst.explanation, /^3 of them start only when the old one has stopped/);
   });
 
+  describe("with local volumes", () => {
+    const withData = (cpus: number, stickyVolumes: boolean): ServiceSpec => {
+      const { task } = sizedService("db", { cpus, placement: { stickyVolumes } }).spec!;
+      const mounts = [make("Mount", { type: MountType.VOLUME, source: "data", target: "/data" })];
+      const container = make("ContainerSpec", { image: "busybox", mounts });
+      return aServiceSpec("db", {
+        task: { ...task, container },
+        replicated: { replicas: 1 },
+      } as never);
+    };
+    /** The replica shares n2 with a task of two CPUs, so the scheduler would prefer another node. */
+    async function deploy(isSticky: boolean, volumeNodeId = ""): Promise<void> {
+      const service = { ...aService("s1"), spec: withData(1, isSticky) };
+      const place = { slot: 1, nodeId: "n2", status: RUNNING };
+      await harness.put("service", service);
+      await harness.put("task", aTask("t1", service, { ...place, volumeNodeId }));
+      await harness.put("task", aTask("other", sizedService("other", { cpus: 2 }), place));
+    }
+    const lostWithN2 = async () => {
+      const { services } = await harness.api.whatIf({ down: ["n2"] }, harness.call);
+      return services.find(({ serviceId }) => serviceId === "s1")?.lost;
+    };
+
+    it("leaves an updated replica with its data, unless it does not fit there", async () => {
+      await deploy(false);
+      assert.deepEqual((await plan("s1", withData(2, false))).shares, { n2: 1 });
+      assert.deepEqual((await plan("s1", withData(3, false))).shares, { n1: 1 });
+    });
+
+    it("lets a replica with sticky volumes wait for its node", async () => {
+      await deploy(true);
+      const { shares, waiting, explanation } = await plan("s1", withData(3, true));
+      assert.deepEqual([shares, waiting], [{}, 1]);
+      assert.match(explanation, /insufficient resources/);
+      assert.equal(await lostWithN2(), 1);
+    });
+
+    it("moves any other replica when its node is lost", async () => {
+      await deploy(false, "n2");
+      assert.equal(await lostWithN2(), 0);
+    });
+  });
+
   it("puts a task of a global service on each node that fits", async () => {
     const placement = make("Placement", { constraints: ["node.id!=n2"] });
     const spec = aServiceSpec("all", { mode: "global", global: {} } as never);
