@@ -11,6 +11,7 @@ const ANSWER_PARTS = 4;
 /** The part of an HTTP/2 session that is used. */
 export interface Pinged {
   ping(answered: (error: Error | null) => void): boolean;
+  on(event: "ping", listener: () => void): unknown;
   once(event: "close", listener: () => void): unknown;
   destroy(): void;
   readonly destroyed: boolean;
@@ -41,6 +42,7 @@ export class Pings {
     if (known || connection.destroyed) return;
     const peer: Peer = { heardAtMs, cancel: () => {} };
     this.#peers.set(connection, peer);
+    connection.on("ping", () => this.heard(connection));
     connection.once("close", () => {
       peer.cancel();
       this.#peers.delete(connection);

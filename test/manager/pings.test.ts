@@ -50,6 +50,19 @@ describe("pings of a manager", () => {
     assert.equal(peer.pings, 0);
   });
 
+  it("leave a peer alone that sends pings of its own, until those end", async () => {
+    const peer = new Peer();
+    peer.answers = false;
+    pings.heard(peer);
+    for (let second = 0; second < 10; second++) {
+      await clock.advance(1_000);
+      peer.emit("ping");
+    }
+    assert.equal(peer.pings, 0);
+    await clock.advance(4_000);
+    assert.equal(peer.destroyed, true);
+  });
+
   it("are spread over ten seconds with a thousand connections", async () => {
     const peers = Array.from({ length: 1_000 }, () => new Peer());
     for (const peer of peers) pings.heard(peer);
