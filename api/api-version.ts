@@ -10,7 +10,7 @@ export type ApiVersion = number;
 export const API_VERSION_MAX: ApiVersion = 1053;
 export const API_VERSION_MIN: ApiVersion = 1024;
 
-/** Highest major and minor number that is told apart; beyond it, every version is too new. */
+/** Highest major and minor number that is distinguished; beyond it, every version is too new. */
 const NUMBER_MAX = 999;
 
 /** Formats a version as `1.47`. */
@@ -33,7 +33,7 @@ export interface VersionRange {
 }
 
 /**
- * The versions that clients are told. What they ask for concerns the swarm or the engine behind it, so these are the
+ * The versions that are reported to clients. What they ask for concerns the swarm or the engine behind it, so these are the
  * versions that both speak. `engine` is the engine's range, undefined when there is none.
  */
 export function toldVersions(engine: VersionRange | undefined): VersionRange {

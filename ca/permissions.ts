@@ -89,7 +89,7 @@ const TABLE: Readonly<Record<string, Permission>> = {
   "/skep.v1.Dispatcher/Assignments": "node",
   "/skep.v1.Dispatcher/UpdateVolumeStatus": "node",
 
-  // A node is told only the addresses and names on the overlays that its tasks use.
+  // A node receives only the addresses and names on the overlays that its tasks use.
   "/skep.v1.NetworkMaps/Follow": "node",
   "/skep.v1.NetworkMaps/Settle": "node",
   "/skep.v1.NetworkMaps/Attach": "node",

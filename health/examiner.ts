@@ -70,7 +70,7 @@ async function readCluster(
   return { times, services, tasks, addressUsage };
 }
 
-/** Gathers the facts of a node through its own API, so that each caller is told only what their role may read. */
+/** Gathers the facts of a node through its own API, so that each caller sees only what their role may read. */
 export class Examiner {
   readonly #clock: Clock;
   #probed: (Probed & { readonly atMs: number; readonly members: string }) | undefined;

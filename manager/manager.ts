@@ -315,7 +315,7 @@ export class Manager {
     const caServer = new CaServer({ ...this.#modules, store: new ReplicatedCaStore(this.store) });
     const membership = new Membership({ store: this.store, raft: this.raft });
     return {
-      // Agents are told the leader's address instead: relaying their streams would gain nothing.
+      // Agents get the leader's address instead: relaying their streams would gain nothing.
       dispatcher: leaderOnly(DispatcherService, () => this.#leader.dispatcher, refuse),
       networkMaps: leaderOnly(
         NetworkMapsService,

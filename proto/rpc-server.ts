@@ -32,7 +32,7 @@ export interface ServeHooks {
   authorize(incoming: Incoming): Caller;
   /** Called with errors that the caller did not cause. */
   onError(error: unknown, path: string): void;
-  /** Called with the connection of each call from the network. @default nobody is told */
+  /** Called with the connection of each call from the network. @default none */
   onCall?(connection: Http2Session): void;
 }
 

@@ -13,7 +13,7 @@ export interface RaftMember {
   readonly nodeId: string;
   /** `host:port` of its Raft port, for its peers. */
   readonly addr: string;
-  /** `host:port` of its control port; clients are told this address when the member leads. */
+  /** `host:port` of its control port; clients get this address when the member leads. */
   readonly controlAddr: string;
   /** Receives the log but does not count in quorums. */
   readonly learner: boolean;

@@ -93,7 +93,7 @@ export interface WorkerModules {
   readonly dataPlane?: DataPlane;
   /** Called for every session message: managers, the node's object, keys, trusted roots. */
   readonly onSession: (message: SessionMessage) => void;
-  /** Called when a session has ended. @default nobody is told */
+  /** Called when a session has ended. @default none */
   readonly onSessionEnd?: () => void;
 }
 

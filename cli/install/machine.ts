@@ -18,7 +18,7 @@ import { planInstall, planUninstall, type FileStep } from "./plan.ts";
 export interface MachineOptions {
   /** Directory that stands for `/`. */
   readonly root: string;
-  /** Whether `root` is the running system, whose systemd is told. */
+  /** Whether `root` is the running system, whose systemd is notified. */
   readonly isLive: boolean;
   /** Prints the steps and makes none. */
   readonly isDryRun: boolean;

@@ -67,7 +67,7 @@ function connect(
   });
 }
 
-/** Runs the best shell that the task has, and returns how it ended. `onShell` is told which one is tried. */
+/** Runs the best shell that the task has, and returns how it ended. `onShell` is called with each one that is tried. */
 export async function runShell(
   terminal: Terminal,
   taskId: string,

@@ -19,7 +19,7 @@ import { hold, release, replicaName, untilRunsAgain } from "./replicas.ts";
 const QUICK_COPY_MS = 3_000;
 const LIVE_COPIES_MAX = 3;
 
-/** The step that the client is told for each run of rsync. */
+/** The step that is reported to the client for each run of rsync. */
 const RUNS = {
   copy: Step.RECEIVE,
   "copy-changes": Step.RECEIVE,

@@ -25,7 +25,7 @@ export interface AgentModules extends Omit<SessionModules, "onMessage" | "onSpre
   readonly connect: (addr: string) => AgentConnection;
   /** Called for every session message: managers, the node's object, keys, trusted roots. */
   readonly onSession: (message: SessionMessage) => void;
-  /** Called when a session has ended. @default nobody is told */
+  /** Called when a session has ended. @default none */
   readonly onSessionEnd?: () => void;
   /** Registers a listener for a new certificate of the node; returns the unsubscriber. */
   readonly onTlsUpdate: (listener: () => void) => () => void;

@@ -11,7 +11,7 @@ const CHANGED = 1;
 /** An archive ends with two blocks of zeros. tar does not miss them if it is cut off between two files. */
 const END_BYTES = 1024;
 
-/** The archive of the directory `path`. `warn` is told of files that changed meanwhile. */
+/** The archive of the directory `path`. `warn` is called for files that changed meanwhile. */
 export async function* pack(
   path: string,
   warn: (message: string) => void,

@@ -44,7 +44,7 @@ export class MapReader {
     return this.#isFirst || this.#hasDropped || this.#subscriptions.some(isNew);
   }
 
-  /** Sets the maps of the overlays that the node uses, and who is told of their changes. */
+  /** Sets the maps of the overlays that the node uses, and who is notified of their changes. */
   subscribe(books: readonly OverlayBook[], listener?: Listener): void {
     const before = new Map(this.#subscriptions.map((one) => [one.book, one]));
     this.#subscriptions = books.map((book) => ({

@@ -28,7 +28,7 @@ describe("Skep at Docker's socket", function () {
     await installSkep(machine);
   });
 
-  it("tells of Docker's own swarm mode when init fails, and in the doctor", async () => {
+  it("reports Docker's own swarm mode when init fails, and in the doctor", async () => {
     await machine.run(`docker swarm init --advertise-addr ${machine.address}`);
     const init = await machine.try(`swarm init --advertise-addr ${machine.address}`);
     assert.equal(init.code, 1);

@@ -12,7 +12,7 @@ const DOUBTED_PER_ROUND = 8;
 const DOUBTED_MAX = 1_000;
 /** Rounds in a row after which a path counts as broken, or as whole again. */
 export const ROUNDS = 3;
-/** Most nodes without an answer that the managers are told of. */
+/** Maximum number of unreachable nodes that are reported to the managers. */
 const TOLD_MAX = 20;
 
 /** The way to another node over an overlay. */

@@ -34,7 +34,7 @@ export const TO_HOST_MARK = "0x1000000";
 /** Prefixes of the fabric's links to tasks. A task may reach the world outside through a link with the first. */
 export const LINK_PREFIXES = { external: "se", internal: "si" } as const;
 
-/** Routes are told from those of other programs by the number of the protocol that they are from. */
+/** The protocol number that distinguishes these routes from those of other programs. */
 export const ROUTE_ORIGIN = "proto 83";
 
 /** The VXLAN interface of an overlay, which leads to the other nodes. */

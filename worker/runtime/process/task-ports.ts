@@ -160,7 +160,7 @@ export class TaskPorts {
     const chosen = new Map<number, number>();
     for (const { targetPort } of published) {
       if (chosen.has(targetPort)) continue;
-      // A program that serves a port by both TCP and UDP is told one number.
+      // A program that serves a port by both TCP and UDP gets one number.
       const same = published.filter((port) => port.targetPort === targetPort);
       const protocols = [...new Set(same.map(({ protocol }) => protocol))];
       chosen.set(targetPort, await freePort(protocols, this.#taken));
