@@ -287,7 +287,8 @@ function networkFile(lan: Lan, index: number): string {
   ].join("\n");
 }
 
-function childrenOf(pid: number | undefined): readonly number[] {
+/** The ids of the child processes. */
+export function childrenOf(pid: number | undefined): readonly number[] {
   const children = fs.readFileSync(`/proc/${pid}/task/${pid}/children`, "utf8");
   return children.split(" ").filter(Boolean).map(Number);
 }

@@ -5,7 +5,7 @@ import { createInterface } from "node:readline";
 import { PageRunner } from "../../docs/page-runner.ts";
 import { DockerSwarm, type Application } from "../../lab/docker-swarm.ts";
 import { copyPackage } from "../../lab/install-skep.ts";
-import type { Machine } from "../../lab/machine.ts";
+import { childrenOf, type Machine } from "../../lab/machine.ts";
 import { buildServerPackage } from "../../lab/server-package.ts";
 import { useSite } from "../../lab/site.ts";
 
@@ -26,7 +26,9 @@ async function killedAt(
     lines.push(line);
     if (isKilled || !isTime(line)) continue;
     isKilled = true;
-    await machine.run("kill -9 $(cat ~/.config/skep/migration.json.lock) || true");
+    // From outside: while a command entered the machine, the move would pass further steps.
+    if (child.exitCode === null)
+      for (const pid of childrenOf(child.pid)) process.kill(pid, "SIGKILL");
   }
   const [code] = (await closed) as [number | null];
   assert.ok(isKilled || code === 0, `${command}\n${lines.join("\n")}`);
@@ -34,12 +36,12 @@ async function killedAt(
 }
 
 /** Repeats a command until it ends by itself, and kills it in each step that it has not been killed in before. */
-async function killedAtEveryStep(machine: Machine, command: string): Promise<number> {
+async function killedAtEveryStep(machine: Machine, command: string, stepsMin = 1): Promise<void> {
   const seen = new Set<string>();
   const isStep = /^(?:[A-Z]\w+ing (?!from )|  machine\d: )/;
   const isNew = (line: string): boolean => isStep.test(line) && seen.size < seen.add(line).size;
   while (await killedAt(machine, command, isNew));
-  return seen.size;
+  assert.ok(seen.size >= stepsMin, `killed only at:\n${[...seen].join("\n")}`);
 }
 
 /** Docker would run a job again, so it comes back scaled to 0. */
@@ -165,12 +167,12 @@ for (const size of [1, 3])
     });
 
     it("continues after a kill at every step", async () => {
-      assert.ok((await killedAtEveryStep(swarm.first, "swarm migrate run --yes")) >= 12);
+      await killedAtEveryStep(swarm.first, "swarm migrate run --yes", 12);
       await assertOnSkep(swarm, original);
     });
 
     it("goes back to Docker with a kill at every step", async () => {
-      assert.ok((await killedAtEveryStep(swarm.first, "swarm migrate export --yes")) >= 10);
+      await killedAtEveryStep(swarm.first, "swarm migrate export --yes", 10);
       await assertOnDocker(swarm, backInDocker(original));
     });
 
