@@ -1,4 +1,4 @@
-import { exitStatus, isSwarmError } from "../lib/errors.ts";
+import { exitStatus, isSwarmError, SwarmError } from "../lib/errors.ts";
 import { buildVersion } from "../lib/version.ts";
 import { isHelpShown, SwarmCommand, UsageError, fullName } from "./command.ts";
 import { defaultHost } from "./connection.ts";
@@ -172,6 +172,8 @@ export async function runProgram(argv: readonly string[], context: Context): Pro
       program.outputHelp();
       return 0;
     }
+    if (argv.some((word) => word.includes("\0")))
+      throw new SwarmError("invalid", "an argument contains a NUL character");
     await program.parseAsync([...argv], { from: "user" });
     return 0;
   } catch (error) {

@@ -33,7 +33,7 @@ export interface ProvedFileModules {
 function checkName({ path, replace }: ProvedFileOptions): void {
   const there = lstatSync(path, { throwIfNoEntry: false });
   if (there && !there.isFile()) {
-    const text = `${path} is not a plain file: choose another name, or - for standard output`;
+    const text = `${path} is a directory, link or special file: choose another name, or - for standard output`;
     throw new SwarmError("invalid", text);
   }
   if (there && !replace) throw taken(path);

@@ -87,7 +87,7 @@ describe("a proved file", () => {
     for (const replace of [false, true])
       await assert.rejects(
         written("x", { replace }),
-        /is not a plain file: .* or - for standard output/,
+        /is a directory, link or special file: .* or - for standard output/,
       );
     assert.deepEqual(await readdir(dir), ["file"]);
   });
