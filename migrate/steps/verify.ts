@@ -2,6 +2,7 @@
 import type { Api } from "../../client/api.ts";
 import { readHealth } from "../../client/calls/health.ts";
 import { isWanted } from "../../client/views/swarm.ts";
+import { listNodes, readiness } from "../../hosts/membership.ts";
 import { until } from "../../hosts/until.ts";
 import type { Service } from "../../lib/docker-api/service-types.ts";
 import type { Task } from "../../lib/docker-api/types.ts";
@@ -59,9 +60,25 @@ export async function awaitTasks(move: Move): Promise<void> {
   await report(move, until(move.work, attempt, START_MS));
 }
 
-/** Checks the specs, the hosts of replicas with data, and what Skep's doctor finds. */
+/** Waits until all nodes are ready. Restoring the roles may have changed the leader, which they have to find. */
+async function awaitNodes(move: Move, manager: Api): Promise<void> {
+  const ids = await move.newNodeIds();
+  const attempt = async (): Promise<true | string> => {
+    const nodes = new Map((await listNodes(manager)).map((node) => [node.ID, node]));
+    const late = [...ids].flatMap(([hostname, id]) => {
+      const node = nodes.get(id);
+      const state = node ? readiness(node) : "the node is not in the swarm";
+      return state === true ? [] : `${hostname}: ${state}`;
+    });
+    return late.length === 0 || late.join("\n");
+  };
+  await report(move, until(move.work, attempt));
+}
+
+/** Checks the nodes, the specs, the hosts of replicas with data, and what Skep's doctor finds. */
 export async function verify(move: Move): Promise<void> {
   const manager = await move.newManager();
+  await awaitNodes(move, manager);
   const ids = await newIdsOf(move, manager);
   const [specs, tasksOf] = [await readSpecs(manager), await readTasks(manager)];
   for (const service of move.snapshot.services) {
