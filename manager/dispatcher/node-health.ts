@@ -85,6 +85,8 @@ export class NodeHealth implements Controller {
   readonly #verdicts = new Map<string, Verdict>();
   /** The latest write, in progress or finished. */
   #writing: Writing | undefined;
+  /** The latest registration of each node, until it is written or has failed. */
+  readonly #registering = new Map<string, Promise<void>>();
   /** The grace periods that services have set themselves; undefined after a change. */
   #ownGraces: readonly number[] | undefined;
   /** The tick that is due, until when its time has been counted, and how much more of it may be. */
@@ -121,17 +123,13 @@ export class NodeHealth implements Controller {
     this.#countTime();
     this.#absences.returned(nodeId);
     this.#verdicts.delete(nodeId);
-    // A verdict that is being written is not in the store yet. Wait for it, so that the update below replaces it.
-    if (this.#writing?.nodeIds.has(nodeId)) await this.#writing.done;
-    const verdict = CONNECTED[description.departure] ?? CONNECTED[Departure.RESTART];
-    await this.#modules.store.update((tx) => {
-      const node = tx.view.node.get(nodeId);
-      if (!node) return;
-      const isSame = shows(node.status, verdict) && node.status?.addr === addr;
-      // So it is for most nodes that connect to a new leader.
-      if (isSame && isDeepStrictEqual(node.description, description)) return;
-      tx.update("node", { ...node, description, status: this.#statusOf(node, verdict, addr) });
-    });
+    const written = this.#register(nodeId, description, addr);
+    this.#registering.set(nodeId, written);
+    try {
+      await written;
+    } finally {
+      if (this.#registering.get(nodeId) === written) this.#registering.delete(nodeId);
+    }
   }
 
   /** The node's connection broke. */
@@ -180,6 +178,22 @@ export class NodeHealth implements Controller {
     this.#writing = { nodeIds: new Set(batch.map(([nodeId]) => nodeId)), done };
     if (!(await done)) return RETRY_MS;
     return this.#verdicts.size > 0 ? 0 : undefined;
+  }
+
+  async #register(nodeId: string, description: NodeDescription, addr: string): Promise<void> {
+    // What is being written is not in the store yet. Wait for it, so that the update below replaces it.
+    const judged = this.#writing?.nodeIds.has(nodeId) ? this.#writing.done : undefined;
+    const earlier = this.#registering.get(nodeId);
+    if (judged || earlier) await Promise.allSettled([judged, earlier]);
+    const verdict = CONNECTED[description.departure] ?? CONNECTED[Departure.RESTART];
+    await this.#modules.store.update((tx) => {
+      const node = tx.view.node.get(nodeId);
+      if (!node) return;
+      const isSame = shows(node.status, verdict) && node.status?.addr === addr;
+      // So it is for most nodes that connect to a new leader.
+      if (isSame && isDeepStrictEqual(node.description, description)) return;
+      tx.update("node", { ...node, description, status: this.#statusOf(node, verdict, addr) });
+    });
   }
 
   /** Notes that the node has no session. If it has announced that, the announcement is the cause. */
@@ -266,6 +280,9 @@ export class NodeHealth implements Controller {
     batch: readonly (readonly [string, Verdict])[],
     signal: AbortSignal,
   ): Promise<boolean> {
+    // Otherwise a verdict that the store still shows would be skipped, and the registration would outlast it.
+    const earlier = batch.flatMap(([nodeId]) => this.#registering.get(nodeId) ?? []);
+    if (earlier.length > 0) await Promise.allSettled(earlier);
     try {
       await this.#modules.store.update((tx) => {
         for (const [nodeId, verdict] of batch) {

@@ -12,7 +12,7 @@ import { Store } from "../../../manager/store/store.ts";
 import type { StoreView } from "../../../manager/store/tables.ts";
 import type { Call } from "../../../proto/call.ts";
 import { make } from "../../../proto/codec.ts";
-import { NodeState, TaskState, type SessionMessage } from "../../../proto/generated.ts";
+import { Departure, NodeState, TaskState, type SessionMessage } from "../../../proto/generated.ts";
 import type { RaftStatus } from "../../../raft/index.ts";
 import { LocalRaft } from "../../fakes/local-raft.ts";
 import { aNode, aService, aTask } from "../../fakes/objects.ts";
@@ -97,6 +97,23 @@ describe("dispatcher", () => {
     await dispatcher.heartbeat(make("HeartbeatRequest", { sessionId }), callFrom("n1"));
     await register("n2");
     for (const { status } of store.view.node.all()) assert.equal(status?.state, NodeState.READY);
+    await stop();
+  });
+
+  it("keeps the latest registration, although an earlier one is still being written", async () => {
+    const { store, raft, dispatcher, stop } = await open();
+    await connect(dispatcher, "n1");
+    raft.hold();
+    const leaving = { ...description, departure: Departure.SHUTDOWN };
+    const request = make("SessionRequest", { description: leaving });
+    const earlier = dispatcher.session(request, callFrom("n1"))[Symbol.asyncIterator]().next();
+    while (raft.waiting === 0) await systemClock.turn();
+    const later = connect(dispatcher, "n1");
+    for (let turn = 0; turn < 3; turn++) await systemClock.turn();
+    raft.release();
+    await Promise.allSettled([earlier]);
+    await later;
+    assert.equal(store.view.node.get("n1")?.status?.state, NodeState.READY);
     await stop();
   });
 

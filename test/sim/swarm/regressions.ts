@@ -99,4 +99,9 @@ export const SWARM_REGRESSIONS: readonly SwarmRegression[] = [
   ...LATER.map((regression) => ({ ...regression, plan: ROOMY })),
   ...NETWORKS.map((regression) => ({ ...regression, plan: AT_ONCE })),
   ...RELEASES,
+  {
+    seed: "877631211-26",
+    about:
+      "a node stayed disconnected, because its announced shutdown was committed after its return",
+  },
 ];
