@@ -57,7 +57,7 @@ export class EventLog {
 
   /** Yields the kept events since `sinceMs` (undefined = none), then new events until `signal` aborts. */
   async *read(sinceMs: number | undefined, signal: AbortSignal): AsyncGenerator<TimedEvent> {
-    const live = this.#live.subscribe(signal);
+    using live = this.#live.subscribe(signal);
     if (sinceMs !== undefined) yield* this.kept(sinceMs);
     yield* live;
   }

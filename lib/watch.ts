@@ -4,8 +4,11 @@ import { SwarmError } from "./errors.ts";
 /** Maximum number of items that a subscriber may lag behind before it is disconnected. */
 const WATCH_BUFFER_MAX = 65_536;
 
-/** A subscription to a {@link Fanout}: an async iterable with a bounded buffer. */
-class Subscription<T> implements AsyncIterableIterator<T> {
+/** Items that are buffered from now on. Whoever may leave before reading them disposes it (`using`). */
+export interface Watch<T> extends AsyncIterable<T>, Disposable {}
+
+/** A subscription to a {@link Fanout}, with a bounded buffer. */
+class Subscription<T> implements AsyncIterableIterator<T>, Watch<T> {
   #buffer: T[] = [];
   #head = 0;
   #wake: (() => void) | undefined;
@@ -32,6 +35,7 @@ class Subscription<T> implements AsyncIterableIterator<T> {
 
   end(error: unknown): void {
     this.#ended ??= { error };
+    this.#close();
     this.#wake?.();
   }
 
@@ -45,10 +49,7 @@ class Subscription<T> implements AsyncIterableIterator<T> {
         }
         return { done: false, value };
       }
-      if (this.#ended) {
-        this.#close();
-        throw this.#ended.error;
-      }
+      if (this.#ended) throw this.#ended.error;
       await new Promise<void>((resolve) => {
         this.#wake = resolve;
       });
@@ -63,6 +64,10 @@ class Subscription<T> implements AsyncIterableIterator<T> {
 
   [Symbol.asyncIterator](): this {
     return this;
+  }
+
+  [Symbol.dispose](): void {
+    this.#close();
   }
 }
 
@@ -92,7 +97,7 @@ export class Fanout<T> {
    * Subscribes: buffering starts now, and iterating reads the items. When `signal` aborts, the iterator throws its
    * reason. Leaving the loop ends the subscription without an error.
    */
-  subscribe(signal: AbortSignal, limit = WATCH_BUFFER_MAX): AsyncIterableIterator<T> {
+  subscribe(signal: AbortSignal, limit = WATCH_BUFFER_MAX): AsyncIterableIterator<T> & Watch<T> {
     let release: () => void = () => {};
     const subscription = new Subscription<T>(limit, () => {
       release();

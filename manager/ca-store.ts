@@ -46,7 +46,7 @@ export class ReplicatedCaStore implements CaStore {
   }
 
   async *watchNodes(id: string | null, signal: AbortSignal): AsyncIterable<Node> {
-    const commits = this.#store.watch(signal);
+    using commits = this.#store.watch(signal);
     const { node } = this.#store.view;
     yield* id === null ? [...node.all()] : [node.get(id)].filter((found) => found !== undefined);
     for await (const { events } of commits) {

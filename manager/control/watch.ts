@@ -22,7 +22,6 @@ import {
   redactTask,
 } from "./redact.ts";
 import { invalid } from "./validate/check.ts";
-import { type Commit } from "../store/history.ts";
 
 type Selects = (event: StoreEvent) => boolean;
 
@@ -84,7 +83,7 @@ async function* watch(
   const { store } = modules;
   const selects = selector(store, request);
   const from = request.resumeFrom?.index ?? store.version;
-  const commits: AsyncIterable<Commit> = store.watch(call.signal, from);
+  using commits = store.watch(call.signal, from);
   yield make("WatchMessage", { version: { index: from } });
   for await (const { version, events } of commits) {
     const chosen = events.filter(selects);

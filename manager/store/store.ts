@@ -3,7 +3,7 @@ import { assert } from "../../lib/assert.ts";
 import type { Clock } from "../../lib/clock.ts";
 import { isSwarmError, SwarmError } from "../../lib/errors.ts";
 import type { Random } from "../../lib/random.ts";
-import { Fanout } from "../../lib/watch.ts";
+import { Fanout, type Watch } from "../../lib/watch.ts";
 import { NodeRole } from "../../proto/generated.ts";
 import type { CommittedEntry, RaftNode, RaftStatus, StateMachine } from "../../raft/index.ts";
 import { askerOf, signalOf, type Occasion } from "./asker.ts";
@@ -151,13 +151,14 @@ export class Store implements StateMachine {
    * Commits after version `after` (default: from now on), for readers outside the process.
    * @throws SwarmError `lagged` if `after` is older than the history, or the reader falls behind
    */
-  watch(signal: AbortSignal, after?: number): AsyncIterable<Commit> {
+  watch(signal: AbortSignal, after?: number): Watch<Commit> {
     const past = after === undefined ? [] : this.#history.since(after, this.#version);
     const live = this.#fanout.subscribe(signal);
-    return (async function* () {
+    const commits = (async function* () {
       yield* past;
       yield* live;
     })();
+    return Object.assign(commits, { [Symbol.dispose]: () => live[Symbol.dispose]() });
   }
 
   apply(entries: readonly CommittedEntry[]): void {
