@@ -1,6 +1,5 @@
 import { trustedRoots } from "../../ca/rotation.ts";
 import { onAbort } from "../../lib/abort.ts";
-import { sleep } from "../../lib/clock.ts";
 import { isSwarmError, SwarmError } from "../../lib/errors.ts";
 import { gracesOf } from "../../model/graces.ts";
 import { isEncrypted } from "../../model/overlay.ts";
@@ -15,6 +14,7 @@ import type {
   Node,
   SessionMessage,
   SessionRequest,
+  Task,
   UpdateTaskStatusRequest,
   UpdateTaskStatusResponse,
   UpdateVolumeStatusRequest,
@@ -28,9 +28,9 @@ import { AssignmentSet, concernsNode } from "./assignment-set.ts";
 import { NodeHealth } from "./node-health.ts";
 import { DISPATCHER_TIMES, type DispatcherModules, type DispatcherTimes } from "./options.ts";
 import { Orphans } from "./orphans.ts";
-import { heartbeatPeriodMs, Turns } from "./pace.ts";
+import { heartbeatPeriodMs, isAwaitedByUpdate, Turns } from "./pace.ts";
 import { Sessions, type Session } from "./sessions.ts";
-import { Signals } from "./signals.ts";
+import { Signals, type GroupWakeup } from "./signals.ts";
 import { isReportable, StatusWriter } from "./status-writer.ts";
 import { noteUnpublished } from "./volume-assignments.ts";
 import { runLeadership, type LeaderLoop } from "../store/leader-loops.ts";
@@ -169,9 +169,8 @@ export class Dispatcher implements DispatcherApi {
       yield set.complete(this.#modules.store.view);
       for (;;) {
         await wakeup.wait();
-        const waitMs = this.#stopped ? 0 : this.#turnOf(this.#assignmentTurns);
-        // It rejects only when the call ends.
-        if (waitMs > 0) await sleep(this.#modules.clock, waitMs, call.signal).catch(() => {});
+        const waitMs = this.#stopped || wakeup.isUrgent ? 0 : this.#turnOf(this.#assignmentTurns);
+        if (waitMs > 0) await this.#collect(wakeup, waitMs, call.signal);
         if (call.signal.aborted) return;
         session.signal.throwIfAborted();
         const message = set.incremental(this.#modules.store.view, wakeup.take());
@@ -289,11 +288,28 @@ export class Dispatcher implements DispatcherApi {
     return turns.take(this.#modules.store.view.node.size);
   }
 
+  /** Lets changes collect for `ms`, or until one is urgent. `wakeup` rings when `signal` aborts. */
+  async #collect(wakeup: GroupWakeup, ms: number, signal: AbortSignal): Promise<void> {
+    const turn = { isDue: false };
+    const cancel = this.#modules.clock.after(ms, () => {
+      turn.isDue = true;
+      wakeup.set();
+    });
+    while (!turn.isDue && !wakeup.isUrgent && !signal.aborted) await wakeup.wait();
+    cancel();
+  }
+
+  #ringFor(task: Task, isRemoved: boolean): void {
+    const { service, node } = this.#modules.store.view;
+    const isUrgent = !isRemoved && isAwaitedByUpdate(task, service.get(task.serviceId), node.size);
+    this.#assignments.ring(task.nodeId, task.id, isUrgent);
+  }
+
   #mark(event: StoreEvent): void {
     switch (event.kind) {
       case "task":
         if (event.change === ChangeKind.UPDATE && !concernsNode(event.old, event.object)) return;
-        if (event.object.nodeId) this.#assignments.ring(event.object.nodeId, event.object.id);
+        if (event.object.nodeId) this.#ringFor(event.object, event.change === ChangeKind.REMOVE);
         if (event.old?.nodeId && event.old.nodeId !== event.object.nodeId)
           this.#assignments.ring(event.old.nodeId, event.object.id);
         return;

@@ -1,5 +1,6 @@
 /** How often the leader and its nodes talk. Small swarms and small changes are never slowed down. */
 import type { Clock } from "../../lib/clock.ts";
+import { TaskState, UpdateStatusState, type Service, type Task } from "../../proto/generated.ts";
 
 /** Heartbeats are spread to 50 a second, as far as the longest period allows. */
 const HEARTBEAT_MS_PER_NODE = 20;
@@ -13,6 +14,22 @@ const WAIT_MAX_MS = 5_000;
 /** The heartbeat period in a swarm of that size; never shorter than the one that was set. */
 export function heartbeatPeriodMs(setMs: number, nodes: number): number {
   return Math.max(setMs, Math.min(HEARTBEAT_PERIOD_MAX_MS, nodes * HEARTBEAT_MS_PER_NODE));
+}
+
+/**
+ * Whether a rolling update may be waiting for the node to start or stop this task. If the update changes fewer tasks at once
+ * than there are `nodes`, waiting for a turn would collect nothing, and delay each of its steps.
+ */
+export function isAwaitedByUpdate(
+  task: Task,
+  service: Service | undefined,
+  nodes: number,
+): boolean {
+  const state = service?.updateStatus?.state;
+  const isRollback = state === UpdateStatusState.ROLLBACK_STARTED;
+  if (!isRollback && state !== UpdateStatusState.UPDATING) return false;
+  const { parallelism = 1 } = (isRollback ? service?.spec?.rollback : service?.spec?.update) ?? {};
+  return parallelism > 0 && parallelism <= nodes && task.desiredState !== TaskState.READY;
 }
 
 /**

@@ -11,14 +11,21 @@ export class GroupWakeup extends AutoResetEvent implements Disposable {
   readonly #leave: (wakeup: GroupWakeup) => void;
   #named = new Set<string>();
   #isForAll = false;
+  #isUrgent = false;
 
   constructor(leave: (wakeup: GroupWakeup) => void) {
     super();
     this.#leave = leave;
   }
 
+  /** Whether it has rung urgently since the last {@link take}. */
+  get isUrgent(): boolean {
+    return this.#isUrgent;
+  }
+
   /** Rings for `name`, or for everything if that is undefined. */
-  setFor(name: string | undefined): void {
+  setFor(name: string | undefined, isUrgent = false): void {
+    this.#isUrgent ||= isUrgent;
     if (name === undefined || this.#named.size >= NAMES_MAX) this.#isForAll = true;
     else this.#named.add(name);
     this.set();
@@ -28,7 +35,7 @@ export class GroupWakeup extends AutoResetEvent implements Disposable {
   take(): ReadonlySet<string> | undefined {
     const named = this.#isForAll ? undefined : this.#named;
     this.#named = new Set();
-    this.#isForAll = false;
+    this.#isForAll = this.#isUrgent = false;
     return named;
   }
 
@@ -53,8 +60,8 @@ export class Signals {
   }
 
   /** Wakes the waiters under `key`. They get `name`, if it is set, from {@link GroupWakeup.take}. */
-  ring(key: string, name?: string): void {
-    for (const wakeup of this.#wakeups.get(key) ?? []) wakeup.setFor(name);
+  ring(key: string, name?: string, isUrgent = false): void {
+    for (const wakeup of this.#wakeups.get(key) ?? []) wakeup.setFor(name, isUrgent);
   }
 
   ringAll(): void {

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { setImmediate } from "node:timers/promises";
 import { rootCaOf } from "../../../ca/bootstrap.ts";
 import { createRoot } from "../../../ca/root.ts";
 import { beginRotation } from "../../../ca/rotation.ts";
@@ -12,7 +13,13 @@ import { Store } from "../../../manager/store/store.ts";
 import type { StoreView } from "../../../manager/store/tables.ts";
 import type { Call } from "../../../proto/call.ts";
 import { make } from "../../../proto/codec.ts";
-import { Departure, NodeState, TaskState, type SessionMessage } from "../../../proto/generated.ts";
+import {
+  Departure,
+  NodeState,
+  TaskState,
+  UpdateStatusState,
+  type SessionMessage,
+} from "../../../proto/generated.ts";
 import type { RaftStatus } from "../../../raft/index.ts";
 import { LocalRaft } from "../../fakes/local-raft.ts";
 import { aNode, aService, aTask } from "../../fakes/objects.ts";
@@ -97,6 +104,37 @@ describe("dispatcher", () => {
     await dispatcher.heartbeat(make("HeartbeatRequest", { sessionId }), callFrom("n1"));
     await register("n2");
     for (const { status } of store.view.node.all()) assert.equal(status?.state, NodeState.READY);
+    await stop();
+  });
+
+  it("lets a node wait for its turn after a burst, but not with a task of a rolling update", async () => {
+    const clock = new SimClock();
+    const { store, dispatcher, stop } = await open({}, clock);
+    const connecting = connect(dispatcher, "n1");
+    await clock.advance(1);
+    const { sessionId } = await connecting;
+    const stream = dispatcher.assignments({ sessionId }, callFrom("n1"))[Symbol.asyncIterator]();
+    await stream.next();
+    /** Whether the node gets a new task without any time passing. */
+    const arrivesAtOnce = async (id: string, service = aService("web")): Promise<boolean> => {
+      let hasArrived = false;
+      void stream.next().then(
+        () => (hasArrived = true),
+        () => {},
+      );
+      await store.update((tx) =>
+        tx.create("task", aTask(id, service, { nodeId: "n1", status: assigned })),
+      );
+      await setImmediate();
+      return hasArrived;
+    };
+    const updateStatus = make("UpdateStatus", { state: UpdateStatusState.UPDATING });
+    const updated = { ...aService("updated"), updateStatus };
+    await store.update((tx) => tx.create("service", updated));
+    for (let n = 0; n < 250; n++) assert.ok(await arrivesAtOnce(`burst${n}`));
+    assert.equal(await arrivesAtOnce("step", updated), true);
+    assert.equal(await arrivesAtOnce("other"), false);
+    await clock.advance(100);
     await stop();
   });
 
