@@ -1,6 +1,7 @@
 /** How often the leader and its nodes talk. Small swarms and small changes are never slowed down. */
 import type { Clock } from "../../lib/clock.ts";
-import { TaskState, UpdateStatusState, type Service, type Task } from "../../proto/generated.ts";
+import { isUpdating, updateOptions } from "../../model/update-options.ts";
+import { TaskState, type Service, type Task } from "../../proto/generated.ts";
 
 /** Heartbeats are spread to 50 a second, as far as the longest period allows. */
 const HEARTBEAT_MS_PER_NODE = 20;
@@ -17,7 +18,7 @@ export function heartbeatPeriodMs(setMs: number, nodes: number): number {
 }
 
 /**
- * Whether a rolling update may be waiting for the node to start or stop this task. If the update changes fewer tasks at once
+ * Whether a rolling update may be waiting for the node to start or stop this task. If the update changes no more tasks at once
  * than there are `nodes`, waiting for a turn would collect nothing, and delay each of its steps.
  */
 export function isAwaitedByUpdate(
@@ -25,11 +26,8 @@ export function isAwaitedByUpdate(
   service: Service | undefined,
   nodes: number,
 ): boolean {
-  const state = service?.updateStatus?.state;
-  const isRollback = state === UpdateStatusState.ROLLBACK_STARTED;
-  if (!isRollback && state !== UpdateStatusState.UPDATING) return false;
-  const { parallelism = 1 } = (isRollback ? service?.spec?.rollback : service?.spec?.update) ?? {};
-  return parallelism > 0 && parallelism <= nodes && task.desiredState !== TaskState.READY;
+  if (!service || !isUpdating(service)) return false;
+  return updateOptions(service).parallelism <= nodes && task.desiredState !== TaskState.READY;
 }
 
 /**

@@ -17,7 +17,7 @@ import { originAfterMove } from "./restart-policy.ts";
 import { goalOf, isOccupied, placeTask, type ServiceContext } from "./service-context.ts";
 import type { Slot } from "./slot.ts";
 import type { SortedSlots } from "./steady.ts";
-import { updateOptions, type UpdateOptions } from "./update-options.ts";
+import { isUpdating, updateOptions, type UpdateOptions } from "../../../model/update-options.ts";
 import { endOfWait } from "../../../model/end-of-wait.ts";
 
 /** How long a move waits until the successor has a node. */
@@ -43,7 +43,7 @@ export function planMoves(
   if (moving.length === 0) return;
   const options = updateOptions(ctx.service);
   const waiting = moving.filter((slot) => !draft.full && !follow(ctx, slot, options, draft));
-  const isBusy = isUpdating(ctx) || ctx.held !== "";
+  const isBusy = isUpdating(ctx.service) || ctx.held !== "";
   let free = isBusy ? 0 : options.parallelism - underWay(ctx, slots.all, options, draft);
   for (const slot of waiting.sort((a, b) => a.slot - b.slot)) {
     if (draft.full) return;
@@ -140,11 +140,6 @@ function unmetDependency(ctx: ServiceContext, task: Task, draft: Draft): string 
   if (ctx.now >= until) return ctx.held;
   draft.wake(until);
   return "";
-}
-
-function isUpdating({ service }: ServiceContext): boolean {
-  const state = service.updateStatus?.state;
-  return state === UpdateStatusState.UPDATING || state === UpdateStatusState.ROLLBACK_STARTED;
 }
 
 function isPaused({ service }: ServiceContext): boolean {

@@ -10,7 +10,7 @@ import {
   type ServiceContext,
 } from "./service-context.ts";
 import type { Slot } from "./slot.ts";
-import { updateOptions } from "./update-options.ts";
+import { updateOptions } from "../../../model/update-options.ts";
 import { mayStartAt } from "./restart-policy.ts";
 import { endOfWait } from "../../../model/end-of-wait.ts";
 

@@ -7,7 +7,7 @@ import {
   type Task,
   type TaskOrigin,
 } from "../../../proto/generated.ts";
-import { updateOptions } from "./update-options.ts";
+import { updateOptions } from "../../../model/update-options.ts";
 
 /** Why an update creates tasks. */
 const UPDATE = "update";

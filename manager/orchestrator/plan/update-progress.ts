@@ -4,7 +4,7 @@ import type { Draft } from "./draft.ts";
 import type { ServiceContext } from "./service-context.ts";
 import type { Slot } from "./slot.ts";
 import type { SortedSlots } from "./steady.ts";
-import type { UpdateOptions } from "./update-options.ts";
+import type { UpdateOptions } from "../../../model/update-options.ts";
 import { runningUpdate } from "./update-origin.ts";
 import {
   handoverOf,

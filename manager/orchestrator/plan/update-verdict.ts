@@ -14,7 +14,7 @@ import type { ServiceContext } from "./service-context.ts";
 import { newestOf } from "../../../model/newest-task.ts";
 import { newestTask, type Slot } from "./slot.ts";
 import { successorOf } from "./surplus.ts";
-import type { UpdateOptions } from "./update-options.ts";
+import type { UpdateOptions } from "../../../model/update-options.ts";
 import { failedEarly, runningUpdate } from "./update-origin.ts";
 
 /** A task of the update that failed or did not run in time. */

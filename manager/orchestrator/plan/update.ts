@@ -21,7 +21,7 @@ import { placeTask, type ServiceContext } from "./service-context.ts";
 import { nextTurn, overdueText, releaseDeadline } from "./release.ts";
 import type { Slot } from "./slot.ts";
 import type { SortedSlots } from "./steady.ts";
-import { isRollback, updateOptions, type UpdateOptions } from "./update-options.ts";
+import { isRollback, updateOptions, type UpdateOptions } from "../../../model/update-options.ts";
 import { runningUpdate, updateOrigin } from "./update-origin.ts";
 import { isAnyOutOfDate, readProgress, type UpdateProgress } from "./update-progress.ts";
 import { isOutOfDate, type UpdateFailure } from "./update-verdict.ts";

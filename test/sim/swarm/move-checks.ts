@@ -1,4 +1,4 @@
-import { updateOptions } from "../../../manager/orchestrator/plan/update-options.ts";
+import { updateOptions } from "../../../model/update-options.ts";
 import { slotKey } from "../../../manager/store/schema.ts";
 import type { StoreEvent, StoreView } from "../../../manager/store/tables.ts";
 import {

@@ -3,7 +3,7 @@ import { SeededRandom } from "../../../lib/random.ts";
 import { make } from "../../../proto/codec.ts";
 import { NodeRole, type NodeNetworking } from "../../../proto/generated.ts";
 import { STORABLE } from "../../../proto/storable.ts";
-import { updateOptions } from "../../../manager/orchestrator/plan/update-options.ts";
+import { updateOptions } from "../../../model/update-options.ts";
 import { configOf } from "../../../raft/core/config.ts";
 import { failureLog } from "../failure-log.ts";
 import { Checker } from "../raft/checker.ts";

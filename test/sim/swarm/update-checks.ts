@@ -1,9 +1,6 @@
 import { isJob } from "../../../model/workload.ts";
 import { NODE_REASON } from "../../../manager/orchestrator/plan/enforce.ts";
-import {
-  updateOptions,
-  type UpdateOptions,
-} from "../../../manager/orchestrator/plan/update-options.ts";
+import { updateOptions, type UpdateOptions } from "../../../model/update-options.ts";
 import { slotKey } from "../../../manager/store/schema.ts";
 import type { StoreEvent, StoreView } from "../../../manager/store/tables.ts";
 import {

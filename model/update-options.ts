@@ -1,12 +1,12 @@
-import { NS_PER_MS } from "../../../lib/units.ts";
-import { DEFAULTS } from "../../../lib/defaults.ts";
+import { NS_PER_MS } from "../lib/units.ts";
+import { DEFAULTS } from "../lib/defaults.ts";
 import {
   UpdateConfigFailureAction,
   UpdateConfigOrder,
   UpdateStatusState,
   type Service,
-} from "../../../proto/generated.ts";
-import { releaseOf } from "../../../model/release.ts";
+} from "../proto/generated.ts";
+import { releaseOf } from "./release.ts";
 
 /** How the running update, or rollback, of a service proceeds. */
 export interface UpdateOptions {
@@ -27,6 +27,11 @@ export interface UpdateOptions {
 /** Whether the service is being rolled back to its previous specification. */
 export function isRollback(service: Service): boolean {
   return service.updateStatus?.state === UpdateStatusState.ROLLBACK_STARTED;
+}
+
+/** Whether an update or a rollback is under way, and not paused. */
+export function isUpdating(service: Service): boolean {
+  return service.updateStatus?.state === UpdateStatusState.UPDATING || isRollback(service);
 }
 
 /**
