@@ -8,7 +8,7 @@ const ROOT = path.join(import.meta.dirname, "..", "..");
 /** The commits of the releases. */
 export const RELEASE_COMMITS = { "0.1.0": "8e86ee4", "0.2.0": "9c69cb05" } as const;
 
-/** The releases have no `--timeout-factor`, so this multiplies how long their leader waits for a node in their source. */
+/** The releases have no `--timeout-factor`, so this edits their source to multiply the leader's grace periods. */
 function widenTimeouts(dir: string, factor: number): void {
   const file = path.join(dir, "manager", "dispatcher", "options.ts");
   const source = fs.readFileSync(file, "utf8");

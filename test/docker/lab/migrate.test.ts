@@ -26,7 +26,7 @@ async function killedAt(
     lines.push(line);
     if (isKilled || !isTime(line)) continue;
     isKilled = true;
-    // From outside: while a command entered the machine, the move would pass further steps.
+    // Killed from the host: running `kill` in the machine is so slow that the move would get past further steps.
     if (child.exitCode === null)
       for (const pid of childrenOf(child.pid)) process.kill(pid, "SIGKILL");
   }
