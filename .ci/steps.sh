@@ -1,5 +1,7 @@
 # What .ci/run and .ci/release share. They source it at the top of the checkout.
 export SKEP_CI=1 DEBIAN_FRONTEND=noninteractive PATH=$PWD/node_modules/.bin:$PATH
+passed=0
+failed=0
 scratch=$(mktemp -d)
 trap 'rm -rf "$scratch"' EXIT
 
@@ -46,9 +48,8 @@ sum() {
 }
 
 # step NAME COMMAND…: runs it, and notes its time and the tests that it counts. A step without tests counts as one.
-# All is noted in files, so that a step may run in the background.
 step() {
-  local name=$1 from=$SECONDS log=$scratch/log.$BASHPID status good bad result=ok
+  local name=$1 from=$SECONDS log=$scratch/log status good bad result=ok
   shift
   printf '\n== %s\n' "$name"
   timeout --foreground "$limit" bash -c '"$@"' step "$@" >"$log" 2>&1 </dev/null
@@ -56,10 +57,11 @@ step() {
   good=$(sum "$log" 's/^ *([0-9]+) passing.*/\1/p; s/^([0-9]+) passed, [0-9]+ failed$/\1/p')
   bad=$(sum "$log" 's/^ *([0-9]+) failing$/\1/p; s/^[0-9]+ passed, ([0-9]+) failed$/\1/p')
   if [ $status -eq 0 ]; then
-    echo "$((good > 0 ? good : 1)) 0" >>"$scratch/counts"
+    passed=$((passed + (good > 0 ? good : 1)))
     tail -n 4 "$log" | sed 's/^/  /'
   else
-    echo "$good $((bad > 0 ? bad : 1))" >>"$scratch/counts"
+    passed=$((passed + good))
+    failed=$((failed + (bad > 0 ? bad : 1)))
     result="FAILED ($([ $status -eq 124 ] && echo "no end after $limit" || echo "exit code $status"))"
     tail -n 1000 "$log" | sed 's/^/  /'
     { echo "failed: $name" && { grep -E -m 2 -A 8 '^ *[0-9]+ failing|^FAILED' "$log" || tail -n 8 "$log"; }; } |
@@ -75,6 +77,6 @@ finish() {
   [ ! -f "$scratch/failures" ] || cat "$scratch/failures"
   cat "$scratch/times"
   printf '%5d s  in all\n' $SECONDS
-  awk '{ passed += $1; failed += $2 } END { print passed " passed, " failed " failed"; exit (failed > 0) }' "$scratch/counts"
-  exit
+  echo "$passed passed, $failed failed"
+  exit $((failed > 0))
 }
