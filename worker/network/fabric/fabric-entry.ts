@@ -17,7 +17,7 @@ import { CALL_PREFIX, SOCKET_NAME } from "./protocol.ts";
 
 /** Time between two checks whether the process is still needed, milliseconds. */
 const CHECK_MS = 2_000;
-/** Time without overlays and requests after which it ends, milliseconds. */
+/** Time without overlays, requests and a swarmd after which it ends, milliseconds. */
 const IDLE_MS = 30_000;
 /** Longest wait for calls that are under way when it is to end, milliseconds. */
 const EXIT_MAX_MS = 5_000;
@@ -34,8 +34,8 @@ const { values: flags } = parseArgs({
 const { dir } = flags;
 const log = openLog({ format: "text" });
 const isActivated = process.env["LISTEN_PID"] === `${process.pid}`;
-/** Requests that are being answered, and when the last one arrived. */
-const requests = { open: 0, lastMs: clock.monotonic() };
+/** Requests that are being answered, those that wait for the end of this process, and when the last one arrived. */
+const requests = { open: 0, waiting: 0, lastMs: clock.monotonic() };
 let isExiting = false;
 
 mkdirSync(dir, { recursive: true, mode: 0o700 });
@@ -52,13 +52,12 @@ const fabric = await openFabricProcess(options, { clock, random, log, exit }).ca
 
 const server = createServer({ requestTimeout: 0 }, (request, response) => {
   requests.lastMs = clock.monotonic();
-  if (request.url !== `${CALL_PREFIX}wait`) {
-    requests.open++;
-    response.once("close", () => {
-      requests.open--;
-      if (isExiting) exitWhenDone();
-    });
-  }
+  const kind = request.url === `${CALL_PREFIX}wait` ? "waiting" : "open";
+  requests[kind]++;
+  response.once("close", () => {
+    requests[kind]--;
+    if (isExiting) exitWhenDone();
+  });
   void serveRequest(request, response, fabric);
 });
 if (isActivated) server.listen({ fd: ACTIVATED_FD });
@@ -99,7 +98,9 @@ every(clock, ENGINE_MAX_MS, () => {
 
 /** Without its directory, the node is gone. Without its keeper, the next process starts with a new fabric. */
 async function exitIfUnneeded(): Promise<void> {
-  const isQuiet = (): boolean => clock.monotonic() - requests.lastMs > IDLE_MS;
+  // A swarmd that waits may still be setting up its first overlay. It ends this process itself.
+  const isQuiet = (): boolean =>
+    requests.waiting === 0 && clock.monotonic() - requests.lastMs > IDLE_MS;
   const isOver =
     !existsSync(dir) || !fabric.isKept() || (isQuiet() && (await fabric.isIdle()) && isQuiet());
   if (isOver && !isExiting) await fabric.calls.exit({ removes: fabric.isKept() });
