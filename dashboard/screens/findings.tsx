@@ -3,6 +3,7 @@ import { useEffect, useState } from "preact/hooks";
 import type { Finding, Problem, TaskVerdicts } from "../../lib/docker-api/skep-types.ts";
 import { LogReader, merge, type Line } from "../../client/logs/log-lines.ts";
 import { capitalize } from "../../lib/ago.ts";
+import { isSwarmError, messageOf } from "../../lib/errors.ts";
 import { chunks, read } from "../api.ts";
 import { LogText } from "../ui/log-text.tsx";
 import { nodeLink, serviceLink } from "../route.ts";
@@ -39,6 +40,7 @@ const OUTPUT_LINES = 3;
 function LastOutput({ task }: { readonly task: string }): JSX.Element {
   const [first] = useState(task);
   const [lines, setLines] = useState<readonly Line[]>([]);
+  const [failure, setFailure] = useState("");
   useEffect(() => {
     const closing = new AbortController();
     const query = { stdout: 1, stderr: 1, timestamps: 1, details: 1, tail: OUTPUT_LINES };
@@ -49,8 +51,11 @@ function LastOutput({ task }: { readonly task: string }): JSX.Element {
         if (more.length > 0) setLines((known) => merge(known, more));
       }
     };
-    // Not everybody may read logs, and a task's may be gone.
-    readAll().catch(() => {});
+    readAll().catch((error: unknown) => {
+      // Not everybody may read logs, and a task's may be gone.
+      const isExpected = isSwarmError(error, "denied") || isSwarmError(error, "not-found");
+      if (!isExpected && !closing.signal.aborted) setFailure(messageOf(error));
+    });
     return () => closing.abort();
   }, [first]);
   const text = lines.map((line) => line.text).join("\n");
@@ -61,6 +66,7 @@ function LastOutput({ task }: { readonly task: string }): JSX.Element {
           <LogText text={text} />
         </pre>
       )}
+      {failure !== "" && <p class="quiet">The task's output cannot be read: {failure}</p>}
     </>
   );
 }
