@@ -14,16 +14,26 @@ interface NodeEvent {
   readonly Actor: { readonly ID: string; readonly Attributes: Readonly<Record<string, string>> };
 }
 
-/** Collects the hollow nodes that are declared down until it is disposed. */
-function watchDown({ socketPath }: Manager): Disposable & { readonly ids: ReadonlySet<string> } {
+/** Collects the hollow nodes that are declared down, and says why, until it is disposed. */
+function watchDown(
+  { socketPath, client }: Manager,
+  say: (line: string) => void,
+): Disposable & { readonly ids: ReadonlySet<string> } {
   const ids = new Set<string>();
+  const explain = async (id: string): Promise<void> => {
+    const { Status } = (await client.call("GET", `/nodes/${id}`)) as { Status: unknown };
+    say(`node ${id} was declared down: ${JSON.stringify(Status)}`);
+  };
   const filters = encodeURIComponent(JSON.stringify({ type: ["node"] }));
   const request = get({ socketPath, path: `/events?filters=${filters}` }, (response) => {
     createInterface(response)
       .on("line", (line) => {
         const { ID, Attributes } = (JSON.parse(line) as NodeEvent).Actor;
-        if (Attributes["state.new"] === "down" && Attributes["name"]?.startsWith("hollow"))
-          ids.add(ID);
+        if (Attributes["state.new"] !== "down" || !Attributes["name"]?.startsWith("hollow")) return;
+        ids.add(ID);
+        explain(ID).catch((error: unknown) =>
+          say(`node ${ID} was declared down: ${String(error)}`),
+        );
       })
       // The connection is cut when the watch ends.
       .on("error", () => {});
@@ -35,7 +45,7 @@ function watchDown({ socketPath }: Manager): Disposable & { readonly ids: Readon
 export async function killLeader(cluster: Cluster): Promise<readonly CaseResult[]> {
   const { managers, hollow, modules } = cluster;
   const leader = await managers.leader();
-  using down = watchDown(managers.all.find((one) => one !== leader) as Manager);
+  using down = watchDown(managers.all.find((one) => one !== leader) as Manager, modules.say);
   const [nodes, started] = [hollow.count("nodes"), hollow.count("started")];
   const sessions = hollow.count("sessions") + nodes;
   const isBack = (): boolean =>

@@ -63,6 +63,8 @@ export interface Beginning {
   readonly status: NodeStatus | null;
   /** Whether it counts for the brake: the node has been up, and has not said that it goes. */
   readonly isSilent: boolean;
+  /** How long it may wait on purpose before it connects to a new leader. That time does not count against it. */
+  readonly spreadMs: number;
 }
 
 /** What the verdicts depend on, besides time. */
@@ -130,9 +132,9 @@ export class Absences {
     };
   }
 
-  begin(nodeId: string, { cause, status, isSilent }: Beginning): void {
-    const entry = { cause, began: this.#now, verdict: status, isSilent, count: undefined };
-    this.#entries.set(nodeId, entry);
+  begin(nodeId: string, { cause, status, isSilent, spreadMs }: Beginning): void {
+    const began = { ...this.#now, calmMs: this.#now.calmMs + spreadMs };
+    this.#entries.set(nodeId, { cause, began, verdict: status, isSilent, count: undefined });
   }
 
   /** The node has registered. */

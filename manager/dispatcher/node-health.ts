@@ -11,6 +11,7 @@ import type { Controller } from "../store/controller.ts";
 import { isLeadershipLoss } from "../store/store.ts";
 import type { StoreEvent, StoreView } from "../store/tables.ts";
 import { Absences, type Cause, type Circumstances, type Verdict } from "./absences.ts";
+import { reconnectSpreadMs } from "./admission.ts";
 import {
   CHANGES_PER_TRANSACTION_MAX,
   type DispatcherModules,
@@ -198,7 +199,8 @@ export class NodeHealth implements Controller {
 
   /** Notes that the node has no session. If it has announced that, the announcement is the cause. */
   #begin(nodeId: string, found: Cause): void {
-    const node = this.#modules.store.view.node.get(nodeId);
+    const { view } = this.#modules.store;
+    const node = view.node.get(nodeId);
     if (!node) return;
     const { description, status } = node;
     const departure = description?.departure ?? Departure.NONE;
@@ -207,7 +209,8 @@ export class NodeHealth implements Controller {
     if (departure === Departure.SHUTDOWN && !isLost(node)) cause = "shutdown";
     const isSilent = departure === Departure.NONE && hasBeenUp(node);
     this.#countTime();
-    this.#absences.begin(nodeId, { cause, status, isSilent });
+    const spreadMs = reconnectSpreadMs(view.node.size);
+    this.#absences.begin(nodeId, { cause, status, isSilent, spreadMs });
     this.#keepTicking();
   }
 

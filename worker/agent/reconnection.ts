@@ -40,8 +40,9 @@ export class Reconnection {
   next(servedMs: number, error: SwarmError, random: Random): Attempt {
     const isStable = servedMs >= STABLE_SESSION_MS;
     const isLeaderGone = isStable || this.#wasCheck;
-    // If only this node's connection broke, it cannot afford to wait for the others.
-    this.#wasCheck = isStable && this.spreadMs > 0 && error.code !== "not-leader";
+    // If only this node's connection broke, it cannot afford to wait for the others: the leader counts its absence.
+    const isCounted = isStable || (servedMs > 0 && !this.#wasCheck);
+    this.#wasCheck = isCounted && this.spreadMs > 0 && error.code !== "not-leader";
     if (isStable) this.#boundMs = this.#redirects = 0;
     const boundMs = this.#wasCheck
       ? Math.min(this.spreadMs, SAME_LEADER_JITTER_MS)

@@ -3,6 +3,7 @@ import { NODE_STATES } from "../../../api/translate/node.ts";
 import type { Clock } from "../../../lib/clock.ts";
 import { silentLog } from "../../../lib/log.ts";
 import { SeededRandom } from "../../../lib/random.ts";
+import { reconnectSpreadMs } from "../../../manager/dispatcher/admission.ts";
 import {
   BRAKE_HOLD_MS,
   BRAKE_LINGER_MS,
@@ -161,8 +162,8 @@ describe("node health across leaders", () => {
     await health.ready("n499", make("NodeDescription", { hostname: "renamed" }), ADDR);
     assert.equal(cluster.store.view.node.get("n499")?.description?.hostname, "renamed");
     cluster.commits = 0;
-    // The time runs from when no more nodes arrive.
-    await cluster.clock.advance(newLeaderGraceMs + 1_900);
+    // The time runs from when no more nodes arrive, and none can still be waiting on purpose.
+    await cluster.clock.advance(reconnectSpreadMs(NODES) + newLeaderGraceMs + 1_900);
     assert.equal(cluster.commits, 0, "nobody is written off before the time is over");
     await cluster.clock.advance(1_000);
     assert.deepEqual(cluster.states(), { READY: NODES - missing, UNKNOWN: missing });

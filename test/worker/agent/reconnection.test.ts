@@ -34,6 +34,13 @@ describe("an agent's next attempt to register", () => {
     assert.deepEqual(next(0, REDIRECTED), [0, false]);
   });
 
+  it("asks the same leader again after a short session, but not twice in a row", () => {
+    const next = inSwarm(15_000);
+    for (let failures = 0; failures < 10; failures++) next(0, BROKEN);
+    assert.deepEqual(next(200, BROKEN), [1_000, true]);
+    assert.deepEqual(next(200, BROKEN), [15_000, false]);
+  });
+
   it("is spread out at once when the leader has stepped down", () => {
     assert.deepEqual(inSwarm(15_000)(MINUTE_MS, STEPPED_DOWN), [15_000, false]);
   });
