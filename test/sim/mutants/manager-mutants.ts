@@ -112,14 +112,18 @@ export const MANAGER_MUTANTS: readonly Mutant[] = [
       "    const reserved = reservationOf(task);\n    if (reserved && task.status?.state === TaskState.RUNNING) {",
     ],
   ),
-  managerMutant(
-    ["gone-are-told", "the scheduler wants to tell tasks that are gone why they wait"],
-    [
-      "scheduler/placer.ts",
-      "if (group.tasks.size === 0) this.#outdated.delete(group);",
-      "if (group.tasks.size < 0) this.#outdated.delete(group);",
-    ],
-  ),
+  {
+    ...managerMutant(
+      ["gone-are-told", "the scheduler wants to tell tasks that are gone why they wait"],
+      [
+        "scheduler/placer.ts",
+        "if (group.tasks.size === 0) this.#outdated.delete(group);",
+        "if (group.tasks.size < 0) this.#outdated.delete(group);",
+      ],
+    ),
+    // It takes two changes within a second to tasks that wait.
+    plan: { managers: 1, recruits: 0, workers: 2, thinkMs: 100, gapMs: 20_000 },
+  },
   managerMutant(
     ["lost-node-stays", "a node whose connection broke is not given up"],
     ["dispatcher/absences.ts", "connection: brokenStreamGraceMs,", "connection: Infinity,"],
