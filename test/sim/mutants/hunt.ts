@@ -35,9 +35,13 @@ const FIRST_SEEDS: Readonly<Record<string, number>> = {
   "release update-forgets-failures": 105,
   "release crash-loop-without-backoff": 140,
   "release grace-ignored": 27,
-  "release drain-stops-first": 56,
-  "release moved-to-the-cold": 63,
-  "release orphans-forgotten": 194,
+  "release drain-stops-first": 57,
+  "release global-job-gives-up": 11,
+  "release budget-unlimited": 11,
+  "release move-stops-first": 20,
+  "release address-not-awaited": 13,
+  "release moved-to-the-cold": 162,
+  "release orphans-forgotten": 330,
 };
 
 /** Number of mutants tested in parallel. */
