@@ -45,11 +45,19 @@ export async function openKernelPlane(
     return claim.release();
   };
   const tools = new Tools(modules.clock, rootless?.enter);
-  const lacks = await missingRequirement(tools);
-  if (lacks === "") return openPlane(options, rootless, { ...modules, tools, claim: { release } });
-  tools.close();
-  await release();
-  return lacks;
+  let plane: KernelPlane | undefined;
+  try {
+    const lacks = await missingRequirement(tools);
+    if (lacks !== "") return lacks;
+    plane = await openPlane(options, rootless, { ...modules, tools, claim: { release } });
+    return plane;
+  } finally {
+    // Also after an error: otherwise the next attempt of this process would find the claim taken.
+    if (!plane) {
+      tools.close();
+      await release();
+    }
+  }
 }
 
 async function openPlane(

@@ -60,6 +60,12 @@ describe("the data plane of a node", () => {
     assert.match(refusal, /^--data-plane kernel is not possible: another swarmd/);
   });
 
+  it("can be opened again after an attempt has failed", async () => {
+    const node = start();
+    assert.match(JSON.stringify(await node.call("openImpatiently", "auto")), /did not end in time/);
+    assert.equal((await described(node)).lacks, "");
+  });
+
   it("is the next one's when the first is gone", async () => {
     const first = start();
     await described(first);

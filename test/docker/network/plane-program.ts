@@ -46,20 +46,31 @@ export interface PlaneSettings {
   readonly reconcileMs?: number | undefined;
 }
 
-const calls = {
-  /** Opens it like swarmd does; returns the node's description, or the error. */
-  async openFor(choice: DataPlaneChoice): Promise<NodeNetworking | string> {
-    const place = { address: "", managers: [] };
-    const node = { nodeId: "n0", dockerHost: "", dir: "", fabricDir: "", place, obstacle: "" };
-    const options = { choice, ...node };
-    const modules = { clock: systemClock, random: systemRandom, log: silentLog };
-    try {
-      const opened = await openDataPlane(options, modules);
-      return await opened.describe(new AbortController().signal);
-    } catch (error) {
-      return messageOf(error);
-    }
+/** With it, every tool runs out of time. */
+const IMPATIENT: Clock = {
+  ...systemClock,
+  after(_ms, fire) {
+    queueMicrotask(fire);
+    return () => {};
   },
+};
+
+/** Opens the data plane like swarmd does; returns the node's description, or the error. */
+async function openFor(choice: DataPlaneChoice, clock: Clock): Promise<NodeNetworking | string> {
+  const place = { address: "", managers: [] };
+  const node = { nodeId: "n0", dockerHost: "", dir: "", fabricDir: "", place, obstacle: "" };
+  const modules = { clock, random: systemRandom, log: silentLog };
+  try {
+    const opened = await openDataPlane({ choice, ...node }, modules);
+    return await opened.describe(new AbortController().signal);
+  } catch (error) {
+    return messageOf(error);
+  }
+}
+
+const calls = {
+  openFor: (choice: DataPlaneChoice) => openFor(choice, systemClock),
+  openImpatiently: (choice: DataPlaneChoice) => openFor(choice, IMPATIENT),
 
   async open({ nodeId, material, dir, reconcileMs = 500 }: PlaneSettings): Promise<void> {
     const log = openLog({
