@@ -51,9 +51,14 @@ export class RelayProcess {
       child.on("error", ({ message }) => resolve(message));
       child.on("exit", (code, signal) => resolve(`it ended with ${signal ?? `status ${code}`}`));
     }).finally(release);
-    const cancel = clock.after(WAIT_MAX_MS, () => child.kill("SIGKILL"));
+    let isLate = false;
+    const cancel = clock.after(WAIT_MAX_MS, () => {
+      isLate = true;
+      child.kill("SIGKILL");
+    });
     this.ready = new Promise<void>((resolve, reject) => {
-      const fail = (reason: string): void => reject(failureOf(place, reason));
+      const fail = (reason: string): void =>
+        reject(isLate ? lateStart() : failureOf(place, reason));
       void this.ended.then(fail);
       child.on("message", (message: FromRelay) => {
         if (message.kind === "ready") resolve();
@@ -92,6 +97,11 @@ export class RelayProcess {
   #tell(message: ToRelay): void {
     if (this.#child.connected) this.#child.send(message, () => {});
   }
+}
+
+function lateStart(): SwarmError {
+  const text = `the relay for encrypted overlays has not started within ${WAIT_MAX_MS / 1000} s: check the machine's load`;
+  return new SwarmError("unavailable", text);
 }
 
 function failureOf({ port }: RelayPlace, reason: string): SwarmError {
