@@ -11,7 +11,7 @@ import { silentLog } from "../../../../lib/log.ts";
 import { sandboxRefusal } from "../../../../worker/runtime/process/sandbox.ts";
 import { make } from "../../../../proto/codec.ts";
 import type { Runtime, TaskController, TaskFiles } from "../../../../worker/runtime/runtime.ts";
-import { processTree, COMMAND_MARK, readStat } from "../../../../worker/runtime/proc.ts";
+import { processTree, COMMAND_MARK, readStat, TASK_MARK } from "../../../../worker/runtime/proc.ts";
 import { openProcessRuntime } from "../../../../worker/runtime/process/process-runtime.ts";
 import { taskFileDirOf } from "../../../../worker/runtime/task-files.ts";
 import { containerTask, noFiles, processTask } from "../tasks.ts";
@@ -250,7 +250,12 @@ for (const sandbox of [true, false])
     it("ends commands that an earlier swarmd ran in a task, and does not take them for it", async () => {
       const controller = await run("t1", "sleep", "1000");
       const pid = (await controller.facts(signal))?.pid ?? 0;
-      const environ = readFileSync(`/proc/${pid}/environ`, "utf8").split("\0").filter(Boolean);
+      // A process shows no environment while the kernel loads its program.
+      let environ: string[] = [];
+      await eventually(() => {
+        environ = readFileSync(`/proc/${pid}/environ`, "utf8").split("\0").filter(Boolean);
+        return environ.includes(`${TASK_MARK}=t1`);
+      });
       const env = Object.fromEntries(environ.map((entry) => entry.split(/=(.*)/s, 2)));
       // In its own session, and orphaned.
       const script = 'setsid sh -c "sleep 1000; true" & echo $!';
