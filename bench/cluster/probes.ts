@@ -47,25 +47,32 @@ export const EVERYDAY: Readonly<Record<string, Probe>> = {
   "service-ls": { pauseMs: 2_000, ask: (manager) => download(manager, "/services?status=true") },
 };
 
-/** Repeats the probes while `work` runs. Returns the median and the 99th percentile of each. */
+/** Repeats the probes while `work` runs. Returns the median, the 99th percentile and the failures of each. */
 export async function probing(
   { name, probes }: { readonly name: string; readonly probes: Readonly<Record<string, Probe>> },
   manager: Manager,
-  { clock, signal }: BenchModules,
+  { clock, signal, say }: BenchModules,
   work: () => Promise<unknown>,
 ): Promise<readonly CaseResult[]> {
   const state = { isOver: false };
   const repeat = async ([what, { pauseMs, ask }]: [string, Probe]): Promise<CaseResult[]> => {
     const times: number[] = [];
+    let failures = 0;
     await sleep(clock, pauseMs / 4, signal);
     do {
       const began = clock.monotonic();
-      await ask(manager);
+      await ask(manager).catch((error: unknown) => {
+        failures++;
+        say(`${name}/${what} failed: ${String(error)}`);
+      });
       times.push(clock.monotonic() - began);
       for (let ms = 0; ms < pauseMs && !state.isOver; ms += WRITE.pauseMs)
         await sleep(clock, WRITE.pauseMs, signal);
     } while (!state.isOver);
-    return [50, 99].map((p) => figure(`${name}/${what}/p${p}`, percentile(times, p) ?? NaN, "ms"));
+    return [
+      ...[50, 99].map((p) => figure(`${name}/${what}/p${p}`, percentile(times, p) ?? NaN, "ms")),
+      figure(`${name}/${what}/failed`, failures, "requests"),
+    ];
   };
   const [results] = await Promise.all([
     Promise.all(Object.entries(probes).map(repeat)),
