@@ -66,19 +66,50 @@ export class TaskTally {
   }
 }
 
-/** Counts the tasks of a service, and judges its dependencies. All counts are zero when it does not exist. */
-export function countTasks(view: StoreView, serviceId: string): ServiceTaskCounts {
-  const service = view.service.get(serviceId);
-  if (!service) return make("ServiceTaskCounts", { serviceId });
+/** Counts the tasks of services, and judges their dependencies. All counts are zero for one that does not exist. */
+export function countTasks(
+  view: StoreView,
+  serviceIds: readonly string[],
+): readonly ServiceTaskCounts[] {
+  const lost = runningOnDownNodes(view);
+  return serviceIds.map((serviceId) => {
+    const service = view.service.get(serviceId);
+    if (!service) return make("ServiceTaskCounts", { serviceId });
+    const dependencies = (service.spec?.dependsOn ?? []).map((dependency) => ({
+      dependency,
+      met: isMet(dependency, view),
+    }));
+    const { desired, running, completed } = countsOf(service, view, lost.get(serviceId) ?? 0);
+    return make("ServiceTaskCounts", { serviceId, desired, running, completed, dependencies });
+  });
+}
+
+/** The tasks of a replicated service are not read: clients poll these counts, and it may have 100,000. */
+function countsOf(
+  service: Service,
+  view: StoreView,
+  lost: number,
+): Pick<TaskTally, "desired" | "running" | "completed"> {
   const tally = new TaskTally(service);
+  if (service.spec?.mode === "replicated") {
+    const running = view.task.by("running", service.id).size - lost;
+    return { desired: tally.desired, running, completed: tally.completed };
+  }
   const node: NodeLookup = (id) => view.node.get(id);
-  for (const task of view.task.by("service", serviceId)) tally.add(task, node);
-  const { desired, running, completed } = tally;
-  const dependencies = (service.spec?.dependsOn ?? []).map((dependency) => ({
-    dependency,
-    met: isMet(dependency, view),
-  }));
-  return make("ServiceTaskCounts", { serviceId, desired, running, completed, dependencies });
+  for (const task of view.task.by("service", service.id)) tally.add(task, node);
+  return tally;
+}
+
+/** For each service, how many of its tasks were last reported as running by a node that is down. */
+function runningOnDownNodes(view: StoreView): ReadonlyMap<string, number> {
+  const counts = new Map<string, number>();
+  for (const node of view.node.all()) {
+    if (node.status?.state !== NodeState.DOWN) continue;
+    for (const task of view.task.by("node", node.id))
+      if (stateOf(task) === TaskState.RUNNING)
+        counts.set(task.serviceId, (counts.get(task.serviceId) ?? 0) + 1);
+  }
+  return counts;
 }
 
 /** How many tasks the service should have, if its mode says so. */

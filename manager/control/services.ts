@@ -206,7 +206,7 @@ function listStatuses(
   { store }: ControlModules,
   { serviceIds }: ListServiceStatusesRequest,
 ): ListServiceStatusesResponse {
-  return { statuses: serviceIds.map((id) => countTasks(store.view, id)) };
+  return { statuses: countTasks(store.view, serviceIds) };
 }
 
 /** The calls on services. */

@@ -145,6 +145,7 @@ const subnetLeases = (cidr: string): readonly string[] =>
   blocksAround(cidr).map((block) => `subnet/${block}`);
 
 const isSameService = (a: Task, b: Task): boolean => a.serviceId === b.serviceId;
+const isRunning = ({ status }: Task): boolean => status?.state === TaskState.RUNNING;
 
 /** The schema of every kind. Snapshots contain the tables in this order. */
 export const SCHEMAS = {
@@ -239,6 +240,11 @@ export const SCHEMAS = {
       node: {
         keysOf: (task: Task) => (task.nodeId ? [task.nodeId] : NONE),
         isSame: (a: Task, b: Task) => a.nodeId === b.nodeId,
+      },
+      /** By service: the tasks whose last report says that they run. */
+      running: {
+        keysOf: (task: Task) => (task.serviceId && isRunning(task) ? [task.serviceId] : NONE),
+        isSame: (a: Task, b: Task) => isRunning(a) === isRunning(b) && isSameService(a, b),
       },
       slot: {
         keysOf: (task: Task) => (task.serviceId ? [slotKey(task)] : NONE),

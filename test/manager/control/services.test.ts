@@ -645,6 +645,13 @@ describe("control: services", () => {
       { serviceId: service.id, desired: 3, running: 2, completed: 0, dependencies: [] },
       { serviceId: "gone", desired: 0, running: 0, completed: 0, dependencies: [] },
     ]);
+    const failed = make("TaskStatus", { state: TaskState.FAILED });
+    await harness.store.update((tx) => {
+      tx.update("task", { ...harness.stored("task", "t1"), status: failed });
+      tx.remove("task", harness.stored("task", "t2"));
+    });
+    const later = await harness.api.listServiceStatuses(request, harness.call);
+    assert.equal(later.statuses[0]?.running, 0);
   });
 
   it("counts of a job only the tasks of its current iteration", async () => {

@@ -62,12 +62,12 @@ describe("services that have run in another swarm", () => {
       await cluster.add({ ...service, jobStatus: run(0), imported });
       await addWeb([""]);
       assert.deepEqual(cluster.tasks("job"), []);
-      assert.equal(countTasks(cluster.store.view, service.id).completed, 2);
+      assert.equal(countTasks(cluster.store.view, [service.id])[0]?.completed, 2);
       await cluster.store.update((tx) =>
         tx.update("service", { ...tx.view.service.get(service.id)!, jobStatus: run(1) }),
       );
       await cluster.clock.until(() => cluster.tasks("job").length > 0, 60_000);
       assert.equal(cluster.tasks("job")[0]?.desiredState, TaskState.COMPLETE);
-      assert.equal(countTasks(cluster.store.view, service.id).completed, 0);
+      assert.equal(countTasks(cluster.store.view, [service.id])[0]?.completed, 0);
     });
 });
