@@ -10,7 +10,8 @@ const HEARTBEAT_PERIOD_MAX_MS = 60_000;
 /** Messages of one kind are spread to 250 a second after a burst of as many, as far as the longest wait allows. */
 const MESSAGE_INTERVAL_MS = 4;
 const BURST_MS = 1_000;
-const WAIT_MAX_MS = 5_000;
+/** One round of 5,000 nodes. A shorter limit would give them more turns, and the leader more messages for each task. */
+const WAIT_MAX_MS = 20_000;
 
 /** The heartbeat period in a swarm of that size; never shorter than the one that was set. */
 export function heartbeatPeriodMs(setMs: number, nodes: number): number {

@@ -1,11 +1,15 @@
 import { SwarmError } from "../../lib/errors.ts";
-import { firstOf } from "../../lib/first-of.ts";
 import { TaskState, type Task, type TaskStatus } from "../../proto/generated.ts";
 import type { Transaction } from "../store/transaction.ts";
-import { CHANGES_PER_TRANSACTION_MAX, type DispatcherModules } from "./options.ts";
+import type { DispatcherModules } from "./options.ts";
 
 /** Maximum number of reports waiting to be written. Beyond that, agents are asked to retry. */
 const QUEUE_MAX = 100_000;
+
+/** Most reports in one transaction. Only one is in flight, so this also limits the reports written per commit time. */
+const SLICE_REPORTS_MAX = 1_000;
+/** A transaction takes no further report once their texts have that many characters, well below what the store refuses. */
+const SLICE_CHARACTERS_MAX = 500_000;
 
 interface Report {
   readonly status: TaskStatus;
@@ -75,8 +79,7 @@ export class StatusWriter {
   async #drain(): Promise<void> {
     this.#writing = true;
     while (this.#queue.size > 0) {
-      const slice = firstOf(this.#queue, CHANGES_PER_TRANSACTION_MAX);
-      for (const [taskId] of slice) this.#queue.delete(taskId);
+      const slice = this.#takeSlice();
       let failure: { readonly error: unknown } | undefined;
       try {
         await this.#modules.store.update((tx) => {
@@ -88,6 +91,19 @@ export class StatusWriter {
       for (const [, report] of slice) for (const batch of report.waiters) settle(batch, failure);
     }
     this.#writing = false;
+  }
+
+  /** Takes the oldest reports that fit into one transaction out of the queue. */
+  #takeSlice(): ReadonlyMap<string, Report> {
+    const slice = new Map<string, Report>();
+    let characters = 0;
+    for (const [taskId, report] of this.#queue) {
+      if (slice.size >= SLICE_REPORTS_MAX || characters >= SLICE_CHARACTERS_MAX) break;
+      slice.set(taskId, report);
+      this.#queue.delete(taskId);
+      characters += report.status.message.length + report.status.err.length;
+    }
+    return slice;
   }
 
   #write(tx: Transaction, taskId: string, status: TaskStatus): void {

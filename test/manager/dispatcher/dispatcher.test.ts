@@ -256,6 +256,34 @@ describe("dispatcher", () => {
     await stop();
   });
 
+  for (const [what, tasks, err, sizes] of [
+    ["a backlog of reports in large transactions", 2_500, "", [1_000, 1_000, 500]],
+    [
+      "reports with long errors in transactions that fit",
+      60,
+      "e".repeat(100_000),
+      Array(12).fill(5),
+    ],
+  ] as const)
+    it(`writes ${what}`, async () => {
+      const { store, dispatcher, stop } = await open();
+      const { sessionId } = await connect(dispatcher, "n1");
+      const ids = Array.from({ length: tasks }, (_, i) => `many${i}`);
+      await store.update((tx) => {
+        for (const id of ids)
+          tx.create("task", aTask(id, aService("web"), { nodeId: "n1", status: assigned }));
+      });
+      const written: number[] = [];
+      store.onCommit(({ events }) => {
+        if (events[0]?.kind === "task") written.push(events.length);
+      });
+      const updates = ids.flatMap((id) => report(sessionId, id, TaskState.FAILED, err).updates);
+      const request = make("UpdateTaskStatusRequest", { sessionId, updates });
+      await dispatcher.updateTaskStatus(request, callFrom("n1"));
+      assert.deepEqual(written, sizes);
+      await stop();
+    });
+
   it("refuses reports about another node's task", async () => {
     const { store, dispatcher, stop } = await open();
     const { sessionId } = await connect(dispatcher, "n1");

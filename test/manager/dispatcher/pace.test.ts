@@ -22,14 +22,15 @@ describe("the pace of the dispatcher", () => {
     assert.deepEqual(take(3, 1_000), [4, 8, 12]);
   });
 
-  it("lets nobody wait for longer than a round of all nodes, or five seconds", () => {
+  it("lets nobody wait for longer than a round of all nodes, or 20 seconds", () => {
     assert.equal(take(10_000, 5).at(-1), 20);
-    assert.equal(take(10_000, 5_000).at(-1), 5_000);
+    assert.equal(take(10_000, 5_000).at(-1), 20_000);
+    assert.equal(take(10_000, 9_000).at(-1), 20_000);
   });
 
   it("is back to no waits after a quiet time", () => {
     take(10_000, 5_000);
-    nowMs += 6_000;
+    nowMs += 21_000;
     assert.deepEqual(new Set(take(250, 5_000)), new Set([0]));
   });
 });
