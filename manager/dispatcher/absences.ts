@@ -63,7 +63,7 @@ export interface Beginning {
   readonly status: NodeStatus | null;
   /** Whether it counts for the brake: the node has been up, and has not said that it goes. */
   readonly isSilent: boolean;
-  /** How long it may wait on purpose before it connects to a new leader. That time does not count against it. */
+  /** How long it may wait on purpose before it looks for a new leader. See {@link extraMs}. */
   readonly spreadMs: number;
 }
 
@@ -91,6 +91,7 @@ interface Readings {
 interface Entry {
   readonly cause: Cause;
   readonly began: Readings;
+  readonly spreadMs: number;
   /** What the store has, or is about to get. */
   verdict: Verdict | null;
   isSilent: boolean;
@@ -115,6 +116,11 @@ export class Absences {
     this.#times = times;
   }
 
+  /** How many nodes are absent. */
+  get size(): number {
+    return this.#entries.size;
+  }
+
   has(nodeId: string): boolean {
     return this.#entries.has(nodeId);
   }
@@ -134,7 +140,8 @@ export class Absences {
 
   begin(nodeId: string, { cause, status, isSilent, spreadMs }: Beginning): void {
     const began = { ...this.#now, calmMs: this.#now.calmMs + spreadMs };
-    this.#entries.set(nodeId, { cause, began, verdict: status, isSilent, count: undefined });
+    const entry = { cause, began, spreadMs, verdict: status, isSilent, count: undefined };
+    this.#entries.set(nodeId, entry);
   }
 
   /** The node has registered. */
@@ -237,7 +244,7 @@ export class Absences {
   }
 
   #down(entry: Entry, message: string, dueMs: number, { graces }: Circumstances): Verdict {
-    const fromMs = Math.max(dueMs, extraMs(entry.cause, graces));
+    const fromMs = Math.max(dueMs, extraMs(entry, graces));
     entry.count = { baseMs: DEFAULTS.statelessGraceMs, fromMs };
     const absence = { countedMs: this.#countOf(entry, graces), held: false };
     return {
@@ -259,7 +266,7 @@ export class Absences {
     // The previous leader has declared it down.
     entry.count ??= {
       baseMs: entry.verdict?.absence?.countedMs ?? 0,
-      fromMs: extraMs(entry.cause, graces),
+      fromMs: extraMs(entry, graces),
     };
     const { baseMs, fromMs } = entry.count;
     return baseMs + Math.floor(Math.max(0, this.#awayMs(entry) - fromMs));
@@ -275,6 +282,11 @@ export class Absences {
   }
 }
 
-function extraMs(cause: Cause, { heartbeatMs }: Graces): number {
-  return cause === "new-leader" ? NEW_LEADER_HEARTBEATS * heartbeatMs : 0;
+/**
+ * Absence that does not count towards grace periods longer than the shortest. A node that cannot reach this leader takes it for
+ * gone and waits for its part of the spread. For a new leader, the spread is not counted at all.
+ */
+function extraMs({ cause, spreadMs }: Entry, { heartbeatMs }: Graces): number {
+  if (cause === "new-leader") return NEW_LEADER_HEARTBEATS * heartbeatMs;
+  return cause === "connection" || cause === "heartbeat" ? spreadMs : 0;
 }

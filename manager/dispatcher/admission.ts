@@ -6,8 +6,9 @@ import { deadline } from "../../lib/deadline.ts";
 const PLANNING_WAIT_MAX_MS = 1_000;
 
 /** Time for each node when all connect to a new leader; a little more than a registration costs it. */
-const SPREAD_MS_PER_NODE = 15;
-const SPREAD_MAX_MS = 15_000;
+const SPREAD_MS_PER_NODE = 20;
+/** Enough for 5,000 nodes. If they come faster than the leader admits them, their attempts time out and are repeated. */
+const SPREAD_MAX_MS = 100_000;
 /** So few nodes may all come at once. */
 const UNSPREAD_NODES_MAX = 32;
 

@@ -24,6 +24,9 @@ const RETRY_MS = 500;
 /** Interval at which absent nodes are judged. */
 const TICK_MS = 100;
 
+/** Judging reads every absent node, so it takes a further tick for each so many of them. */
+const ABSENCES_PER_TICK = 500;
+
 /** Delay of a tick beyond which the leader counts as stalled. */
 const TICK_LATE_MAX_MS = 50;
 
@@ -92,6 +95,7 @@ export class NodeHealth implements Controller {
   #ownGraces: readonly number[] | undefined;
   /** The tick that is due, until when its time has been counted, and how much more of it may be. */
   #tick: { readonly cancel: Cancel; countedAt: number; leftMs: number } | undefined;
+  #ticksUnjudged = 0;
   #isStopped = false;
   #wake: () => void = () => {};
 
@@ -245,6 +249,8 @@ export class NodeHealth implements Controller {
   #judge(): void {
     this.#countTime();
     this.#tick = undefined;
+    if (++this.#ticksUnjudged * ABSENCES_PER_TICK < this.#absences.size) return this.#keepTicking();
+    this.#ticksUnjudged = 0;
     const { verdicts, isPending } = this.#absences.judge(this.#circumstances());
     for (const [nodeId, verdict] of verdicts) this.#verdicts.set(nodeId, verdict);
     if (verdicts.size > 0) this.#wake();

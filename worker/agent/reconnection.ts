@@ -12,6 +12,8 @@ const STABLE_SESSION_MS = 1_000;
 const RECONNECT_JITTER_MS = 50;
 /** In a large swarm, the agent asks the same leader again within this time, long before the node counts as down. */
 const SAME_LEADER_JITTER_MS = 1_000;
+/** After a timeout, the bound is at least this share of the spread: the leader may have more connections than it can accept. */
+const TIMEOUT_SPREAD_SHARE = 0.25;
 /** Redirections to a leader that are followed without a wait. */
 const REDIRECTS_MAX = 3;
 
@@ -57,7 +59,8 @@ export class Reconnection {
     this.#redirects = 0;
     if (error.code === "not-leader") return Math.max(ELECTION_WAIT_MS, this.spreadMs);
     const mostMs = Math.max(BACKOFF_MAX_MS, this.spreadMs);
-    this.#boundMs = Math.min(mostMs, BACKOFF_STEP_MS + 2 * this.#boundMs);
+    const leastMs = error.code === "deadline" ? this.spreadMs * TIMEOUT_SPREAD_SHARE : 0;
+    this.#boundMs = Math.min(mostMs, Math.max(leastMs, BACKOFF_STEP_MS + 2 * this.#boundMs));
     return this.#boundMs;
   }
 }

@@ -135,6 +135,33 @@ describe("node health across leaders", () => {
     assert.deepEqual(cluster.states(), { READY: NODES - 1, DOWN: 1 });
   });
 
+  it("does not count the time for which a node may wait on purpose towards longer grace periods", async () => {
+    await addNodes();
+    const health = await cluster.nextLeader();
+    for (const id of ids) await health.ready(id, description, ADDR);
+    await cluster.clock.advance(5_000);
+    health.disconnected("n0");
+    const countedMs = () => cluster.status("n0")?.absence?.countedMs ?? 0;
+    await cluster.clock.advance(3_200);
+    assert.equal(countedMs(), 3_000);
+    await cluster.clock.advance(reconnectSpreadMs(NODES) + 13_000);
+    assert.equal(countedMs(), 3_000);
+    await cluster.clock.advance(1_000);
+    assert.equal(countedMs(), 20_000);
+  });
+
+  it("judges thousands of absent nodes, though less often", async () => {
+    const many = Array.from({ length: 2_000 }, (_, at) => `many${at}`);
+    await cluster.store.update((tx) => {
+      for (const id of many) tx.create("node", aNode(id, { status: READY, description }));
+    });
+    await cluster.nextLeader();
+    await cluster.clock.advance(reconnectSpreadMs(many.length) + newLeaderGraceMs - 100);
+    assert.deepEqual(cluster.states(), { READY: many.length });
+    await cluster.clock.advance(600);
+    assert.deepEqual(cluster.states(), { UNKNOWN: many.length });
+  });
+
   it("declares no node down while a crowd reconnects, and the rest once it has", async () => {
     await addNodes();
     const health = await cluster.nextLeader();

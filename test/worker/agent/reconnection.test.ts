@@ -41,6 +41,16 @@ describe("an agent's next attempt to register", () => {
     assert.deepEqual(next(200, BROKEN), [15_000, false]);
   });
 
+  it("backs off further after a timeout in a large swarm, but not in a small one", () => {
+    const late = new SwarmError("deadline", "too late");
+    const next = inSwarm(100_000);
+    assert.deepEqual(
+      [next(0, BROKEN), next(0, late), next(0, late), next(0, late)],
+      [100, 25_000, 50_100, 100_000].map((ms) => [ms, false]),
+    );
+    assert.deepEqual(inSwarm(0)(0, late), [100, false]);
+  });
+
   it("is spread out at once when the leader has stepped down", () => {
     assert.deepEqual(inSwarm(15_000)(MINUTE_MS, STEPPED_DOWN), [15_000, false]);
   });
