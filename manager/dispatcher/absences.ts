@@ -109,6 +109,8 @@ export class Absences {
   readonly #brake = new Brake();
   #now: Readings = { awakeMs: 0, openMs: 0, calmMs: 0 };
   #arrivedAtMs = -Infinity;
+  /** Whether a crowd was still away when the last node registered. The clocks stand still while no node is away. */
+  #hasCrowdBehind = false;
   /** The nodes that have reconnected in the present crowd. Each counts once, so that none holds the clocks for good. */
   readonly #reconnected = new Set<string>();
 
@@ -128,7 +130,7 @@ export class Absences {
   /** Moves the clocks on by time in which the leader was not stalled. */
   pass(ms: number, isQueued: boolean): void {
     const { awakeMs, openMs, calmMs } = this.#now;
-    const isArriving = awakeMs - this.#arrivedAtMs < ARRIVAL_GAP_MS;
+    const isArriving = this.#isArriving;
     const isCrowded = this.#isCrowded;
     if (!isCrowded) this.#reconnected.clear();
     this.#now = {
@@ -139,7 +141,10 @@ export class Absences {
   }
 
   begin(nodeId: string, { cause, status, isSilent, spreadMs }: Beginning): void {
-    const began = { ...this.#now, calmMs: this.#now.calmMs + spreadMs };
+    const { awakeMs, openMs, calmMs } = this.#now;
+    // Behind a crowd, the node's next attempt may time out. It then waits as it would for a new leader.
+    const mayWait = cause === "connection" && this.#isArriving && this.#hasCrowdBehind;
+    const began = { awakeMs, openMs: openMs + (mayWait ? spreadMs : 0), calmMs: calmMs + spreadMs };
     const entry = { cause, began, spreadMs, verdict: status, isSilent, count: undefined };
     this.#entries.set(nodeId, entry);
   }
@@ -151,6 +156,7 @@ export class Absences {
     if (isInCrowd) this.#reconnected.add(nodeId);
     if (cause === "new-leader" || isInCrowd) this.#arrivedAtMs = this.#now.awakeMs;
     this.forget(nodeId);
+    this.#hasCrowdBehind = this.#isCrowded;
   }
 
   forget(nodeId: string): void {
@@ -185,6 +191,10 @@ export class Absences {
       isPending ||= this.#nextMs(nodeId, entry, facts) < Infinity;
     }
     return { verdicts, isPending };
+  }
+
+  get #isArriving(): boolean {
+    return this.#now.awakeMs - this.#arrivedAtMs < ARRIVAL_GAP_MS;
   }
 
   get #isCrowded(): boolean {
