@@ -7,7 +7,7 @@ import { planHolds } from "./holds.ts";
 import { reconcileSlots } from "./reconcile-slots.ts";
 import { mayRestart } from "./restart-policy.ts";
 import { contextAt, placeTask, type ServiceContext } from "./service-context.ts";
-import { BY_NUMBER, newestTask, slotAt, type Slot, type Slots } from "./slot.ts";
+import { BY_NUMBER, newestTask, slotAt, type Slot } from "./slot.ts";
 import { unsorted, type ServiceSlots } from "./steady.ts";
 
 /** Plans a replicated service. Scaling comes first, so that no task is restarted only to be removed. */
@@ -17,39 +17,46 @@ export function planReplicated(ctx: ServiceContext, table: ServiceSlots, draft: 
   const held = ctx.service.holds.length;
   if (held === 0 && isAtScale(table, replicas)) return reconcileSlots(ctx, table, draft);
   if (held > 0 && planHolds(ctx, table.slots, draft)) return;
-  const kept = planScale(ctx, table.slots, Math.max(0, replicas - held), draft);
-  if (!draft.full) reconcileSlots(ctx, unsorted(kept), draft);
+  const kept = planScale(ctx, table, Math.max(0, replicas - held), draft);
+  if (!draft.full) reconcileSlots(ctx, unsorted(kept()), draft);
 }
 
 /**
  * Brings the number of slots to `replicas`. New slots take the lowest free numbers; surplus slots are removed from
  * the end of the order of {@link bySeniority}. A slot never changes its number. Slots that are held are left out.
- * @returns the remaining slots
+ * Adding slots does not read the steady ones, because a large service grows in many transactions.
+ * @returns a function that lists the remaining slots
  */
-export function planScale(
+function planScale(
   ctx: ServiceContext,
-  slots: Slots,
+  { slots, others, firstGap }: ServiceSlots,
   replicas: number,
   draft: Draft,
-): readonly Slot[] {
-  const live: Slot[] = [];
-  const dead: Slot[] = [];
+): () => readonly Slot[] {
   const held = new Set(ctx.service.holds.map(({ slot }) => slot));
-  for (const slot of slots.values())
-    if (!held.has(slot.slot))
-      (slot.steady || holdsPlace(slot, contextAt(ctx, slot).service) ? live : dead).push(slot);
-  const ranked = live.length > replicas ? bySeniority(live) : live;
-  for (const slot of ranked.splice(replicas)) discard(slot, draft);
+  const dead = new Set<Slot>();
+  let number = firstGap;
+  for (const slot of others) {
+    if (held.has(slot.slot) || holdsPlace(slot, contextAt(ctx, slot).service)) continue;
+    dead.add(slot);
+    number = Math.max(1, Math.min(number, slot.slot));
+  }
+  const live = (): Slot[] =>
+    [...slots.values()].filter((slot) => !held.has(slot.slot) && !dead.has(slot));
+  const liveCount = slots.size - dead.size - [...held].filter((one) => slots.has(one)).length;
+  const ranked = liveCount > replicas ? bySeniority(live()) : undefined;
+  for (const slot of ranked?.splice(replicas) ?? []) discard(slot, draft);
+  const added: Slot[] = [];
   const unused = new Set(dead);
-  for (let number = 1; ranked.length < replicas && !draft.full; number++) {
+  for (; liveCount + added.length < replicas && !draft.full; number++) {
     const known = slots.get(number);
     if (held.has(number) || (known && !unused.delete(known))) continue;
     const slot = slotAt(slots, BY_NUMBER, number);
     placeTask(contextAt(ctx, slot), slot, draft);
-    ranked.push(slot);
+    added.push(slot);
   }
   for (const slot of unused) discard(slot, draft);
-  return ranked;
+  return () => ranked ?? [...live(), ...added];
 }
 
 /** Whether the service has the right number of slots. A quick check for the common case. */

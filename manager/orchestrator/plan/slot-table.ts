@@ -22,6 +22,7 @@ export class SlotTable implements ServiceSlots {
   readonly #slots: Map<SlotKey, Slot>;
   readonly #groups = new Map<string, Group>();
   readonly #others = new Set<Slot>();
+  #firstGap = 1;
 
   constructor(tasks: Iterable<Task>, rule: SlotRule, node: NodeLookup) {
     this.#rule = rule;
@@ -33,6 +34,11 @@ export class SlotTable implements ServiceSlots {
   /** The slots as of the last change. */
   get slots(): Slots {
     return this.#slots;
+  }
+
+  get firstGap(): number {
+    while (this.#slots.has(this.#firstGap)) this.#firstGap++;
+    return this.#firstGap;
   }
 
   get all(): readonly Slot[] {
@@ -91,6 +97,7 @@ export class SlotTable implements ServiceSlots {
     if (slot.wanted.length > 0 || slot.past.length > 0) return this.#note(slot);
     this.#leave(slot);
     this.#slots.delete(key);
+    this.#firstGap = Math.max(1, Math.min(this.#firstGap, slot.slot));
   }
 
   #note(slot: Slot): void {

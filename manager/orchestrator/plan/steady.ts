@@ -28,6 +28,8 @@ export interface SortedSlots {
 /** The slots of one service. */
 export interface ServiceSlots extends SortedSlots {
   readonly slots: Slots;
+  /** Every number from 1 up to this one, excluding it, has a slot. */
+  readonly firstGap: number;
 }
 
 /** Wraps slots that have not been grouped. */

@@ -91,7 +91,7 @@ interface Outcome {
 function run(service: Service, tasks: readonly Task[], now = NOW): Outcome {
   const draft = new Draft(Infinity);
   const slots = groupTasks(tasks, BY_NUMBER);
-  const table = { slots, ...unsorted([...slots.values()]) };
+  const table = { slots, firstGap: 1, ...unsorted([...slots.values()]) };
   planReplicated(contextOf(service, now), table, draft);
   const after = new Map(tasks.map((task) => [task.id, task]));
   for (const task of draft.updates) after.set(task.id, task);

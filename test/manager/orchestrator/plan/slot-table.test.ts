@@ -135,6 +135,17 @@ describe("slot table", () => {
     );
   });
 
+  it("knows the lowest number without a slot, also after slots have gone", () => {
+    const tasks = [1, 2, 3, 5].map((slot) => make("Task", { id: `t${slot}`, slot }));
+    const table = new SlotTable(tasks, BY_NUMBER, () => undefined);
+    assert.equal(table.firstGap, 4);
+    table.apply(ChangeKind.REMOVE, tasks[1], tasks[1]!);
+    assert.equal(table.firstGap, 2);
+    for (const slot of [2, 4])
+      table.apply(ChangeKind.CREATE, undefined, make("Task", { id: `u${slot}`, slot }));
+    assert.equal(table.firstGap, 6);
+  });
+
   it("leads to the same plan as slots of which nothing is noted", () => {
     fc.assert(
       fc.property(someSteps, (steps) => {
@@ -165,12 +176,13 @@ describe("slot table", () => {
           const slots = new Map(
             [...noted].map(([key, slot]) => [key, { ...slot, steady: undefined }]),
           );
-          return { slots, ...unsorted([...slots.values()]) };
+          return { slots, firstGap: 1, ...unsorted([...slots.values()]) };
         };
         const fresh = new SlotTable(tasks, BY_NUMBER, node);
         assert.deepEqual(bare(fresh.slots).slots, groupTasks(tasks, BY_NUMBER));
         for (const [noted, replicas] of [
           [table, table.slots.size],
+          [table, SLOTS + 1],
           [fresh, SLOTS],
         ] as const) {
           const expected = plan(bare(noted.slots), replicas);
