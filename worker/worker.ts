@@ -224,9 +224,7 @@ export class Worker {
     scope.run((inner) => runAgent({ caller }, modules, inner));
     const { runtime, dataPlane, clock } = this.#modules;
     if (dataPlane)
-      scope.run((inner) =>
-        watchListening(() => tasks.runners(), dataPlane.portTroubles, clock, inner),
-      );
+      scope.run((inner) => watchListening(tasks, dataPlane.portTroubles, clock, inner));
     const leaveEngine = runtime.onEngine?.(() => dataPlane?.review());
     try {
       await scope.join();

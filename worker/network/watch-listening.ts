@@ -1,4 +1,5 @@
 import { readlink } from "node:fs/promises";
+import { abortable } from "../../lib/abort.ts";
 import { sleep, type Clock } from "../../lib/clock.ts";
 import { taskName } from "../../model/task-name.ts";
 import { PortProtocol, PublishMode, TaskState } from "../../proto/generated.ts";
@@ -20,6 +21,13 @@ const TASKS_MAX = 100;
 export interface RunningTask {
   readonly task: Task;
   readonly status: TaskStatus;
+}
+
+/** The tasks of this node. */
+export interface RunningTasks {
+  runners(): readonly RunningTask[];
+  /** Calls `listener` for every new task; returns the unsubscriber. */
+  onTask(listener: (task: RunningTask) => void): () => void;
 }
 
 /** TCP ports on which the network namespace of a process listens; null if it is this node's own, or cannot be read. */
@@ -47,6 +55,17 @@ function publishedPorts({ endpoint }: Task): readonly PortConfig[] {
   );
 }
 
+/** Returns when the node has a task with published ports. */
+async function untilPublishing(tasks: RunningTasks, signal: AbortSignal): Promise<void> {
+  const publishes = ({ task }: RunningTask): boolean => publishedPorts(task).length > 0;
+  if (tasks.runners().some(publishes)) return;
+  let release = (): void => {};
+  const found = new Promise<void>((resolve) => {
+    release = tasks.onTask((one) => publishes(one) && resolve());
+  });
+  await abortable(found, signal).finally(release);
+}
+
 /** Why clients of the task's published ports are refused, by port. Empty if they are not, or if that is unknown. */
 function reasonsOf(task: Task, ports: ReadonlySet<number> | null): ReadonlyMap<string, string> {
   const silent = publishedPorts(task).filter((port) => ports?.has(port.targetPort) === false);
@@ -63,7 +82,7 @@ function reasonsOf(task: Task, ports: ReadonlySet<number> | null): ReadonlyMap<s
  * once seen to listen is not checked again.
  */
 export async function watchListening(
-  running: () => readonly RunningTask[],
+  running: RunningTasks,
   troubles: PortTroubles,
   clock: Clock,
   signal: AbortSignal,
@@ -73,9 +92,11 @@ export async function watchListening(
   const found = new Map<string, ReadonlyMap<string, string>>();
   let reported: ReadonlyMap<string, string> = new Map();
   for (;;) {
+    if (found.size === 0) await untilPublishing(running, signal);
     await sleep(clock, LOOK_MS, signal);
     const tasks = new Map(
-      running()
+      running
+        .runners()
         .filter(({ task, status }) => isDue(task, status, clock.now()))
         .map((one) => [one.task.id, one]),
     );

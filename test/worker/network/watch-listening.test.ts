@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { make } from "../../../proto/codec.ts";
 import { PortProtocol, PublishMode, TaskState } from "../../../proto/generated.ts";
-import { watchListening } from "../../../worker/network/watch-listening.ts";
+import { watchListening, type RunningTask } from "../../../worker/network/watch-listening.ts";
 import { listenedPorts } from "../../../worker/runtime/listened-ports.ts";
 import { PortTroubles } from "../../../worker/network/port-troubles.ts";
 import { SimClock } from "../../fakes/sim-clock.ts";
@@ -39,14 +39,23 @@ describe("a published port that no program listens on", () => {
       endpoint: make("Endpoint", { ports }),
     });
     const status = make("TaskStatus", { state: TaskState.RUNNING, timestampMs: clock.now() });
-    let running = [{ task, status }];
+    let running = [{ task: make("Task", { id: "t0" }), status }];
+    let looks = 0;
+    const listeners = new Set<(one: RunningTask) => void>();
     const watching = watchListening(
-      () => running,
+      {
+        runners: () => (looks++, running),
+        onTask: (listener) => (listeners.add(listener), () => listeners.delete(listener)),
+      },
       troubles,
       clock,
       stopped.signal,
       () => Promise.resolve(new Set(listening)),
     );
+    await clock.advance(60_000);
+    assert.equal(looks, 1, "a node without published ports does not poll");
+    running = [{ task, status: { ...status, timestampMs: clock.now() } }];
+    for (const listener of listeners) listener(running[0]!);
     await clock.advance(2_500);
     assert.deepEqual(troubles.list(), [], "a program may take its time");
     await clock.advance(2_000);
@@ -66,5 +75,6 @@ describe("a published port that no program listens on", () => {
     assert.equal(troubles.size, 0, "nor is an ended task told of");
     stopped.abort();
     await assert.rejects(watching);
+    assert.equal(listeners.size, 0);
   });
 });
