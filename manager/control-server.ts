@@ -32,7 +32,7 @@ import type { Clock } from "../lib/clock.ts";
 import { SwarmError } from "../lib/errors.ts";
 import type { Logger } from "../lib/log.ts";
 import { hostPortText } from "../lib/host-port.ts";
-import { Pings } from "./pings.ts";
+import { managerPingTimes, Pings } from "../proto/pings.ts";
 
 /** The APIs that a manager serves on its control port. */
 export interface ManagerApis {
@@ -86,7 +86,10 @@ export class ControlServer {
 
   /** @param options.timeoutFactor multiplies the time that a peer has to answer a ping */
   constructor(options: { readonly timeoutFactor: number }, modules: ControlServerModules) {
-    this.#pings = new Pings(options.timeoutFactor, modules.clock);
+    this.#pings = new Pings(
+      (count) => managerPingTimes(count, options.timeoutFactor),
+      modules.clock,
+    );
     this.#modules = modules;
     this.#add(ControlService, "control");
     this.#add(DispatcherService, "dispatcher");

@@ -22,6 +22,7 @@ import {
   type SessionMessage,
 } from "../proto/generated.ts";
 import { NodeTls, type TlsMaterial } from "../proto/node-tls.ts";
+import type { Pings } from "../proto/pings.ts";
 import { RpcConnection } from "../proto/rpc-client.ts";
 import { STORABLE } from "../proto/storable.ts";
 import { setStateAside } from "../raft/shell/offline/replaced-state.ts";
@@ -298,11 +299,11 @@ export class Member {
   }
 
   /** Connects to the manager at `addr`, which may be this node itself. */
-  #connect(addr: string): ManagerConnection {
+  #connect(addr: string, pings?: Pings): ManagerConnection {
     const { manager } = this;
     if (manager?.controlAddr === addr) return manager.connect();
     const { clock } = this.#modules;
-    return new RpcConnection({ addr, credentials: this.tls.client, now: () => clock.now() });
+    return new RpcConnection({ addr, credentials: this.tls.client, pings, now: () => clock.now() });
   }
 
   /** Resolves when the node has registered again, in a session other than the current one. */
@@ -356,7 +357,7 @@ export class Member {
     const worker = await this.#workerHalf.openWorker(
       { address, managers },
       {
-        connect: (addr) => this.#connect(addr),
+        connect: (addr, pings) => this.#connect(addr, pings),
         tls: this.tls,
         tlsInfo: () => tlsInfoOf(this.tls.material),
         storable: () =>

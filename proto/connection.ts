@@ -1,5 +1,6 @@
 import type { Http2Session } from "node:http2";
 import type { TLSSocket } from "node:tls";
+import type { ChannelInterface } from "@grpc/grpc-js";
 
 /** The private fields of grpc-js that lead from a call of a server to its connection. */
 interface CallInside {
@@ -13,6 +14,26 @@ interface CallInside {
  */
 export function connectionOf(call: object): Http2Session | undefined {
   return (call as CallInside).call.stream.session;
+}
+
+/** The private fields of grpc-js that lead from a channel that is ready to its connection. */
+interface ChannelInside {
+  readonly internalChannel: {
+    readonly currentPicker: {
+      readonly subchannel: {
+        getRealSubchannel(): { readonly transport: { readonly session: Http2Session } };
+      };
+    };
+  };
+}
+
+/**
+ * The connection of a client's channel in state READY. grpc-js has no public way to it, and cannot change the times of its
+ * own pings. Every test with an agent fails if these fields change.
+ */
+export function connectionOfChannel(channel: ChannelInterface): Http2Session {
+  const { currentPicker } = (channel as unknown as ChannelInside).internalChannel;
+  return currentPicker.subchannel.getRealSubchannel().transport.session;
 }
 
 const certificates = new WeakMap<Http2Session, Buffer | undefined>();

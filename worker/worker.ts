@@ -21,6 +21,7 @@ import type {
   SessionMessage,
   VolumeAssignment,
 } from "../proto/generated.ts";
+import type { Pings } from "../proto/pings.ts";
 import { runAgent } from "./agent/agent.ts";
 import { Assignments } from "./agent/assignments.ts";
 import { Announcement } from "./agent/departure.ts";
@@ -76,8 +77,8 @@ export interface WorkerModules {
   readonly tracer?: Tracer | undefined;
   /** Runs the tasks. The caller closes it after the worker has ended. */
   readonly runtime: Runtime;
-  /** Opens a connection to the manager at `addr` with the node's current credentials. */
-  readonly connect: (addr: string) => AgentConnection;
+  /** Opens a connection to the manager at `addr` with the node's current credentials. `pings` watches it. */
+  readonly connect: (addr: string, pings: Pings) => AgentConnection;
   /** The roots that the node trusts now, for its description. */
   readonly tlsInfo: () => NodeTlsInfo | null;
   /** What the node could store as a manager, for its description. @default nothing */

@@ -1,6 +1,5 @@
 /** A process of hollow nodes. Join, agent and gRPC client are those of swarmd; runtime, disk and data plane are fakes. */
 import { mkdirSync } from "node:fs";
-import http2 from "node:http2";
 import { join } from "node:path";
 import tls from "node:tls";
 import { selfCaller, tlsInfoOf } from "../../ca/identity.ts";
@@ -10,6 +9,7 @@ import { silentLog } from "../../lib/log.ts";
 import { systemRandom as random } from "../../lib/random.ts";
 import { NodeAvailability } from "../../proto/generated.ts";
 import { NodeTls } from "../../proto/node-tls.ts";
+import type { Pings } from "../../proto/pings.ts";
 import { RpcConnection } from "../../proto/rpc-client.ts";
 import { FakeDataPlane } from "../../test/fakes/data-plane.ts";
 import { FakeRuntime } from "../../test/fakes/runtime.ts";
@@ -22,11 +22,24 @@ const REPORT_PERIOD_MS = 100;
 /** A task takes as long to start as a small container does, so its node sees the states in between. */
 const START_MS = 200;
 
+/** Every step of a task waits for a write. The limit keeps rounds of the shared event loop short, so that pings are answered. */
+const WRITES_PER_ROUND = 50;
+
 const counts: HollowCounts = { nodes: 0, connected: 0, sessions: 0, started: 0, stopped: 0 };
+
+const writes: (() => void)[] = [];
+
+function finishWrites(): void {
+  for (const finish of writes.splice(0, WRITES_PER_ROUND)) finish();
+  if (writes.length > 0) setImmediate(finishWrites);
+}
 
 const NO_DISK: TaskStore = {
   load: () => Promise.resolve({ assigned: [], unassigned: [] }),
-  save: () => Promise.resolve(),
+  save: () =>
+    new Promise((resolve) => {
+      if (writes.push(resolve) === 1) setImmediate(finishWrites);
+    }),
   close: () => Promise.resolve(),
 };
 
@@ -54,23 +67,6 @@ function keepPeerCertificates(): void {
       return certificate;
     },
   });
-}
-
-/** The nodes send their pings, but do not wait for the answers: those queue behind the work of all other nodes. */
-function trustPings(): void {
-  const { connect } = http2;
-  const trusting = (...args: Parameters<typeof connect>): http2.ClientHttp2Session => {
-    const session = connect(...args);
-    const ping = session.ping.bind(session);
-    return Object.assign(session, {
-      ping(answered: (error: null) => void): boolean {
-        setImmediate(answered, null);
-        ping(() => {});
-        return true;
-      },
-    });
-  };
-  Object.assign(http2, { connect: trusting });
 }
 
 function countingRuntime(): FakeRuntime {
@@ -131,7 +127,8 @@ async function addNode(index: number, { token, managers, directory }: JoinOrder)
       log: silentLog,
       runtime: countingRuntime(),
       dataPlane,
-      connect: (addr: string) => new RpcConnection({ addr, credentials, now: () => clock.now() }),
+      connect: (addr: string, pings: Pings) =>
+        new RpcConnection({ addr, credentials, pings, now: () => clock.now() }),
       tlsInfo: () => tlsInfo,
       onSession,
       onSessionEnd,
@@ -143,7 +140,6 @@ async function addNode(index: number, { token, managers, directory }: JoinOrder)
 
 keepSecureContexts();
 keepPeerCertificates();
-trustPings();
 Error.stackTraceLimit = 0;
 process.on("message", (order: JoinOrder) => {
   const indexes = order.indexes.values();

@@ -6,6 +6,7 @@ import type { Logger } from "../../lib/log.ts";
 import type { Random } from "../../lib/random.ts";
 import type { Caller } from "../../proto/call.ts";
 import type { SessionMessage } from "../../proto/generated.ts";
+import { agentPingTimes, Pings } from "../../proto/pings.ts";
 import type { ManagerList } from "./managers.ts";
 import { leaderOf, Reconnection } from "./reconnection.ts";
 import { Session, type AgentConnection, type SessionModules } from "./session.ts";
@@ -21,8 +22,8 @@ export interface AgentModules extends Omit<SessionModules, "onMessage" | "onSpre
   readonly random: Random;
   readonly log: Logger;
   readonly managers: ManagerList;
-  /** Opens a connection to the manager at `addr` with the node's current credentials. */
-  readonly connect: (addr: string) => AgentConnection;
+  /** Opens a connection to the manager at `addr` with the node's current credentials. `pings` watches it. */
+  readonly connect: (addr: string, pings: Pings) => AgentConnection;
   /** Called for every session message: managers, the node's object, keys, trusted roots. */
   readonly onSession: (message: SessionMessage) => void;
   /** Called when a session has ended. @default none */
@@ -46,6 +47,7 @@ export async function runAgent(
   const { clock, random, log, managers } = modules;
   const reconnection = new Reconnection();
   const onSpread = (ms: number): void => void (reconnection.spreadMs = ms);
+  const pings = new Pings(() => agentPingTimes(reconnection.spreadMs), clock);
   using spare = new SpareConnections();
   let addr = managers.pick(random);
   /** The leader that the last manager has named. */
@@ -58,7 +60,7 @@ export async function runAgent(
     let registeredAt: number | null = null;
     const nowMs = clock.monotonic();
     const opened = spare.take(addr, addr === leader, nowMs) ?? {
-      connection: modules.connect(addr),
+      connection: modules.connect(addr, pings),
       atMs: nowMs,
     };
     const { connection } = opened;

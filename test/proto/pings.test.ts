@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import { EventEmitter } from "node:events";
-import { Pings } from "../../manager/pings.ts";
+import { reconnectSpreadMs } from "../../manager/dispatcher/admission.ts";
+import { DISPATCHER_TIMES } from "../../manager/dispatcher/options.ts";
+import { agentPingTimes, managerPingTimes, Pings } from "../../proto/pings.ts";
 import { SimClock } from "../fakes/sim-clock.ts";
 
 class Peer extends EventEmitter {
@@ -25,7 +27,7 @@ describe("pings of a manager", () => {
   let pings: Pings;
   beforeEach(() => {
     clock = new SimClock();
-    pings = new Pings(1, clock);
+    pings = new Pings((count) => managerPingTimes(count, 1), clock);
   });
 
   it("close the connection of a peer that has been silent for four seconds, and no other", async () => {
@@ -63,6 +65,18 @@ describe("pings of a manager", () => {
     assert.equal(peer.destroyed, true);
   });
 
+  it("keep a peer that makes calls while its answer is on the way", async () => {
+    const peer = new Peer();
+    peer.answers = false;
+    pings.heard(peer);
+    await clock.advance(3_900);
+    pings.heard(peer);
+    await clock.advance(3_900);
+    assert.deepEqual([peer.pings, peer.destroyed], [2, false]);
+    await clock.advance(100);
+    assert.equal(peer.destroyed, true);
+  });
+
   it("are spread over ten seconds with a thousand connections", async () => {
     const peers = Array.from({ length: 1_000 }, () => new Peer());
     for (const peer of peers) pings.heard(peer);
@@ -75,5 +89,40 @@ describe("pings of a manager", () => {
     assert.equal(gone.destroyed, false);
     await clock.advance(100);
     assert.equal(gone.destroyed, true);
+  });
+});
+
+describe("pings of an agent", () => {
+  for (const [spreadMs, noticedMs] of [
+    [0, 6_000],
+    [20_000, 25_000],
+    [100_000, 35_000],
+  ] as const)
+    it(`give up a silent leader after ${noticedMs} ms if reconnections take ${spreadMs} ms`, async () => {
+      const clock = new SimClock();
+      const leader = new Peer();
+      leader.answers = false;
+      new Pings(() => agentPingTimes(spreadMs), clock).heard(leader);
+      await clock.advance(noticedMs - 100);
+      assert.equal(leader.destroyed, false);
+      await clock.advance(100);
+      assert.equal(leader.destroyed, true);
+    });
+
+  it("wait longer than those of the leader at every size, so that only one side pings", () => {
+    for (let nodes = 1; nodes <= 10_000; nodes++) {
+      const { silenceMs } = agentPingTimes(reconnectSpreadMs(nodes));
+      assert.ok(silenceMs >= 1.5 * managerPingTimes(nodes, 1).silenceMs, `${nodes} nodes`);
+    }
+  });
+
+  it("notice a vanished leader before the next one declares the node down", () => {
+    const { newLeaderGraceMs, unknownGraceMs } = DISPATCHER_TIMES;
+    for (let nodes = 1; nodes <= 10_000; nodes++) {
+      const spreadMs = reconnectSpreadMs(nodes);
+      const { silenceMs, answerMs } = agentPingTimes(spreadMs);
+      const allowedMs = spreadMs + newLeaderGraceMs + unknownGraceMs;
+      assert.ok(silenceMs + answerMs < allowedMs, `${nodes} nodes`);
+    }
   });
 });
