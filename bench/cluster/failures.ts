@@ -41,31 +41,41 @@ function watchDown(
   return { ids, [Symbol.dispose]: () => void request.destroy() };
 }
 
-/** SIGKILL of the leader, until all nodes have registered with the next one. */
-export async function killLeader(cluster: Cluster): Promise<readonly CaseResult[]> {
+/** Measures the case `name`, from the loss of the leader until all nodes have registered with the next one. */
+async function recover(cluster: Cluster, name: string): Promise<readonly CaseResult[]> {
   const { managers, hollow, modules } = cluster;
-  const leader = await managers.leader();
-  using down = watchDown(managers.all.find((one) => one !== leader) as Manager, modules.say);
+  using down = watchDown(managers.all[0] as Manager, modules.say);
   const [nodes, started] = [hollow.count("nodes"), hollow.count("started")];
   const sessions = hollow.count("sessions") + nodes;
   const isBack = (): boolean =>
     hollow.count("sessions") >= sessions && hollow.count("connected") === nodes;
-  await managers.kill(leader);
   let writes: readonly CaseResult[] = [];
-  const usage = await measure(cluster, "kill", async () => {
-    const probes = { name: "kill", probes: { write: WRITE } };
+  const usage = await measure(cluster, name, async () => {
+    const probes = { name, probes: { write: WRITE } };
     writes = await probing(probes, await managers.leader(), modules, () =>
       untilCounted(cluster, "all nodes are back", isBack),
     );
   });
   await sleep(modules.clock, AFTERMATH_MS, modules.signal);
   return [
-    figure("kill", (usage.main * 1000) / nodes, "ms of main thread a node"),
-    figure("kill/down", down.ids.size, "nodes"),
-    figure("kill/replaced", hollow.count("started") - started, "tasks"),
-    ...usageResults("kill", usage),
+    figure(name, (usage.main * 1000) / nodes, "ms of main thread a node"),
+    figure(`${name}/down`, down.ids.size, "nodes"),
+    figure(`${name}/replaced`, hollow.count("started") - started, "tasks"),
+    ...usageResults(name, usage),
     ...writes,
   ];
+}
+
+/** SIGSTOP of the leader, which the nodes notice only by their pings. Afterwards it runs on as a follower. */
+export async function freezeLeader(cluster: Cluster): Promise<readonly CaseResult[]> {
+  using _ = cluster.managers.freeze(await cluster.managers.leader());
+  return await recover(cluster, "freeze");
+}
+
+/** SIGKILL of the leader. */
+export async function killLeader(cluster: Cluster): Promise<readonly CaseResult[]> {
+  await cluster.managers.kill(await cluster.managers.leader());
+  return recover(cluster, "kill");
 }
 
 /** SIGKILL of a tenth of the nodes, until their tasks run on the others. */

@@ -1,4 +1,5 @@
 import type { ChildProcess } from "node:child_process";
+import { once } from "node:events";
 import { mkdtemp, rm } from "node:fs/promises";
 import { reservePort } from "../../test/fakes/reserve-port.ts";
 import { end, start } from "../child.ts";
@@ -10,6 +11,9 @@ import type { HollowCounts, JoinOrder } from "./protocol.ts";
 const NODES_PER_PROCESS_MAX = 1_500;
 
 const NODE_FLAGS = ["--max-old-space-size=6000", "--max-semi-space-size=64", "--no-warnings"];
+
+/** Real nodes do not take CPU time from the managers, so the hollow ones get what the managers leave. */
+const NICENESS = "10";
 
 /** One process of hollow nodes. */
 export interface Group {
@@ -79,14 +83,16 @@ export class HollowNodes implements AsyncDisposable {
 
   async #addGroup(): Promise<Group> {
     const inspectPort = await reservePort();
-    const args = [...NODE_FLAGS, inspectableAt(inspectPort), this.#program.entry];
+    const node = [process.execPath, ...NODE_FLAGS, inspectableAt(inspectPort), this.#program.entry];
     const group: Group = {
-      process: start({ command: process.execPath, args, ipc: true }),
+      process: start({ command: "nice", args: ["-n", NICENESS, ...node], ipc: true }),
       inspectPort,
       counts: { nodes: 0, connected: 0, sessions: 0, started: 0, stopped: 0 },
     };
     group.process.on("message", (counts: HollowCounts) => (group.counts = counts));
     this.groups.push(group);
+    // Until Node.js runs, the signal that starts the inspector would end the process.
+    await once(group.process, "message");
     return group;
   }
 }

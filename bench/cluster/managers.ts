@@ -62,6 +62,18 @@ export class Managers implements AsyncDisposable {
     return until("there is a leader", find, this.#signal, LEADER_WAIT_MS, LEADER_POLL_MS);
   }
 
+  /** Stops a manager's process until the result is disposed. Like a host without power, it closes no connection. */
+  freeze(manager: Manager): Disposable {
+    this.all = this.all.filter((other) => other !== manager);
+    manager.process.kill("SIGSTOP");
+    return {
+      [Symbol.dispose]: () => {
+        manager.process.kill("SIGCONT");
+        this.all = [...this.all, manager];
+      },
+    };
+  }
+
   async kill(manager: Manager): Promise<void> {
     this.all = this.all.filter((other) => other !== manager);
     manager.client.close();

@@ -14,6 +14,9 @@ interface Probe {
   readonly ask: (manager: Manager) => Promise<unknown>;
 }
 
+/** A request that fails counts as if it had taken at least this long, so that a quick refusal improves no figure. */
+const FAILED_MS = 30_000;
+
 /** Numbers the configs of a run, so that their names are unique. */
 let written = 0;
 
@@ -47,7 +50,7 @@ export const EVERYDAY: Readonly<Record<string, Probe>> = {
   "service-ls": { pauseMs: 2_000, ask: (manager) => download(manager, "/services?status=true") },
 };
 
-/** Repeats the probes while `work` runs. Returns the median, the 99th percentile and the failures of each. */
+/** Repeats the probes while `work` runs. Returns the median, the 99th percentile, the maximum and the failures of each. */
 export async function probing(
   { name, probes }: { readonly name: string; readonly probes: Readonly<Record<string, Probe>> },
   manager: Manager,
@@ -61,16 +64,19 @@ export async function probing(
     await sleep(clock, pauseMs / 4, signal);
     do {
       const began = clock.monotonic();
+      let leastMs = 0;
       await ask(manager).catch((error: unknown) => {
         failures++;
+        leastMs = FAILED_MS;
         say(`${name}/${what} failed: ${String(error)}`);
       });
-      times.push(clock.monotonic() - began);
+      times.push(Math.max(leastMs, clock.monotonic() - began));
       for (let ms = 0; ms < pauseMs && !state.isOver; ms += WRITE.pauseMs)
         await sleep(clock, WRITE.pauseMs, signal);
     } while (!state.isOver);
     return [
       ...[50, 99].map((p) => figure(`${name}/${what}/p${p}`, percentile(times, p) ?? NaN, "ms")),
+      figure(`${name}/${what}/max`, Math.max(...times), "ms"),
       figure(`${name}/${what}/failed`, failures, "requests"),
     ];
   };

@@ -4,7 +4,7 @@ import { residentMb } from "../resident.ts";
 import { wantsAny, type BenchModules, type BenchOptions } from "../suite.ts";
 import { isBuilt } from "../writes/skep-daemon.ts";
 import { churn } from "./churn.ts";
-import { killLeader, loseNodes } from "./failures.ts";
+import { freezeLeader, killLeader, loseNodes } from "./failures.ts";
 import { HollowNodes } from "./hollow-nodes.ts";
 import { Managers } from "./managers.ts";
 import { figure, measure, usageResults, type Cluster } from "./meter.ts";
@@ -140,6 +140,7 @@ const WITH_TASKS: Readonly<Record<string, Case>> = {
   lists,
   update,
   overlays,
+  freeze: freezeLeader,
   kill: killLeader,
   lose: loseNodes,
 };
@@ -162,6 +163,11 @@ export async function clusterSuite(
     ...later.map(([, run]) => run),
   ];
   const results: CaseResult[] = [];
-  for (const run of cases) results.push(...(await run(cluster)));
+  for (const run of cases) {
+    const ofCase = await run(cluster);
+    // A large swarm takes long to build, and a later case may fail.
+    modules.say(ofCase.map((one) => `${one.case} ${one.ours?.toPrecision(4)}`).join(", "));
+    results.push(...ofCase);
+  }
   return results;
 }
