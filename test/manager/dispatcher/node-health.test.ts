@@ -162,6 +162,19 @@ describe("node health across leaders", () => {
     assert.equal(cluster.status("n0")?.state, NodeState.DOWN);
   });
 
+  it("extends those grace periods after missed heartbeats too", async () => {
+    await addNodes();
+    const health = await cluster.nextLeader();
+    for (const id of ids) await health.ready(id, description, ADDR);
+    await cluster.clock.advance(5_000);
+    health.expired("n0");
+    const countedMs = () => cluster.status("n0")?.absence?.countedMs ?? 0;
+    await cluster.clock.advance(reconnectSpreadMs(NODES) + 16_500);
+    assert.ok(countedMs() >= 3_000 && countedMs() < 20_000, `${countedMs()} ms`);
+    await cluster.clock.advance(1_000);
+    assert.equal(countedMs(), 20_000);
+  });
+
   it("judges thousands of absent nodes, though less often", async () => {
     const many = Array.from({ length: 2_000 }, (_, at) => `many${at}`);
     await cluster.store.update((tx) => {
