@@ -9,16 +9,21 @@ import {
   type DispatcherTimes,
 } from "./options.ts";
 
+/** How long a leader watches a node that was down before its term, whatever its clock says about the time until then. */
+const INHERITED_WATCH_MS = 15 * 60_000;
+
 /**
  * Orphans the tasks of nodes that have been down for long, and removes nodes that never connected. Since
- * `status.since_ms` is stored, that works across changes of leader.
+ * `status.since_ms` is stored, that works across changes of leader. The monotonic clock must agree, because a wall clock
+ * that is ahead would end the tasks of a node that has only just gone down.
  */
 export class Orphans implements Controller {
   readonly name = "orphans";
   readonly kinds = ["node"] as const;
   readonly #modules: DispatcherModules;
   readonly #times: DispatcherTimes;
-  readonly #down = new Set<string>();
+  /** The nodes that are down, each with the monotonic time before which it is left alone. */
+  readonly #down = new Map<string, number>();
 
   constructor(times: DispatcherTimes, modules: DispatcherModules) {
     this.#times = times;
@@ -27,29 +32,36 @@ export class Orphans implements Controller {
 
   init(view: StoreView): void {
     this.#down.clear();
+    const watchMs = Math.min(this.#times.orphanAfterMs, INHERITED_WATCH_MS);
     for (const { id, status } of view.node.all())
-      if (status?.state === NodeState.DOWN) this.#down.add(id);
+      if (status?.state === NodeState.DOWN) this.#watch(id, watchMs);
   }
 
   mark({ kind, change, object }: StoreEvent): void {
     if (kind !== "node") return;
     if (change !== ChangeKind.REMOVE && object.status?.state === NodeState.DOWN)
-      this.#down.add(object.id);
+      this.#watch(object.id, this.#times.orphanAfterMs);
     else this.#down.delete(object.id);
   }
 
   async act(signal: AbortSignal): Promise<number | undefined> {
-    const now = this.#modules.clock.now();
+    const { clock } = this.#modules;
+    const now = clock.now();
     let next: number | undefined;
-    for (const nodeId of this.#down) {
+    for (const [nodeId, notBeforeMs] of this.#down) {
       const node = this.#modules.store.view.node.get(nodeId);
       if (!node) continue;
-      const due = (node.status?.sinceMs ?? now) + this.#times.orphanAfterMs - now;
+      const byWallClock = (node.status?.sinceMs ?? now) + this.#times.orphanAfterMs - now;
+      const due = Math.max(byWallClock, notBeforeMs - clock.monotonic());
       if (due > 0) next = Math.min(next ?? due, due);
       else if (this.#neverJoined(node)) await this.#retire(nodeId, now, signal);
       else await this.#orphanTasks(nodeId, now, signal);
     }
     return next;
+  }
+
+  #watch(nodeId: string, ms: number): void {
+    if (!this.#down.has(nodeId)) this.#down.set(nodeId, this.#modules.clock.monotonic() + ms);
   }
 
   /** Whether the node was admitted but never registered, and is not a Raft member either: its join was cut short. */

@@ -276,6 +276,29 @@ describe("node health across leaders", () => {
     assert.equal(state(), TaskState.ORPHANED);
   });
 
+  for (const [leader, watchMs] of [
+    ["the leader that saw its node go down", 24 * HOUR_MS],
+    ["the next leader", HOUR_MS / 4],
+  ] as const)
+    it(`does not orphan a task early because the clock of ${leader} is ahead`, async () => {
+      const service = aService("web");
+      const status = make("TaskStatus", { state: TaskState.RUNNING });
+      await cluster.store.update((tx) => {
+        tx.create("node", aNode("n1", { status: READY, description }));
+        tx.create("service", service);
+        tx.create("task", aTask("t1", service, { nodeId: "n1", status }));
+      });
+      const state = () => cluster.store.view.task.get("t1")?.status?.state;
+      await cluster.nextLeader();
+      await cluster.clock.until(() => cluster.status("n1")?.state === NodeState.DOWN, 60_000);
+      cluster.clock.set(48 * HOUR_MS);
+      if (leader === "the next leader") await cluster.nextLeader();
+      await cluster.clock.advance(watchMs - 60_000);
+      assert.equal(state(), TaskState.RUNNING);
+      await cluster.clock.advance(120_000);
+      assert.equal(state(), TaskState.ORPHANED);
+    });
+
   it("removes a node a day after a join that was cut short, but no Raft member", async () => {
     await cluster.nextLeader();
     cluster.raft.members = [
