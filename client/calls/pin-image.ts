@@ -25,12 +25,15 @@ export interface PinOptions {
 
 interface Distribution {
   readonly Descriptor?: { readonly digest?: string; readonly Digest?: string };
-  readonly Platforms?: readonly {
-    readonly architecture?: string;
-    readonly os?: string;
-    readonly Architecture?: string;
-    readonly OS?: string;
-  }[];
+  /** Null for a single OCI manifest. */
+  readonly Platforms?:
+    | readonly {
+        readonly architecture?: string;
+        readonly os?: string;
+        readonly Architecture?: string;
+        readonly OS?: string;
+      }[]
+    | null;
 }
 
 const imageOf = (spec: ServiceSpec | undefined): string =>
@@ -80,10 +83,10 @@ export async function pinImage(
   const image = imageOf(spec);
   if (image === PROCESS_IMAGE || image.includes("@")) return spec;
   const found = await readDistribution(api, image, headers);
-  const { Descriptor, Platforms = [] } = isSwarmError(found) ? {} : found;
+  const { Descriptor, Platforms } = isSwarmError(found) ? {} : found;
   const digest = Descriptor?.digest ?? Descriptor?.Digest;
   if (digest !== undefined) {
-    const platforms = Platforms.map((platform) => ({
+    const platforms = (Platforms ?? []).map((platform) => ({
       Architecture: platform.architecture ?? platform.Architecture ?? "",
       OS: platform.os ?? platform.OS ?? "",
     }));

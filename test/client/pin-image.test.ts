@@ -51,6 +51,19 @@ describe("an image in a private registry", () => {
       assert.deepEqual(JSON.parse(written().login), { ...sent, serveraddress });
     });
 
+  it("is pinned, and runs on any platform, if it is a single OCI manifest", async () => {
+    const json = { Descriptor: { digest: digest("3") }, Platforms: null };
+    api.script(({ path }) => {
+      if (path === "/services/create") return { status: 201, json: { ID: "new" } };
+      return path.startsWith("/distribution/") ? { json } : undefined;
+    });
+    const run = await swarm(`service create -d ${IMAGE}`);
+    assert.deepEqual([run.status, run.err], [0, ""]);
+    const { TaskTemplate } = api.received("POST", "/services/")[0]!.body as ServiceSpec;
+    assert.equal(TaskTemplate.ContainerSpec?.Image, `${IMAGE}@${digest("3")}`);
+    assert.equal(TaskTemplate.Placement?.Platforms, undefined);
+  });
+
   it("keeps its digest while the registry is down, unless the tag changes", async () => {
     const TaskTemplate = { ContainerSpec: { Image: `${IMAGE}@${digest("1")}` } };
     const Spec = { Name: "web", TaskTemplate, Mode: { Replicated: { Replicas: 1 } } };
