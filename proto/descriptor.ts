@@ -8117,6 +8117,10 @@ export const descriptor = JSON.parse(`{
         "exec": {
          "type": "ExecAsk",
          "id": 2
+        },
+        "replacesEntrypoint": {
+         "type": "bool",
+         "id": 3
         }
        }
       },

@@ -3366,6 +3366,8 @@ export interface NetworksAsk {
 export interface RunAsk {
   readonly service: string;
   readonly exec: ExecAsk | null;
+  /** The command takes the place of the container's entrypoint, instead of being appended to it. */
+  readonly replacesEntrypoint: boolean;
 }
 
 /** A request for one or more tasks on the same node, or for the node itself. */

@@ -41,7 +41,8 @@ async function exec(request: ApiRequest): Promise<Takeover> {
 /** Runs a command in a new task that is like those of a service. */
 async function run(request: ApiRequest): Promise<Takeover> {
   const { id } = await findService(request, param(request, "id"));
-  const ask = { service: id, exec: commandIn(request) };
+  const replacesEntrypoint = request.body.flag("ReplacesEntrypoint") ?? false;
+  const ask = make("RunAsk", { service: id, exec: commandIn(request), replacesEntrypoint });
   return execTakeover(openAccess(request, { kind: "run", run: ask }));
 }
 

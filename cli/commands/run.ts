@@ -2,17 +2,29 @@ import { runExec, startRun } from "../../client/calls/exec.ts";
 import { apiOf, type SwarmCommand } from "../command.ts";
 import type { Context } from "../context.ts";
 import { QuietExit } from "../exit.ts";
+import { textFlag } from "../flags/option.ts";
 import { addCommandFlags, commandOf, type CommandFlags } from "../task-access/command-flags.ts";
+
+interface Flags extends CommandFlags {
+  readonly entrypoint?: string;
+}
 
 /** `swarm run SERVICE COMMAND`. */
 export function addRun(command: SwarmCommand, context: Context): void {
-  command.argument("SERVICE");
-  addCommandFlags(command).action(
-    async (service: string, program: string, args: readonly string[], flags: CommandFlags) => {
+  command
+    .argument("SERVICE")
+    .addOption(
+      textFlag("entrypoint", "Run this program instead of the entrypoint of the service or image"),
+    );
+  addCommandFlags(command, "[COMMAND]").action(
+    async (service: string, first: string | undefined, rest: readonly string[], flags: Flags) => {
       const { terminal, client, signal } = context;
-      const run = commandOf([program, ...args], flags, context);
+      const { entrypoint } = flags;
+      const args = first === undefined || first === "--" ? rest : [first, ...rest];
+      const run = commandOf(entrypoint ? [entrypoint, ...args] : args, flags, context);
       const api = await apiOf(command, context);
-      const socket = await startRun(api, { ...run, service }, terminal.size(), client);
+      const asked = { ...run, service, replacesEntrypoint: entrypoint !== undefined };
+      const socket = await startRun(api, asked, terminal.size(), client);
       const code = await runExec(socket, run, terminal, signal);
       if (code !== 0) throw new QuietExit(code);
     },

@@ -13,10 +13,13 @@ export interface CommandFlags {
   readonly workdir?: string;
 }
 
-/** Adds the command's words as the last arguments, and {@link CommandFlags}. */
-export function addCommandFlags(command: SwarmCommand): SwarmCommand {
+/** Adds the command's words as the last arguments, and {@link CommandFlags}. `first` may make the words optional. */
+export function addCommandFlags(
+  command: SwarmCommand,
+  first: "COMMAND" | "[COMMAND]" = "COMMAND",
+): SwarmCommand {
   return command
-    .argument("COMMAND")
+    .argument(first)
     .argument("[ARG...]")
     .passThroughOptions()
     .addOption(

@@ -51,15 +51,28 @@ export interface TaskCommand extends Command {
   readonly taskId: string;
 }
 
+/** A command for a new task that is like those of a service. */
+export interface ServiceCommand extends Command {
+  readonly service: string;
+  /** @default false: the words are appended to the container's entrypoint */
+  readonly replacesEntrypoint?: boolean;
+}
+
 type Size = ReturnType<ExecTerminal["size"]>;
 
-function callOf(path: string, command: Command, { rows, columns }: Size, client: string): Call {
+function callOf(
+  path: string,
+  command: Command,
+  { rows, columns }: Size,
+  client: string,
+  more: object = {},
+): Call {
   const { words, env, user, dir, stdin, tty } = command;
   const body = { Command: words, Env: env, User: user, Dir: dir, Stdin: stdin, Tty: tty };
   return {
     method: "POST",
     path,
-    body: { ...body, Rows: rows, Columns: columns },
+    body: { ...body, Rows: rows, Columns: columns, ...more },
     headers: { [CLIENT_HEADER]: client },
   };
 }
@@ -78,12 +91,13 @@ export function startExec(
 /** Like {@link startExec}, in a new task that is like those of the service. It is removed with the connection. */
 export function startRun(
   api: Pick<Api, "upgrade">,
-  command: Command & { readonly service: string },
+  command: ServiceCommand,
   size: Size,
   client: string,
 ): Promise<Duplex> {
   const path = `/skep/v1/services/${segment(command.service)}/run`;
-  return api.upgrade(callOf(path, command, size, client));
+  const more = command.replacesEntrypoint ? { ReplacesEntrypoint: true } : {};
+  return api.upgrade(callOf(path, command, size, client, more));
 }
 
 /** Copies the user's input until it or the command ends. */

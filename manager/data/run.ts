@@ -11,7 +11,6 @@ import {
   MountType,
   RestartPolicyCondition,
   TaskState,
-  type ExecAsk,
   type Mount,
   type RunAsk,
   type ServiceSpec,
@@ -35,10 +34,8 @@ function withoutVolumes(mounts: readonly Mount[]): readonly Mount[] {
   return mounts.filter(({ type }) => type !== MountType.VOLUME && type !== MountType.CLUSTER);
 }
 
-function workloadFor(
-  task: TaskSpec,
-  { command, env, user, dir, stdin, terminal }: ExecAsk,
-): TaskSpec {
+function workloadFor(task: TaskSpec, { exec, replacesEntrypoint }: RunAsk): TaskSpec {
+  const { command, env, user, dir, stdin, terminal } = exec ?? make("ExecAsk");
   if (task.runtime === "process") {
     const { process: own } = task;
     const changed = { command: IDLE, healthcheck: null, labels: {} };
@@ -52,7 +49,7 @@ function workloadFor(
   const { container: own } = task;
   const container = {
     ...own,
-    args: command,
+    ...(replacesEntrypoint ? { command, args: [] } : { args: command }),
     env: [...own.env, ...env],
     user: user || own.user,
     dir: dir || own.dir,
@@ -73,10 +70,10 @@ function workloadFor(
 export function oneOffSpec(
   { annotations, task }: ServiceSpec,
   id: string,
-  exec: ExecAsk,
+  run: RunAsk,
 ): ServiceSpec {
   const name = `${annotations?.name.slice(0, NAME_CHARS_MAX)}-run-${id.slice(0, SUFFIX_CHARS)}`;
-  const own = workloadFor(task ?? make("TaskSpec"), exec);
+  const own = workloadFor(task ?? make("TaskSpec"), run);
   return make("ServiceSpec", {
     annotations: { name, labels: {} },
     task: {
@@ -123,18 +120,22 @@ async function untilPlaced(
 
 /** Creates the task and connects the client with its command. The end of the lease removes it. */
 export async function runOnce(
-  { service: ref, exec }: RunAsk,
+  run: RunAsk,
   modules: DataModules,
   client: Client & Call,
 ): Promise<void> {
   const { store, random, leases, nodes } = modules;
   const { signal } = client;
-  const ask = exec ?? make("ExecAsk");
+  const ask = run.exec ?? make("ExecAsk");
   const id = newId(random);
   using _ = leases.take(id, "the service");
   await store.update(
     (tx) => {
-      const spec = oneOffSpec(tx.view.service.resolve(ref).spec ?? make("ServiceSpec"), id, ask);
+      const spec = oneOffSpec(
+        tx.view.service.resolve(run.service).spec ?? make("ServiceSpec"),
+        id,
+        run,
+      );
       const fields = { id, spec, specVersion: { index: store.version }, isOneOff: true };
       tx.create("service", make("Service", { ...fields, endpoint: plainEndpoint(spec) }));
     },

@@ -93,6 +93,7 @@ describe("images and data on machines without a registry", function () {
         assert.equal(await swarm(lab, "service", "ls", "--format", "{{.Name}}"), "shop_web");
         return true;
       });
+      assert.equal(await m1().run("swarm run --entrypoint echo shop_web -- -n own"), "own");
       const missing = await m1().try("swarm run shop_web no-such-program");
       assert.notEqual(missing.code, 0);
       assert.match(missing.out + missing.err, /no-such-program/);

@@ -1,0 +1,26 @@
+import assert from "node:assert/strict";
+import { oneOffSpec } from "../../../manager/data/run.ts";
+import { make } from "../../../proto/codec.ts";
+
+describe("the task of swarm run", () => {
+  const container = make("ContainerSpec", { command: ["redis-server"], args: ["--save"] });
+  const service = make("ServiceSpec", {
+    annotations: { name: "cache", labels: {} },
+    task: make("TaskSpec", { runtime: "container", container }),
+  });
+
+  function wordsOf(replacesEntrypoint: boolean) {
+    const exec = make("ExecAsk", { command: ["redis-cli", "ping"] });
+    const { task } = oneOffSpec(service, "id", make("RunAsk", { exec, replacesEntrypoint }));
+    assert.ok(task?.runtime === "container");
+    return [task.container.command, task.container.args];
+  }
+
+  it("appends the command to the entrypoint", () => {
+    assert.deepEqual(wordsOf(false), [["redis-server"], ["redis-cli", "ping"]]);
+  });
+
+  it("replaces the entrypoint when asked to", () => {
+    assert.deepEqual(wordsOf(true), [["redis-cli", "ping"], []]);
+  });
+});
