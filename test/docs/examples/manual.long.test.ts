@@ -5,7 +5,15 @@ import { blocksOf } from "../blocks.ts";
 import { addImage, addMachine, LAN, TEST_LIMIT_MS, untilPrints } from "../setting.ts";
 
 /** The tutorial forms the swarm that the other pages use. */
-const PAGES = ["tutorial.md", "services.md", "jobs.md", "secrets.md", "volumes.md", "images.md"];
+const PAGES = [
+  "tutorial.md",
+  "services.md",
+  "jobs.md",
+  "secrets.md",
+  "volumes.md",
+  "moving-data.md",
+  "images.md",
+];
 
 describe("the tutorial and the topics, on three machines", function () {
   this.timeout(TEST_LIMIT_MS);
