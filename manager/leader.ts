@@ -201,7 +201,8 @@ export class Leader {
       logs: (inner) => broker.run(inner),
       taskAccess: (inner) => taskAccess.run(inner),
       leases: (inner) => runController(data.leases, modules, inner),
-      volumeBackups: (inner) => new VolumeBackups(modules.backupPlace, data).run(inner),
+      volumeBackups: (inner) =>
+        new VolumeBackups(modules.backupPlace, { ...data, nodeId, taskAccess }).run(inner),
       gates: (inner) => runGates({ ...modules, nodeId, taskAccess }, inner),
       roles: (inner) => runRoles(modules, inner),
       volumes: (inner) => runVolumes({ ...modules, drivers: modules.csi }, inner),

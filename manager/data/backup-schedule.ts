@@ -10,9 +10,10 @@ import { sealed } from "../../lib/sealed-stream.ts";
 import { fileTime } from "../../lib/units.ts";
 import { isWanted } from "../../model/task-state.ts";
 import { make } from "../../proto/codec.ts";
-import type { AccessInput, Service, Task, VolumeBackup } from "../../proto/generated.ts";
+import type { AccessInput, ReachApi, Service, Task, VolumeBackup } from "../../proto/generated.ts";
+import type { Exec } from "./backup-command.ts";
 import type { PlacedVolume } from "./incoming.ts";
-import type { DataModules } from "./modules.ts";
+import type { Client, DataModules } from "./modules.ts";
 import { operate } from "./operation.ts";
 import { replicaName, volumesOf } from "./replicas.ts";
 import { backUpVolume } from "./volumes.ts";
@@ -24,6 +25,13 @@ export interface BackupPlace {
   passphrase(): Promise<string | undefined>;
 }
 
+export interface ScheduleModules extends DataModules {
+  /** This manager. */
+  readonly nodeId: string;
+  /** Runs commands in tasks, and records them in the audit log. */
+  readonly taskAccess: Pick<ReachApi, "open">;
+}
+
 const NO_PLACE = "the leader's swarmd runs without --backup-dir: set it on every manager";
 const NAME = /^\d{8}T\d{6}Z\.tar(?:\.enc)?$/;
 
@@ -32,11 +40,11 @@ async function* nothing(): AsyncIterable<AccessInput> {}
 /** The schedules of all services, while this manager leads. One backup is made at a time. */
 export class VolumeBackups {
   readonly #place: BackupPlace | undefined;
-  readonly #modules: DataModules;
+  readonly #modules: ScheduleModules;
   /** When schedules that have never been due were first seen, by service. */
   readonly #seenAtMs = new Map<string, number>();
 
-  constructor(place: BackupPlace | undefined, modules: DataModules) {
+  constructor(place: BackupPlace | undefined, modules: ScheduleModules) {
     this.#place = place;
     this.#modules = modules;
   }
@@ -107,10 +115,23 @@ export class VolumeBackups {
     const dir = join(this.#place.dir, "volumes", replicaName(task), volume.name);
     const passphrase = await this.#place.passphrase();
     const request = make("UserVolumeWork", { volume, node: nodeId, command, stop });
+    const exec: Exec = (_, ask) => {
+      async function* inputs(): AsyncIterable<AccessInput> {
+        yield { kind: "ask", ask: { ...ask, client: `backup schedule of ${replicaName(task)}` } };
+      }
+      const caller = { nodeId: modules.nodeId, role: "manager", clusterId: "", addr: "" } as const;
+      return modules.taskAccess.open(inputs(), { caller, signal });
+    };
     async function* archive(): AsyncIterable<Uint8Array> {
-      const work = backUpVolume.bind(undefined, request, modules);
+      const work = (client: Client): Promise<void> =>
+        backUpVolume(request, modules, client, { replica: task, exec });
       for await (const output of operate(work, nothing(), modules.clock, signal))
         if (output.kind === "stdout") yield output.stdout;
+        else if (output.kind === "progress" && output.progress.step === "warning")
+          modules.log.warn(
+            { volume: volume.name, reason: output.progress.message },
+            "a backup may be inconsistent",
+          );
     }
     const isPlain = passphrase === undefined;
     const path = join(dir, `${fileTime(modules.clock.now())}.tar${isPlain ? "" : ".enc"}`);

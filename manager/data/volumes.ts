@@ -1,24 +1,19 @@
 /** Backups, restores and removals of one volume. */
 import { SwarmError } from "../../lib/errors.ts";
-import { stateOf } from "../../model/task-state.ts";
-import { make } from "../../proto/codec.ts";
 import {
-  TaskState,
   VolumeWorkStep as Step,
   type AccessInput,
   type NodeVolume,
   type Task,
   type UserVolumeWork,
 } from "../../proto/generated.ts";
+import { runBackupCommand, taskForCommand, type Exec, type Replica } from "./backup-command.ts";
 import { discardIncoming, leaseVolume, type PlacedVolume } from "./incoming.ts";
 import { listVolumes } from "./inventory.ts";
 import { slotLease } from "./leases.ts";
 import type { Client, DataModules } from "./modules.ts";
 import { volumeWork } from "./node-calls.ts";
 import { hold, mustBeHoldable, release, replicaName, untilRunsAgain, usersOf } from "./replicas.ts";
-
-/** How much of a failed command's output is shown. */
-const OUTPUT_CHARS_MAX = 1_000;
 
 /** The one volume that the user means; undefined if no node has it. */
 async function find(
@@ -64,14 +59,13 @@ function mustBeUnused(modules: DataModules, placed: PlacedVolume, advice: string
   throw new SwarmError("failed-precondition", text);
 }
 
-/** Runs `work` while the replicas that use the volume are stopped, and waits until they run again. */
+/** Runs `work` while the replicas of `tasks` are stopped, and waits until they run again. */
 async function whileStopped(
   modules: DataModules,
-  placed: PlacedVolume,
+  tasks: readonly Task[],
   client: Client,
   work: () => Promise<void>,
 ): Promise<void> {
-  const tasks = tasksOn(modules, placed);
   for (const task of tasks) mustBeHoldable(modules.store, task);
   const taken: Disposable[] = [];
   try {
@@ -86,29 +80,11 @@ async function whileStopped(
   for (const task of tasks) await untilRunsAgain(modules, { task, nodeId: task.nodeId }, client);
 }
 
-async function runFirst(
-  command: string,
-  placed: PlacedVolume,
-  modules: DataModules,
-  client: Client,
-): Promise<void> {
-  const task = tasksOn(modules, placed).find((one) => stateOf(one) === TaskState.RUNNING);
-  const text = `no running task uses volume ${placed.volume.name}, so the command cannot be run`;
-  if (!task) throw new SwarmError("failed-precondition", text);
-  const subject = replicaName(task);
-  client.tell({ step: "command", subject, node: modules.nodes.nameOf(task.nodeId) });
-  const exec = make("ExecAsk", { command: ["sh", "-c", command] });
-  const ask = { kind: "exec", exec, taskIds: [task.id] } as const;
-  let output = "";
-  for await (const next of modules.nodes.ask(task.nodeId, ask, client.signal)) {
-    if (next.kind === "stderr")
-      output = (output + Buffer.from(next.stderr).toString()).slice(-OUTPUT_CHARS_MAX);
-    if (next.kind === "exit" && next.exit !== 0)
-      throw new SwarmError(
-        "failed-precondition",
-        `the command in ${subject} ended with exit code ${next.exit}, so no backup was made: ${output.trim()}`,
-      );
-  }
+/** The schedule that asks for a backup. It has rights over its own service only. */
+export interface Scheduled {
+  readonly replica: Replica;
+  /** Records the command in the audit log. */
+  readonly exec: Exec;
 }
 
 /** Sends the client a tar archive of the volume. */
@@ -116,15 +92,38 @@ export async function backUpVolume(
   request: UserVolumeWork,
   modules: DataModules,
   client: Client,
+  scheduled?: Scheduled,
 ): Promise<void> {
   const found = await find(request, modules, client, true);
   if (!found) throw missing(request);
   const { nodeId, volume } = found;
   using _ = leaseVolume(modules, found);
-  if (request.command !== "") await runFirst(request.command, found, modules, client);
+  if (request.command !== "") {
+    const task = taskForCommand(tasksOn(modules, found), scheduled?.replica);
+    const text = `no running task uses volume ${volume.name}, so the command cannot be run`;
+    if (!task) throw new SwarmError("failed-precondition", text);
+    client.tell({
+      step: "command",
+      subject: replicaName(task),
+      node: modules.nodes.nameOf(nodeId),
+    });
+    const exec: Exec = (id, ask) => modules.nodes.ask(id, ask, client.signal);
+    await runBackupCommand(request.command, task, scheduled?.exec ?? exec);
+  }
+  const users = tasksOn(modules, found);
+  const own = users.filter((task) => !scheduled || task.serviceId === scheduled.replica.serviceId);
+  const others = users.filter((task) => !own.includes(task)).map(replicaName);
+  if (request.stop && others.length > 0) {
+    const message = `volume ${volume.name} was in use by ${others.join(", ")}: a schedule stops only its own service`;
+    client.tell({ step: "warning", message });
+  }
   const totalBytes = Math.max(0, found.sizeBytes);
   const progress = { subject: volume.name, node: modules.nodes.nameOf(nodeId), totalBytes };
-  const work = volumeWork({ step: Step.EXPORT, volume, mustRest: request.stop });
+  const work = volumeWork({
+    step: Step.EXPORT,
+    volume,
+    mustRest: request.stop && others.length === 0,
+  });
   const copy = async (): Promise<void> => {
     let doneBytes = 0;
     for await (const output of modules.nodes.outputs({ nodeId, work }, client.signal)) {
@@ -137,7 +136,7 @@ export async function backUpVolume(
       await client.send(output);
     }
   };
-  await (request.stop ? whileStopped(modules, found, client, copy) : copy());
+  await (request.stop ? whileStopped(modules, own, client, copy) : copy());
 }
 
 /** Where a volume that does not exist yet is restored. */
@@ -188,7 +187,7 @@ export async function restoreVolume(
     await modules.nodes.call(endOf(Step.PREPARE), client.signal);
     for await (const output of modules.nodes.outputs(endOf(Step.IMPORT), client.signal, counted()))
       await client.send(output);
-    await (stop ? whileStopped(modules, placed, client, commit) : commit());
+    await (stop ? whileStopped(modules, tasksOn(modules, placed), client, commit) : commit());
   } finally {
     await discardIncoming(modules, placed);
   }

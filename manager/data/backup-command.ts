@@ -1,0 +1,81 @@
+/** The command that runs in a task before its volume is backed up. */
+import { SwarmError } from "../../lib/errors.ts";
+import { stateOf } from "../../model/task-state.ts";
+import { make } from "../../proto/codec.ts";
+import {
+  TaskState,
+  type AccessOutput,
+  type AccessRequest,
+  type Task,
+} from "../../proto/generated.ts";
+import { replicaName } from "./replicas.ts";
+
+/** How much of a failed command's output is shown. */
+const OUTPUT_CHARS_MAX = 1_000;
+/** The exit codes of a program that cannot be executed, and of one that does not exist. */
+const NOT_STARTED: readonly number[] = [126, 127];
+/** How engines report that `sh` is missing. */
+const NO_SHELL = /exec: "sh":/;
+
+/** Runs a command in a task on `nodeId`. */
+export type Exec = (nodeId: string, ask: AccessRequest) => AsyncIterable<AccessOutput>;
+
+/** The replica whose schedule has asked for a backup. */
+export type Replica = Pick<Task, "serviceId" | "slot">;
+
+/**
+ * The running task, among the `users` of a volume, in which the command may run. Whoever can set a service's labels
+ * chooses the command of its schedule, so that never runs in a task of another replica than `own`.
+ * @throws SwarmError `failed-precondition` without `own`, if tasks of several services run
+ */
+export function taskForCommand(users: readonly Task[], own?: Replica): Task | undefined {
+  const running = users.filter((task) => stateOf(task) === TaskState.RUNNING);
+  if (own)
+    return running.find(({ serviceId, slot }) => serviceId === own.serviceId && slot === own.slot);
+  if (new Set(running.map(({ serviceId }) => serviceId)).size <= 1) return running[0];
+  throw new SwarmError(
+    "failed-precondition",
+    `tasks of several services use the volume (${running.map(replicaName).join(", ")}), so it is not clear where the command should run. Run it with "swarm service exec", then back up without --exec`,
+  );
+}
+
+/** A JSON array is run as it is, like the exec form of a Dockerfile. Anything else is for the shell. */
+function wordsOf(command: string): readonly string[] {
+  try {
+    const words: unknown = JSON.parse(command);
+    if (Array.isArray(words) && words.length > 0 && words.every((word) => typeof word === "string"))
+      return words;
+  } catch (error) {
+    if (!(error instanceof SyntaxError)) throw error;
+  }
+  return ["sh", "-c", command];
+}
+
+/**
+ * Runs `command` in `task`.
+ * @throws SwarmError `failed-precondition` unless it ends with exit code 0
+ */
+export async function runBackupCommand(command: string, task: Task, exec: Exec): Promise<void> {
+  const ask = make("AccessRequest", {
+    kind: "exec",
+    exec: make("ExecAsk", { command: wordsOf(command) }),
+    taskIds: [task.id],
+  });
+  const printed = { stdout: "", stderr: "" };
+  let exit: number | undefined;
+  for await (const next of exec(task.nodeId, ask))
+    if (next.kind === "exit") exit = next.exit;
+    else if (next.kind === "stdout" || next.kind === "stderr") {
+      const text = Buffer.from(next.kind === "stdout" ? next.stdout : next.stderr).toString();
+      printed[next.kind] = (printed[next.kind] + text).slice(-OUTPUT_CHARS_MAX);
+    }
+  if (exit === 0) return;
+  // Docker reports on standard output why it could not start a program. Otherwise that may hold a dump.
+  const output = printed.stderr || (NOT_STARTED.includes(exit ?? 0) ? printed.stdout : "");
+  const reason = NO_SHELL.test(output)
+    ? `its image has no shell. Write the command as a JSON array, such as ["redis-cli", "save"]`
+    : output.trim() || "it printed no error";
+  const how = exit === undefined ? "was interrupted" : `ended with exit code ${exit}`;
+  const text = `the command in ${replicaName(task)} ${how}, so no backup was made: ${reason}`;
+  throw new SwarmError("failed-precondition", text);
+}
