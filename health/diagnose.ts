@@ -1,4 +1,5 @@
 import type { Finding, Health } from "../lib/docker-api/skep-types.ts";
+import { backups } from "./backup-checks.ts";
 import type { Check } from "./check.ts";
 import type { Facts } from "./facts.ts";
 import { answers, disks, dockerEngine, dockerSwarm, membership } from "./host-checks.ts";
@@ -24,6 +25,7 @@ const CHECKS: readonly Check[] = [
   services,
   addresses,
   volumes,
+  backups,
   answers,
 ];
 

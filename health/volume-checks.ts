@@ -46,24 +46,7 @@ function unpinned(service: Service): Finding | undefined {
   };
 }
 
-function failedBackup(service: Service): readonly Finding[] {
-  const { Error: error, MadeAt = "" } = service.BackupStatus ?? {};
-  if (!error) return [];
-  const name = serviceName(service);
-  const last = MadeAt === "" ? "there is none yet" : `the last one is from ${MadeAt}`;
-  return [
-    {
-      Code: "volume-backup-failed",
-      Level: "warning",
-      Subject: aboutService(service),
-      Cause: `the volumes of service ${name} were not backed up; ${last}`,
-      Evidence: error,
-      Next: "swarm volume ls",
-    },
-  ];
-}
-
-/** Finds failed backups, and services that have left their local volumes behind, or would do so when their node is lost. */
+/** Finds services that have left their local volumes behind, or would do so when their node is lost. */
 export const volumes: Check = ({ services = [], nodes = [], tasks = [] }) => {
   const byService = tasksByService(tasks);
   const findings = services.flatMap(
@@ -72,5 +55,5 @@ export const volumes: Check = ({ services = [], nodes = [], tasks = [] }) => {
       (nodes.length > 1 ? unpinned(service) : undefined) ??
       [],
   );
-  return { well: "", findings: [...findings, ...services.flatMap(failedBackup)] };
+  return { well: "", findings };
 };

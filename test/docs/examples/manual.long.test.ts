@@ -12,6 +12,7 @@ const PAGES = [
   "secrets.md",
   "volumes.md",
   "moving-data.md",
+  "volume-backups.md",
   "images.md",
 ];
 
