@@ -20,6 +20,7 @@ import {
   type WorkerModules,
   type WorkerOptions,
 } from "../worker/index.ts";
+import { BackupFiles } from "../worker/data/backup-files.ts";
 import type { SwarmdOptions } from "./options.ts";
 import type { SavedMembership, StateDir } from "./state-dir.ts";
 import { taskSocket } from "./task-socket.ts";
@@ -103,6 +104,10 @@ export class WorkerHalf {
         ...this.#modules,
         ...link,
         runtime: this.#runtime,
+        backups: new BackupFiles(
+          { stateDir: state.path, chosenDir: options.backups?.dir },
+          this.#modules,
+        ),
         csi: csiNodes(this.csiPlugins),
         dataPlane: plane,
         onSession: (message) => {

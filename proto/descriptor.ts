@@ -6037,6 +6037,77 @@ export const descriptor = JSON.parse(`{
         }
        }
       },
+      "StoredBackup": {
+       "fields": {
+        "id": {
+         "type": "string",
+         "id": 1
+        },
+        "sizeBytes": {
+         "type": "int64",
+         "id": 2
+        },
+        "runtime": {
+         "type": "string",
+         "id": 3
+        },
+        "dataId": {
+         "type": "string",
+         "id": 4
+        },
+        "sourceNodeId": {
+         "type": "string",
+         "id": 5
+        },
+        "sourceHostname": {
+         "type": "string",
+         "id": 6
+        },
+        "isEmpty": {
+         "type": "bool",
+         "id": 7
+        },
+        "sha256": {
+         "type": "string",
+         "id": 8
+        },
+        "nodeId": {
+         "type": "string",
+         "id": 9
+        },
+        "hostname": {
+         "type": "string",
+         "id": 10
+        }
+       }
+      },
+      "BackupFileWork": {
+       "fields": {
+        "step": {
+         "type": "Step",
+         "id": 1
+        },
+        "backup": {
+         "type": "StoredBackup",
+         "id": 2
+        },
+        "service": {
+         "type": "string",
+         "id": 3
+        }
+       },
+       "nested": {
+        "Step": {
+         "values": {
+          "STEP_LIST": 0,
+          "STEP_CHECK_ROOM": 1,
+          "STEP_WRITE": 2,
+          "STEP_READ": 3,
+          "STEP_REMOVE": 4
+         }
+        }
+       }
+      },
       "NodeWork": {
        "oneofs": {
         "kind": {
@@ -6045,7 +6116,8 @@ export const descriptor = JSON.parse(`{
           "saveImage",
           "loadImage",
           "listVolumes",
-          "volume"
+          "volume",
+          "backupFile"
          ]
         }
        },
@@ -6069,6 +6141,10 @@ export const descriptor = JSON.parse(`{
         "volume": {
          "type": "VolumeWork",
          "id": 5
+        },
+        "backupFile": {
+         "type": "BackupFileWork",
+         "id": 250
         }
        }
       },
@@ -6218,6 +6294,15 @@ export const descriptor = JSON.parse(`{
          "rule": "repeated",
          "type": "UnaskedNode",
          "id": 3
+        },
+        "backups": {
+         "rule": "repeated",
+         "type": "StoredBackup",
+         "id": 250
+        },
+        "hasBackupDir": {
+         "type": "bool",
+         "id": 251
         }
        }
       },

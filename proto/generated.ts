@@ -263,6 +263,15 @@ export const VolumeWorkStep = {
 } as const;
 export type VolumeWorkStep = (typeof VolumeWorkStep)[keyof typeof VolumeWorkStep];
 
+export const BackupFileWorkStep = {
+  LIST: 0,
+  CHECK_ROOM: 1,
+  WRITE: 2,
+  READ: 3,
+  REMOVE: 4,
+} as const;
+export type BackupFileWorkStep = (typeof BackupFileWorkStep)[keyof typeof BackupFileWorkStep];
+
 export const AssignmentChangeAction = {
   UPDATE: 0,
   REMOVE: 1,
@@ -2592,10 +2601,36 @@ export interface VolumeWork {
   readonly mustRest: boolean;
 }
 
+/** The file of a scheduled backup on one node. Of a file that Skep 0.3.0 wrote, only the id and size are known. */
+export interface StoredBackup {
+  /** `SERVICE.SLOT/VOLUME/TIME.tar`, with `.enc` if it is encrypted. */
+  readonly id: string;
+  readonly sizeBytes: number;
+  /** The copy that it was made of. The lineage is empty if the cluster kept no records then. */
+  readonly runtime: string;
+  readonly dataId: string;
+  readonly sourceNodeId: string;
+  readonly sourceHostname: string;
+  readonly isEmpty: boolean;
+  /** Of the file, in hexadecimal. */
+  readonly sha256: string;
+  /** The node that has the file. Added by the leader. */
+  readonly nodeId: string;
+  readonly hostname: string;
+}
+
+/** One request about the backups that a node keeps. It needs the node feature `backups`. */
+export interface BackupFileWork {
+  readonly step: BackupFileWorkStep;
+  readonly backup: StoredBackup | null;
+  /** LIST: the name of a service; empty = all. */
+  readonly service: string;
+}
+
 /** What the leader asks of one node. */
 export type NodeWork = {
 
-} & ({ readonly kind: "listImages"; readonly listImages: ListImagesWork } | { readonly kind: "saveImage"; readonly saveImage: SaveImageWork } | { readonly kind: "loadImage"; readonly loadImage: LoadImageWork } | { readonly kind: "listVolumes"; readonly listVolumes: ListVolumesWork } | { readonly kind: "volume"; readonly volume: VolumeWork } | { readonly kind?: undefined });
+} & ({ readonly kind: "listImages"; readonly listImages: ListImagesWork } | { readonly kind: "saveImage"; readonly saveImage: SaveImageWork } | { readonly kind: "loadImage"; readonly loadImage: LoadImageWork } | { readonly kind: "listVolumes"; readonly listVolumes: ListVolumesWork } | { readonly kind: "volume"; readonly volume: VolumeWork } | { readonly kind: "backupFile"; readonly backupFile: BackupFileWork } | { readonly kind?: undefined });
 
 export interface PushImageWork {
   /** Name and tag. */
@@ -2648,6 +2683,9 @@ export interface Inventory {
   readonly images: readonly NodeImage[];
   readonly volumes: readonly NodeVolume[];
   readonly unasked: readonly UnaskedNode[];
+  readonly backups: readonly StoredBackup[];
+  /** In a node's list of backups: whether its swarmd has a `--backup-dir`. */
+  readonly hasBackupDir: boolean;
 }
 
 /** What a long operation is doing. */
@@ -3960,6 +3998,8 @@ export interface Messages {
   SaveImageWork: SaveImageWork;
   LoadImageWork: LoadImageWork;
   VolumeWork: VolumeWork;
+  StoredBackup: StoredBackup;
+  BackupFileWork: BackupFileWork;
   NodeWork: NodeWork;
   PushImageWork: PushImageWork;
   MoveWork: MoveWork;

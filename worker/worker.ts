@@ -37,6 +37,7 @@ import { NodeNetwork, type NodeNetworkCounts } from "./network/node-network.ts";
 import { planeAt } from "./network/open-data-plane.ts";
 import { watchListening } from "./network/watch-listening.ts";
 import { readCdi } from "./runtime/cdi.ts";
+import type { BackupStore } from "./runtime/node-data.ts";
 import type { Runtime } from "./runtime/runtime.ts";
 import { measureTasks, type MeasuredTasks } from "./task-access/measure-tasks.ts";
 import { CsiInfo } from "./volumes/csi-info.ts";
@@ -77,6 +78,8 @@ export interface WorkerModules {
   readonly tracer?: Tracer | undefined;
   /** Runs the tasks. The caller closes it after the worker has ended. */
   readonly runtime: Runtime;
+  /** @default the node keeps no backups */
+  readonly backups?: BackupStore | undefined;
   /** Opens a connection to the manager at `addr` with the node's current credentials. `pings` watches it. */
   readonly connect: (addr: string, pings: Pings) => AgentConnection;
   /** The roots that the node trusts now, for its description. */

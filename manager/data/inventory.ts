@@ -64,6 +64,8 @@ async function askAll(
     images: all.flatMap(({ images = [] }) => images),
     volumes: all.flatMap(({ volumes = [] }) => volumes),
     unasked: all.flatMap(({ unasked = [] }) => unasked),
+    backups: [],
+    hasBackupDir: false,
   };
 }
 

@@ -19,6 +19,7 @@ import type { RpcConnection } from "../../proto/rpc-client.ts";
 import { runLogPublisher } from "../logs/publisher.ts";
 import { followMaps } from "../network/follow-maps.ts";
 import type { NodeNetwork } from "../network/node-network.ts";
+import type { BackupStore } from "../runtime/node-data.ts";
 import type { Runtime } from "../runtime/runtime.ts";
 import { runAccessListener } from "../task-access/listener.ts";
 import { LoadSamples } from "../task-access/load-samples.ts";
@@ -57,6 +58,8 @@ export interface SessionModules {
   readonly network: NodeNetwork;
   /** @default no images and no volumes */
   readonly runtime: Pick<Runtime, "controller" | "data">;
+  /** @default the node keeps no backups */
+  readonly backups?: BackupStore | undefined;
   readonly describe: (signal: AbortSignal) => Promise<NodeDescription>;
   /** Registers a listener for changes of the description that must be sent at once; returns the unsubscriber. */
   readonly onNews: (listener: () => void) => () => void;
@@ -243,10 +246,11 @@ export class Session {
   }
 
   async #taskAccess(signal: AbortSignal): Promise<void> {
-    const { clock, log, tasks, network, runtime } = this.#modules;
+    const { clock, log, tasks, network, runtime, backups } = this.#modules;
     const broker = this.#connection.api(ReachBrokerService);
     const options = { sessionId: this.#id, caller: this.#caller };
-    const modules = { broker, tasks, network, clock, log, data: runtime?.data };
+    const data = { volumes: [], ...runtime?.data, backups };
+    const modules = { broker, tasks, network, clock, log, data };
     await runAccessListener(options, modules, signal);
   }
 

@@ -14,6 +14,7 @@ import type {
 } from "../../proto/generated.ts";
 import type { ImageStore, NodeData } from "../runtime/node-data.ts";
 import type { Answer } from "../task-access/answer.ts";
+import { backupOutputs } from "./backup-work.ts";
 import { listVolumes, VolumeStep } from "./volume-work.ts";
 
 function inventory(fields: Fields<Inventory>): AccessOutput {
@@ -70,6 +71,8 @@ async function* outputsOf(
       });
     case "volume":
       return yield* new VolumeStep(work.volume, data.volumes, signal).run(input);
+    case "backupFile":
+      return yield* backupOutputs(work.backupFile, data.backups, input, signal);
     default:
       throw new SwarmError("unimplemented", "the node does not support this request");
   }

@@ -3,7 +3,7 @@ import type { Readable, Writable } from "node:stream";
 import { chunksOf } from "../../lib/chunks.ts";
 import { SwarmError } from "../../lib/errors.ts";
 import { write } from "../../lib/stream-write.ts";
-import { startTool } from "./tool.ts";
+import { runTool, startTool } from "./tool.ts";
 
 const EXACT = ["--numeric-owner", "--acls", "--xattrs", "--xattrs-include=*"];
 /** Some files have changed while they were read. */
@@ -11,12 +11,19 @@ const CHANGED = 1;
 /** An archive ends with two blocks of zeros. tar does not miss them if it is cut off between two files. */
 const END_BYTES = 1024;
 
+/** Other programs of that name lack the options, and BusyBox reports that with the exit code for changed files. */
+async function mustBeGnu(signal: AbortSignal): Promise<void> {
+  if ((await runTool(["tar", "--version"], signal, [0, CHANGED])).includes("GNU tar")) return;
+  throw new SwarmError("failed-precondition", "its tar is not GNU tar: install that there");
+}
+
 /** The archive of the directory `path`. `warn` is called for files that changed meanwhile. */
 export async function* pack(
   path: string,
   warn: (message: string) => void,
   signal: AbortSignal,
 ): AsyncIterable<Uint8Array> {
+  await mustBeGnu(signal);
   // Without access times and process ids, unchanged files give the same bytes again, which deduplication needs.
   const stable = "--pax-option=exthdr.name=%d/PaxHeaders/%f,delete=atime,delete=ctime";
   const options = ["--format=posix", stable, "--sort=name", "--sparse", "--blocking-factor=128"];
@@ -27,6 +34,7 @@ export async function* pack(
 
 /** Extracts an archive into the empty directory `path`. Throws unless all of it was read and written. */
 export async function unpack(path: string, input: Readable, signal: AbortSignal): Promise<void> {
+  await mustBeGnu(signal);
   const options = ["--same-permissions", "--delay-directory-restore", "--read-full-records"];
   const tool = startTool(["tar", "-x", ...EXACT, ...options, "-C", path], signal);
   const stdin = tool.child.stdin as Writable;

@@ -1,6 +1,11 @@
 /** What a runtime keeps beyond its tasks, and can give to other nodes. */
 import type { Readable } from "node:stream";
-import type { LoadImageWork, NodeImage, ObtainImageRequest } from "../../proto/generated.ts";
+import type {
+  LoadImageWork,
+  NodeImage,
+  ObtainImageRequest,
+  StoredBackup,
+} from "../../proto/generated.ts";
 
 /** Has the leader send this node the image of a task. Returns its id; empty if no node has it. */
 export type ObtainImage = (request: ObtainImageRequest, signal: AbortSignal) => Promise<string>;
@@ -39,7 +44,29 @@ export interface VolumeStore {
   remove(name: string, signal: AbortSignal): Promise<void>;
 }
 
+/** The files of scheduled backups that a node keeps. */
+export interface BackupStore {
+  /** Whether the operator has chosen their directory. */
+  readonly isChosen: boolean;
+  /** Those of one service; empty = of all. */
+  list(service: string): Promise<readonly StoredBackup[]>;
+  /** Throws `exhausted` unless that many bytes can be stored. */
+  mustHaveRoom(bytes: number): Promise<void>;
+  /** Stores a backup durably, or nothing. */
+  write(
+    backup: StoredBackup,
+    content: AsyncIterable<Uint8Array>,
+    signal: AbortSignal,
+  ): Promise<void>;
+  /** The content of a backup. Throws at its end if it is not what was stored. */
+  read(id: string): AsyncIterable<Uint8Array>;
+  /** Removes a backup if it exists. */
+  remove(id: string): Promise<void>;
+}
+
 export interface NodeData {
+  /** Added by the node, not by a runtime. */
+  readonly backups?: BackupStore | undefined;
   /** Undefined on a node without a container engine. */
   readonly images?: ImageStore | undefined;
   readonly volumes: readonly VolumeStore[];

@@ -11,6 +11,7 @@ const PURPOSES: Readonly<Record<NodeFeature, string>> = {
   "native-networks": "non-overlay networks",
   "port-addresses": "ports on certain addresses",
   data: "one-off tasks",
+  backups: "stored backups",
 };
 
 function awaitsAttach({ spec }: Task): boolean {

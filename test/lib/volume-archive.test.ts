@@ -1,0 +1,111 @@
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { createHash } from "node:crypto";
+import fs from "node:fs";
+import os from "node:os";
+import path from "node:path";
+import { buffer } from "node:stream/consumers";
+import { gunzipSync } from "node:zlib";
+import fc from "fast-check";
+import { verified, verifyArchive, withManifest } from "../../lib/volume-archive/archive.ts";
+import { commentMember } from "../../lib/volume-archive/tar-blocks.ts";
+import { inPieces, tarOf } from "../fakes/tar.ts";
+
+const ORIGIN = { volume: "data", dataId: "lineage" };
+const GOLDEN = new URL("../golden/volume-backup-0.3.0/volume.tar.gz", import.meta.url);
+
+describe("the archive of a volume", () => {
+  const tar = tarOf({ a: "row", b: Buffer.alloc(3_000, "b"), c: "row" });
+  const old = gunzipSync(fs.readFileSync(GOLDEN));
+  const backUp = (bytes: Buffer): Promise<Buffer> => buffer(withManifest(inPieces(bytes), ORIGIN));
+  const open = (bytes: Buffer): Promise<Buffer> => buffer(verified(inPieces(bytes)));
+  const gnuTar = (input: Buffer, ...args: string[]): string =>
+    execFileSync("tar", [...args, "-f", "-"], { input, encoding: "latin1" });
+  let backup: Buffer;
+
+  before(async () => (backup = await backUp(tar)));
+
+  it("gives tar the user's files and no others", () => {
+    assert.equal(gnuTar(backup, "-t"), "./\n./a\n./b\n./c\n");
+  });
+
+  it("has a manifest with the checksum of all that precedes it", async () => {
+    const bytes = 1024 + tar.length;
+    const sha256 = createHash("sha256").update(backup.subarray(0, bytes)).digest("hex");
+    assert.deepEqual(await verifyArchive(inPieces(backup)), {
+      ...ORIGIN,
+      entries: 4,
+      bytes,
+      sha256,
+    });
+  });
+
+  it("is restored without its manifest, however it is cut into chunks", () =>
+    fc.assert(
+      fc.asyncProperty(fc.integer({ min: 100, max: 20_000 }), async (size) => {
+        assert.deepEqual(await buffer(verified(inPieces(backup, size))), tar);
+      }),
+      { numRuns: 20 },
+    ));
+
+  it("is refused if any byte has changed", () =>
+    fc.assert(
+      fc.asyncProperty(fc.nat(backup.length - 1), fc.integer({ min: 1, max: 255 }), (at, bits) => {
+        const changed = Buffer.from(backup);
+        changed.writeUInt8(changed.readUInt8(at) ^ bits, at);
+        return assert.rejects(open(changed), /archive/);
+      }),
+      { numRuns: 300 },
+    ));
+
+  it("is refused if it is cut off, or has zeros from any block on", async () => {
+    for (let at = 0; at < backup.length; at += 512)
+      await assert.rejects(open(backup.subarray(0, at)), { code: "invalid" });
+    for (let at = 0; at <= backup.findLastIndex((byte) => byte !== 0); at += 512)
+      await assert.rejects(open(Buffer.from(backup).fill(0, at)), { code: "invalid" });
+  });
+
+  it("does not pass as an old one without its first header", () =>
+    assert.rejects(open(backup.subarray(1024)), /data after its end/));
+
+  it("is neither made nor restored with a block of zeros between two files", async () => {
+    const stray = Buffer.concat([tar.subarray(0, 1536), Buffer.alloc(512), tar.subarray(1536)]);
+    await assert.rejects(backUp(stray), /zeros between two files/);
+    await assert.rejects(open(stray), /zeros between two files/);
+  });
+
+  it("is not made of the empty output of another tar", () =>
+    assert.rejects(backUp(Buffer.alloc(0)), /incomplete/));
+
+  it("of a newer format is refused as such", () =>
+    assert.rejects(open(Buffer.concat([commentMember("skep volume backup 2"), tar])), /format 2/));
+
+  it("of Skep 0.3.0 is restored", async () => {
+    const plain = await open(old);
+    assert.equal(await verifyArchive(inPieces(old)), undefined);
+    assert.equal(gnuTar(plain, "-tv"), gnuTar(old, "-tv"));
+    assert.equal(gnuTar(plain, "-xO", "./rows"), "row\n");
+    assert.equal(gnuTar(plain, "-t").trim().split("\n").length, 7);
+  });
+
+  it("has ids in its ACLs where tar has written names", async () => {
+    assert.match(old.toString("latin1"), /user:www-data:r--/);
+    for (const archive of [await open(old), await backUp(old)])
+      assert.match(gnuTar(archive, "--acls", "-tvv"), /user::rw-,user:33:r--,group::r--,mask::r--/);
+  });
+
+  it("of another program is restored, with long names and sparse files", async () => {
+    const dir = fs.mkdtempSync(path.join(os.tmpdir(), "archive-"));
+    try {
+      const file = fs.openSync(path.join(dir, "x".repeat(150)), "w");
+      for (let part = 0; part < 30; part++) fs.writeSync(file, "data", part << 16);
+      fs.closeSync(file);
+      for (const format of ["gnu", "oldgnu", "posix"]) {
+        const foreign = execFileSync("tar", ["-cS", "-H", format, "-f", "-", "-C", dir, "."]);
+        assert.equal(gnuTar(await open(foreign), "-tv"), gnuTar(foreign, "-tv"));
+      }
+    } finally {
+      fs.rmSync(dir, { recursive: true });
+    }
+  });
+});

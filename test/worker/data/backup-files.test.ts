@@ -1,0 +1,80 @@
+import assert from "node:assert/strict";
+import fs from "node:fs";
+import os from "node:os";
+import path from "node:path";
+import { text } from "node:stream/consumers";
+import { SeededRandom } from "../../../lib/random.ts";
+import { make } from "../../../proto/codec.ts";
+import { BackupFiles } from "../../../worker/data/backup-files.ts";
+import { SimClock } from "../../fakes/sim-clock.ts";
+import { inPieces } from "../../fakes/tar.ts";
+
+const ID = "db.1/data/20260102T030405Z.tar";
+
+describe("the backups that a node keeps", () => {
+  const { signal } = new AbortController();
+  const backup = make("StoredBackup", { id: ID, dataId: "lineage", sourceNodeId: "w1" });
+  let stateDir = "";
+  const open = (chosenDir?: string): BackupFiles =>
+    new BackupFiles(
+      { stateDir, chosenDir },
+      { clock: new SimClock(), random: new SeededRandom("b") },
+    );
+  const write = (content: string, id = ID): Promise<void> =>
+    open().write({ ...backup, id }, inPieces(Buffer.from(content)), signal);
+  const file = (id: string): string => path.join(stateDir, "backups/volumes", id);
+
+  beforeEach(() => (stateDir = fs.mkdtempSync(path.join(os.tmpdir(), "backups-"))));
+  afterEach(() => fs.rmSync(stateDir, { recursive: true }));
+
+  it("are listed with their origin, beside those of Skep 0.3.0", async () => {
+    await write("new");
+    fs.writeFileSync(file("db.1/data/20250101T000000Z.tar.enc"), "older");
+    fs.writeFileSync(file("db.1/data/notes.txt"), "");
+    const listed = (await open().list("db")).map((one) => `${one.id} ${one.sizeBytes} ${one.dataId}`);
+    assert.deepEqual(listed.toSorted(), ["db.1/data/20250101T000000Z.tar.enc 5 ", `${ID} 3 lineage`]);
+    assert.deepEqual(await open().list("d"), []);
+  });
+
+  it("are still found when a directory is chosen later", async () => {
+    await write("new");
+    const chosen = open(path.join(stateDir, "chosen"));
+    assert.equal(await text(chosen.read(ID)), "new");
+    await chosen.remove(ID);
+    assert.deepEqual(await open().list(""), []);
+  });
+
+  it("are not read as sound after they have changed", async () => {
+    await write("new");
+    fs.writeFileSync(file(ID), "now");
+    await assert.rejects(text(open().read(ID)), /is damaged/);
+  });
+
+  it("are never replaced, though a node that shares the directory may write the same", async () => {
+    await write("new");
+    await write("new");
+    await assert.rejects(write("other"), { code: "exists" });
+    assert.equal(await text(open().read(ID)), "new");
+  });
+
+  it("leave nothing when their input fails", async () => {
+    async function* cut(): AsyncIterable<Uint8Array> {
+      yield Buffer.from("half");
+      throw new Error("cut off");
+    }
+    await assert.rejects(open().write(backup, cut(), signal), /cut off/);
+    assert.deepEqual(fs.readdirSync(path.dirname(file(ID))), []);
+  });
+
+  it("leave room on the disk of the state directory", async () => {
+    const { bavail, bsize } = fs.statfsSync(stateDir);
+    await assert.rejects(open().mustHaveRoom(bavail * bsize - (128 << 20)), /must stay free/);
+  });
+
+  it("have no ID that leads out of their directory", async () => {
+    const id = "db.1/../20260102T030405Z.tar";
+    await assert.rejects(write("new", id), { code: "invalid" });
+    await assert.rejects(text(open().read(id)), { code: "invalid" });
+    await assert.rejects(open().remove(id), { code: "invalid" });
+  });
+});
