@@ -1,3 +1,4 @@
+import { STACK_LABEL } from "../lib/docker-api/labels.ts";
 import type { LogDriver } from "../lib/docker-api/service-types.ts";
 import { BYTES_LIMITS, wrongDnsName, wrongFileName } from "../lib/docker-api/object-rules.ts";
 import { pick } from "./present.ts";
@@ -5,7 +6,7 @@ import type { Place } from "./problems.ts";
 import type { Section } from "./section.ts";
 
 /** Label by which Docker knows the objects of a stack. */
-export const NAMESPACE_LABEL = "com.docker.stack.namespace";
+export const NAMESPACE_LABEL = STACK_LABEL;
 
 type Labels = Readonly<Record<string, string>>;
 

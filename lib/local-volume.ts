@@ -1,3 +1,5 @@
+import { fileTime } from "./units.ts";
+
 /** Types of the driver `local` whose data is not on the node, or does not outlive a task. */
 const NOT_ON_DISK = /^(?:nfs|cifs|smb|ceph|glusterfs|davfs|fuse|tmpfs)/;
 
@@ -13,8 +15,40 @@ export interface VolumeMount {
   readonly fileSystem: string;
 }
 
-/** Whether the next task of a slot finds the volume's data on the same node, and only there. */
-export function isLocalVolume({ source, driver, fileSystem }: VolumeMount): boolean {
-  if (source === "" || PER_TASK.test(source)) return false;
+/** Whether the data of such a volume is on its node's disk. */
+export function isOnDisk({ driver, fileSystem }: Omit<VolumeMount, "source">): boolean {
   return (driver === "" || driver === "local") && !NOT_ON_DISK.test(fileSystem);
+}
+
+/** Whether the next task of a slot finds the volume's data on the same node, and only there. */
+export function isLocalVolume(mount: VolumeMount): boolean {
+  return mount.source !== "" && !PER_TASK.test(mount.source) && isOnDisk(mount);
+}
+
+/** Whether the engine has made up the name, for a mount without a source. */
+export function isAnonymousName(name: string): boolean {
+  return /^[\da-f]{64}$/.test(name);
+}
+
+const INCOMING = ".skep-incoming";
+const REPLACED = /\.skep-replaced-[\w-]+$/;
+
+/** The name of the volume that collects new data for the volume `name`. */
+export function incomingName(name: string): string {
+  return name + INCOMING;
+}
+
+/** Whether {@link incomingName} has made the name. */
+export function isIncomingName(name: string): boolean {
+  return name.endsWith(INCOMING);
+}
+
+/** The name of the volume that keeps the data which the volume `name` had until `atMs`. */
+export function replacedName(name: string, atMs: number): string {
+  return `${name}.skep-replaced-${fileTime(atMs)}`;
+}
+
+/** Whether {@link replacedName} has made the name. */
+export function isReplacedName(name: string): boolean {
+  return REPLACED.test(name);
 }

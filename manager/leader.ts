@@ -16,6 +16,7 @@ import { createObjects, type BootstrapObject } from "./control/bootstrap.ts";
 import { VolumeBackups, type BackupPlace } from "./data/backup-schedule.ts";
 import { Leases } from "./data/leases.ts";
 import { NodeCalls } from "./data/node-calls.ts";
+import { VolumeRecords } from "./data/records/volume-records.ts";
 import { DataWork } from "./data/work.ts";
 import { Dispatcher } from "./dispatcher/dispatcher.ts";
 import { widenedTimes, type DispatcherTimes } from "./dispatcher/options.ts";
@@ -175,15 +176,21 @@ export class Leader {
     this.#autoscaler = autoscaler;
     const usage = new UsageHistory(modules);
     this.#usage = usage;
+    const nodes = new NodeCalls(store, (...args) => taskAccess.call(...args));
+    const leases = new Leases(store);
+    const records = new VolumeRecords({ ...modules, nodes, leases }, signal);
     const dispatcher = new Dispatcher(
       { nodeId, times: this.#times() },
-      { ...modules, meter: withHistory(autoscaler, usage) },
+      {
+        ...modules,
+        meter: withHistory(autoscaler, usage),
+        onVolumes: (id, digest) => records.onHeartbeat(id, digest),
+      },
     );
     this.#dispatcher = dispatcher;
     const broker = new LogBroker(modules);
     this.#broker = broker;
-    const nodes = new NodeCalls(store, (...args) => taskAccess.call(...args));
-    const data = { ...modules, nodes, leases: new Leases(store) };
+    const data = { ...modules, nodes, leases, records };
     const work = new DataWork(data, signal);
     const taskAccess: AccessBroker = new AccessBroker({}, { ...modules, work });
     this.#taskAccess = taskAccess;
@@ -201,6 +208,7 @@ export class Leader {
       logs: (inner) => broker.run(inner),
       taskAccess: (inner) => taskAccess.run(inner),
       leases: (inner) => runController(data.leases, modules, inner),
+      volumeRecords: (inner) => runController(records, modules, inner),
       volumeBackups: (inner) =>
         new VolumeBackups(modules.backupPlace, { ...data, nodeId, taskAccess }).run(inner),
       gates: (inner) => runGates({ ...modules, nodeId, taskAccess }, inner),

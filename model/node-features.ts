@@ -4,7 +4,13 @@ import type { Node } from "../proto/generated.ts";
  * Settings that an older version of swarmd would ignore instead of refusing them. A node names those that it knows in
  * its description, and gets no task with another one.
  */
-export const NODE_FEATURES = ["native-networks", "port-addresses", "data", "backups"] as const;
+export const NODE_FEATURES = [
+  "native-networks",
+  "port-addresses",
+  "data",
+  "backups",
+  "volume-reports",
+] as const;
 
 export type NodeFeature = (typeof NODE_FEATURES)[number];
 

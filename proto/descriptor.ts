@@ -3632,6 +3632,126 @@ export const descriptor = JSON.parse(`{
          "rule": "repeated",
          "type": "Network",
          "id": 210
+        },
+        "volumeUse": {
+         "type": "VolumeUse",
+         "id": 240
+        },
+        "volumeWait": {
+         "type": "VolumeWait",
+         "id": 241
+        }
+       }
+      },
+      "VolumeUse": {
+       "values": {
+        "VOLUME_USE_NONE": 0,
+        "VOLUME_USE_ASSIGNED": 1,
+        "VOLUME_USE_STARTED": 2,
+        "VOLUME_USE_ENDED": 3
+       }
+      },
+      "VolumeWait": {
+       "values": {
+        "VOLUME_WAIT_NONE": 0,
+        "VOLUME_WAIT_UNCLEAR": 1,
+        "VOLUME_WAIT_LOST": 2,
+        "VOLUME_WAIT_SHARED": 3,
+        "VOLUME_WAIT_SPLIT": 4
+       }
+      },
+      "VolumeClaim": {
+       "fields": {
+        "service": {
+         "type": "string",
+         "id": 1
+        },
+        "slot": {
+         "type": "uint64",
+         "id": 2
+        },
+        "hasLeft": {
+         "type": "bool",
+         "id": 3
+        }
+       }
+      },
+      "VolumeCopy": {
+       "fields": {
+        "id": {
+         "type": "string",
+         "id": 1
+        },
+        "meta": {
+         "type": "Meta",
+         "id": 2
+        },
+        "runtime": {
+         "type": "string",
+         "id": 3
+        },
+        "name": {
+         "type": "string",
+         "id": 4
+        },
+        "nodeId": {
+         "type": "string",
+         "id": 5
+        },
+        "hostname": {
+         "type": "string",
+         "id": 6
+        },
+        "state": {
+         "type": "State",
+         "id": 7
+        },
+        "claims": {
+         "rule": "repeated",
+         "type": "VolumeClaim",
+         "id": 8
+        },
+        "owner": {
+         "type": "string",
+         "id": 9
+        },
+        "dataId": {
+         "type": "string",
+         "id": 10
+        },
+        "lastUsedAtMs": {
+         "type": "int64",
+         "id": 11
+        },
+        "isPresent": {
+         "type": "bool",
+         "id": 12
+        },
+        "isEmpty": {
+         "type": "bool",
+         "id": 13
+        },
+        "isRemote": {
+         "type": "bool",
+         "id": 14
+        },
+        "lostAtMs": {
+         "type": "int64",
+         "id": 15
+        },
+        "isLocked": {
+         "type": "bool",
+         "id": 16
+        }
+       },
+       "nested": {
+        "State": {
+         "values": {
+          "STATE_CURRENT": 0,
+          "STATE_SUPERSEDED": 1,
+          "STATE_LEFT_BEHIND": 2,
+          "STATE_INCOMING": 3
+         }
         }
        }
       },
@@ -5467,7 +5587,17 @@ export const descriptor = JSON.parse(`{
         "graces": {
          "type": "NodeGraces",
          "id": 210
+        },
+        "volumePolicy": {
+         "type": "VolumePolicy",
+         "id": 240
         }
+       }
+      },
+      "VolumePolicy": {
+       "values": {
+        "VOLUME_POLICY_START_EMPTY": 0,
+        "VOLUME_POLICY_WAIT": 1
        }
       },
       "SecretSpec": {
@@ -5693,7 +5823,8 @@ export const descriptor = JSON.parse(`{
           "volume",
           "extension",
           "resource",
-          "joinToken"
+          "joinToken",
+          "volumeCopy"
          ]
         }
        },
@@ -5741,6 +5872,10 @@ export const descriptor = JSON.parse(`{
         "joinToken": {
          "type": "JoinToken",
          "id": 11
+        },
+        "volumeCopy": {
+         "type": "VolumeCopy",
+         "id": 12
         }
        }
       },
@@ -5903,7 +6038,20 @@ export const descriptor = JSON.parse(`{
         "taskId": {
          "type": "string",
          "id": 3
+        },
+        "hasLeft": {
+         "type": "bool",
+         "id": 240
         }
+       }
+      },
+      "VolumeTrouble": {
+       "values": {
+        "VOLUME_TROUBLE_NONE": 0,
+        "VOLUME_TROUBLE_LEFT": 1,
+        "VOLUME_TROUBLE_UNCLEAR": 2,
+        "VOLUME_TROUBLE_DELETED": 3,
+        "VOLUME_TROUBLE_NODE_REMOVED": 4
        }
       },
       "NodeVolume": {
@@ -5929,6 +6077,18 @@ export const descriptor = JSON.parse(`{
          "type": "bool",
          "id": 5
         },
+        "isEmpty": {
+         "type": "bool",
+         "id": 240
+        },
+        "isRemote": {
+         "type": "bool",
+         "id": 241
+        },
+        "changedAtMs": {
+         "type": "int64",
+         "id": 242
+        },
         "nodeId": {
          "type": "string",
          "id": 6
@@ -5937,6 +6097,22 @@ export const descriptor = JSON.parse(`{
          "rule": "repeated",
          "type": "VolumeUser",
          "id": 7
+        },
+        "record": {
+         "type": "VolumeCopy",
+         "id": 244
+        },
+        "isProtected": {
+         "type": "bool",
+         "id": 245
+        },
+        "isUnlisted": {
+         "type": "bool",
+         "id": 246
+        },
+        "trouble": {
+         "type": "VolumeTrouble",
+         "id": 247
         }
        }
       },
@@ -5961,6 +6137,14 @@ export const descriptor = JSON.parse(`{
         "node": {
          "type": "string",
          "id": 3
+        },
+        "recorded": {
+         "type": "bool",
+         "id": 240
+        },
+        "troubled": {
+         "type": "bool",
+         "id": 241
         }
        }
       },
@@ -6217,6 +6401,30 @@ export const descriptor = JSON.parse(`{
         }
        }
       },
+      "ChooseVolumeWork": {
+       "fields": {
+        "volume": {
+         "type": "VolumeName",
+         "id": 1
+        },
+        "node": {
+         "type": "string",
+         "id": 2
+        },
+        "service": {
+         "type": "string",
+         "id": 3
+        },
+        "slot": {
+         "type": "uint64",
+         "id": 4
+        },
+        "empty": {
+         "type": "bool",
+         "id": 5
+        }
+       }
+      },
       "SwarmWork": {
        "oneofs": {
         "kind": {
@@ -6227,7 +6435,8 @@ export const descriptor = JSON.parse(`{
           "move",
           "backup",
           "restore",
-          "removeVolume"
+          "removeVolume",
+          "chooseVolume"
          ]
         }
        },
@@ -6259,6 +6468,10 @@ export const descriptor = JSON.parse(`{
         "removeVolume": {
          "type": "UserVolumeWork",
          "id": 7
+        },
+        "chooseVolume": {
+         "type": "ChooseVolumeWork",
+         "id": 240
         }
        }
       },
@@ -6303,6 +6516,11 @@ export const descriptor = JSON.parse(`{
         "hasBackupDir": {
          "type": "bool",
          "id": 251
+        },
+        "volumeRuntimes": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 240
         }
        }
       },
@@ -6473,6 +6691,10 @@ export const descriptor = JSON.parse(`{
          "rule": "repeated",
          "type": "string",
          "id": 142
+        },
+        "volumesDigest": {
+         "type": "string",
+         "id": 240
         }
        }
       },

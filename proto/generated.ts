@@ -143,6 +143,31 @@ export const UpdateStatusState = {
 } as const;
 export type UpdateStatusState = (typeof UpdateStatusState)[keyof typeof UpdateStatusState];
 
+export const VolumeUse = {
+  NONE: 0,
+  ASSIGNED: 1,
+  STARTED: 2,
+  ENDED: 3,
+} as const;
+export type VolumeUse = (typeof VolumeUse)[keyof typeof VolumeUse];
+
+export const VolumeWait = {
+  NONE: 0,
+  UNCLEAR: 1,
+  LOST: 2,
+  SHARED: 3,
+  SPLIT: 4,
+} as const;
+export type VolumeWait = (typeof VolumeWait)[keyof typeof VolumeWait];
+
+export const VolumeCopyState = {
+  CURRENT: 0,
+  SUPERSEDED: 1,
+  LEFT_BEHIND: 2,
+  INCOMING: 3,
+} as const;
+export type VolumeCopyState = (typeof VolumeCopyState)[keyof typeof VolumeCopyState];
+
 export const VolumePublishStatusState = {
   PENDING_PUBLISH: 0,
   PUBLISHED: 1,
@@ -227,6 +252,13 @@ export const ServiceDependencyCondition = {
 } as const;
 export type ServiceDependencyCondition = (typeof ServiceDependencyCondition)[keyof typeof ServiceDependencyCondition];
 
+/** What a replica does when it cannot run on the node with its local volumes. */
+export const VolumePolicy = {
+  START_EMPTY: 0,
+  WAIT: 1,
+} as const;
+export type VolumePolicy = (typeof VolumePolicy)[keyof typeof VolumePolicy];
+
 export const VolumeAccessModeScope = {
   SINGLE_NODE: 0,
   MULTI_NODE: 1,
@@ -248,6 +280,16 @@ export const ChangeKind = {
   REMOVE: 3,
 } as const;
 export type ChangeKind = (typeof ChangeKind)[keyof typeof ChangeKind];
+
+/** Why a user has to look at a copy of a volume. */
+export const VolumeTrouble = {
+  NONE: 0,
+  LEFT: 1,
+  UNCLEAR: 2,
+  DELETED: 3,
+  NODE_REMOVED: 4,
+} as const;
+export type VolumeTrouble = (typeof VolumeTrouble)[keyof typeof VolumeTrouble];
 
 export const VolumeWorkStep = {
   PREPARE: 0,
@@ -1777,6 +1819,49 @@ export interface Task {
   readonly traceparent: string;
   /** Its non-overlay networks, which the node's engine creates. Not stored: the dispatcher adds them to the assignment. */
   readonly nativeNetworks: readonly Network[];
+  /** How much of its life the records of its local volumes include. Written only by manager/data, with those records. */
+  readonly volumeUse: VolumeUse;
+  /** Why no node may take it. Written only by the orchestrator, when it creates the task. */
+  readonly volumeWait: VolumeWait;
+}
+
+/** A replica whose data is in a copy of a volume. */
+export interface VolumeClaim {
+  /** The name, so that the claim holds for a service that is removed and created again. */
+  readonly service: string;
+  /** 0 in a global service. */
+  readonly slot: number;
+  /** Whether the replica has gone on with another copy, and no user has chosen between the two. */
+  readonly hasLeft: boolean;
+}
+
+/** The record of a local volume on one node. It outlives tasks, services and the node. Written only by manager/data. */
+export interface VolumeCopy {
+  /** `NODE/RUNTIME/NAME` */
+  readonly id: string;
+  readonly meta: Meta | null;
+  readonly runtime: string;
+  readonly name: string;
+  readonly nodeId: string;
+  /** Kept, because the node may be removed. */
+  readonly hostname: string;
+  readonly state: VolumeCopyState;
+  readonly claims: readonly VolumeClaim[];
+  /** The stack, or else the service, that has used it first. */
+  readonly owner: string;
+  /** The same in all copies and backups that descend from each other. Data that begins empty gets a new one. */
+  readonly dataId: string;
+  /** When a task last started or ended on it; 0 = none is known to have. */
+  readonly lastUsedAtMs: number;
+  /** From the latest report of its node. A copy that a task is about to create is not present yet. */
+  readonly isPresent: boolean;
+  readonly isEmpty: boolean;
+  /** Whether its data is on a file server, in memory or with a plugin. */
+  readonly isRemote: boolean;
+  /** When it was found to be deleted although a service needed it; 0 = never, or a user has accepted that. */
+  readonly lostAtMs: number;
+  /** Whether an operation keeps new tasks away from it. */
+  readonly isLocked: boolean;
 }
 
 export interface Network {
@@ -2401,6 +2486,7 @@ export interface ClusterSpec {
   readonly encryption: EncryptionConfig | null;
   readonly rebalance: RebalanceConfig | null;
   readonly graces: NodeGraces | null;
+  readonly volumePolicy: VolumePolicy;
 }
 
 export interface SecretSpec {
@@ -2476,7 +2562,7 @@ export interface JoinTokenSpec {
 /** One object of any kind. */
 export type StoreObject = {
 
-} & ({ readonly object: "node"; readonly node: Node } | { readonly object: "service"; readonly service: Service } | { readonly object: "task"; readonly task: Task } | { readonly object: "network"; readonly network: Network } | { readonly object: "cluster"; readonly cluster: Cluster } | { readonly object: "secret"; readonly secret: Secret } | { readonly object: "config"; readonly config: Config } | { readonly object: "volume"; readonly volume: Volume } | { readonly object: "extension"; readonly extension: Extension } | { readonly object: "resource"; readonly resource: Resource } | { readonly object: "joinToken"; readonly joinToken: JoinToken } | { readonly object?: undefined });
+} & ({ readonly object: "node"; readonly node: Node } | { readonly object: "service"; readonly service: Service } | { readonly object: "task"; readonly task: Task } | { readonly object: "network"; readonly network: Network } | { readonly object: "cluster"; readonly cluster: Cluster } | { readonly object: "secret"; readonly secret: Secret } | { readonly object: "config"; readonly config: Config } | { readonly object: "volume"; readonly volume: Volume } | { readonly object: "extension"; readonly extension: Extension } | { readonly object: "resource"; readonly resource: Resource } | { readonly object: "joinToken"; readonly joinToken: JoinToken } | { readonly object: "volumeCopy"; readonly volumeCopy: VolumeCopy } | { readonly object?: undefined });
 
 /** One change. CREATE contains the whole new object (its meta is filled when it is applied); UPDATE contains the whole object, or only the fields that differ from the stored one; REMOVE contains only the kind and the id. */
 export interface StoreChange {
@@ -2538,11 +2624,14 @@ export interface VolumeName {
   readonly name: string;
 }
 
-/** A replica whose task mounts a volume. */
+/** A replica whose data is in a volume. */
 export interface VolumeUser {
   readonly serviceName: string;
   readonly slot: number;
+  /** Empty if it has no task there now. */
   readonly taskId: string;
+  /** As in VolumeClaim. */
+  readonly hasLeft: boolean;
 }
 
 /** A volume on one node. */
@@ -2555,9 +2644,21 @@ export interface NodeVolume {
   readonly isLocal: boolean;
   /** Whether a container that runs, or is about to, has it. That may be one outside the swarm. */
   readonly isMounted: boolean;
+  /** As in VolumeCopy. */
+  readonly isEmpty: boolean;
+  readonly isRemote: boolean;
+  /** The latest change of a file in it; 0 = not measured. */
+  readonly changedAtMs: number;
   /** Added by the leader. */
   readonly nodeId: string;
   readonly users: readonly VolumeUser[];
+  /** Null for an anonymous volume, and while some manager cannot store records. */
+  readonly record: VolumeCopy | null;
+  /** Whether it has data that an existing service needs. */
+  readonly isProtected: boolean;
+  /** Whether it is known only from the record, because its node has not listed it. */
+  readonly isUnlisted: boolean;
+  readonly trouble: VolumeTrouble;
 }
 
 export interface ListImagesWork {
@@ -2571,6 +2672,10 @@ export interface ListVolumesWork {
   readonly withSizes: boolean;
   /** In a user's request; empty = all nodes. */
   readonly node: string;
+  /** In a user's request: answers from the records, without asking the nodes. */
+  readonly recorded: boolean;
+  /** In a user's request: only the recorded copies of the volumes that have a VolumeTrouble, with recent sizes. */
+  readonly troubled: boolean;
 }
 
 /** Sends an image as `docker save` writes it. */
@@ -2666,10 +2771,21 @@ export interface UserVolumeWork {
   readonly sizeBytes: number;
 }
 
+/** Makes one copy of a volume the current one. */
+export interface ChooseVolumeWork {
+  readonly volume: VolumeName | null;
+  readonly node: string;
+  /** The replica that is to use it. Empty = those that have used it, or else those of the only other copy in use. */
+  readonly service: string;
+  readonly slot: number;
+  /** Whether the node need not have the volume: the replicas then start without data. */
+  readonly empty: boolean;
+}
+
 /** What a user asks of the leader. */
 export type SwarmWork = {
 
-} & ({ readonly kind: "listImages"; readonly listImages: ListImagesWork } | { readonly kind: "pushImage"; readonly pushImage: PushImageWork } | { readonly kind: "listVolumes"; readonly listVolumes: ListVolumesWork } | { readonly kind: "move"; readonly move: MoveWork } | { readonly kind: "backup"; readonly backup: UserVolumeWork } | { readonly kind: "restore"; readonly restore: UserVolumeWork } | { readonly kind: "removeVolume"; readonly removeVolume: UserVolumeWork } | { readonly kind?: undefined });
+} & ({ readonly kind: "listImages"; readonly listImages: ListImagesWork } | { readonly kind: "pushImage"; readonly pushImage: PushImageWork } | { readonly kind: "listVolumes"; readonly listVolumes: ListVolumesWork } | { readonly kind: "move"; readonly move: MoveWork } | { readonly kind: "backup"; readonly backup: UserVolumeWork } | { readonly kind: "restore"; readonly restore: UserVolumeWork } | { readonly kind: "removeVolume"; readonly removeVolume: UserVolumeWork } | { readonly kind: "chooseVolume"; readonly chooseVolume: ChooseVolumeWork } | { readonly kind?: undefined });
 
 /** A node that has not answered. */
 export interface UnaskedNode {
@@ -2686,6 +2802,8 @@ export interface Inventory {
   readonly backups: readonly StoredBackup[];
   /** In a node's list of backups: whether its swarmd has a `--backup-dir`. */
   readonly hasBackupDir: boolean;
+  /** The runtimes whose volumes a node has listed. Older nodes name none. */
+  readonly volumeRuntimes: readonly string[];
 }
 
 /** What a long operation is doing. */
@@ -2770,6 +2888,8 @@ export interface HeartbeatRequest {
   readonly connections: ConnectionCounts | null;
   /** Services whose clients wait on the node until a task serves. */
   readonly awaitedServiceIds: readonly string[];
+  /** Changes with the node's volumes (`volumesDigest`); empty = they have not been listed. */
+  readonly volumesDigest: string;
 }
 
 export interface HeartbeatResponse {
@@ -3902,6 +4022,8 @@ export interface Messages {
   TaskMove: TaskMove;
   MoveRefusal: MoveRefusal;
   Task: Task;
+  VolumeClaim: VolumeClaim;
+  VolumeCopy: VolumeCopy;
   Network: Network;
   JoinTokens: JoinTokens;
   JoinToken: JoinToken;
@@ -4004,6 +4126,7 @@ export interface Messages {
   PushImageWork: PushImageWork;
   MoveWork: MoveWork;
   UserVolumeWork: UserVolumeWork;
+  ChooseVolumeWork: ChooseVolumeWork;
   SwarmWork: SwarmWork;
   UnaskedNode: UnaskedNode;
   Inventory: Inventory;

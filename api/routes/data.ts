@@ -35,6 +35,8 @@ async function listVolumes(request: ApiRequest): Promise<Reply> {
     name: query.get("name") ?? "",
     node: query.get("node") ?? "",
     withSizes: looseFlag(query, "size"),
+    recorded: looseFlag(query, "recorded"),
+    troubled: looseFlag(query, "troubled"),
   };
   const parts = await inventoriesOf(request, { kind: "listVolumes", listVolumes: asked });
   return json({

@@ -1,5 +1,32 @@
 import type * as Json from "../../lib/docker-api/data-types.ts";
-import type { NodeImage, NodeVolume, UnaskedNode, WorkProgress } from "../../proto/generated.ts";
+import {
+  VolumeCopyState,
+  VolumeTrouble,
+  type NodeImage,
+  type NodeVolume,
+  type UnaskedNode,
+  type VolumeCopy,
+  type WorkProgress,
+} from "../../proto/generated.ts";
+
+const STATES: Readonly<Record<VolumeCopyState, Json.VolumeState>> = {
+  [VolumeCopyState.CURRENT]: "current",
+  [VolumeCopyState.SUPERSEDED]: "superseded",
+  [VolumeCopyState.LEFT_BEHIND]: "left-behind",
+  [VolumeCopyState.INCOMING]: "incoming",
+};
+
+const TROUBLES: Readonly<Record<VolumeTrouble, Json.VolumeTrouble | undefined>> = {
+  [VolumeTrouble.NONE]: undefined,
+  [VolumeTrouble.LEFT]: "left",
+  [VolumeTrouble.UNCLEAR]: "unclear",
+  [VolumeTrouble.DELETED]: "deleted",
+  [VolumeTrouble.NODE_REMOVED]: "node-removed",
+};
+
+function timeOf(atMs: number): string | undefined {
+  return atMs > 0 ? new Date(atMs).toISOString() : undefined;
+}
 
 /** An entry of `GET /skep/v1/images`. */
 export function nodeImageJson(image: NodeImage): Json.NodeImage {
@@ -17,8 +44,18 @@ export function nodeImageJson(image: NodeImage): Json.NodeImage {
   };
 }
 
+function recordJson(record: VolumeCopy): Partial<Json.NodeVolume> {
+  return {
+    Node: record.hostname,
+    State: STATES[record.state],
+    Owner: record.owner,
+    LastUsedAt: timeOf(record.lastUsedAtMs),
+    DeletedAt: timeOf(record.lostAtMs),
+  };
+}
+
 /** An entry of `GET /skep/v1/volumes`. */
-export function nodeVolumeJson({ volume, users, ...found }: NodeVolume): Json.NodeVolume {
+export function nodeVolumeJson({ volume, users, record, ...found }: NodeVolume): Json.NodeVolume {
   return {
     NodeID: found.nodeId,
     Name: volume?.name ?? "",
@@ -31,7 +68,13 @@ export function nodeVolumeJson({ volume, users, ...found }: NodeVolume): Json.No
       Service: user.serviceName,
       Slot: user.slot,
       TaskID: user.taskId,
+      HasLeft: user.hasLeft,
     })),
+    ChangedAt: timeOf(found.changedAtMs),
+    IsProtected: found.isProtected,
+    IsReachable: !found.isUnlisted,
+    Trouble: TROUBLES[found.trouble],
+    ...(record && recordJson(record)),
   };
 }
 

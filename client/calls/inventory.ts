@@ -29,11 +29,20 @@ export function listImages(api: Requests, reference?: string): Promise<SwarmImag
   return api.request<SwarmImages>({ method: "GET", path: "/skep/v1/images", query: { reference } });
 }
 
-/** The volumes of all nodes, or of one. To measure them, each node reads all their directories. */
-export function listVolumes(
-  api: Requests,
-  query: { readonly node?: string | undefined; readonly size: boolean },
-): Promise<SwarmVolumes> {
+/** Which volumes are listed, and how. */
+export type VolumeQuery = {
+  readonly name?: string | undefined;
+  readonly node?: string | undefined;
+  /** To measure them, each node reads all their directories. */
+  readonly size: boolean;
+  /** Answers from the records alone, without asking the nodes. */
+  readonly recorded?: boolean | undefined;
+  /** Only the recorded copies of volumes that a user has to look at. */
+  readonly troubled?: boolean | undefined;
+};
+
+/** The volumes of all nodes, or of one. */
+export function listVolumes(api: Requests, query: VolumeQuery): Promise<SwarmVolumes> {
   return api.request<SwarmVolumes>({ method: "GET", path: "/skep/v1/volumes", query });
 }
 

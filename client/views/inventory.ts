@@ -49,9 +49,9 @@ export function usesObject({ Spec }: Service, id: string): boolean {
   return Secrets.some((one) => one.SecretID === id) || Configs.some((one) => one.ConfigID === id);
 }
 
-/** Whether no task and no container has the volume. */
-export function isUnused({ Users, IsMounted }: NodeVolume): boolean {
-  return Users.length === 0 && !IsMounted;
+/** Whether no service needs the volume, and its node has said that no container has it. */
+export function isUnused({ Users, IsMounted, IsProtected, IsReachable }: NodeVolume): boolean {
+  return Users.length === 0 && !IsMounted && !IsProtected && IsReachable !== false;
 }
 
 /** `service.slot`, or the name of a global service. */

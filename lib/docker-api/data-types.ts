@@ -20,6 +20,13 @@ export interface NodeImage extends EngineImage {
   readonly TaggedAt?: string;
 }
 
+/** What a copy of a volume is to its replicas (docs/volumes.md). */
+export type VolumeState = "current" | "superseded" | "left-behind" | "incoming";
+
+/** Why a user has to look at a copy. */
+export type VolumeTrouble = "left" | "unclear" | "deleted" | "node-removed";
+
+/** A copy of a volume. The optional fields are missing in answers of 0.3.0. */
 export interface NodeVolume {
   readonly NodeID: string;
   readonly Name: string;
@@ -36,8 +43,28 @@ export interface NodeVolume {
     readonly Service: string;
     /** 0 in a global service. */
     readonly Slot: number;
+    /** Empty if the replica has no task there now. */
     readonly TaskID: string;
+    /** Whether the replica has gone on with another copy. */
+    readonly HasLeft?: boolean | undefined;
   }[];
+  /** The latest change of a file in it. Only with its size. */
+  readonly ChangedAt?: string | undefined;
+  /** Whether it has data that an existing service needs. */
+  readonly IsProtected?: boolean | undefined;
+  /** Whether its node has just listed it. Otherwise this entry comes from its record. */
+  readonly IsReachable?: boolean | undefined;
+  readonly Trouble?: VolumeTrouble | undefined;
+  /** This and the following come from the record, which an anonymous volume does not have. */
+  readonly State?: VolumeState | undefined;
+  /** The host name, also of a node that was removed. */
+  readonly Node?: string | undefined;
+  /** The stack, or else the service, that has used it first. */
+  readonly Owner?: string | undefined;
+  /** When a task last started or ended on it. */
+  readonly LastUsedAt?: string | undefined;
+  /** When it was found to be deleted directly on its node. */
+  readonly DeletedAt?: string | undefined;
 }
 
 /** A node that is missing from a list. */

@@ -36,7 +36,7 @@ export interface AutoscalerModules {
 }
 
 /** What nodes report of the load, and what they are asked for. */
-type Measured = Omit<HeartbeatRequest, "sessionId">;
+type Measured = Omit<HeartbeatRequest, "sessionId" | "volumesDigest">;
 type Asked = Omit<HeartbeatResponse, "periodNs" | "reconnectSpreadMs">;
 
 const NOTHING: Asked = { measuredTaskIds: [], countsConnections: false };

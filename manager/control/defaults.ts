@@ -106,5 +106,6 @@ export function withClusterDefaults(spec: ClusterSpec | null): ClusterSpec {
     encryption: overlay(base.encryption, spec.encryption),
     rebalance: spec.rebalance,
     graces: spec.graces,
+    volumePolicy: spec.volumePolicy,
   };
 }

@@ -36,6 +36,7 @@ const KNOWN: { readonly [K in Kind]: readonly FilterKey[] } = {
   extension: COMMON,
   resource: [...COMMON, "kind"],
   joinToken: COMMON,
+  volumeCopy: COMMON,
 };
 
 const isSet = (value: ListFilter[FilterKey]): boolean =>

@@ -9,13 +9,14 @@ import { writeCopy } from "../../lib/proved-file.ts";
 import { sealed } from "../../lib/sealed-stream.ts";
 import { fileTime } from "../../lib/units.ts";
 import { isWanted } from "../../model/task-state.ts";
+import { volumesOf } from "../../model/volume-mounts.ts";
 import { make } from "../../proto/codec.ts";
 import type { AccessInput, ReachApi, Service, Task, VolumeBackup } from "../../proto/generated.ts";
 import type { Exec } from "./backup-command.ts";
 import type { PlacedVolume } from "./incoming.ts";
 import type { Client, DataModules } from "./modules.ts";
 import { operate } from "./operation.ts";
-import { replicaName, volumesOf } from "./replicas.ts";
+import { replicaName } from "./replicas.ts";
 import { backUpVolume } from "./volumes.ts";
 
 /** Where this manager keeps backups. */

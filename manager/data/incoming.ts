@@ -1,20 +1,18 @@
 import { deadline } from "../../lib/deadline.ts";
 import { messageOf } from "../../lib/errors.ts";
-import { VolumeWorkStep, type VolumeName } from "../../proto/generated.ts";
+import { copyId } from "../../model/volume-copies.ts";
+import { VolumeWorkStep } from "../../proto/generated.ts";
 import type { DataModules } from "./modules.ts";
 import { volumeWork } from "./node-calls.ts";
+import type { PlacedVolume } from "./records/copy-draft.ts";
 
 const DISCARD_WAIT_MS = 60_000;
 
-/** A volume on one node. */
-export interface PlacedVolume {
-  readonly nodeId: string;
-  readonly volume: VolumeName;
-}
+export type { PlacedVolume };
 
 /** The lease on a volume. Throws if another operation has it. */
 export function leaseVolume({ leases }: DataModules, { nodeId, volume }: PlacedVolume): Disposable {
-  return leases.take(`${nodeId}/${volume.runtime}/${volume.name}`, `volume ${volume.name}`);
+  return leases.take(copyId(nodeId, volume), `volume ${volume.name}`);
 }
 
 /**

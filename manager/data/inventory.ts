@@ -1,21 +1,21 @@
 import { deadline } from "../../lib/deadline.ts";
 import { isSwarmError } from "../../lib/errors.ts";
 import { Limit } from "../../lib/limit.ts";
-import { hasEnded } from "../../model/task-state.ts";
+import { make } from "../../proto/codec.ts";
 import {
   NodeRole,
   NodeState,
+  VolumeCopyState,
   type Inventory,
   type ListVolumesWork,
   type Node,
   type NodeVolume,
   type NodeWork,
-  type VolumeName,
 } from "../../proto/generated.ts";
 import type { StoreView } from "../store/tables.ts";
 import type { DataModules } from "./modules.ts";
 import { hostnameOf } from "./node-calls.ts";
-import { volumesOf } from "./replicas.ts";
+import { described, troubledCopies, unlisted } from "./records/listing.ts";
 
 const ASKED_AT_ONCE = 32;
 /** How long a node may take for a list, and for one with the sizes of its volumes. */
@@ -31,11 +31,17 @@ export function engineNodes(view: StoreView): readonly Node[] {
   return all.toSorted((a, b) => rank(a) - rank(b));
 }
 
+interface Query {
+  readonly work: NodeWork;
+  readonly waitMs: number;
+  readonly onAnswer?: (nodeId: string, answer: Inventory) => Promise<void>;
+}
+
 /** What `nodes` list. Those that do not answer are named with the reason. */
 async function askAll(
   { nodes: calls, clock }: DataModules,
   nodes: readonly Node[],
-  { work, waitMs }: { readonly work: NodeWork; readonly waitMs: number },
+  { work, waitMs, onAnswer }: Query,
   signal: AbortSignal,
 ): Promise<Inventory> {
   const ask = async (node: Node): Promise<Partial<Inventory>> => {
@@ -47,7 +53,9 @@ async function askAll(
       return unasked(`node ${hostnameOf(node)} is not ready`);
     using limit = deadline(clock, waitMs, signal);
     try {
-      const { images, volumes } = await calls.call({ nodeId, work }, limit.signal);
+      const answer = await calls.call({ nodeId, work }, limit.signal);
+      await onAnswer?.(nodeId, answer);
+      const { images, volumes } = answer;
       return {
         images: images.map((image) => ({ ...image, nodeId })),
         volumes: volumes.map((volume) => ({ ...volume, nodeId, users: [] })),
@@ -66,6 +74,7 @@ async function askAll(
     unasked: all.flatMap(({ unasked = [] }) => unasked),
     backups: [],
     hasBackupDir: false,
+    volumeRuntimes: [],
   };
 }
 
@@ -81,40 +90,67 @@ export function listImages(
   return askAll(modules, asked, { work, waitMs: LIST_WAIT_MS }, signal);
 }
 
-const keyOf = (volume: VolumeName | null): string => `${volume?.runtime}/${volume?.name}`;
+/** Which volumes are listed. An empty name or node stands for all. */
+export type VolumeQuery = Pick<ListVolumesWork, "name" | "node" | "withSizes">;
 
-/** Adds the replicas that use each volume: by their tasks that have not ended, or by the last run of a job. */
-function withUsers(view: StoreView, volumes: readonly NodeVolume[]): readonly NodeVolume[] {
-  const users = new Map<string, Map<string, NodeVolume["users"][number]>>();
-  for (const nodeId of new Set(volumes.map((volume) => volume.nodeId))) {
-    const node = view.node.get(nodeId);
-    for (const task of node ? view.task.by("node", nodeId) : []) {
-      if (!node || (hasEnded(task) && !task.jobIteration)) continue;
-      const serviceName = task.serviceAnnotations?.name ?? "";
-      for (const key of volumesOf(task, node).map((volume) => `${nodeId}/${keyOf(volume)}`)) {
-        const known = users.get(key) ?? new Map();
-        const user = { serviceName, slot: task.slot, taskId: task.id };
-        users.set(key, known.set(`${serviceName}.${task.slot}`, user));
-      }
-    }
-  }
-  return volumes.map((one) => ({
-    ...one,
-    users: [...(users.get(`${one.nodeId}/${keyOf(one.volume)}`)?.values() ?? [])],
-  }));
+/** The nodes that a request means. */
+function nodesOf(view: StoreView, ref: string): readonly Node[] {
+  return ref === "" ? [...view.node.all()] : [view.node.resolve(ref)];
 }
 
-/** The volumes of all nodes, or of one. */
+/** The volumes that all nodes have, or one. Their records are brought up to date, and added. */
 export async function listVolumes(
   modules: DataModules,
-  request: ListVolumesWork,
+  request: VolumeQuery,
   signal: AbortSignal,
 ): Promise<Inventory> {
-  const { store } = modules;
-  const { node } = store.view;
-  const nodes = request.node === "" ? [...node.all()] : [node.resolve(request.node)];
-  const work: NodeWork = { kind: "listVolumes", listVolumes: request };
-  const waitMs = request.withSizes ? SIZES_WAIT_MS : LIST_WAIT_MS;
-  const found = await askAll(modules, nodes, { work, waitMs }, signal);
-  return { ...found, volumes: withUsers(store.view, found.volumes) };
+  const { store, records } = modules;
+  const { name, withSizes } = request;
+  const { version } = store;
+  const work: NodeWork = {
+    kind: "listVolumes",
+    listVolumes: make("ListVolumesWork", { name, withSizes }),
+  };
+  const waitMs = withSizes ? SIZES_WAIT_MS : LIST_WAIT_MS;
+  const onAnswer = (nodeId: string, answer: Inventory): Promise<void> =>
+    records.note(nodeId, answer, { version, name }, signal);
+  const found = await askAll(
+    modules,
+    nodesOf(store.view, request.node),
+    { work, waitMs, onAnswer },
+    signal,
+  );
+  return { ...found, volumes: described(store.view, found.volumes, records.areKept) };
+}
+
+/** The volumes as the records describe them, also those of nodes that are away or were removed. */
+export function recordedVolumes(
+  { store: { view }, records }: DataModules,
+  { name, node, troubled }: Pick<ListVolumesWork, "name" | "node" | "troubled">,
+): readonly NodeVolume[] {
+  const nodeId = node === "" ? "" : view.node.resolve(node).id;
+  const copies = (troubled ? troubledCopies(view) : [...view.volumeCopy.all()]).filter(
+    (copy) => (name === "" || copy.name === name) && (nodeId === "" || copy.nodeId === nodeId),
+  );
+  return described(view, copies.map(unlisted), records.areKept);
+}
+
+/** What users are shown: the volumes that nodes have, and those that only the records know and that hold or held data. */
+export async function shownVolumes(
+  modules: DataModules,
+  request: VolumeQuery,
+  signal: AbortSignal,
+): Promise<Inventory> {
+  const found = await listVolumes(modules, request, signal);
+  const listed = new Set(found.volumes.map(({ record }) => record?.id));
+  const others = recordedVolumes(modules, { ...request, troubled: false }).filter(
+    ({ record }) =>
+      record &&
+      !listed.has(record.id) &&
+      (record.isPresent ||
+        record.lastUsedAtMs > 0 ||
+        record.lostAtMs > 0 ||
+        record.state !== VolumeCopyState.CURRENT),
+  );
+  return { ...found, volumes: [...found.volumes, ...others] };
 }

@@ -13,15 +13,16 @@ export function slotLease(serviceId: string, slot: number): string {
 /**
  * What the running operations of this leader work on: replicas, volumes, and the services of `swarm run`. A hold or such
  * a service without a lease was left by an operation or a leader that has gone. Its replica starts again where its data
- * is, and the service is removed.
+ * is, and the service is removed. A locked copy of a volume is unlocked in the same way.
  */
 export class Leases implements Controller {
   readonly name = "data-leases";
-  readonly kinds = ["service"] as const;
+  readonly kinds = ["service", "volumeCopy"] as const;
   readonly #store: Store;
   readonly #taken = new Set<string>();
   /** Services that have holds or are one-off. */
   readonly #watched = new Set<string>();
+  readonly #locked = new Set<string>();
   #wake: () => void = () => {};
 
   constructor(store: Store) {
@@ -47,17 +48,25 @@ export class Leases implements Controller {
     };
   }
 
+  /** Whether an operation has the lease. */
+  has(key: string): boolean {
+    return this.#taken.has(key);
+  }
+
   init(view: StoreView, wake: () => void): void {
     this.#wake = wake;
     for (const service of view.service.all()) this.#note(service);
+    for (const { id, isLocked } of view.volumeCopy.all()) if (isLocked) this.#locked.add(id);
   }
 
   mark(event: StoreEvent): void {
     if (event.kind === "service") this.#note(event.object);
+    else if (event.kind === "volumeCopy" && event.object.isLocked)
+      this.#locked.add(event.object.id);
   }
 
   async act(signal: AbortSignal): Promise<undefined> {
-    if (this.#watched.size === 0) return undefined;
+    if (this.#watched.size + this.#locked.size === 0) return undefined;
     await this.#store.update(
       (tx) => {
         for (const id of this.#watched) {
@@ -66,6 +75,11 @@ export class Leases implements Controller {
           else if (service.isOneOff && !this.#taken.has(id)) tx.remove("service", service);
           else if (service.holds.some((hold) => this.#isLeft(id, hold)))
             tx.update("service", this.#released(service));
+        }
+        for (const id of this.#locked) {
+          const copy = tx.view.volumeCopy.get(id);
+          if (!copy?.isLocked) this.#locked.delete(id);
+          else if (!this.#taken.has(id)) tx.update("volumeCopy", { ...copy, isLocked: false });
         }
       },
       decidedBy("the end of a command", signal),

@@ -6,6 +6,7 @@ import type { AccessInput, AccessOutput, WorkProgress } from "../../proto/genera
 import type { Store } from "../store/store.ts";
 import type { Leases } from "./leases.ts";
 import type { NodeCalls } from "./node-calls.ts";
+import type { VolumeRecords } from "./records/volume-records.ts";
 
 /** What all operations of one leadership share. */
 export interface DataModules {
@@ -15,6 +16,7 @@ export interface DataModules {
   readonly log: Logger;
   readonly nodes: NodeCalls;
   readonly leases: Leases;
+  readonly records: VolumeRecords;
 }
 
 /** The client of one operation. */

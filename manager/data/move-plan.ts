@@ -2,6 +2,7 @@
 import { SwarmError } from "../../lib/errors.ts";
 import { hasFeature } from "../../model/node-features.ts";
 import { hasEnded, isWanted, stateOf } from "../../model/task-state.ts";
+import { volumesOf } from "../../model/volume-mounts.ts";
 import {
   TaskState,
   type MoveWork,
@@ -11,7 +12,7 @@ import {
 } from "../../proto/generated.ts";
 import type { Store } from "../store/store.ts";
 import { hostnameOf } from "./node-calls.ts";
-import { mustBeHoldable, obstacleOn, replicaName, usersOf, volumesOf } from "./replicas.ts";
+import { mustBeHoldable, obstacleOn, replicaName, usersOf } from "./replicas.ts";
 
 /** A move that can be made. */
 export interface MovePlan {

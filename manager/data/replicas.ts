@@ -1,12 +1,9 @@
 /** The replicas whose volumes are copied: what they mount, and how they are stopped and started again. */
 import { deadline } from "../../lib/deadline.ts";
 import { SwarmError } from "../../lib/errors.ts";
-import { isLocalMount } from "../../model/task-data.ts";
 import { slotOf } from "../../model/task-name.ts";
-import { taskScope } from "../../model/task-scope.ts";
 import { hasEnded, isLost, isWanted, stateOf } from "../../model/task-state.ts";
-import { expand } from "../../model/template.ts";
-import { workloadOf } from "../../model/workload.ts";
+import { volumesOf } from "../../model/volume-mounts.ts";
 import { TaskState, type Node, type Task, type VolumeName } from "../../proto/generated.ts";
 import { factsOf } from "../scheduler/cluster-facts.ts";
 import { NodeInfo } from "../scheduler/node-info.ts";
@@ -16,7 +13,6 @@ import { slotKey } from "../store/schema.ts";
 import type { Store } from "../store/store.ts";
 import type { StoreView } from "../store/tables.ts";
 import type { Client, DataModules } from "./modules.ts";
-import { hostnameOf } from "./node-calls.ts";
 import { untilStored } from "./until-stored.ts";
 
 /** How long a replica may take to run again before the command stops waiting for it. */
@@ -25,18 +21,6 @@ const START_WAIT_MS = 300_000;
 /** `service.slot`, or with the node's id for a global service. */
 export function replicaName(task: Task): string {
   return `${task.serviceAnnotations?.name ?? ""}.${slotOf(task)}`;
-}
-
-/** The local volumes that the task mounts when it runs on `node`, in the order of its mounts. */
-export function volumesOf(task: Task, node: Node): readonly VolumeName[] {
-  const { architecture = "", os = "" } = node.description?.platform ?? {};
-  const scope = taskScope(task, { nodeId: node.id, hostname: hostnameOf(node), architecture, os });
-  const runtime = task.spec?.runtime === "process" ? "process" : "docker";
-  const mounts = (workloadOf(task.spec)?.mounts ?? []).filter(isLocalMount);
-  return [...new Set(mounts.map(({ source }) => expand(source, scope)))].map((name) => ({
-    runtime,
-    name,
-  }));
 }
 
 /** The tasks on `node` that mount the volume, and run or are about to. */

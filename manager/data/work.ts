@@ -7,15 +7,17 @@ import type {
   AccessOutput,
   AccessRequest,
   Inventory,
+  ListVolumesWork,
   ObtainImageRequest,
   SwarmWork,
 } from "../../proto/generated.ts";
 import { ImageCopies } from "./images.ts";
-import { listVolumes } from "./inventory.ts";
+import { recordedVolumes, shownVolumes } from "./inventory.ts";
 import type { Client, DataModules } from "./modules.ts";
 import { moveReplica } from "./move.ts";
 import { operate } from "./operation.ts";
 import { runOnce } from "./run.ts";
+import { VolumeSizes } from "./volume-sizes.ts";
 import { backUpVolume, removeVolume, restoreVolume } from "./volumes.ts";
 
 /** Most images or volumes in one message. */
@@ -38,12 +40,14 @@ async function sendInventory(
 export class DataWork {
   readonly #modules: DataModules;
   readonly #images: ImageCopies;
+  readonly #sizes: VolumeSizes;
   readonly #life: AbortSignal;
 
   /** @param life aborts when the leadership ends */
   constructor(modules: DataModules, life: AbortSignal) {
     this.#modules = modules;
     this.#images = new ImageCopies(modules, life);
+    this.#sizes = new VolumeSizes(modules, life);
     this.#life = life;
   }
 
@@ -72,6 +76,15 @@ export class DataWork {
     return this.#images.obtain(request, caller.nodeId, signal);
   }
 
+  async #listVolumes(request: ListVolumesWork, signal: AbortSignal): Promise<Inventory> {
+    if (!request.recorded && !request.troubled) return shownVolumes(this.#modules, request, signal);
+    this.#modules.records.mustBeKept();
+    const volumes = recordedVolumes(this.#modules, request);
+    return make("Inventory", {
+      volumes: request.troubled ? await this.#sizes.add(volumes, signal) : volumes,
+    });
+  }
+
   async #do(work: SwarmWork, client: Client): Promise<void> {
     const [modules, images, { signal }] = [this.#modules, this.#images, client];
     await client.send({ kind: "started", started: true });
@@ -83,7 +96,7 @@ export class DataWork {
         return client.tell({ step: "pushed", subject: pushed.id });
       }
       case "listVolumes":
-        return sendInventory(await listVolumes(modules, work.listVolumes, signal), client);
+        return sendInventory(await this.#listVolumes(work.listVolumes, signal), client);
       case "move":
         return moveReplica(work.move, { ...modules, images }, client);
       case "backup":

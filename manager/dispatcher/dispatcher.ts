@@ -131,6 +131,7 @@ export class Dispatcher implements DispatcherApi {
     const { periodMs, expiryMs } = this.#heartbeat();
     const { nodeId } = call.caller;
     const next = this.#sessions.beat(nodeId, request.sessionId, periodMs, expiryMs);
+    this.#modules.onVolumes?.(nodeId, request.volumesDigest);
     const asked = this.#modules.meter?.exchange(nodeId, request) ?? {};
     const spread = { reconnectSpreadMs: reconnectSpreadMs(this.#modules.store.view.node.size) };
     return Promise.resolve(

@@ -13,7 +13,7 @@ export interface LoadMeter {
   /** Takes what a node has measured. Returns what it is to measure before its next heartbeat. */
   exchange(
     nodeId: string,
-    measured: Omit<HeartbeatRequest, "sessionId">,
+    measured: Omit<HeartbeatRequest, "sessionId" | "volumesDigest">,
   ): Omit<HeartbeatResponse, "periodNs" | "reconnectSpreadMs">;
 }
 
@@ -26,6 +26,8 @@ export interface DispatcherModules {
   readonly log: Logger;
   /** @default none: nothing is measured */
   readonly meter?: LoadMeter;
+  /** Takes the digest of a node's volumes from each of its heartbeats. @default it is ignored */
+  readonly onVolumes?: (nodeId: string, digest: string) => void;
 }
 
 /** Timeouts of the dispatcher, milliseconds. The heartbeat period is in the cluster's spec. */

@@ -1,4 +1,6 @@
 import { blocksAround } from "../../lib/subnet.ts";
+import { replicaKey, volumeKey } from "../../model/volume-copies.ts";
+import { volumeSources } from "../../model/volume-mounts.ts";
 import { configIds, networkIds, secretIds } from "../../model/workload.ts";
 import {
   PublishMode,
@@ -15,6 +17,7 @@ import {
   type Service,
   type Task,
   type Volume,
+  type VolumeCopy,
 } from "../../proto/generated.ts";
 
 /** Every kind of object, by the name of its table. */
@@ -30,6 +33,7 @@ export interface Objects {
   extension: Extension;
   resource: Resource;
   joinToken: JoinToken;
+  volumeCopy: VolumeCopy;
 }
 
 export type Kind = keyof Objects;
@@ -147,6 +151,16 @@ const subnetLeases = (cidr: string): readonly string[] =>
 const isSameService = (a: Task, b: Task): boolean => a.serviceId === b.serviceId;
 const isRunning = ({ status }: Task): boolean => status?.state === TaskState.RUNNING;
 
+const hasSameClaims = (a: VolumeCopy, b: VolumeCopy): boolean => a.claims === b.claims;
+
+/** The key of the services with a template in the name of a local volume. */
+export const TEMPLATED_VOLUME = "{{";
+
+function volumeNames({ spec }: Service): readonly string[] {
+  const sources = volumeSources(spec?.task);
+  return [...new Set(sources.map((name) => (name.includes("{{") ? TEMPLATED_VOLUME : name)))];
+}
+
 /** The schema of every kind. Snapshots contain the tables in this order. */
 export const SCHEMAS = {
   cluster: named,
@@ -202,9 +216,26 @@ export const SCHEMAS = {
       },
     },
   },
+  volumeCopy: {
+    nameOf: (copy: VolumeCopy) => copy.name,
+    uniqueName: false,
+    indexes: {
+      volume: { keysOf: (copy: VolumeCopy) => [volumeKey(copy)], isSame: () => true },
+      node: { keysOf: (copy: VolumeCopy) => [copy.nodeId], isSame: () => true },
+      service: {
+        keysOf: ({ claims }: VolumeCopy) => [...new Set(claims.map(({ service }) => service))],
+        isSame: hasSameClaims,
+      },
+      replica: {
+        keysOf: ({ claims }: VolumeCopy) => claims.map(replicaKey),
+        isSame: hasSameClaims,
+      },
+    },
+  },
   service: {
     ...named,
     indexes: {
+      volume: { keysOf: volumeNames, isSame: isSameSpec },
       secret: {
         keysOf: (service: Service) => secretIds(service.spec?.task ?? null),
         isSame: isSameSpec,

@@ -39,6 +39,7 @@ const WORK_ACTIONS = {
   backup: "volume-backup",
   restore: "volume-restore",
   removeVolume: "volume-remove",
+  chooseVolume: "volume-choose",
 } as const;
 
 /** A valid request and its tasks, all on one node; none if the request concerns the node itself, and no node if the leader serves it. */
@@ -123,6 +124,7 @@ function workFields(work: SwarmWork): Pick<AuditEntry, "subject" | "command"> {
   if (work.kind === "pushImage") return { subject: work.pushImage.name };
   if (work.kind === "move") return { subject: work.move.service };
   if (work.kind === "restore") return { subject: work.restore.volume?.name };
+  if (work.kind === "chooseVolume") return { subject: work.chooseVolume.volume?.name };
   if (work.kind === "removeVolume") return { subject: work.removeVolume.volume?.name };
   if (work.kind !== "backup") return {};
   const { volume, command } = work.backup;

@@ -16,10 +16,11 @@ import {
 } from "../../proto/generated.ts";
 import type { DispatcherApi, NodeDescription, SessionMessage } from "../../proto/generated.ts";
 import type { RpcConnection } from "../../proto/rpc-client.ts";
+import { watchVolumes } from "../data/volume-list.ts";
 import { runLogPublisher } from "../logs/publisher.ts";
 import { followMaps } from "../network/follow-maps.ts";
 import type { NodeNetwork } from "../network/node-network.ts";
-import type { BackupStore } from "../runtime/node-data.ts";
+import type { BackupStore, NodeData } from "../runtime/node-data.ts";
 import type { Runtime } from "../runtime/runtime.ts";
 import { runAccessListener } from "../task-access/listener.ts";
 import { LoadSamples } from "../task-access/load-samples.ts";
@@ -80,6 +81,7 @@ export class Session {
   readonly #caller: Caller;
   readonly #modules: SessionModules;
   #id = "";
+  #volumesDigest = "";
 
   constructor(connection: AgentConnection, caller: Caller, modules: SessionModules) {
     this.#dispatcher = connection.api(DispatcherService);
@@ -91,6 +93,9 @@ export class Session {
   /** Registers the node and serves the session. Never returns: throws the error that ended the session. */
   async run(signal: AbortSignal): Promise<never> {
     const scope = new Scope(signal);
+    const stores = (): NodeData["volumes"] => this.#modules.runtime?.data?.volumes ?? [];
+    const onDigest = (digest: string): void => void (this.#volumesDigest = digest);
+    scope.run((inner) => watchVolumes(stores, onDigest, this.#modules, inner));
     scope.run((inner) => this.#messages(scope, inner));
     await scope.join();
     signal.throwIfAborted();
@@ -143,7 +148,8 @@ export class Session {
     const { clock, network, onSpread } = this.#modules;
     for (;;) {
       const { awaitedServiceIds } = network;
-      const request = { sessionId: this.#id, awaitedServiceIds, ...load.take() };
+      const volumesDigest = this.#volumesDigest;
+      const request = { sessionId: this.#id, awaitedServiceIds, volumesDigest, ...load.take() };
       const { periodNs, reconnectSpreadMs, ...asked } = await this.#within(
         RPC_TIMEOUT_MS,
         signal,

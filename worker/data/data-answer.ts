@@ -15,7 +15,8 @@ import type {
 import type { ImageStore, NodeData } from "../runtime/node-data.ts";
 import type { Answer } from "../task-access/answer.ts";
 import { backupOutputs } from "./backup-work.ts";
-import { listVolumes, VolumeStep } from "./volume-work.ts";
+import { listVolumes } from "./volume-list.ts";
+import { VolumeStep } from "./volume-work.ts";
 
 function inventory(fields: Fields<Inventory>): AccessOutput {
   return { kind: "inventory", inventory: make("Inventory", fields) };
@@ -68,6 +69,7 @@ async function* outputsOf(
     case "listVolumes":
       return yield inventory({
         volumes: await listVolumes(work.listVolumes, data.volumes, signal),
+        volumeRuntimes: data.volumes.map(({ runtime }) => runtime),
       });
     case "volume":
       return yield* new VolumeStep(work.volume, data.volumes, signal).run(input);

@@ -10,11 +10,9 @@ import { make } from "../../proto/codec.ts";
 import {
   VolumeWorkStep as Step,
   type AccessOutput,
-  type ListVolumesWork,
-  type NodeVolume,
   type VolumeWork,
 } from "../../proto/generated.ts";
-import type { StoredVolume, VolumeStore } from "../runtime/node-data.ts";
+import type { VolumeStore } from "../runtime/node-data.ts";
 import { receive, send } from "./rsync.ts";
 import { pack, unpack } from "./tar.ts";
 import { runTool } from "./tool.ts";
@@ -24,35 +22,6 @@ const INCOMING = ".skep-incoming";
 /** Space that has to stay free besides the data, which may grow while it is copied. */
 const SPARE_BYTES = 64 << 20;
 const SPARE_SHARE = 0.1;
-/** du could not read a file: it has vanished meanwhile. */
-const DU_INCOMPLETE = 1;
-
-async function sizeOf({ path }: StoredVolume, signal: AbortSignal): Promise<number> {
-  if (path === "") return -1;
-  const output = await runTool(["du", "-skx", "--", path], signal, [0, DU_INCOMPLETE]);
-  return output === "" ? -1 : Number.parseInt(output, 10) * 1024;
-}
-
-/** The volumes of all runtimes. */
-export async function listVolumes(
-  { name, withSizes }: ListVolumesWork,
-  stores: readonly VolumeStore[],
-  signal: AbortSignal,
-): Promise<readonly NodeVolume[]> {
-  const all: NodeVolume[] = [];
-  for (const store of stores)
-    for (const found of await store.list(name, signal))
-      all.push(
-        make("NodeVolume", {
-          volume: { runtime: store.runtime, name: found.name },
-          sizeBytes: withSizes ? await sizeOf(found, signal) : -1,
-          labels: found.labels,
-          isLocal: found.path !== "",
-          isMounted: found.isMounted,
-        }),
-      );
-  return all;
-}
 
 async function* dataOf(chunks: AsyncIterable<Uint8Array>): AsyncIterable<AccessOutput> {
   for await (const stdout of chunks) yield { kind: "stdout", stdout };

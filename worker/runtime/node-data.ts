@@ -30,6 +30,8 @@ export interface StoredVolume {
   readonly labels: Readonly<Record<string, string>>;
   /** Whether a container that runs, or is about to, has it. The leader knows that of tasks anyway. */
   readonly isMounted: boolean;
+  /** Whether its data is on a file server, in memory or with a plugin. */
+  readonly isRemote: boolean;
 }
 
 /** The volumes of one runtime. Each local one is a directory in a directory of its own, all on one file system. */

@@ -7,18 +7,17 @@ import type { NodeInfo } from "../node-info.ts";
 import { nameOf, nodes, type Filter } from "./filter.ts";
 
 /** What each feature is for, for people. */
-const PURPOSES: Readonly<Record<NodeFeature, string>> = {
+const PURPOSES = {
   "native-networks": "non-overlay networks",
   "port-addresses": "ports on certain addresses",
   data: "one-off tasks",
-  backups: "stored backups",
-};
+} as const satisfies Partial<Record<NodeFeature, string>>;
 
 function awaitsAttach({ spec }: Task): boolean {
   return spec?.runtime === "container" && spec.container.awaitsAttach;
 }
 
-function lackOf(task: Task, { node, facts }: NodeInfo): NodeFeature | undefined {
+function lackOf(task: Task, { node, facts }: NodeInfo): keyof typeof PURPOSES | undefined {
   if (!hasFeature(node, "port-addresses") && hasRestrictedPort(task.endpoint))
     return "port-addresses";
   if (awaitsAttach(task) && !hasFeature(node, "data")) return "data";

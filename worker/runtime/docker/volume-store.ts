@@ -1,6 +1,7 @@
 import type Docker from "dockerode";
 import type { ContainerInfo } from "dockerode";
 import { isSwarmError } from "../../../lib/errors.ts";
+import { isOnDisk } from "../../../lib/local-volume.ts";
 import type { StoredVolume, VolumeStore } from "../node-data.ts";
 import { TASK_ID_LABEL } from "./container-config.ts";
 import { engineCall } from "./engine-client.ts";
@@ -29,6 +30,7 @@ export class EngineVolumeStore implements VolumeStore {
       path: Driver === "local" && Object.keys(Options ?? {}).length === 0 ? Mountpoint : "",
       labels: Labels ?? {},
       isMounted: mounted.has(Name),
+      isRemote: !isOnDisk({ driver: Driver, fileSystem: Options?.["type"] ?? "" }),
     }));
   }
 

@@ -4,6 +4,7 @@ import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { SwarmError } from "../../../lib/errors.ts";
+import { isOnDisk } from "../../../lib/local-volume.ts";
 import type { MountVolumeOptions } from "../../../proto/generated.ts";
 import type { StoredVolume, VolumeStore } from "../node-data.ts";
 import { invalidMount } from "../mounts.ts";
@@ -66,7 +67,8 @@ export class Volumes implements VolumeStore {
           readFileSync(this.#recordOf(name), "utf8"),
         );
         const path = Object.keys(options).length > 0 ? "" : join(this.#dir, name, "_data");
-        return { name, path, labels, isMounted: false };
+        const isRemote = !isOnDisk({ driver: "", fileSystem: options["type"] ?? "" });
+        return { name, path, labels, isMounted: false, isRemote };
       }),
     );
   }

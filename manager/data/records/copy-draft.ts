@@ -1,0 +1,77 @@
+import { isDeepStrictEqual } from "node:util";
+import { claimOf, copyId, type Replica } from "../../../model/volume-copies.ts";
+import { nodeScopeOf } from "../../../model/volume-mounts.ts";
+import { make } from "../../../proto/codec.ts";
+import type { VolumeCopy, VolumeName } from "../../../proto/generated.ts";
+import type { StoreView } from "../../store/tables.ts";
+import type { Transaction } from "../../store/transaction.ts";
+import { volumeLookupOf } from "../../store/volume-lookup.ts";
+
+/** A volume on one node. */
+export interface PlacedVolume {
+  readonly nodeId: string;
+  readonly volume: VolumeName;
+}
+
+/** The records as they will be after a transaction, whose own view shows them as they are. */
+export class CopyDraft {
+  readonly view: StoreView;
+  /** Null = removed. */
+  readonly #changed = new Map<string, VolumeCopy | null>();
+
+  constructor(view: StoreView) {
+    this.view = view;
+  }
+
+  get size(): number {
+    return this.#changed.size;
+  }
+
+  get({ nodeId, volume }: PlacedVolume): VolumeCopy | undefined {
+    return this.#get(copyId(nodeId, volume));
+  }
+
+  /** The record, or a new one that is not part of the draft yet. */
+  getOrMake(placed: PlacedVolume, newId: () => string): VolumeCopy {
+    const { nodeId, volume } = placed;
+    const { hostname } = nodeScopeOf(this.view.node.get(nodeId), { nodeId, hostname: "" });
+    const fields = { id: copyId(nodeId, volume), runtime: volume.runtime, name: volume.name };
+    return this.get(placed) ?? make("VolumeCopy", { ...fields, nodeId, hostname, dataId: newId() });
+  }
+
+  claimedBy(replica: Replica): readonly VolumeCopy[] {
+    const stored = [...volumeLookupOf(this.view).claimedBy(replica)].map(({ id }) => id);
+    return [...new Set([...stored, ...this.#changed.keys()])].flatMap((id) => {
+      const copy = this.#get(id);
+      return copy && claimOf(copy, replica) ? [copy] : [];
+    });
+  }
+
+  put(copy: VolumeCopy): void {
+    if (isDeepStrictEqual(copy, this.view.volumeCopy.get(copy.id))) this.#changed.delete(copy.id);
+    else this.#changed.set(copy.id, copy);
+  }
+
+  remove({ id }: VolumeCopy): void {
+    this.#changed.set(id, null);
+  }
+
+  write(tx: Transaction): void {
+    for (const [id, copy] of this.#changed) {
+      const stored = this.view.volumeCopy.get(id);
+      if (copy && stored) tx.update("volumeCopy", { ...copy, meta: stored.meta });
+      else if (copy) tx.create("volumeCopy", copy);
+      else if (stored) tx.remove("volumeCopy", stored);
+    }
+  }
+
+  #get(id: string): VolumeCopy | undefined {
+    const changed = this.#changed.get(id);
+    return changed === undefined ? this.view.volumeCopy.get(id) : (changed ?? undefined);
+  }
+}
+
+/** The place of a record. */
+export function placeOf({ nodeId, runtime, name }: VolumeCopy): PlacedVolume {
+  return { nodeId, volume: { runtime, name } };
+}

@@ -1,0 +1,104 @@
+/** Joins what nodes have listed with what the store knows about each volume. */
+import { hasEnded } from "../../../model/task-state.ts";
+import {
+  claimOf,
+  copyId,
+  replicaKey,
+  replicaOfTask,
+  volumeKey,
+} from "../../../model/volume-copies.ts";
+import { volumesOf } from "../../../model/volume-mounts.ts";
+import { make } from "../../../proto/codec.ts";
+import {
+  VolumeTrouble,
+  type NodeVolume,
+  type Task,
+  type VolumeCopy,
+  type VolumeUser,
+} from "../../../proto/generated.ts";
+import type { StoreView } from "../../store/tables.ts";
+import { isProtected, neededBy } from "./needs.ts";
+import { troublesIn } from "./troubles.ts";
+
+/** A volume as its record describes it. */
+export function unlisted({ runtime, name, nodeId, isEmpty, isRemote }: VolumeCopy): NodeVolume {
+  const known = { nodeId, isEmpty, isRemote, isLocal: !isRemote };
+  return make("NodeVolume", {
+    ...known,
+    volume: { runtime, name },
+    sizeBytes: -1,
+    isUnlisted: true,
+  });
+}
+
+/** All copies of the volumes that have a trouble. */
+export function troubledCopies(view: StoreView): readonly VolumeCopy[] {
+  const troubleOf = troublesIn(view);
+  const troubled = [...view.volumeCopy.all()].filter(
+    (copy) => troubleOf(copy) !== VolumeTrouble.NONE,
+  );
+  return [...new Set(troubled.map(volumeKey))].flatMap((key) => [
+    ...view.volumeCopy.by("volume", key),
+  ]);
+}
+
+/** The tasks on those nodes that `counts`, by the id of each copy that they mount. */
+function tasksByCopy(
+  view: StoreView,
+  nodeIds: ReadonlySet<string>,
+  counts: (task: Task) => boolean,
+): ReadonlyMap<string, readonly Task[]> {
+  const found = new Map<string, Task[]>();
+  for (const node of [...nodeIds].flatMap((id) => view.node.get(id) ?? []))
+    for (const task of view.task.by("node", node.id))
+      for (const id of counts(task) ? volumesOf(task, node).map((one) => copyId(node.id, one)) : [])
+        if (found.get(id)?.push(task) === undefined) found.set(id, [task]);
+  return found;
+}
+
+function usersOf(
+  view: StoreView,
+  record: VolumeCopy | null,
+  tasks: readonly Task[],
+): readonly VolumeUser[] {
+  const users = new Map<string, VolumeUser>();
+  for (const claim of record ? neededBy(view, record) : []) {
+    const { service: serviceName, slot, hasLeft } = claim;
+    users.set(replicaKey(claim), { serviceName, slot, hasLeft, taskId: "" });
+  }
+  for (const task of tasks) {
+    const replica = replicaOfTask(task);
+    const hasLeft = (record && claimOf(record, replica)?.hasLeft) ?? false;
+    const user = { serviceName: replica.service, slot: task.slot, hasLeft, taskId: task.id };
+    users.set(replicaKey(replica), user);
+  }
+  return [...users.values()];
+}
+
+/**
+ * Adds the record of each volume, and what follows from it.
+ * @param areKept whether there are records. Without them, each task of an existing service counts as a user, also one that
+ *   has ended
+ */
+export function described(
+  view: StoreView,
+  volumes: readonly NodeVolume[],
+  areKept: boolean,
+): readonly NodeVolume[] {
+  const counts = (task: Task): boolean =>
+    !hasEnded(task) || (!areKept && view.service.get(task.serviceId) !== undefined);
+  const tasks = tasksByCopy(view, new Set(volumes.map(({ nodeId }) => nodeId)), counts);
+  const troubleOf = troublesIn(view);
+  return volumes.map((one) => {
+    const id = one.volume ? copyId(one.nodeId, one.volume) : "";
+    const record = view.volumeCopy.get(id) ?? null;
+    const users = usersOf(view, record, tasks.get(id) ?? []);
+    return {
+      ...one,
+      record,
+      users,
+      isProtected: record ? isProtected(view, record) : users.length > 0,
+      trouble: record ? troubleOf(record) : VolumeTrouble.NONE,
+    };
+  });
+}

@@ -1,0 +1,184 @@
+/** What the life of a task changes in the records of its local volumes. */
+import { STACK_LABEL } from "../../../lib/docker-api/labels.ts";
+import { newestOf } from "../../../model/newest-task.ts";
+import { leftVolumesOf } from "../../../model/task-data.ts";
+import { isStandIn, isWanted, stateOf } from "../../../model/task-state.ts";
+import {
+  claimOf,
+  isDeleted,
+  isOutdated,
+  isSameReplica,
+  namesCopy,
+  replicaOfTask,
+  withClaims,
+  type Replica,
+} from "../../../model/volume-copies.ts";
+import { nodeScopeOf, volumeAt, volumeSources } from "../../../model/volume-mounts.ts";
+import { hasStarted, volumeUseOf } from "../../../model/volume-use.ts";
+import { TaskState, VolumeUse, type Task, type VolumeCopy } from "../../../proto/generated.ts";
+import { slotKey } from "../../store/schema.ts";
+import type { CopyDraft, PlacedVolume } from "./copy-draft.ts";
+
+/** Most claims on one copy. The oldest goes first, and its replica is then placed like a new one. */
+const CLAIMS_MAX = 1_000;
+
+/** The time of a change, and the source of ids for new data. */
+export interface Moment {
+  readonly nowMs: number;
+  readonly newId: () => string;
+}
+
+/** The copy with the replica's claim added or changed. */
+export function claimed(
+  copy: VolumeCopy,
+  { service, slot }: Replica,
+  hasLeft: boolean,
+): VolumeCopy {
+  const claim = { service, slot, hasLeft };
+  if (claimOf(copy, claim)?.hasLeft === hasLeft) return withClaims(copy, copy.claims);
+  return withClaims(copy, [...unclaimed(copy, claim).claims, claim].slice(-CLAIMS_MAX));
+}
+
+/** The copy without the replica's claim. */
+export function unclaimed(copy: VolumeCopy, replica: Replica): VolumeCopy {
+  return withClaims(
+    copy,
+    copy.claims.filter((claim) => !isSameReplica(claim, replica)),
+  );
+}
+
+/** One task and one of its mounts. */
+class MountUse {
+  readonly #task: Task;
+  readonly #source: string;
+  readonly #draft: CopyDraft;
+  readonly #moment: Moment;
+  readonly #replica: Replica;
+  readonly #placed: PlacedVolume;
+
+  constructor(task: Task, source: string, draft: CopyDraft, moment: Moment) {
+    this.#task = task;
+    this.#source = source;
+    this.#draft = draft;
+    this.#moment = moment;
+    this.#replica = replicaOfTask(task);
+    this.#placed = this.#placeOn(task.nodeId);
+  }
+
+  note(use: VolumeUse): void {
+    const task = this.#task;
+    if (this.#placed.volume.name === "") return;
+    if (task.volumeUse >= VolumeUse.STARTED || this.#isOneOff) this.#touch();
+    else if (hasStarted(task)) this.#noteStart();
+    else if (use === VolumeUse.ASSIGNED) this.#noteAssignment();
+    // Nobody knows what an orphan has done.
+    else if (stateOf(task) !== TaskState.ORPHANED) this.#noteUnused();
+  }
+
+  get #isOneOff(): boolean {
+    return this.#draft.view.service.get(this.#task.serviceId)?.isOneOff ?? false;
+  }
+
+  #placeOn(nodeId: string, hostname = ""): PlacedVolume {
+    const scope = nodeScopeOf(this.#draft.view.node.get(nodeId), { nodeId, hostname });
+    return { nodeId, volume: volumeAt(this.#source, this.#task, scope) };
+  }
+
+  /** The replica's copies of this volume on other nodes. Those of a global service belong to other replicas. */
+  #elsewhere(): readonly VolumeCopy[] {
+    const task = this.#task;
+    const lookup = { node: (id: string) => this.#draft.view.node.get(id) };
+    return (task.slot === 0 ? [] : this.#draft.claimedBy(this.#replica)).filter(
+      (copy) => copy.nodeId !== task.nodeId && namesCopy(this.#source, task, copy, lookup),
+    );
+  }
+
+  #copy(): VolumeCopy {
+    const copy = this.#draft.getOrMake(this.#placed, this.#moment.newId);
+    const owner = this.#task.serviceAnnotations?.labels[STACK_LABEL] ?? this.#replica.service;
+    return { ...copy, owner: copy.owner || owner };
+  }
+
+  #touch(): void {
+    const copy = this.#draft.get(this.#placed);
+    if (copy) this.#draft.put({ ...copy, lastUsedAtMs: this.#moment.nowMs });
+  }
+
+  /** A replica's first task claims its copy at once: it may write before its node reports that it has started. */
+  #noteAssignment(): void {
+    const copy = this.#copy();
+    const isFirst = this.#elsewhere().length === 0 && leftVolumesOf(this.#task) === null;
+    if (isFirst && !isOutdated(copy) && !claimOf(copy, this.#replica))
+      this.#draft.put(claimed(copy, this.#replica, false));
+  }
+
+  #noteUnused(): void {
+    const copy = this.#draft.get(this.#placed);
+    if (!copy || copy.lastUsedAtMs > 0 || this.#task.volumeNodeId === copy.nodeId) return;
+    if (claimOf(copy, this.#replica)?.hasLeft !== false) return;
+    const rest = unclaimed(copy, this.#replica);
+    if (rest.isPresent || rest.claims.length > 0) this.#draft.put(rest);
+    else this.#draft.remove(rest);
+  }
+
+  #noteStart(): void {
+    const [draft, replica, { nowMs, newId }] = [this.#draft, this.#replica, this.#moment];
+    const others = this.#elsewhere();
+    const used = others.filter((other) => claimOf(other, replica)?.hasLeft === false);
+    const copy = this.#copy();
+    if (this.#isOvertaken() || (used.length > 0 && this.#isDoubtful)) return this.#noteSide(copy);
+    for (const other of used) draft.put(claimed(other, replica, true));
+    if (others.length === 0 && !claimOf(copy, replica)) this.#noteLeft();
+    // The runtime has created a deleted volume again.
+    const fresh = isDeleted(copy) ? { dataId: newId(), isPresent: true, isEmpty: true } : {};
+    draft.put({ ...claimed(copy, replica, false), ...fresh, lastUsedAtMs: nowMs });
+  }
+
+  /** Whether the task was given up before it took over, or was stopped before it was seen to start. */
+  get #isDoubtful(): boolean {
+    const task = this.#task;
+    const wasPrepared = task.volumeUse === VolumeUse.ASSIGNED && stateOf(task) > TaskState.RUNNING;
+    const hasRun = stateOf(task) === TaskState.COMPLETE || stateOf(task) === TaskState.FAILED;
+    return isStandIn(task) || (wasPrepared && !hasRun);
+  }
+
+  /** Whether a later task of the replica has started with this mount, as when the report comes from a node that was away. */
+  #isOvertaken(): boolean {
+    const task = this.#task;
+    if (task.slot === 0 || isWanted(task)) return false;
+    const started = [...this.#draft.view.task.by("slot", slotKey(task))].filter(
+      (one) => hasStarted(one) && !isStandIn(one) && volumeSources(one.spec).includes(this.#source),
+    );
+    return (newestOf([task, ...started])?.nodeId ?? task.nodeId) !== task.nodeId;
+  }
+
+  /** The task may have written to its copy, but the replica goes on with another one. */
+  #noteSide(copy: VolumeCopy): void {
+    const isKnown = copy.meta !== null || this.#draft.view.node.get(copy.nodeId) !== undefined;
+    if (isKnown && !isOutdated(copy) && !claimOf(copy, this.#replica))
+      this.#draft.put(claimed(copy, this.#replica, true));
+  }
+
+  /** The replica's first task was meant for data on another node, and has started without it. */
+  #noteLeft(): void {
+    const left = leftVolumesOf(this.#task);
+    if (!left) return;
+    const placed = this.#placeOn(left.nodeId, left.hostname);
+    const copy = this.#draft.getOrMake(placed, this.#moment.newId);
+    const hostname = (copy.meta ? "" : left.hostname) || copy.hostname;
+    if (!isOutdated(copy)) this.#draft.put({ ...claimed(copy, this.#replica, true), hostname });
+  }
+}
+
+/** Whether the task has done something that the records do not include yet. */
+export function hasNewUse(task: Task): boolean {
+  return task.volumeUse < volumeUseOf(task);
+}
+
+/** Adds what the task has done since it was last noted to the draft. Returns the task, marked as noted. */
+export function noteUse(task: Task, draft: CopyDraft, moment: Moment): Task {
+  const volumeUse = volumeUseOf(task);
+  for (const source of volumeSources(task.spec))
+    new MountUse(task, source, draft, moment).note(volumeUse);
+  return { ...task, volumeUse };
+}

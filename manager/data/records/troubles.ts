@@ -1,0 +1,66 @@
+/** Which copies of volumes a user has to look at. */
+import { isWanted } from "../../../model/task-state.ts";
+import {
+  activeClaims,
+  holdsData,
+  isNodeOwn,
+  isOutdated,
+  namesCopy,
+  volumeKey,
+} from "../../../model/volume-copies.ts";
+import { volumeSources } from "../../../model/volume-mounts.ts";
+import { VolumeTrouble, VolumeWait, type VolumeCopy } from "../../../proto/generated.ts";
+import type { StoreView } from "../../store/tables.ts";
+import { volumeLookupOf } from "../../store/volume-lookup.ts";
+import { mayBeNeededBy, neededBy } from "./needs.ts";
+
+/** Whether a task waits because it cannot choose among the copies of this volume. */
+function isAwaited(view: StoreView, copy: VolumeCopy): boolean {
+  const lookup = volumeLookupOf(view);
+  return mayBeNeededBy(view, copy).some(({ id }) =>
+    [...view.task.by("service", id)].some(
+      (task) =>
+        task.volumeWait === VolumeWait.UNCLEAR &&
+        isWanted(task) &&
+        volumeSources(task.spec).some((source) => namesCopy(source, task, copy, lookup)),
+    ),
+  );
+}
+
+/**
+ * The copies of one volume that may each be the current one: those that a task waits for, or those that no replica is
+ * known to have used, beside the only one in use. Several copies in use are independent data.
+ */
+function unclearAmong(view: StoreView, copies: readonly VolumeCopy[]): readonly VolumeCopy[] {
+  const filled = copies.filter((copy) => !isOutdated(copy) && holdsData(copy));
+  const [first] = filled;
+  if (!first || filled.length < 2 || filled.some(isNodeOwn)) return [];
+  if (isAwaited(view, first)) return filled;
+  const unclaimed = filled.filter(({ claims }) => claims.length === 0);
+  const [used, other] = filled.filter((copy) => activeClaims(copy).length > 0);
+  if (unclaimed.length === 0 || other || mayBeNeededBy(view, first).length === 0) return [];
+  return used ? [used, ...unclaimed] : unclaimed;
+}
+
+function ownTrouble(view: StoreView, copy: VolumeCopy): VolumeTrouble {
+  const isRemoved = !view.node.get(copy.nodeId);
+  const mayHaveOne = copy.lostAtMs > 0 || isRemoved || copy.claims.some(({ hasLeft }) => hasLeft);
+  const claims = mayHaveOne && !copy.isRemote ? neededBy(view, copy) : [];
+  if (claims.length === 0) return VolumeTrouble.NONE;
+  if (copy.lostAtMs > 0) return VolumeTrouble.DELETED;
+  if (claims.some(({ hasLeft }) => hasLeft)) return VolumeTrouble.LEFT;
+  // The data of a global service ends with its node.
+  return isRemoved && !isNodeOwn(copy) ? VolumeTrouble.NODE_REMOVED : VolumeTrouble.NONE;
+}
+
+/** Returns a function that gives the trouble of a copy in `view`. It reads the copies of each volume only once. */
+export function troublesIn(view: StoreView): (copy: VolumeCopy) => VolumeTrouble {
+  const unclear = new Map<string, ReadonlySet<VolumeCopy>>();
+  return (copy) => {
+    const key = volumeKey(copy);
+    const known =
+      unclear.get(key) ?? new Set(unclearAmong(view, [...view.volumeCopy.by("volume", key)]));
+    unclear.set(key, known);
+    return ownTrouble(view, copy) || (known.has(copy) ? VolumeTrouble.UNCLEAR : VolumeTrouble.NONE);
+  };
+}

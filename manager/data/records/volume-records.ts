@@ -1,0 +1,249 @@
+import type { Clock } from "../../../lib/clock.ts";
+import { deadline } from "../../../lib/deadline.ts";
+import { isSwarmError, messageOf, SwarmError } from "../../../lib/errors.ts";
+import { newId } from "../../../lib/ids.ts";
+import { inSlices } from "../../../lib/in-slices.ts";
+import type { Logger } from "../../../lib/log.ts";
+import type { Random } from "../../../lib/random.ts";
+import { hasFeature } from "../../../model/node-features.ts";
+import { isDeleted } from "../../../model/volume-copies.ts";
+import { volumesDigest } from "../../../proto/volumes-digest.ts";
+import { make } from "../../../proto/codec.ts";
+import { ChangeKind, type Inventory, type Task } from "../../../proto/generated.ts";
+import { decidedBy, type Occasion } from "../../store/asker.ts";
+import type { Controller } from "../../store/controller.ts";
+import type { StoreEvent, StoreView } from "../../store/tables.ts";
+import type { Transaction } from "../../store/transaction.ts";
+import type { Store } from "../../store/store.ts";
+import type { Leases } from "../leases.ts";
+import type { NodeCalls } from "../node-calls.ts";
+import { CopyDraft, type PlacedVolume } from "./copy-draft.ts";
+import { neededBy } from "./needs.ts";
+import { noteReport, RECORD_CHANGES_MAX, type NodeReport } from "./node-report.ts";
+import { hasNewUse, noteUse, type Moment } from "./task-use.ts";
+
+/** The field of `StoreObject` with a record. */
+const RECORD_FIELD = "StoreObject.12";
+/** Most tasks that one transaction notes. */
+const TASKS_PER_TRANSACTION_MAX = 64;
+/** Most nodes that list their volumes at once, because their heartbeats differ from the records. */
+const LISTED_AT_ONCE = 8;
+const LIST_WAIT_MS = 30_000;
+
+interface Modules {
+  readonly store: Store;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly log: Logger;
+  readonly nodes: Pick<NodeCalls, "call">;
+  readonly leases: Pick<Leases, "has">;
+}
+
+/** Keeps the records of local volumes, from what tasks do and what nodes report. */
+export class VolumeRecords implements Controller {
+  readonly name = "volume-records";
+  readonly kinds = ["task", "node", "service"] as const;
+  readonly #modules: Modules;
+  readonly #life: AbortSignal;
+  /** Tasks with news, as they were last seen: they may be removed before their turn. */
+  readonly #tasks = new Map<string, Task>();
+  /** The digest of each node that the records are known to agree with. */
+  readonly #agreed = new Map<string, string>();
+  readonly #listing = new Set<string>();
+  #hasScanned = false;
+  #hasRemovals = true;
+
+  /** @param life aborts when the leadership ends */
+  constructor(modules: Modules, life: AbortSignal) {
+    this.#modules = modules;
+    this.#life = life;
+  }
+
+  /** False while some manager cannot store records. */
+  get areKept(): boolean {
+    return !this.#modules.store.heldBack.has(RECORD_FIELD);
+  }
+
+  init(_view: StoreView): void {
+    this.#hasScanned = false;
+  }
+
+  mark(event: StoreEvent): void {
+    if (event.kind === "task") return this.#markTask(event.object);
+    if (event.change !== ChangeKind.REMOVE) return;
+    this.#agreed.delete(event.object.id);
+    this.#hasRemovals = true;
+  }
+
+  async act(signal: AbortSignal): Promise<undefined> {
+    const { store, clock } = this.#modules;
+    if (!this.areKept) {
+      this.#tasks.clear();
+      this.#hasScanned = false;
+      return undefined;
+    }
+    if (!this.#hasScanned)
+      await inSlices(store.scan("task"), (task) => this.#markTask(task), clock, signal);
+    this.#hasScanned = true;
+    while (this.#tasks.size > 0) {
+      const noted = await this.#write((tx) => this.#noteTasks(tx), signal);
+      for (const task of noted ?? [])
+        if (this.#tasks.get(task.id) === task) this.#tasks.delete(task.id);
+    }
+    while (this.#hasRemovals) {
+      this.#hasRemovals = false;
+      const isDone = await this.#write((tx) => this.#dropUnneeded(tx), signal);
+      this.#hasRemovals ||= isDone !== true;
+    }
+    return undefined;
+  }
+
+  /** Takes the digest of a heartbeat. If it differs from the records, the node is asked for its volumes. */
+  onHeartbeat(nodeId: string, digest: string): void {
+    if (this.#agreed.get(nodeId) === digest || this.#listing.has(nodeId) || !this.areKept) return;
+    const { store, log } = this.#modules;
+    const node = store.view.node.get(nodeId);
+    // An older node sends no digest, and is asked once by each leader.
+    const hasNoList =
+      digest === "" && (hasFeature(node, "volume-reports") || !hasFeature(node, "data"));
+    if (hasNoList || this.#listing.size >= LISTED_AT_ONCE) return;
+    if (this.#digestOf(nodeId) === digest) return void this.#agreed.set(nodeId, digest);
+    this.#listing.add(nodeId);
+    this.refresh(nodeId, this.#life)
+      .then(() => void (digest === "" && this.#agreed.set(nodeId, digest)))
+      .catch((error: unknown) => {
+        if (this.#life.aborted) return;
+        log.warn({ nodeId, reason: messageOf(error) }, "the volumes of a node could not be listed");
+      })
+      .finally(() => this.#listing.delete(nodeId));
+  }
+
+  /** Asks the node for its volumes, and updates its records. */
+  async refresh(nodeId: string, signal: AbortSignal): Promise<void> {
+    const { store, nodes, clock } = this.#modules;
+    if (!this.areKept) return;
+    using limit = deadline(clock, LIST_WAIT_MS, signal);
+    const { version } = store;
+    const work = { kind: "listVolumes", listVolumes: make("ListVolumesWork") } as const;
+    await this.note(
+      nodeId,
+      await nodes.call({ nodeId, work }, limit.signal),
+      { version, name: "" },
+      signal,
+    );
+  }
+
+  /** Updates the records of a node from its list of all volumes, or of those with `name`, made after the store had `version`. */
+  async note(
+    nodeId: string,
+    { volumes, volumeRuntimes }: Inventory,
+    { version, name }: Pick<NodeReport, "version" | "name">,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const { store, leases } = this.#modules;
+    const node = store.view.node.get(nodeId);
+    const runtimes = hasFeature(node, "volume-reports")
+      ? volumeRuntimes
+      : (node?.description?.runtimes ?? []);
+    const report = {
+      nodeId,
+      runtimes,
+      volumes,
+      version,
+      name,
+      isBusy: (id: string) => leases.has(id),
+    };
+    this.#agreed.delete(nodeId);
+    for (let isDone = false; !isDone && this.areKept;)
+      isDone =
+        (await this.#write((tx) => {
+          const draft = new CopyDraft(tx.view);
+          const hasAll = noteReport(report, draft, this.#moment());
+          draft.write(tx);
+          return hasAll;
+        }, signal)) ?? false;
+  }
+
+  /** Keeps new tasks away from a copy, until the caller's lease on the volume ends. */
+  async lock(placed: PlacedVolume, signal: AbortSignal): Promise<void> {
+    if (!this.areKept) return;
+    const build = (tx: Transaction): true => {
+      const draft = new CopyDraft(tx.view);
+      draft.put({ ...draft.getOrMake(placed, this.#moment().newId), isLocked: true });
+      draft.write(tx);
+      return true;
+    };
+    while (!(await this.#write(build, decidedBy("a copy of volumes", signal))));
+  }
+
+  /** @throws SwarmError `failed-precondition` while some manager cannot store records */
+  mustBeKept(): void {
+    const managers = this.#modules.store.heldBack.get(RECORD_FIELD);
+    if (!managers) return;
+    throw new SwarmError(
+      "failed-precondition",
+      `volumes have no records yet, because an older version of swarmd runs on ${managers.join(", ")}. Upgrade all managers`,
+    );
+  }
+
+  #moment(): Moment {
+    const { clock, random } = this.#modules;
+    return { nowMs: clock.now(), newId: () => newId(random) };
+  }
+
+  #markTask(task: Task): void {
+    if (hasNewUse(task)) this.#tasks.set(task.id, task);
+    else this.#tasks.delete(task.id);
+  }
+
+  /** Returns undefined if other writers of the same records or tasks have come first each time. */
+  async #write<T>(build: (tx: Transaction) => T, occasion: Occasion): Promise<T | undefined> {
+    try {
+      return await this.#modules.store.update(build, occasion);
+    } catch (error) {
+      if (isSwarmError(error, "out-of-sequence", "not-found", "exists")) return undefined;
+      throw error;
+    }
+  }
+
+  #noteTasks(tx: Transaction): readonly Task[] {
+    const draft = new CopyDraft(tx.view);
+    const noted: Task[] = [];
+    for (const seen of this.#tasks.values()) {
+      if (noted.length >= TASKS_PER_TRANSACTION_MAX || draft.size >= RECORD_CHANGES_MAX) break;
+      const stored = tx.view.task.get(seen.id);
+      const marked = noteUse(stored ?? seen, draft, this.#moment());
+      if (stored) tx.update("task", marked);
+      noted.push(seen);
+    }
+    draft.write(tx);
+    return noted;
+  }
+
+  /**
+   * Drops the records of deleted copies that no service needs, and those on removed nodes that no replica has claimed.
+   * The claimed ones stay for a service that is created again, and to be recovered from backups.
+   */
+  #dropUnneeded(tx: Transaction): boolean {
+    for (const copy of tx.view.volumeCopy.all()) {
+      const isUnneeded = isDeleted(copy)
+        ? neededBy(tx.view, copy).length === 0
+        : copy.claims.length === 0 && !tx.view.node.get(copy.nodeId);
+      if (isUnneeded) tx.remove("volumeCopy", copy);
+      if (tx.size >= RECORD_CHANGES_MAX) return false;
+    }
+    return true;
+  }
+
+  #digestOf(nodeId: string): string {
+    const { view } = this.#modules.store;
+    const runtimes = view.node.get(nodeId)?.description?.runtimes ?? [];
+    const copies = [...view.volumeCopy.by("node", nodeId)].filter(({ runtime }) =>
+      runtimes.includes(runtime),
+    );
+    // A copy that a task has used must be there.
+    return volumesDigest(
+      copies.filter((copy) => copy.isPresent || (copy.lastUsedAtMs > 0 && copy.lostAtMs === 0)),
+    );
+  }
+}

@@ -1,0 +1,116 @@
+/** The records of local volumes, one for each copy (docs/decisions/0026-volume-records.md). */
+import {
+  VolumeCopyState as State,
+  type Node,
+  type Service,
+  type Task,
+  type VolumeClaim,
+  type VolumeCopy,
+  type VolumeName,
+} from "../proto/generated.ts";
+import { nodeScopeOf, replicaOf, volumeAt, volumeSources } from "./volume-mounts.ts";
+
+/** A service and one of its slots. */
+export type Replica = Pick<VolumeClaim, "service" | "slot">;
+
+/** Reads the records, and what they refer to. */
+export interface VolumeLookup {
+  /** The copies with that {@link volumeKey}. */
+  readonly copies: (key: string) => Iterable<VolumeCopy>;
+  /** The copies that the replica has a claim on. */
+  readonly claimedBy: (replica: Replica) => Iterable<VolumeCopy>;
+  /** The services whose spec may mount the volume. */
+  readonly mounting: (volume: VolumeName) => readonly Service[];
+  readonly service: (name: string) => Service | undefined;
+  readonly node: (id: string) => Node | undefined;
+}
+
+/** What all copies of a volume have in common. */
+export function volumeKey({ runtime, name }: VolumeName): string {
+  return `${runtime}/${name}`;
+}
+
+/** The id of the record of a volume on a node. */
+export function copyId(nodeId: string, volume: VolumeName): string {
+  return `${nodeId}/${volumeKey(volume)}`;
+}
+
+/** `service.slot`. */
+export function replicaKey({ service, slot }: Replica): string {
+  return `${service}.${slot}`;
+}
+
+/** The replica that a task belongs to. */
+export function replicaOfTask({ serviceAnnotations, slot }: Task): Replica {
+  return { service: serviceAnnotations?.name ?? "", slot };
+}
+
+/** Whether both name the same slot of the same service. */
+export function isSameReplica(a: Replica, b: Replica): boolean {
+  return a.slot === b.slot && a.service === b.service;
+}
+
+/** The replica's claim on the copy, if it has one. */
+export function claimOf({ claims }: VolumeCopy, replica: Replica): VolumeClaim | undefined {
+  return claims.find((claim) => isSameReplica(claim, replica));
+}
+
+/** The claims of the replicas that go on with this copy. */
+export function activeClaims({ claims }: VolumeCopy): readonly VolumeClaim[] {
+  return claims.filter(({ hasLeft }) => !hasLeft);
+}
+
+/** Whether no task may start on the copy, because its data is outdated or incomplete. */
+export function isOutdated({ state }: VolumeCopy): boolean {
+  return state === State.SUPERSEDED || state === State.INCOMING;
+}
+
+/** Whether the copy was deleted, and has not been created again. */
+export function isDeleted({ lostAtMs, isPresent }: VolumeCopy): boolean {
+  return lostAtMs > 0 && !isPresent;
+}
+
+/** Whether there may be files in the copy, on its node's disk. A replica may have written some since the node's report. */
+export function holdsData(copy: VolumeCopy): boolean {
+  if (copy.isRemote || isDeleted(copy)) return false;
+  return copy.claims.length > 0 || !copy.isEmpty;
+}
+
+/** Whether a global service uses the copy, so that each node has data of its own under that name. */
+export function isNodeOwn({ claims }: VolumeCopy): boolean {
+  return claims.some(({ slot }) => slot === 0);
+}
+
+/** The copy with these claims, and the state that follows from them. */
+export function withClaims(copy: VolumeCopy, claims: readonly VolumeClaim[]): VolumeCopy {
+  const isUsed = claims.some(({ hasLeft }) => !hasLeft);
+  const unused = claims.length > 0 ? State.LEFT_BEHIND : State.CURRENT;
+  return {
+    ...copy,
+    claims,
+    state: isUsed ? State.CURRENT : isOutdated(copy) ? copy.state : unused,
+  };
+}
+
+/** Whether `source` names the copy for the task, if that runs on the copy's node. */
+export function namesCopy(
+  source: string,
+  task: Task,
+  copy: VolumeCopy,
+  { node }: Pick<VolumeLookup, "node">,
+): boolean {
+  const { runtime, name } = volumeAt(source, task, nodeScopeOf(node(copy.nodeId), copy));
+  return runtime === copy.runtime && name === copy.name;
+}
+
+/** The claims of services that exist and mount the volume, now or after a rollback. */
+export function liveClaims(copy: VolumeCopy, lookup: VolumeLookup): readonly VolumeClaim[] {
+  return copy.claims.filter(({ service: name, slot }) => {
+    const service = lookup.service(name);
+    if (!service) return false;
+    return [service.spec, service.previousSpec].some((spec) => {
+      const task = replicaOf(service, slot, spec);
+      return volumeSources(task.spec).some((source) => namesCopy(source, task, copy, lookup));
+    });
+  });
+}

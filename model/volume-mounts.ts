@@ -1,0 +1,84 @@
+/** The names of the local volumes that a replica mounts. They may be templates. */
+import { isSwarmError } from "../lib/errors.ts";
+import { make } from "../proto/codec.ts";
+import type { Node, Service, Task, TaskSpec, VolumeName } from "../proto/generated.ts";
+import { isLocalMount } from "./task-data.ts";
+import { taskScope, type NodeScope } from "./task-scope.ts";
+import { expand } from "./template.ts";
+import { workloadOf } from "./workload.ts";
+
+const NONE: readonly string[] = [];
+const sources = new WeakMap<TaskSpec, readonly string[]>();
+
+/** The sources of the spec's local volumes, each once, in the order of its mounts. */
+export function volumeSources(spec: TaskSpec | null | undefined): readonly string[] {
+  const mounts = workloadOf(spec)?.mounts;
+  if (!spec || !mounts?.length) return NONE;
+  let found = sources.get(spec);
+  if (!found) {
+    found = [...new Set(mounts.filter(isLocalMount).map(({ source }) => source))];
+    sources.set(spec, found);
+  }
+  return found;
+}
+
+/** Whether the source names another volume for each slot. */
+export function isPerSlot(source: string): boolean {
+  return source.includes(".Task.");
+}
+
+/** Whether the source names another volume on each node. */
+export function isPerNode(source: string): boolean {
+  return source.includes(".Node.");
+}
+
+/** The runtime that has the volumes of such a task. */
+export function volumeRuntime(spec: TaskSpec | null | undefined): string {
+  return spec?.runtime === "process" ? "process" : "docker";
+}
+
+/** What templates know of a node. `known` stands in for one that was removed. */
+export function nodeScopeOf(
+  node: Node | undefined,
+  known: Pick<NodeScope, "nodeId" | "hostname"> = { nodeId: "", hostname: "" },
+): NodeScope {
+  const { architecture = "", os = "" } = node?.description?.platform ?? {};
+  const nodeId = node?.id ?? known.nodeId;
+  return {
+    nodeId,
+    hostname: node?.description?.hostname || known.hostname || nodeId,
+    architecture,
+    os,
+  };
+}
+
+/** The volume that `source` names for the task on that node. A template that fails names none: the node rejects the task. */
+export function volumeAt(source: string, task: Task, node: NodeScope): VolumeName {
+  const runtime = volumeRuntime(task.spec);
+  if (!source.includes("{{")) return { runtime, name: source };
+  try {
+    return { runtime, name: expand(source, taskScope({ ...task, nodeId: node.nodeId }, node)) };
+  } catch (error) {
+    if (!isSwarmError(error)) throw error;
+    return { runtime, name: "" };
+  }
+}
+
+/** The local volumes that the task mounts when it runs on `node`, in the order of its mounts. */
+export function volumesOf(task: Task, node: Node): readonly VolumeName[] {
+  const scope = nodeScopeOf(node);
+  const all = volumeSources(task.spec).map((source) => volumeAt(source, task, scope));
+  return all.filter(
+    ({ name }, at) => name !== "" && all.findIndex((one) => one.name === name) === at,
+  );
+}
+
+/** A task as the service would create it in `slot`, as far as templates and placement can tell. */
+export function replicaOf(service: Service, slot: number, spec = service.spec): Task {
+  return make("Task", {
+    serviceId: service.id,
+    slot,
+    spec: spec?.task ?? null,
+    serviceAnnotations: spec?.annotations ?? null,
+  });
+}

@@ -1,0 +1,90 @@
+/** Lists the volumes of this node, for users and for the leader's records. */
+import { opendir } from "node:fs/promises";
+import { sleep, type Clock } from "../../lib/clock.ts";
+import { isErrnoException } from "../../lib/errno.ts";
+import { messageOf } from "../../lib/errors.ts";
+import { isAnonymousName } from "../../lib/local-volume.ts";
+import type { Logger } from "../../lib/log.ts";
+import { volumesDigest } from "../../proto/volumes-digest.ts";
+import { make } from "../../proto/codec.ts";
+import type { ListVolumesWork, NodeVolume } from "../../proto/generated.ts";
+import type { StoredVolume, VolumeStore } from "../runtime/node-data.ts";
+import { runTool } from "./tool.ts";
+
+/** du could not read a file: it has vanished meanwhile. */
+const DU_INCOMPLETE = 1;
+/** The pause between two looks for changes; it is longer if a look takes more than a hundredth of it. */
+const LOOK_PERIOD_MS = 10_000;
+const PAUSE_PER_LOOK = 100;
+const LOOK_PERIOD_MAX_MS = 120_000;
+
+type Measures = Pick<NodeVolume, "sizeBytes" | "changedAtMs">;
+
+const UNMEASURED: Measures = { sizeBytes: -1, changedAtMs: 0 };
+
+async function measure({ path }: StoredVolume, signal: AbortSignal): Promise<Measures> {
+  if (path === "") return UNMEASURED;
+  const command = ["du", "-skx", "--time", "--time-style=+%s", "--", path];
+  const found = /^(\d+)\t(\d+)\t/.exec(await runTool(command, signal, [0, DU_INCOMPLETE]));
+  if (!found) return UNMEASURED;
+  return { sizeBytes: Number(found[1]) * 1024, changedAtMs: Number(found[2]) * 1000 };
+}
+
+/** A directory that cannot be read may have data. */
+async function isEmpty({ path }: StoredVolume): Promise<boolean> {
+  if (path === "") return false;
+  try {
+    for await (const _ of await opendir(path, { bufferSize: 1 })) return false;
+    return true;
+  } catch (error) {
+    if (isErrnoException(error)) return false;
+    throw error;
+  }
+}
+
+/** The volumes of all runtimes. */
+export async function listVolumes(
+  { name, withSizes }: Pick<ListVolumesWork, "name" | "withSizes">,
+  stores: readonly VolumeStore[],
+  signal: AbortSignal,
+): Promise<readonly NodeVolume[]> {
+  const all: NodeVolume[] = [];
+  for (const store of stores)
+    for (const found of await store.list(name, signal))
+      all.push(
+        make("NodeVolume", {
+          volume: { runtime: store.runtime, name: found.name },
+          ...(withSizes ? await measure(found, signal) : UNMEASURED),
+          labels: found.labels,
+          isLocal: found.path !== "",
+          isMounted: found.isMounted,
+          isEmpty: await isEmpty(found),
+          isRemote: found.isRemote,
+        }),
+      );
+  return all;
+}
+
+/** Calls `onDigest` with the digest of the node's named volumes, now and after each pause. */
+export async function watchVolumes(
+  stores: () => readonly VolumeStore[],
+  onDigest: (digest: string) => void,
+  { clock, log }: { readonly clock: Clock; readonly log: Logger },
+  signal: AbortSignal,
+): Promise<never> {
+  for (;;) {
+    const beganMs = clock.monotonic();
+    try {
+      const volumes = await listVolumes({ name: "", withSizes: false }, stores(), signal);
+      const named = volumes.flatMap(({ volume, ...rest }) =>
+        volume && !isAnonymousName(volume.name) ? [{ ...rest, ...volume }] : [],
+      );
+      onDigest(volumesDigest(named));
+    } catch (error) {
+      signal.throwIfAborted();
+      log.debug({ reason: messageOf(error) }, "the volumes could not be listed");
+    }
+    const pauseMs = (clock.monotonic() - beganMs) * PAUSE_PER_LOOK;
+    await sleep(clock, Math.min(Math.max(LOOK_PERIOD_MS, pauseMs), LOOK_PERIOD_MAX_MS), signal);
+  }
+}
