@@ -21,6 +21,7 @@ import {
 import { checkOverlays } from "./overlay-check.ts";
 import { setUp, type Package } from "./package.ts";
 import {
+  hostNotes,
   hostObstacles,
   portObstacles,
   refuseObstacles,
@@ -96,6 +97,8 @@ async function examine(
     if (typeof facts === "string") obstacles.push(unreachableHost(host.destination, facts));
     else {
       examined.push({ host, facts });
+      for (const { Subject, Cause, Remedy } of hostNotes(host.destination, facts))
+        work.onWarning(`${Subject}: ${Cause}. Next: ${Remedy}`);
       obstacles.push(...(await obstaclesOf({ host, facts }, manager, options)));
     }
   }

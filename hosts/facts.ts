@@ -9,6 +9,8 @@ const SCRIPT = `
   echo "time=$(date +%s)"
   [ ! -d /run/systemd/system ] || echo systemd=yes
   echo "missing=$(for tool in nft ip conntrack tar gzip flock; do has $tool || printf '%s ' $tool; done)"
+  echo "data=$(has rsync || printf 'rsync '; tar --version 2>/dev/null | grep -q GNU || printf tar)"
+  if [ -e /proc/net/ip_vs ] || modprobe -n ip_vs 2>/dev/null; then echo ipvs=yes; fi
   echo "engine=$(timeout 20 docker info --format '{{.Swarm.LocalNodeState}}' 2>/dev/null)"
   if [ -x /usr/lib/skep/bin/swarm ]; then echo installation=deb
   elif [ -x /usr/local/lib/skep/bin/swarm ]; then echo installation=tar
@@ -36,6 +38,8 @@ export async function readFacts(host: Host, nowMs: () => number): Promise<HostFa
     clockOffMs: Math.max(0, beforeMs - timeMs, timeMs - nowMs()),
     hasSystemd: fact("systemd") !== "",
     missingTools: words("missing"),
+    missingDataTools: words("data"),
+    hasIpvs: fact("ipvs") !== "",
     dockerSwarm: fact("engine"),
     installation: (fact("installation") || "none") as Installation,
     isMember: fact("member") !== "",

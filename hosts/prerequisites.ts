@@ -1,4 +1,5 @@
 /** What a machine needs before Skep is installed there. */
+import { dataToolsText } from "../lib/data-tools.ts";
 import { SwarmError } from "../lib/errors.ts";
 
 /** How Skep was installed. */
@@ -9,6 +10,10 @@ export interface HostFacts {
   readonly clockOffMs: number;
   readonly hasSystemd: boolean;
   readonly missingTools: readonly string[];
+  /** Of `rsync` and GNU's `tar`, which only moves and backups of volumes need. */
+  readonly missingDataTools: readonly string[];
+  /** Whether its kernel has IPVS, or can load it. */
+  readonly hasIpvs: boolean;
   /** The engine's own `LocalNodeState`; empty if no engine answers. */
   readonly dockerSwarm: string;
   readonly installation: Installation;
@@ -78,6 +83,13 @@ export function hostObstacles(
     ],
   ];
   return checks.flatMap(([isMet, Cause, Remedy]) => (isMet ? [] : { Subject, Cause, Remedy }));
+}
+
+/** What a host lacks although Skep can run there. */
+export function hostNotes(Subject: string, { missingDataTools }: HostFacts): readonly Obstacle[] {
+  if (missingDataTools.length === 0) return [];
+  const Cause = `its volumes cannot be ${dataToolsText(missingDataTools)}`;
+  return [{ Subject, Cause, Remedy: `apt install ${missingDataTools.join(" ")}` }];
 }
 
 /** The obstacles for ports that a node needs, and that another program has. */

@@ -7,10 +7,11 @@ import { messageOf, SwarmError } from "../lib/errors.ts";
 import { readIfThere } from "../lib/read-if-there.ts";
 import type { Snapshot } from "./core/snapshot.ts";
 
-const FORMAT = 1;
+/** Format 2 has added the route `restore-skep`. The other routes are still written as 1, which 0.3.0 can continue. */
+const FORMAT = 2;
 
-/** `restore` returns to a Docker swarm that still exists. */
-const ROUTES = ["to-skep", "to-docker", "restore"] as const;
+/** `restore` returns to a Docker swarm that still exists, and `restore-skep` to such a swarm of Skep. */
+const ROUTES = ["to-skep", "to-docker", "restore", "restore-skep"] as const;
 
 /** Services still run while a move prepares. The old swarm has everything until the move finishes. */
 export const PHASES = ["prepare", "switch", "finish"] as const;
@@ -34,6 +35,8 @@ export interface MoveRecord {
   readonly phase: Phase;
   readonly settings: MoveSettings;
   readonly snapshot: Snapshot;
+  /** The images that have another name in Docker, by their reference in Skep. Absent until the hosts have their images. */
+  readonly images?: Readonly<Record<string, string>>;
 }
 
 function isRunning(pid: number): boolean {
@@ -84,7 +87,8 @@ export class Journal {
 
   /** The record is durable when this resolves. */
   write(record: MoveRecord): Promise<void> {
-    return replaceFile(this.path, `${JSON.stringify({ version: FORMAT, ...record }, null, 2)}\n`);
+    const version = record.route === "restore-skep" ? FORMAT : 1;
+    return replaceFile(this.path, `${JSON.stringify({ version, ...record }, null, 2)}\n`);
   }
 
   remove(): void {

@@ -23,6 +23,8 @@ export interface MoveModules extends HostWork {
   readonly pack: Package | undefined;
   readonly readFile: (path: string) => Promise<Buffer>;
   readonly readLogins: () => Promise<RegistryLogins>;
+  /** The same modules with another signal, for work that has to be done after an interruption. */
+  readonly withSignal: (signal: AbortSignal) => MoveModules;
 }
 
 /** The API that a host serves for a kind of swarm. */
@@ -37,7 +39,12 @@ export class Move {
   readonly secrets: Map<string, string> = new Map();
   /** What is wrong with the new swarm, although the move is complete. */
   readonly problems: string[] = [];
+  /** Why services could not be started, by name. The journal is kept for another attempt. */
+  readonly failedServices: Map<string, string> = new Map();
+  /** The errors of other steps that the move has gone past. They keep the journal too. */
+  readonly failedSteps: string[] = [];
   readonly #journal: Journal;
+  #seenManager: MovedNode | undefined;
   #record: MoveRecord;
 
   constructor(record: MoveRecord, journal: Journal, work: MoveModules) {
@@ -55,7 +62,7 @@ export class Move {
   }
 
   get target(): Product {
-    return this.#record.route === "to-skep" ? "skep" : "docker";
+    return this.#record.route.endsWith("-skep") ? "skep" : "docker";
   }
 
   get source(): Product {
@@ -69,7 +76,33 @@ export class Move {
 
   /** The first manager of the new swarm. */
   get first(): MovedNode {
-    return this.#record.route === "restore" ? this.last : this.node(firstManagerOf(this.snapshot));
+    return this.#record.route.startsWith("restore")
+      ? this.last
+      : this.node(firstManagerOf(this.snapshot));
+  }
+
+  /** The swarm that has the services now, and a manager of it. */
+  get inCharge(): { readonly product: Product; readonly manager: MovedNode } {
+    return this.#record.phase === "finish"
+      ? { product: this.target, manager: this.#seenManager ?? this.first }
+      : { product: this.source, manager: this.last };
+  }
+
+  /** The same move with another signal. */
+  withSignal(signal: AbortSignal): Move {
+    return new Move(this.#record, this.#journal, this.work.withSignal(signal));
+  }
+
+  /** Waits for `work` on a service. If it fails, that is noted and the move goes on. Returns whether it has succeeded. */
+  async tryFor(service: string, work: Promise<unknown>): Promise<boolean> {
+    try {
+      await work;
+      return true;
+    } catch (error) {
+      if (!isSwarmError(error) || this.work.signal.aborted) throw error;
+      this.failedServices.set(service, error.message);
+      return false;
+    }
   }
 
   node(hostname: string): MovedNode {
@@ -98,14 +131,15 @@ export class Move {
 
   /** A manager of a swarm that this move has formed, whose first manager may have become a worker again. */
   async managerOf(product: Product): Promise<Api> {
-    const apis = [this.last, this.first].map((node) => this.api(node, product));
-    let found: Api | undefined;
+    let found: MovedNode | undefined;
     await until(this.work, async () => {
-      for (const api of apis) if (!found && (await isManager(api))) found = api;
+      for (const node of [this.last, this.first])
+        if (!found && (await isManager(this.api(node, product)))) found = node;
       return found !== undefined || `no manager of ${PRODUCT_NAMES[product]} answers`;
     });
     assert(found, "the wait ends with a manager");
-    return found;
+    if (product === this.target) this.#seenManager = found;
+    return this.api(found, product);
   }
 
   /** Does `work` on several hosts at once. Errors name the host. */

@@ -5,6 +5,7 @@ import { nodeName } from "../client/views/swarm.ts";
 import { nodeAddress } from "../hosts/destinations.ts";
 import { forEach } from "../hosts/each.ts";
 import { listNodes, swarmInfo } from "../hosts/membership.ts";
+import type { NodeVolume } from "../lib/docker-api/data-types.ts";
 import type { Service, ServiceSpec } from "../lib/docker-api/service-types.ts";
 import type { Cluster, Labels, Node, SecretOrConfig, Task } from "../lib/docker-api/types.ts";
 import { isSwarmError } from "../lib/errors.ts";
@@ -16,9 +17,13 @@ import {
   type Surroundings,
 } from "./core/describe.ts";
 import type { AttachedContainer, MovedFile, MovedNode, Snapshot } from "./core/snapshot.ts";
+import type { KnownCopies, KnownCopy } from "./core/volumes.ts";
 
 /** The service that reads secrets. It is no part of the swarm that is moved. */
 export const READER_SERVICE = "skep-migrate-secrets";
+
+/** The label of a task's container with the name of its service. */
+export const SERVICE_NAME = "com.docker.swarm.service.name";
 
 const SERVICE_ID = "com.docker.swarm.service.id";
 
@@ -103,13 +108,67 @@ function grouped<V>(pairs: Iterable<readonly [string, V]>): ReadonlyMap<string, 
   return groups;
 }
 
+/** The volumes without a name that a container of a service has. */
+export function anonymousMounts({
+  Labels,
+  Mounts,
+}: ListedContainer): readonly { readonly Name: string; readonly Destination: string }[] {
+  if (!Labels?.[SERVICE_ID]) return [];
+  return (Mounts ?? []).flatMap(({ Name = "", Destination }) =>
+    /^[\da-f]{64}$/.test(Name) ? { Name, Destination } : [],
+  );
+}
+
+/** An element of `GET /skep/v1/volumes`. */
+interface RecordedVolume extends Pick<NodeVolume, "NodeID" | "Name" | "Runtime"> {
+  readonly State?: string;
+  readonly Users: readonly {
+    readonly Service: string;
+    readonly Slot: number;
+    readonly HasLeft?: boolean;
+  }[];
+}
+
+/** Docker, and Skep before 0.3.0, do not have the route. */
+async function recordedVolumes(manager: Api): Promise<readonly RecordedVolume[]> {
+  try {
+    type Listed = { readonly Volumes: readonly RecordedVolume[] };
+    return (await get<Listed>(manager, "/skep/v1/volumes", { recorded: 1 })).Volumes;
+  } catch (error) {
+    if (isSwarmError(error, "not-found")) return [];
+    throw error;
+  }
+}
+
+/** Adds to `copies` what the swarm has recorded of them. `hostnames` are by node id. */
+export async function readCopies(
+  manager: Api,
+  copies: readonly KnownCopy[],
+  hostnames: Surroundings["hostnames"],
+): Promise<KnownCopies> {
+  const key = ({ hostname, volume }: KnownCopy): string => `${hostname}/${volume}`;
+  const all = new Map(copies.map((copy) => [key(copy), copy]));
+  for (const { NodeID, Name: volume, Runtime, State: state, Users } of await recordedVolumes(
+    manager,
+  )) {
+    const hostname = hostnames.get(NodeID);
+    if (hostname === undefined || state === undefined || Runtime !== "docker") continue;
+    const users = Users.filter(({ HasLeft }) => !HasLeft).map((user) => ({
+      service: user.Service,
+      slot: user.Slot,
+    }));
+    all.set(key({ hostname, volume }), { volume, hostname, state, users });
+  }
+  return grouped([...all.values()].map((copy) => [copy.volume, copy] as const));
+}
+
 function anonymousVolumes(hosts: readonly OnHost[]): Surroundings["anonymousVolumes"] {
   const mounts = hosts
     .flatMap(({ containers }) => containers)
-    .flatMap(({ Labels, Mounts }) =>
-      (Mounts ?? [])
-        .filter(({ Name = "" }) => /^[\da-f]{64}$/.test(Name))
-        .map(({ Destination }) => [Labels?.[SERVICE_ID] ?? "", Destination] as const),
+    .flatMap((container) =>
+      anonymousMounts(container).map(
+        ({ Destination }) => [container.Labels?.[SERVICE_ID] ?? "", Destination] as const,
+      ),
     );
   return new Map([...grouped(mounts)].map(([id, paths]) => [id, [...new Set(paths)]]));
 }
@@ -194,12 +253,14 @@ export async function readSwarm(
   const services = listed.filter((service) => service.Spec.Name !== READER_SERVICE);
   const all = await get<Task[]>(manager, "/tasks");
   const tasks = grouped(all.map((task) => [task.ServiceID ?? "", task] as const));
+  const hostnames = new Map(nodes.map(({ id, hostname }) => [id, hostname]));
+  const copies = hosts.flatMap(({ hostname, volumes }) =>
+    volumes.map((volume) => ({ volume, hostname })),
+  );
   const around: Surroundings = {
-    hostnames: new Map(nodes.map(({ id, hostname }) => [id, hostname])),
+    hostnames,
     networkNames: await namesOfNetworks(manager, services),
-    volumeHosts: grouped(
-      hosts.flatMap(({ hostname, volumes }) => volumes.map((name) => [name, hostname] as const)),
-    ),
+    copies: await readCopies(manager, copies, hostnames),
     anonymousVolumes: anonymousVolumes(hosts),
   };
   const { Volumes } = await get<Volumes>(manager, "/volumes");

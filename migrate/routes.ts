@@ -3,10 +3,14 @@
  * from its beginning after an interruption at any point.
  */
 import { MANAGER_PORT } from "../hosts/membership.ts";
-import type { MovedNode } from "./core/snapshot.ts";
+import { isSwarmError } from "../lib/errors.ts";
+import { constraintsOf, isAboutRole, type MovedNode } from "./core/snapshot.ts";
 import { PHASES, type Phase, type Route } from "./journal.ts";
 import type { Move } from "./move.ts";
+import { holdAnonymousVolumes, releaseAnonymousVolumes } from "./steps/anonymous-volumes.ts";
 import { connectContainers, disconnectContainers } from "./steps/containers.ts";
+import { removeEmptyImage } from "./steps/empty-image.ts";
+import { provideImages } from "./steps/images.ts";
 import {
   createSwarm,
   demote,
@@ -17,7 +21,7 @@ import {
   moveManager,
   networksGone,
   promoteLast,
-  removeReplacedStates,
+  restoreAvailability,
   restoreRoles,
   setDockerSocket,
   SIDE_PORT,
@@ -27,12 +31,40 @@ import { readSecrets, removeReader } from "./steps/secrets.ts";
 import { checkServices, checkUnchanged, startServices, stopServices } from "./steps/services.ts";
 import { awaitTasks, verify } from "./steps/verify.ts";
 
+type Action = (move: Move) => Promise<void>;
+
 /** A title for the user, and what is done under it. */
-type Step = readonly [title: string, ...actions: readonly ((move: Move) => Promise<void>)[]];
+type Step = readonly [title: string, ...actions: readonly Action[]];
 
 const all = ({ snapshot }: Move): readonly MovedNode[] => snapshot.nodes;
 
 const others = (move: Move): readonly MovedNode[] => all(move).filter((node) => node !== move.last);
+
+/** An action whose failure is noted, and does not keep the later ones from doing what they can. */
+const attempt =
+  (action: Action): Action =>
+  (move) =>
+    action(move).catch((error: unknown) => {
+      if (!isSwarmError(error) || move.work.signal.aborted) throw error;
+      move.failedSteps.push(error.message);
+    });
+
+/** Roles are restored last, which shortens the downtime, unless they decide where a service runs. */
+async function restoreNeededRoles(move: Move): Promise<void> {
+  if (move.snapshot.services.some(({ spec }) => constraintsOf(spec).some(isAboutRole)))
+    await restoreRoles(move);
+}
+
+const STOP: readonly Action[] = [holdAnonymousVolumes, stopServices, disconnectContainers];
+
+const START: readonly Action[] = [startServices, connectContainers, awaitTasks].map(attempt);
+
+const RESTORE_NODES: readonly Action[] = [restoreAvailability, restoreRoles].map(attempt);
+
+const VERIFY: Step = ["Verifying", removeReader, releaseAnonymousVolumes, removeEmptyImage, verify];
+
+const serveDockerSocket: Action = (move) =>
+  move.record.settings.dockerSocket ? setDockerSocket(move, true) : Promise.resolve();
 
 /** Skep is formed beside Docker, and has accepted everything before a service stops. */
 const TO_SKEP: Readonly<Record<Phase, readonly Step[]>> = {
@@ -48,27 +80,28 @@ const TO_SKEP: Readonly<Record<Phase, readonly Step[]>> = {
     ["Checking the services", checkServices, (move) => demote(move, others(move)), checkUnchanged],
   ],
   switch: [
-    ["Stopping the services in Docker", stopServices, disconnectContainers],
+    ["Stopping the services in Docker", ...STOP],
     ["Leaving Docker's swarm", (move) => leave(move, others(move), "docker")],
   ],
   finish: [
     ["Ending Docker's swarm", (move) => leave(move, all(move), "docker")],
-    ["Starting the services in Skep", startServices, connectContainers, awaitTasks],
+    ["Starting the services in Skep", restoreNeededRoles, ...START],
     [
       "Restoring the roles of the nodes",
       (move) => moveManager(move, MANAGER_PORT),
-      removeReplacedStates,
-      restoreRoles,
-      (move) =>
-        move.record.settings.dockerSocket ? setDockerSocket(move, true) : Promise.resolve(),
+      ...RESTORE_NODES,
+      serveDockerSocket,
     ],
-    ["Verifying", removeReader, verify],
+    VERIFY,
   ],
 };
 
 /** Docker sets up its ingress network on each node at once, so its swarm is formed only when Skep's overlays are gone. */
 const TO_DOCKER: Readonly<Record<Phase, readonly Step[]>> = {
-  prepare: [["Checking the services", readSecrets, checkUnchanged]],
+  prepare: [
+    ["Copying images that no registry has", provideImages],
+    ["Checking the services", readSecrets, checkUnchanged],
+  ],
   switch: [
     [
       "Preparing the hosts",
@@ -80,7 +113,7 @@ const TO_DOCKER: Readonly<Record<Phase, readonly Step[]>> = {
       (move) => moveManager(move, SIDE_PORT),
       readSecrets,
     ],
-    ["Stopping the services in Skep", stopServices, disconnectContainers],
+    ["Stopping the services in Skep", ...STOP],
     [
       "Leaving Skep's swarm",
       (move) => leave(move, others(move), "skep"),
@@ -95,9 +128,10 @@ const TO_DOCKER: Readonly<Record<Phase, readonly Step[]>> = {
       (move) => leave(move, all(move), "skep"),
       (move) => join(move, all(move)),
     ],
-    ["Starting the services in Docker", startServices, connectContainers, awaitTasks],
-    ["Restoring the roles of the nodes", restoreRoles],
-    ["Verifying", removeReader, verify],
+    // A move that 0.3.0 has begun has not provided the images.
+    ["Starting the services in Docker", attempt(provideImages), restoreNeededRoles, ...START],
+    ["Restoring the roles of the nodes", ...RESTORE_NODES],
+    VERIFY,
   ],
 };
 
@@ -107,10 +141,28 @@ const RESTORE: Readonly<Record<Phase, readonly Step[]>> = {
   switch: [],
   finish: [
     ["Joining Docker's swarm again", (move) => join(move, all(move))],
-    ["Starting the services in Docker", startServices, connectContainers, awaitTasks],
+    ["Starting the services in Docker", ...START],
     ["Ending Skep's swarm", leaveSkep],
-    ["Restoring the roles of the nodes", restoreRoles],
-    ["Verifying", removeReader, verify],
+    ["Restoring the roles of the nodes", ...RESTORE_NODES],
+    VERIFY,
+  ],
+};
+
+/** Skep's last manager still has everything, and Docker has run no service. */
+const RESTORE_SKEP: Readonly<Record<Phase, readonly Step[]>> = {
+  prepare: [],
+  switch: [],
+  finish: [
+    ["Ending Docker's swarm", (move) => leave(move, all(move), "docker")],
+    [
+      "Joining Skep's swarm again",
+      (move) => moveManager(move, MANAGER_PORT),
+      (move) => join(move, all(move)),
+      restoreRoles,
+    ],
+    ["Starting the services in Skep", ...START],
+    ["Restoring the roles of the nodes", attempt(restoreAvailability), serveDockerSocket],
+    VERIFY,
   ],
 };
 
@@ -118,6 +170,7 @@ const ROUTES: Readonly<Record<Route, typeof TO_SKEP>> = {
   "to-skep": TO_SKEP,
   "to-docker": TO_DOCKER,
   restore: RESTORE,
+  "restore-skep": RESTORE_SKEP,
 };
 
 /** Runs the steps that are left. The journal has each phase before its first step is taken. */

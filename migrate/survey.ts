@@ -5,13 +5,16 @@ import { readFacts } from "../hosts/facts.ts";
 import type { Host } from "../hosts/host.ts";
 import { swarmInfo } from "../hosts/membership.ts";
 import {
+  hostNotes,
   hostObstacles,
   portObstacles,
   unreachableHost,
+  type HostFacts,
   type Obstacle,
 } from "../hosts/prerequisites.ts";
 import { SwarmError } from "../lib/errors.ts";
 import { blockersOf } from "./core/findings.ts";
+import { planImage } from "./core/images.ts";
 import { planOf, type Plan } from "./core/plan.ts";
 import {
   PRODUCT_NAMES,
@@ -21,6 +24,7 @@ import {
   type Snapshot,
 } from "./core/snapshot.ts";
 import { apiOf, type MoveModules } from "./move.ts";
+import { readImages } from "./read-images.ts";
 import { get, readNodes, readSwarm } from "./read-swarm.ts";
 import { SIDE_PORT } from "./steps/nodes.ts";
 
@@ -31,7 +35,12 @@ export interface SurveyOptions {
   readonly logins: Logins;
   /** The names of the secrets that the user supplies. */
   readonly givenSecrets: readonly string[];
+  /** Whether the services get the user's logins to registries. */
+  readonly withRegistryAuth: boolean;
 }
+
+/** Docker's nodes tell each other about overlays at this port, over TCP and UDP. */
+const GOSSIP_PORT = 7946;
 
 export interface Survey {
   readonly snapshot: Snapshot;
@@ -57,7 +66,11 @@ async function examineHost(
   node: MovedNode,
   target: Product,
   isAlone: boolean,
-): Promise<{ readonly obstacles: readonly Obstacle[]; readonly engine?: Api }> {
+): Promise<{
+  readonly obstacles: readonly Obstacle[];
+  readonly notes?: readonly Obstacle[];
+  readonly engine?: Api;
+}> {
   const Subject = `node ${node.hostname}`;
   const host = work.openHost(node.destination);
   const other = `name another way with --ssh ${node.hostname}=user@host`;
@@ -80,15 +93,23 @@ async function examineHost(
     Cause: `it is in a ${PRODUCT_NAMES[target]} swarm already`,
     Remedy: `continue a move with its --journal, or on that host: ${target === "skep" ? "" : "docker "}swarm leave --force`,
   };
-  const ports = { tcpPorts: isAlone && !isInNew ? [SIDE_PORT] : [], udpPorts: [] };
+  const udpPorts = target === "docker" ? [GOSSIP_PORT] : [];
+  const ports = { tcpPorts: [...udpPorts, ...(isAlone ? [SIDE_PORT] : [])], udpPorts };
   return {
     obstacles: [
       ...general,
       ...(isInNew ? [member] : portObstacles(Subject, facts, ports)),
       ...(target === "docker" ? await engineObstacles(Subject, host.engine) : []),
     ],
+    notes: target === "skep" ? hostNotes(Subject, facts) : ipvsNotes(Subject, facts),
     engine: host.engine,
   };
+}
+
+function ipvsNotes(Subject: string, { hasIpvs }: HostFacts): readonly Obstacle[] {
+  const Cause =
+    "its kernel has no IPVS, which Docker needs for virtual addresses and the routing mesh";
+  return hasIpvs ? [] : [{ Subject, Cause, Remedy: "install the kernel's module ip_vs" }];
 }
 
 async function engineObstacles(Subject: string, engine: Api): Promise<readonly Obstacle[]> {
@@ -123,11 +144,13 @@ export async function survey(work: MoveModules, options: SurveyOptions): Promise
     (listed) => new Map([...destinationsOf(listed, logins), [self.NodeID, from.destination]]),
   );
   const obstacles: Obstacle[] = [];
+  const notes: Obstacle[] = [];
   const engines = new Map<string, Api>();
   // One after the other, because ssh may ask the user about each.
   for (const node of nodes.filter(({ state, os }) => state === "ready" && os === "linux")) {
     const found = await examineHost(work, node, target, nodes.length === 1);
     obstacles.push(...found.obstacles);
+    notes.push(...(found.notes ?? []));
     if (found.engine) engines.set(node.hostname, found.engine);
   }
   const snapshot = await readSwarm(manager, nodes, engines, work.signal);
@@ -137,6 +160,14 @@ export async function survey(work: MoveModules, options: SurveyOptions): Promise
       "not-found",
       `--secret names ${unknown}, but the swarm has no such secret`,
     );
-  const blockers = [...obstacles, ...blockersOf(snapshot, target, givenSecrets)];
-  return { snapshot, plan: planOf(snapshot, target, blockers) };
+  obstacles.push(...blockersOf(snapshot, target, givenSecrets));
+  if (target === "docker") {
+    const registries = options.withRegistryAuth ? await work.readLogins() : undefined;
+    const images = (await readImages(snapshot.services, engines, registries, work.signal)).map(
+      planImage,
+    );
+    obstacles.push(...images.flatMap((image) => image.blockers));
+    notes.push(...images.flatMap((image) => image.notes));
+  }
+  return { snapshot, plan: planOf(snapshot, target, obstacles, notes) };
 }

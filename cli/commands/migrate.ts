@@ -2,15 +2,10 @@ import { join, resolve } from "node:path";
 import { parseSshHost } from "../../client/transport/endpoint.ts";
 import { openHost, THIS_HOST, type Host } from "../../hosts/host.ts";
 import { isSwarmError, SwarmError } from "../../lib/errors.ts";
-import {
-  PRODUCT_NAMES,
-  sourceOf,
-  type MovedNode,
-  type Product,
-} from "../../migrate/core/snapshot.ts";
+import { PRODUCT_NAMES, sourceOf, type Product } from "../../migrate/core/snapshot.ts";
 import { Journal, type MoveRecord, type MoveSettings } from "../../migrate/journal.ts";
 import { Move, type MoveModules } from "../../migrate/move.ts";
-import { catchUp, reversed } from "../../migrate/resume.ts";
+import { catchUp, reversed, towardsSkep, withLogins } from "../../migrate/resume.ts";
 import { runSteps } from "../../migrate/routes.ts";
 import { survey, swarmsOf, type Survey } from "../../migrate/survey.ts";
 import { connectionFlags, type SwarmCommand } from "../command.ts";
@@ -102,6 +97,7 @@ function modulesOf(flags: Flags, context: Context): MoveModules {
     pack: packageOf(flags),
     readFile: context.readFile,
     readLogins: () => readLogins(context),
+    withSignal: (signal) => modulesOf(flags, { ...context, signal }),
   };
 }
 
@@ -112,6 +108,7 @@ function surveyOf(target: Product, flags: Flags, work: MoveModules): Promise<Sur
     from: work.openHost(from),
     logins: loginsOf(flags, parseSshHost(from).user),
     givenSecrets: secret.map(([name]) => name),
+    withRegistryAuth: flags.withRegistryAuth ?? false,
   });
 }
 
@@ -160,45 +157,63 @@ async function begin(
 
 /** The record of an interrupted move, with the flags of this command. */
 function continued(verb: Verb, found: MoveRecord, flags: Flags, path: string): MoveRecord {
-  const isToSkep = found.route === "to-skep";
-  if (verb !== "undo" && isToSkep !== (verb === "run"))
+  const record = verb === "run" ? towardsSkep(found) : found;
+  if (!record || (verb === "export" && found.route === "to-skep"))
     throw new SwarmError(
       "failed-precondition",
-      `${path} has an unfinished move to ${isToSkep ? "Skep" : "Docker"}. ${nextSteps(found)}`,
+      `${path} has an unfinished move to ${record ? "Skep" : "Docker"}. ${nextSteps(found)}`,
     );
-  // The hosts were identified when the move began. Another way might lead to a machine of another swarm.
-  const { nodes, lastManager } = found.snapshot;
-  const ways = [...(flags.ssh ?? []), ...(flags.from ? [[lastManager, flags.from] as const] : [])];
-  for (const [name, way] of ways)
-    if (!nodes.some(({ hostname, destination }) => hostname === name && destination === way))
-      throw new SwarmError(
-        "failed-precondition",
-        `${path} has an unfinished move that does not reach ${name} at ${way}. ` +
-          "Continue it without --from and --ssh, or name another --journal for another swarm",
-      );
-  const { sshUser } = flags;
-  const isAsUser = ({ destination }: MovedNode): boolean =>
-    parseSshHost(destination).user === sshUser;
-  if (sshUser !== undefined && !nodes.some(isAsUser) && nodes.length > 1)
-    throw new SwarmError(
-      "failed-precondition",
-      `${path} has an unfinished move that does not log in as ${sshUser}. Continue it without --ssh-user`,
-    );
-  return { ...found, settings: settingsOf(flags, found.settings) };
+  const { snapshot, settings } = record;
+  const named = new Map(flags.ssh);
+  if (flags.from) named.set(snapshot.lastManager, flags.from);
+  const nodes = withLogins(snapshot, { named, user: flags.sshUser }, path);
+  return { ...record, snapshot: { ...snapshot, nodes }, settings: settingsOf(flags, settings) };
 }
 
-function nextSteps({ route }: MoveRecord): string {
-  return route === "to-skep"
-    ? "To continue: swarm migrate run. To return to Docker: swarm migrate undo"
-    : `To continue: swarm migrate ${route === "restore" ? "undo" : "export"}`;
+function nextSteps(record: MoveRecord): string {
+  const { route } = record;
+  if (route === "restore") return "To continue: swarm migrate undo";
+  if (route !== "to-docker")
+    return "To continue: swarm migrate run. To return to Docker: swarm migrate undo";
+  return `To continue: swarm migrate export${towardsSkep(record) ? ". To return to Skep: swarm migrate run" : ""}`;
+}
+
+/** Where the user can look at the swarm: this machine may be a worker by now. */
+function managerText({ inCharge: { product, manager } }: Move): string {
+  const cli = product === "skep" ? "swarm" : "docker";
+  return `The manager of ${PRODUCT_NAMES[product]}'s swarm is ${manager.hostname}: run "${cli} service ls" there`;
+}
+
+/** What the move has gone past. */
+function failuresOf({ failedServices, failedSteps }: Move): readonly string[] {
+  return [...[...failedServices].map(([name, why]) => `service ${name}: ${why}`), ...failedSteps];
+}
+
+/** Removes the journal, unless a part of the move is left to do. Throws if anything is wrong. */
+function conclude(move: Move, journal: Journal, context: Context): void {
+  const failures = failuresOf(move);
+  if (failures.length === 0) journal.remove();
+  const done = `The swarm runs on ${PRODUCT_NAMES[move.target]}`;
+  const lines = [...failures, ...move.problems];
+  if (lines.length === 0) return context.out.write(`${done}.\n`);
+  lines.push(managerText(move));
+  if (failures.length > 0)
+    lines.push(
+      `Remove the cause, or create such a service yourself from its spec in ${journal.path}. ${nextSteps(move.record)}. To do without it, delete that file`,
+    );
+  throw new SwarmError("failed-precondition", `${done}, but:\n${lines.join("\n")}`);
 }
 
 async function migrate(verb: Verb, flags: Flags, context: Context): Promise<void> {
   const work = modulesOf(flags, context);
   using journal = new Journal(resolve(flags.journal ?? join(context.configDir, "migration.json")));
   const read = journal.read();
-  // A move to Docker changes nothing while it prepares, so it is planned and confirmed anew.
-  if (read?.route === "to-docker" && read.phase === "prepare") journal.remove();
+  // A move to Docker changes no swarm while it prepares, so it is planned and confirmed anew.
+  if (read?.route === "to-docker" && read.phase === "prepare") {
+    journal.remove();
+    if (verb === "undo")
+      return context.out.write("Nothing to undo: the swarm still runs on Skep.\n");
+  }
   const found = journal.read();
   const record = found
     ? continued(verb, found, flags, journal.path)
@@ -210,20 +225,21 @@ async function migrate(verb: Verb, flags: Flags, context: Context): Promise<void
       context.out.write(`Continuing from ${journal.path}\n`);
       await catchUp(move, verb === "run");
     }
-    if (verb === "undo") await move.save(reversed(move.record));
+    if (verb !== "run") await move.save(reversed(move.record));
     await runSteps(move);
   } catch (error) {
     const isDown = move.record.phase !== "prepare";
-    const state = isDown ? "Services may be down" : "The services still run as before";
-    const text = `The move has not finished. ${state}. ${nextSteps(move.record)}`;
+    const state = isDown
+      ? `Services may be down. ${managerText(move)}`
+      : "The services still run as before";
+    const text = [
+      ...failuresOf(move),
+      `The move has not finished. ${state}. ${nextSteps(move.record)}`,
+    ].join("\n");
     if (isSwarmError(error) && !context.signal.aborted)
       throw new SwarmError(error.code, `${error.message}\n${text}`, { cause: error });
     context.err.write(`${text}\n`);
     throw error;
   }
-  journal.remove();
-  const done = `The swarm runs on ${PRODUCT_NAMES[move.target]}`;
-  if (move.problems.length > 0)
-    throw new SwarmError("failed-precondition", `${done}, but:\n${move.problems.join("\n")}`);
-  context.out.write(`${done}.\n`);
+  conclude(move, journal, context);
 }

@@ -4,12 +4,20 @@ import { PRODUCT_NAMES, sourceOf } from "../../migrate/core/snapshot.ts";
 import { printable } from "./printable.ts";
 import { renderTable } from "./table.ts";
 
+function dataText({ Data, DataHosts, Copies }: Plan["Services"][number]): string {
+  const others = [...new Set(Copies.map(({ Hostname }) => Hostname))].filter(
+    (host) => !DataHosts.includes(host),
+  );
+  const where = DataHosts.length > 0 ? ` on ${DataHosts.join(", ")}` : "";
+  return `${Data.join(", ")}${where}${others.length > 0 ? ` (${where && "other "}copies on ${others.join(", ")})` : ""}`;
+}
+
 function servicesText({ Services }: Plan): string {
   if (Services.length === 0) return "";
-  const rows = Services.map(({ Name, Tasks, IsFinishedJob, Data, DataHosts }) => [
-    Name,
-    IsFinishedJob ? "none: the job has ended" : `${Tasks}`,
-    DataHosts.length > 0 ? `${Data.join(", ")} on ${DataHosts.join(", ")}` : Data.join(", "),
+  const rows = Services.map((service) => [
+    service.Name,
+    service.IsFinishedJob ? "none: the job has ended" : `${service.Tasks}`,
+    dataText(service),
   ]);
   return renderTable([["SERVICE", "TASKS RESTARTED", "DATA"], ...rows]);
 }

@@ -18,13 +18,19 @@ function isLocal({ Type, Source: source = "", VolumeOptions }: Mount): boolean {
   );
 }
 
-/** The local volumes that the service leaves behind when a node is lost; none if it is pinned to its nodes. */
-export function unpinnedVolumes({ Labels, Mode, TaskTemplate }: ServiceSpec): readonly string[] {
-  if (Mode?.Global || Mode?.GlobalJob || Labels?.[STICKY.key] === STICKY.value) return [];
-  if (TaskTemplate.Placement?.Constraints?.some((text) => NAMES_NODE.test(text))) return [];
+/** The sources of the service's mounts of local volumes. They may be templates. */
+export function localVolumes({ TaskTemplate }: ServiceSpec): readonly string[] {
   return (TaskTemplate.ContainerSpec?.Mounts ?? [])
     .filter(isLocal)
     .map(({ Source = "" }) => Source);
+}
+
+/** The local volumes that the service leaves behind when a node is lost; none if it is pinned to its nodes. */
+export function unpinnedVolumes(spec: ServiceSpec): readonly string[] {
+  const { Labels, Mode, TaskTemplate } = spec;
+  if (Mode?.Global || Mode?.GlobalJob || Labels?.[STICKY.key] === STICKY.value) return [];
+  if (TaskTemplate.Placement?.Constraints?.some((text) => NAMES_NODE.test(text))) return [];
+  return localVolumes(spec);
 }
 
 /** The name of the node on which the task's slot has left its volumes; empty if it has not, or the task is history. */

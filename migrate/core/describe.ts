@@ -3,7 +3,8 @@ import { byTime } from "../../client/views/by-time.ts";
 import { isWanted } from "../../client/views/swarm.ts";
 import type { Service, ServiceSpec } from "../../lib/docker-api/service-types.ts";
 import type { Labels, Network, Port, Task } from "../../lib/docker-api/types.ts";
-import { dataOf, isJob, type Ipam, type MovedNetwork, type MovedService } from "./snapshot.ts";
+import { isJob, type Ipam, type MovedNetwork, type MovedService } from "./snapshot.ts";
+import { copiesOfSlot, onlyHost, recordedHost, type KnownCopies } from "./volumes.ts";
 
 /** Each swarm assigns its own VXLAN ids. */
 const VXLAN_IDS = "com.docker.network.driver.overlay.vxlanid_list";
@@ -21,8 +22,7 @@ export interface Surroundings {
   /** Host names by node id, and the names of networks by id. */
   readonly hostnames: ReadonlyMap<string, string>;
   readonly networkNames: ReadonlyMap<string, string>;
-  /** The hosts that have a volume, by its name. */
-  readonly volumeHosts: ReadonlyMap<string, readonly string[]>;
+  readonly copies: KnownCopies;
   /** By the id of the service. */
   readonly anonymousVolumes: ReadonlyMap<string, readonly string[]>;
 }
@@ -90,38 +90,38 @@ export function hasStarted({ Status }: Task): boolean {
   );
 }
 
-/** The only host with a volume that the slot would mount; empty if there are none or several. */
-function hostWithVolume(
-  spec: ServiceSpec,
-  slot: number,
-  around: Pick<Surroundings, "volumeHosts">,
-): string {
-  const names = dataOf(spec).map((name) =>
-    name
-      .replaceAll(/\{\{\s*\.Task\.Slot\s*\}\}/g, `${slot}`)
-      .replaceAll(/\{\{\s*\.Service\.Name\s*\}\}/g, spec.Name ?? ""),
-  );
-  const [host = "", other] = new Set(names.flatMap((name) => around.volumeHosts.get(name) ?? []));
-  return other === undefined ? host : "";
-}
-
-/** Where each slot has last run. A service that is scaled to zero has no tasks, but may have a volume. */
+/**
+ * Where each slot has its data: by Skep's records, or else where it has last run, or else on the only host with its volume.
+ * A service that is scaled to zero has one slot. Its tasks prove nothing, because Docker deletes the last and keeps older ones.
+ */
 export function slotsOf(
   spec: ServiceSpec,
   tasks: readonly Task[],
-  around: Pick<Surroundings, "hostnames" | "volumeHosts">,
-): Pick<MovedService, "slots" | "isRenumbered"> {
+  around: Pick<Surroundings, "hostnames" | "copies">,
+): Pick<MovedService, "slots" | "isRenumbered" | "copies"> {
   const replicas = spec.Mode?.Replicated?.Replicas;
   if (replicas === undefined) return { slots: [], isRenumbered: false };
-  const last = new Map<number, string>();
-  for (const task of tasks.filter(hasStarted).toSorted((a, b) => byTime(a.CreatedAt, b.CreatedAt)))
-    last.set(task.Slot ?? 0, around.hostnames.get(task.NodeID ?? "") ?? "");
+  const started = replicas === 0 ? [] : tasks.filter(hasStarted);
+  const last = new Map<number, Task>();
+  for (const task of started.toSorted((a, b) => byTime(a.CreatedAt, b.CreatedAt)))
+    last.set(task.Slot ?? 0, task);
   const wanted = new Set(tasks.filter(isWanted).map(({ Slot = 0 }) => Slot));
   for (let slot = 1; wanted.size < Math.max(1, replicas); slot++) wanted.add(slot);
   const numbers = [...wanted].toSorted((a, b) => a - b).slice(0, Math.max(1, replicas));
+  const hostOf = (slot: number): string => {
+    const copies = copiesOfSlot(spec, slot, around.copies);
+    const task = last.get(slot);
+    const ranOn = around.hostnames.get(task?.NodeID ?? "") ?? "";
+    const recorded = recordedHost(copies, spec.Name ?? "", slot);
+    if (recorded === undefined) return ranOn || onlyHost(copies);
+    // The record of a replica that has just started may not have been written yet.
+    return task && isWanted(task) ? ranOn : recorded;
+  };
+  const copies = new Set(numbers.flatMap((slot) => copiesOfSlot(spec, slot, around.copies)));
   return {
-    slots: numbers.map((slot) => last.get(slot) || hostWithVolume(spec, slot, around)),
+    slots: numbers.map(hostOf),
     isRenumbered: numbers.some((slot, at) => slot !== at + 1),
+    copies: [...copies].map(({ users: _users, ...copy }) => copy),
   };
 }
 

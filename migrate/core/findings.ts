@@ -1,17 +1,22 @@
 /** What blocks a move, and what the user should know before it. */
-import { unpinnedVolumes } from "../../client/views/volumes.ts";
+import { STICKY, unpinnedVolumes } from "../../client/views/volumes.ts";
 import type { Obstacle } from "../../hosts/prerequisites.ts";
 import { PORT_LABEL_PREFIX } from "../../lib/docker-api/port-labels.ts";
 import { SCHEDULE_LABEL } from "../../lib/docker-api/labels.ts";
 import {
+  constraintsOf,
   dataOf,
+  hasData,
+  isAboutRole,
   isJob,
   PRODUCT_NAMES,
+  replicasOf,
   sourceOf,
   type MovedService,
   type Product,
   type Snapshot,
 } from "./snapshot.ts";
+import { copiesText, onlyHost } from "./volumes.ts";
 
 /** A rule: when it applies, its cause and its remedy. */
 type Rule = readonly [applies: unknown, cause: string, remedy: string];
@@ -26,6 +31,8 @@ const ESSENTIAL_LABELS: readonly (readonly [label: string, what: string])[] = [
   ["skep.network.proxy-protocol", "send the PROXY protocol"],
   [PORT_LABEL_PREFIX, "publish a port on some addresses only"],
 ];
+
+const STACK_LABEL = "com.docker.stack.namespace";
 
 function applied(Subject: string, rules: readonly Rule[]): readonly Obstacle[] {
   return rules.flatMap(([applies, Cause, Remedy]) => (applies ? { Subject, Cause, Remedy } : []));
@@ -57,11 +64,62 @@ function serviceBlockers(service: MovedService, target: Product): readonly Obsta
       "its volumes are named by slot, and its slots have gaps",
       `scale it up until its slots are numbered without a gap: ${cli} service ps ${name}`,
     ],
+    [
+      target === "docker" &&
+        constraintsOf(spec).some((text) => /^\s*engine\.labels\.skep\./i.test(text)),
+      "it has a constraint on a label that only Skep gives to engines",
+      `swarm service update --constraint-rm CONSTRAINT ${name}`,
+    ],
     ...inexpressible.map((label): Rule => [
       true,
       `Docker cannot ${essential(label)} (${label})`,
       `remove that setting, or the service: swarm service rm ${name}`,
     ]),
+  ]);
+}
+
+/** The first volume of a service whose copies are on several hosts, if no replica is known to use any of them. */
+function undecidedVolume({ slots, copies = [] }: MovedService): string | undefined {
+  if (slots.some(Boolean) || onlyHost(copies) !== "") return undefined;
+  return copies[0]?.volume;
+}
+
+/** What would start a replica on another host than that of its data. */
+function dataBlockers(
+  service: MovedService,
+  snapshot: Snapshot,
+  target: Product,
+): readonly Obstacle[] {
+  const { name, spec, slots, runningOn, copies = [] } = service;
+  if (!hasData(service) || replicasOf(spec) === 0) return [];
+  const { nodes, lastManager } = snapshot;
+  const cli = target === "skep" ? "docker" : "swarm";
+  const demoted = nodes.find(
+    (node) =>
+      node.spec.Role === "manager" &&
+      node.hostname !== lastManager &&
+      runningOn.includes(node.hostname),
+  )?.hostname;
+  const drained = nodes.find(
+    (node) => node.spec.Availability === "drain" && slots.includes(node.hostname),
+  )?.hostname;
+  const undecided = undecidedVolume(service);
+  return applied(`service ${name}`, [
+    [
+      demoted && constraintsOf(spec).some(isAboutRole),
+      `it must run on a manager, and ${demoted}, which has its data, is a worker during the move`,
+      `move with --from ${demoted}, or replace its constraint on node.role by node.hostname==${demoted} (${cli} service update)`,
+    ],
+    [
+      target === "docker" && drained,
+      `its data is on ${drained}, which is drained, so Docker would start it without`,
+      `swarm node update --availability active ${drained}, or: swarm service scale ${name}=0`,
+    ],
+    [
+      target === "docker" && undecided,
+      `Docker would start it on any of these copies: ${copiesText(copies)}`,
+      `swarm volume choose ${undecided} --node NODE`,
+    ],
   ]);
 }
 
@@ -112,8 +170,42 @@ export function blockersOf(
       Cause: "Skep has no plugin services",
       Remedy: "remove it, and install the plugin on each host: docker plugin install",
     })),
-    ...snapshot.services.flatMap((service) => serviceBlockers(service, target)),
+    ...snapshot.services.flatMap((service) => [
+      ...serviceBlockers(service, target),
+      ...dataBlockers(service, snapshot, target),
+    ]),
   ];
+}
+
+/** Names the copies of a service's volumes if some are on hosts where it does not start. */
+function copiesRule(service: MovedService, target: Product): Rule {
+  const { slots, copies = [] } = service;
+  const hosts = [...new Set(slots.filter(Boolean))];
+  const stray = copies.some(({ hostname }) => !hosts.includes(hostname));
+  const undecided = undecidedVolume(service);
+  const found = `its volumes exist on several hosts: ${copiesText(copies)}`;
+  if (undecided !== undefined)
+    return [
+      true,
+      `${found}. Nothing tells which is current, so it is bound to none`,
+      target === "skep"
+        ? `afterwards, and before you scale it up: swarm volume choose ${undecided} --node NODE`
+        : "before you scale it up, add a constraint that names the host with the current data",
+    ];
+  return [
+    stray && hosts.length > 0,
+    `${found}. Its data is that on ${hosts.join(", ")}`,
+    target === "skep"
+      ? "afterwards, remove the copies that you do not need: swarm volume ls"
+      : "Docker may start it on another copy later: add a constraint that names the host",
+  ];
+}
+
+/** How a service is kept with its volumes in Skep. A deploy removes the labels that the stack's file does not have. */
+function pinAdvice({ name, spec }: MovedService): string {
+  return spec.Labels?.[STACK_LABEL] === undefined
+    ? `swarm service update --label-add ${STICKY.key}=${STICKY.value} ${name}`
+    : `add "${STICKY.key}: ${STICKY.value}" to its deploy.labels, and deploy the stack`;
 }
 
 function serviceNotes(
@@ -128,9 +220,10 @@ function serviceNotes(
   return applied(`service ${name}`, [
     [
       anonymousVolumes.length > 0,
-      `what it has written to ${anonymousVolumes.join(", ")} is lost, as with every new task`,
-      "if that matters, mount a named volume there and copy the data into it",
+      `it starts with nothing in ${anonymousVolumes.join(", ")}, as every new task does. The anonymous volumes with its data are kept, and named at the end`,
+      "if it needs the data, mount a named volume there and copy the data into it",
     ],
+    copiesRule(service, target),
     [
       chosenPorts.length > 0,
       `the swarm has chosen port ${chosenPorts.join(", ")} for it, which becomes part of its spec`,
@@ -146,7 +239,16 @@ function serviceNotes(
       "it starts with empty volumes if its host is lost later",
       isBack
         ? "add a constraint that names the host"
-        : `afterwards: swarm service update --label-add skep.volume=sticky ${name}`,
+        : `afterwards, for this service alone: ${pinAdvice(service)}`,
+    ],
+    [
+      isBack &&
+        !isAlone &&
+        service.slots.some(Boolean) &&
+        hasData(service) &&
+        replicasOf(spec) === 0,
+      `it is scaled to 0, and Docker will not know that its data is on ${service.slots[0]}`,
+      `before you scale it up: docker service update --constraint-add node.hostname==${service.slots[0]} ${name}`,
     ],
     [
       isBack && ignored.length > 0,
@@ -180,6 +282,13 @@ export function notesOf(snapshot: Snapshot, target: Product): readonly Obstacle[
         target === "skep" && nodes.filter(({ spec }) => spec.Role === "manager").length > 1,
         "Skep's managers also need port 2378/tcp between them",
         "open it in your firewalls",
+      ],
+      [
+        target === "skep" &&
+          nodes.length > 1 &&
+          services.some(({ spec }) => unpinnedVolumes(spec).length > 0),
+        "as in Docker, a replica whose host is lost starts elsewhere with empty volumes",
+        "to make all replicas wait for their data, afterwards: swarm update --volume-policy wait",
       ],
       [
         services.length > 0,

@@ -35,7 +35,14 @@ export interface Plan {
     readonly Tasks: number;
     readonly IsFinishedJob: boolean;
     readonly Data: readonly string[];
+    /** Where its replicas start. */
     readonly DataHosts: readonly string[];
+    /** Each copy of its local volumes, also on other hosts. */
+    readonly Copies: readonly {
+      readonly Volume: string;
+      readonly Hostname: string;
+      readonly State?: string | undefined;
+    }[];
   }[];
   readonly Networks: readonly string[];
   readonly Configs: readonly string[];
@@ -71,8 +78,13 @@ export function graceMsOf(services: readonly MovedService[]): number {
   );
 }
 
-/** Describes the move of `snapshot` to `target`. */
-export function planOf(snapshot: Snapshot, target: Product, Blockers: readonly Obstacle[]): Plan {
+/** Describes the move of `snapshot` to `target`. `notes` are added to those that follow from the snapshot. */
+export function planOf(
+  snapshot: Snapshot,
+  target: Product,
+  Blockers: readonly Obstacle[],
+  notes: readonly Obstacle[] = [],
+): Plan {
   const { services, networks, configs, secrets, containers } = snapshot;
   const tasks = services.flatMap(({ runningOn }) => runningOn);
   const Hosts = leavingOrder(snapshot).map(({ hostname, destination, spec }) => ({
@@ -96,6 +108,11 @@ export function planOf(snapshot: Snapshot, target: Product, Blockers: readonly O
       DataHosts: hasData(service)
         ? [...new Set([...service.slots, ...service.runningOn])].filter(Boolean)
         : [],
+      Copies: (service.copies ?? []).map(({ volume, hostname, state }) => ({
+        Volume: volume,
+        Hostname: hostname,
+        State: state,
+      })),
     })),
     Networks: networks.map(({ Name }) => Name),
     Configs: configs.map(({ Name }) => Name),
@@ -103,7 +120,7 @@ export function planOf(snapshot: Snapshot, target: Product, Blockers: readonly O
     Containers: [...new Set(containers.map(({ name, hostname }) => `${name} on ${hostname}`))],
     DowntimeSeconds: Math.ceil(SWITCH_SECONDS + TASK_SECONDS * busiest),
     GraceSeconds: Math.ceil(groups.reduce((sum, group) => sum + graceMsOf(group), 0) / 1_000),
-    Notes: notesOf(snapshot, target),
+    Notes: [...notesOf(snapshot, target), ...notes],
     Blockers,
   };
 }

@@ -87,6 +87,16 @@ export interface MovedService {
   readonly isUpdating: boolean;
   /** Paths at which its containers have volumes without a name. */
   readonly anonymousVolumes: readonly string[];
+  /** Each copy of its local volumes. Journals of 0.3.0 have none. */
+  readonly copies?: readonly VolumeCopy[];
+}
+
+/** A local volume on one host. */
+export interface VolumeCopy {
+  readonly volume: string;
+  readonly hostname: string;
+  /** As Skep has recorded it, such as `current` or `superseded`. Docker and Skep 0.3.0 record nothing. */
+  readonly state?: string;
 }
 
 /** A container outside services, on a network of the swarm. */
@@ -120,6 +130,21 @@ export function dataOf({ TaskTemplate }: ServiceSpec): readonly string[] {
 /** Whether the service has such data. */
 export function hasData({ spec }: MovedService): boolean {
   return dataOf(spec).length > 0;
+}
+
+/** The number of replicas; 0 in other modes. */
+export function replicasOf({ Mode }: ServiceSpec): number {
+  return Mode?.Replicated?.Replicas ?? 0;
+}
+
+/** Whether a constraint depends on the role of a node, which changes during a move. */
+export function isAboutRole(constraint: string): boolean {
+  return /^\s*node\.role\s*[=!]=/i.test(constraint);
+}
+
+/** The placement constraints of a service. */
+export function constraintsOf({ TaskTemplate }: ServiceSpec): readonly string[] {
+  return TaskTemplate.Placement?.Constraints ?? [];
 }
 
 /**

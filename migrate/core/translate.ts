@@ -2,7 +2,13 @@
 import { isDeepStrictEqual } from "node:util";
 import { changeText, specChanges } from "../../client/views/spec-changes.ts";
 import type { ServiceSpec } from "../../lib/docker-api/service-types.ts";
-import type { MovedService, Product, Snapshot } from "./snapshot.ts";
+import {
+  constraintsOf,
+  isAboutRole,
+  type MovedService,
+  type Product,
+  type Snapshot,
+} from "./snapshot.ts";
 
 /** The ids in the new swarm. */
 export interface NewIds {
@@ -11,6 +17,8 @@ export interface NewIds {
   /** By name. */
   readonly secrets: ReadonlyMap<string, string>;
   readonly configs: ReadonlyMap<string, string>;
+  /** The images that have another name there, by their old reference. */
+  readonly images: ReadonlyMap<string, string>;
 }
 
 /** The spec with the ids of the new swarm. */
@@ -30,13 +38,29 @@ export function translateSpec(spec: ServiceSpec, ids: NewIds): ServiceSpec {
     ...one,
     ConfigID: ids.configs.get(one.ConfigName) ?? "",
   }));
+  const Image = ids.images.get(container?.Image ?? "");
   return {
     ...spec,
     TaskTemplate: {
       ...spec.TaskTemplate,
-      ContainerSpec: { ...container, ...(Secrets && { Secrets }), ...(Configs && { Configs }) },
+      ContainerSpec: {
+        ...container,
+        ...(Image && { Image }),
+        ...(Secrets && { Secrets }),
+        ...(Configs && { Configs }),
+      },
       ...(Constraints && { Placement: { ...placement, Constraints } }),
     },
+  };
+}
+
+/** The spec without its constraints on roles, for a forecast while the nodes do not have their roles yet. */
+export function withoutRoles(spec: ServiceSpec): ServiceSpec {
+  const { TaskTemplate } = spec;
+  const Constraints = constraintsOf(spec).filter((text) => !isAboutRole(text));
+  return {
+    ...spec,
+    TaskTemplate: { ...TaskTemplate, Placement: { ...TaskTemplate.Placement, Constraints } },
   };
 }
 

@@ -74,7 +74,7 @@ export async function promoteLast(move: Move): Promise<void> {
   await until(move.work, async () => (await listNodes(move.oldManager)).length > 0 || "no nodes");
 }
 
-/** Moves the only manager of Skep to another port. Its tasks keep running. */
+/** Moves the only manager of Skep to another port. Its tasks keep running, and no copy of its state is left. */
 export async function moveManager(move: Move, port: number): Promise<void> {
   if (!isAlone(move)) return;
   const api = move.api(move.last, "skep");
@@ -84,11 +84,11 @@ export async function moveManager(move: Move, port: number): Promise<void> {
     await api.request({ method: "POST", path: "/swarm/init", body });
     return `Skep has not moved to port ${port}`;
   });
+  await removeReplacedStates(move);
 }
 
-/** Removes the copy of the state that {@link moveManager} left. It has the secrets, and `--autolock` would not protect it. */
-export async function removeReplacedStates(move: Move): Promise<void> {
-  if (!isAlone(move)) return;
+/** A change of the port leaves a copy of the state. It has the secrets, and `--autolock` would not protect it. */
+async function removeReplacedStates(move: Move): Promise<void> {
   const { ReplacedStates } = await get<Host>(move.api(move.last, "skep"), "/skep/v1/host");
   const script = `rm -rf -- ${ReplacedStates.map(shellWord).join(" ")}`;
   await about(move.last.hostname, move.host(move.last).run(script));
@@ -195,14 +195,22 @@ export async function leaveSkep(move: Move): Promise<void> {
   );
 }
 
-/** Gives each node its old role and availability, and removes the nodes that hosts have been before. */
+/** Gives each node its old availability. */
+export async function restoreAvailability(move: Move): Promise<void> {
+  const [ids, manager] = [await move.newNodeIds(), await move.newManager()];
+  await move.onHosts(move.snapshot.nodes, ({ hostname, spec: { Availability } }) =>
+    changeNode(move.work, manager, ids.get(hostname) ?? "", (spec) => ({ ...spec, Availability })),
+  );
+}
+
+/** Gives each node its old role, and removes the nodes that hosts have been before. */
 export async function restoreRoles(move: Move): Promise<void> {
   const ids = await move.newNodeIds();
   const manager = move.api(move.last, move.target);
   // The last manager comes first, and takes over from a first one that may become a worker again.
   for (const node of leavingOrder(move.snapshot).toReversed()) {
-    const { Role, Availability } = node.spec;
-    const change = (spec: NodeSpec): NodeSpec => ({ ...spec, Role, Availability });
+    const { Role } = node.spec;
+    const change = (spec: NodeSpec): NodeSpec => ({ ...spec, Role });
     const through = node === move.last ? await move.newManager() : manager;
     await about(
       node.hostname,

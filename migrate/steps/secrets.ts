@@ -13,6 +13,7 @@ import { SwarmError } from "../../lib/errors.ts";
 import { shellWord } from "../../lib/words.ts";
 import type { Move } from "../move.ts";
 import { get, READER_SERVICE } from "../read-swarm.ts";
+import { emptyImage } from "./empty-image.ts";
 
 /** Secrets that one task gets. Each has up to 500 KB. */
 const BATCH = 50;
@@ -20,12 +21,9 @@ const BATCH = 50;
 /** The task ends by itself after this time, if the command is killed. */
 const LIFE_SECONDS = "300";
 
-const IMAGE = "skep-migrate:empty";
-
-/** The image is empty, and the task runs the host's own programs: so nothing is pulled, and no foreign code sees a secret. */
-const PREPARE = `
-  docker image inspect --format '{{.Id}}' ${IMAGE} 2>/dev/null || head -c 1024 /dev/zero | docker import - ${IMAGE}
-  for directory in /usr /bin /lib /lib64; do [ ! -d $directory ] || echo $directory; done`;
+/** The image is empty, and the task runs the host's own programs: so no foreign code sees a secret. */
+const LIST_DIRECTORIES =
+  "for directory in /usr /bin /lib /lib64; do [ ! -d $directory ] || echo $directory; done";
 
 function readerSpec(
   nodeId: string,
@@ -118,7 +116,8 @@ export async function readSecrets(move: Move): Promise<void> {
   if (missing.length === 0) return;
   const node = await readerNode(move);
   const host = move.host(move.node(nodeName(node)));
-  const found = (await host.run(PREPARE)).split("\n").filter(Boolean);
+  const directories = (await host.run(LIST_DIRECTORIES)).split("\n").filter(Boolean);
+  const found = [await emptyImage(host), ...directories];
   for (let at = 0; at < missing.length; at += BATCH) {
     const batch = missing.slice(at, at + BATCH);
     const values = await readBatch(move, host, readerSpec(node.ID, found, batch));
@@ -127,12 +126,7 @@ export async function readSecrets(move: Move): Promise<void> {
   }
 }
 
-/** Removes the empty image, and a task that an interrupted command has left in a swarm that goes on. */
+/** Removes a task that an interrupted command has left in a swarm that goes on. */
 export async function removeReader(move: Move): Promise<void> {
   await removeIfThere(await move.newManager(), "services", READER_SERVICE);
-  await move.onHosts(move.snapshot.nodes, (node) =>
-    move
-      .host(node)
-      .run(`[ -z "$(docker images --quiet ${IMAGE})" ] || docker rmi --force ${IMAGE}`),
-  );
 }

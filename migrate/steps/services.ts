@@ -9,16 +9,27 @@ import { about, SETTLE_MS, until } from "../../hosts/until.ts";
 import type { ServiceSpec } from "../../lib/docker-api/service-types.ts";
 import type { ServicePlan } from "../../lib/docker-api/skep-types.ts";
 import type { SecretOrConfig, Task } from "../../lib/docker-api/types.ts";
-import { SwarmError } from "../../lib/errors.ts";
+import { isSwarmError, SwarmError } from "../../lib/errors.ts";
 import { slotsOf } from "../core/describe.ts";
 import { graceMsOf, stoppingOrder } from "../core/plan.ts";
 import { hasData, type MovedService, type Snapshot } from "../core/snapshot.ts";
-import { changesBetween, specFor, translateSpec, type NewIds } from "../core/translate.ts";
+import {
+  changesBetween,
+  specFor,
+  translateSpec,
+  withoutRoles,
+  type NewIds,
+} from "../core/translate.ts";
 import type { Move } from "../move.ts";
-import { get, readNodes, readSwarm, type ListedContainer } from "../read-swarm.ts";
+import {
+  get,
+  readCopies,
+  readNodes,
+  readSwarm,
+  SERVICE_NAME,
+  type ListedContainer,
+} from "../read-swarm.ts";
 import { placeInDocker, withReplicas } from "./docker-placement.ts";
-
-const SERVICE_NAME = "com.docker.swarm.service.name";
 
 /** The ids that the new swarm has given to what specs refer to. */
 export async function newIdsOf(move: Move, manager: Api): Promise<NewIds> {
@@ -31,6 +42,7 @@ export async function newIdsOf(move: Move, manager: Api): Promise<NewIds> {
     nodes: new Map(move.snapshot.nodes.map(({ id, hostname }) => [id, ids.get(hostname) ?? ""])),
     secrets: await byName("secrets"),
     configs: await byName("configs"),
+    images: new Map(move.target === "docker" ? Object.entries(move.record.images ?? {}) : []),
   };
 }
 
@@ -42,7 +54,7 @@ export async function checkServices(move: Move): Promise<void> {
     const call = {
       method: "POST",
       path: "/skep/v1/services/plan",
-      body: translateSpec(spec, ids),
+      body: withoutRoles(translateSpec(spec, ids)),
     } as const;
     const { Placements, Explanation } = await manager.request<ServicePlan>(call);
     const placed = Placements.reduce((sum, { Tasks }) => sum + Tasks, 0);
@@ -80,28 +92,47 @@ export async function checkUnchanged(move: Move): Promise<void> {
   await move.save({ snapshot });
 }
 
-/** Waits until no host has a running container of the services, whichever swarm has started it. */
-async function containersGone(move: Move, services: readonly MovedService[]): Promise<void> {
-  if (services.length === 0) return;
+/**
+ * Waits until no host has a running container of the services, whichever swarm has started it. Returns what to say about the
+ * services that still have one, by name.
+ */
+async function stillRunning(
+  move: Move,
+  services: readonly MovedService[],
+): Promise<ReadonlyMap<string, string>> {
+  if (services.length === 0) return new Map();
   const names = new Set(services.map(({ name }) => name));
-  const attempt = async (engine: Api): Promise<true | string> => {
-    const running = await get<ListedContainer[]>(engine, "/containers/json");
-    const left = running.find(({ Labels }) => names.has(Labels?.[SERVICE_NAME] ?? ""));
-    return !left || `the container ${left.Names[0]?.slice(1)} is still running`;
-  };
-  await move.onHosts(move.snapshot.nodes, (node) =>
-    until(move.work, () => attempt(move.host(node).engine), graceMsOf(services) + SETTLE_MS),
-  );
+  const serviceOf = ({ Labels }: ListedContainer): string => Labels?.[SERVICE_NAME] ?? "";
+  const found = await move.onHosts(move.snapshot.nodes, async (node) => {
+    let left: readonly ListedContainer[] = [];
+    const attempt = async (): Promise<true | string> => {
+      const running = await get<ListedContainer[]>(move.host(node).engine, "/containers/json");
+      left = running.filter((one) => names.has(serviceOf(one)));
+      return left.length === 0 || "containers are still running";
+    };
+    await until(move.work, attempt, graceMsOf(services) + SETTLE_MS).catch((error: unknown) => {
+      if (!isSwarmError(error, "deadline") || left.length === 0) throw error;
+    });
+    return left.map((one) => {
+      const name = one.Names[0]?.slice(1);
+      return [
+        serviceOf(one),
+        `the container ${name} is still running. On ${node.hostname}: docker stop ${name}`,
+      ] as const;
+    });
+  });
+  return new Map(found.flat());
 }
 
 /** Notes where the replicas with data run at the last moment: one may have failed over since the snapshot. */
 async function noteSlots(move: Move): Promise<void> {
   const tasks = await get<Task[]>(move.oldManager, "/tasks");
   const hostnames = new Map(move.snapshot.nodes.map(({ id, hostname }) => [id, hostname]));
+  const copies = await readCopies(move.oldManager, [], hostnames);
   const services = move.snapshot.services.map((service) => {
     const own = tasks.filter(({ ServiceID }) => ServiceID === service.id);
     if (!hasData(service) || !own.some(isWanted)) return service;
-    const { slots } = slotsOf(service.spec, own, { hostnames, volumeHosts: new Map() });
+    const { slots } = slotsOf(service.spec, own, { hostnames, copies });
     return { ...service, slots: slots.map((host, at) => host || (service.slots[at] ?? "")) };
   });
   await move.save({ snapshot: { ...move.snapshot, services } });
@@ -117,7 +148,8 @@ export async function stopServices(move: Move): Promise<void> {
       const id = present.get(name);
       if (id !== undefined) await removeIfThere(move.oldManager, "services", id);
     });
-    await containersGone(move, services);
+    const stuck = await stillRunning(move, services);
+    if (stuck.size > 0) throw new SwarmError("deadline", [...stuck.values()].join("\n"));
   };
   const [stateless = [], stateful = []] = stoppingOrder(move.snapshot);
   await remove(stateless);
@@ -125,7 +157,10 @@ export async function stopServices(move: Move): Promise<void> {
   await remove(stateful);
 }
 
-/** Creates the services that the new swarm does not have yet. Each replica with data starts on the host that has it. */
+/**
+ * Creates the services that the new swarm does not have yet. Each replica with data starts on the host that has it. A service
+ * that fails is noted, and does not hold up the others.
+ */
 export async function startServices(move: Move): Promise<void> {
   const { work, target, snapshot } = move;
   const manager = await move.newManager();
@@ -138,7 +173,8 @@ export async function startServices(move: Move): Promise<void> {
     (hostname && ids.nodes.get(move.node(hostname).id)) ?? "";
   const names = new Set(present.map(({ Spec }) => Spec.Name));
   const missing = snapshot.services.filter(({ name }) => !names.has(name));
-  await containersGone(move, missing);
+  const stuck = await stillRunning(move, missing);
+  for (const [name, text] of stuck) move.failedServices.set(name, text);
   const placed =
     target === "docker"
       ? snapshot.services.filter((one) => hasData(one) && one.slots.some(Boolean))
@@ -154,9 +190,12 @@ export async function startServices(move: Move): Promise<void> {
     const { Warnings } = await createService(manager, body, registryHeaders(spec, logins));
     for (const warning of Warnings) work.onWarning(`service ${service.name}: ${warning}`);
   };
+  const isLeft = ({ name }: MovedService): boolean => !move.failedServices.has(name);
   const createAll = (services: readonly MovedService[]): Promise<unknown> =>
-    forEach(services, work.signal, (service) => about(`service ${service.name}`, create(service)));
+    forEach(services.filter(isLeft), work.signal, (service) =>
+      move.tryFor(service.name, create(service)),
+    );
   await createAll(missing.filter(hasData));
-  if (target === "docker") await placeInDocker(move, manager, placed, nodeIdOf);
+  if (target === "docker") await placeInDocker(move, placed.filter(isLeft), nodeIdOf);
   await createAll(missing.filter((service) => !hasData(service)));
 }

@@ -29,6 +29,10 @@ async function readTasks(manager: Api): Promise<(service: MovedService) => reado
 
 const runs = (task: Task): boolean => isWanted(task) && task.Status.State === "running";
 
+/** Those that have failed are reported already. */
+const startedServices = ({ snapshot, failedServices }: Move): readonly MovedService[] =>
+  snapshot.services.filter(({ name }) => !failedServices.has(name));
+
 async function report(move: Move, wait: Promise<void>): Promise<void> {
   try {
     await wait;
@@ -41,7 +45,7 @@ async function report(move: Move, wait: Promise<void>): Promise<void> {
 /** Waits until as many tasks run as did before. */
 export async function awaitTasks(move: Move): Promise<void> {
   const manager = await move.newManager();
-  const waiting = new Set(move.snapshot.services.filter(({ runningOn }) => runningOn.length > 0));
+  const waiting = new Set(startedServices(move).filter(({ runningOn }) => runningOn.length > 0));
   const attempt = async (): Promise<true | string> => {
     const tasksOf = await readTasks(manager);
     const late = [...waiting].flatMap((service) => {
@@ -81,7 +85,7 @@ export async function verify(move: Move): Promise<void> {
   await awaitNodes(move, manager);
   const ids = await newIdsOf(move, manager);
   const [specs, tasksOf] = [await readSpecs(manager), await readTasks(manager)];
-  for (const service of move.snapshot.services) {
+  for (const service of startedServices(move)) {
     const { name, slots } = service;
     const [sent, stored] = [specFor(move.target, service), specs.get(name)];
     // A job that has stayed in Docker is as it was.

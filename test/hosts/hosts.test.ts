@@ -2,7 +2,12 @@ import assert from "node:assert/strict";
 import { destinationsOf } from "../../hosts/destinations.ts";
 import { forEach } from "../../hosts/each.ts";
 import { packageFile, packageObstacles, packageOfBundle } from "../../hosts/package.ts";
-import { hostObstacles, portObstacles, type HostFacts } from "../../hosts/prerequisites.ts";
+import {
+  hostNotes,
+  hostObstacles,
+  portObstacles,
+  type HostFacts,
+} from "../../hosts/prerequisites.ts";
 import type { Node } from "../../lib/docker-api/types.ts";
 import { SwarmError } from "../../lib/errors.ts";
 
@@ -10,6 +15,8 @@ const FIT: HostFacts = {
   clockOffMs: 0,
   hasSystemd: true,
   missingTools: [],
+  missingDataTools: [],
+  hasIpvs: true,
   dockerSwarm: "inactive",
   installation: "none",
   isMember: false,
@@ -31,6 +38,19 @@ describe("hosts", () => {
     const found = hostObstacles("a", unfit, false);
     assert.equal(found.length, 5);
     assert.ok(found.some(({ Remedy }) => Remedy === "apt install nftables tar"));
+  });
+
+  it("are fit without rsync and GNU tar, but get a note", () => {
+    const bare = { ...FIT, missingDataTools: ["rsync", "tar"] };
+    assert.deepEqual([hostObstacles("a", bare, true), hostNotes("a", FIT)], [[], []]);
+    assert.deepEqual(hostNotes("a", bare), [
+      {
+        Subject: "a",
+        Cause:
+          "its volumes cannot be moved without rsync, nor backed up or restored without GNU tar",
+        Remedy: "apt install rsync tar",
+      },
+    ]);
   });
 
   it("need their ports for the right protocol", () => {

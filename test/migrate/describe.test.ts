@@ -3,7 +3,16 @@ import type { Service, ServiceSpec } from "../../lib/docker-api/service-types.ts
 import type { Task } from "../../lib/docker-api/types.ts";
 import { describeNetwork, describeService } from "../../migrate/core/describe.ts";
 import { specDifferences, specFor, translateSpec } from "../../migrate/core/translate.ts";
+import type { KnownCopy } from "../../migrate/core/volumes.ts";
 import { aMovedService, aSpec } from "./snapshots.ts";
+
+const user = (slot: number) => ({ service: "db", slot });
+
+const on = (volume: string, hosts: Record<string, Partial<KnownCopy>>) =>
+  [
+    volume,
+    Object.entries(hosts).map(([hostname, more]) => ({ volume, hostname, ...more })),
+  ] as const;
 
 const AROUND = {
   hostnames: new Map([
@@ -11,10 +20,17 @@ const AROUND = {
     ["b", "w1"],
   ]),
   networkNames: new Map([["n1", "back"]]),
-  volumeHosts: new Map([
-    ["lone", ["w1"]],
-    ["twice", ["m1", "w1"]],
-    ["part-2", ["m1"]],
+  copies: new Map([
+    on("lone", { w1: {} }),
+    on("twice", { m1: {}, w1: {} }),
+    on("part-2", { m1: {} }),
+    on("moved", { m1: { state: "superseded" }, w1: { state: "current", users: [user(1)] } }),
+    on("own", {
+      m1: { state: "current", users: [user(2)] },
+      w1: { state: "current", users: [user(1)] },
+    }),
+    on("restored", { m1: { state: "left-behind" }, w1: { state: "current", users: [] } }),
+    on("unclear", { m1: { state: "current", users: [] }, w1: { state: "current", users: [] } }),
   ]),
   anonymousVolumes: new Map(),
 };
@@ -65,6 +81,30 @@ describe("migrate: a service in a snapshot", () => {
     assert.deepEqual(described(aSpec("db", 0, "lone")).slots, ["w1"]);
     assert.deepEqual(described(aSpec("db", 0, "twice")).slots, [""]);
     assert.deepEqual(described(aSpec("db", 2, "part-{{ .Task.Slot }}")).slots, ["", "m1"]);
+  });
+
+  it("is not bound by the tasks that are left when it is scaled to 0, and has all copies", () => {
+    const { slots, copies } = described(aSpec("db", 0, "twice"), [
+      task(1, "a", "failed", "shutdown"),
+    ]);
+    assert.deepEqual(slots, [""]);
+    assert.deepEqual(
+      copies?.map(({ hostname }) => hostname),
+      ["m1", "w1"],
+    );
+  });
+
+  it("has each slot where Skep has recorded its data, whatever its old tasks say", () => {
+    const old = [task(1, "a", "failed", "shutdown")];
+    assert.deepEqual(described(aSpec("db", 0, "moved"), old).slots, ["w1"]);
+    assert.deepEqual(described(aSpec("db", 1, "moved"), old).slots, ["w1"]);
+    assert.deepEqual(described(aSpec("db", 3, "own"), old).slots, ["w1", "m1", ""]);
+    assert.deepEqual(described(aSpec("db", 0, "restored"), old).slots, ["w1"]);
+    assert.deepEqual(described(aSpec("db", 1, "unclear"), old).slots, [""]);
+  });
+
+  it("has a running replica where it runs, before the record says so", () => {
+    assert.deepEqual(described(aSpec("db", 1, "moved"), [task(1, "a")]).slots, ["m1"]);
   });
 
   it("keeps the ports that the swarm has chosen for the routing mesh", () => {
@@ -139,10 +179,11 @@ describe("migrate: a network in a snapshot", () => {
 });
 
 describe("migrate: a spec for the new swarm", () => {
-  it("has the new ids of nodes, secrets and configs", () => {
+  it("has the new ids of nodes, secrets and configs, and the new name of its image", () => {
     const spec = {
       TaskTemplate: {
         ContainerSpec: {
+          Image: "app@sha256:1",
           Secrets: [{ SecretID: "1", SecretName: "key" }],
           Configs: [{ ConfigID: "2", ConfigName: "key" }],
         },
@@ -155,9 +196,11 @@ describe("migrate: a spec for the new swarm", () => {
       nodes: new Map([["old", "new"]]),
       secrets: new Map([["key", "s"]]),
       configs: new Map([["key", "c"]]),
+      images: new Map([["app@sha256:1", "app:skep-1"]]),
     };
     assert.deepEqual(translateSpec(spec, ids).TaskTemplate, {
       ContainerSpec: {
+        Image: "app:skep-1",
         Secrets: [{ SecretID: "s", SecretName: "key" }],
         Configs: [{ ConfigID: "c", ConfigName: "key" }],
       },

@@ -5,8 +5,9 @@ import os from "node:os";
 import path from "node:path";
 import { planOf } from "../../migrate/core/plan.ts";
 import { Journal, type MoveRecord } from "../../migrate/journal.ts";
-import { reversed } from "../../migrate/resume.ts";
+import { reversed, towardsSkep, withLogins } from "../../migrate/resume.ts";
 import { runSwarm } from "../cli/harness.ts";
+import { aMovedNode, aSnapshot } from "./snapshots.ts";
 
 const GOLDEN = path.join(import.meta.dirname, "../golden/migration-1/migration.json");
 
@@ -39,7 +40,7 @@ describe("migrate: the journal", () => {
   });
 
   for (const [content, cause] of [
-    ['{"version":2}', /newer version/],
+    ['{"version":3}', /newer version/],
     ["{}", /not the journal/],
     ['{"ver', /JSON/],
   ] as const)
@@ -74,11 +75,37 @@ describe("migrate: the journal", () => {
     assert.match(err, /does not reach machine1 at other\.example/);
   });
 
-  it("is not continued as another user", async () => {
-    const args = ["migrate", "run", "--journal", file, "--ssh-user", "other"];
-    const { status, err } = await runSwarm(args, undefined);
-    assert.equal(status, 1);
-    assert.match(err, /does not log in as other\. Continue it without --ssh-user/);
+  it("is continued as another user, on the same machines", () => {
+    const nodes = [
+      aMovedNode("m1", "manager", { destination: "root@10.0.0.1" }),
+      aMovedNode("m2", "worker", { address: "10.0.0.2", destination: "root@10.0.0.2" }),
+      aMovedNode("m3", "worker", { address: "10.0.0.3", destination: "me@far:2222" }),
+    ];
+    const ways = (user: string | undefined, named: Record<string, string> = {}) =>
+      withLogins(aSnapshot({ nodes }), { user, named: new Map(Object.entries(named)) }, file).map(
+        ({ destination }) => destination,
+      );
+    assert.deepEqual(ways(undefined), ["root@10.0.0.1", "root@10.0.0.2", "me@far:2222"]);
+    assert.deepEqual(ways("ann"), ["root@10.0.0.1", "ann@10.0.0.2", "me@far:2222"]);
+    assert.deepEqual(ways("ann", { m1: "bob@10.0.0.1", m3: "far:2222" }), [
+      "bob@10.0.0.1",
+      "ann@10.0.0.2",
+      "far:2222",
+    ]);
+    assert.throws(() => ways("ann", { m3: "me@far" }), /does not reach m3 at me@far/);
+  });
+
+  it("returns from an export to Skep while its last manager cannot have left, in format 2", async () => {
+    const exported = (phase: MoveRecord["phase"]) =>
+      towardsSkep({ ...read()!, route: "to-docker", phase });
+    assert.equal(exported("finish"), undefined);
+    const back = exported("switch");
+    assert.equal(back?.route, "restore-skep");
+    assert.equal(reversed(back).route, "to-docker");
+    using journal = new Journal(file);
+    await journal.write(back);
+    assert.match(fs.readFileSync(file, "utf8"), /"version": 2,/);
+    assert.deepEqual(journal.read(), back);
   });
 
   it("keeps a move in the other direction from beginning", async () => {

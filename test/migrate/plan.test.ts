@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { planText } from "../../cli/render/migration-text.ts";
+import type { ServiceSpec } from "../../lib/docker-api/service-types.ts";
 import { blockersOf } from "../../migrate/core/findings.ts";
 import { planOf } from "../../migrate/core/plan.ts";
 import type { Product, Snapshot } from "../../migrate/core/snapshot.ts";
@@ -76,6 +77,61 @@ describe("migrate: the plan", () => {
       planText(planOf(aSnapshot(withLabel("skep.autoscale")), "docker", [])),
       /Docker ignores skep\.autoscale/,
     );
+  });
+
+  describe("of a service with a volume on two hosts", () => {
+    const nodes = [aMovedNode("m1", "manager"), aMovedNode("m2", "manager")];
+    const copies = [
+      { volume: "data", hostname: "m1", state: "superseded" },
+      { volume: "data", hostname: "m2" },
+    ];
+    const swarm = (spec: ServiceSpec, host: string, runningOn: readonly string[] = []) => ({
+      nodes,
+      services: [aMovedService(spec, { slots: [host], runningOn, copies })],
+    });
+    const text = (more: Partial<Snapshot>, target: Product = "skep") =>
+      planText(planOf(aSnapshot(more), target, []));
+
+    it("names both, and the command that chooses if nothing tells which is current", () => {
+      const shown = text(swarm(aSpec("db", 0, "data"), ""));
+      assert.match(shown, /^db +0 +data \(copies on m1, m2\)$/m);
+      assert.match(shown, /swarm volume choose data --node NODE/);
+    });
+
+    it("names the copy that Docker might start on", () => {
+      const shown = text(swarm(aSpec("db", 0, "data"), "m2"), "docker");
+      assert.match(shown, /data on m1 \(superseded\), m2\. Its data is that on m2/);
+      assert.match(shown, /--constraint-add node\.hostname==m2 db/);
+    });
+
+    it("is blocked if Docker would choose the copy, or cannot use the host of the data", () => {
+      assert.deepEqual(blocked(swarm(aSpec("db", 1, "data"), ""), "docker"), ["service db"]);
+      const bound = swarm(aSpec("db", 1, "data"), "m2");
+      assert.deepEqual(blocked(bound, "docker"), []);
+      const drained = aMovedNode("m2", "worker", {
+        spec: { Role: "worker", Availability: "drain" },
+      });
+      assert.deepEqual(blocked({ ...bound, nodes: [nodes[0]!, drained] }, "docker"), [
+        "service db",
+      ]);
+    });
+
+    it("is blocked if demoting its host would move it away from its data", () => {
+      const plain = aSpec("db", 1, "data");
+      const Placement = { Constraints: ["node.role == manager"] };
+      const spec = { ...plain, TaskTemplate: { ...plain.TaskTemplate, Placement } };
+      assert.deepEqual(blocked(swarm(spec, "m2", ["m2"])), ["service db"]);
+      assert.deepEqual(blocked(swarm(spec, "m1", ["m1"])), []);
+    });
+
+    it("recommends waiting for data, in a way that outlasts the next deploy", () => {
+      const spec = aSpec("db", 1, "data");
+      assert.match(text(swarm(spec, "m2")), /swarm update --volume-policy wait/);
+      assert.match(text(swarm(spec, "m2")), /--label-add skep\.volume=sticky db/);
+      const inStack = text(swarm({ ...spec, Labels: { "com.docker.stack.namespace": "s" } }, "m2"));
+      assert.match(inStack, /"skep\.volume: sticky" to its deploy\.labels/);
+      assert.doesNotMatch(inStack, /--label-add/);
+    });
   });
 
   it("prints no control characters of the swarm", () => {

@@ -1,0 +1,20 @@
+/** An image without files, for the containers that a move needs. Nothing is pulled, and no foreign code runs. */
+import type { Host } from "../../hosts/host.ts";
+import type { Move } from "../move.ts";
+
+const IMAGE = "skep-migrate:empty";
+
+/** Creates it where it is missing, and returns its id. */
+export async function emptyImage(host: Host): Promise<string> {
+  const script = `docker image inspect --format '{{.Id}}' ${IMAGE} 2>/dev/null || head -c 1024 /dev/zero | docker import - ${IMAGE}`;
+  return (await host.run(script)).trim();
+}
+
+/** Removes it from all hosts. */
+export async function removeEmptyImage(move: Move): Promise<void> {
+  await move.onHosts(move.snapshot.nodes, (node) =>
+    move
+      .host(node)
+      .run(`[ -z "$(docker images --quiet ${IMAGE})" ] || docker rmi --force ${IMAGE}`),
+  );
+}
