@@ -173,6 +173,8 @@ export interface SwarmNode {
    * automatically once it leads. Throws `failed-precondition` when the plan has changed.
    */
   recover(best: string, signal: AbortSignal): Promise<void>;
+  /** Those of `rsync` and GNU's `tar` that this machine lacks. */
+  missingDataTools(): Promise<readonly string[]>;
   /** Paths of the states that repairs have replaced, the latest last. */
   replacedStates(): readonly string[];
   /** Makes this node the first manager of a new cluster; resolves with its node id once it leads. */

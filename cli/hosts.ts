@@ -1,15 +1,18 @@
 /** What the commands that work on machines over SSH share. */
 import { networkInterfaces } from "node:os";
+import type { Api } from "../client/api.ts";
 import { parseSshHost } from "../client/transport/endpoint.ts";
 import type { Logins } from "../hosts/destinations.ts";
+import { openHost, THIS_HOST } from "../hosts/host.ts";
 import { packageFile, packageOfBundle, type Package } from "../hosts/package.ts";
 import type { HostWork } from "../hosts/until.ts";
 import { packageRoot } from "../lib/package-root.ts";
-import type { SwarmCommand } from "./command.ts";
+import { apiOf, type SwarmCommand } from "./command.ts";
 import type { Context } from "./context.ts";
 import { repeatedFlag, textFlag, valueFlag } from "./flags/option.ts";
 import { isBundle } from "./install/bundle.ts";
 import { printable } from "./render/printable.ts";
+import { systemSwarmdAdvice } from "./system-swarmd.ts";
 
 export interface PackageFlags {
   readonly package?: string;
@@ -64,6 +67,21 @@ export function loginsOf({ ssh = [], sshUser }: LoginFlags, user: string | undef
     user: sshUser ?? user,
     ownAddresses: interfaces.map(({ address }) => address),
   };
+}
+
+/**
+ * The swarmd that the command is meant for. A user without one reaches root's through sudo, like every other host: if the
+ * whole command ran under sudo, ssh would not have the user's keys.
+ */
+export async function swarmdOf(command: SwarmCommand, context: Context): Promise<Api> {
+  const api = await apiOf(command, context);
+  try {
+    await api.ping();
+    return api;
+  } catch (error) {
+    if ((await systemSwarmdAdvice(error, context)) === undefined) throw error;
+    return openHost(THIS_HOST, context.signal).swarmd;
+  }
 }
 
 /** Prints a line for each step. */

@@ -1,7 +1,7 @@
-import { exitStatus, isSwarmError, SwarmError } from "../lib/errors.ts";
+import { exitStatus, SwarmError } from "../lib/errors.ts";
 import { buildVersion } from "../lib/version.ts";
 import { isHelpShown, SwarmCommand, UsageError, fullName } from "./command.ts";
-import { defaultHost } from "./connection.ts";
+import { systemSwarmdAdvice } from "./system-swarmd.ts";
 import type { Context } from "./context.ts";
 import { errorText, QuietExit } from "./exit.ts";
 import { ContextOption } from "./flags/context-option.ts";
@@ -196,19 +196,4 @@ async function reportError(error: unknown, context: Context): Promise<number> {
     `swarm: ${(await systemSwarmdAdvice(error, context)) ?? errorText(error, context.env)}\n`,
   );
   return exitStatus(error);
-}
-
-/** Advice for a user who has no swarmd of their own on a machine where root runs one. */
-async function systemSwarmdAdvice(error: unknown, context: Context): Promise<string | undefined> {
-  const own = defaultHost(context);
-  if (!isSwarmError(error, "unavailable") || error.details["endpoint"] !== own) return undefined;
-  if (!["ENOENT", "ENOTDIR", "ECONNREFUSED"].includes(error.details["errno"] ?? ""))
-    return undefined;
-  const socket = await context.systemSocket();
-  if (socket === undefined) return undefined;
-  return (
-    `you have no swarmd of your own at ${own}, but this machine has one at unix://${socket}, which belongs to ` +
-    "root. Use it with sudo; or, if you are in the socket's group, with SWARM_HOST=unix://" +
-    `${socket} ("ls -l ${socket}" shows the group)`
-  );
 }

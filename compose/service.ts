@@ -87,7 +87,13 @@ export function serviceSpec(
   const { stack } = context;
   const deploy = service.section("deploy") ?? emptySection(service, "deploy", context);
   const image = build?.image ?? service.text("image") ?? "";
-  if (image === "") service.error("image", "each service needs an image");
+  if (image === "") {
+    const hint =
+      service.value("build") === undefined
+        ? ""
+        : ": name one, or build it with swarm stack deploy --build";
+    service.error("image", `each service needs an image${hint}`);
+  }
   service.value("profiles");
   service.ignore(IGNORED);
   if (!build) service.ignore({ build: "has no effect without swarm stack deploy --build" });

@@ -2,7 +2,7 @@ import type { Finding, Health } from "../lib/docker-api/skep-types.ts";
 import { backups } from "./backup-checks.ts";
 import type { Check } from "./check.ts";
 import type { Facts } from "./facts.ts";
-import { answers, disks, dockerEngine, dockerSwarm, membership } from "./host-checks.ts";
+import { answers, dataTools, disks, dockerEngine, dockerSwarm, membership } from "./host-checks.ts";
 import { clocks, lag, ports, quorum, versions } from "./manager-checks.ts";
 import { addresses, overlays } from "./network-checks.ts";
 import { certificates, nodesUp } from "./node-checks.ts";
@@ -19,6 +19,7 @@ const CHECKS: readonly Check[] = [
   versions,
   dockerEngine,
   dockerSwarm,
+  dataTools,
   certificates,
   nodesUp,
   overlays,

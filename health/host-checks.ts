@@ -1,4 +1,6 @@
 /** Checks of the node that is asked, and of the managers' disks. */
+import { localVolumes } from "../client/views/volumes.ts";
+import { dataToolsText } from "../lib/data-tools.ts";
 import type { Disk, Finding, Subject } from "../lib/docker-api/skep-types.ts";
 import { formatBytes, NS_PER_MS } from "../lib/units.ts";
 import { shellWord } from "../lib/words.ts";
@@ -111,6 +113,25 @@ export const dockerSwarm: Check = (facts) => {
     Cause: "the Docker Engine of this node is in Docker's own swarm mode",
     Evidence: "both use the same ports and network names, so overlays and published ports fail",
     Next: "swarm migrate plan",
+  };
+  return { well: "", findings: [finding] };
+};
+
+/** Checks that this node can move and back up volumes, once a service has some. A single node moves nothing. */
+export const dataTools: Check = (facts) => {
+  const { host, nodes = [], services = [] } = facts;
+  const missing = (host?.MissingDataTools ?? []).filter(
+    (tool) => tool !== "rsync" || nodes.length > 1,
+  );
+  if (missing.length === 0 || !services.some(({ Spec }) => localVolumes(Spec).length > 0))
+    return undefined;
+  const finding: Finding = {
+    Code: "data-tools-missing",
+    Level: "note",
+    Subject: aboutSelf(facts),
+    Cause: "this node lacks programs for volumes",
+    Evidence: `they cannot be ${dataToolsText(missing)}`,
+    Next: `apt install ${missing.join(" ")}`,
   };
   return { well: "", findings: [finding] };
 };

@@ -1,7 +1,7 @@
 import { once } from "node:events";
 import type { Readable } from "node:stream";
 import type { Api } from "../client/api.ts";
-import { dialing, STDERR_KEPT } from "../client/transport/dial.ts";
+import { dialing, STDERR_KEPT, stderrText } from "../client/transport/dial.ts";
 import { parseSshHost, type SshHost } from "../client/transport/endpoint.ts";
 import { apiOver } from "../client/transport/open-api.ts";
 import { sshCommand } from "../client/transport/ssh.ts";
@@ -86,7 +86,7 @@ async function runCommand(
   try {
     const [code] = (await once(child, "close")) as [number | null];
     if (code === 0) return out;
-    throw new Error(err.trim() || `${file} ended with exit code ${code}`);
+    throw new Error(stderrText(err) || `${file} ended with exit code ${code}`);
   } catch (cause) {
     signal.throwIfAborted();
     throw new SwarmError("failed-precondition", messageOf(cause), { cause });

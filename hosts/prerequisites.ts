@@ -48,7 +48,8 @@ export function unreachableHost(Subject: string, reason: string): Obstacle {
   return {
     Subject,
     Cause: `cannot run commands as root: ${reason}`,
-    Remedy: "log in with ssh as root, or as a user who may use sudo without a password",
+    Remedy:
+      "log in with ssh as root, or as a user who may use sudo without a password. Run swarm itself without sudo if the keys are yours",
   };
 }
 

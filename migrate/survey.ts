@@ -77,7 +77,7 @@ async function examineHost(
   const facts = await readFacts(host, () => work.clock.now());
   if (typeof facts === "string") {
     const found = unreachableHost(Subject, facts);
-    return { obstacles: [{ ...found, Remedy: `${found.Remedy}, or ${other}` }] };
+    return { obstacles: [{ ...found, Remedy: `${found.Remedy}. Or ${other}` }] };
   }
   const general = hostObstacles(Subject, facts, work.pack !== undefined);
   if (facts.dockerSwarm === "") return { obstacles: general };

@@ -27,6 +27,7 @@ import type {
 import { isDamaged } from "../raft/shell/log/storage-error.ts";
 import { replacedStates } from "../raft/shell/offline/replaced-state.ts";
 import { forgetManagers } from "../worker/index.ts";
+import { missingDataTools } from "./data-tools.ts";
 import { hostAddresses, hostFacts, localAddressTowards } from "./host-facts.ts";
 import type { Member, MemberModules } from "./member.ts";
 import { isLocked, Membership } from "./membership.ts";
@@ -176,6 +177,10 @@ export class LocalNode implements SwarmNode {
     this.#forceNewCluster(this.#membership.life).catch((error: unknown) => {
       this.#modules.log.error({ err: error }, "the new cluster could not be started");
     });
+  }
+
+  missingDataTools(): Promise<readonly string[]> {
+    return missingDataTools(process.env["PATH"] ?? "");
   }
 
   replacedStates(): readonly string[] {

@@ -35,6 +35,7 @@ async function host(request: ApiRequest): Promise<Reply> {
   return json({
     StateDir: node.hostFacts().stateDir,
     ReplacedStates: node.replacedStates(),
+    MissingDataTools: await node.missingDataTools(),
     Disk: diskJson(await node.disk()),
     Engine: await engineJson(request),
   });

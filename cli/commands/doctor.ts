@@ -6,6 +6,7 @@ import { isSwarmError, messageOf } from "../../lib/errors.ts";
 import { apiOf, type SwarmCommand } from "../command.ts";
 import type { Context } from "../context.ts";
 import { exitBy, findingsText } from "../doctor/findings-output.ts";
+import { systemSwarmdAdvice } from "../system-swarmd.ts";
 import { addAnswerFlags, printAnswer, type AnswerFlags } from "../verbs/answer.ts";
 
 /** A swarmd that works reports what it could not read before this time is over. */
@@ -27,13 +28,18 @@ async function examine(command: SwarmCommand, context: Context): Promise<Health>
     return await abortable(readHealth(await apiOf(command, context), true), limit.signal);
   } catch (error) {
     if (!isSwarmError(error, "unavailable") && !isSwarmError(error, "deadline")) throw error;
+    const advice = await systemSwarmdAdvice(error, context);
+    const isDenied =
+      advice !== undefined || ["EACCES", "EPERM"].includes(error.details["errno"] ?? "");
     const finding: Finding = {
-      Code: "swarmd-down",
+      Code: isDenied ? "swarmd-denied" : "swarmd-down",
       Level: "broken",
       Subject: { Kind: "node", ID: "", Name: "" },
-      Cause: "swarmd does not answer",
-      Evidence: messageOf(error),
-      Next: "systemctl status swarmd",
+      Cause: isDenied
+        ? "nothing was checked, because this user cannot ask swarmd"
+        : "swarmd does not answer",
+      Evidence: advice ?? messageOf(error),
+      Next: isDenied ? "sudo swarm doctor" : "systemctl status swarmd",
     };
     return { Findings: [finding], Well: [] };
   }

@@ -1,7 +1,7 @@
 import { openHost } from "../../hosts/host.ts";
 import { upgradeNodes } from "../../hosts/upgrade.ts";
 import { SwarmError } from "../../lib/errors.ts";
-import { apiOf, type SwarmCommand } from "../command.ts";
+import type { SwarmCommand } from "../command.ts";
 import type { Context } from "../context.ts";
 import {
   addLoginFlags,
@@ -9,6 +9,7 @@ import {
   hostWorkOf,
   loginsOf,
   packageOf,
+  swarmdOf,
   type LoginFlags,
   type PackageFlags,
 } from "../hosts.ts";
@@ -22,7 +23,7 @@ export function addUpgrade(command: SwarmCommand, context: Context): void {
         "invalid",
         "this copy of Skep does not include Node.js: name a .deb or .tar.gz of Skep with --package",
       );
-    const api = await apiOf(command, context);
+    const api = await swarmdOf(command, context);
     const { endpoint } = api;
     context.out.write("Upgrading nodes\n");
     const upgraded = await upgradeNodes(hostWorkOf(context), api, {

@@ -9,6 +9,11 @@ import type { Target } from "./exchange.ts";
 /** Characters of a program's standard error that are kept for the message of its failure. */
 export const STDERR_KEPT = 2_000;
 
+/** A program's standard error as the message of its failure. ssh ends its lines with CR LF. */
+export function stderrText(said: string): string {
+  return said.trim().replaceAll(/\r+\n?/g, "\n");
+}
+
 /** A connection that is a program. It has those methods of a socket that an {@link http.Agent} calls. */
 class ProgramConnection extends Duplex {
   readonly #child: ChildProcessWithoutNullStreams;
@@ -27,7 +32,7 @@ class ProgramConnection extends Duplex {
     this.once("end", () => this.destroy());
     child.once("close", (code) => {
       if (code === 0) this.push(null);
-      else this.destroy(new Error(said.trim() || `${file} was ended`));
+      else this.destroy(new Error(stderrText(said) || `${file} was ended`));
     });
   }
 

@@ -6,7 +6,7 @@ import { STACK_FILES_LABEL } from "../../lib/docker-api/labels.ts";
 import type { Service } from "../../lib/docker-api/service-types.ts";
 import type { SecretOrConfig } from "../../lib/docker-api/types.ts";
 
-/** One name of an image, with all nodes that have the image. */
+/** One name of an image, with the nodes that have the image under that name. */
 export interface SwarmImage {
   readonly Name: string;
   readonly ID: string;
@@ -16,22 +16,23 @@ export interface SwarmImage {
 }
 
 /** The names that users gave the image; failing that, those that it was sent or pulled by. */
-function namesOf(copies: readonly NodeImage[]): readonly string[] {
-  const tags = copies.flatMap(({ Tags }) => Tags);
-  const given = tags.filter((tag) => tag !== copyTag(tag, copies[0]?.ID ?? ""));
-  const pulled = copies.flatMap(({ Digests }) => Digests.map((name) => name.replace(/@.*/, "")));
-  return [...new Set([given, tags, pulled].find((names) => names.length > 0) ?? ["<none>"])];
+function namesOf({ ID, Tags, Digests }: NodeImage): readonly string[] {
+  const given = Tags.filter((tag) => tag !== copyTag(tag, ID));
+  const pulled = Digests.map((name) => name.replace(/@.*/, ""));
+  return [...new Set([given, Tags, pulled].find((names) => names.length > 0) ?? ["<none>"])];
 }
 
 /** Each name of each image, sorted by name, the newest first. */
 export function swarmImages(images: readonly NodeImage[]): readonly SwarmImage[] {
-  const byId = new Map<string, NodeImage[]>();
+  const byKey = new Map<string, SwarmImage & { readonly copies: NodeImage[] }>();
   for (const image of images)
-    if (byId.get(image.ID)?.push(image) === undefined) byId.set(image.ID, [image]);
-  const all = [...byId].flatMap(([ID, copies]) => {
-    const { Size = 0, CreatedAt = "" } = copies[0] ?? {};
-    return namesOf(copies).map((Name) => ({ Name, ID, Size, CreatedAt, copies }));
-  });
+    for (const Name of namesOf(image)) {
+      const { ID, Size, CreatedAt } = image;
+      const row = byKey.get(`${ID} ${Name}`) ?? { Name, ID, Size, CreatedAt, copies: [] };
+      row.copies.push(image);
+      byKey.set(`${ID} ${Name}`, row);
+    }
+  const all = [...byKey.values()];
   return all.toSorted((a, b) => byName(a.Name, b.Name) || b.CreatedAt.localeCompare(a.CreatedAt));
 }
 

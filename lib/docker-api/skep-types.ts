@@ -211,6 +211,8 @@ export interface Host {
   readonly StateDir: string;
   /** Directories of the Raft states that repairs have replaced, the newest last. */
   readonly ReplacedStates: readonly string[];
+  /** Those of `rsync` and GNU's `tar` that the machine lacks. Absent from 0.3.0. */
+  readonly MissingDataTools?: readonly string[];
   readonly Disk: Disk;
   /** Absent when swarmd uses no Docker Engine. An empty version means that the engine does not answer. */
   readonly Engine?: {

@@ -53,6 +53,13 @@ describe("swarm doctor", () => {
     assert.match(out, /a swarmd before 0\.3\.0/);
   });
 
+  it("tells a user without a swarmd to ask root's", async () => {
+    const run = await runSwarm(["doctor"], undefined, { systemSocket: "/run/swarm/swarm.sock" });
+    assert.equal(run.status, 2);
+    assert.match(run.out, /this user cannot ask swarmd: .* Next: sudo swarm doctor$/m);
+    assert.doesNotMatch(run.out, /swarm init/);
+  });
+
   it("takes a swarmd that does not answer for a finding", async () => {
     const run = await runSwarm(["doctor"], undefined, { socket: "/nowhere/else.sock" });
     assert.equal(run.status, 2);

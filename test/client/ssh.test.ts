@@ -40,6 +40,14 @@ describe("addresses for ssh", () => {
   });
 });
 
+describe("a program that cannot connect", () => {
+  it("is quoted without the carriage returns of ssh", async () => {
+    const dialed = dialing(() => ["sh", "-c", String.raw`printf 'one\r\ntwo\r\n' >&2; exit 255`]);
+    const target = { endpoint: parseEndpoint("ssh://far"), certificates: undefined, ...dialed };
+    await assert.rejects(apiOver(target, new AbortController().signal).ping(), /far: one\ntwo\n/);
+  });
+});
+
 describe("the API through swarm dial-stdio", () => {
   const life = new AbortController();
   let dir: string;

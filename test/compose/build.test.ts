@@ -13,6 +13,13 @@ describe("build in a Compose file", () => {
     assert.equal(load("{ build: ., image: shop:1 }").builds?.[0]?.image, "shop:1");
   });
 
+  it("is suggested for a service that has no image without it", () => {
+    assert.throws(
+      () => loadText("services:\n  web: { build: . }\n"),
+      /needs an image: .*stack deploy --build/,
+    );
+  });
+
   it("keeps the values of arguments out of the command line, unless they would change docker", () => {
     const args = "[TOKEN, UNSET, A=b, DOCKER_HOST=x]";
     const [build] = load(`{ build: { dockerfile: Other, target: last, args: ${args} } }`).builds!;

@@ -107,6 +107,7 @@ export class FakeSwarmNode implements SwarmNode {
     });
     return make("NetworkReport", { findings: [finding], well: ["names"] });
   };
+  missingDataTools = (): Promise<readonly string[]> => Promise.resolve(["rsync"]);
   replacedStates = (): readonly string[] => this.replaced;
 
   /** Makes this node an active manager. */

@@ -3,6 +3,7 @@ import type { Manager } from "../../lib/docker-api/skep-types.ts";
 import type { Node } from "../../lib/docker-api/types.ts";
 import { diagnose } from "../../health/diagnose.ts";
 import type { Facts } from "../../health/facts.ts";
+import { dataTools } from "../../health/host-checks.ts";
 
 const NOW = Date.parse("2026-12-24T18:00:00Z");
 const DAY_MS = 24 * 3600 * 1000;
@@ -68,6 +69,23 @@ function found(facts: Partial<Facts>): {
 }
 
 describe("the checks of nodes and managers", () => {
+  it("notes missing programs for volumes once a service has a local one", () => {
+    const host = { ...WELL.host!, MissingDataTools: ["rsync", "tar"] };
+    const Spec = {
+      Name: "db",
+      Mode: { Global: {} },
+      TaskTemplate: {
+        ContainerSpec: { Mounts: [{ Type: "volume", Source: "data", Target: "/data" }] },
+      },
+    };
+    const services = [{ ID: "s", Version: { Index: 1 }, CreatedAt: "", UpdatedAt: "", Spec }];
+    const next = (facts: Partial<Facts>) =>
+      dataTools({ ...WELL, ...facts })?.findings.map(({ Next }) => Next);
+    assert.equal(next({ host }), undefined);
+    assert.deepEqual(next({ host, services }), ["apt install rsync tar"]);
+    assert.deepEqual(next({ host, services, nodes: [node("m1")] }), ["apt install tar"]);
+  });
+
   it("warns before the last tenth of a network's addresses, or of a pool's subnets, is in use", () => {
     const subnet = (Subnet: string, Used: number, Free: number) => ({
       Subnet,

@@ -1,11 +1,11 @@
 import { addNodes } from "../../../hosts/add.ts";
 import { openHost } from "../../../hosts/host.ts";
 import { listNodes } from "../../../hosts/membership.ts";
-import { apiOf, type SwarmCommand } from "../../command.ts";
+import type { SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { toMap } from "../../flags/fields.ts";
 import { boolFlag, choiceFlag, listFlag, textFlag } from "../../flags/option.ts";
-import { addPackageFlag, hostWorkOf, packageOf, type PackageFlags } from "../../hosts.ts";
+import { addPackageFlag, hostWorkOf, packageOf, swarmdOf, type PackageFlags } from "../../hosts.ts";
 
 interface AddFlags extends PackageFlags {
   readonly advertiseAddr?: string;
@@ -32,7 +32,7 @@ export function addNodeAdd(command: SwarmCommand, context: Context): void {
         dockerSocket: flags.dockerSocket ?? false,
         pack: packageOf(flags),
       };
-      const manager = flags.init ? undefined : await apiOf(command, context);
+      const manager = flags.init ? undefined : await swarmdOf(command, context);
       // Fails with the next step where this is no manager.
       if (manager) await listNodes(manager);
       context.out.write("Adding nodes\n");

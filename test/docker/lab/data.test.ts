@@ -63,7 +63,9 @@ describe("images and data on machines without a registry", function () {
       await m1().run(`head -c ${200 * MB} /dev/urandom >shop/app/large`);
       await deploy("1");
       assert.deepEqual(await versions("shop_web"), ["1", "1", "1"]);
-      assert.match(await swarm(lab, "image", "ls"), /^shop-web:latest .* m1, w1, w2$/m);
+      const listed = await swarm(lab, "image", "ls");
+      assert.match(listed, /^shop-web:latest .* m1$/m);
+      assert.match(listed, /^shop-web:skep-\w{12} .* w1, w2$/m);
     });
 
     it("sends each node less than 10 MB after a change of 1 MB", async () => {

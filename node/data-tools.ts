@@ -1,0 +1,37 @@
+/** Looks for the programs with which this node moves and backs up volumes. */
+import { existsSync } from "node:fs";
+import path from "node:path";
+import { text } from "node:stream/consumers";
+import { spawn } from "../lib/spawn.ts";
+
+/** How long `tar --version` may take. */
+const VERSION_MS = 5_000;
+
+/** The paths that have proved to be GNU's tar. Others are asked again, so that an installation is noticed. */
+const gnuTars = new Set<string>();
+
+function find(program: string, searchPath: string): string | undefined {
+  return searchPath
+    .split(path.delimiter)
+    .map((directory) => path.join(directory, program))
+    .find((file) => existsSync(file));
+}
+
+async function isGnuTar(file: string): Promise<boolean> {
+  if (gnuTars.has(file)) return true;
+  const child = spawn(file, ["--version"], { timeout: VERSION_MS });
+  // A program that cannot run prints nothing.
+  child.on("error", () => {});
+  const version = await text(child.stdout).catch(() => "");
+  if (version.includes("GNU tar")) gnuTars.add(file);
+  return gnuTars.has(file);
+}
+
+/** Those of `rsync` and GNU's `tar` that are not in the directories of `searchPath`. */
+export async function missingDataTools(searchPath: string): Promise<readonly string[]> {
+  const tar = find("tar", searchPath);
+  return [
+    ...(find("rsync", searchPath) ? [] : ["rsync"]),
+    ...(tar && (await isGnuTar(tar)) ? [] : ["tar"]),
+  ];
+}
