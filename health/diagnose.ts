@@ -8,6 +8,7 @@ import { addresses, overlays } from "./network-checks.ts";
 import { certificates, nodesUp } from "./node-checks.ts";
 import { services } from "./service-checks.ts";
 import { volumes } from "./volume-checks.ts";
+import { volumeOptions } from "./volume-option-checks.ts";
 
 const CHECKS: readonly Check[] = [
   membership,
@@ -27,6 +28,7 @@ const CHECKS: readonly Check[] = [
   addresses,
   volumes,
   backups,
+  volumeOptions,
   answers,
 ];
 

@@ -10,6 +10,7 @@ export const NODE_FEATURES = [
   "data",
   "backups",
   "volume-reports",
+  "keeps-replaced",
 ] as const;
 
 export type NodeFeature = (typeof NODE_FEATURES)[number];

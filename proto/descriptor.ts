@@ -474,6 +474,11 @@ export const descriptor = JSON.parse(`{
         "stopped": {
          "type": "bool",
          "id": 201
+        },
+        "outdatedVolumes": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 260
         }
        }
       },
@@ -6113,6 +6118,14 @@ export const descriptor = JSON.parse(`{
         "trouble": {
          "type": "VolumeTrouble",
          "id": 247
+        },
+        "taskId": {
+         "type": "string",
+         "id": 260
+        },
+        "target": {
+         "type": "string",
+         "id": 261
         }
        }
       },
@@ -6202,6 +6215,14 @@ export const descriptor = JSON.parse(`{
         "mustRest": {
          "type": "bool",
          "id": 6
+        },
+        "seed": {
+         "type": "bool",
+         "id": 260
+        },
+        "dropReplaced": {
+         "type": "bool",
+         "id": 261
         }
        },
        "nested": {
@@ -6370,6 +6391,86 @@ export const descriptor = JSON.parse(`{
         "overwrite": {
          "type": "bool",
          "id": 4
+        },
+        "leaveData": {
+         "type": "bool",
+         "id": 260
+        }
+       }
+      },
+      "PlanMovesWork": {
+       "fields": {
+        "service": {
+         "type": "string",
+         "id": 1
+        },
+        "slot": {
+         "type": "uint64",
+         "id": 2
+        },
+        "node": {
+         "type": "string",
+         "id": 3
+        },
+        "withoutData": {
+         "type": "bool",
+         "id": 4
+        }
+       }
+      },
+      "PlannedMove": {
+       "fields": {
+        "replicas": {
+         "rule": "repeated",
+         "type": "VolumeUser",
+         "id": 1
+        },
+        "volumes": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 2
+        },
+        "leavesData": {
+         "type": "bool",
+         "id": 3
+        }
+       }
+      },
+      "LeftData": {
+       "fields": {
+        "kind": {
+         "type": "string",
+         "id": 1
+        },
+        "name": {
+         "type": "string",
+         "id": 2
+        },
+        "serviceName": {
+         "type": "string",
+         "id": 3
+        },
+        "slot": {
+         "type": "uint64",
+         "id": 4
+        },
+        "reason": {
+         "type": "string",
+         "id": 5
+        }
+       }
+      },
+      "MovesPlan": {
+       "fields": {
+        "moves": {
+         "rule": "repeated",
+         "type": "PlannedMove",
+         "id": 1
+        },
+        "left": {
+         "rule": "repeated",
+         "type": "LeftData",
+         "id": 2
         }
        }
       },
@@ -6436,7 +6537,8 @@ export const descriptor = JSON.parse(`{
           "backup",
           "restore",
           "removeVolume",
-          "chooseVolume"
+          "chooseVolume",
+          "planMoves"
          ]
         }
        },
@@ -6472,6 +6574,10 @@ export const descriptor = JSON.parse(`{
         "chooseVolume": {
          "type": "ChooseVolumeWork",
          "id": 240
+        },
+        "planMoves": {
+         "type": "PlanMovesWork",
+         "id": 260
         }
        }
       },
@@ -6521,6 +6627,10 @@ export const descriptor = JSON.parse(`{
          "rule": "repeated",
          "type": "string",
          "id": 240
+        },
+        "plan": {
+         "type": "MovesPlan",
+         "id": 260
         }
        }
       },

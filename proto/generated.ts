@@ -566,6 +566,8 @@ export interface ContainerStatus {
   readonly names: readonly string[];
   /** Of a container that joined a network: it does not run, or does not exist yet. */
   readonly stopped: boolean;
+  /** Volumes of the task that were created with another driver or other options than its spec has. */
+  readonly outdatedVolumes: readonly string[];
 }
 
 export interface TaskStatus {
@@ -2659,6 +2661,9 @@ export interface NodeVolume {
   /** Whether it is known only from the record, because its node has not listed it. */
   readonly isUnlisted: boolean;
   readonly trouble: VolumeTrouble;
+  /** Of an anonymous volume: the task whose container has it, and where. Empty if it is not a task's. */
+  readonly taskId: string;
+  readonly target: string;
 }
 
 export interface ListImagesWork {
@@ -2704,6 +2709,10 @@ export interface VolumeWork {
   readonly overwrite: boolean;
   /** SEND and EXPORT fail while a container has the volume. */
   readonly mustRest: boolean;
+  /** PREPARE: the new data begins as a copy of what the volume has, so that only differences are sent. */
+  readonly seed: boolean;
+  /** COMMIT: the old data is an earlier state of the new, and is deleted once that is in place. */
+  readonly dropReplaced: boolean;
 }
 
 /** The file of a scheduled backup on one node. Of a file that Skep 0.3.0 wrote, only the id and size are known. */
@@ -2755,6 +2764,45 @@ export interface MoveWork {
   /** Empty = the suitable node with the fewest tasks. */
   readonly node: string;
   readonly overwrite: boolean;
+  /** Whether to go on although data other than that of bind mounts cannot be copied. */
+  readonly leaveData: boolean;
+}
+
+/** Asks what a move of one replica, or of all data on a node, would copy and leave. Nothing is changed. */
+export interface PlanMovesWork {
+  /** As in MoveWork; empty = everything on `node`. */
+  readonly service: string;
+  readonly slot: number;
+  /** The target of the replica, or else the node that is to be emptied. */
+  readonly node: string;
+  /** For a node: what a drain leaves if nothing is moved first. The node is not asked. */
+  readonly withoutData: boolean;
+}
+
+/** Replicas that share volumes, and so move together. */
+export interface PlannedMove {
+  readonly replicas: readonly VolumeUser[];
+  readonly volumes: readonly string[];
+  /** Whether one of them has data that is not copied. */
+  readonly leavesData: boolean;
+}
+
+/** Data that stays on its node. */
+export interface LeftData {
+  /** docs/api.md lists them. */
+  readonly kind: string;
+  /** The name of a volume, the source of a bind mount, or the target of an anonymous volume. */
+  readonly name: string;
+  /** Whose data it is; empty = of no service. The slot is 0 in a global service. */
+  readonly serviceName: string;
+  readonly slot: number;
+  /** With the kind `blocked`: why the replica cannot be moved. */
+  readonly reason: string;
+}
+
+export interface MovesPlan {
+  readonly moves: readonly PlannedMove[];
+  readonly left: readonly LeftData[];
 }
 
 /** A backup, restore or removal of a volume. */
@@ -2785,7 +2833,7 @@ export interface ChooseVolumeWork {
 /** What a user asks of the leader. */
 export type SwarmWork = {
 
-} & ({ readonly kind: "listImages"; readonly listImages: ListImagesWork } | { readonly kind: "pushImage"; readonly pushImage: PushImageWork } | { readonly kind: "listVolumes"; readonly listVolumes: ListVolumesWork } | { readonly kind: "move"; readonly move: MoveWork } | { readonly kind: "backup"; readonly backup: UserVolumeWork } | { readonly kind: "restore"; readonly restore: UserVolumeWork } | { readonly kind: "removeVolume"; readonly removeVolume: UserVolumeWork } | { readonly kind: "chooseVolume"; readonly chooseVolume: ChooseVolumeWork } | { readonly kind?: undefined });
+} & ({ readonly kind: "listImages"; readonly listImages: ListImagesWork } | { readonly kind: "pushImage"; readonly pushImage: PushImageWork } | { readonly kind: "listVolumes"; readonly listVolumes: ListVolumesWork } | { readonly kind: "move"; readonly move: MoveWork } | { readonly kind: "backup"; readonly backup: UserVolumeWork } | { readonly kind: "restore"; readonly restore: UserVolumeWork } | { readonly kind: "removeVolume"; readonly removeVolume: UserVolumeWork } | { readonly kind: "chooseVolume"; readonly chooseVolume: ChooseVolumeWork } | { readonly kind: "planMoves"; readonly planMoves: PlanMovesWork } | { readonly kind?: undefined });
 
 /** A node that has not answered. */
 export interface UnaskedNode {
@@ -2804,6 +2852,8 @@ export interface Inventory {
   readonly hasBackupDir: boolean;
   /** The runtimes whose volumes a node has listed. Older nodes name none. */
   readonly volumeRuntimes: readonly string[];
+  /** The answer to PlanMovesWork. */
+  readonly plan: MovesPlan | null;
 }
 
 /** What a long operation is doing. */
@@ -4125,6 +4175,10 @@ export interface Messages {
   NodeWork: NodeWork;
   PushImageWork: PushImageWork;
   MoveWork: MoveWork;
+  PlanMovesWork: PlanMovesWork;
+  PlannedMove: PlannedMove;
+  LeftData: LeftData;
+  MovesPlan: MovesPlan;
   UserVolumeWork: UserVolumeWork;
   ChooseVolumeWork: ChooseVolumeWork;
   SwarmWork: SwarmWork;

@@ -96,7 +96,7 @@ function move(request: ApiRequest): Promise<Takeover> {
     node: body.text("Node"),
     overwrite: body.flag("Overwrite") ?? false,
   };
-  return takeOver(request, { kind: "move", move: asked });
+  return takeOver(request, { kind: "move", move: make("MoveWork", asked) });
 }
 
 function backUp(request: ApiRequest): Promise<Takeover> {

@@ -347,6 +347,7 @@ export function taskExtensionLabels(task: Task): Labels {
     "move-to": isRefused ? "" : (move?.nodeId ?? ""),
     "move-refused": isRefused ? moveRefusal.reason : "",
     "stands-in-for": origin?.standsInFor ?? "",
+    "outdated-volumes": task.status?.container?.outdatedVolumes.join(",") ?? "",
   });
   return left ? { ...labels, [LEFT_VOLUMES_LABEL]: left.hostname || left.nodeId } : labels;
 }

@@ -5,6 +5,8 @@ import type { Service } from "../../lib/docker-api/service-types.ts";
 import { tasksOf } from "../../client/calls/tasks.ts";
 import type { Node, Task } from "../../lib/docker-api/types.ts";
 import type { Context } from "../context.ts";
+import { outdatedVolumes, outdatedWarning } from "../../client/views/outdated-volumes.ts";
+import { printable } from "../render/printable.ts";
 import { adviceOn, portAdvice } from "./advice.ts";
 import { openDisplay } from "./display.ts";
 import { polls } from "../../client/progress/poll.ts";
@@ -77,6 +79,8 @@ export async function awaitService(
     if (outcome.kind === "converged") {
       const advice = display ? await portAdvice(snapshot, api) : [];
       if (advice.length > 0) display?.print(advice);
+      for (const one of outdatedVolumes(snapshot.service, snapshot.tasks, snapshot.activeNodes))
+        context.err.write(`${printable(outdatedWarning(one))}\n`);
       return;
     }
     if (outcome.kind === "failed") throw new SwarmError("failed-precondition", outcome.message);

@@ -3,6 +3,7 @@ import { STEPS_TOTAL, type ProgressLine } from "../../client/progress/snapshot.t
 import type { ProgressView } from "../../client/progress/step.ts";
 import type { Deployed } from "../../client/stack/deploy.ts";
 import { waitForStack, type ServiceProgress } from "../../client/stack/watch.ts";
+import { outdatedWarning } from "../../client/views/outdated-volumes.ts";
 import { releaseText } from "../../client/views/rollout.ts";
 import { byName } from "../../lib/by-name.ts";
 import type { Context } from "../context.ts";
@@ -43,7 +44,9 @@ export async function watchStack(
   }
 }
 
-function end(services: readonly ServiceProgress[], { out }: Context): void {
+function end(services: readonly ServiceProgress[], { out, err }: Context): void {
+  for (const one of services.flatMap(({ outdatedVolumes = [] }) => outdatedVolumes))
+    err.write(`${printable(outdatedWarning(one))}\n`);
   const bad = services.filter(({ state }) => state !== "running");
   if (bad.length === 0) {
     for (const { name, service } of services) {

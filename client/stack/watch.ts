@@ -7,6 +7,7 @@ import { hasEnded, newestTasks, type Snapshot } from "../progress/snapshot.ts";
 import { PROGRESS_START, stepProgress, type ProgressState } from "../progress/step.ts";
 import { tally } from "../progress/tally.ts";
 import { isUnplaced, PLACEMENT_PATIENCE_MS, type Trouble } from "../progress/trouble.ts";
+import { outdatedVolumes, type OutdatedVolume } from "../views/outdated-volumes.ts";
 import { nodeName, tasksByService } from "../views/swarm.ts";
 import type { Work } from "../work.ts";
 import type { Deployed } from "./deploy.ts";
@@ -23,6 +24,8 @@ export interface ServiceProgress {
   readonly total: number;
   /** What delays it. */
   readonly trouble?: Trouble | undefined;
+  /** Its volumes that have kept other options than it asks for. */
+  readonly outdatedVolumes?: readonly OutdatedVolume[];
   /** Undefined if it was removed. */
   readonly service?: Service;
 }
@@ -53,7 +56,9 @@ class Watched {
     const { done, total, isConverged } = tally(snapshot, state.failures ?? new Map());
     this.#unplacedSince = trouble && isUnplaced(trouble) ? (this.#unplacedSince ?? now) : undefined;
     const set = (verdict: ServiceProgress["state"], reason = ""): void => {
-      this.progress = { name, state: verdict, reason, done, total, trouble, service };
+      const outdated = outdatedVolumes(service, snapshot.tasks, snapshot.activeNodes);
+      const more = outdated.length > 0 && { outdatedVolumes: outdated };
+      this.progress = { name, state: verdict, reason, done, total, trouble, service, ...more };
     };
     // Unchanged tasks do not have to run for the monitor period first.
     const isUntouched = !this.#isChanged && !isUpdating(service);

@@ -4,6 +4,9 @@ export const LEFT_VOLUMES_LABEL = "skep.volumes-left-on";
 /** The label with the name of the stack that an object belongs to. */
 export const STACK_LABEL = "com.docker.stack.namespace";
 
+/** The label of a task whose volumes have other options than its spec. Its value has their names, separated by commas. */
+export const OUTDATED_VOLUMES_LABEL = "skep.outdated-volumes";
+
 /** The label for the cron expression of a job; further ones begin with it and a dot. */
 export const SCHEDULE_LABEL = "skep.schedule";
 

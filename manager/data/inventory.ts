@@ -74,6 +74,7 @@ async function askAll(
     unasked: all.flatMap(({ unasked = [] }) => unasked),
     backups: [],
     hasBackupDir: false,
+    plan: null,
     volumeRuntimes: [],
   };
 }

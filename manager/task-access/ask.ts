@@ -35,6 +35,7 @@ const WORK_ACTIONS = {
   listImages: "list",
   listVolumes: "list",
   pushImage: "image-push",
+  planMoves: "list",
   move: "move",
   backup: "volume-backup",
   restore: "volume-restore",

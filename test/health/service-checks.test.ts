@@ -40,6 +40,13 @@ describe("what is wrong in a swarm", () => {
     ]);
   });
 
+  it("is a task whose volume has kept other options than its service asks for", () => {
+    const Labels = { "skep.outdated-volumes": "share" };
+    const [[cause = "", , next = ""] = []] = told({ tasks: [task("running", MINUTE, { Labels })] });
+    assert.match(cause, /^volume share on node \S+ keeps its earlier driver options/);
+    assert.match(next, /^swarm volume rm --node \S+ share$/);
+  });
+
   it("is a rollout that is paused, waits for its user, or was rolled back", () => {
     const update = (
       State: string,

@@ -296,6 +296,7 @@ export class TaskRunner {
           containerId: facts.containerId,
           pid: facts.pid,
           exitCode: facts.exitCode,
+          outdatedVolumes: facts.outdatedVolumes ?? [],
           ...facts.attached,
         })
       : before.container;

@@ -1,6 +1,7 @@
 import { PassThrough, type Readable } from "node:stream";
 import { onAbort } from "../../lib/abort.ts";
 import { CHUNK_BYTES, chunksOf } from "../../lib/chunks.ts";
+import type { Clock } from "../../lib/clock.ts";
 import { isErrnoException } from "../../lib/errno.ts";
 import { messageOf, SwarmError } from "../../lib/errors.ts";
 import { write } from "../../lib/stream-write.ts";
@@ -17,6 +18,11 @@ import type { Answer } from "../task-access/answer.ts";
 import { backupOutputs } from "./backup-work.ts";
 import { listVolumes } from "./volume-list.ts";
 import { VolumeStep } from "./volume-work.ts";
+
+interface DataModules {
+  readonly data: NodeData;
+  readonly clock: Clock;
+}
 
 function inventory(fields: Fields<Inventory>): AccessOutput {
   return { kind: "inventory", inventory: make("Inventory", fields) };
@@ -53,7 +59,7 @@ async function* loadImage(
 
 async function* outputsOf(
   work: NodeWork,
-  data: NodeData,
+  { data, clock }: DataModules,
   input: Readable,
   signal: AbortSignal,
 ): AsyncIterable<AccessOutput> {
@@ -72,7 +78,7 @@ async function* outputsOf(
         volumeRuntimes: data.volumes.map(({ runtime }) => runtime),
       });
     case "volume":
-      return yield* new VolumeStep(work.volume, data.volumes, signal).run(input);
+      return yield* new VolumeStep(work.volume, data.volumes, clock, signal).run(input);
     case "backupFile":
       return yield* backupOutputs(work.backupFile, data.backups, input, signal);
     default:
@@ -81,13 +87,13 @@ async function* outputsOf(
 }
 
 /** The answer to the leader's request about images or volumes. Input that is cut off never looks complete. */
-export function dataAnswer(work: NodeWork, data: NodeData, signal: AbortSignal): Answer {
+export function dataAnswer(work: NodeWork, modules: DataModules, signal: AbortSignal): Answer {
   const input = new PassThrough({ highWaterMark: CHUNK_BYTES }).on("error", () => {});
   const release = onAbort(signal, () => input.destroy(signal.reason as Error));
   return {
     async *outputs() {
       try {
-        yield* outputsOf(work, data, input, signal);
+        yield* outputsOf(work, modules, input, signal);
       } catch (error) {
         if (!isErrnoException(error)) throw error;
         const code = isErrnoException(error, "ENOSPC") ? "exhausted" : "failed-precondition";

@@ -7,7 +7,7 @@ import type { Duplex, Readable, Writable } from "node:stream";
 import { chunksOf } from "../../lib/chunks.ts";
 import { isErrnoException } from "../../lib/errno.ts";
 import { SwarmError } from "../../lib/errors.ts";
-import { outputOf, startTool } from "./tool.ts";
+import { outputOf, runTool, startTool } from "./tool.ts";
 
 /** Files have vanished while they were copied, as they do while their task runs. */
 const VANISHED = 24;
@@ -85,4 +85,9 @@ export async function* receive(
   await isRead;
   const [first = ""] = differences().split("\n");
   if (first !== "") throw new SwarmError("aborted", `the copy differs from the original: ${first}`);
+}
+
+/** Makes the directory `to` equal to `from`, both on this node. */
+export async function copyLocally(from: string, to: string, signal: AbortSignal): Promise<void> {
+  await runTool(["rsync", ...EXACT.split(" "), `${from}/`, `${to}/`], signal, [0, PARTIAL]);
 }

@@ -9,6 +9,7 @@ import { volumesDigest } from "../../proto/volumes-digest.ts";
 import { make } from "../../proto/codec.ts";
 import type { ListVolumesWork, NodeVolume } from "../../proto/generated.ts";
 import type { StoredVolume, VolumeStore } from "../runtime/node-data.ts";
+import { listSettled } from "../runtime/volume-swap.ts";
 import { runTool } from "./tool.ts";
 
 /** du could not read a file: it has vanished meanwhile. */
@@ -22,7 +23,8 @@ type Measures = Pick<NodeVolume, "sizeBytes" | "changedAtMs">;
 
 const UNMEASURED: Measures = { sizeBytes: -1, changedAtMs: 0 };
 
-async function measure({ path }: StoredVolume, signal: AbortSignal): Promise<Measures> {
+/** The size of a volume, and the time of its latest change. */
+export async function measure({ path }: StoredVolume, signal: AbortSignal): Promise<Measures> {
   if (path === "") return UNMEASURED;
   const command = ["du", "-skx", "--time", "--time-style=+%s", "--", path];
   const found = /^(\d+)\t(\d+)\t/.exec(await runTool(command, signal, [0, DU_INCOMPLETE]));
@@ -50,7 +52,7 @@ export async function listVolumes(
 ): Promise<readonly NodeVolume[]> {
   const all: NodeVolume[] = [];
   for (const store of stores)
-    for (const found of await store.list(name, signal))
+    for (const found of await listSettled(name, { store, signal }))
       all.push(
         make("NodeVolume", {
           volume: { runtime: store.runtime, name: found.name },
@@ -60,6 +62,7 @@ export async function listVolumes(
           isMounted: found.isMounted,
           isEmpty: await isEmpty(found),
           isRemote: found.isRemote,
+          ...found.mount,
         }),
       );
   return all;

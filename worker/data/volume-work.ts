@@ -1,9 +1,9 @@
 import { existsSync } from "node:fs";
-import { mkdir, readdir, rename, rm, statfs } from "node:fs/promises";
-import { dirname, join } from "node:path";
+import { statfs } from "node:fs/promises";
+import { dirname } from "node:path";
 import type { Readable } from "node:stream";
 import { unreachable } from "../../lib/assert.ts";
-import { syncPath } from "../../lib/durable-file.ts";
+import type { Clock } from "../../lib/clock.ts";
 import { SwarmError } from "../../lib/errors.ts";
 import { formatBytes } from "../../lib/units.ts";
 import { make } from "../../proto/codec.ts";
@@ -13,7 +13,9 @@ import {
   type VolumeWork,
 } from "../../proto/generated.ts";
 import type { VolumeStore } from "../runtime/node-data.ts";
-import { receive, send } from "./rsync.ts";
+import { measure } from "./volume-list.ts";
+import { hasEntries, settleSwap, swapData } from "../runtime/volume-swap.ts";
+import { copyLocally, receive, send } from "./rsync.ts";
 import { pack, unpack } from "./tar.ts";
 import { runTool } from "./tool.ts";
 
@@ -32,9 +34,10 @@ export class VolumeStep {
   readonly #work: VolumeWork;
   readonly #name: string;
   readonly #store: VolumeStore;
+  readonly #clock: Clock;
   readonly #signal: AbortSignal;
 
-  constructor(work: VolumeWork, stores: readonly VolumeStore[], signal: AbortSignal) {
+  constructor(work: VolumeWork, stores: readonly VolumeStore[], clock: Clock, signal: AbortSignal) {
     const { runtime = "", name = "" } = work.volume ?? {};
     const store = stores.find((one) => one.runtime === runtime);
     if (!store || name === "")
@@ -42,11 +45,13 @@ export class VolumeStep {
     this.#work = work;
     this.#name = name;
     this.#store = store;
+    this.#clock = clock;
     this.#signal = signal;
   }
 
   async *run(input: Readable): AsyncIterable<AccessOutput> {
     const { step } = this.#work;
+    await settleSwap(this.#name, { store: this.#store, signal: this.#signal });
     switch (step) {
       case Step.PREPARE:
         return await this.#prepare();
@@ -63,7 +68,7 @@ export class VolumeStep {
       case Step.IMPORT:
         return await unpack(await this.#pathOf(this.#incoming), input, this.#signal);
       case Step.COMMIT:
-        return await this.#commit();
+        return yield await this.#commit();
       case Step.DISCARD:
         return await this.#store.remove(this.#incoming, this.#signal);
       case Step.REMOVE:
@@ -103,7 +108,7 @@ export class VolumeStep {
     if ((await this.#store.list(this.#name, this.#signal)).length === 0) return;
     const path = await this.#pathOf(this.#name);
     if (this.#work.mustRest) await this.#mustRest();
-    if (this.#work.overwrite || !existsSync(path) || (await readdir(path)).length === 0) return;
+    if (this.#work.overwrite || !hasEntries(path)) return;
     const text = `volume ${this.#name} contains data already: to replace it, use --overwrite`;
     throw new SwarmError("exists", text);
   }
@@ -112,11 +117,22 @@ export class VolumeStep {
     await this.#mustBeWritable();
     await this.#store.remove(this.#incoming, this.#signal);
     await this.#store.create(this.#incoming, {}, this.#signal);
-    const { bavail, bsize } = await statfs(await this.#pathOf(this.#incoming));
+    const incoming = await this.#pathOf(this.#incoming);
+    const { bavail, bsize } = await statfs(incoming);
     const needed = Math.ceil(this.#work.neededBytes * (1 + SPARE_SHARE)) + SPARE_BYTES;
-    if (bavail * bsize >= needed) return;
-    const text = `volume ${this.#name} needs ${formatBytes(needed)}, but only ${formatBytes(bavail * bsize)} are free`;
-    throw new SwarmError("exhausted", text);
+    if (bavail * bsize < needed) {
+      const text = `volume ${this.#name} needs ${formatBytes(needed)}, but only ${formatBytes(bavail * bsize)} are free`;
+      throw new SwarmError("exhausted", text);
+    }
+    if (this.#work.seed) await this.#seed(incoming, bavail * bsize - SPARE_BYTES);
+  }
+
+  /** Begins with a copy of what the volume has, if that fits, so that only differences have to be sent. */
+  async #seed(incoming: string, roomBytes: number): Promise<void> {
+    const [found] = await this.#store.list(this.#name, this.#signal);
+    if (!found || !hasEntries(found.path)) return;
+    if ((await measure(found, this.#signal)).sizeBytes <= roomBytes)
+      await copyLocally(found.path, incoming, this.#signal);
   }
 
   async *#receive(
@@ -140,18 +156,18 @@ export class VolumeStep {
     await runTool(["sync", "-f", path], this.#signal);
   }
 
-  /** Gives the volume the new data by renaming directories. What it had stays with the incoming volume. */
-  async #commit(): Promise<void> {
+  /** Gives the volume the new data. Lists the volume that has its old data now, if there is one. */
+  async #commit(): Promise<AccessOutput> {
     const incoming = await this.#pathOf(this.#incoming);
     await this.#sync(incoming);
     await this.#mustBeWritable();
-    await this.#store.create(this.#name, this.#work.labels, this.#signal);
-    const path = await this.#pathOf(this.#name);
-    const replaced = join(dirname(incoming), "replaced");
-    await rm(replaced, { recursive: true, force: true });
-    if (existsSync(path)) await rename(path, replaced);
-    await rename(incoming, path);
-    await mkdir(incoming);
-    await syncPath(dirname(path));
+    const [store, signal, name] = [this.#store, this.#signal, this.#name];
+    await store.create(name, this.#work.labels, signal);
+    const volume = { name, path: await this.#pathOf(name) };
+    const replaced = await swapData(volume, incoming, this.#clock.now(), { store, signal });
+    const isKept = replaced !== "" && !this.#work.dropReplaced;
+    if (replaced !== "" && !isKept) await store.remove(replaced, signal);
+    const kept = make("NodeVolume", { volume: { runtime: store.runtime, name: replaced } });
+    return { kind: "inventory", inventory: make("Inventory", { volumes: isKept ? [kept] : [] }) };
   }
 }

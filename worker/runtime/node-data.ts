@@ -32,6 +32,8 @@ export interface StoredVolume {
   readonly isMounted: boolean;
   /** Whether its data is on a file server, in memory or with a plugin. */
   readonly isRemote: boolean;
+  /** Of an anonymous volume of a task: that task, and where its container has it. */
+  readonly mount?: { readonly taskId: string; readonly target: string } | undefined;
 }
 
 /** The volumes of one runtime. Each local one is a directory in a directory of its own, all on one file system. */

@@ -125,6 +125,8 @@ export interface TaskFacts {
   readonly ports: readonly PortConfig[];
   /** File that stands for the task's own network namespace; empty if it uses the node's. */
   readonly networkNamespace: string;
+  /** Its volumes that were created with another driver or other options than its spec has. @default none */
+  readonly outdatedVolumes?: readonly string[];
   /** Of a container that is not a task: see `ContainerStatus`. */
   readonly attached?: { readonly names: readonly string[]; readonly stopped: boolean };
 }

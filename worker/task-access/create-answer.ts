@@ -26,7 +26,11 @@ export function createAnswer(
     case "attach":
       return new ExecAnswer(ask.attach, (run) => attach(taskId, run, modules, signal), signal);
     case "nodeWork":
-      return dataAnswer(ask.nodeWork, modules.data ?? { volumes: [] }, signal);
+      return dataAnswer(
+        ask.nodeWork,
+        { ...modules, data: modules.data ?? { volumes: [] } },
+        signal,
+      );
     case "dial":
       return new DialAnswer(ask.dial.port, () => accessOf(tasks, taskId), signal);
     case "top":

@@ -1,9 +1,10 @@
 import assert from "node:assert/strict";
-import { mkdtemp, rm } from "node:fs/promises";
+import { mkdir, mkdtemp, readdir, rename, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { systemClock } from "../../../lib/clock.ts";
 import { isSwarmError } from "../../../lib/errors.ts";
+import { replacedName } from "../../../lib/local-volume.ts";
 import { silentLog } from "../../../lib/log.ts";
 import { SeededRandom } from "../../../lib/random.ts";
 import { retry } from "../../../lib/retry.ts";
@@ -105,6 +106,40 @@ describe("docker runtime", function () {
     });
     await eventually(async () => (await linesOf(controller)).length === 1);
     assert.deepEqual(await linesOf(controller), [`stdout web.3.${taskId} /tmp 12:34 web-3`]);
+  });
+
+  it("applies changed options of a volume in an update, and reports them after a restart", async () => {
+    const at = async (place: string): Promise<Fields<ContainerSpec>> => {
+      await mkdir(join(dir, place, place), { recursive: true });
+      const options = { type: "none", o: "bind", device: join(dir, place) };
+      const volume = make("MountVolumeOptions", { driver: make("Driver", { options }) });
+      const mount = { type: MountType.VOLUME, source: "share", target: "/data", volume };
+      return { mounts: [make("Mount", mount)] };
+    };
+    const seen = async (place: string, origin: Task["origin"]): Promise<unknown> => {
+      const controller = await run("ls /data", await at(place), { origin });
+      return [await output(controller), (await controller.facts(signal))?.outdatedVolumes];
+    };
+    assert.deepEqual(await seen("old", null), [["stdout old"], []]);
+    const [restart, update] = [{ restarts: 1 }, { updateStartedAtMs: 1 }];
+    assert.deepEqual(await seen("new", make("TaskOrigin", restart)), [["stdout old"], ["share"]]);
+    assert.deepEqual(await seen("new", make("TaskOrigin", update)), [["stdout new"], []]);
+    assert.deepEqual(await readdir(join(dir, "old")), ["old"]);
+  });
+
+  it("starts a task on the old data of a volume whose replacement was killed", async () => {
+    const mounts = [make("Mount", { type: MountType.VOLUME, source: "swapped", target: "/data" })];
+    await output(await run("touch /data/row", { mounts }));
+    const { Mountpoint } = await engine().docker.getVolume("swapped").inspect();
+    await rename(Mountpoint, join(Mountpoint, "..", replacedName("swapped", 0)));
+    assert.deepEqual(await output(await run("ls /data", { mounts })), ["stdout row"]);
+  });
+
+  it("says which task has an anonymous volume, and where", async () => {
+    await run("sleep 1000", { mounts: [make("Mount", { type: MountType.VOLUME, target: "/a" })] });
+    const volumes = (await runtime.data?.volumes[0]?.list("", signal)) ?? [];
+    const mounts = volumes.flatMap(({ mount }) => mount ?? []);
+    assert.deepEqual(mounts, [{ taskId: `t${number}`, target: "/a" }]);
   });
 
   it("limits, mounts and protects as the spec says", async () => {

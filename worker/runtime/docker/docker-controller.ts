@@ -62,6 +62,7 @@ import type { OverlayNetworks } from "./overlay-networks.ts";
 import { watchOutsideStop } from "./outside-stops.ts";
 import type { Logger } from "../../../lib/log.ts";
 import type { Stops } from "./stops.ts";
+import { TaskVolumes } from "./task-volumes.ts";
 
 /** The modules that all containers of a node share. */
 export interface DockerModules extends DockerTaskAccessModules {
@@ -100,6 +101,7 @@ export class DockerController implements TaskController {
   readonly #view: ContainerView;
   readonly #scope: TemplateScope;
   readonly #files: TaskFiles;
+  readonly #volumes: TaskVolumes;
   /** Undefined if the task is on none of the cluster's networks. */
   readonly #network: TaskNetworking | undefined;
   readonly #modules: DockerModules;
@@ -133,6 +135,7 @@ export class DockerController implements TaskController {
     this.#view = new ContainerView(task.id, containerName(task), { ...modules, membership });
     this.#scope = scope;
     this.#files = files;
+    this.#volumes = new TaskVolumes(task, scope, modules.docker);
     this.#network = network;
     this.#modules = modules;
   }
@@ -179,6 +182,7 @@ export class DockerController implements TaskController {
     this.#view.watch();
     // A container that this controller has just created need not be inspected. Any other may have run before.
     const created = this.#created || (await this.#view.inspect(signal)).State.Status === "created";
+    if (created) await this.#applyVolumeOptions(signal);
     this.#created = false;
     if (created) {
       this.#checkBinds();
@@ -244,6 +248,7 @@ export class DockerController implements TaskController {
       exitCode: found.State.ExitCode,
       ports: boundPorts(this.#task, found),
       networkNamespace: "",
+      outdatedVolumes: await this.#volumes.outdated(signal),
     };
   }
 
@@ -296,6 +301,7 @@ export class DockerController implements TaskController {
   async #create(networks: ContainerNetworks, signal: AbortSignal): Promise<void> {
     const { docker } = this.#modules;
     await refuseSubpaths(containerSpec(this.#task).mounts, docker, signal);
+    await this.#volumes.prepare(signal);
     const files = this.#modules.fileDir.write(this.#task.id, this.#taskFiles(), null);
     const { mounts, links } = this.#mounts();
     const options = toContainer(
@@ -321,6 +327,19 @@ export class DockerController implements TaskController {
     }
     await this.#link(links, signal);
     await this.#connect(networks, signal);
+  }
+
+  /**
+   * Creates the volumes anew whose options have changed, and the container with them. That is not possible before the
+   * start, because the task's predecessor runs until then.
+   */
+  async #applyVolumeOptions(signal: AbortSignal): Promise<void> {
+    const names = await this.#volumes.recreatable(signal);
+    if (names.length === 0) return;
+    const networks = await this.#join(signal);
+    await this.#delete(signal);
+    await this.#volumes.remove(names, signal);
+    await this.#modules.creations.run(() => this.#create(networks, signal), signal);
   }
 
   /** The task's secrets and configs. */

@@ -11,6 +11,7 @@ import { SwarmError } from "../../../lib/errors.ts";
 import { MountType as Type, type Mount } from "../../../proto/generated.ts";
 import { checkMount } from "../mounts.ts";
 import type { PlacedFile } from "../task-files.ts";
+import { expandAll } from "../volume-options.ts";
 import { expand, type TemplateScope } from "../../../model/template.ts";
 import { askApi } from "./engine-client.ts";
 
@@ -24,15 +25,6 @@ const TYPES = {
   [Type.NPIPE]: "npipe",
   [Type.CLUSTER]: "cluster",
 } as const satisfies Record<Type, string>;
-
-function labelsOf(
-  labels: Readonly<Record<string, string>>,
-  scope: TemplateScope,
-): Record<string, string> {
-  return Object.fromEntries(
-    Object.entries(labels).map(([key, value]) => [key, expand(value, scope)]),
-  );
-}
 
 /** The client's types lack some of these options. */
 interface BindOptions {
@@ -72,10 +64,10 @@ function toMount(mount: Mount, scope: TemplateScope): MountSettings {
     ...(volume && {
       VolumeOptions: {
         NoCopy: volume.noCopy,
-        Labels: labelsOf(volume.labels, scope),
+        Labels: expandAll(volume.labels, scope),
         DriverConfig: {
           Name: volume.driver?.name ?? "",
-          Options: labelsOf(volume.driver?.options ?? {}, scope),
+          Options: expandAll(volume.driver?.options ?? {}, scope),
         },
         ...(volume.subpath !== "" && { Subpath: volume.subpath }),
       },

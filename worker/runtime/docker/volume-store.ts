@@ -1,13 +1,24 @@
 import type Docker from "dockerode";
 import type { ContainerInfo } from "dockerode";
 import { isSwarmError } from "../../../lib/errors.ts";
-import { isOnDisk } from "../../../lib/local-volume.ts";
+import { isAnonymousName, isOnDisk } from "../../../lib/local-volume.ts";
 import type { StoredVolume, VolumeStore } from "../node-data.ts";
 import { TASK_ID_LABEL } from "./container-config.ts";
 import { engineCall } from "./engine-client.ts";
 
 function hasEnded({ State }: ContainerInfo): boolean {
   return State === "exited" || State === "dead";
+}
+
+/** The anonymous volumes of a task's container, by their names. */
+function anonymousMounts({
+  Labels,
+  Mounts,
+}: ContainerInfo): readonly (readonly [string, StoredVolume["mount"]])[] {
+  const taskId = Labels[TASK_ID_LABEL];
+  return Mounts.flatMap(({ Name = "", Destination: target }) =>
+    taskId !== undefined && isAnonymousName(Name) ? [[Name, { taskId, target }] as const] : [],
+  );
 }
 
 /** The volumes of the local engine. */
@@ -23,13 +34,16 @@ export class EngineVolumeStore implements VolumeStore {
     const { Volumes: all } = await engineCall(() => this.#docker.listVolumes(), signal);
     const wanted = (all ?? []).filter(({ Name }) => name === "" || Name === name);
     if (wanted.length === 0) return [];
-    const containers = (await this.#containers(name, signal)).filter((one) => !hasEnded(one));
-    const mounted = new Set(containers.flatMap(({ Mounts }) => Mounts.map(({ Name }) => Name)));
+    const containers = await this.#containers(name, signal);
+    const anonymous = new Map(containers.flatMap(anonymousMounts));
+    const live = containers.filter((one) => !hasEnded(one));
+    const mounted = new Set(live.flatMap(({ Mounts }) => Mounts.map(({ Name }) => Name)));
     return wanted.map(({ Name, Driver, Options, Mountpoint, Labels }) => ({
       name: Name,
       path: Driver === "local" && Object.keys(Options ?? {}).length === 0 ? Mountpoint : "",
       labels: Labels ?? {},
       isMounted: mounted.has(Name),
+      mount: anonymous.get(Name),
       isRemote: !isOnDisk({ driver: Driver, fileSystem: Options?.["type"] ?? "" }),
     }));
   }
@@ -53,6 +67,14 @@ export class EngineVolumeStore implements VolumeStore {
       } catch (error) {
         if (!isSwarmError(error, "not-found")) throw error;
       }
+  }
+
+  /** Whether no container but that of the task keeps the volume from being removed. */
+  async isOnlyUsedBy(name: string, taskId: string, signal: AbortSignal): Promise<boolean> {
+    return (await this.#containers(name, signal)).every(
+      (one) =>
+        one.Labels[TASK_ID_LABEL] === taskId || (hasEnded(one) && TASK_ID_LABEL in one.Labels),
+    );
   }
 
   #containers(volume: string, signal: AbortSignal): Promise<readonly ContainerInfo[]> {

@@ -32,6 +32,8 @@ import { readLog } from "./read-log.ts";
 import type { CommandLine } from "./sandbox.ts";
 import type { TaskLogs } from "./task-logs.ts";
 import { ownPorts, refuseRestrictedPorts, withPorts, type TaskPorts } from "./task-ports.ts";
+import { wantedVolumes, type WantedVolume } from "../volume-options.ts";
+import type { Volumes } from "./volumes.ts";
 
 /** How long to wait for a killed group to end before the step is tried again. */
 const KILL_WAIT_MS = 10_000;
@@ -56,6 +58,7 @@ export interface ProcessModules {
   readonly dialer: NetworkDialer;
   readonly ports: TaskPorts;
   readonly covers: CoverWatch;
+  readonly volumes: Volumes;
 }
 
 /** A task and what the agent provides for it. */
@@ -154,6 +157,7 @@ export class ProcessController implements TaskController {
       exitCode: table.end(id)?.code ?? 0,
       ports: leader === 0 ? [] : ports.of(id),
       networkNamespace: isolation.network(id),
+      outdatedVolumes: this.#modules.volumes.outdated(this.#volumes()),
     };
   }
 
@@ -293,9 +297,14 @@ export class ProcessController implements TaskController {
     const { table, logs, isolation } = this.#modules;
     const { id } = this.#task;
     await this.#openPorts(network);
+    this.#modules.volumes.applyOptions(this.#task, this.#volumes());
     const line = await isolation.start(this.#request(network), this.#marks());
     const log = logs.of(id);
     await table.start(id, line, { stdout: log.path("stdout"), stderr: log.path("stderr") });
+  }
+
+  #volumes(): readonly WantedVolume[] {
+    return wantedVolumes(processSpec(this.#task).mounts, this.#scope);
   }
 
   /** Variables that identify the processes of this task. */

@@ -171,7 +171,8 @@ export async function openProcessRuntime(
     dialer,
     ports: new TaskPorts(join(dir, PORTS_DIR), { clock, log, reach }),
     covers: new CoverWatch({ clock, log, table, isolation }),
+    volumes: new Volumes(join(dir, "volumes")),
   };
-  const data = { volumes: [new Volumes(join(dir, "volumes"))] };
+  const data = { volumes: [modules.volumes] };
   return Object.assign(new ProcessRuntime(options.node, launcher, modules), { data });
 }

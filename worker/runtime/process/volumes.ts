@@ -5,10 +5,18 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import { SwarmError } from "../../../lib/errors.ts";
 import { isOnDisk } from "../../../lib/local-volume.ts";
-import type { MountVolumeOptions } from "../../../proto/generated.ts";
+import type { MountVolumeOptions, Task } from "../../../proto/generated.ts";
 import type { StoredVolume, VolumeStore } from "../node-data.ts";
 import { invalidMount } from "../mounts.ts";
-import { expand, type TemplateScope } from "../../../model/template.ts";
+import { undoInterruptedSwap } from "../volume-swap.ts";
+import {
+  expandAll,
+  isOutdated,
+  mayRecreate,
+  type VolumeSettings,
+  type WantedVolume,
+} from "../volume-options.ts";
+import type { TemplateScope } from "../../../model/template.ts";
 import { replaceFileSync } from "../../../lib/durable-file.ts";
 
 const NAME = /^[a-zA-Z0-9][a-zA-Z0-9_.-]*$/;
@@ -27,15 +35,6 @@ export interface Volume {
   /** Directory with its data; empty if the options name a file system. */
   readonly path: string;
   readonly options: Readonly<Record<string, string>>;
-}
-
-function expandAll(
-  values: Readonly<Record<string, string>>,
-  scope: TemplateScope,
-): Record<string, string> {
-  return Object.fromEntries(
-    Object.entries(values).map(([key, value]) => [key, expand(value, scope)]),
-  );
 }
 
 /**
@@ -82,6 +81,31 @@ export class Volumes implements VolumeStore {
     await rm(join(this.#dir, name), { recursive: true, force: true });
   }
 
+  /** Names of those of `wanted` that exist with other options. */
+  outdated(wanted: readonly WantedVolume[]): readonly string[] {
+    return wanted.filter((one) => this.#outdated(one)).map(({ name }) => name);
+  }
+
+  /** Gives volumes that only refer to a device the options that `task` asks for. Tasks that run keep their mounts. */
+  applyOptions(task: Task, wanted: readonly WantedVolume[]): void {
+    for (const one of wanted) {
+      const existing = this.#outdated(one);
+      // A directory that is empty now may be in use.
+      if (!existing || !mayRecreate(task, { ...existing, isEmpty: false }, one)) continue;
+      const record: VolumeRecord = { labels: existing.labels, options: one.options };
+      replaceFileSync(this.#recordOf(one.name), JSON.stringify(record));
+    }
+  }
+
+  #outdated(wanted: WantedVolume): VolumeSettings | undefined {
+    const { name, driver } = wanted;
+    if (driver !== "local" || !NAME.test(name) || !existsSync(this.#recordOf(name)))
+      return undefined;
+    const record: VolumeRecord = JSON.parse(readFileSync(this.#recordOf(name), "utf8"));
+    const existing = { ...record, driver };
+    return isOutdated(existing, wanted) ? existing : undefined;
+  }
+
   #recordOf(name: string): string {
     if (!NAME.test(name)) throw invalidMount(`"${name}" is not a valid volume name`);
     return join(this.#dir, name, "volume.json");
@@ -109,6 +133,7 @@ export class Volumes implements VolumeStore {
       this.#making.set(name, making);
       await making.finally(() => this.#making.delete(name));
     }
+    undoInterruptedSwap(join(dir, "_data"));
     const { options }: VolumeRecord = JSON.parse(readFileSync(path, "utf8"));
     return { name, path: Object.keys(options).length > 0 ? "" : join(dir, "_data"), options };
   }

@@ -1,0 +1,91 @@
+import { existsSync } from "node:fs";
+import type Docker from "dockerode";
+import { isSwarmError } from "../../../lib/errors.ts";
+import type { TemplateScope } from "../../../model/template.ts";
+import type { Task } from "../../../proto/generated.ts";
+import {
+  isOutdated,
+  mayRecreate,
+  wantedVolumes,
+  type VolumeSettings,
+  type WantedVolume,
+} from "../volume-options.ts";
+import { hasEntries, undoInterruptedSwap } from "../volume-swap.ts";
+import { containerSpec } from "./container-config.ts";
+import { engineCall } from "./engine-client.ts";
+import { EngineVolumeStore } from "./volume-store.ts";
+
+/** A volume that a task asks for, and what the engine has under that name. */
+interface Found {
+  readonly wanted: WantedVolume;
+  readonly existing: VolumeSettings;
+  /** Its data directory; empty if it has a plugin. */
+  readonly path: string;
+}
+
+/** The named volumes of one task in the engine. */
+export class TaskVolumes {
+  readonly #task: Task;
+  readonly #scope: TemplateScope;
+  readonly #docker: Docker;
+  #found: readonly Found[] | undefined;
+
+  constructor(task: Task, scope: TemplateScope, docker: Docker) {
+    this.#task = task;
+    this.#scope = scope;
+    this.#docker = docker;
+  }
+
+  /** Call it before the container is created. */
+  async prepare(signal: AbortSignal): Promise<void> {
+    this.#found = undefined;
+    for (const { path } of await this.#find(signal)) if (path !== "") undoInterruptedSwap(path);
+  }
+
+  /** Names of the volumes that have other options than the task asks for. */
+  async outdated(signal: AbortSignal): Promise<readonly string[]> {
+    return (await this.#outdated(signal)).map(({ wanted }) => wanted.name);
+  }
+
+  /** Those of them that can be created anew now, when the task's own container is gone. */
+  async recreatable(signal: AbortSignal): Promise<readonly string[]> {
+    const names: string[] = [];
+    for (const { wanted, existing, path } of await this.#outdated(signal)) {
+      const isEmpty = existsSync(path) && !hasEntries(path);
+      if (!mayRecreate(this.#task, { ...existing, isEmpty }, wanted)) continue;
+      const store = new EngineVolumeStore(this.#docker);
+      if (await store.isOnlyUsedBy(wanted.name, this.#task.id, signal)) names.push(wanted.name);
+    }
+    return names;
+  }
+
+  /** Removes volumes. One that another container has taken meanwhile stays. */
+  async remove(names: readonly string[], signal: AbortSignal): Promise<void> {
+    for (const name of names)
+      try {
+        await new EngineVolumeStore(this.#docker).remove(name, signal);
+      } catch (error) {
+        if (!isSwarmError(error, "exists")) throw error;
+      }
+  }
+
+  async #outdated(signal: AbortSignal): Promise<readonly Found[]> {
+    return (await this.#find(signal)).filter((one) => isOutdated(one.existing, one.wanted));
+  }
+
+  async #find(signal: AbortSignal): Promise<readonly Found[]> {
+    if (this.#found) return this.#found;
+    const found: Found[] = [];
+    for (const wanted of wantedVolumes(containerSpec(this.#task).mounts, this.#scope))
+      try {
+        const inspect = () => this.#docker.getVolume(wanted.name).inspect();
+        const { Driver, Options, Labels, Mountpoint } = await engineCall(inspect, signal);
+        const existing = { driver: Driver, options: Options ?? {}, labels: Labels ?? {} };
+        found.push({ wanted, existing, path: Driver === "local" ? Mountpoint : "" });
+      } catch (error) {
+        // A missing volume is created with the container, and that reports the troubles of a plugin too.
+        if (signal.aborted || !isSwarmError(error)) throw error;
+      }
+    return (this.#found = found);
+  }
+}

@@ -1,0 +1,170 @@
+/**
+ * Replaces the data of a volume so that a kill or a power cut leaves all of the old or all of the new data.
+ *
+ * 1. An empty directory is made beside the volume's data directory. It has the name of the volume that will keep the old
+ *    data, and marks the swap as unfinished.
+ * 2. That volume is created.
+ * 3. The old data is renamed to the marker.
+ * 4. The new data is renamed into its place. This decides the swap.
+ * 5. The marker is renamed to the data directory of the volume from step 2.
+ *
+ * The old data is never inside the incoming volume, and between 3 and 4 the volume has no data directory that a task
+ * could mount.
+ */
+import fs from "node:fs";
+import { basename, dirname, join } from "node:path";
+import { syncPath, syncPathSync } from "../../lib/durable-file.ts";
+import { SwarmError } from "../../lib/errors.ts";
+import { Limit } from "../../lib/limit.ts";
+import { incomingName, isReplacedName, replacedName } from "../../lib/local-volume.ts";
+import type { StoredVolume, VolumeStore } from "./node-data.ts";
+
+/** Names of replaced volumes differ by the second. */
+const NAME_STEP_MS = 1_000;
+
+/** What a swap works on. */
+export interface SwapModules {
+  readonly store: VolumeStore;
+  readonly signal: AbortSignal;
+  /** @default the real disk */
+  readonly disk?: Pick<typeof fs, "mkdirSync" | "renameSync" | "rmdirSync">;
+}
+
+/** A volume and its data directory. */
+interface Directory {
+  readonly name: string;
+  readonly path: string;
+}
+
+/** A swap that is in progress must not be taken for an interrupted one. */
+const swaps = new Limit(1);
+
+/** Whether the directory exists and has an entry. */
+export function hasEntries(path: string): boolean {
+  if (!fs.existsSync(path)) return false;
+  const directory = fs.opendirSync(path);
+  try {
+    return directory.readSync() !== null;
+  } finally {
+    directory.closeSync();
+  }
+}
+
+function markersOf(path: string): readonly string[] {
+  const parent = dirname(path);
+  const names = fs.existsSync(parent) ? fs.readdirSync(parent) : [];
+  return names.filter(isReplacedName).map((name) => join(parent, name));
+}
+
+/** Gives a volume its old data back if a swap was interrupted before it was decided. Call it before mounting `path`. */
+export function undoInterruptedSwap(path: string, disk: SwapModules["disk"] = fs): void {
+  if (fs.existsSync(path)) return;
+  const marker = markersOf(path).find(hasEntries);
+  // Version 0.3.0 put the old data into the incoming volume.
+  const old = marker ?? join(incomingName(dirname(path)), "replaced");
+  if (!fs.existsSync(old)) return;
+  disk.renameSync(old, path);
+  syncPathSync(dirname(path));
+  if (marker) disk.mkdirSync(marker);
+}
+
+async function pathOf(name: string, { store, signal }: SwapModules): Promise<string> {
+  const [found] = await store.list(name, signal);
+  return found?.path ?? "";
+}
+
+async function settle(path: string, modules: SwapModules): Promise<void> {
+  const { store, signal, disk = fs } = modules;
+  undoInterruptedSwap(path, disk);
+  for (const marker of markersOf(path)) {
+    const name = basename(marker);
+    if (hasEntries(marker)) {
+      await store.create(name, {}, signal);
+      const kept = await pathOf(name, modules);
+      disk.renameSync(marker, kept);
+      await syncPath(dirname(kept));
+    } else {
+      if (!hasEntries(await pathOf(name, modules))) await store.remove(name, signal);
+      disk.rmdirSync(marker);
+    }
+    await syncPath(dirname(path));
+  }
+}
+
+/** Completes or undoes an interrupted swap of the volume `name`, if there is one. */
+export async function settleSwap(name: string, modules: SwapModules): Promise<void> {
+  const path = await pathOf(name, modules);
+  if (path !== "") await swaps.run(() => settle(path, modules), modules.signal);
+}
+
+/** Lists volumes, after it has dealt with the swaps that a kill has interrupted. Those have an incoming volume. */
+export async function listSettled(
+  name: string,
+  modules: SwapModules,
+): Promise<readonly StoredVolume[]> {
+  const { store, signal } = modules;
+  const found = await store.list(name, signal);
+  const names = new Set(found.map((one) => one.name));
+  const open = found.filter(
+    (one) => one.path !== "" && names.has(incomingName(one.name)) && isUnsettled(one.path),
+  );
+  if (open.length === 0) return found;
+  // The next step on such a volume tries again, and reports the error. The other volumes must still be listed.
+  await Promise.allSettled(open.map(({ path }) => swaps.run(() => settle(path, modules), signal)));
+  return store.list(name, signal);
+}
+
+function isUnsettled(path: string): boolean {
+  return fs.existsSync(dirname(path)) && (!fs.existsSync(path) || markersOf(path).length > 0);
+}
+
+async function freeName(name: string, nowMs: number, modules: SwapModules): Promise<string> {
+  const { store, signal } = modules;
+  const taken = new Set((await store.list("", signal)).map((one) => one.name));
+  let atMs = nowMs;
+  while (taken.has(replacedName(name, atMs))) atMs += NAME_STEP_MS;
+  return replacedName(name, atMs);
+}
+
+async function swapKeeping(
+  { name, path }: Directory,
+  { from, nowMs }: { readonly from: string; readonly nowMs: number },
+  modules: SwapModules,
+): Promise<string> {
+  const { store, signal, disk = fs } = modules;
+  const kept = await freeName(name, nowMs, modules);
+  const marker = join(dirname(path), kept);
+  disk.mkdirSync(marker);
+  try {
+    await store.create(kept, {}, signal);
+    signal.throwIfAborted();
+    // Without a pause in between, in which a task could start.
+    disk.renameSync(path, marker);
+    disk.renameSync(from, path);
+    await syncPath(dirname(path));
+  } finally {
+    await settle(path, modules);
+  }
+  return kept;
+}
+
+/**
+ * Makes the directory `from`, which is on the disk already, the data of `volume`.
+ * @returns the name of the volume that has the old data now; empty if there was none
+ */
+export function swapData(
+  volume: Directory,
+  from: string,
+  nowMs: number,
+  modules: SwapModules,
+): Promise<string> {
+  const { disk = fs, signal } = modules;
+  return swaps.run(async () => {
+    if (!fs.existsSync(from))
+      throw new SwarmError("not-found", `there is no new data for volume ${volume.name}`);
+    if (hasEntries(volume.path)) return swapKeeping(volume, { from, nowMs }, modules);
+    disk.renameSync(from, volume.path);
+    await syncPath(dirname(volume.path));
+    return "";
+  }, signal);
+}
