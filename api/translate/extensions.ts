@@ -1,12 +1,13 @@
 import { formatDuration, parseDuration } from "../../lib/units.ts";
 import { PORT_LABEL_PREFIX } from "../../lib/docker-api/port-labels.ts";
-import { LEFT_VOLUMES_LABEL } from "../../lib/docker-api/labels.ts";
+import { LEFT_VOLUMES_LABEL, VOLUME_POLICY_LABEL } from "../../lib/docker-api/labels.ts";
 import { isSwarmError } from "../../lib/errors.ts";
 import { make } from "../../proto/codec.ts";
 import {
   PlacementStrategy,
   ScheduleConcurrency,
   ServiceDependencyCondition,
+  VolumePolicy,
   type Affinity,
   type Autoscale,
   type ClientPolicy,
@@ -44,6 +45,11 @@ const CONCURRENCIES = new Names<ScheduleConcurrency>("skep.schedule.concurrency"
   forbid: ScheduleConcurrency.FORBID,
   replace: ScheduleConcurrency.REPLACE,
 });
+const VOLUME_POLICIES = new Names<VolumePolicy>(
+  VOLUME_POLICY_LABEL,
+  { "start-empty": VolumePolicy.START_EMPTY, wait: VolumePolicy.WAIT },
+  (word) => `invalid ${VOLUME_POLICY_LABEL}: "${word}". Use start-empty or wait`,
+);
 export const CONDITIONS = new Names<ServiceDependencyCondition>("condition in skep.depends-on", {
   started: ServiceDependencyCondition.STARTED,
   healthy: ServiceDependencyCondition.HEALTHY,
@@ -359,6 +365,7 @@ export interface SwarmExtensions {
   readonly rebalance: RebalanceConfig | null;
   /** Null when no label sets one. */
   readonly graces: NodeGraces | null;
+  readonly volumePolicy: VolumePolicy;
 }
 
 function readGraces(labels: ExtensionLabels): NodeGraces | null {
@@ -392,7 +399,12 @@ export function readSwarmLabels(labels: Labels): {
 } {
   const reader = new ExtensionLabels(labels);
   const strategy = STRATEGIES.parse(reader.take("strategy"), PlacementStrategy.DEFAULT);
-  const extensions = { strategy, rebalance: readRebalance(reader), graces: readGraces(reader) };
+  const extensions = {
+    strategy,
+    rebalance: readRebalance(reader),
+    graces: readGraces(reader),
+    volumePolicy: VOLUME_POLICIES.parse(reader.take("volume-policy"), VolumePolicy.START_EMPTY),
+  };
   reader.finish();
   return { own: reader.own, extensions };
 }
@@ -400,7 +412,7 @@ export function readSwarmLabels(labels: Labels): {
 /** The swarm spec's labels as clients see them. */
 export function swarmLabelsJson(
   own: Labels,
-  { strategy, rebalance, graces }: SwarmExtensions,
+  { strategy, rebalance, graces, volumePolicy }: SwarmExtensions,
 ): Labels {
   const { movesMax = 0, intervalNs = 0, warmUpNs = null } = rebalance ?? {};
   const values: Labels = {
@@ -412,6 +424,8 @@ export function swarmLabelsJson(
     "replace-after.stateful": graceText(graces?.stateful),
     "restart-grace": graceText(graces?.restart),
     "reboot-grace": graceText(graces?.reboot),
+    "volume-policy":
+      volumePolicy === VolumePolicy.START_EMPTY ? "" : VOLUME_POLICIES.word(volumePolicy),
   };
   return { ...own, ...prefixed(values) };
 }

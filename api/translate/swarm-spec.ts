@@ -48,6 +48,7 @@ export function swarmSpecJson(spec: ClusterSpec | null): Json {
       strategy: spec?.taskDefaults?.strategy ?? 0,
       rebalance: spec?.rebalance ?? null,
       graces: spec?.graces ?? null,
+      volumePolicy: spec?.volumePolicy ?? 0,
     }),
     Orchestration: { TaskHistoryRetentionLimit: spec?.orchestration?.taskHistoryRetentionLimit },
     Raft: {
@@ -94,7 +95,7 @@ export function readSwarmSpec(json: JsonObject): ClusterSpec {
   const name = json.text("Name") || CLUSTER_NAME;
   if (name !== CLUSTER_NAME) throw badRequest(CLUSTER_NAME_REFUSAL);
   const { own, extensions } = readSwarmLabels(json.map("Labels"));
-  const { strategy, rebalance, graces } = extensions;
+  const { strategy, rebalance, graces, volumePolicy } = extensions;
   return make("ClusterSpec", {
     annotations: { name, labels: own },
     orchestration: {
@@ -111,5 +112,6 @@ export function readSwarmSpec(json: JsonObject): ClusterSpec {
     encryption: { autoLockManagers: part("EncryptionConfig").flag("AutoLockManagers") ?? false },
     rebalance,
     graces,
+    volumePolicy,
   });
 }

@@ -1,3 +1,4 @@
+import { waitsForVolumes } from "../../client/views/volumes.ts";
 import { formatDuration } from "../../lib/units.ts";
 import type { Cluster, Info, Labels, SwarmInfo } from "../../lib/docker-api/types.ts";
 import { apiOf, type SwarmCommand } from "../command.ts";
@@ -71,7 +72,7 @@ const GRACE_TITLES: Labels = {
   "skep.reboot-grace": "Reboot Grace",
 };
 
-/** Settings for placement, rebalancing and absent nodes that differ from the defaults. */
+/** Settings for placement, rebalancing, absent nodes and volumes that differ from the defaults. */
 function placementLines(labels: Labels): readonly string[] {
   const strategy = labels["skep.strategy"];
   const moves = labels["skep.rebalance.max-moves"];
@@ -85,5 +86,6 @@ function placementLines(labels: Labels): readonly string[] {
     ...Object.entries(GRACE_TITLES).flatMap(([label, title]) =>
       labels[label] ? `  ${title}: ${labels[label]}` : [],
     ),
+    ...(waitsForVolumes(labels) ? ["  Volume Policy: wait"] : []),
   ];
 }

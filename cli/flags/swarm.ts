@@ -1,6 +1,7 @@
 import type { Option } from "commander";
 import { SwarmError } from "../../lib/errors.ts";
 import { formatDuration } from "../../lib/units.ts";
+import { VOLUME_POLICY_LABEL } from "../../lib/docker-api/labels.ts";
 import type { ExternalCa, SwarmSpec } from "../../lib/docker-api/types.ts";
 import type { SwarmCommand } from "../command.ts";
 import { STRATEGY_LABEL } from "../spec/extension-labels.ts";
@@ -36,6 +37,7 @@ export interface SwarmFlags {
   readonly snapshotInterval?: number;
   readonly strategy?: string;
   readonly taskHistoryLimit?: number;
+  readonly volumePolicy?: string;
 }
 
 /** `--cert-expiry`. */
@@ -123,8 +125,13 @@ export function addSwarmFlags(command: SwarmCommand): SwarmCommand {
         STRATEGIES,
       ),
     )
+    .addOption(intFlag("task-history-limit", "Task history retention limit (default 5)"))
     .addOption(
-      intFlag("task-history-limit", "Task history retention limit (default 5)"),
+      choiceFlag(
+        "volume-policy",
+        "What a replica does if it cannot run on the node with its local volumes (start-empty, wait) (default start-empty)",
+        ["start-empty", "wait"],
+      ),
     ) as SwarmCommand;
 }
 
@@ -146,6 +153,7 @@ export function hasSwarmFlags(flags: SwarmFlags): boolean {
     flags.snapshotInterval,
     flags.strategy,
     flags.taskHistoryLimit,
+    flags.volumePolicy,
   );
 }
 
@@ -188,6 +196,7 @@ function labelsOf(flags: SwarmFlags): Readonly<Record<string, string>> {
     "skep.replace-after.stateful": flags.replaceStatefulAfter,
     "skep.replace-after.stateless": flags.replaceStatelessAfter,
     "skep.restart-grace": flags.restartGrace,
+    [VOLUME_POLICY_LABEL]: flags.volumePolicy,
   }) as Readonly<Record<string, string>>;
 }
 

@@ -2,7 +2,7 @@ import type { Api } from "../../client/api.ts";
 import { deployStack } from "../../client/stack/deploy.ts";
 import { planStack, type StackPlan } from "../../client/stack/plan.ts";
 import type { DeployOptions, ResolveImage } from "../../client/stack/prepare.ts";
-import { STICKY, unpinnedVolumes } from "../../client/views/volumes.ts";
+import { STICKY, unpinnedVolumes, waitsForVolumes } from "../../client/views/volumes.ts";
 import type { Stack } from "../../compose/load.ts";
 import type { Info } from "../../lib/docker-api/types.ts";
 import type { Context } from "../context.ts";
@@ -58,12 +58,12 @@ export async function applyStack(
   if (!flags.detach) await watchStack(api, deployed, context);
 }
 
-/** Points out the services that would leave their data behind. In a swarm of one node they cannot. */
+/** Points out the services that would leave their data behind. They cannot in a swarm of one node, or whose policy is `wait`. */
 async function noteUnpinned(api: Api, { services }: Stack, { err }: Context): Promise<void> {
   const unpinned = services.filter((spec) => unpinnedVolumes(spec).length > 0);
   if (unpinned.length === 0) return;
   const { Swarm } = await api.request<Info>({ method: "GET", path: "/info" });
-  if ((Swarm.Nodes ?? 1) < 2) return;
+  if ((Swarm.Nodes ?? 1) < 2 || waitsForVolumes(Swarm.Cluster?.Spec.Labels)) return;
   for (const spec of unpinned)
     err.write(
       `Note: if its node is lost, ${spec.Name} starts elsewhere without the data in ${unpinnedVolumes(spec).join(", ")}. ` +

@@ -1,7 +1,7 @@
 /** Services whose data is on one node: those that may leave it, and those that have. */
 import type { Mount, ServiceSpec } from "../../lib/docker-api/service-types.ts";
 import type { Task } from "../../lib/docker-api/types.ts";
-import { LEFT_VOLUMES_LABEL } from "../../lib/docker-api/labels.ts";
+import { LEFT_VOLUMES_LABEL, VOLUME_POLICY_LABEL } from "../../lib/docker-api/labels.ts";
 import { isLocalVolume } from "../../lib/local-volume.ts";
 import { isWanted } from "./swarm.ts";
 
@@ -16,6 +16,13 @@ function isLocal({ Type, Source: source = "", VolumeOptions }: Mount): boolean {
   return (
     Type === "volume" && isLocalVolume({ source, driver, fileSystem: Options?.["type"] ?? "" })
   );
+}
+
+/** Whether the swarm whose spec has these labels makes every replica wait for the node with its local volumes. */
+export function waitsForVolumes(
+  labels: Readonly<Record<string, string>> | null | undefined,
+): boolean {
+  return labels?.[VOLUME_POLICY_LABEL] === "wait";
 }
 
 /** The sources of the service's mounts of local volumes. They may be templates. */

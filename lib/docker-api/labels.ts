@@ -12,3 +12,6 @@ export const SCHEDULE_LABEL = "skep.schedule";
 
 /** The label of the config with the Compose files of a stack. Its value counts the deployments with other files. */
 export const STACK_FILES_LABEL = "skep.stack-files";
+
+/** On the swarm's spec: `wait` if replicas wait for the node with their local volumes. The default is `start-empty`. */
+export const VOLUME_POLICY_LABEL = "skep.volume-policy";

@@ -79,6 +79,12 @@ volumes: { rows: {} }
       "Note: if its node is lost, app_db starts elsewhere without the data in app_rows. " +
         "To pin it, add this line to its deploy.labels: skep.volume: sticky\n",
     );
+    await succeeds("update", "--volume-policy", "wait");
+    await succeeds("update", "--task-history-limit", "3");
+    assert.match(await succeeds("info"), /^ +Volume Policy: wait$/m);
+    assert.equal((await swarm(...deploy)).err, "");
+    await succeeds("update", "--volume-policy", "start-empty");
+    assert.match((await swarm(...deploy)).err, /^Note: /);
     await succeeds("node", "rm", "--force", "w".repeat(25));
     assert.equal((await swarm(...deploy)).err, "");
   });

@@ -1,6 +1,7 @@
 import { formatDuration } from "../../../lib/units.ts";
 import {
   PlacementStrategy,
+  VolumePolicy,
   type CaConfig,
   type ClusterSpec,
   type RaftConfig,
@@ -69,6 +70,7 @@ export function checkCluster(
   checkGrace(spec.graces?.stateful, "the time until stateful tasks are replaced");
   checkGrace(spec.graces?.restart, "the grace period for a restart");
   checkGrace(spec.graces?.reboot, "the grace period for a reboot");
+  checkEnum(spec.volumePolicy, VolumePolicy, "volume policy");
   checkNumbers(spec);
   return spec;
 }

@@ -214,6 +214,7 @@ describe("/swarm", () => {
         a: "b",
         "skep.strategy": "random",
         "skep.rebalance.max-moves": "3",
+        "skep.volume-policy": "wait",
         "skep.rebalance.interval": "20m0s",
         "skep.rebalance.warm-up": "0s",
       },
