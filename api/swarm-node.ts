@@ -4,6 +4,7 @@ import type {
   AttachResponse,
   ClusterSpec,
   DiskReport,
+  NeededVolume,
   NetworkReport,
   NodeAvailability,
   OverlayNetwork,
@@ -221,4 +222,6 @@ export interface SwarmNode {
   attach(request: AttachRequest, signal: AbortSignal): Promise<AttachResponse>;
   /** Releases an address from {@link attach} when the container was not created. */
   detach(taskId: string, signal: AbortSignal): Promise<void>;
+  /** Asks the leader which volumes of this node's engine must not be removed, on workers too. An empty name means all. */
+  neededVolumes(name: string, signal: AbortSignal): Promise<readonly NeededVolume[]>;
 }

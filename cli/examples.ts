@@ -168,6 +168,11 @@ const EXAMPLES: readonly Example[] = [
   ["swarm volume backup --stop db-data db.tar", "write it to a file while its task is stopped"],
   ["swarm volume ls", "list the volumes of all nodes"],
   ["swarm volume ls --unused", "only those that nothing uses"],
+  ["swarm volume prune", "list the outdated copies, and ask before removing them"],
+  [
+    "swarm volume prune --all --dry-run",
+    "also list the data that no service needs; remove nothing",
+  ],
   ["swarm volume restore --stop --overwrite db-data db.tar", "replace its data with the file's"],
   ["swarm volume rm --node node1 db-data", "remove the copy that a move has left"],
 ];

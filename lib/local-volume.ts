@@ -48,6 +48,11 @@ export function replacedName(name: string, atMs: number): string {
   return `${name}.skep-replaced-${fileTime(atMs)}`;
 }
 
+/** The volume whose new or earlier data the volume `name` holds; `name` itself for any other volume. */
+export function originalName(name: string): string {
+  return isIncomingName(name) ? name.slice(0, -INCOMING.length) : name.replace(REPLACED, "");
+}
+
 /** Whether {@link replacedName} has made the name. */
 export function isReplacedName(name: string): boolean {
   return REPLACED.test(name);

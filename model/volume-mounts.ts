@@ -32,6 +32,14 @@ export function isPerNode(source: string): boolean {
   return source.includes(".Node.");
 }
 
+/** Whether a template may give that name: the text before its first action and after its last one must fit. */
+export function mayExpandTo(source: string, name: string): boolean {
+  const first = source.indexOf("{{");
+  if (first < 0) return false;
+  const tail = source.slice(source.lastIndexOf("}}") + 2);
+  return name.startsWith(source.slice(0, first)) && name.endsWith(tail);
+}
+
 /** The runtime that has the volumes of such a task. */
 export function volumeRuntime(spec: TaskSpec | null | undefined): string {
   return spec?.runtime === "process" ? "process" : "docker";

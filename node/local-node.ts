@@ -12,6 +12,7 @@ import type {
   DiskReport,
   NetworkReport,
   OverlayNetwork,
+  NeededVolume,
 } from "../proto/generated.ts";
 import type {
   HostAddress,
@@ -310,6 +311,10 @@ export class LocalNode implements SwarmNode {
     await this.#membership
       .requireMember()
       .askNetworks((maps, call) => maps.detach({ taskId }, call), signal);
+  }
+
+  neededVolumes(name: string, signal: AbortSignal): Promise<readonly NeededVolume[]> {
+    return this.#membership.requireMember().neededVolumes(name, signal);
   }
 
   /** Tells the leader that swarmd is about to stop, unless the node is joining or leaving. See `Worker.depart`. */

@@ -20,6 +20,8 @@ import {
   type NetworkReport,
   type OverlayNetwork,
   type SessionMessage,
+  type NeededVolume,
+  ReachBrokerService,
 } from "../proto/generated.ts";
 import { NodeTls, type TlsMaterial } from "../proto/node-tls.ts";
 import type { Pings } from "../proto/pings.ts";
@@ -217,13 +219,29 @@ export class Member {
     ask: (maps: NetworkMapsApi, call: Call) => Promise<T>,
     signal: AbortSignal,
   ): Promise<T> {
+    return this.#askLeader((leader, call) => ask(leader.api(NetworkMapsService), call), signal);
+  }
+
+  /** See `SwarmNode.neededVolumes`. */
+  async neededVolumes(name: string, signal: AbortSignal): Promise<readonly NeededVolume[]> {
+    const { volumes } = await this.#askLeader(
+      (leader, call) => leader.api(ReachBrokerService).neededVolumes({ name }, call),
+      signal,
+    );
+    return volumes;
+  }
+
+  #askLeader<T>(
+    ask: (leader: ManagerConnection, call: Call) => Promise<T>,
+    signal: AbortSignal,
+  ): Promise<T> {
     const modules = {
       clock: this.#modules.clock,
       managers: () => this.managers.map(({ addr }) => addr),
       connect: (addr: string) => this.#connect(addr),
     };
     const call = { caller: this.#workerHalf.caller, signal };
-    return askLeader((leader) => ask(leader.api(NetworkMapsService), call), modules, signal);
+    return askLeader((leader) => ask(leader, call), modules, signal);
   }
 
   /** See `SwarmNode.askManagers`. */

@@ -6059,6 +6059,13 @@ export const descriptor = JSON.parse(`{
         "VOLUME_TROUBLE_NODE_REMOVED": 4
        }
       },
+      "PruneClass": {
+       "values": {
+        "PRUNE_CLASS_KEPT": 0,
+        "PRUNE_CLASS_OUTDATED": 1,
+        "PRUNE_CLASS_UNUSED": 2
+       }
+      },
       "NodeVolume": {
        "fields": {
         "volume": {
@@ -6118,6 +6125,14 @@ export const descriptor = JSON.parse(`{
         "trouble": {
          "type": "VolumeTrouble",
          "id": 247
+        },
+        "pruneClass": {
+         "type": "PruneClass",
+         "id": 270
+        },
+        "hasStoppedContainer": {
+         "type": "bool",
+         "id": 271
         },
         "taskId": {
          "type": "string",
@@ -6499,6 +6514,14 @@ export const descriptor = JSON.parse(`{
         "sizeBytes": {
          "type": "int64",
          "id": 6
+        },
+        "force": {
+         "type": "bool",
+         "id": 270
+        },
+        "pruneClass": {
+         "type": "PruneClass",
+         "id": 271
         }
        }
       },
@@ -6678,6 +6701,36 @@ export const descriptor = JSON.parse(`{
        "fields": {
         "id": {
          "type": "string",
+         "id": 1
+        }
+       }
+      },
+      "NeededVolumesRequest": {
+       "fields": {
+        "name": {
+         "type": "string",
+         "id": 1
+        }
+       }
+      },
+      "NeededVolume": {
+       "fields": {
+        "name": {
+         "type": "string",
+         "id": 1
+        },
+        "neededBy": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 2
+        }
+       }
+      },
+      "NeededVolumesResponse": {
+       "fields": {
+        "volumes": {
+         "rule": "repeated",
+         "type": "NeededVolume",
          "id": 1
         }
        }
@@ -8862,6 +8915,10 @@ export const descriptor = JSON.parse(`{
          "requestType": "ObtainImageRequest",
          "responseType": "ObtainImageResponse",
          "responseStream": true
+        },
+        "NeededVolumes": {
+         "requestType": "NeededVolumesRequest",
+         "responseType": "NeededVolumesResponse"
         }
        }
       }

@@ -291,6 +291,14 @@ export const VolumeTrouble = {
 } as const;
 export type VolumeTrouble = (typeof VolumeTrouble)[keyof typeof VolumeTrouble];
 
+/** Whether `swarm volume prune` removes a copy of a volume. */
+export const PruneClass = {
+  KEPT: 0,
+  OUTDATED: 1,
+  UNUSED: 2,
+} as const;
+export type PruneClass = (typeof PruneClass)[keyof typeof PruneClass];
+
 export const VolumeWorkStep = {
   PREPARE: 0,
   SEND: 1,
@@ -2661,6 +2669,9 @@ export interface NodeVolume {
   /** Whether it is known only from the record, because its node has not listed it. */
   readonly isUnlisted: boolean;
   readonly trouble: VolumeTrouble;
+  readonly pruneClass: PruneClass;
+  /** From the node: whether a stopped container outside the swarm has it. */
+  readonly hasStoppedContainer: boolean;
   /** Of an anonymous volume: the task whose container has it, and where. Empty if it is not a task's. */
   readonly taskId: string;
   readonly target: string;
@@ -2817,6 +2828,10 @@ export interface UserVolumeWork {
   /** Restore: whether data may be replaced, and the size of the archive if it is known. */
   readonly overwrite: boolean;
   readonly sizeBytes: number;
+  /** Removal: also if an existing service needs the data, or if only a record is left. */
+  readonly force: boolean;
+  /** Removal: unless KEPT, only if the copy still has this class, or is outdated. */
+  readonly pruneClass: PruneClass;
 }
 
 /** Makes one copy of a volume the current one. */
@@ -2880,6 +2895,22 @@ export interface ObtainImageRequest {
 export interface ObtainImageResponse {
   /** The image that the node has now; empty if no node could give it. */
   readonly id: string;
+}
+
+export interface NeededVolumesRequest {
+  /** Empty = all volumes of the caller's engine. */
+  readonly name: string;
+}
+
+/** A volume that is not removed without an explicit flag. */
+export interface NeededVolume {
+  readonly name: string;
+  /** The replicas (`service.slot`) or services that need its data. Empty if only a move, backup or restore works on it. */
+  readonly neededBy: readonly string[];
+}
+
+export interface NeededVolumesResponse {
+  readonly volumes: readonly NeededVolume[];
 }
 
 export interface SessionRequest {
@@ -4187,6 +4218,9 @@ export interface Messages {
   WorkProgress: WorkProgress;
   ObtainImageRequest: ObtainImageRequest;
   ObtainImageResponse: ObtainImageResponse;
+  NeededVolumesRequest: NeededVolumesRequest;
+  NeededVolume: NeededVolume;
+  NeededVolumesResponse: NeededVolumesResponse;
   SessionRequest: SessionRequest;
   ManagerPeer: ManagerPeer;
   SessionMessage: SessionMessage;
@@ -4618,6 +4652,8 @@ export interface ReachBrokerApi {
   serveReach(request: AsyncIterable<ServeAccessRequest>, call: Call): AsyncIterable<AccessInput>;
   /** One response, which may take long. */
   obtainImage(request: ObtainImageRequest, call: Call): AsyncIterable<ObtainImageResponse>;
+  /** Before the caller removes volumes of its engine for a client. The request names no node: it is about the caller. */
+  neededVolumes(request: NeededVolumesRequest, call: Call): Promise<NeededVolumesResponse>;
 }
 
 export const ReachBrokerService: RpcService<ReachBrokerApi> = {
@@ -4625,6 +4661,7 @@ export const ReachBrokerService: RpcService<ReachBrokerApi> = {
     listenReach: method("skep.v1.ReachBroker/ListenReach", "ListenAccessRequest", "AccessNotice", false, true),
     serveReach: method("skep.v1.ReachBroker/ServeReach", "ServeAccessRequest", "AccessInput", true, true),
     obtainImage: method("skep.v1.ReachBroker/ObtainImage", "ObtainImageRequest", "ObtainImageResponse", false, true),
+    neededVolumes: method("skep.v1.ReachBroker/NeededVolumes", "NeededVolumesRequest", "NeededVolumesResponse", false, false),
   },
 };
 

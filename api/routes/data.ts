@@ -1,15 +1,22 @@
 /** Images and local volumes of all nodes. The leader does the work (`manager/data`). */
 import type { SwarmImages, SwarmVolumes } from "../../lib/docker-api/data-types.ts";
 import { make } from "../../proto/codec.ts";
-import type { AccessOutput, Inventory, SwarmWork, UserVolumeWork } from "../../proto/generated.ts";
+import {
+  PruneClass,
+  type AccessOutput,
+  type Inventory,
+  type SwarmWork,
+  type UserVolumeWork,
+} from "../../proto/generated.ts";
 import type { ApiRequest } from "../api-request.ts";
 import { looseFlag } from "../query.ts";
 import { badRequest } from "../request-error.ts";
 import { empty, json, param, type Reply, type Route } from "../route.ts";
 import { execTakeover } from "../task-access/exec.ts";
 import { openAccess } from "../task-access/open.ts";
-import { nodeImageJson, nodeVolumeJson, unaskedJson } from "../translate/data.ts";
+import { nodeImageJson, nodeVolumeJson, PRUNE_CLASSES, unaskedJson } from "../translate/data.ts";
 import { wantsUpgrade, type Takeover, type UpgradeRoute } from "../upgrades.ts";
+import { mustBeSafeWithLeader } from "./older-leader.ts";
 
 const RUNTIMES = ["", "docker", "process"];
 
@@ -54,7 +61,12 @@ function volumeIn(request: ApiRequest): UserVolumeWork {
 }
 
 async function removeVolume(request: ApiRequest): Promise<Reply> {
-  await inventoriesOf(request, { kind: "removeVolume", removeVolume: volumeIn(request) });
+  const force = looseFlag(request.query, "force");
+  const pruneClass = PRUNE_CLASSES.parse(request.query.get("prune") ?? "", PruneClass.KEPT);
+  if (force && pruneClass !== PruneClass.KEPT) throw badRequest("use either force or prune");
+  const asked = { ...volumeIn(request), force, pruneClass };
+  if (!force) await mustBeSafeWithLeader(request, asked, (work) => inventoriesOf(request, work));
+  await inventoriesOf(request, { kind: "removeVolume", removeVolume: asked });
   return empty(204);
 }
 

@@ -2,22 +2,18 @@ import { assert } from "../../lib/assert.ts";
 import { isSwarmError } from "../../lib/errors.ts";
 import type { Volume } from "../../proto/generated.ts";
 import type { ApiRequest } from "../api-request.ts";
-import { formatVersion, pageNotFound } from "../api-version.ts";
-import {
-  labelFilters,
-  matchesLabels,
-  parseFilters,
-  readFilters,
-  type Filters,
-} from "../filters.ts";
-import { askLocal, passOn, refuseLocal, requireLocal } from "../local/ask-local.ts";
+import { pageNotFound } from "../api-version.ts";
+import { labelFilters, matchesLabels, parseFilters, type Filters } from "../filters.ts";
+import { askLocal, passOn, refuseLocal } from "../local/ask-local.ts";
 import { NO_ENGINE, noEngine } from "../local/local-paths.ts";
+import { mustBeUnneeded } from "../local/needed-volumes.ts";
 import { looseFlag, versionOf } from "../query.ts";
-import { badRequest, RequestError } from "../request-error.ts";
+import { RequestError } from "../request-error.ts";
 import { empty, json, param, type Reply, type Route } from "../route.ts";
 import type { Json } from "../translate/common.ts";
 import { can } from "../version-changes.ts";
 import { readVolumeSpec, readVolumeUpdate, volumeJson } from "../translate/volume.ts";
+import { pruneVolumes } from "./prune-volumes.ts";
 
 const FILTER_KEYS = ["name", "driver", "label", "dangling"];
 
@@ -115,9 +111,10 @@ async function update(request: ApiRequest): Promise<Reply> {
 async function remove(request: ApiRequest): Promise<Reply> {
   const name = param(request, "name");
   const force = looseFlag(request.query, "force");
+  const existing = await ofLocal(request, "GET", name);
+  if (existing && !force) await mustBeUnneeded(request, name);
   // With `force`, the engine reports success even for a volume that it does not have.
-  const isOfCluster =
-    force && !(await ofLocal(request, "GET", name)) && (await find(request, name)) !== undefined;
+  const isOfCluster = force && !existing && (await find(request, name)) !== undefined;
   if (!isOfCluster) {
     const local = await ofLocal(request, "DELETE", name);
     if (local) return passOn(local);
@@ -127,31 +124,17 @@ async function remove(request: ApiRequest): Promise<Reply> {
   return empty(204);
 }
 
-const ANONYMOUS_ONLY = "pruning of anonymous volumes only";
-
-/** Refuses to let an older engine prune volumes with a name, which the client's version would spare. */
-async function prune(request: ApiRequest): Promise<Reply> {
-  const { version, query, modules } = request;
-  const engine = modules.passthrough?.versions?.max;
-  const isSpared = version !== undefined && can(version, ANONYMOUS_ONLY);
-  if (!isSpared || engine === undefined || can(engine, ANONYMOUS_ONLY)) return { kind: "local" };
-  const { all: _, ...others } = readFilters(query) as Json;
-  const [all = ""] = parseFilters(query, ["all", ...Object.keys(others)]).get("all") ?? [];
-  if (!["1", "true"].includes(all.toLowerCase()))
-    throw badRequest(
-      `the container engine, whose API is ${formatVersion(engine)}, would also prune volumes that ` +
-        "have a name. To prune those too, add the filter all=true",
-    );
-  const filters = new URLSearchParams({ filters: JSON.stringify(others) });
-  const call = { method: "POST", path: "/volumes/prune" };
-  return passOn(await requireLocal(request, call, filters));
-}
-
 export const volumeRoutes: readonly Route[] = [
   { method: "GET", path: "/volumes", handle: listAll },
   { method: "GET", path: "/volumes/:name", handle: inspect },
   { method: "POST", path: "/volumes/create", handle: create },
   { method: "PUT", path: "/volumes/:name", handle: update },
   { method: "DELETE", path: "/volumes/:name", handle: remove },
-  { method: "POST", path: "/volumes/prune", untimed: true, ignoresBody: true, handle: prune },
+  {
+    method: "POST",
+    path: "/volumes/prune",
+    untimed: true,
+    ignoresBody: true,
+    handle: pruneVolumes,
+  },
 ];

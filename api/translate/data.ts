@@ -1,5 +1,6 @@
 import type * as Json from "../../lib/docker-api/data-types.ts";
 import {
+  PruneClass,
   VolumeCopyState,
   VolumeTrouble,
   type NodeImage,
@@ -8,6 +9,7 @@ import {
   type VolumeCopy,
   type WorkProgress,
 } from "../../proto/generated.ts";
+import { Names } from "./names.ts";
 
 const STATES: Readonly<Record<VolumeCopyState, Json.VolumeState>> = {
   [VolumeCopyState.CURRENT]: "current",
@@ -23,6 +25,12 @@ const TROUBLES: Readonly<Record<VolumeTrouble, Json.VolumeTrouble | undefined>> 
   [VolumeTrouble.DELETED]: "deleted",
   [VolumeTrouble.NODE_REMOVED]: "node-removed",
 };
+
+/** The words of `Prune` and `?prune=`. */
+export const PRUNE_CLASSES = new Names<PruneClass>("prune", {
+  outdated: PruneClass.OUTDATED,
+  unused: PruneClass.UNUSED,
+} satisfies Record<Json.PruneClass, PruneClass>);
 
 function timeOf(atMs: number): string | undefined {
   return atMs > 0 ? new Date(atMs).toISOString() : undefined;
@@ -74,6 +82,7 @@ export function nodeVolumeJson({ volume, users, record, ...found }: NodeVolume):
     IsProtected: found.isProtected,
     IsReachable: !found.isUnlisted,
     Trouble: TROUBLES[found.trouble],
+    Prune: (PRUNE_CLASSES.word(found.pruneClass) || undefined) as Json.PruneClass | undefined,
     ...(record && recordJson(record)),
   };
 }

@@ -15,10 +15,10 @@ export class PartialFailure extends QuietExit {
  * Runs `work` for each of `names` in turn and prints each failure. Throws at the end if there was one. Ctrl-C ends
  * the loop at once.
  */
-export async function forEachName(
-  names: readonly string[],
+export async function forEachName<T>(
+  names: readonly T[],
   context: Context,
-  work: (name: string) => Promise<void>,
+  work: (name: T) => Promise<void>,
 ): Promise<void> {
   let exit = 0;
   for (const name of names) {

@@ -1,5 +1,5 @@
 /** The images and local volumes of all nodes. */
-import type { SwarmImages, SwarmVolumes } from "../../lib/docker-api/data-types.ts";
+import type { PruneClass, SwarmImages, SwarmVolumes } from "../../lib/docker-api/data-types.ts";
 import { segment, type Call, type Requests } from "../api.ts";
 import { readService } from "./services.ts";
 
@@ -46,9 +46,22 @@ export function listVolumes(api: Requests, query: VolumeQuery): Promise<SwarmVol
   return api.request<SwarmVolumes>({ method: "GET", path: "/skep/v1/volumes", query });
 }
 
+/** On which terms a volume is removed. */
+export type RemovalTerms = {
+  /** Also if an existing service needs its data, or if only its record is left. */
+  readonly force?: boolean | undefined;
+  /** Only if it still has that class, or is outdated. */
+  readonly prune?: PruneClass | undefined;
+};
+
 /** Removes a volume that nothing uses. */
-export function removeVolume(api: Requests, volume: VolumeRef): Promise<void> {
-  return api.request({ method: "DELETE", ...volumeCall(volume) });
+export function removeVolume(
+  api: Requests,
+  volume: VolumeRef,
+  terms: RemovalTerms = {},
+): Promise<void> {
+  const { path, query } = volumeCall(volume);
+  return api.request({ method: "DELETE", path, query: { ...query, ...terms } });
 }
 
 /** The replicas of replicated services that use the local ones of `volumes`. */

@@ -60,6 +60,18 @@ export function userName({ Service: name, Slot }: NodeVolume["Users"][number]): 
   return Slot ? `${name}.${Slot}` : name;
 }
 
+/** What there is to say about a replica that has no task on the copy: `left`, `stopped`, or nothing. */
+export function userNote({ HasLeft, TaskID }: NodeVolume["Users"][number]): string {
+  if (HasLeft) return "left";
+  return TaskID === "" ? "stopped" : "";
+}
+
+/** {@link userName} with {@link userNote}: `db.1 (stopped)`. */
+export function userText(user: NodeVolume["Users"][number]): string {
+  const note = userNote(user);
+  return note === "" ? userName(user) : `${userName(user)} (${note})`;
+}
+
 /** Whether a config holds the Compose files of a stack. */
 export function isStackFiles({ Spec }: SecretOrConfig): boolean {
   return Spec.Labels?.[STACK_FILES_LABEL] !== undefined;

@@ -26,6 +26,9 @@ export type VolumeState = "current" | "superseded" | "left-behind" | "incoming";
 /** Why a user has to look at a copy. */
 export type VolumeTrouble = "left" | "unclear" | "deleted" | "node-removed";
 
+/** `outdated` copies are removed by `swarm volume prune`, and `unused` ones with `--all`. */
+export type PruneClass = "outdated" | "unused";
+
 /** A copy of a volume. The optional fields are missing in answers of 0.3.0. */
 export interface NodeVolume {
   readonly NodeID: string;
@@ -55,6 +58,8 @@ export interface NodeVolume {
   /** Whether its node has just listed it. Otherwise this entry comes from its record. */
   readonly IsReachable?: boolean | undefined;
   readonly Trouble?: VolumeTrouble | undefined;
+  /** Missing if pruning keeps it. */
+  readonly Prune?: PruneClass | undefined;
   /** This and the following come from the record, which an anonymous volume does not have. */
   readonly State?: VolumeState | undefined;
   /** The host name, also of a node that was removed. */

@@ -1,4 +1,4 @@
-/** Backups, restores and removals of one volume. */
+/** Backups and restores of one volume. */
 import { SwarmError } from "../../lib/errors.ts";
 import {
   VolumeWorkStep as Step,
@@ -192,18 +192,4 @@ export async function restoreVolume(
     await discardIncoming(modules, placed);
   }
   client.tell({ ...progress, step: "restored" });
-}
-
-/** Removes a volume that nothing uses. */
-export async function removeVolume(
-  request: UserVolumeWork,
-  modules: DataModules,
-  client: Client,
-): Promise<void> {
-  const found = await find(request, modules, client);
-  if (!found) throw missing(request);
-  using _ = leaseVolume(modules, found);
-  mustBeUnused(modules, found, "remove or move it first");
-  const work = volumeWork({ step: Step.REMOVE, volume: found.volume });
-  await modules.nodes.call({ nodeId: found.nodeId, work }, client.signal);
 }

@@ -8,6 +8,8 @@ import type {
   AccessRequest,
   Inventory,
   ListVolumesWork,
+  NeededVolumesRequest,
+  NeededVolumesResponse,
   ObtainImageRequest,
   SwarmWork,
 } from "../../proto/generated.ts";
@@ -16,9 +18,10 @@ import { recordedVolumes, shownVolumes } from "./inventory.ts";
 import type { Client, DataModules } from "./modules.ts";
 import { moveReplica } from "./move.ts";
 import { operate } from "./operation.ts";
+import { neededVolumes, removeVolume, withRemovals } from "./remove-volume.ts";
 import { runOnce } from "./run.ts";
 import { VolumeSizes } from "./volume-sizes.ts";
-import { backUpVolume, removeVolume, restoreVolume } from "./volumes.ts";
+import { backUpVolume, restoreVolume } from "./volumes.ts";
 
 /** Most images or volumes in one message. */
 const LISTED_AT_ONCE = 1_000;
@@ -76,8 +79,17 @@ export class DataWork {
     return this.#images.obtain(request, caller.nodeId, signal);
   }
 
+  /** The volumes of the caller's own engine that must not be removed. */
+  async neededVolumes(
+    { name }: NeededVolumesRequest,
+    { caller, signal }: Call,
+  ): Promise<NeededVolumesResponse> {
+    return { volumes: await neededVolumes(this.#modules, caller.nodeId, name, signal) };
+  }
+
   async #listVolumes(request: ListVolumesWork, signal: AbortSignal): Promise<Inventory> {
-    if (!request.recorded && !request.troubled) return shownVolumes(this.#modules, request, signal);
+    if (!request.recorded && !request.troubled)
+      return withRemovals(this.#modules, await shownVolumes(this.#modules, request, signal));
     this.#modules.records.mustBeKept();
     const volumes = recordedVolumes(this.#modules, request);
     return make("Inventory", {

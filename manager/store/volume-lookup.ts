@@ -1,16 +1,8 @@
 import { replicaKey, type VolumeLookup } from "../../model/volume-copies.ts";
-import { volumeRuntime, volumeSources } from "../../model/volume-mounts.ts";
+import { mayExpandTo, volumeRuntime, volumeSources } from "../../model/volume-mounts.ts";
 import type { Service, VolumeName } from "../../proto/generated.ts";
 import { TEMPLATED_VOLUME } from "./schema.ts";
 import type { StoreView } from "./tables.ts";
-
-/** Whether a template may give that name: the text before its first action and after its last one must fit. */
-function mayExpandTo(source: string, name: string): boolean {
-  const first = source.indexOf("{{");
-  if (first < 0) return false;
-  const tail = source.slice(source.lastIndexOf("}}") + 2);
-  return name.startsWith(source.slice(0, first)) && name.endsWith(tail);
-}
 
 function mounting(view: StoreView, { runtime, name }: VolumeName): readonly Service[] {
   const templated = [...view.service.by("volume", TEMPLATED_VOLUME)].filter(({ spec }) =>

@@ -15,6 +15,8 @@ import type {
   AccessNotice,
   AccessOutput,
   AccessRequest,
+  NeededVolumesRequest,
+  NeededVolumesResponse,
   ObtainImageRequest,
   ObtainImageResponse,
   ServeAccessRequest,
@@ -55,6 +57,7 @@ export interface LeaderWork {
     call: Call,
   ): AsyncIterable<AccessOutput>;
   obtainImage(request: ObtainImageRequest, call: Call): Promise<string>;
+  neededVolumes(request: NeededVolumesRequest, call: Call): Promise<NeededVolumesResponse>;
 }
 
 /**
@@ -132,6 +135,14 @@ export class AccessBroker implements ReachApi, ReachBrokerApi {
   /** Has another node send the caller the image of one of its tasks. */
   async *obtainImage(request: ObtainImageRequest, call: Call): AsyncIterable<ObtainImageResponse> {
     yield { id: (await this.#modules.work?.obtainImage(request, call)) ?? "" };
+  }
+
+  /** Tells a node which of its own volumes must not be removed. */
+  async neededVolumes(request: NeededVolumesRequest, call: Call): Promise<NeededVolumesResponse> {
+    if (this.#stopped) throw this.#stopped;
+    const { work } = this.#modules;
+    if (!work) throw new SwarmError("unimplemented", "this leader cannot serve the request");
+    return work.neededVolumes(request, call);
   }
 
   /** Sends a node the requests for its tasks. A new stream of the same node replaces the old one. */

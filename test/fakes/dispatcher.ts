@@ -236,6 +236,10 @@ export class FakeDispatcher implements DispatcherApi, LogBrokerApi, ReachBrokerA
     yield { id: "" };
   }
 
+  async neededVolumes() {
+    return { volumes: [] };
+  }
+
   #require(sessionId: string): void {
     if (sessionId !== `session${this.sessions}`) throw new SwarmError("invalid", "session invalid");
   }
@@ -280,6 +284,7 @@ function refusing(error: SwarmError): object {
     listenReach: stream,
     serveReach: stream,
     obtainImage: stream,
+    neededVolumes: reject,
     follow: stream,
     settle: reject,
   };

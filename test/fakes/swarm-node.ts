@@ -11,6 +11,7 @@ import {
   type DiskReport,
   type NetworkReport,
   type OverlayNetwork,
+  type NeededVolume,
 } from "../../proto/generated.ts";
 import type {
   HostAddress,
@@ -198,6 +199,14 @@ export class FakeSwarmNode implements SwarmNode {
       ipv6: "",
       shared: false,
     };
+  }
+
+  /** What the leader says about this node's volumes, or why it cannot be asked. */
+  needed: readonly NeededVolume[] | Error = [];
+
+  async neededVolumes(): Promise<readonly NeededVolume[]> {
+    if (this.needed instanceof Error) throw this.needed;
+    return this.needed;
   }
 
   async detach(taskId: string): Promise<void> {

@@ -60,6 +60,7 @@ export async function listVolumes(
           labels: found.labels,
           isLocal: found.path !== "",
           isMounted: found.isMounted,
+          hasStoppedContainer: found.hasStoppedContainer ?? false,
           isEmpty: await isEmpty(found),
           isRemote: found.isRemote,
           ...found.mount,

@@ -30,6 +30,8 @@ export interface StoredVolume {
   readonly labels: Readonly<Record<string, string>>;
   /** Whether a container that runs, or is about to, has it. The leader knows that of tasks anyway. */
   readonly isMounted: boolean;
+  /** Whether a stopped container that is no task has it. @default false */
+  readonly hasStoppedContainer?: boolean;
   /** Whether its data is on a file server, in memory or with a plugin. */
   readonly isRemote: boolean;
   /** Of an anonymous volume of a task: that task, and where its container has it. */

@@ -1,4 +1,4 @@
-import { listVolumes, removeVolume } from "../../../client/calls/inventory.ts";
+import { listVolumes } from "../../../client/calls/inventory.ts";
 import { isUnused } from "../../../client/views/inventory.ts";
 import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
@@ -7,8 +7,7 @@ import { addFormatFlags } from "../../flags/list.ts";
 import { boolFlag, textFlag } from "../../flags/option.ts";
 import { VOLUME_LISTING, volumeRows } from "../../render/data-rows.ts";
 import { renderListing, type ListOptions } from "../../render/listing.ts";
-import { forEachName } from "../../verbs/each.ts";
-import { addPlaceFlags, type PlaceFlags } from "./place.ts";
+import { addVolumeRm } from "./rm.ts";
 
 interface LsFlags extends ListOptions {
   readonly node?: string;
@@ -22,10 +21,13 @@ export function addVolumeCommands(volume: SwarmCommand, context: Context): void 
     (await import("./backup.ts")).addVolumeBackup(command, context);
   });
   addLs(volume, context);
+  volume.later("prune", "Remove superseded and abandoned copies of volumes", async (command) => {
+    (await import("./prune.ts")).addVolumePrune(command, context);
+  });
   volume.later("restore", "Fill a volume from a tar archive", async (command) => {
     (await import("./restore.ts")).addVolumeRestore(command, context);
   });
-  addRm(volume, context);
+  addVolumeRm(volume, context);
 }
 
 function addLs(parent: SwarmCommand, context: Context): void {
@@ -46,22 +48,4 @@ function addLs(parent: SwarmCommand, context: Context): void {
     context.out.write(renderListing(VOLUME_LISTING, rows, flags));
     warnOfUnasked(Unasked, context);
   });
-}
-
-function addRm(parent: SwarmCommand, context: Context): void {
-  const command = parent
-    .command("rm")
-    .alias("remove")
-    .description("Remove volumes that nothing uses, with their data")
-    .argument("VOLUME")
-    .argument("[VOLUME...]") as SwarmCommand;
-  addPlaceFlags(command).action(
-    async (first: string, rest: readonly string[], { node, runtime }: PlaceFlags) => {
-      const api = await apiOf(command, context);
-      await forEachName([first, ...rest], context, async (name) => {
-        await removeVolume(api, { name, node, runtime });
-        context.out.write(`${name}\n`);
-      });
-    },
-  );
 }

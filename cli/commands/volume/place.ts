@@ -1,3 +1,4 @@
+import { InvalidArgumentError, type Option } from "commander";
 import type { SwarmCommand } from "../../command.ts";
 import { choiceFlag, textFlag } from "../../flags/option.ts";
 
@@ -7,11 +8,21 @@ export interface PlaceFlags {
   readonly runtime?: string;
 }
 
+/** `--node`. It applies to every name on the command line, so two different values are refused. */
+export function nodeFlag(description: string): Option {
+  return textFlag("node", description).argParser((text, previous: string | undefined) => {
+    if (previous === undefined || previous === text) return text;
+    throw new InvalidArgumentError(
+      `--node is ${previous} already, and applies to all volumes. Run one command for each node, or use "swarm volume prune"`,
+    );
+  });
+}
+
 /** Adds {@link PlaceFlags}. */
 export function addPlaceFlags(command: SwarmCommand): SwarmCommand {
   const runtimes = ["docker", "process"];
   return command
-    .addOption(textFlag("node", "The volume's node (default: the only one that has it)"))
+    .addOption(nodeFlag("The volume's node (default: the only one that has it)"))
     .addOption(
       choiceFlag("runtime", "Whether it is a volume of containers or of processes", runtimes),
     ) as SwarmCommand;

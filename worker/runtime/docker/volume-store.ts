@@ -38,11 +38,14 @@ export class EngineVolumeStore implements VolumeStore {
     const anonymous = new Map(containers.flatMap(anonymousMounts));
     const live = containers.filter((one) => !hasEnded(one));
     const mounted = new Set(live.flatMap(({ Mounts }) => Mounts.map(({ Name }) => Name)));
+    const stopped = containers.filter((one) => hasEnded(one) && !(TASK_ID_LABEL in one.Labels));
+    const held = new Set(stopped.flatMap(({ Mounts }) => Mounts.map(({ Name }) => Name)));
     return wanted.map(({ Name, Driver, Options, Mountpoint, Labels }) => ({
       name: Name,
       path: Driver === "local" && Object.keys(Options ?? {}).length === 0 ? Mountpoint : "",
       labels: Labels ?? {},
       isMounted: mounted.has(Name),
+      hasStoppedContainer: held.has(Name),
       mount: anonymous.get(Name),
       isRemote: !isOnDisk({ driver: Driver, fileSystem: Options?.["type"] ?? "" }),
     }));

@@ -1,0 +1,35 @@
+/** A leader older than 0.4.0 removes every volume without a running task, so this manager checks the request first. */
+import { isSwarmError, SwarmError } from "../../lib/errors.ts";
+import { mayExpandTo, volumeSources } from "../../model/volume-mounts.ts";
+import type { Inventory, SwarmWork, UserVolumeWork } from "../../proto/generated.ts";
+import { make } from "../../proto/codec.ts";
+import type { ApiRequest } from "../api-request.ts";
+
+/** Refuses to have such a leader remove a volume that a service mounts. `ask` sends it a request. */
+export async function mustBeSafeWithLeader(
+  request: ApiRequest,
+  { volume }: UserVolumeWork,
+  ask: (work: SwarmWork) => Promise<readonly Inventory[]>,
+): Promise<void> {
+  const name = volume?.name ?? "";
+  const listVolumes = make("ListVolumesWork", { name, recorded: true });
+  // A newer leader answers with records or refuses. An older one does not know `recorded`, and asks the nodes.
+  const parts = await ask({ kind: "listVolumes", listVolumes }).catch((error: unknown) => {
+    if (isSwarmError(error, "failed-precondition")) return [];
+    throw error;
+  });
+  if (parts.every(({ volumes }) => volumes.every(({ record }) => record))) return;
+  const all = { filter: null, page: null, consistency: request.consistency };
+  const { services } = await request.control().listServices(all, request.call);
+  const names = services
+    .filter(({ spec }) =>
+      volumeSources(spec?.task).some((one) => one === name || mayExpandTo(one, name)),
+    )
+    .map(({ spec }) => spec?.annotations?.name);
+  if (names.length === 0) return;
+  throw new SwarmError(
+    "failed-precondition",
+    `volume ${name} may have data that ${names.join(", ")} needs: the leader's swarmd is too old to tell. ` +
+      "Upgrade all managers, or add --force to delete the data anyway",
+  );
+}

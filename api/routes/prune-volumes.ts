@@ -1,0 +1,97 @@
+/** `POST /volumes/prune`, which spares the volumes that services need. */
+import type { ApiRequest } from "../api-request.ts";
+import { formatVersion } from "../api-version.ts";
+import { filterValues, matchesLabels, parseFilters, withFilter } from "../filters.ts";
+import { passOn, refuseLocal, requireLocal } from "../local/ask-local.ts";
+import { neededHere } from "../local/needed-volumes.ts";
+import { badRequest } from "../request-error.ts";
+import { json, type Reply } from "../route.ts";
+import { can } from "../version-changes.ts";
+
+const ANONYMOUS_ONLY = "pruning of anonymous volumes only";
+const PRUNE = { method: "POST", path: "/volumes/prune" } as const;
+/** The words of Go's `ParseBool`. */
+const TRUE = ["1", "t", "T", "true", "True", "TRUE"];
+const FALSE = ["0", "f", "F", "false", "False", "FALSE"];
+
+interface EngineVolume {
+  readonly Name: string;
+  readonly Driver: string;
+  readonly Labels?: Readonly<Record<string, string>> | null;
+  readonly Options?: Readonly<Record<string, string>> | null;
+  readonly UsageData?: { readonly Size: number } | null;
+}
+
+/** The value of the filter `all`. Throws 400 with the engine's texts. */
+function wantsAll(query: URLSearchParams): boolean {
+  const values = filterValues(query, "all");
+  const [word = "false", other] = values;
+  if (other !== undefined)
+    throw badRequest(`invalid filter 'all=[${values.join(" ")}]': only one value is expected`);
+  if (TRUE.includes(word) || FALSE.includes(word)) return TRUE.includes(word);
+  throw badRequest(`invalid filter 'all': strconv.ParseBool: parsing "${word}": invalid syntax`);
+}
+
+async function readVolumes(
+  request: ApiRequest,
+  path: string,
+  query: Readonly<Record<string, string>>,
+): Promise<readonly EngineVolume[]> {
+  const reply = await requireLocal(request, { method: "GET", path }, new URLSearchParams(query));
+  refuseLocal(reply);
+  return (reply.body as { readonly Volumes?: readonly EngineVolume[] | null }).Volumes ?? [];
+}
+
+/** What the engine would prune with `all`: local volumes without options and containers, that pass the filters. */
+async function candidatesOf(request: ApiRequest): Promise<readonly EngineVolume[]> {
+  const filters = parseFilters(request.query, ["all", "label", "label!"]);
+  const [wanted = [], unwanted] = [filters.get("label"), filters.get("label!")];
+  const dangling = await readVolumes(request, "/volumes", { filters: '{"dangling":["true"]}' });
+  return dangling.filter(
+    ({ Driver, Options, Labels }) =>
+      Driver === "local" &&
+      Object.keys(Options ?? {}).length === 0 &&
+      matchesLabels(Labels ?? {}, wanted) &&
+      !(unwanted && matchesLabels(Labels ?? {}, unwanted)),
+  );
+}
+
+/** The engine's filters cannot spare volumes by name, so the others are removed one by one. */
+async function pruneUnneeded(request: ApiRequest): Promise<Reply> {
+  const candidates = await candidatesOf(request);
+  const measured =
+    candidates.length === 0 ? [] : await readVolumes(request, "/system/df", { type: "volume" });
+  const sizes = new Map(measured.map(({ Name, UsageData }) => [Name, UsageData?.Size ?? 0]));
+  // Asked again, because measuring may take long and the leader must have seen every candidate.
+  const needed = new Set((await neededHere(request)).map(({ name }) => name));
+  const deleted: string[] = [];
+  for (const { Name } of candidates.filter((one) => !needed.has(one.Name))) {
+    const call = { method: "DELETE", path: `/volumes/${encodeURIComponent(Name)}` };
+    const reply = await requireLocal(request, call, new URLSearchParams());
+    // It was removed meanwhile, or a container has got it.
+    if (reply.status === 404 || reply.status === 409) continue;
+    refuseLocal(reply);
+    deleted.push(Name);
+  }
+  const SpaceReclaimed = deleted.reduce((sum, name) => sum + Math.max(0, sizes.get(name) ?? 0), 0);
+  return json({ VolumesDeleted: deleted, SpaceReclaimed });
+}
+
+/** Leaves pruning to the engine, unless that could remove a volume which a service needs or the client's version spares. */
+export async function pruneVolumes(request: ApiRequest): Promise<Reply> {
+  const { version, query, modules, call } = request;
+  await modules.passthrough?.greet(call.signal);
+  const engine = modules.passthrough?.versions?.max;
+  const isOldEngine = engine !== undefined && !can(engine, ANONYMOUS_ONLY);
+  const isOldClient = version === undefined ? isOldEngine : !can(version, ANONYMOUS_ONLY);
+  if (!isOldClient && !wantsAll(query)) {
+    if (!isOldEngine) return { kind: "local" };
+    throw badRequest(
+      `the container engine, whose API is ${formatVersion(engine)}, would also prune volumes that ` +
+        "have a name. To prune those too, add the filter all=true",
+    );
+  }
+  if (modules.passthrough && (await neededHere(request)).length > 0) return pruneUnneeded(request);
+  if (isOldClient || !isOldEngine) return { kind: "local" };
+  return passOn(await requireLocal(request, PRUNE, withFilter(query, "all", [])));
+}

@@ -1,0 +1,79 @@
+import assert from "node:assert/strict";
+import type { NodeVolume } from "../../lib/docker-api/data-types.ts";
+import { FakeDockerApi } from "../fakes/docker-api.ts";
+import { runSwarm, type World } from "./harness.ts";
+
+function copy(Name: string, fields: Partial<NodeVolume>): NodeVolume {
+  const place = { Name, NodeID: "n1", Runtime: "docker", Labels: {}, IsLocal: true };
+  return { ...place, Size: 2048, IsMounted: false, Users: [], State: "current", ...fields };
+}
+
+const VOLUMES = [
+  copy("gone", { Prune: "unused" }),
+  copy("old", { State: "superseded", Prune: "outdated" }),
+  copy("db", { IsProtected: true, Users: [{ Service: "db", Slot: 1, TaskID: "" }] }),
+];
+
+describe("commands that remove data", () => {
+  let api: FakeDockerApi;
+  let removed: string[];
+  let refused: string;
+  const swarm = (line: string, world?: World) => runSwarm(line.split(" "), api, world);
+  const answering = (answer: string): World => ({ answer, terminal: { isInputTTY: true } });
+
+  beforeEach(async () => {
+    api = await FakeDockerApi.open();
+    [removed, refused] = [[], ""];
+    api.script(({ method, path, query }) => {
+      if (path === "/skep/v1/volumes") return { json: { Volumes: VOLUMES, Unasked: [] } };
+      if (method !== "DELETE") return undefined;
+      const name = path.split("/").at(-1) ?? "";
+      if (name === refused) return { status: 409, json: { message: `${name} has changed` } };
+      removed.push(`${name} ${query["prune"] ?? query["force"] ?? ""}`.trim());
+      return { json: {} };
+    });
+  });
+  afterEach(() => api.close());
+
+  it("volume prune removes nothing unless that is confirmed", async () => {
+    const listed = await swarm("volume prune --dry-run --force");
+    assert.match(
+      listed.out,
+      /^NAME +NODE +STATE +SIZE +LAST CHANGE\nold +n1 +superseded +2KiB +-\n$/,
+    );
+    const unasked = await swarm("volume prune");
+    assert.match(unasked.out, /Nothing was removed/);
+    assert.match(unasked.err, /add --force/);
+    assert.notEqual(unasked.status, 0);
+    assert.match((await swarm("volume prune", answering(""))).out, /Nothing was removed/);
+    assert.deepEqual(removed, []);
+    assert.equal((await swarm("volume prune", answering("y"))).status, 0);
+    assert.deepEqual(removed, ["old outdated"]);
+  });
+
+  it("volume prune --all goes on after a failure, and fails", async () => {
+    refused = "old";
+    const run = await swarm("volume prune --all --force");
+    assert.deepEqual(removed, ["gone unused"]);
+    assert.match(run.err, /old has changed/);
+    assert.match(run.out, /Removed 1 copy/);
+    assert.notEqual(run.status, 0);
+  });
+
+  it("volume rm refuses two different nodes", async () => {
+    const run = await swarm("volume rm --node a x --node b y");
+    assert.match(run.err, /--node is a already/);
+    assert.deepEqual(removed, []);
+    await swarm("volume rm --node a x --node a y");
+    assert.deepEqual(removed, ["x", "y"]);
+  });
+
+  it("node rm names the data on the node", async () => {
+    const run = await swarm("node rm gamma");
+    assert.deepEqual([run.status, run.out], [0, "gamma\n"]);
+    assert.match(
+      run.err,
+      /\n {2}db \(current\): db\.1 \(stopped\)\n {2}gone \(current\): no service needs it\nNext: "swarm volume recover gamma"/,
+    );
+  });
+});
