@@ -166,6 +166,7 @@ const EXAMPLES: readonly Example[] = [
   ["swarm upgrade --package skep_0.3.0_amd64.deb", "install that on each node, managers first"],
   ["swarm version", "the versions of this program and of the swarmd that answers"],
   ["swarm volume backup --stop db-data db.tar", "write it to a file while its task is stopped"],
+  ["swarm volume choose db-data --node node1", "go on with the copy on that node; deletes nothing"],
   ["swarm volume ls", "list the volumes of all nodes"],
   ["swarm volume ls --unused", "only those that nothing uses"],
   ["swarm volume prune", "list the outdated copies, and ask before removing them"],

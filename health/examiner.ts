@@ -2,6 +2,7 @@ import { filtersQuery, type Api, type Query } from "../client/api.ts";
 import { abortable } from "../lib/abort.ts";
 import type { Clock } from "../lib/clock.ts";
 import { deadline } from "../lib/deadline.ts";
+import type { SwarmVolumes } from "../lib/docker-api/data-types.ts";
 import { TROUBLED_FILTER } from "../lib/docker-api/extensions.ts";
 import type { Service } from "../lib/docker-api/service-types.ts";
 import type {
@@ -12,7 +13,7 @@ import type {
   NodeTimes,
 } from "../lib/docker-api/skep-types.ts";
 import type { Info, Node, Task } from "../lib/docker-api/types.ts";
-import { messageOf } from "../lib/errors.ts";
+import { isSwarmError, messageOf } from "../lib/errors.ts";
 import { diagnose } from "./diagnose.ts";
 import type { Facts } from "./facts.ts";
 
@@ -46,12 +47,13 @@ class Reader {
     return await abortable(this.#api.request<T>({ method: "GET", path, query }), limit.signal);
   }
 
+  /** What the caller's role may not read is undefined too, but no failure. */
   async settled<T>(what: string, path: string, query?: Query): Promise<T | undefined> {
     try {
       return await this.get<T>(path, query);
     } catch (error) {
       this.#signal.throwIfAborted();
-      this.failures[what] = messageOf(error);
+      if (!isSwarmError(error, "denied")) this.failures[what] = messageOf(error);
       return undefined;
     }
   }
@@ -68,6 +70,15 @@ async function readCluster(
     reader.settled<AddressUsage>("the networks' addresses", "/skep/v1/networks/usage", LOCAL),
   ]);
   return { times, services, tasks, addressUsage };
+}
+
+/** Only the leader can measure volumes. Without one, that is the finding. */
+async function readVolumes(reader: Reader, nodes: readonly Node[] = []): Promise<Facts["volumes"]> {
+  if (!nodes.some(({ ManagerStatus }) => ManagerStatus?.Leader)) return undefined;
+  const found = await reader.settled<SwarmVolumes>("the records of volumes", "/skep/v1/volumes", {
+    troubled: true,
+  });
+  return found?.HasRecords ? found.Volumes : undefined;
 }
 
 /** Gathers the facts of a node through its own API, so that each caller sees only what their role may read. */
@@ -90,12 +101,21 @@ export class Examiner {
       nodes?.flatMap(({ ManagerStatus }) => ManagerStatus ?? []),
     ]);
     if (isFresh) this.#probed = undefined;
-    const [probed, cluster] = await Promise.all([
+    const [probed, cluster, volumes] = await Promise.all([
       this.#probe(new Reader(api, this.#clock, signal), members),
       isManager ? readCluster(reader) : {},
+      readVolumes(reader, nodes),
     ]);
     const failures = { ...probed.failures, ...reader.failures };
-    return diagnose({ ...probed, ...cluster, nowMs: this.#clock.now(), swarm, nodes, failures });
+    return diagnose({
+      ...probed,
+      ...cluster,
+      nowMs: this.#clock.now(),
+      swarm,
+      nodes,
+      volumes,
+      failures,
+    });
   }
 
   /** Probes again as soon as the managers' states in Raft, `members`, have changed. */

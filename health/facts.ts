@@ -1,3 +1,4 @@
+import type { NodeVolume } from "../lib/docker-api/data-types.ts";
 import type { Service } from "../lib/docker-api/service-types.ts";
 import type { AddressUsage, Host, Manager, NodeTimes } from "../lib/docker-api/skep-types.ts";
 import type { Node, SwarmInfo, Task } from "../lib/docker-api/types.ts";
@@ -15,6 +16,8 @@ export interface Facts {
   /** At least the tasks of the slots that need attention. */
   readonly tasks?: readonly Task[] | undefined;
   readonly addressUsage?: AddressUsage | undefined;
+  /** The copies of the volumes that need attention. Undefined also without records, and for a role that may not list volumes. */
+  readonly volumes?: readonly NodeVolume[] | undefined;
   /** Errors by what could not be read. */
   readonly failures: Readonly<Record<string, string>>;
 }

@@ -1617,6 +1617,11 @@ export const descriptor = JSON.parse(`{
         "explanation": {
          "type": "string",
          "id": 6
+        },
+        "withoutData": {
+         "rule": "repeated",
+         "type": "uint64",
+         "id": 240
         }
        }
       },
@@ -1868,6 +1873,11 @@ export const descriptor = JSON.parse(`{
         "explanation": {
          "type": "string",
          "id": 6
+        },
+        "volumes": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 240
         }
        }
       },
@@ -6651,6 +6661,10 @@ export const descriptor = JSON.parse(`{
          "type": "string",
          "id": 240
         },
+        "hasRecords": {
+         "type": "bool",
+         "id": 241
+        },
         "plan": {
          "type": "MovesPlan",
          "id": 260
@@ -8591,6 +8605,10 @@ export const descriptor = JSON.parse(`{
         "replacesEntrypoint": {
          "type": "bool",
          "id": 3
+        },
+        "volumesOfSlot": {
+         "type": "uint64",
+         "id": 240
         }
        }
       },

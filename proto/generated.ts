@@ -1051,6 +1051,8 @@ export interface PlanServiceResponse {
   /** New tasks without a node, and why; or why some start later. */
   readonly waiting: number;
   readonly explanation: string;
+  /** The slots that would start without the data of their local volumes. */
+  readonly withoutData: readonly number[];
 }
 
 export interface ExplainScaleRequest {
@@ -1159,10 +1161,12 @@ export interface ServiceFate {
   readonly lost: number;
   /** Why tasks would find no node. */
   readonly explanation: string;
+  /** Its local volumes whose current data is on these nodes. */
+  readonly volumes: readonly string[];
 }
 
 export interface WhatIfResponse {
-  /** Services with tasks on these nodes. */
+  /** Services with tasks or data on these nodes. */
   readonly services: readonly ServiceFate[];
   /** Whether the remaining managers are a majority of all. */
   readonly keepsQuorum: boolean;
@@ -2867,6 +2871,8 @@ export interface Inventory {
   readonly hasBackupDir: boolean;
   /** The runtimes whose volumes a node has listed. Older nodes name none. */
   readonly volumeRuntimes: readonly string[];
+  /** In the leader's list of volumes: whether all managers can store their records. */
+  readonly hasRecords: boolean;
   /** The answer to PlanMovesWork. */
   readonly plan: MovesPlan | null;
 }
@@ -3607,6 +3613,8 @@ export interface RunAsk {
   readonly exec: ExecAsk | null;
   /** The command takes the place of the container's entrypoint, instead of being appended to it. */
   readonly replacesEntrypoint: boolean;
+  /** The slot whose local volumes it mounts, on the node with their current copies; 0 = it gets no volumes. */
+  readonly volumesOfSlot: number;
 }
 
 /** A request for one or more tasks on the same node, or for the node itself. */

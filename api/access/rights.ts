@@ -124,6 +124,7 @@ const TABLE: Readonly<Record<string, Right>> = {
   "POST /volumes/prune": ADMIN,
   "GET /skep/v1/volumes": view("everything"),
   "DELETE /skep/v1/volumes/:name": ADMIN,
+  "POST /skep/v1/volumes/:name/choose": ADMIN,
   "POST /skep/v1/volumes/:name/backup": ADMIN,
   "POST /skep/v1/volumes/:name/restore": ADMIN,
   "GET /skep/v1/images": view("everything"),

@@ -49,6 +49,7 @@ async function listVolumes(request: ApiRequest): Promise<Reply> {
   return json({
     Volumes: parts.flatMap(({ volumes }) => volumes.map(nodeVolumeJson)),
     Unasked: parts.flatMap(({ unasked }) => unasked.map(unaskedJson)),
+    HasRecords: parts.some(({ hasRecords }) => hasRecords),
   } satisfies SwarmVolumes);
 }
 
@@ -127,10 +128,23 @@ function restore(request: ApiRequest): Promise<Takeover> {
   return takeOver(request, { kind: "restore", restore: { ...volumeIn(request), ...asked } });
 }
 
+function choose(request: ApiRequest): Promise<Takeover> {
+  const { body } = request;
+  const { volume, node } = volumeIn(request);
+  if (node === "") throw badRequest("node must name the node whose copy is chosen");
+  const asked = {
+    service: body.text("Service"),
+    slot: body.unsigned("Slot"),
+    empty: body.flag("Empty") ?? false,
+  };
+  return takeOver(request, { kind: "chooseVolume", chooseVolume: { volume, node, ...asked } });
+}
+
 /** Routes that take over their connection. */
 export const dataUpgrades: readonly UpgradeRoute[] = [
   { method: "POST", path: "/skep/v1/images/push", open: pushImage },
   { method: "POST", path: "/skep/v1/services/:id/move", open: move },
+  { method: "POST", path: "/skep/v1/volumes/:name/choose", open: choose },
   { method: "POST", path: "/skep/v1/volumes/:name/backup", open: backUp },
   { method: "POST", path: "/skep/v1/volumes/:name/restore", open: restore },
 ];

@@ -42,7 +42,12 @@ async function exec(request: ApiRequest): Promise<Takeover> {
 async function run(request: ApiRequest): Promise<Takeover> {
   const { id } = await findService(request, param(request, "id"));
   const replacesEntrypoint = request.body.flag("ReplacesEntrypoint") ?? false;
-  const ask = make("RunAsk", { service: id, exec: commandIn(request), replacesEntrypoint });
+  const ask = make("RunAsk", {
+    service: id,
+    exec: commandIn(request),
+    replacesEntrypoint,
+    volumesOfSlot: request.body.unsigned("VolumesOfSlot"),
+  });
   return execTakeover(openAccess(request, { kind: "run", run: ask }));
 }
 

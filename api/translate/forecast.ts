@@ -46,6 +46,7 @@ export function planJson(answer: PlanServiceResponse): Json {
     Removed: answer.removed,
     Waiting: answer.waiting,
     Explanation: answer.explanation,
+    ...(answer.withoutData.length > 0 && { WithoutData: answer.withoutData }),
   };
 }
 
@@ -60,6 +61,7 @@ export function whatIfJson(answer: WhatIfResponse): Json {
       Moved: service.moved,
       Lost: service.lost,
       Explanation: service.explanation,
+      ...(service.volumes.length > 0 && { Volumes: service.volumes }),
     })),
   };
 }

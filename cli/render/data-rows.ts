@@ -40,33 +40,63 @@ export function imageRows(
 
 /** `volume ls`. */
 export const VOLUME_LISTING: Listing<NodeVolume> = {
-  table: "{{.Name}}\t{{.Node}}\t{{.Size}}\t{{.UsedBy}}",
+  table: "{{.Name}}\t{{.Node}}\t{{.Size}}\t{{.UsedBy}}\t{{.State}}\t{{.Changed}}",
   headers: {
     Name: "NAME",
     Node: "NODE",
     Size: "SIZE",
     UsedBy: "USED BY",
+    State: "STATE",
+    Changed: "CHANGED",
+    LastUsed: "LAST USED",
+    Owner: "OWNER",
     Runtime: "RUNTIME",
     Labels: "LABELS",
   },
   quiet: "{{.Name}}",
-  wide: { RUNTIME: ({ Runtime }) => Runtime, LABELS: ({ Labels }) => labelText(Labels) },
+  wide: {
+    OWNER: ({ Owner = "" }) => Owner,
+    "LAST USED": ({ LastUsedAt = "" }) => LastUsedAt,
+    RUNTIME: ({ Runtime }) => Runtime,
+    LABELS: ({ Labels }) => labelText(Labels),
+  },
 };
 
 function usersText(volume: NodeVolume): string {
-  if (isUnused(volume)) return "(unused)";
-  return volume.Users.map(userName).toSorted(byName).join(", ") || "(a container)";
+  const { Users, IsMounted, IsProtected } = volume;
+  const names = Users.map((user) => {
+    const note = user.HasLeft ? " (left)" : user.TaskID === "" ? " (stopped)" : "";
+    return userName(user) + note;
+  });
+  if (names.length > 0) return names.toSorted(byName).join(", ");
+  if (IsMounted) return "(a container)";
+  return IsProtected ? "(a service mounts this name)" : isUnused(volume) ? "(unused)" : "-";
+}
+
+function stateText({ State, Trouble, IsReachable }: NodeVolume): string {
+  if (!State) return "-";
+  if (Trouble === "unclear") return "unclear";
+  if (Trouble === "deleted") return IsReachable ? `${State} (deleted earlier)` : "deleted";
+  return IsReachable === false ? `${State} (node away)` : State;
 }
 
 /** Rows sorted by name and node. */
-export function volumeRows(volumes: readonly NodeVolume[], nameOf: NameOf): readonly Row[] {
+export function volumeRows(
+  volumes: readonly NodeVolume[],
+  nameOf: NameOf,
+  nowMs: number,
+): readonly Row[] {
   return volumes
     .map((volume) => ({
       [OBJECT]: volume,
       Name: volume.Name,
-      Node: nameOf(volume.NodeID),
+      Node: volume.Node || nameOf(volume.NodeID),
       Size: volume.Size < 0 ? "-" : formatBytes(volume.Size),
       UsedBy: usersText(volume),
+      State: stateText(volume),
+      Changed: volume.ChangedAt ? ago(volume.ChangedAt, nowMs) : "-",
+      LastUsed: volume.LastUsedAt ? ago(volume.LastUsedAt, nowMs) : "-",
+      Owner: volume.Owner ?? "",
       Runtime: volume.Runtime,
       Labels: labelText(volume.Labels),
       Label: labelReader(volume.Labels),

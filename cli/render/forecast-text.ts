@@ -79,7 +79,12 @@ export function planText(plan: ServicePlan): string {
   const table = rows.length === 0 ? "" : `\n${renderTable([["NODE", "NEW TASKS"], ...rows])}`;
   const waits = Waiting === 0 ? "" : `${plural(Waiting, "task")} would wait: `;
   const waiting = Explanation === "" ? "" : `\n${waits}${printable(Explanation)}\n`;
-  return `${changes}\n${table}${waiting}\nNothing was changed.\n`;
+  const { WithoutData: slots = [] } = plan;
+  const empty =
+    slots.length === 0
+      ? ""
+      : `\n${plural(slots.length, "replica")} would start without the data in local volumes: see "swarm volume ls".\n`;
+  return `${changes}\n${table}${waiting}${empty}\nNothing was changed.\n`;
 }
 
 /** `swarm node what-if`. */
@@ -93,5 +98,11 @@ export function whatIfText({ Services, KeepsQuorum }: NodeLoss): string {
     Explanation,
   ]);
   const head = ["SERVICE", "SURVIVES", "UNTOUCHED", "MOVED", "LOST", "WHY"];
-  return `${quorum}${renderTable([head, ...rows])}`;
+  const data = Services.flatMap(({ Name, Volumes = [], Moved }) => {
+    const effect = Moved > 0 ? "would start without" : "could not get to";
+    return Volumes.length === 0
+      ? []
+      : [`${printable(`${Name} ${effect} its data in ${Volumes.join(", ")}`)}.\n`];
+  });
+  return `${quorum}${renderTable([head, ...rows])}${data.length === 0 ? "" : `\n${data.join("")}`}`;
 }

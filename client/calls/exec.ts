@@ -56,6 +56,8 @@ export interface ServiceCommand extends Command {
   readonly service: string;
   /** @default false: the words are appended to the container's entrypoint */
   readonly replacesEntrypoint?: boolean;
+  /** The slot whose volumes the task mounts. @default it gets no volumes */
+  readonly volumesOfSlot?: number | undefined;
 }
 
 type Size = ReturnType<ExecTerminal["size"]>;
@@ -96,7 +98,10 @@ export function startRun(
   client: string,
 ): Promise<Duplex> {
   const path = `/skep/v1/services/${segment(command.service)}/run`;
-  const more = command.replacesEntrypoint ? { ReplacesEntrypoint: true } : {};
+  const more = {
+    ...(command.replacesEntrypoint && { ReplacesEntrypoint: true }),
+    ...(command.volumesOfSlot && { VolumesOfSlot: command.volumesOfSlot }),
+  };
   return api.upgrade(callOf(path, command, size, client, more));
 }
 

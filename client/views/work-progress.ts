@@ -13,6 +13,10 @@ const TEXTS: Readonly<Record<string, (progress: WorkProgress) => string>> = {
   moved: ({ Subject, Node }) => `${Subject} runs on ${Node}.`,
   kept: ({ Subject, Node }) =>
     `The old data stays on ${Node}. To remove it: swarm volume rm --node ${Node} ${Subject}`,
+  "stop-replica": ({ Subject }) => `Stopping ${Subject}`,
+  chosen: ({ Subject, Node }) => `The copy of volume ${Subject} on ${Node} is the current one.`,
+  superseded: ({ Subject, Node }) =>
+    `The copy of volume ${Subject} on ${Node} is superseded. It was not deleted.`,
   command: ({ Subject }) => `Running the command in ${Subject}`,
   backup: ({ Subject, Node }) => `Reading volume ${Subject} on ${Node}`,
   restore: ({ Subject, Node }) => `Writing volume ${Subject} on ${Node}`,

@@ -89,6 +89,8 @@ export interface SwarmImages {
 /** `GET /skep/v1/volumes`. */
 export interface SwarmVolumes {
   readonly Volumes: readonly NodeVolume[];
+  /** Whether volumes have records, which needs all managers to run 0.4.0 or later. */
+  readonly HasRecords?: boolean;
   readonly Unasked: readonly UnaskedNode[];
 }
 

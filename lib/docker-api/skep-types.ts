@@ -117,6 +117,8 @@ export interface ServicePlan {
   readonly Removed: number;
   readonly Waiting: number;
   readonly Explanation: string;
+  /** The slots that would start without the data of their local volumes. */
+  readonly WithoutData?: readonly number[];
 }
 
 /** Response of `GET /skep/v1/nodes/what-if`. */
@@ -129,6 +131,8 @@ export interface NodeLoss {
     readonly Moved: number;
     readonly Lost: number;
     readonly Explanation: string;
+    /** Its local volumes whose current data is on those nodes. */
+    readonly Volumes?: readonly string[];
   }[];
 }
 

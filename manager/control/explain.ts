@@ -38,6 +38,8 @@ import { scaledSpec } from "../../model/scale.ts";
 import { dirtyTest } from "../../model/up-to-date.ts";
 import { checkService } from "./validate/service.ts";
 import { stateOf } from "../../model/task-state.ts";
+import { staysWithData } from "../../model/volume-binding.ts";
+import { dataOn, dataRulesOf } from "./volume-forecast.ts";
 import { clusterMounts } from "../../model/workload.ts";
 
 function verdictOf(task: Task, { info, lacks }: Verdict): NodeVerdict {
@@ -152,11 +154,17 @@ async function planService(
   // A job finishes the tasks it has started, until it is run again.
   const isUpToDate = (task: Task): boolean =>
     run === undefined ? !isDirty(task) : task.jobIteration?.index === run;
-  const service = { id: planned.id, spec: scaledSpec(planned) ?? spec, present, isUpToDate };
+  const service = {
+    id: planned.id,
+    spec: scaledSpec(planned) ?? spec,
+    present,
+    isUpToDate,
+    ...dataRulesOf(planned, store.view),
+  };
   const forecast = forecastService(service, nodes, options(modules));
-  const { kept, replaced, removed, waiting, explanation } = forecast;
+  const { kept, replaced, removed, waiting, explanation, leaving: withoutData } = forecast;
   const placements = sharesOf(nodes, forecast);
-  return { placements, kept, replaced, removed, waiting, explanation };
+  return { placements, kept, replaced, removed, waiting, explanation, withoutData };
 }
 
 /** Forecasts which services would survive the loss of nodes. */
@@ -171,24 +179,34 @@ async function whatIf(
   const down = new Set(request.down.map((ref) => store.view.node.resolve(ref).id));
   const nodes = await currentNodes(modules, down, call.signal);
   const lost = [...down].flatMap((id) => [...store.view.task.by("node", id)]).filter(isActive);
-  const forecasts = forecastLoss(lost, nodes, options(modules));
-  const services = [...new Set(lost.map((task) => task.serviceId))].map((serviceId) => {
-    const forecast = forecasts.get(serviceId);
-    // Tasks that wait for a node are not affected by the loss.
-    const placed = [...store.view.task.by("service", serviceId)].filter(
-      (task) => isActive(task) && task.nodeId !== "",
-    );
-    const gone = lost.filter((task) => task.serviceId === serviceId);
-    const waiting = forecast?.waiting ?? 0;
-    return make("ServiceFate", {
-      serviceId,
-      name: gone[0]?.serviceAnnotations?.name ?? "",
-      untouched: placed.length - gone.length,
-      moved: [...(forecast?.placed.values() ?? [])].reduce((sum, count) => sum + count, 0),
-      lost: waiting,
-      explanation: forecast?.explanation ?? "",
-    });
+  const [cluster] = store.view.cluster.all();
+  const forecasts = forecastLoss(lost, nodes, options(modules), ({ serviceId }) => {
+    const service = store.view.service.get(serviceId);
+    return service !== undefined && staysWithData({ service, cluster });
   });
+  const data = dataOn(down, store.view);
+  const services = [...new Set([...lost.map((task) => task.serviceId), ...data.keys()])].map(
+    (serviceId) => {
+      const forecast = forecasts.get(serviceId);
+      // Tasks that wait for a node are not affected by the loss.
+      const placed = [...store.view.task.by("service", serviceId)].filter(
+        (task) => isActive(task) && task.nodeId !== "",
+      );
+      const gone = lost.filter((task) => task.serviceId === serviceId);
+      const waiting = forecast?.waiting ?? 0;
+      return make("ServiceFate", {
+        serviceId,
+        name:
+          (gone[0]?.serviceAnnotations ?? store.view.service.get(serviceId)?.spec?.annotations)
+            ?.name ?? "",
+        volumes: [...(data.get(serviceId) ?? [])].toSorted(),
+        untouched: placed.length - gone.length,
+        moved: [...(forecast?.placed.values() ?? [])].reduce((sum, count) => sum + count, 0),
+        lost: waiting,
+        explanation: forecast?.explanation ?? "",
+      });
+    },
+  );
   return { services, keepsQuorum: keepsQuorum(raft.status(), down) };
 }
 

@@ -76,6 +76,7 @@ async function askAll(
     hasBackupDir: false,
     plan: null,
     volumeRuntimes: [],
+    hasRecords: false,
   };
 }
 

@@ -19,6 +19,7 @@ import {
 } from "../../proto/generated.ts";
 import type { StoreView } from "../store/tables.ts";
 import type { Client, DataModules } from "./modules.ts";
+import { withVolumesOf } from "./run-volumes.ts";
 import { untilStored } from "./until-stored.ts";
 
 /** How long the task may wait for a node. Pulling its image is not limited. */
@@ -127,15 +128,17 @@ export async function runOnce(
   const { store, random, leases, nodes } = modules;
   const { signal } = client;
   const ask = run.exec ?? make("ExecAsk");
+  const slot = run.volumesOfSlot;
+  if (slot > 0) modules.records.mustBeKept();
   const id = newId(random);
   using _ = leases.take(id, "the service");
   await store.update(
     (tx) => {
-      const spec = oneOffSpec(
-        tx.view.service.resolve(run.service).spec ?? make("ServiceSpec"),
-        id,
-        run,
-      );
+      const service = tx.view.service.resolve(run.service);
+      const plain = oneOffSpec(service.spec ?? make("ServiceSpec"), id, run);
+      const task =
+        plain.task && slot > 0 ? withVolumesOf(plain.task, service, slot, tx.view) : plain.task;
+      const spec = { ...plain, task };
       const fields = { id, spec, specVersion: { index: store.version }, isOneOff: true };
       tx.create("service", make("Service", { ...fields, endpoint: plainEndpoint(spec) }));
     },

@@ -13,6 +13,7 @@ import type {
   ObtainImageRequest,
   SwarmWork,
 } from "../../proto/generated.ts";
+import { chooseVolume } from "./choose.ts";
 import { ImageCopies } from "./images.ts";
 import { recordedVolumes, shownVolumes } from "./inventory.ts";
 import type { Client, DataModules } from "./modules.ts";
@@ -27,12 +28,12 @@ import { backUpVolume, restoreVolume } from "./volumes.ts";
 const LISTED_AT_ONCE = 1_000;
 
 async function sendInventory(
-  { images, volumes, unasked }: Inventory,
+  { images, volumes, unasked, hasRecords }: Inventory,
   client: Client,
 ): Promise<void> {
   const send = (fields: Partial<Inventory>): Promise<void> =>
     client.send({ kind: "inventory", inventory: make("Inventory", fields) });
-  await send({ unasked });
+  await send({ unasked, hasRecords });
   for (let at = 0; at < Math.max(images.length, volumes.length); at += LISTED_AT_ONCE) {
     const end = at + LISTED_AT_ONCE;
     await send({ images: images.slice(at, end), volumes: volumes.slice(at, end) });
@@ -88,11 +89,15 @@ export class DataWork {
   }
 
   async #listVolumes(request: ListVolumesWork, signal: AbortSignal): Promise<Inventory> {
-    if (!request.recorded && !request.troubled)
-      return withRemovals(this.#modules, await shownVolumes(this.#modules, request, signal));
-    this.#modules.records.mustBeKept();
+    const hasRecords = this.#modules.records.areKept;
+    if (!request.recorded && !request.troubled) {
+      const shown = await shownVolumes(this.#modules, request, signal);
+      return withRemovals(this.#modules, { ...shown, hasRecords });
+    }
+    if (request.recorded) this.#modules.records.mustBeKept();
     const volumes = recordedVolumes(this.#modules, request);
     return make("Inventory", {
+      hasRecords,
       volumes: request.troubled ? await this.#sizes.add(volumes, signal) : volumes,
     });
   }
@@ -117,6 +122,8 @@ export class DataWork {
         return restoreVolume(work.restore, modules, client);
       case "removeVolume":
         return removeVolume(work.removeVolume, modules, client);
+      case "chooseVolume":
+        return chooseVolume(work.chooseVolume, modules, client);
       default:
         throw new SwarmError("unimplemented", "the leader does not support this request");
     }

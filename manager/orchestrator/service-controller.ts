@@ -1,9 +1,10 @@
 import { lookIn } from "../../lib/clock.ts";
 import type { NodeLookup } from "../../model/task-state.ts";
-import { ChangeKind, type Service, type Task } from "../../proto/generated.ts";
+import { ChangeKind, type Service, type Task, type VolumeCopy } from "../../proto/generated.ts";
 import type { Controller } from "../store/controller.ts";
 import type { StoreEvent, StoreView } from "../store/tables.ts";
 import type { Transaction } from "../store/transaction.ts";
+import { volumeLookupOf } from "../store/volume-lookup.ts";
 import { applyDraft } from "./apply-draft.ts";
 import { inSlices } from "../../lib/in-slices.ts";
 import type { Modules } from "./modules.ts";
@@ -58,7 +59,7 @@ interface Triggers {
 
 /** Runs the plans of one service mode: decides which services to plan when, and writes the changes. */
 export class ServiceController implements Controller {
-  readonly kinds = ["service", "task", "node", "cluster"] as const;
+  readonly kinds = ["service", "task", "node", "cluster", "volumeCopy"] as const;
   readonly #mode: ServiceMode;
   readonly #modules: Modules;
   readonly #dirty = new WorkQueue<true>();
@@ -92,6 +93,8 @@ export class ServiceController implements Controller {
       this.#markTask(event.object, event);
     } else if (event.kind === "node") {
       this.#markNode(event);
+    } else if (event.kind === "volumeCopy") {
+      this.#markWaiting(event.object);
     } else if (event.kind === "cluster" && event.object.spec !== event.old?.spec) {
       // The grace periods may have changed.
       for (const service of this.#modules.store.view.service.all()) this.#markOwned(service);
@@ -225,6 +228,16 @@ export class ServiceController implements Controller {
       if (!this.#mode.perNode) this.#markOwned(view.service.get(task.serviceId));
     }
     if (this.#mode.perNode) for (const service of view.service.all()) this.#markOwned(service);
+    // Their tasks may be waiting for the data on that node.
+    if (event.change === ChangeKind.REMOVE)
+      for (const id of this.#triggers.keys()) this.#markAfterRest(id);
+  }
+
+  /** A service with a task that waits for its data always has a time to look again. */
+  #markWaiting(copy: VolumeCopy): void {
+    if (this.#triggers.size === 0) return;
+    for (const { id } of volumeLookupOf(this.#modules.store.view).mounting(copy))
+      if (this.#triggers.has(id)) this.#markAfterRest(id);
   }
 
   #markOwned(service: Service | undefined): void {

@@ -9,7 +9,7 @@ import { inSlices } from "../../lib/in-slices.ts";
 import type { Modules } from "./modules.ts";
 import { Draft } from "./plan/draft.ts";
 import { planReap, retentionLimit, slotOf } from "./plan/reap.ts";
-import { remembersNodes } from "./plan/slot-data.ts";
+import { remembersNodes } from "./plan/slot-history.ts";
 import { WorkQueue } from "./work-queue.ts";
 
 /** Time in which removals are collected for one transaction. */
@@ -103,7 +103,7 @@ class TaskReaper implements Controller {
 
   /** Whether a change may make tasks removable. The first task of a slot does not. */
   #mayFree(task: Task, old: Task | undefined): boolean {
-    if (hasEnded(task)) return !(old && hasEnded(old)) || old.desiredState !== task.desiredState;
+    if (hasEnded(task) && (!old || !hasEnded(old) || old.volumeUse !== task.volumeUse)) return true;
     if (old) return old.desiredState !== task.desiredState;
     return this.#modules.store.view.task.by("slot", slotKey(task)).size > 1;
   }

@@ -1,4 +1,10 @@
-import type { Network, Task, Volume } from "../../proto/generated.ts";
+import {
+  VolumePolicy,
+  type Network,
+  type Task,
+  type Volume,
+  type VolumeCopy,
+} from "../../proto/generated.ts";
 import { slotKey } from "../store/schema.ts";
 import type { Store } from "../store/store.ts";
 
@@ -12,6 +18,10 @@ export interface ClusterFacts {
   readonly volume: (id: string) => Volume | undefined;
   /** The volumes that are published on the node, or being published or unpublished there. */
   readonly volumesOn: (nodeId: string) => Iterable<Volume>;
+  /** Whether all replicas wait for their local volumes. */
+  readonly waitsForVolumes: () => boolean;
+  /** The record of a local volume on a node. */
+  readonly volumeCopy: (id: string) => VolumeCopy | undefined;
   /** The tasks in the same slot of the same service, including the given one. */
   readonly slotOf: (task: Task) => Iterable<Task>;
 }
@@ -23,6 +33,8 @@ export const NO_FACTS: ClusterFacts = {
   volumes: () => [],
   volume: () => undefined,
   volumesOn: () => [],
+  waitsForVolumes: () => false,
+  volumeCopy: () => undefined,
   slotOf: (task) => [task],
 };
 
@@ -39,6 +51,9 @@ export function factsOf(store: Pick<Store, "view">): ClusterFacts {
         : store.view.volume.named(source),
     volume: (id) => store.view.volume.get(id),
     volumesOn: (nodeId) => store.view.volume.by("node", nodeId),
+    waitsForVolumes: () =>
+      [...store.view.cluster.all()].some(({ spec }) => spec?.volumePolicy === VolumePolicy.WAIT),
+    volumeCopy: (id) => store.view.volumeCopy.get(id),
     slotOf: (task) => store.view.task.by("slot", slotKey(task)),
   };
 }

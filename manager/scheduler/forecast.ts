@@ -1,8 +1,10 @@
 import { hasLocalVolume } from "../../model/task-data.ts";
+import type { Binding } from "../../model/volume-binding.ts";
 import { make } from "../../proto/codec.ts";
 import {
   TaskState,
   UpdateConfigOrder,
+  VolumeWait,
   type ServiceSpec,
   type Task,
 } from "../../proto/generated.ts";
@@ -26,6 +28,8 @@ export interface ServiceForecast extends Forecast {
   readonly kept: number;
   readonly replaced: number;
   readonly removed: number;
+  /** The slots that would start without their data. */
+  readonly leaving: readonly number[];
 }
 
 /** A service as it would be after a change, with its present tasks. */
@@ -35,6 +39,10 @@ export interface PlannedService {
   /** Its active tasks. */
   readonly present: readonly Task[];
   readonly isUpToDate: (task: Task) => boolean;
+  /** Where the records of volumes send the next task of a slot; undefined if they know nothing of it. */
+  readonly bindingOf: (slot: number) => Binding | undefined;
+  /** Whether its replicas wait for the nodes with their data. */
+  readonly staysWithData: boolean;
 }
 
 /** A spec version that no stored task has. */
@@ -102,46 +110,74 @@ export function forecastService(
   const missing = wanted - kept;
   const replaced = Math.min(old.length, missing);
   const counts = { kept, replaced, removed: present.length - kept - replaced };
-  const { bound, atData } = placeAtData(service, old.slice(0, replaced), nodes);
-  const tasks = Array.from({ length: missing - bound }, (_, at) => plannedTask(service, at + 1));
+  const slots = [
+    ...old.slice(0, replaced).map(({ slot }) => slot),
+    ...freeSlots(present, missing - replaced),
+  ];
+  const { free, leaving, atData } = placeAtData(service, slots, old, nodes);
+  const tasks = free.map((slot) => plannedTask(service, slot));
   const forecast = placeAll(tasks, nodes, options);
   const isLate = startFirst && forecast.waiting > 0 && old.length > 0;
   const others = isLate ? placeAfter(old, tasks, forecast, nodes, options) : forecast;
-  return { ...sum(atData, others), ...counts };
+  return { ...sum(atData, others), ...counts, leaving };
 }
 
-function isSticky({ spec }: Task): boolean {
-  return spec?.placement?.stickyVolumes ?? false;
+/** The lowest `count` numbers that no present task has. */
+function freeSlots(present: readonly Task[], count: number): readonly number[] {
+  const taken = new Set(present.map(({ slot }) => slot));
+  const free: number[] = [];
+  for (let slot = 1; free.length < count; slot++) if (!taken.has(slot)) free.push(slot);
+  return free;
 }
 
 /**
- * Places the successors of the `old` tasks that have local volumes on the nodes of those. One that does not fit there is
- * left to the caller, unless its volumes are sticky: then it waits. `bound` counts the ones that are not left.
+ * Places the new tasks of the slots that have data on the nodes with it. One that does not fit there waits if its service
+ * stays with its data. The other slots are left to the caller as `free`.
  */
 function placeAtData(
   service: PlannedService,
+  slots: readonly number[],
   old: readonly Task[],
   nodes: NodeSet,
-): { readonly bound: number; readonly atData: Forecast } {
+): {
+  readonly free: readonly number[];
+  readonly leaving: readonly number[];
+  readonly atData: Forecast;
+} {
   const placed = new Map<string, number>();
-  const sample = plannedTask(service, 0);
-  const pipeline = new Pipeline(sample);
-  const remembers = hasLocalVolume(sample.spec) && schedulerOf(sample) === "";
-  let [bound, waiting, explanation] = [0, 0, ""];
-  for (const task of old) {
-    const info = nodes.get(task.nodeId);
-    if (!info || !(isSticky(sample) || (remembers && hasLocalVolume(task.spec)))) continue;
-    nodes.forget(task);
-    if (pipeline.fits(info)) {
-      assign({ ...sample, id: `successor-${task.id}`, slot: task.slot }, info);
+  const { task: spec } = service.spec;
+  const remembers = service.staysWithData || (hasLocalVolume(spec) && !spec?.placement?.scheduler);
+  const before = new Map(old.map((task) => [task.slot, task]));
+  const free: number[] = [];
+  const leaving: number[] = [];
+  let [waiting, explanation] = [0, ""];
+  for (const slot of slots) {
+    const task = before.get(slot);
+    const hasData = remembers && (spec?.placement?.stickyVolumes || hasLocalVolume(task?.spec));
+    const binding = service.bindingOf(slot);
+    const { volumeNodeId = hasData ? (task?.nodeId ?? "") : "", volumeWait = VolumeWait.NONE } =
+      binding ?? {};
+    const info = nodes.get(volumeNodeId);
+    if (!info && volumeWait === VolumeWait.NONE) {
+      free.push(slot);
+      if (binding?.leftVolumes) leaving.push(slot);
+      continue;
+    }
+    if (task) nodes.forget(task);
+    const next = { ...plannedTask(service, slot), id: `successor-${slot}`, volumeWait };
+    const pipeline = new Pipeline(next);
+    if (info && pipeline.fits(info)) {
+      assign(next, info);
       placed.set(info.id, (placed.get(info.id) ?? 0) + 1);
-    } else if (isSticky(sample)) {
+    } else if (!info || service.staysWithData) {
       waiting++;
-      explanation ||= pipeline.explain([info]).text;
-    } else continue;
-    bound++;
+      explanation ||= pipeline.explain(info ? [info] : nodes.all()).text;
+    } else {
+      free.push(slot);
+      leaving.push(slot);
+    }
   }
-  return { bound, atData: { placed, waiting, explanation } };
+  return { free, leaving, atData: { placed, waiting, explanation } };
 }
 
 /** Places the tasks for which there is no room next to the `old` ones, which then stop first. */
@@ -174,24 +210,34 @@ function forecastEach(
     if (!upToDate.has(info.id) && pipeline.fits(info)) placed.set(info.id, 1);
   const replaced = old.filter((task) => placed.has(task.nodeId)).length;
   const removed = old.length - replaced;
-  return { placed, waiting: 0, explanation: "", kept: current.length, replaced, removed };
+  return {
+    placed,
+    waiting: 0,
+    explanation: "",
+    kept: current.length,
+    replaced,
+    removed,
+    leaving: [],
+  };
 }
 
 /**
  * Forecasts where the tasks of failing nodes would go. Tasks of global services end with their node.
  * @param nodes the remaining nodes, which this function changes
+ * @param staysWithData whether a task's successor would wait for its node
  * @returns forecasts by service
  */
 export function forecastLoss(
   lost: readonly Task[],
   nodes: NodeSet,
   options: PlaceOptions,
+  staysWithData: (task: Task) => boolean,
 ): ReadonlyMap<string, Forecast> {
   const groups = new Map<string, Task[]>();
   for (const task of lost) {
     if (!isActive(task) || task.slot === 0) continue;
-    // Without sticky volumes, a replica leaves its data behind after its grace period.
-    const volumeNodeId = isSticky(task) ? task.nodeId : "";
+    // Otherwise a replica leaves its data behind after its grace period.
+    const volumeNodeId = staysWithData(task) ? task.nodeId : "";
     const orphan = { ...task, nodeId: "", volumeNodeId, assignedGenericResources: [] };
     const group = groups.get(groupKey(orphan));
     if (group) group.push(orphan);

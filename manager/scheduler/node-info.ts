@@ -3,20 +3,26 @@ import { stateOf } from "../../model/task-state.ts";
 import {
   PublishMode,
   TaskState,
+  VolumeWait,
   type Node,
   type Resources,
   type Task,
 } from "../../proto/generated.ts";
 import { NO_FACTS, VolumeUse, type ClusterFacts } from "./cluster-facts.ts";
 import { FailureMemory } from "./failure-memory.ts";
+import { isPerSlot, volumeSources } from "../../model/volume-mounts.ts";
 import { clusterMounts } from "../../model/workload.ts";
 
-/**
- * Key of a task's group, whose tasks are placed alike: `service/version`, and the node to which volumes bind it.
- */
+/** What sets a task apart from others of its service and version, because of its local volumes; usually nothing. */
+export function volumeGroup({ spec, slot, volumeNodeId, volumeWait }: Task): string {
+  if (volumeWait !== VolumeWait.NONE) return `?${volumeWait}`;
+  const node = volumeNodeId === "" ? "" : `@${volumeNodeId}`;
+  return volumeSources(spec).some(isPerSlot) ? `${node}#${slot}` : node;
+}
+
+/** Key of a task's group, whose tasks are placed alike: `service/version`, and its {@link volumeGroup}. */
 export function groupKey(task: Task): string {
-  const group = `${task.serviceId}/${task.specVersion?.index ?? 0}`;
-  return task.volumeNodeId === "" ? group : `${group}@${task.volumeNodeId}`;
+  return `${task.serviceId}/${task.specVersion?.index ?? 0}${volumeGroup(task)}`;
 }
 
 /** Whether a task uses resources of its node. It does so until it has really ended. */

@@ -77,6 +77,11 @@ export class NodeSet {
     if (matters) this.#open(node.id, "node");
   }
 
+  /** Records a change beyond the node that may let waiting tasks fit on it. */
+  open(nodeId: string): void {
+    if (this.#nodes.has(nodeId)) this.#open(nodeId, "node");
+  }
+
   /** Records a change beyond the nodes that may let waiting tasks fit on any of them. */
   openAll(): void {
     for (const id of this.#nodes.keys()) this.#open(id, "node");

@@ -1,4 +1,5 @@
 import type { Task } from "../../proto/generated.ts";
+import { volumeGroup } from "./node-info.ts";
 import type { NodeSet, Opening } from "./node-set.ts";
 import type { Explanation, Pipeline } from "./pipeline.ts";
 
@@ -9,12 +10,12 @@ interface Blocked {
 }
 
 /**
- * Distinguishes the groups of one service: by version, and by the node to which volumes bind the tasks. Called for
+ * Distinguishes the groups of one service: by version, and by what local volumes require. Called for
  * each change of a task, so the usual case avoids building a string.
  */
-function keyWithin({ specVersion, volumeNodeId }: Task): string | number {
-  const version = specVersion?.index ?? 0;
-  return volumeNodeId === "" ? version : `${version}@${volumeNodeId}`;
+function keyWithin(task: Task): string | number {
+  const [version, volumes] = [task.specVersion?.index ?? 0, volumeGroup(task)];
+  return volumes === "" ? version : `${version}${volumes}`;
 }
 
 /** Similar tasks without a node, of one service and version. */

@@ -2,6 +2,7 @@ import type { Clock } from "../../lib/clock.ts";
 import type { Logger } from "../../lib/log.ts";
 import type { Random } from "../../lib/random.ts";
 import { stateOf } from "../../model/task-state.ts";
+import { isOutdated } from "../../model/volume-copies.ts";
 import { ChangeKind, TaskState, type Task } from "../../proto/generated.ts";
 import { runController, type Controller } from "../store/controller.ts";
 import type { Store } from "../store/store.ts";
@@ -33,7 +34,7 @@ export interface SchedulerModules {
  */
 class Scheduler implements Controller {
   readonly name = "scheduler";
-  readonly kinds = ["node", "task", "volume"] as const;
+  readonly kinds = ["node", "task", "volume", "volumeCopy"] as const;
   readonly #modules: SchedulerModules;
   readonly #placer: Placer;
   #hasScanned = false;
@@ -60,6 +61,10 @@ class Scheduler implements Controller {
       else this.#markTask(object, old);
     } else if (kind === "volume") {
       this.#placer.nodes.openAll();
+    } else if (kind === "volumeCopy") {
+      // A pass that is under way has to check the node again too.
+      const isBarred = [object, old].some((copy) => copy && (copy.isLocked || isOutdated(copy)));
+      if (isBarred) this.#placer.nodes.open(object.nodeId);
     }
   }
 

@@ -44,6 +44,8 @@ export class ScriptedAgents implements Controller {
   readonly #dirty = new Set<string>();
   readonly #cut = new Set<string>();
   readonly #load = new Map<string, number>();
+  /** False if the real scheduler runs too. */
+  assigns = true;
 
   constructor(
     { store, clock }: { readonly store: Store; readonly clock: Clock },
@@ -131,7 +133,7 @@ export class ScriptedAgents implements Controller {
     task: Task,
     view: StoreView,
   ): { readonly task: Task; readonly to: TaskState; readonly at: number } | undefined {
-    if (task.desiredState > TaskState.COMPLETE) return undefined;
+    if (task.desiredState > TaskState.COMPLETE || !this.assigns) return undefined;
     if (task.nodeId !== "") return { task, to: TaskState.ASSIGNED, at: 0 };
     let best: Node | undefined;
     for (const node of view.node.all()) {

@@ -2,6 +2,7 @@ import { moveReplica } from "../../../client/calls/volumes.ts";
 import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { dataWorkOf } from "../../data/data-work.ts";
+import { replicaNamed } from "../../data/replica-name.ts";
 import { boolFlag, textFlag } from "../../flags/option.ts";
 
 interface MoveFlags {
@@ -20,8 +21,7 @@ export function addServiceMove(command: SwarmCommand, context: Context): void {
       textFlag("to", "Node to move it to (default: the one with the fewest tasks)", "node"),
     )
     .action(async (name: string, flags: MoveFlags) => {
-      const [, service = name, slot = 0] = /^(.+)\.([1-9]\d*)$/.exec(name) ?? [];
       using work = dataWorkOf(await apiOf(command, context), context, flags);
-      await moveReplica(work, { service, slot: Number(slot) }, flags);
+      await moveReplica(work, replicaNamed(name), flags);
     });
 }

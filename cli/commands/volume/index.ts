@@ -20,6 +20,9 @@ export function addVolumeCommands(volume: SwarmCommand, context: Context): void 
   volume.later("backup", "Write a volume to a tar archive", async (command) => {
     (await import("./backup.ts")).addVolumeBackup(command, context);
   });
+  volume.later("choose", "Make one copy of a volume the current one", async (command) => {
+    (await import("./choose.ts")).addVolumeChoose(command, context);
+  });
   addLs(volume, context);
   volume.later("prune", "Remove superseded and abandoned copies of volumes", async (command) => {
     (await import("./prune.ts")).addVolumePrune(command, context);
@@ -35,17 +38,26 @@ function addLs(parent: SwarmCommand, context: Context): void {
     .command("ls")
     .alias("list")
     .description("List the volumes of all nodes, and what uses them")
+    .argument("[VOLUME]", "list only the copies of this one")
     .addOption(textFlag("node", "List only those of this node"))
     .addOption(boolFlag("no-size", "Do not measure them, which is faster"))
-    .addOption(boolFlag("unused", "List only those that nothing uses")) as SwarmCommand;
-  addFormatFlags(command, "Only display volume names").action(async (flags: LsFlags) => {
-    const api = await apiOf(command, context);
-    const [{ Volumes, Unasked }, nameOf] = await Promise.all([
-      listVolumes(api, { node: flags.node, size: flags.size !== false && !flags.quiet }),
-      readNodeNames(api),
-    ]);
-    const rows = volumeRows(flags.unused ? Volumes.filter(isUnused) : Volumes, nameOf);
-    context.out.write(renderListing(VOLUME_LISTING, rows, flags));
-    warnOfUnasked(Unasked, context);
-  });
+    .addOption(
+      boolFlag("unused", "List only those that no service or container needs"),
+    ) as SwarmCommand;
+  addFormatFlags(command, "Only display volume names").action(
+    async (name: string | undefined, flags: LsFlags) => {
+      const api = await apiOf(command, context);
+      const [{ Volumes, Unasked }, nameOf] = await Promise.all([
+        listVolumes(api, { name, node: flags.node, size: flags.size !== false && !flags.quiet }),
+        readNodeNames(api),
+      ]);
+      const rows = volumeRows(
+        flags.unused ? Volumes.filter(isUnused) : Volumes,
+        nameOf,
+        context.clock.now(),
+      );
+      context.out.write(renderListing(VOLUME_LISTING, rows, flags));
+      warnOfUnasked(Unasked, context);
+    },
+  );
 }

@@ -19,10 +19,13 @@ export function nodeFlag(description: string): Option {
 }
 
 /** Adds {@link PlaceFlags}. */
-export function addPlaceFlags(command: SwarmCommand): SwarmCommand {
+export function addPlaceFlags(
+  command: SwarmCommand,
+  nodeHelp = "The volume's node (default: the only one that has it)",
+): SwarmCommand {
   const runtimes = ["docker", "process"];
   return command
-    .addOption(nodeFlag("The volume's node (default: the only one that has it)"))
+    .addOption(nodeFlag(nodeHelp))
     .addOption(
       choiceFlag("runtime", "Whether it is a volume of containers or of processes", runtimes),
     ) as SwarmCommand;

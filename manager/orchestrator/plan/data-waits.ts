@@ -1,31 +1,51 @@
 import { endOfWait } from "../../../model/end-of-wait.ts";
 import { createdAt, stateOf, stateSince } from "../../../model/task-state.ts";
-import { NodeState, TaskState, type Node, type Task } from "../../../proto/generated.ts";
+import { staysWithData, waitsFor } from "../../../model/volume-binding.ts";
+import {
+  NodeState,
+  TaskState,
+  VolumeWait,
+  type Node,
+  type Task,
+} from "../../../proto/generated.ts";
 import type { Draft } from "./draft.ts";
-import { isOccupied, placeTask, type ServiceContext } from "./service-context.ts";
-import { DATA_NODE_WAIT_MS, isSticky, waitsFor } from "./slot-data.ts";
+import { historyOf, isOccupied, placeTask, type ServiceContext } from "./service-context.ts";
+import { bindingOf, DATA_NODE_WAIT_MS, goesByRecords, sharedWaitEnd } from "./slot-data.ts";
 import type { Slot } from "./slot.ts";
 
-/** Whether the task waits for the node with its slot's data. */
-function awaitsDataNode({ nodeId, volumeNodeId }: Task): boolean {
-  return nodeId === "" && volumeNodeId !== "";
+/** Whether the task waits for its slot's data. */
+function awaitsData({ nodeId, volumeNodeId, volumeWait }: Task): boolean {
+  return nodeId === "" && (volumeNodeId !== "" || volumeWait !== VolumeWait.NONE);
 }
 
 /**
- * Replaces a task that waits in vain for the node with its data by one that may run anywhere: the node is drained, has
- * been away for too long, or has no room.
+ * Replaces a task that waits for its data in vain: the records now name another node, or the node is drained, has been
+ * away for too long, or has no room.
  */
 export function endDataWait(ctx: ServiceContext, slot: Slot, draft: Draft): void {
-  const task = slot.wanted.find(awaitsDataNode);
-  // The scheduler ignores a binding to a node that was removed.
-  const host = task && ctx.node(task.volumeNodeId);
-  if (!task || !host || isSticky(ctx.service)) return;
-  if (waitsFor(ctx, host)) {
-    const until = refusedUntil(ctx, slot, task, host);
-    if (ctx.now < until) return draft.wake(until);
+  const task = slot.wanted.find(awaitsData);
+  if (!task) return;
+  const replace = (mayLeave: boolean): void => {
+    draft.end(slot, task, TaskState.REMOVE);
+    placeTask(ctx, slot, draft, task.origin, mayLeave);
+  };
+  const tasks = historyOf(ctx, slot);
+  if (goesByRecords(ctx, tasks)) {
+    const { volumeNodeId, volumeWait } = bindingOf(ctx, tasks, {
+      slot: slot.slot,
+      mayLeave: false,
+      isRestart: true,
+    });
+    if (volumeNodeId !== task.volumeNodeId || volumeWait !== task.volumeWait) return replace(false);
   }
-  draft.end(slot, task, TaskState.REMOVE);
-  placeTask(ctx, slot, draft, task.origin, true);
+  const host = ctx.node(task.volumeNodeId);
+  if (task.volumeWait === VolumeWait.SHARED && ctx.now < sharedWaitEnd(ctx))
+    return draft.wake(sharedWaitEnd(ctx));
+  // The scheduler ignores a binding to a node that was removed.
+  if (!host || staysWithData(ctx)) return draft.wake(ctx.now + DATA_NODE_WAIT_MS);
+  const until = waitsFor(ctx, host) ? refusedUntil(ctx, slot, task, host) : ctx.now;
+  if (ctx.now < until) return draft.wake(until);
+  replace(true);
 }
 
 /** When the task will have been refused by the node for long enough, or else when to look again. */

@@ -1,10 +1,12 @@
 import { DEFAULTS } from "../../../lib/defaults.ts";
 import { hasEnded, isWanted, stateOf } from "../../../model/task-state.ts";
+import { isSticky } from "../../../model/volume-binding.ts";
+import { isRecorded } from "../../../model/volume-use.ts";
 import { TaskState, type Cluster, type Task } from "../../../proto/generated.ts";
 import { slotKey } from "../../store/schema.ts";
 import type { StoreView } from "../../store/tables.ts";
 import type { Draft } from "./draft.ts";
-import { isSticky, lastWithData, remembersNodes, volumeNodeOf } from "./slot-data.ts";
+import { lastWithData, remembersNodes, volumeNodeOf } from "./slot-history.ts";
 
 /**
  * Removes tasks from the store. `tasks` are those of one slot, or one task without a service. Removed are stopped
@@ -42,13 +44,13 @@ export function slotOf(view: StoreView, task: Task): Iterable<Task> {
 }
 
 /**
- * The task that records where the volumes of a slot are. It stays when the service is scaled down, so that
- * the slot finds its volumes when the service is scaled up again.
+ * The task that shows where the data of a slot is, if the service is sticky or the records of volumes do not. It stays
+ * when the service is scaled down, so that the slot finds its node when the service is scaled up again.
  */
 function volumeRecordOf(slot: readonly Task[], view: StoreView): Task | undefined {
   const [first] = slot;
   const service = first && first.slot !== 0 ? view.service.get(first.serviceId) : undefined;
-  if (!remembersNodes(service)) return undefined;
+  if (!remembersNodes(service) || (!isSticky(service) && slot.every(isRecorded))) return undefined;
   const isKnown = volumeNodeOf(slot, (id) => view.node.get(id), isSticky(service)) !== "";
   return isKnown ? lastWithData(slot, isSticky(service)) : undefined;
 }

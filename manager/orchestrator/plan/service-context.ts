@@ -9,21 +9,30 @@ import {
   stateOf,
 } from "../../../model/task-state.ts";
 import { dirtyTest, type IsDirty } from "../../../model/up-to-date.ts";
+import { staysWithData } from "../../../model/volume-binding.ts";
+import { Locator } from "../../../model/volume-location.ts";
 import { make } from "../../../proto/codec.ts";
-import { TaskState, type Service, type Task, type TaskOrigin } from "../../../proto/generated.ts";
+import {
+  TaskState,
+  VolumeWait,
+  type Service,
+  type Task,
+  type TaskOrigin,
+} from "../../../proto/generated.ts";
 import { slotKey } from "../../store/schema.ts";
 import type { StoreView } from "../../store/tables.ts";
+import { volumeLookupOf } from "../../store/volume-lookup.ts";
 import { heldBy } from "./dependencies.ts";
 import type { Draft } from "./draft.ts";
 import { newTask, type TaskSource } from "./new-task.ts";
 import { isJob } from "../../../model/workload.ts";
 import { lastGood } from "./release.ts";
 import { newestTask, type Slot } from "./slot.ts";
-import { bindingOf, DATA_NODE_WAIT_MS, isSticky, type DataContext } from "./slot-data.ts";
+import { bindingOf, DATA_NODE_WAIT_MS, sharedWaitEnd, type VolumeContext } from "./slot-data.ts";
 import { isForSpec } from "./update-origin.ts";
 
 /** The inputs of a plan for one service, apart from its tasks. */
-export interface ServiceContext extends TaskSource, DataContext {
+export interface ServiceContext extends TaskSource, VolumeContext {
   /** The stored tasks of a slot by its number, from all runs of a job. */
   readonly storedIn: (slot: number) => Iterable<Task>;
   readonly isDirty: IsDirty;
@@ -42,12 +51,15 @@ export function contextOf(service: Service, view: StoreView, now: number): Servi
   const graces = gracesOf(cluster);
   const held = heldBy(service, view);
   const refusal = (wanted: Service) => view.refusal("service", wanted)?.message ?? "";
+  const volumes = volumeLookupOf(view);
   const about = (one: Service, heldBack?: ServiceContext): ServiceContext => ({
     service: one,
     cluster,
     now,
     node,
     isGivenUp: (nodeId, spec) => isGivenUp(node(nodeId), { service: one, spec }, graces),
+    volumes,
+    locator: new Locator(one, volumes),
     storedIn: (slot) => view.task.by("slot", slotKey({ serviceId: one.id, slot, nodeId: "" })),
     isDirty: dirtyTest(one, node),
     held,
@@ -85,11 +97,12 @@ export function goalOf({ service }: ServiceContext): TaskState {
  * Whether `task` runs on a node that is drained or shuts down, and may stay until its successor runs. Tasks of jobs may
  * not stay: their work would be done twice.
  */
-export function isLeaving({ service, node }: ServiceContext, task: Task): boolean {
+export function isLeaving(ctx: ServiceContext, task: Task): boolean {
+  const { service, node } = ctx;
   if (task.nodeId === "" || isJob(service.spec) || stateOf(task) !== TaskState.RUNNING)
     return false;
   // Sticky volumes bind the successor to the same node, so there is nothing to wait for.
-  if (isSticky(service)) return false;
+  if (staysWithData(ctx)) return false;
   const host = node(task.nodeId);
   if (isShuttingDown(host) && hasData(task.spec)) return false;
   return isVacated(host) && !isLost(host);
@@ -125,6 +138,14 @@ export function originalIn(ctx: ServiceContext, slot: Slot): Task | undefined {
   return host?.status?.absence && !isVacated(host) && isAbandoned(ctx, task) ? task : undefined;
 }
 
+/** All tasks of the slot. That of a job has only those of the current run, so the earlier ones are added. */
+export function historyOf(ctx: ServiceContext, slot: Slot): readonly Task[] {
+  const tasks = [...slot.past, ...slot.wanted];
+  if (!isJob(ctx.service.spec) || slot.slot === 0) return tasks;
+  const ids = new Set(tasks.map(({ id }) => id));
+  return [...[...ctx.storedIn(slot.slot)].filter(({ id }) => !ids.has(id)), ...tasks];
+}
+
 /**
  * Creates a task in `slot`. It is only prepared (desired state READY) while something prevents its start: the delay
  * of its origin, its predecessor, or the dependencies of the service.
@@ -137,12 +158,8 @@ export function placeTask(
   given: TaskOrigin | null = null,
   mayLeave = false,
 ): void {
-  const tasks = [...slot.past, ...slot.wanted];
-  // A job's slot has only the tasks of the current run.
-  const earlier =
-    tasks.length === 0 && isJob(ctx.service.spec) ? [...ctx.storedIn(slot.slot)] : tasks;
   const isRestart = !isForSpec(given);
-  const { volumeNodeId, leftVolumes } = bindingOf(ctx, slot.slot === 0 ? [] : earlier, {
+  const { volumeNodeId, leftVolumes, volumeWait } = bindingOf(ctx, historyOf(ctx, slot), {
     slot: slot.slot,
     mayLeave,
     isRestart,
@@ -158,10 +175,12 @@ export function placeTask(
   const desired = waits ? TaskState.READY : goalOf(ctx);
   const task = newTask(ctx, slot, desired, ctx.held === "" ? origin : heldOrigin(ctx, origin));
   const traceparent = isRestart ? "" : traceparentOf(ctx.service);
-  draft.create(slot, { ...task, volumeNodeId, traceparent });
+  draft.create(slot, { ...task, volumeNodeId, volumeWait, traceparent });
   if (standsInFor !== "") draft.awaitRunning();
   // No event says that the node has no room.
-  if (volumeNodeId !== "") draft.wake(ctx.now + DATA_NODE_WAIT_MS);
+  if (volumeNodeId !== "" || volumeWait !== VolumeWait.NONE)
+    draft.wake(ctx.now + DATA_NODE_WAIT_MS);
+  if (volumeWait === VolumeWait.SHARED) draft.wake(sharedWaitEnd(ctx));
 }
 
 /** What continues the trace of the latest change. The runs of a schedule are none of its consequences. */

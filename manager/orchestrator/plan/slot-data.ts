@@ -1,126 +1,90 @@
 /** Where the data of a slot is, and whether its next task has to run there. */
-import { nodeFits } from "../../../model/constraint.ts";
+import { endOfWait } from "../../../model/end-of-wait.ts";
 import { importedNode } from "../../../model/imported.ts";
-import { hasDataOnNode, hasLocalVolume, leftVolumesOf } from "../../../model/task-data.ts";
-import { isDrained, isStandIn, type NodeLookup } from "../../../model/task-state.ts";
+import { hasLocalVolume } from "../../../model/task-data.ts";
+import { isWanted } from "../../../model/task-state.ts";
 import {
-  NodeState,
-  TaskState,
-  type LeftVolumes,
-  type Node,
-  type Service,
-  type Task,
-  type TaskSpec,
-} from "../../../proto/generated.ts";
-import { newestOf } from "../../../model/newest-task.ts";
+  bindingTo,
+  isSticky,
+  UNBOUND,
+  waitsFor,
+  type Binding,
+  type DataContext,
+} from "../../../model/volume-binding.ts";
+import type { VolumeLookup } from "../../../model/volume-copies.ts";
+import { slotCount, type Locator } from "../../../model/volume-location.ts";
+import { volumeRuntime, volumeSources } from "../../../model/volume-mounts.ts";
+import { hasStarted, isRecorded } from "../../../model/volume-use.ts";
+import { VolumeWait, type Service, type Task } from "../../../proto/generated.ts";
+import { bindingByTasks, type Successor } from "./slot-history.ts";
 
 /** How long a task waits for room on the node with its data, while that node is up. */
 export const DATA_NODE_WAIT_MS = 30_000;
 
-/** What decides where the tasks of a service find their data. */
-export interface DataContext {
-  readonly service: Service;
-  readonly node: NodeLookup;
-  /** Whether a task with this spec no longer waits for the node. */
-  readonly isGivenUp: (nodeId: string, spec: TaskSpec | null) => boolean;
+/** How long a new service waits for an older one to place a volume that both mount. */
+const SHARED_WAIT_MS = 5_000;
+
+/** A {@link DataContext} with the records of volumes. */
+export interface VolumeContext extends DataContext {
+  readonly now: number;
+  readonly volumes: VolumeLookup;
+  readonly locator: Locator;
 }
 
-/** The fields of a new task that concern its slot's data. */
-export interface Binding {
-  /** The only node that may run it; empty = any. */
-  readonly volumeNodeId: string;
-  readonly leftVolumes: LeftVolumes | null;
+/** Whether the records tell where the data of a slot with `tasks` is. */
+export function goesByRecords({ service }: VolumeContext, tasks: readonly Task[]): boolean {
+  return hasLocalVolume(service.spec?.task) && tasks.every(isRecorded);
 }
 
-/** The next task of a slot. */
-export interface Successor {
-  readonly slot: number;
-  /** Whether it may run on another node than the one with the data, although that one is up. */
-  readonly mayLeave: boolean;
-  readonly isRestart: boolean;
+/** When the service no longer waits for others to place the volumes that it shares with them. */
+export function sharedWaitEnd({ service, now }: VolumeContext): number {
+  return endOfWait(service.meta?.createdAtMs ?? 0, SHARED_WAIT_MS, now);
 }
 
-const UNBOUND: Binding = { volumeNodeId: "", leftVolumes: null };
-
-/** Whether each replica stays on the node that holds its volumes, whatever happens to that node. */
-export function isSticky(service: Service | undefined): boolean {
-  return service?.spec?.task?.placement?.stickyVolumes ?? false;
+function startsOneTask(service: Service): boolean {
+  const { mode, schedule } = service.spec ?? {};
+  return (
+    (mode === "replicated" || mode === "replicatedJob") && !schedule && slotCount(service) === 1
+  );
 }
 
-/** Whether the slots of the service remember their nodes, also while it is scaled down. */
-export function remembersNodes(service: Service | undefined): boolean {
-  if (!service || service.pendingDelete) return false;
-  return isSticky(service) || hasLocalVolume(service.spec?.task);
-}
-
-/** Whether the task may have written something on its node. */
-function hasStarted({ status }: Task): boolean {
-  const { state = TaskState.NEW, container } = status ?? {};
-  if (state >= TaskState.STARTING && state <= TaskState.COMPLETE) return true;
-  return state === TaskState.FAILED || Boolean(container);
-}
-
-/** The node on which the slot's data is after `task`; empty if the task does not tell. */
-function nodeWithData(task: Task, sticky: boolean): string {
-  const { nodeId, volumeNodeId, status, spec, origin } = task;
-  // A stand-in that has not taken over may never do so.
-  if (isStandIn(task)) return "";
-  if (sticky) {
-    const isUnused = status?.state === TaskState.REJECTED && !status.container;
-    return isUnused ? volumeNodeId : nodeId || volumeNodeId;
-  }
-  if (!hasDataOnNode(spec)) return "";
-  return hasStarted(task) ? nodeId : volumeNodeId || (origin?.leftVolumes?.nodeId ?? "");
-}
-
-/** The latest task of a slot that shows where its data is. */
-export function lastWithData(tasks: readonly Task[], sticky: boolean): Task | undefined {
-  return newestOf(tasks, (task) => nodeWithData(task, sticky) !== "");
-}
-
-/** The node that holds the data of a slot with `tasks`; empty if there is none, or it has left the swarm. */
-export function volumeNodeOf(tasks: readonly Task[], node: NodeLookup, sticky = true): string {
-  const last = lastWithData(tasks, sticky);
-  const nodeId = last ? nodeWithData(last, sticky) : "";
-  return node(nodeId) ? nodeId : "";
-}
-
-/** Whether a task of the service should wait for `host`, which has its data. */
-export function waitsFor({ service, isGivenUp }: DataContext, host: Node): boolean {
-  if (isSticky(service)) return true;
-  const spec = service.spec?.task ?? null;
-  const { constraints = [], scheduler = "" } = spec?.placement ?? {};
-  if (scheduler !== "" || isDrained(host) || !nodeFits(host, constraints)) return false;
-  return !isGivenUp(host.id, spec);
+/** Whether an older service mounts one of the volumes, as in a stack that is being deployed. Both should get the same copy. */
+function awaitsSharer(ctx: VolumeContext): boolean {
+  const { service, volumes } = ctx;
+  if (ctx.now >= sharedWaitEnd(ctx) || !startsOneTask(service)) return false;
+  const spec = service.spec?.task;
+  return volumeSources(spec).some((name) => {
+    const sharers = volumes.mounting({ runtime: volumeRuntime(spec), name });
+    const first = sharers.find(startsOneTask);
+    const isNew =
+      [...volumes.claimedBy({ service: first?.spec?.annotations?.name ?? "", slot: 1 })].length ===
+      0;
+    return !name.includes("{{") && first !== undefined && first.id !== service.id && isNew;
+  });
 }
 
 /**
- * Binds the successor of `tasks` to the node with their data, or notes that it leaves the data there. A bind mount binds
- * only to a node that is expected back: its directory may well be the same on all nodes. An imported slot begins on
- * the node that it had in the other swarm, which has its image and whatever it has written.
+ * Binds the successor of `tasks` to the node with their data, or notes that it leaves the data there. An imported slot
+ * begins on the node that it had in the other swarm, which has its image and whatever it has written.
  */
 export function bindingOf(
-  ctx: DataContext,
+  ctx: VolumeContext,
   tasks: readonly Task[],
-  { slot, mayLeave, isRestart }: Successor,
+  successor: Successor,
 ): Binding {
-  const first = tasks.some(hasStarted) ? undefined : ctx.node(importedNode(ctx.service, slot));
-  if (first && !mayLeave && waitsFor(ctx, first))
-    return { volumeNodeId: first.id, leftVolumes: null };
-  const spec = ctx.service.spec?.task;
-  const sticky = isSticky(ctx.service);
-  const remembers = remembersNodes(ctx.service);
-  const last = remembers || hasDataOnNode(spec) ? lastWithData(tasks, sticky) : undefined;
-  if (!last) return UNBOUND;
-  const nodeId = nodeWithData(last, sticky);
-  const host = ctx.node(nodeId);
-  const isWanted = remembers || host?.status?.state !== NodeState.READY;
-  if (host && isWanted && !mayLeave && waitsFor(ctx, host)) {
-    // A task that crashes on its empty volume must not hide where the data is.
-    const before = isRestart ? leftVolumesOf({ ...last, nodeId }) : null;
-    return { volumeNodeId: nodeId, leftVolumes: before };
-  }
-  if (!hasLocalVolume(spec) || !hasLocalVolume(last.spec)) return UNBOUND;
-  const hostname = host?.description?.hostname ?? "";
-  return { volumeNodeId: "", leftVolumes: { nodeId, hostname } };
+  const { slot, mayLeave } = successor;
+  if (slot === 0) return UNBOUND;
+  const locations = goesByRecords(ctx, tasks) ? ctx.locator.locate(slot) : undefined;
+  const hasRun = tasks.some(hasStarted) || locations?.some(({ own }) => own);
+  const first = hasRun ? undefined : ctx.node(importedNode(ctx.service, slot));
+  if (first && !mayLeave && waitsFor(ctx, first)) return { ...UNBOUND, volumeNodeId: first.id };
+  if (!locations) return bindingByTasks(ctx, tasks, successor);
+  const recorded = bindingTo(ctx, locations, mayLeave);
+  if (recorded) return recorded;
+  // A sticky service may have bind mounts too, and a task may have been waiting since before there were records.
+  const isBound =
+    isSticky(ctx.service) || tasks.some((task) => isWanted(task) && task.volumeNodeId !== "");
+  const { volumeNodeId } = isBound ? bindingByTasks(ctx, tasks, successor) : UNBOUND;
+  if (volumeNodeId !== "") return { ...UNBOUND, volumeNodeId };
+  return awaitsSharer(ctx) ? { ...UNBOUND, volumeWait: VolumeWait.SHARED } : UNBOUND;
 }

@@ -8,7 +8,7 @@ import {
   stateOf,
   type NodeLookup,
 } from "../../../model/task-state.ts";
-import { TaskState } from "../../../proto/generated.ts";
+import { TaskState, VolumeWait } from "../../../proto/generated.ts";
 import type { Slot, Slots } from "./slot.ts";
 import { type Steady, type SteadyGroup } from "./slot.ts";
 
@@ -47,7 +47,7 @@ export function steadyOf({ wanted, past }: Slot, node: NodeLookup): Steady | und
   if (task.nodeId !== "") {
     const host = node(task.nodeId);
     if (isLost(host) || isVacated(host)) return undefined;
-  } else if (task.volumeNodeId !== "") return undefined;
+  } else if (task.volumeNodeId !== "" || task.volumeWait !== VolumeWait.NONE) return undefined;
   const { origin } = task;
   return {
     version: indexOf(task.specVersion),

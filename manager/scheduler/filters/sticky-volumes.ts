@@ -1,23 +1,26 @@
+import { hasLocalVolume } from "../../../model/task-data.ts";
+import type { Task } from "../../../proto/generated.ts";
 import type { NodeInfo } from "../node-info.ts";
 import { nameOf, nodes, type Filter } from "./filter.ts";
 
-/** Whether the volumes of a replica are on another node that is still in the swarm. */
-function isElsewhere(volumeNodeId: string, { id, facts }: NodeInfo): boolean {
-  return volumeNodeId !== "" && volumeNodeId !== id && facts.isMember(volumeNodeId);
+/** Whether the volumes of a replica are on another node, which it has to wait for. */
+function isElsewhere({ volumeNodeId, spec }: Task, { id, facts }: NodeInfo): boolean {
+  if (volumeNodeId === "" || volumeNodeId === id) return false;
+  return facts.isMember(volumeNodeId) || (facts.waitsForVolumes() && hasLocalVolume(spec));
 }
 
-/** Accepts only the node that holds the volumes of a replica, until that node is removed. */
+/** Accepts only the node that holds the volumes of a replica. Once that is removed, the cluster's volume policy decides. */
 export const stickyVolumeFilter: Filter = {
   name: "sticky-volumes",
   about: "node",
-  prepare({ volumeNodeId }) {
-    return volumeNodeId === "" ? undefined : (info) => !isElsewhere(volumeNodeId, info);
+  prepare(task) {
+    return task.volumeNodeId === "" ? undefined : (info) => !isElsewhere(task, info);
   },
-  shortages({ volumeNodeId }, info) {
-    if (!isElsewhere(volumeNodeId, info)) return [];
+  shortages(task, info) {
+    if (!isElsewhere(task, info)) return [];
     const change = `move the replica's volumes to node ${nameOf(info)}`;
-    const available = "volumes on another node";
-    return [{ what: "sticky volumes", needed: `node ${volumeNodeId}`, available, change, cost: 2 }];
+    const [needed, available] = [`node ${task.volumeNodeId}`, "volumes on another node"];
+    return [{ what: "sticky volumes", needed, available, change, cost: 2 }];
   },
   explain: (count) => `volumes of the replica are not on ${nodes(count)}`,
 };

@@ -1,3 +1,4 @@
+import { setMaxListeners } from "node:events";
 import { every } from "../../../lib/clock.ts";
 import { silentLog } from "../../../lib/log.ts";
 import { SeededRandom } from "../../../lib/random.ts";
@@ -26,6 +27,8 @@ export interface HarnessOptions {
   readonly fate?: (task: Task) => Fate;
   /** How often proposals are committed, so that transactions race; 0 = each at once. */
   readonly commitEveryMs?: number;
+  /** Whether `loops` has the real scheduler. */
+  readonly hasScheduler?: boolean;
 }
 
 /** One manager's store in virtual time, with controllers under test and scripted agents. */
@@ -39,9 +42,10 @@ export class Harness {
   #abort = new AbortController();
   #running: Promise<unknown> = Promise.resolve();
 
-  private constructor({ loops, fate }: HarnessOptions) {
+  private constructor({ loops, fate, hasScheduler }: HarnessOptions) {
     this.store.attach(this.raft);
     this.agents = new ScriptedAgents(this, fate);
+    this.agents.assigns = !hasScheduler;
     this.#loops = loops;
   }
 
@@ -66,6 +70,7 @@ export class Harness {
   start(): void {
     this.#abort = new AbortController();
     const { signal } = this.#abort;
+    setMaxListeners(0, signal);
     const modules = { store: this.store, clock: this.clock, random: this.random, log: silentLog };
     this.#running = Promise.all([
       runController(this.agents, this, signal),

@@ -18,6 +18,7 @@ import {
   type Task,
 } from "../../../../proto/generated.ts";
 import { aNode, aService, aTask } from "../../../fakes/objects.ts";
+import { noVolumes } from "./no-volumes.ts";
 
 const NOW = 1_700_000_000_000;
 
@@ -43,6 +44,7 @@ const contextOf = (service: Service, now = NOW): ServiceContext => {
     heldBack: undefined,
     isGivenUp: (id: string) => isLost(node(id)),
     storedIn: () => [],
+    ...noVolumes(service),
   };
 };
 

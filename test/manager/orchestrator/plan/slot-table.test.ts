@@ -24,6 +24,7 @@ import {
   type Task,
 } from "../../../../proto/generated.ts";
 import { aNode, aService, aTask } from "../../../fakes/objects.ts";
+import { noVolumes } from "./no-volumes.ts";
 
 const NOW = 1_700_000_000_000;
 const UPDATE = NOW - 50_000;
@@ -164,6 +165,7 @@ describe("slot table", () => {
             heldBack: undefined,
             isGivenUp: (id: string) => isLost(node(id)),
             storedIn: () => [],
+            ...noVolumes(service),
           };
           planReplicated(ctx, slots, draft);
           const { creates, updates, services, wakeAt, awaitsRunning } = draft;

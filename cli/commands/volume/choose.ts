@@ -1,0 +1,43 @@
+import { chooseVolume } from "../../../client/calls/choose-volume.ts";
+import { SwarmError } from "../../../lib/errors.ts";
+import { shellWord } from "../../../lib/words.ts";
+import { apiOf, type SwarmCommand } from "../../command.ts";
+import type { Context } from "../../context.ts";
+import { dataWorkOf } from "../../data/data-work.ts";
+import { replicaNamed } from "../../data/replica-name.ts";
+import { boolFlag, textFlag } from "../../flags/option.ts";
+import { addPlaceFlags, type PlaceFlags } from "./place.ts";
+
+interface ChooseFlags extends PlaceFlags {
+  readonly empty?: boolean;
+  readonly quiet?: boolean;
+  readonly replica?: string;
+}
+
+/** `swarm volume choose VOLUME --node NODE`. */
+export function addVolumeChoose(command: SwarmCommand, context: Context): void {
+  command
+    .argument("VOLUME")
+    .addOption(boolFlag("empty", "Start without data if the node does not have the volume"))
+    .addOption(boolFlag("q,quiet", "Suppress progress output"))
+    .addOption(
+      textFlag(
+        "replica",
+        "The replica that is to use it, if several have their own copies",
+        "service.slot",
+      ),
+    );
+  addPlaceFlags(command, "The node whose copy is the current one").action(
+    async (name: string, flags: ChooseFlags) => {
+      const { node, runtime, empty } = flags;
+      if (!node)
+        throw new SwarmError(
+          "invalid",
+          `name the node with --node. To see the copies: swarm volume ls ${shellWord(name)}`,
+        );
+      const replica = flags.replica === undefined ? undefined : replicaNamed(flags.replica);
+      using work = dataWorkOf(await apiOf(command, context), context, flags);
+      await chooseVolume(work, { name, node, runtime }, { replica, empty });
+    },
+  );
+}

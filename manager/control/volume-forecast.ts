@@ -1,0 +1,46 @@
+/** What the records of local volumes add to a forecast. */
+import { gracesOf, isGivenUp } from "../../model/graces.ts";
+import { bindingTo, staysWithData, type DataContext } from "../../model/volume-binding.ts";
+import { holdsData, isOutdated, liveClaims } from "../../model/volume-copies.ts";
+import { Locator } from "../../model/volume-location.ts";
+import type { Service } from "../../proto/generated.ts";
+import type { PlannedService } from "../scheduler/forecast.ts";
+import type { StoreView } from "../store/tables.ts";
+import { volumeLookupOf } from "../store/volume-lookup.ts";
+
+/** How the orchestrator would bind the tasks of the service to their data. */
+export function dataRulesOf(
+  service: Service,
+  view: StoreView,
+): Pick<PlannedService, "bindingOf" | "staysWithData"> {
+  const [cluster] = view.cluster.all();
+  const graces = gracesOf(cluster);
+  const ctx: DataContext = {
+    service,
+    cluster,
+    node: (id) => view.node.get(id),
+    isGivenUp: (id, spec) => isGivenUp(view.node.get(id), { service, spec }, graces),
+  };
+  const locator = new Locator(service, volumeLookupOf(view));
+  return {
+    bindingOf: (slot) => bindingTo(ctx, locator.locate(slot), false),
+    staysWithData: staysWithData(ctx),
+  };
+}
+
+/** The names of the volumes whose current data is on those nodes, by the id of each service that needs it. */
+export function dataOn(
+  nodeIds: Iterable<string>,
+  view: StoreView,
+): ReadonlyMap<string, ReadonlySet<string>> {
+  const lookup = volumeLookupOf(view);
+  const found = new Map<string, Set<string>>();
+  for (const copy of [...nodeIds].flatMap((id) => [...view.volumeCopy.by("node", id)])) {
+    if (isOutdated(copy) || !holdsData(copy)) continue;
+    for (const { service, hasLeft } of liveClaims(copy, lookup)) {
+      const id = lookup.service(service)?.id;
+      if (id && !hasLeft) found.set(id, (found.get(id) ?? new Set<string>()).add(copy.name));
+    }
+  }
+  return found;
+}

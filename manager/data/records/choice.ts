@@ -1,0 +1,210 @@
+/** What changes in the records when a user makes one copy of a volume the current one. */
+import { SwarmError } from "../../../lib/errors.ts";
+import { hasEnded, isWanted } from "../../../model/task-state.ts";
+import {
+  claimOf,
+  holdsData,
+  isDeleted,
+  isNodeOwn,
+  liveClaims,
+  namesCopy,
+  replicaKey,
+  replicaOfTask,
+  volumeKey,
+  withClaims,
+  type Replica,
+  type VolumeLookup,
+} from "../../../model/volume-copies.ts";
+import { nodeScopeOf, replicaOf, volumeAt, volumeSources } from "../../../model/volume-mounts.ts";
+import {
+  VolumeCopyState as State,
+  VolumeWait,
+  type Service,
+  type VolumeCopy,
+} from "../../../proto/generated.ts";
+import { slotKey } from "../../store/schema.ts";
+import { volumeLookupOf } from "../../store/volume-lookup.ts";
+import { placeOf, type CopyDraft, type PlacedVolume } from "./copy-draft.ts";
+import { claimed, unclaimed } from "./task-use.ts";
+
+/** A user's choice. See `ChooseVolumeWork`. */
+export interface Choice extends PlacedVolume {
+  readonly replica: Replica | undefined;
+  readonly empty: boolean;
+}
+
+/** A slot of a service that exists. */
+export interface ChosenReplica {
+  readonly service: Service;
+  readonly slot: number;
+}
+
+/** What a choice does. */
+export interface Outcome {
+  /** Those that go on with the node's copies. */
+  readonly replicas: readonly ChosenReplica[];
+  readonly current: readonly VolumeCopy[];
+  /** The copies that the replicas leave, or that were in doubt, as they are afterwards. */
+  readonly others: readonly VolumeCopy[];
+}
+
+function refusal(text: string): SwarmError {
+  return new SwarmError("failed-precondition", text);
+}
+
+class Chooser {
+  readonly #choice: Choice;
+  readonly #draft: CopyDraft;
+  readonly #lookup: VolumeLookup;
+  readonly #newId: () => string;
+  readonly #current = new Map<string, PlacedVolume>();
+  readonly #others = new Map<string, PlacedVolume>();
+
+  constructor(choice: Choice, draft: CopyDraft, newId: () => string) {
+    this.#choice = choice;
+    this.#draft = draft;
+    this.#lookup = volumeLookupOf(draft.view);
+    this.#newId = newId;
+  }
+
+  run(): Outcome {
+    const draft = this.#draft;
+    const chosen = this.#take(this.#choice, true);
+    const rivals = [...this.#lookup.copies(volumeKey(chosen))].filter(({ id }) => id !== chosen.id);
+    const replicas = new Map<string, ChosenReplica>();
+    // The loop also visits the replicas that it adds.
+    const queue = [...this.#seeds(chosen, rivals)];
+    for (const replica of queue) {
+      const service = this.#lookup.service(replica.service);
+      if (!service || replicas.has(replicaKey(replica))) continue;
+      replicas.set(replicaKey(replica), { service, slot: replica.slot });
+      queue.push(...this.#turn(replica, service));
+    }
+    for (const rival of rivals)
+      if (holdsData(rival) && !isNodeOwn(rival) && this.#live(rival).length === 0)
+        this.#others.set(rival.id, placeOf(rival));
+    const others = [...this.#others.values()].flatMap((place) => draft.get(place) ?? []);
+    return {
+      replicas: [...replicas.values()],
+      current: [...this.#current.values()].flatMap((place) => draft.get(place) ?? []),
+      others: others.flatMap((other) => this.#retire(other)),
+    };
+  }
+
+  #live(copy: VolumeCopy): VolumeCopy["claims"] {
+    return liveClaims(copy, this.#lookup);
+  }
+
+  /** Makes the node's copy current. `mustExist` says whether data is expected there. */
+  #take(place: PlacedVolume, mustExist: boolean): VolumeCopy {
+    const copy = this.#draft.getOrMake(place, this.#newId);
+    const where = `volume ${copy.name} on node ${copy.hostname}`;
+    if (copy.state === State.INCOMING && copy.isPresent)
+      throw refusal(`${where} is left from a move or restore that did not finish: run that again`);
+    if (mustExist && !copy.isPresent && !this.#choice.empty)
+      throw refusal(`there is no ${where}. To start there without its data, add --empty`);
+    const fresh = isDeleted(copy) ? { dataId: this.#newId(), lastUsedAtMs: 0 } : {};
+    const claims = copy.claims.filter(
+      (claim) => !claim.hasLeft || this.#live(copy).includes(claim),
+    );
+    const next = withClaims({ ...copy, ...fresh, state: State.CURRENT, lostAtMs: 0 }, claims);
+    this.#current.set(copy.id, place);
+    this.#draft.put(next);
+    return next;
+  }
+
+  /** The replicas that the user means. */
+  #seeds(chosen: VolumeCopy, rivals: readonly VolumeCopy[]): readonly Replica[] {
+    const { replica } = this.#choice;
+    if (replica) return [this.#mustMount(replica, chosen)];
+    const known = [...this.#live(chosen).filter(({ slot }) => slot > 0), ...this.#waiting(chosen)];
+    if (known.length > 0 || isNodeOwn(chosen)) return known;
+    const used = rivals
+      .map((rival) => this.#live(rival).filter(({ slot, hasLeft }) => slot > 0 && !hasLeft))
+      .filter((claims) => claims.length > 0);
+    if (used.length <= 1) return used.flat();
+    const names = used.flat().map(replicaKey).toSorted().join(", ");
+    throw refusal(
+      `${names} use different copies of volume ${chosen.name}: name one with --replica`,
+    );
+  }
+
+  #mustMount(replica: Replica, chosen: VolumeCopy): Replica {
+    const service = this.#draft.view.service.resolve(replica.service);
+    const task = replicaOf(service, replica.slot);
+    const { mode } = service.spec ?? {};
+    const name = replicaKey(replicaOfTask(task));
+    if (mode === "global" || mode === "globalJob")
+      throw refusal(
+        `${replica.service} is a global service, so each of its tasks has its own copy`,
+      );
+    if (!volumeSources(task.spec).some((source) => namesCopy(source, task, chosen, this.#lookup)))
+      throw refusal(`${name} does not mount volume ${chosen.name}`);
+    return replicaOfTask(task);
+  }
+
+  #waiting(chosen: VolumeCopy): readonly Replica[] {
+    const tasks = this.#lookup
+      .mounting(chosen)
+      .flatMap(({ id }) => [...this.#draft.view.task.by("service", id)]);
+    return tasks
+      .filter((task) => isWanted(task) && task.volumeWait !== VolumeWait.NONE)
+      .filter((task) =>
+        volumeSources(task.spec).some((source) => namesCopy(source, task, chosen, this.#lookup)),
+      )
+      .map(replicaOfTask);
+  }
+
+  /** Gives the replica the node's copy of each of its volumes. Returns those that have shared the old copies and follow it. */
+  #turn(replica: Replica, service: Service): readonly Replica[] {
+    const [draft, { nodeId }] = [this.#draft, this.#choice];
+    const task = replicaOf(service, replica.slot);
+    return volumeSources(task.spec).flatMap((source) => {
+      const old = draft
+        .claimedBy(replica)
+        .filter((copy) => copy.nodeId !== nodeId && namesCopy(source, task, copy, this.#lookup));
+      const volume = volumeAt(source, task, nodeScopeOf(this.#lookup.node(nodeId)));
+      draft.put(claimed(this.#take({ nodeId, volume }, old.some(holdsData)), replica, false));
+      return old.flatMap((copy) => {
+        this.#others.set(copy.id, placeOf(copy));
+        draft.put(unclaimed(copy, replica));
+        return this.#live(copy).filter(
+          (claim) => claim.service !== replica.service && this.#follows(claim, copy),
+        );
+      });
+    });
+  }
+
+  /** A replica that runs on the old copy stays there. */
+  #follows(replica: Replica, old: VolumeCopy): boolean {
+    const serviceId = this.#lookup.service(replica.service)?.id ?? "";
+    const tasks = this.#draft.view.task.by(
+      "slot",
+      slotKey({ serviceId, slot: replica.slot, nodeId: "" }),
+    );
+    const runsThere = [...tasks].some(
+      (task) => task.nodeId === old.nodeId && isWanted(task) && !hasEnded(task),
+    );
+    return replica.slot > 0 && (!runsThere || claimOf(old, replica)?.hasLeft === true);
+  }
+
+  #retire(copy: VolumeCopy): readonly VolumeCopy[] {
+    if (this.#live(copy).length > 0) return [copy];
+    if (isDeleted(copy)) {
+      this.#draft.remove(copy);
+      return [];
+    }
+    const next = { ...copy, claims: [], state: State.SUPERSEDED, lostAtMs: 0 };
+    this.#draft.put(next);
+    return [next];
+  }
+}
+
+/**
+ * Adds the choice to the draft. A replica takes all its volumes on the node, and those that share them follow. A copy
+ * that no replica is left on is superseded.
+ * @throws SwarmError `failed-precondition` if the node lacks a volume, or it is not clear which replica is meant
+ */
+export function noteChoice(choice: Choice, draft: CopyDraft, newId: () => string): Outcome {
+  return new Chooser(choice, draft, newId).run();
+}

@@ -1,0 +1,60 @@
+import { SwarmError } from "../../lib/errors.ts";
+import { isLocalMount } from "../../model/task-data.ts";
+import { holdsData } from "../../model/volume-copies.ts";
+import { Locator } from "../../model/volume-location.ts";
+import { nodeScopeOf, replicaOf, volumeAt } from "../../model/volume-mounts.ts";
+import { workloadOf } from "../../model/workload.ts";
+import { make } from "../../proto/codec.ts";
+import { type Service, type TaskSpec } from "../../proto/generated.ts";
+import type { StoreView } from "../store/tables.ts";
+import { volumeLookupOf } from "../store/volume-lookup.ts";
+
+/** The node with the current copies of the slot's local volumes; undefined if it has none. */
+function nodeWithData(service: Service, slot: number, view: StoreView): string | undefined {
+  const locations = new Locator(service, volumeLookupOf(view)).locate(slot);
+  if (locations.length === 0) return undefined;
+  const copies = locations.flatMap(({ own, found }) => own ?? found).filter(holdsData);
+  const [nodeId, other] = new Set(copies.map((copy) => copy.nodeId));
+  if (nodeId && !other) return nodeId;
+  const name = `${service.spec?.annotations?.name}.${slot}`;
+  const cause = other
+    ? `it is not clear which node has the data of ${name}`
+    : `no node has data of ${name}`;
+  throw new SwarmError("failed-precondition", `${cause}. Next: swarm volume ls`);
+}
+
+/**
+ * The spec of a one-off task with the volumes of a replica, bound to the node that has their current copies.
+ * @throws SwarmError `failed-precondition` if there is no such node
+ */
+export function withVolumesOf(
+  spec: TaskSpec,
+  service: Service,
+  slot: number,
+  view: StoreView,
+): TaskSpec {
+  const { mode, task: original } = service.spec ?? {};
+  if (mode === "global" || mode === "globalJob")
+    throw new SwarmError(
+      "failed-precondition",
+      "a global service has other volumes on each node: use swarm service exec",
+    );
+  const nodeId = nodeWithData(service, slot, view);
+  const scope = nodeScopeOf(view.node.get(nodeId ?? ""));
+  const mounts = (workloadOf(original)?.mounts ?? []).map((mount) =>
+    // Templates would give the names of the one-off service.
+    isLocalMount(mount)
+      ? { ...mount, source: volumeAt(mount.source, replicaOf(service, slot), scope).name }
+      : mount,
+  );
+  const constraints = [
+    ...(spec.placement?.constraints ?? []),
+    ...(nodeId ? [`node.id==${nodeId}`] : []),
+  ];
+  const placement = make("Placement", { ...spec.placement, constraints, maxReplicas: 0 });
+  if (spec.runtime === "process")
+    return { ...spec, placement, process: { ...spec.process, mounts } };
+  return spec.runtime === "container"
+    ? { ...spec, placement, container: { ...spec.container, mounts } }
+    : spec;
+}

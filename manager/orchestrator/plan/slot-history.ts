@@ -1,0 +1,78 @@
+/**
+ * Where the data of a slot is, according to its tasks. That decides for bind mounts, for a sticky service without volumes,
+ * and for tasks that the records of volumes do not include yet.
+ */
+import { newestOf } from "../../../model/newest-task.ts";
+import { hasDataOnNode, hasLocalVolume, leftVolumesOf } from "../../../model/task-data.ts";
+import { isStandIn, type NodeLookup } from "../../../model/task-state.ts";
+import {
+  isSticky,
+  UNBOUND,
+  waitsFor,
+  type Binding,
+  type DataContext,
+} from "../../../model/volume-binding.ts";
+import { hasStarted } from "../../../model/volume-use.ts";
+import { NodeState, TaskState, type Service, type Task } from "../../../proto/generated.ts";
+
+/** The next task of a slot. */
+export interface Successor {
+  readonly slot: number;
+  /** Whether it may run on another node than the one with the data, although that one is up. */
+  readonly mayLeave: boolean;
+  readonly isRestart: boolean;
+}
+
+/** Whether the slots of the service remember their nodes, also while it is scaled down. */
+export function remembersNodes(service: Service | undefined): boolean {
+  if (!service || service.pendingDelete) return false;
+  return isSticky(service) || hasLocalVolume(service.spec?.task);
+}
+
+/** The node on which the slot's data is after `task`; empty if the task does not tell. */
+function nodeWithData(task: Task, sticky: boolean): string {
+  const { nodeId, volumeNodeId, status, spec, origin } = task;
+  // A stand-in that has not taken over may never do so.
+  if (isStandIn(task)) return "";
+  if (sticky) {
+    const isUnused = status?.state === TaskState.REJECTED && !status.container;
+    return isUnused ? volumeNodeId : nodeId || volumeNodeId;
+  }
+  if (!hasDataOnNode(spec)) return "";
+  return hasStarted(task) ? nodeId : volumeNodeId || (origin?.leftVolumes?.nodeId ?? "");
+}
+
+/** The latest task of a slot that shows where its data is. */
+export function lastWithData(tasks: readonly Task[], sticky: boolean): Task | undefined {
+  return newestOf(tasks, (task) => nodeWithData(task, sticky) !== "");
+}
+
+/** The node that holds the data of a slot with `tasks`; empty if there is none, or it has left the swarm. */
+export function volumeNodeOf(tasks: readonly Task[], node: NodeLookup, sticky = true): string {
+  const last = lastWithData(tasks, sticky);
+  const nodeId = last ? nodeWithData(last, sticky) : "";
+  return node(nodeId) ? nodeId : "";
+}
+
+/** A bind mount binds only to a node that is expected back: its directory may well be the same on all nodes. */
+export function bindingByTasks(
+  ctx: DataContext,
+  tasks: readonly Task[],
+  { mayLeave, isRestart }: Successor,
+): Binding {
+  const spec = ctx.service.spec?.task;
+  const sticky = isSticky(ctx.service);
+  const remembers = remembersNodes(ctx.service);
+  const last = remembers || hasDataOnNode(spec) ? lastWithData(tasks, sticky) : undefined;
+  if (!last) return UNBOUND;
+  const nodeId = nodeWithData(last, sticky);
+  const host = ctx.node(nodeId);
+  const isWanted = remembers || host?.status?.state !== NodeState.READY;
+  if (host && isWanted && !mayLeave && waitsFor(ctx, host)) {
+    // A task that crashes on its empty volume must not hide where the data is.
+    const before = isRestart ? leftVolumesOf({ ...last, nodeId }) : null;
+    return { ...UNBOUND, volumeNodeId: nodeId, leftVolumes: before };
+  }
+  if (!hasLocalVolume(spec) || !hasLocalVolume(last.spec)) return UNBOUND;
+  return { ...UNBOUND, leftVolumes: { nodeId, hostname: host?.description?.hostname ?? "" } };
+}

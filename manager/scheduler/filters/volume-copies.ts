@@ -1,0 +1,88 @@
+import { copyId, isOutdated } from "../../../model/volume-copies.ts";
+import { volumeSources, volumesOf } from "../../../model/volume-mounts.ts";
+import { VolumeWait, type Task, type VolumeCopy } from "../../../proto/generated.ts";
+import type { NodeInfo } from "../node-info.ts";
+import { nameOf, nodes, type Filter } from "./filter.ts";
+
+/** Refuses the nodes on which the task would mount a copy that `isBarred`. */
+function copyFilter(
+  name: string,
+  isBarred: (copy: VolumeCopy) => boolean,
+  {
+    available,
+    change,
+  }: { readonly available: string; readonly change: (copy: VolumeCopy, node: string) => string },
+): Filter {
+  const barred = (task: Task, { id, node, facts }: NodeInfo): readonly VolumeCopy[] =>
+    volumesOf(task, node)
+      .flatMap((volume) => facts.volumeCopy(copyId(id, volume)) ?? [])
+      .filter(isBarred);
+  return {
+    name,
+    about: "node",
+    prepare: (task) =>
+      volumeSources(task.spec).length === 0 ? undefined : (info) => barred(task, info).length === 0,
+    shortages: (task, info) =>
+      barred(task, info).map((copy) => ({
+        what: `volume ${copy.name}`,
+        needed: "its current copy",
+        available,
+        change: change(copy, nameOf(info)),
+        cost: 2,
+      })),
+    explain: (count) => `${available} of a volume on ${nodes(count)}`,
+  };
+}
+
+/** No task starts on old or incomplete data, unless a user has chosen that copy. */
+export const outdatedCopyFilter: Filter = copyFilter("outdated-volume", isOutdated, {
+  available: "an outdated copy",
+  change: ({ name }, node) =>
+    `remove the old copy of volume ${name} from node ${node}, or use it: swarm volume choose ${name} --node ${node}`,
+});
+
+/** No task starts on a copy while an operation depends on it staying as it is. */
+export const lockedCopyFilter: Filter = copyFilter("locked-volume", ({ isLocked }) => isLocked, {
+  available: "a move or restore",
+  change: ({ name }, node) => `wait for the command that works on volume ${name} on node ${node}`,
+});
+
+function waitFilter(name: keyof typeof VolumeWait, available: string, change: string): Filter {
+  const wait = VolumeWait[name];
+  return {
+    name: `${name.toLowerCase()}-volume`,
+    about: "node",
+    prepare: ({ volumeWait }) => (volumeWait === wait ? () => false : undefined),
+    shortages: ({ volumeWait }) =>
+      volumeWait === wait
+        ? [{ what: "volumes", needed: "their current data", available, change, cost: 1 }]
+        : [],
+    explain: () => available,
+  };
+}
+
+const CHOOSE = `see "swarm volume ls", then "swarm volume choose"`;
+
+/** Each refuses all nodes for the tasks that the orchestrator lets wait for that reason. */
+export const volumeWaitFilters: readonly Filter[] = [
+  waitFilter(
+    "UNCLEAR",
+    "several nodes have its volume, and it is not known which copy is current",
+    `choose the current copy: ${CHOOSE}`,
+  ),
+  waitFilter(
+    "LOST",
+    "its volume was deleted, or is on a node that was removed",
+    `restore the volume from a backup, or start without its data: ${CHOOSE} with --empty`,
+  ),
+  waitFilter(
+    "SPLIT",
+    "its volumes are on different nodes",
+    `bring the volumes to one node, or start without one of them: ${CHOOSE} with --empty`,
+  ),
+  waitFilter(
+    "SHARED",
+    "waiting for another service to create a volume that both use",
+    "wait a few seconds",
+  ),
+];

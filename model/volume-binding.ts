@@ -1,0 +1,105 @@
+/** Whether the next task of a replica has to run on the node with its data, may leave that, or has to wait. */
+import {
+  VolumePolicy,
+  VolumeWait,
+  type Cluster,
+  type LeftVolumes,
+  type Node,
+  type Service,
+  type TaskSpec,
+  type VolumeCopy,
+} from "../proto/generated.ts";
+import { nodeFits } from "./constraint.ts";
+import { hasLocalVolume } from "./task-data.ts";
+import { isDrained, type NodeLookup } from "./task-state.ts";
+import { isDeleted } from "./volume-copies.ts";
+import { lastUsed, type Location } from "./volume-location.ts";
+
+/** What decides where the tasks of a service find their data. */
+export interface DataContext {
+  readonly service: Service;
+  readonly cluster: Cluster | undefined;
+  readonly node: NodeLookup;
+  /** Whether a task with this spec no longer waits for the node. */
+  readonly isGivenUp: (nodeId: string, spec: TaskSpec | null) => boolean;
+}
+
+/** The fields of a new task that concern its slot's data. */
+export interface Binding {
+  /** The only node that may run it; empty = any. */
+  readonly volumeNodeId: string;
+  readonly leftVolumes: LeftVolumes | null;
+  readonly volumeWait: VolumeWait;
+}
+
+/** A task that may run anywhere, and leaves nothing behind. */
+export const UNBOUND: Binding = {
+  volumeNodeId: "",
+  leftVolumes: null,
+  volumeWait: VolumeWait.NONE,
+};
+
+type Subject = Pick<DataContext, "service" | "cluster">;
+
+/** Whether the service asks for each replica to stay on its node, whatever happens to that node. */
+export function isSticky(service: Service | undefined): boolean {
+  return service?.spec?.task?.placement?.stickyVolumes ?? false;
+}
+
+function mustWait({ service, cluster }: Subject): boolean {
+  return cluster?.spec?.volumePolicy === VolumePolicy.WAIT && hasLocalVolume(service.spec?.task);
+}
+
+/** Whether the replicas of the service stay with their data: by its own setting, or that of the cluster. */
+export function staysWithData(subject: Subject): boolean {
+  return isSticky(subject.service) || mustWait(subject);
+}
+
+/** Whether a task of the service should wait for `host`, which has its data. */
+export function waitsFor(ctx: DataContext, host: Node): boolean {
+  if (staysWithData(ctx)) return true;
+  const spec = ctx.service.spec?.task ?? null;
+  const { constraints = [], scheduler = "" } = spec?.placement ?? {};
+  if (scheduler !== "" || isDrained(host) || !nodeFits(host, constraints)) return false;
+  return !ctx.isGivenUp(host.id, spec);
+}
+
+function leaving(copy: VolumeCopy | undefined): LeftVolumes | null {
+  return copy && !isDeleted(copy) ? { nodeId: copy.nodeId, hostname: copy.hostname } : null;
+}
+
+/**
+ * The binding of a replica whose volumes are at `locations`; undefined if none of them has a copy yet.
+ * @param mayLeave whether it has waited in vain for room on the node with its data
+ */
+export function bindingTo(
+  ctx: DataContext,
+  locations: readonly Location[],
+  mayLeave: boolean,
+): Binding | undefined {
+  const waiting = (volumeWait: VolumeWait): Binding => ({ ...UNBOUND, volumeWait });
+  if (locations.some(({ own, found }) => !own && found.length > 1))
+    return waiting(VolumeWait.UNCLEAR);
+  const own = lastUsed(locations.flatMap((one) => one.own ?? []));
+  const main = locations.find((one) => (own ? one.own === own : one.found.length === 1));
+  if (!main) return undefined;
+  const other = main.found.length === 1 ? main.found[0] : undefined;
+  // A copy that was left behind is older, so only the default policy settles for it.
+  const spare = other === main.left && own && mustWait(ctx) ? undefined : other;
+  const exists = (copy: VolumeCopy): boolean =>
+    !isDeleted(copy) && ctx.node(copy.nodeId) !== undefined;
+  const isAwaited = ({ nodeId }: VolumeCopy): boolean => {
+    const host = ctx.node(nodeId);
+    return host !== undefined && !mayLeave && waitsFor(ctx, host);
+  };
+  const choices = [own, spare].filter((copy) => copy !== undefined);
+  const target = choices.filter(exists).find(isAwaited);
+  if (!target && mustWait(ctx)) return waiting(VolumeWait.LOST);
+  const nodeId = (target ?? choices.find(isAwaited))?.nodeId ?? "";
+  const elsewhere = locations
+    .flatMap((one) => one.own ?? one.found)
+    .find((copy) => copy.nodeId !== nodeId && !isDeleted(copy));
+  if (elsewhere && elsewhere !== own && mustWait(ctx)) return waiting(VolumeWait.SPLIT);
+  const before = locations.flatMap(({ left }) => left ?? []).find((copy) => copy.nodeId !== nodeId);
+  return { ...UNBOUND, volumeNodeId: nodeId, leftVolumes: leaving(elsewhere ?? before) };
+}

@@ -1,0 +1,147 @@
+/** Where the data of a replica is, according to the records of its volumes. */
+import type { Service, Task, VolumeCopy } from "../proto/generated.ts";
+import { nodeFits } from "./constraint.ts";
+import { replicasOf } from "./scale.ts";
+import {
+  activeClaims,
+  claimOf,
+  holdsData,
+  isNodeOwn,
+  isOutdated,
+  liveClaims,
+  namesCopy,
+  replicaOfTask,
+  volumeKey,
+  type Replica,
+  type VolumeLookup,
+} from "./volume-copies.ts";
+import {
+  isPerNode,
+  isPerSlot,
+  nodeScopeOf,
+  replicaOf,
+  volumeAt,
+  volumeSources,
+} from "./volume-mounts.ts";
+
+/** What the records say about one volume of a replica. */
+export interface Location {
+  /** The copy that it has used last. */
+  readonly own: VolumeCopy | undefined;
+  /** A copy that it has left behind. */
+  readonly left: VolumeCopy | undefined;
+  /** The copy to start on if it has none, or cannot get to its own. If there are several, nobody can tell which. */
+  readonly found: readonly VolumeCopy[];
+}
+
+/** How many slots the service has. */
+export function slotCount(service: Service): number {
+  const { spec } = service;
+  return spec?.mode === "replicatedJob" ? spec.replicatedJob.totalCompletions : replicasOf(service);
+}
+
+/** Those of `copies` that pass the test, or else all. */
+function preferring(
+  copies: readonly VolumeCopy[],
+  test: (copy: VolumeCopy) => boolean,
+): readonly VolumeCopy[] {
+  return copies.some(test) ? copies.filter(test) : copies;
+}
+
+/** The copy that was used last. */
+export function lastUsed(copies: readonly VolumeCopy[]): VolumeCopy | undefined {
+  return copies.toSorted((a, b) => b.lastUsedAtMs - a.lastUsedAtMs || (a.id < b.id ? -1 : 1))[0];
+}
+
+/** Finds the data of the replicas of one service, in one state of the store. */
+export class Locator {
+  readonly #service: Service;
+  readonly #lookup: VolumeLookup;
+  /** By source: the copies that the replicas which share that name may take, one each. */
+  readonly #free = new Map<string, readonly VolumeCopy[]>();
+
+  constructor(service: Service, lookup: VolumeLookup) {
+    this.#service = service;
+    this.#lookup = lookup;
+  }
+
+  /** One location for each local volume of the slot. */
+  locate(slot: number): readonly Location[] {
+    const task = replicaOf(this.#service, slot);
+    return volumeSources(task.spec).map((source) => this.#locate(source, task));
+  }
+
+  #claimed(source: string, task: Task): readonly VolumeCopy[] {
+    return [...this.#lookup.claimedBy(replicaOfTask(task))].filter(
+      (copy) => !copy.isRemote && !isOutdated(copy) && namesCopy(source, task, copy, this.#lookup),
+    );
+  }
+
+  #locate(source: string, task: Task): Location {
+    const replica = replicaOfTask(task);
+    const claimed = this.#claimed(source, task);
+    const own = claimed.find((copy) => claimOf(copy, replica)?.hasLeft === false);
+    const left = lastUsed(claimed.filter((copy) => copy !== own && holdsData(copy)));
+    const isShared = !isPerSlot(source) && slotCount(this.#service) > 1;
+    let found: readonly VolumeCopy[] = [];
+    if (isShared) found = own || left ? [] : this.#oneOfFree(source, task);
+    else if (own) found = this.#inPlaceOf(own, this.#filled(source, task));
+    else found = this.#forNewReplica(this.#filled(source, task), replica);
+    return { own, left, found: found.length === 0 && left ? [left] : found };
+  }
+
+  /** The current copies of the volume that have data. */
+  #filled(source: string, task: Task): readonly VolumeCopy[] {
+    if (isPerNode(source)) return [];
+    const key = volumeKey(volumeAt(source, task, nodeScopeOf(undefined)));
+    const usable = [...this.#lookup.copies(key)].filter(
+      (copy) => !isOutdated(copy) && holdsData(copy) && !isNodeOwn(copy),
+    );
+    return preferring(usable, (copy) => copy.claims.length === 0 || activeClaims(copy).length > 0);
+  }
+
+  #fits({ nodeId }: VolumeCopy): boolean {
+    const node = this.#lookup.node(nodeId);
+    return (
+      node !== undefined && nodeFits(node, this.#service.spec?.task?.placement?.constraints ?? [])
+    );
+  }
+
+  /** A copy that someone has put there, or that the services which shared `own` have gone on with. */
+  #inPlaceOf(own: VolumeCopy, filled: readonly VolumeCopy[]): readonly VolumeCopy[] {
+    const isRelated = (copy: VolumeCopy): boolean =>
+      copy.claims.length === 0 || activeClaims(copy).some((claim) => claimOf(own, claim));
+    return filled.filter((copy) => copy !== own && isRelated(copy) && this.#fits(copy));
+  }
+
+  #forNewReplica(filled: readonly VolumeCopy[], { service }: Replica): readonly VolumeCopy[] {
+    // Services that constraints keep apart have independent data under one name.
+    const isOthers = (copy: VolumeCopy): boolean =>
+      liveClaims(copy, this.#lookup).some((claim) => claim.service !== service);
+    const meant = filled.filter((copy) => this.#fits(copy) || !isOthers(copy));
+    const found = preferring(meant, (copy) => this.#fits(copy));
+    // So have the replicas of one service, and any of their copies is as good as another.
+    const isOfReplicas = (found[0]?.claims ?? []).some((first) =>
+      found.every((copy) => activeClaims(copy).some((claim) => claim.service === first.service)),
+    );
+    const last = lastUsed(found);
+    return isOfReplicas && last ? [last] : found;
+  }
+
+  /** The slots without a copy take those that none of the service's replicas has, in order. */
+  #oneOfFree(source: string, task: Task): readonly VolumeCopy[] {
+    const { service } = replicaOfTask(task);
+    const free =
+      this.#free.get(source) ??
+      this.#filled(source, task)
+        .filter(
+          (copy) => this.#fits(copy) && copy.claims.every((claim) => claim.service !== service),
+        )
+        .toSorted((a, b) => (a.id < b.id ? -1 : 1));
+    this.#free.set(source, free);
+    let rank = 0;
+    for (let slot = 1; slot < task.slot && rank < free.length; slot++)
+      if (this.#claimed(source, { ...task, slot }).length === 0) rank++;
+    return free.slice(rank, rank + 1);
+  }
+}

@@ -1,0 +1,364 @@
+import assert from "node:assert/strict";
+import { copyFindings } from "../../../health/copy-findings.ts";
+import type { Facts } from "../../../health/facts.ts";
+import { dataOn, dataRulesOf } from "../../../manager/control/volume-forecast.ts";
+import { withVolumesOf } from "../../../manager/data/run-volumes.ts";
+import { workloadOf } from "../../../model/workload.ts";
+import { make } from "../../../proto/codec.ts";
+import { NodeAvailability, NodeState, TaskState, VolumePolicy } from "../../../proto/generated.ts";
+import { RecordCluster, type Wanted } from "./record-cluster.ts";
+
+describe("the records of local volumes", () => {
+  let cluster: RecordCluster;
+  beforeEach(async () => void (cluster = await RecordCluster.open()));
+  afterEach(() => cluster.harness.stop());
+
+  const NODES = ["node1", "node2", "node3"];
+  const only = async (...open: string[]) => {
+    for (const id of NODES)
+      await cluster.harness.setAvailability(
+        id,
+        open.includes(id) ? NodeAvailability.ACTIVE : NodeAvailability.PAUSE,
+      );
+  };
+  /** Creates the service while only that node takes tasks. */
+  const createOn = async (node: string, name: string, wanted?: Wanted) => {
+    await only(node);
+    await cluster.create(name, wanted);
+    await only(...NODES);
+  };
+  const set = async (node: string, state: NodeState) => {
+    await cluster.harness.setNodeState(node, state);
+    await cluster.settle();
+  };
+  const removeNode = async (id: string) => {
+    await set(id, NodeState.DOWN);
+    await cluster.harness.store.update((tx) => {
+      for (const task of tx.view.task.by("node", id))
+        tx.update("task", { ...task, status: make("TaskStatus", { state: TaskState.ORPHANED }) });
+      tx.remove("node", tx.view.node.resolve(id));
+    });
+    await cluster.settle();
+  };
+  const waitPolicy = () =>
+    cluster.harness.store.update((tx) =>
+      tx.create(
+        "cluster",
+        make("Cluster", {
+          id: "c",
+          spec: make("ClusterSpec", { volumePolicy: VolumePolicy.WAIT }),
+        }),
+      ),
+    );
+  /** db has run on node3, which was away for a while, and has started empty on node2. */
+  const failOver = async (wanted?: Wanted) => {
+    await createOn("node3", "db", wanted);
+    await only("node2", "node3");
+    await set("node3", NodeState.DOWN);
+    await set("node3", NodeState.READY);
+    await only(...NODES);
+  };
+  const findings = () => {
+    const nodes = NODES.map((ID) => ({ ID, Status: { State: "ready" } }));
+    return copyFindings(cluster.listed(true), {
+      nowMs: cluster.harness.clock.now(),
+      nodes,
+    } as unknown as Facts);
+  };
+
+  describe("place a task on the current copy", () => {
+    it("after its service was scaled to 0, which keeps no task for that", async () => {
+      await createOn("node3", "db");
+      await cluster.scale("db", 0);
+      assert.deepEqual(cluster.harness.tasks(cluster.service("db").id), []);
+      assert.deepEqual(cluster.copies(), ["data node3 current db.1"]);
+      assert.equal(cluster.listed()[0]?.IsProtected, true);
+      await cluster.scale("db", 1);
+      assert.deepEqual(cluster.places("db"), ["node3"]);
+    });
+
+    it("after its service was removed and created again, and not on the copy that it left", async () => {
+      await failOver();
+      await cluster.remove("db");
+      await cluster.create("db");
+      assert.deepEqual(cluster.places("db"), ["node2"]);
+    });
+
+    for (const mode of [undefined, "job"] as const)
+      it(`in a new ${mode ?? "service"}, if one node has the volume`, async () => {
+        cluster.disk("node3").add("data");
+        await cluster.settle();
+        await cluster.create("other", mode && { mode });
+        assert.deepEqual(cluster.places("other"), ["node3"]);
+        assert.deepEqual(cluster.copies(), ["data node3 current other.1"]);
+      });
+
+    it("of each slot, if the name has the slot in it", async () => {
+      cluster.disk("node3").add("db-1").add("db-2");
+      await cluster.settle();
+      await cluster.create("db", { volumes: ["db-{{.Task.Slot}}"], replicas: 3 });
+      assert.deepEqual(cluster.places("db").slice(0, 2), ["node3", "node3"]);
+      assert.notEqual(cluster.places("db")[2], "node3");
+    });
+
+    it("with another service that is created at the same time", async () => {
+      await Promise.all([cluster.add("app"), cluster.add("proxy")]);
+      await cluster.settle();
+      assert.deepEqual(cluster.places("proxy"), cluster.places("app"));
+      assert.equal(cluster.copies().length, 1);
+    });
+
+    it("for `swarm run`, under the name that the replica uses", async () => {
+      await createOn("node3", "db", { volumes: ["{{.Service.Name}}-{{.Task.Slot}}"] });
+      const db = cluster.service("db");
+      const spec = withVolumesOf(db.spec!.task!, db, 1, cluster.harness.store.view);
+      assert.deepEqual(spec.placement?.constraints, ["node.id==node3"]);
+      assert.equal(workloadOf(spec)?.mounts[0]?.source, "db-1");
+      assert.throws(
+        () => withVolumesOf(spec, db, 2, cluster.harness.store.view),
+        /no node has data of db.2/,
+      );
+    });
+
+    it("in forecasts too", async () => {
+      await createOn("node3", "db");
+      await cluster.scale("db", 0);
+      const { view } = cluster.harness.store;
+      assert.equal(dataRulesOf(cluster.service("db"), view).bindingOf(1)?.volumeNodeId, "node3");
+      assert.deepEqual(
+        [...dataOn(["node3"], view)],
+        [[cluster.service("db").id, new Set(["data"])]],
+      );
+    });
+  });
+
+  describe("know independent data under one name", () => {
+    it("of a global service, which binds no other", async () => {
+      await cluster.create("agent", { mode: "global" });
+      await createOn("node2", "reader");
+      assert.deepEqual(cluster.copies(), [
+        "data node1 current agent.0",
+        "data node2 current agent.0 reader.1",
+        "data node3 current agent.0",
+      ]);
+    });
+
+    it("of replicas, which each return to their own or take one that is free", async () => {
+      for (const node of ["node2", "node3"]) cluster.disk(node).add("data");
+      await cluster.settle();
+      await cluster.create("web", { replicas: 2 });
+      assert.deepEqual(cluster.places("web"), ["node2", "node3"]);
+      await cluster.remove("web");
+      await cluster.create("web", { replicas: 2 });
+      assert.deepEqual(cluster.copies(), ["data node2 current web.1", "data node3 current web.2"]);
+    });
+
+    it("of services that constraints keep apart", async () => {
+      await cluster.create("a", { constraints: ["node.id==node1"] });
+      await cluster.create("b", { constraints: ["node.id==node2"] });
+      assert.deepEqual(cluster.copies(), ["data node1 current a.1", "data node2 current b.1"]);
+    });
+  });
+
+  describe("say when the current copy is not known", () => {
+    it("and let a new service wait until one is chosen", async () => {
+      for (const node of ["node1", "node3"]) cluster.disk(node).add("data");
+      await cluster.settle();
+      await cluster.create("db");
+      assert.match(cluster.places("db")[0]!, /not known which copy is current/);
+      assert.deepEqual(
+        findings().map(({ Code }) => Code),
+        ["volume-copies-unclear"],
+      );
+      await cluster.choose("node3");
+      assert.deepEqual(cluster.places("db"), ["node3"]);
+      assert.deepEqual(cluster.copies(), ["data node1 superseded", "data node3 current db.1"]);
+    });
+
+    it("because another one appears beside the one in use", async () => {
+      await createOn("node1", "db");
+      cluster.disk("node2").add("data");
+      await cluster.settle();
+      assert.deepEqual(cluster.copies(), [
+        "data node1 current db.1 !unclear",
+        "data node2 current !unclear",
+      ]);
+      await cluster.choose("node2");
+      assert.deepEqual(cluster.places("db"), ["node2"]);
+      assert.deepEqual(findings(), []);
+    });
+  });
+
+  describe("keep a start without data visible", () => {
+    it("through updates, scaling and a new leader", async () => {
+      await failOver();
+      await cluster.harness.newImage(cluster.service("db").id, "other");
+      await cluster.scale("db", 0);
+      await cluster.harness.stop();
+      cluster.harness.start();
+      await cluster.scale("db", 1);
+      assert.deepEqual(cluster.copies(), [
+        "data node2 current db.1",
+        "data node3 left-behind -db.1 !left",
+      ]);
+      const [finding] = findings();
+      assert.equal(finding?.Next, "swarm volume choose data --node node3");
+      assert.match(finding.Evidence, /new data instead: swarm volume choose data --node node2/);
+    });
+
+    it("also if constraints keep a new service from the only copy", async () => {
+      cluster.disk("node3").add("data");
+      await cluster.settle();
+      await cluster.create("db", { constraints: ["node.id==node1"] });
+      assert.deepEqual(cluster.copies(), [
+        "data node1 current db.1",
+        "data node3 left-behind -db.1 !left",
+      ]);
+    });
+
+    it("until the replica returns to its old data, with all its volumes", async () => {
+      await failOver({ volumes: ["conf", "data"] });
+      const steps = await cluster.choose("node3");
+      assert.deepEqual(cluster.places("db"), ["node3"]);
+      assert.deepEqual(cluster.copies(), [
+        "conf node2 superseded",
+        "conf node3 current db.1",
+        "data node2 superseded",
+        "data node3 current db.1",
+      ]);
+      assert.equal(steps.at(-1), "moved db.1 node3");
+    });
+
+    it("or the new data is accepted, which restarts nothing", async () => {
+      await failOver();
+      const running = () => cluster.harness.running(cluster.service("db").id);
+      const [before] = running();
+      await cluster.choose("node2");
+      assert.deepEqual(
+        running().map(({ id, origin }) => [id, origin?.leftVolumes]),
+        [[before?.id, null]],
+      );
+      assert.deepEqual(cluster.copies(), ["data node2 current db.1", "data node3 superseded"]);
+    });
+
+    it("and refuse a choice on whose node the replica cannot run, before it stops", async () => {
+      await failOver();
+      await only("node2");
+      await assert.rejects(cluster.choose("node3"), /db.1 cannot run on node node3/);
+      await assert.rejects(cluster.choose("node1"), /there is no volume data on node node1/);
+      assert.deepEqual(cluster.places("db"), ["node2"]);
+    });
+  });
+
+  it("start no task on a superseded copy, unless it is chosen", async () => {
+    await failOver();
+    await cluster.choose("node2");
+    await only("node2", "node3");
+    await set("node2", NodeState.DOWN);
+    assert.match(cluster.places("db")[0]!, /an outdated copy of a volume on 1 node/);
+    await cluster.choose("node3");
+    assert.deepEqual(cluster.places("db"), ["node3"]);
+  });
+
+  describe("with the policy to wait", () => {
+    beforeEach(waitPolicy);
+
+    it("keep a replica from starting while its node is down or drained", async () => {
+      await createOn("node3", "db");
+      await set("node3", NodeState.DOWN);
+      await cluster.harness.setAvailability("node3", NodeAvailability.DRAIN);
+      await cluster.settle(120_000);
+      assert.deepEqual(cluster.copies(), ["data node3 current db.1"]);
+      await only(...NODES);
+      await set("node3", NodeState.READY);
+      assert.deepEqual(cluster.places("db"), ["node3"]);
+    });
+
+    it("and after it was removed, until someone chooses to start empty", async () => {
+      await createOn("node3", "db");
+      await removeNode("node3");
+      assert.match(cluster.places("db")[0]!, /on a node that was removed/);
+      assert.equal(findings()[0]?.Next, "swarm volume recover node3");
+      await cluster.choose("node2", { empty: true });
+      assert.deepEqual(cluster.places("db"), ["node2"]);
+      assert.deepEqual(findings(), []);
+    });
+  });
+
+  it("free a sticky replica whose node is removed, and say what it has left", async () => {
+    await createOn("node3", "db", { sticky: true });
+    await only("node1", "node3");
+    await removeNode("node3");
+    assert.deepEqual(cluster.copies(), [
+      "data node1 current db.1",
+      "data node3 left-behind -db.1 !left",
+    ]);
+  });
+
+  it("notice a volume that was deleted on its node, also after it is created again", async () => {
+    await createOn("node3", "db");
+    await cluster.scale("db", 0);
+    cluster.disk("node3").clear();
+    await cluster.settle();
+    await cluster.scale("db", 1);
+    assert.deepEqual(
+      findings().map(({ Code }) => Code),
+      ["volume-deleted"],
+    );
+    await cluster.choose("node3");
+    assert.deepEqual(cluster.copies(), ["data node3 current db.1"]);
+  });
+
+  it("forget one that no service needs, and a task that was rejected", async () => {
+    await cluster.harness.stop();
+    cluster = await RecordCluster.open({
+      fate: () => ({ ends: { state: TaskState.REJECTED, afterMs: 0 } }),
+    });
+    cluster.disk("node1").add("old");
+    await cluster.create("db");
+    await cluster.scale("db", 0);
+    assert.deepEqual(cluster.copies(), ["old node1 current"]);
+    cluster.disk("node1").clear();
+    await cluster.settle();
+    assert.deepEqual(cluster.copies(), []);
+  });
+
+  it("are made from the tasks of an older cluster, none of which restarts", async () => {
+    await cluster.harness.stop();
+    let hasRecords = false;
+    cluster = await RecordCluster.open({ hasRecords: () => hasRecords });
+    cluster.modules.records.onHeartbeat = () => {};
+    await failOver();
+    await createOn("node1", "archive", { volumes: ["old"] });
+    await cluster.scale("archive", 0);
+    assert.deepEqual(cluster.copies(), []);
+    const running = () => cluster.harness.running(cluster.service("db").id).map(({ id }) => id);
+    const before = running();
+    await cluster.harness.stop();
+    hasRecords = true;
+    cluster.harness.start();
+    await cluster.settle();
+    assert.deepEqual(cluster.copies(), [
+      "data node2 current db.1",
+      "data node3 left-behind -db.1 !left",
+      "old node1 current archive.1",
+    ]);
+    assert.deepEqual(running(), before);
+  });
+
+  it("cause no write and no list for 10,000 volumes while nothing changes, also under a new leader", async () => {
+    for (let at = 0; at < 10_000; at++) cluster.disk(NODES[at % 3]!).add(`volume-${at}`);
+    await cluster.create("db");
+    await cluster.settle();
+    const { store } = cluster.harness;
+    assert.equal(store.view.volumeCopy.size, 10_001);
+    const before = [store.version, cluster.lists];
+    await cluster.settle();
+    await cluster.harness.stop();
+    cluster.harness.start();
+    await cluster.settle();
+    assert.deepEqual([store.version, cluster.lists], before);
+    await cluster.modules.records.refresh("node1", new AbortController().signal);
+    assert.equal(store.version, before[0]);
+  });
+});

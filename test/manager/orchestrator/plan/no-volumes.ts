@@ -1,0 +1,17 @@
+import type { VolumeLookup } from "../../../../model/volume-copies.ts";
+import { Locator } from "../../../../model/volume-location.ts";
+import type { Service } from "../../../../proto/generated.ts";
+
+const volumes: VolumeLookup = {
+  copies: () => [],
+  claimedBy: () => [],
+  mounting: () => [],
+  service: () => undefined,
+  node: () => undefined,
+};
+
+/** The part of a plan's context for a cluster without records of volumes. */
+export const noVolumes = (service: Service) => ({
+  volumes,
+  locator: new Locator(service, volumes),
+});
