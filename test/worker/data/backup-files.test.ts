@@ -31,8 +31,13 @@ describe("the backups that a node keeps", () => {
     await write("new");
     fs.writeFileSync(file("db.1/data/20250101T000000Z.tar.enc"), "older");
     fs.writeFileSync(file("db.1/data/notes.txt"), "");
-    const listed = (await open().list("db")).map((one) => `${one.id} ${one.sizeBytes} ${one.dataId}`);
-    assert.deepEqual(listed.toSorted(), ["db.1/data/20250101T000000Z.tar.enc 5 ", `${ID} 3 lineage`]);
+    const listed = (await open().list("db")).map(
+      (one) => `${one.id} ${one.sizeBytes} ${one.dataId}`,
+    );
+    assert.deepEqual(listed.toSorted(), [
+      "db.1/data/20250101T000000Z.tar.enc 5 ",
+      `${ID} 3 lineage`,
+    ]);
     assert.deepEqual(await open().list("d"), []);
   });
 
