@@ -28,6 +28,7 @@ import { swarmRoutes } from "./routes/swarm.ts";
 import { systemRoutes } from "./routes/system.ts";
 import { taskRoutes } from "./routes/tasks.ts";
 import { usageRoutes } from "./routes/usage.ts";
+import { volumeBackupRoutes, volumeBackupUpgrades } from "./routes/volume-backups.ts";
 import { volumeRoutes } from "./routes/volumes.ts";
 import type { Route } from "./route.ts";
 import type { UpgradeRoute } from "./upgrades.ts";
@@ -61,6 +62,7 @@ export const ROUTES: readonly Route[] = [
   ...nodeNetworkRoutes,
   ...taskAccessRoutes,
   ...dataRoutes,
+  ...volumeBackupRoutes,
   ...usageRoutes,
   ...dashboardRoutes,
 ];
@@ -70,6 +72,7 @@ export const UPGRADE_ROUTES: readonly UpgradeRoute[] = [
   ...taskAccessUpgrades,
   ...backupUpgrades,
   ...dataUpgrades,
+  ...volumeBackupUpgrades,
 ];
 
 /** A route and the values of its path parameters. */

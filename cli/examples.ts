@@ -166,6 +166,10 @@ const EXAMPLES: readonly Example[] = [
   ["swarm upgrade --package skep_0.3.0_amd64.deb", "install that on each node, managers first"],
   ["swarm version", "the versions of this program and of the swarmd that answers"],
   ["swarm volume backup --stop db-data db.tar", "write it to a file while its task is stopped"],
+  ["swarm volume backups db-data", "list its scheduled backups, and the nodes that have them"],
+  ["swarm volume backups rm db.1/db-data/20261224T030000Z.tar", "delete one"],
+  ["swarm volume backups save db.1/db-data/20261224T030000Z.tar db.tar", "write one to a file"],
+  ["swarm volume backups verify db.tar", "compare the file with its checksums"],
   ["swarm volume choose db-data --node node1", "go on with the copy on that node; deletes nothing"],
   ["swarm volume ls", "list the volumes of all nodes"],
   ["swarm volume ls --unused", "only those that nothing uses"],
@@ -174,6 +178,7 @@ const EXAMPLES: readonly Example[] = [
     "swarm volume prune --all --dry-run",
     "also list the data that no service needs; remove nothing",
   ],
+  ["swarm volume recover node2", "restore its volumes elsewhere, and start their replicas"],
   ["swarm volume restore --stop --overwrite db-data db.tar", "replace its data with the file's"],
   ["swarm volume rm --node node1 db-data", "remove the copy that a move has left"],
 ];

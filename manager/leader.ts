@@ -13,7 +13,7 @@ import { UsageHistory } from "./usage/usage-history.ts";
 import { Autoscaler } from "./autoscale/autoscaler.ts";
 import { ReplicatedCaStore } from "./ca-store.ts";
 import { createObjects, type BootstrapObject } from "./control/bootstrap.ts";
-import { VolumeBackups, type BackupPlace } from "./data/backup-schedule.ts";
+import { VolumeBackups } from "./data/backups/schedule.ts";
 import { Leases } from "./data/leases.ts";
 import { NodeCalls } from "./data/node-calls.ts";
 import { VolumeRecords } from "./data/records/volume-records.ts";
@@ -62,8 +62,8 @@ export interface LeaderModules {
   readonly audit: Pick<AuditLog, "record">;
   /** Reads the metrics that releases have to meet. */
   readonly readMetric: MetricReader;
-  /** @default scheduled backups of volumes fail */
-  readonly backupPlace?: BackupPlace | undefined;
+  /** Reads the passphrase of scheduled backups. @default they are not encrypted */
+  readonly backupPassphrase?: (() => Promise<string | undefined>) | undefined;
 }
 
 /**
@@ -209,8 +209,7 @@ export class Leader {
       taskAccess: (inner) => taskAccess.run(inner),
       leases: (inner) => runController(data.leases, modules, inner),
       volumeRecords: (inner) => runController(records, modules, inner),
-      volumeBackups: (inner) =>
-        new VolumeBackups(modules.backupPlace, { ...data, nodeId, taskAccess }).run(inner),
+      volumeBackups: (inner) => new VolumeBackups({ ...data, nodeId, taskAccess }).run(inner),
       gates: (inner) => runGates({ ...modules, nodeId, taskAccess }, inner),
       roles: (inner) => runRoles(modules, inner),
       volumes: (inner) => runVolumes({ ...modules, drivers: modules.csi }, inner),

@@ -37,7 +37,6 @@ import { openControl } from "./control/control.ts";
 import { forwardingControl } from "./control/forward.ts";
 import { ControlServer, type ManagerApis } from "./control-server.ts";
 import { readMetric } from "./metric/read-metric.ts";
-import type { BackupPlace } from "./data/backup-schedule.ts";
 import { Leader } from "./leader.ts";
 import { LeaderLink } from "./leader-link.ts";
 import { leaderOnly } from "./leader-link.ts";
@@ -87,8 +86,8 @@ export interface ManagerModules {
   readonly own: OwnNode;
   /** See {@link LockModules}. */
   readonly lockCertificate: LockModules["lockCertificate"];
-  /** Where scheduled backups of volumes are kept. @default nowhere */
-  readonly backupPlace?: BackupPlace | undefined;
+  /** Reads the passphrase of scheduled backups. @default they are not encrypted */
+  readonly backupPassphrase?: (() => Promise<string | undefined>) | undefined;
   /** CSI plugins on this host, for cluster volumes. */
   readonly csiPlugins: readonly CsiPlugin[];
   /** @default no traces */

@@ -9,7 +9,7 @@ import type { Random } from "../lib/random.ts";
 import { sealed, unsealed } from "../lib/sealed-stream.ts";
 import type { SwarmNode } from "../api/swarm-node.ts";
 import { fileTime } from "../lib/units.ts";
-import { backupPlaceOf } from "./backup-place.ts";
+import { readBackupPassphrase } from "./backup-passphrase.ts";
 
 /** How often backups are made, and how many are kept. */
 export interface BackupRule {
@@ -131,7 +131,7 @@ export class BackupSchedule {
 
   async #make(path: string, signal: AbortSignal): Promise<void> {
     const { clock, random, log, node, prove } = this.#modules;
-    const passphrase = await backupPlaceOf(this.#options).passphrase();
+    const passphrase = await readBackupPassphrase(this.#options.passphraseFile);
     const state = await node.backup(signal);
     const content = passphrase === undefined ? state : sealed(state, passphrase, random);
     try {

@@ -6,7 +6,7 @@ import type { BootstrapObject } from "../manager/control/bootstrap.ts";
 import { Manager, type ManagerModules } from "../manager/manager.ts";
 import type { CsiPlugin } from "../proto/csi-plugin.ts";
 import type { NodeTls } from "../proto/node-tls.ts";
-import { backupPlaceOf } from "./backup-place.ts";
+import { readBackupPassphrase } from "./backup-passphrase.ts";
 import type { Disk } from "./disk.ts";
 import type { SwarmdOptions } from "./options.ts";
 import { leaveRaft, openRaftMember } from "./raft-member.ts";
@@ -85,7 +85,7 @@ export class ManagerRole {
       { ...options, nodeGraceMs, timeoutFactor, ...(bootstrap ? { bootstrap } : {}) },
       {
         ...modules,
-        backupPlace: modules.options.backups && backupPlaceOf(modules.options.backups),
+        backupPassphrase: () => readBackupPassphrase(modules.options.backups?.passphraseFile),
         own: { ...modules, disk: () => modules.disk.report() },
         openRaft: (stateMachine, controlAddr) =>
           openRaftMember(

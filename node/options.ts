@@ -343,7 +343,10 @@ export function swarmdCommand(
         "serve the dashboard; with TLS unless on a loopback address",
       ).argParser(address),
     )
-    .option("--backup-dir <dir>", "directory for scheduled backups, made while this is a manager")
+    .option(
+      "--backup-dir <dir>",
+      "directory for scheduled backups of volumes, and on a manager of the swarm",
+    )
     .addOption(
       new Option("--backup-every <duration>", "interval between backups")
         .argParser(backupTime)

@@ -3430,6 +3430,14 @@ export const descriptor = JSON.parse(`{
         "madeAtMs": {
          "type": "int64",
          "id": 3
+        },
+        "warning": {
+         "type": "string",
+         "id": 250
+        },
+        "notCopied": {
+         "type": "string",
+         "id": 251
         }
        }
       },
@@ -6559,6 +6567,46 @@ export const descriptor = JSON.parse(`{
         }
        }
       },
+      "ListBackupsWork": {
+       "fields": {
+        "volume": {
+         "type": "string",
+         "id": 1
+        }
+       }
+      },
+      "StoredBackupWork": {
+       "fields": {
+        "id": {
+         "type": "string",
+         "id": 1
+        },
+        "node": {
+         "type": "string",
+         "id": 2
+        }
+       }
+      },
+      "RecoverWork": {
+       "fields": {
+        "node": {
+         "type": "string",
+         "id": 1
+        },
+        "to": {
+         "type": "string",
+         "id": 2
+        },
+        "partial": {
+         "type": "bool",
+         "id": 3
+        },
+        "passphrase": {
+         "type": "string",
+         "id": 4
+        }
+       }
+      },
       "SwarmWork": {
        "oneofs": {
         "kind": {
@@ -6571,6 +6619,10 @@ export const descriptor = JSON.parse(`{
           "restore",
           "removeVolume",
           "chooseVolume",
+          "listBackups",
+          "readBackup",
+          "removeBackup",
+          "recover",
           "planMoves"
          ]
         }
@@ -6607,6 +6659,22 @@ export const descriptor = JSON.parse(`{
         "chooseVolume": {
          "type": "ChooseVolumeWork",
          "id": 240
+        },
+        "listBackups": {
+         "type": "ListBackupsWork",
+         "id": 250
+        },
+        "readBackup": {
+         "type": "StoredBackupWork",
+         "id": 251
+        },
+        "removeBackup": {
+         "type": "StoredBackupWork",
+         "id": 252
+        },
+        "recover": {
+         "type": "RecoverWork",
+         "id": 253
         },
         "planMoves": {
          "type": "PlanMovesWork",
@@ -6696,6 +6764,14 @@ export const descriptor = JSON.parse(`{
         "message": {
          "type": "string",
          "id": 6
+        },
+        "backup": {
+         "type": "string",
+         "id": 250
+        },
+        "ageMs": {
+         "type": "int64",
+         "id": 251
         }
        }
       },

@@ -1737,6 +1737,10 @@ export interface BackupStatus {
   readonly error: string;
   /** The latest success; 0 = none. */
   readonly madeAtMs: number;
+  /** The first warning of the latest attempt. */
+  readonly warning: string;
+  /** Why one of its backups is only on the machine of its volume; empty if none is. */
+  readonly notCopied: string;
 }
 
 /** What a service has done in the swarm that it comes from. */
@@ -2849,10 +2853,33 @@ export interface ChooseVolumeWork {
   readonly empty: boolean;
 }
 
+export interface ListBackupsWork {
+  /** Empty = of all volumes. */
+  readonly volume: string;
+}
+
+export interface StoredBackupWork {
+  /** As in StoredBackup. */
+  readonly id: string;
+  /** Empty = any node that has the file, or for a removal all of them. */
+  readonly node: string;
+}
+
+/** Restores the volumes of a node that is down or was removed from their latest backups, and starts their replicas on them. */
+export interface RecoverWork {
+  readonly node: string;
+  /** The node that gets them; empty = any that suits. */
+  readonly to: string;
+  /** Whether replicas start although only some of their volumes have backups. */
+  readonly partial: boolean;
+  /** Of encrypted backups; empty = the leader's. */
+  readonly passphrase: string;
+}
+
 /** What a user asks of the leader. */
 export type SwarmWork = {
 
-} & ({ readonly kind: "listImages"; readonly listImages: ListImagesWork } | { readonly kind: "pushImage"; readonly pushImage: PushImageWork } | { readonly kind: "listVolumes"; readonly listVolumes: ListVolumesWork } | { readonly kind: "move"; readonly move: MoveWork } | { readonly kind: "backup"; readonly backup: UserVolumeWork } | { readonly kind: "restore"; readonly restore: UserVolumeWork } | { readonly kind: "removeVolume"; readonly removeVolume: UserVolumeWork } | { readonly kind: "chooseVolume"; readonly chooseVolume: ChooseVolumeWork } | { readonly kind: "planMoves"; readonly planMoves: PlanMovesWork } | { readonly kind?: undefined });
+} & ({ readonly kind: "listImages"; readonly listImages: ListImagesWork } | { readonly kind: "pushImage"; readonly pushImage: PushImageWork } | { readonly kind: "listVolumes"; readonly listVolumes: ListVolumesWork } | { readonly kind: "move"; readonly move: MoveWork } | { readonly kind: "backup"; readonly backup: UserVolumeWork } | { readonly kind: "restore"; readonly restore: UserVolumeWork } | { readonly kind: "removeVolume"; readonly removeVolume: UserVolumeWork } | { readonly kind: "chooseVolume"; readonly chooseVolume: ChooseVolumeWork } | { readonly kind: "listBackups"; readonly listBackups: ListBackupsWork } | { readonly kind: "readBackup"; readonly readBackup: StoredBackupWork } | { readonly kind: "removeBackup"; readonly removeBackup: StoredBackupWork } | { readonly kind: "recover"; readonly recover: RecoverWork } | { readonly kind: "planMoves"; readonly planMoves: PlanMovesWork } | { readonly kind?: undefined });
 
 /** A node that has not answered. */
 export interface UnaskedNode {
@@ -2889,6 +2916,9 @@ export interface WorkProgress {
   readonly totalBytes: number;
   /** For people, with the step `warning`. */
   readonly message: string;
+  /** With the step `recovered`: the id of the backup, and its age. */
+  readonly backup: string;
+  readonly ageMs: number;
 }
 
 export interface ObtainImageRequest {
@@ -4220,6 +4250,9 @@ export interface Messages {
   MovesPlan: MovesPlan;
   UserVolumeWork: UserVolumeWork;
   ChooseVolumeWork: ChooseVolumeWork;
+  ListBackupsWork: ListBackupsWork;
+  StoredBackupWork: StoredBackupWork;
+  RecoverWork: RecoverWork;
   SwarmWork: SwarmWork;
   UnaskedNode: UnaskedNode;
   Inventory: Inventory;

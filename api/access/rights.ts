@@ -127,6 +127,10 @@ const TABLE: Readonly<Record<string, Right>> = {
   "POST /skep/v1/volumes/:name/choose": ADMIN,
   "POST /skep/v1/volumes/:name/backup": ADMIN,
   "POST /skep/v1/volumes/:name/restore": ADMIN,
+  "GET /skep/v1/volume-backups": view("everything"),
+  "DELETE /skep/v1/volume-backups": ADMIN,
+  "POST /skep/v1/volume-backups/read": ADMIN,
+  "POST /skep/v1/nodes/:id/recover-volumes": ADMIN,
   "GET /skep/v1/images": view("everything"),
   // It moves a tag on the nodes, which a privileged service or a container outside the swarm may use.
   "POST /skep/v1/images/push": ADMIN,

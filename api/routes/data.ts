@@ -20,7 +20,11 @@ import { mustBeSafeWithLeader } from "./older-leader.ts";
 
 const RUNTIMES = ["", "docker", "process"];
 
-async function inventoriesOf(request: ApiRequest, work: SwarmWork): Promise<readonly Inventory[]> {
+/** Has the leader do `work`, and returns the lists that it sends. */
+export async function inventoriesOf(
+  request: ApiRequest,
+  work: SwarmWork,
+): Promise<readonly Inventory[]> {
   const parts: Inventory[] = [];
   for await (const output of openAccess(request, { kind: "work", work }).outputs)
     if (output.kind === "inventory") parts.push(output.inventory);
@@ -72,7 +76,7 @@ async function removeVolume(request: ApiRequest): Promise<Reply> {
 }
 
 /** The connection carries the frames of `work`, as it does those of a command. The last says that it has succeeded. */
-function takeOver(request: ApiRequest, work: SwarmWork): Promise<Takeover> {
+export function takeOver(request: ApiRequest, work: SwarmWork): Promise<Takeover> {
   const access = openAccess(request, { kind: "work", work });
   async function* withEnd(): AsyncIterable<AccessOutput> {
     yield* access.outputs;

@@ -1,4 +1,5 @@
 import type * as Json from "../../lib/docker-api/data-types.ts";
+import { NS_PER_MS } from "../../lib/units.ts";
 import {
   PruneClass,
   VolumeCopyState,
@@ -101,5 +102,6 @@ export function progressJson(progress: WorkProgress): Json.WorkProgress {
     Done: progress.doneBytes,
     Total: progress.totalBytes,
     Message: progress.message,
+    ...(progress.backup !== "" && { Backup: progress.backup, Age: progress.ageMs * NS_PER_MS }),
   };
 }

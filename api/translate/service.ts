@@ -67,7 +67,13 @@ function jobStatusJson(status: JobStatus | null): Json | undefined {
 function backupStatusJson({ spec, backupStatus: status }: Service): Json | undefined {
   if (!status || !spec?.volumeBackup) return undefined;
   const MadeAt = status.madeAtMs === 0 ? undefined : timeText(status.madeAtMs);
-  return { TriedAt: timeText(status.triedAtMs), MadeAt, Error: some(status.error) };
+  return {
+    TriedAt: timeText(status.triedAtMs),
+    MadeAt,
+    Error: some(status.error),
+    Warning: some(status.warning),
+    NotCopied: some(status.notCopied),
+  };
 }
 
 function countsJson(counts: ServiceTaskCounts | undefined): Json | undefined {

@@ -61,6 +61,7 @@ const KINDS_BY_FLAG: Readonly<Record<string, NameKind>> = {
   "--secret": "secret",
   "--secret-add": "secret",
   "--secret-rm": "secret",
+  "--to": "node",
 };
 
 /** Attributes of {@link ConnectionFlags}, by which completion reaches the cluster too. */

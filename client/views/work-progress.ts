@@ -1,5 +1,11 @@
+import { humanDuration } from "../../lib/ago.ts";
 import type { WorkProgress } from "../../lib/docker-api/data-types.ts";
-import { formatBytes } from "../../lib/units.ts";
+import { formatBytes, NS_PER_MS } from "../../lib/units.ts";
+
+function ageText(ms: number): string {
+  if (ms < 0) return "That is dated in the future, so the age of the data is not known.";
+  return `The data is ${humanDuration(ms).toLowerCase()} old.`;
+}
 
 const TEXTS: Readonly<Record<string, (progress: WorkProgress) => string>> = {
   image: ({ Subject, Node }) => `Sending ${Subject} to ${Node}`,
@@ -21,6 +27,9 @@ const TEXTS: Readonly<Record<string, (progress: WorkProgress) => string>> = {
   backup: ({ Subject, Node }) => `Reading volume ${Subject} on ${Node}`,
   restore: ({ Subject, Node }) => `Writing volume ${Subject} on ${Node}`,
   restored: ({ Subject, Node }) => `Volume ${Subject} on ${Node} is restored.`,
+  replaced: ({ Subject, Node }) => `The replaced data is kept as volume ${Subject} on ${Node}.`,
+  recovered: ({ Subject, Node, Backup, Age = 0 }) =>
+    `Volume ${Subject} is recovered on ${Node} from backup ${Backup}. ${ageText(Age / NS_PER_MS)}`,
 };
 
 /** A step of an operation on images or volumes in words; empty for one that is not shown. */

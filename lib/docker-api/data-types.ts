@@ -94,6 +94,27 @@ export interface SwarmVolumes {
   readonly Unasked: readonly UnaskedNode[];
 }
 
+/** A scheduled backup of a volume. */
+export interface VolumeBackup {
+  /** `SERVICE.SLOT/VOLUME/TIME.tar`, its path below `volumes/` in a backup directory. */
+  readonly ID: string;
+  readonly Service: string;
+  readonly Volume: string;
+  readonly CreatedAt: string;
+  readonly Size: number;
+  readonly IsEncrypted: boolean;
+  /** The lineage of the data, and the host name of the volume's node. Skep 0.3.0 noted neither. */
+  readonly DataID: string;
+  readonly SourceNode: string;
+  readonly StoredOn: readonly { readonly NodeID: string; readonly Node: string }[];
+}
+
+/** `GET /skep/v1/volume-backups`. */
+export interface VolumeBackups {
+  readonly Backups: readonly VolumeBackup[];
+  readonly Unasked: readonly UnaskedNode[];
+}
+
 /** What a long operation is doing. docs/api.md lists the steps. */
 export interface WorkProgress {
   readonly Step: string;
@@ -106,4 +127,7 @@ export interface WorkProgress {
   readonly Total: number;
   /** Only with the step `warning`. */
   readonly Message: string;
+  /** Only with the step `recovered`: the ID of the backup, and its age in nanoseconds. */
+  readonly Backup?: string;
+  readonly Age?: number;
 }

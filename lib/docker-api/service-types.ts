@@ -32,6 +32,9 @@ export interface Service {
     readonly TriedAt: string;
     readonly MadeAt?: string;
     readonly Error?: string;
+    readonly Warning?: string;
+    /** Why a backup is only on the machine of its volume. */
+    readonly NotCopied?: string;
   };
   readonly JobStatus?: { readonly JobIteration: Version; readonly LastExecution?: string };
 }

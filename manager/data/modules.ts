@@ -17,6 +17,8 @@ export interface DataModules {
   readonly nodes: NodeCalls;
   readonly leases: Leases;
   readonly records: VolumeRecords;
+  /** Reads the passphrase of scheduled backups. @default they are not encrypted */
+  readonly backupPassphrase?: (() => Promise<string | undefined>) | undefined;
 }
 
 /** The client of one operation. */

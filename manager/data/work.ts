@@ -14,6 +14,10 @@ import type {
   SwarmWork,
 } from "../../proto/generated.ts";
 import { chooseVolume } from "./choose.ts";
+import { backUpVolume } from "./backups/back-up.ts";
+import { listBackups, removeBackup, sendBackup } from "./backups/catalog.ts";
+import { recoverNode } from "./backups/recover.ts";
+import { restoreVolume } from "./backups/restore.ts";
 import { ImageCopies } from "./images.ts";
 import { recordedVolumes, shownVolumes } from "./inventory.ts";
 import type { Client, DataModules } from "./modules.ts";
@@ -22,7 +26,6 @@ import { operate } from "./operation.ts";
 import { neededVolumes, removeVolume, withRemovals } from "./remove-volume.ts";
 import { runOnce } from "./run.ts";
 import { VolumeSizes } from "./volume-sizes.ts";
-import { backUpVolume, restoreVolume } from "./volumes.ts";
 
 /** Most images or volumes in one message. */
 const LISTED_AT_ONCE = 1_000;
@@ -120,6 +123,14 @@ export class DataWork {
         return backUpVolume(work.backup, modules, client);
       case "restore":
         return restoreVolume(work.restore, modules, client);
+      case "listBackups":
+        return listBackups(work.listBackups.volume, modules, client);
+      case "readBackup":
+        return sendBackup(work.readBackup, modules, client);
+      case "removeBackup":
+        return removeBackup(work.removeBackup, modules, client);
+      case "recover":
+        return recoverNode(work.recover, modules, client);
       case "removeVolume":
         return removeVolume(work.removeVolume, modules, client);
       case "chooseVolume":

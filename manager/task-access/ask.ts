@@ -39,6 +39,10 @@ const WORK_ACTIONS = {
   move: "move",
   backup: "volume-backup",
   restore: "volume-restore",
+  listBackups: "list",
+  readBackup: "backup-read",
+  removeBackup: "backup-remove",
+  recover: "volume-recover",
   removeVolume: "volume-remove",
   chooseVolume: "volume-choose",
 } as const;
@@ -127,6 +131,9 @@ function workFields(work: SwarmWork): Pick<AuditEntry, "subject" | "command"> {
   if (work.kind === "restore") return { subject: work.restore.volume?.name };
   if (work.kind === "chooseVolume") return { subject: work.chooseVolume.volume?.name };
   if (work.kind === "removeVolume") return { subject: work.removeVolume.volume?.name };
+  if (work.kind === "readBackup") return { subject: work.readBackup.id };
+  if (work.kind === "removeBackup") return { subject: work.removeBackup.id };
+  if (work.kind === "recover") return { subject: work.recover.node };
   if (work.kind !== "backup") return {};
   const { volume, command } = work.backup;
   return { subject: volume?.name, ...(command !== "" && { command: auditCommand([command]) }) };

@@ -13,20 +13,14 @@ export const RUN_ELSEWHERE: readonly (Blocks & { readonly test: string })[] = [
   { page: "docs/install.md", test: "test/package/server.test.ts" },
   { page: "docs/migrating.md", test: "test/docker/lab/migrate.test.ts" },
   { page: "docs/hosts.md", test: "test/docker/lab/add-nodes.test.ts" },
+  { page: "docs/volume-backups.md", test: "test/docker/lab/volume-backups.test.ts" },
   { page: "docs/https.md", test: "test/docker/lab/proxies.test.ts" },
-  ...[
-    "tutorial",
-    "services",
-    "jobs",
-    "secrets",
-    "volumes",
-    "moving-data",
-    "volume-backups",
-    "images",
-  ].map((name) => ({
-    page: `docs/${name}.md`,
-    test: "test/docs/examples/manual.long.test.ts",
-  })),
+  ...["tutorial", "services", "jobs", "secrets", "volumes", "moving-data", "images"].map(
+    (name) => ({
+      page: `docs/${name}.md`,
+      test: "test/docs/examples/manual.long.test.ts",
+    }),
+  ),
 ];
 
 /** Commands for working on Skep itself. The accounting checks that each one names a script of package.json. */

@@ -108,7 +108,8 @@ describe("local volumes of processes", function () {
     await done("volume restore --overwrite --stop data", file("a.tar"));
     assert.equal(inVolume("m1", DESCRIBE), content);
     await until("no partial copy is left", async () => {
-      assert.equal(await done("volume ls -q"), "data\nplain\nsealed\nzipped\n");
+      const names = /^data\ndata\.skep-replaced-\w+\nplain\nsealed\nzipped\n$/;
+      assert.match(await done("volume ls -q"), names);
       return true;
     });
   });

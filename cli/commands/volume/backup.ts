@@ -1,15 +1,16 @@
 import { backUpVolume } from "../../../client/calls/volumes.ts";
 import { SwarmError } from "../../../lib/errors.ts";
-import { writeCopy } from "../../../lib/proved-file.ts";
-import { sealed } from "../../../lib/sealed-stream.ts";
+import { writeProved } from "../../../lib/proved-file.ts";
+import { sealed, unsealed } from "../../../lib/sealed-stream.ts";
 import { write } from "../../../lib/stream-write.ts";
 import { formatBytes } from "../../../lib/units.ts";
+import { verifyArchive } from "../../../lib/volume-archive/archive.ts";
 import { addPassphraseFlag, newPassphrase, type PassphraseFlags } from "../../backup/passphrase.ts";
 import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { dataWorkOf } from "../../data/data-work.ts";
 import { boolFlag, textFlag } from "../../flags/option.ts";
-import { addPlaceFlags, type PlaceFlags } from "./place.ts";
+import { addPlaceFlags, CURRENT_COPY, type PlaceFlags } from "./place.ts";
 
 interface BackupFlags extends PlaceFlags, PassphraseFlags {
   readonly encrypt?: boolean;
@@ -25,11 +26,17 @@ export function addVolumeBackup(command: SwarmCommand, context: Context): void {
     .argument("VOLUME")
     .argument("file|-")
     .addOption(boolFlag("encrypt", "Encrypt the file with a passphrase"))
-    .addOption(textFlag("exec", "Shell command to run first, in the task that uses it", "command"))
+    .addOption(
+      textFlag(
+        "exec",
+        "Shell command or JSON array to run first, in the task that uses it",
+        "command",
+      ),
+    )
     .addOption(boolFlag("f,force", "Replace the file if it exists"))
     .addOption(boolFlag("q,quiet", "Suppress progress output"))
     .addOption(boolFlag("stop", "Stop the tasks that use the volume while it is read"));
-  addPassphraseFlag(addPlaceFlags(command)).action(
+  addPassphraseFlag(addPlaceFlags(command, CURRENT_COPY)).action(
     async (name: string, file: string, flags: BackupFlags) => {
       const size = await backUp(name, file, flags, command, context);
       if (file !== "-") context.out.write(`Backed up ${name} to ${file} (${formatBytes(size)}).\n`);
@@ -56,8 +63,12 @@ async function backUp(
   const volume = { name, node: flags.node, runtime: flags.runtime };
   const archive = backUpVolume(work, volume, { stop: flags.stop, command: flags.exec });
   const content = passphrase === undefined ? archive : sealed(archive, passphrase, random);
-  if (path !== "-")
-    return writeCopy({ path, replace: flags.force === true, signal }, content, { clock, random });
+  if (path !== "-") {
+    const verify = (written: AsyncIterable<Uint8Array>): Promise<unknown> =>
+      verifyArchive(unsealed(written, () => Promise.resolve(passphrase ?? "")));
+    const file = { path, replace: flags.force === true, signal };
+    return (await writeProved(file, content, verify, { clock, random })).size;
+  }
   for await (const chunk of content) await write(context.terminal.output, chunk, signal);
   return 0;
 }

@@ -20,12 +20,18 @@ export function addVolumeCommands(volume: SwarmCommand, context: Context): void 
   volume.later("backup", "Write a volume to a tar archive", async (command) => {
     (await import("./backup.ts")).addVolumeBackup(command, context);
   });
+  volume.later("backups", "List the scheduled backups on all nodes", async (command) => {
+    (await import("./backups.ts")).addVolumeBackups(command, context);
+  });
   volume.later("choose", "Make one copy of a volume the current one", async (command) => {
     (await import("./choose.ts")).addVolumeChoose(command, context);
   });
   addLs(volume, context);
   volume.later("prune", "Remove superseded and abandoned copies of volumes", async (command) => {
     (await import("./prune.ts")).addVolumePrune(command, context);
+  });
+  volume.later("recover", "Restore the volumes of a lost node on other nodes", async (command) => {
+    (await import("./recover.ts")).addVolumeRecover(command, context);
   });
   volume.later("restore", "Fill a volume from a tar archive", async (command) => {
     (await import("./restore.ts")).addVolumeRestore(command, context);

@@ -18,6 +18,9 @@ export function nodeFlag(description: string): Option {
   });
 }
 
+/** The help of `--node` for backups and restores. */
+export const CURRENT_COPY = "The volume's node (default: the one with its current copy)";
+
 /** Adds {@link PlaceFlags}. */
 export function addPlaceFlags(
   command: SwarmCommand,

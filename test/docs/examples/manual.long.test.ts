@@ -12,7 +12,6 @@ const PAGES = [
   "secrets.md",
   "volumes.md",
   "moving-data.md",
-  "volume-backups.md",
   "images.md",
 ];
 

@@ -1,14 +1,14 @@
 /** The command that runs in a task before its volume is backed up. */
-import { SwarmError } from "../../lib/errors.ts";
-import { stateOf } from "../../model/task-state.ts";
-import { make } from "../../proto/codec.ts";
+import { SwarmError } from "../../../lib/errors.ts";
+import { stateOf } from "../../../model/task-state.ts";
+import { make } from "../../../proto/codec.ts";
 import {
   TaskState,
   type AccessOutput,
   type AccessRequest,
   type Task,
-} from "../../proto/generated.ts";
-import { replicaName } from "./replicas.ts";
+} from "../../../proto/generated.ts";
+import { replicaName } from "../replicas.ts";
 
 /** How much of a failed command's output is shown. */
 const OUTPUT_CHARS_MAX = 1_000;

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
-import { runBackupCommand, taskForCommand } from "../../../manager/data/backup-command.ts";
-import { make } from "../../../proto/codec.ts";
-import { TaskState, type AccessOutput } from "../../../proto/generated.ts";
-import { aService, aTask } from "../../fakes/objects.ts";
+import { runBackupCommand, taskForCommand } from "../../../../manager/data/backups/command.ts";
+import { make } from "../../../../proto/codec.ts";
+import { TaskState, type AccessOutput } from "../../../../proto/generated.ts";
+import { aService, aTask } from "../../../fakes/objects.ts";
 
 describe("the command before a backup", () => {
   const status = make("TaskStatus", { state: TaskState.RUNNING });

@@ -1,0 +1,136 @@
+import {
+  listVolumeBackups,
+  readVolumeBackup,
+  removeVolumeBackup,
+} from "../../../client/calls/volume-backups.ts";
+import { ago } from "../../../lib/ago.ts";
+import { byName } from "../../../lib/by-name.ts";
+import type { VolumeBackup } from "../../../lib/docker-api/data-types.ts";
+import { SwarmError } from "../../../lib/errors.ts";
+import { writeCopy } from "../../../lib/proved-file.ts";
+import { write } from "../../../lib/stream-write.ts";
+import { formatBytes } from "../../../lib/units.ts";
+import { verifyArchive } from "../../../lib/volume-archive/archive.ts";
+import { openArchive } from "../../backup/open-archive.ts";
+import { addPassphraseFlag, type PassphraseFlags } from "../../backup/passphrase.ts";
+import { apiOf, type SwarmCommand } from "../../command.ts";
+import type { Context } from "../../context.ts";
+import { dataWorkOf } from "../../data/data-work.ts";
+import { warnOfUnasked } from "../../data/inventory.ts";
+import { addFormatFlags } from "../../flags/list.ts";
+import { boolFlag, textFlag } from "../../flags/option.ts";
+import {
+  OBJECT,
+  renderListing,
+  type Listing,
+  type ListOptions,
+  type Row,
+} from "../../render/listing.ts";
+import { printable } from "../../render/printable.ts";
+import { forEachName } from "../../verbs/each.ts";
+
+interface FileFlags {
+  readonly force?: boolean;
+  readonly node?: string;
+}
+
+const LISTING: Listing<VolumeBackup> = {
+  table: "{{.ID}}\t{{.CreatedSince}}\t{{.Size}}\t{{.SourceNode}}\t{{.StoredOn}}",
+  headers: {
+    ID: "ID",
+    CreatedSince: "CREATED",
+    Size: "SIZE",
+    SourceNode: "FROM NODE",
+    StoredOn: "STORED ON",
+    Volume: "VOLUME",
+    DataID: "LINEAGE",
+  },
+  quiet: "{{.ID}}",
+  wide: { LINEAGE: ({ DataID }) => DataID },
+};
+
+/** The backups of each volume, the newest last. */
+function rowsOf(backups: readonly VolumeBackup[], nowMs: number): readonly Row[] {
+  return backups
+    .toSorted((a, b) => byName(a.ID, b.ID))
+    .map((backup) => ({
+      [OBJECT]: backup,
+      ID: backup.ID,
+      CreatedSince: ago(backup.CreatedAt, nowMs),
+      Size: formatBytes(backup.Size),
+      SourceNode: backup.SourceNode || "-",
+      StoredOn: backup.StoredOn.map(({ Node }) => Node)
+        .toSorted(byName)
+        .join(", "),
+      Volume: backup.Volume,
+      DataID: backup.DataID,
+    }));
+}
+
+/** `swarm volume backups …`. */
+export function addVolumeBackups(command: SwarmCommand, context: Context): void {
+  addFormatFlags(command.argument("[VOLUME]"), "Only display IDs").action(
+    async (volume: string | undefined, flags: ListOptions) => {
+      const { Backups, Unasked } = await listVolumeBackups(await apiOf(command, context), volume);
+      context.out.write(renderListing(LISTING, rowsOf(Backups, context.clock.now()), flags));
+      warnOfUnasked(Unasked, context);
+    },
+  );
+  addRm(command.command("rm") as SwarmCommand, context);
+  addSave(command.command("save") as SwarmCommand, context);
+  addVerify(command.command("verify") as SwarmCommand, context);
+}
+
+function addRm(command: SwarmCommand, context: Context): void {
+  command
+    .description("Delete scheduled backups")
+    .argument("BACKUP")
+    .argument("[BACKUP...]")
+    .addOption(textFlag("node", "Delete only the files on this node"))
+    .action(async (first: string, rest: readonly string[], { node }: FileFlags) => {
+      const api = await apiOf(command, context);
+      await forEachName([first, ...rest], context, async (id) => {
+        const [silent] = (await removeVolumeBackup(api, { id, node })).Unasked;
+        context.out.write(`${id}\n`);
+        if (silent) context.err.write(`A file of it may be left: ${printable(silent.Reason)}\n`);
+      });
+    });
+}
+
+function addSave(command: SwarmCommand, context: Context): void {
+  command
+    .description("Write a scheduled backup to a file")
+    .argument("BACKUP")
+    .argument("file|-")
+    .addOption(boolFlag("f,force", "Replace the file if it exists"))
+    .addOption(textFlag("node", "Read the file on this node"))
+    .action(async (id: string, path: string, { node, force = false }: FileFlags) => {
+      const { signal, clock } = context;
+      if (path === "-" && context.out.isTTY)
+        throw new SwarmError(
+          "invalid",
+          "standard output is a terminal: redirect it, or name a file",
+        );
+      using work = dataWorkOf(await apiOf(command, context), context, {});
+      const content = readVolumeBackup(work, { id, node });
+      if (path === "-") {
+        for await (const chunk of content) await write(context.terminal.output, chunk, signal);
+        return;
+      }
+      const random = await context.random();
+      const size = await writeCopy({ path, replace: force, signal }, content, { clock, random });
+      context.out.write(`Saved ${id} to ${path} (${formatBytes(size)}).\n`);
+    });
+}
+
+function addVerify(command: SwarmCommand, context: Context): void {
+  command.description("Verify the archive of a volume, offline").argument("file|-");
+  addPassphraseFlag(command).action(async (file: string, flags: PassphraseFlags) => {
+    const manifest = await verifyArchive(await openArchive(file, flags, context));
+    context.out.write(
+      manifest
+        ? `The backup of volume ${printable(manifest.volume)} is complete: ${manifest.entries} entries, ${formatBytes(manifest.bytes)}, sha256:${manifest.sha256}\n`
+        : "The archive can be restored. It has no manifest, so the content of its files cannot be verified.\n",
+    );
+  });
+}

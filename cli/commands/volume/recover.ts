@@ -1,0 +1,35 @@
+import { recoverVolumes } from "../../../client/calls/volume-backups.ts";
+import { knownPassphrase, type PassphraseFlags } from "../../backup/passphrase.ts";
+import { apiOf, type SwarmCommand } from "../../command.ts";
+import type { Context } from "../../context.ts";
+import { dataWorkOf } from "../../data/data-work.ts";
+import { boolFlag, textFlag } from "../../flags/option.ts";
+
+interface RecoverFlags extends PassphraseFlags {
+  readonly partial?: boolean;
+  readonly to?: string;
+}
+
+/** `swarm volume recover NODE`. */
+export function addVolumeRecover(command: SwarmCommand, context: Context): void {
+  command
+    .argument("NODE")
+    .addOption(
+      boolFlag("partial", "Start replicas even if only some of their volumes have backups"),
+    )
+    .addOption(
+      textFlag(
+        "passphrase-file",
+        "Read the backups' passphrase from a file (default: use the leader's)",
+        "file",
+      ),
+    )
+    .addOption(textFlag("to", "The node that gets the volumes (default: any that suits)", "node"))
+    .action(async (node: string, flags: RecoverFlags) => {
+      const api = await apiOf(command, context);
+      const passphrase =
+        flags.passphraseFile === undefined ? undefined : await knownPassphrase("", flags, context);
+      using work = dataWorkOf(api, context, {});
+      await recoverVolumes(work, node, { to: flags.to, partial: flags.partial, passphrase });
+    });
+}

@@ -1,0 +1,184 @@
+/** The scheduled backups on all nodes. The files are the only record of them, so they outlive the cluster's state. */
+import { parseBackupId } from "../../../lib/backup-id.ts";
+import { deadline } from "../../../lib/deadline.ts";
+import { isSwarmError, SwarmError } from "../../../lib/errors.ts";
+import { Limit } from "../../../lib/limit.ts";
+import { hasFeature } from "../../../model/node-features.ts";
+import { make, type Fields } from "../../../proto/codec.ts";
+import {
+  BackupFileWorkStep as Step,
+  NodeState,
+  type BackupFileWork,
+  type Node,
+  type StoredBackup,
+  type StoredBackupWork,
+  type UnaskedNode,
+} from "../../../proto/generated.ts";
+import type { Client, DataModules } from "../modules.ts";
+import { hostnameOf, type End } from "../node-calls.ts";
+
+const ASKED_AT_ONCE = 32;
+const LIST_WAIT_MS = 60_000;
+/** Most backups that one node may list. */
+const NODE_BACKUPS_MAX = 200_000;
+/** Most backups in one message. */
+const LISTED_AT_ONCE = 1_000;
+
+/** A node that can keep backups. */
+export interface Keeper {
+  readonly node: Node;
+  /** Whether its swarmd has a `--backup-dir`. */
+  readonly hasBackupDir: boolean;
+}
+
+export interface Catalog {
+  /** One for each node that has the file. */
+  readonly backups: readonly StoredBackup[];
+  readonly keepers: readonly Keeper[];
+  readonly unasked: readonly UnaskedNode[];
+}
+
+/** A request about the backups on a node. */
+export function onFiles(nodeId: string, fields: Fields<BackupFileWork>): End {
+  return { nodeId, work: { kind: "backupFile", backupFile: make("BackupFileWork", fields) } };
+}
+
+async function listNode(
+  { nodes, clock }: DataModules,
+  node: Node,
+  service: string,
+  signal: AbortSignal,
+): Promise<Partial<Catalog>> {
+  const [nodeId, hostname] = [node.id, hostnameOf(node)];
+  const unasked = (reason: string, isOlder = false): Partial<Catalog> => ({
+    unasked: [{ nodeId, reason, isOlder }],
+  });
+  if (node.status?.state !== NodeState.READY) return unasked(`node ${hostname} is not ready`);
+  if (!hasFeature(node, "backups"))
+    return unasked(`swarmd on node ${hostname} is too old to list backups`, true);
+  using limit = deadline(clock, LIST_WAIT_MS, signal);
+  const backups: StoredBackup[] = [];
+  let hasBackupDir = false;
+  try {
+    const end = onFiles(nodeId, { step: Step.LIST, service });
+    for await (const output of nodes.outputs(end, limit.signal)) {
+      if (output.kind !== "inventory") continue;
+      hasBackupDir = output.inventory.hasBackupDir;
+      for (const backup of output.inventory.backups)
+        if (parseBackupId(backup.id)) backups.push({ ...backup, nodeId, hostname });
+      if (backups.length > NODE_BACKUPS_MAX)
+        return unasked(`node ${hostname} has more than ${NODE_BACKUPS_MAX} backups`);
+    }
+  } catch (error) {
+    if (signal.aborted || !isSwarmError(error)) throw error;
+    return unasked(limit.signal.aborted ? `node ${hostname}: ${error.message}` : error.message);
+  }
+  return { backups, keepers: [{ node, hasBackupDir }] };
+}
+
+/** Asks all nodes for their backups of one service; empty = of all. */
+export async function readCatalog(
+  modules: DataModules,
+  service: string,
+  signal: AbortSignal,
+): Promise<Catalog> {
+  const limit = new Limit(ASKED_AT_ONCE);
+  const all = await Promise.all(
+    [...modules.store.view.node.all()].map((node) =>
+      limit.run(() => listNode(modules, node, service, signal), signal),
+    ),
+  );
+  return {
+    backups: all.flatMap(({ backups = [] }) => backups),
+    keepers: all.flatMap(({ keepers = [] }) => keepers),
+    unasked: all.flatMap(({ unasked = [] }) => unasked),
+  };
+}
+
+/** The file of a backup. Throws at its end if it has changed. */
+export async function* readFile(
+  { nodes }: DataModules,
+  backup: StoredBackup,
+  signal: AbortSignal,
+): AsyncIterable<Uint8Array> {
+  const end = onFiles(backup.nodeId, { step: Step.READ, backup });
+  for await (const output of nodes.outputs(end, signal))
+    if (output.kind === "stdout") yield output.stdout;
+}
+
+/** Deletes the file of a backup on one node. */
+export async function removeFile(
+  { nodes }: DataModules,
+  backup: StoredBackup,
+  signal: AbortSignal,
+): Promise<void> {
+  await nodes.call(onFiles(backup.nodeId, { step: Step.REMOVE, backup }), signal);
+}
+
+/** Sends the client the backups of one volume; empty = of all. */
+export async function listBackups(
+  volume: string,
+  modules: DataModules,
+  client: Client,
+): Promise<void> {
+  const { backups: all, unasked } = await readCatalog(modules, "", client.signal);
+  const wanted = all.filter(({ id }) => volume === "" || parseBackupId(id)?.volume === volume);
+  await client.send({ kind: "inventory", inventory: make("Inventory", { unasked }) });
+  for (let at = 0; at < wanted.length; at += LISTED_AT_ONCE) {
+    const backups = wanted.slice(at, at + LISTED_AT_ONCE);
+    await client.send({ kind: "inventory", inventory: make("Inventory", { backups }) });
+  }
+}
+
+async function filesOf(
+  { id, node }: StoredBackupWork,
+  modules: DataModules,
+  { signal }: Client,
+): Promise<{
+  readonly files: readonly [StoredBackup, ...StoredBackup[]];
+  readonly silent: readonly UnaskedNode[];
+}> {
+  const name = parseBackupId(id);
+  if (!name)
+    throw new SwarmError(
+      "invalid",
+      `"${id}" is not the ID of a backup. Next: swarm volume backups`,
+    );
+  const only = node === "" ? "" : modules.store.view.node.resolve(node).id;
+  const isMeant = ({ nodeId }: { readonly nodeId: string }): boolean =>
+    only === "" || nodeId === only;
+  const { backups, unasked } = await readCatalog(modules, name.service, signal);
+  const [first, ...others] = backups.filter((backup) => backup.id === id && isMeant(backup));
+  const silent = unasked.filter(isMeant);
+  if (first) return { files: [first, ...others], silent };
+  const but = silent[0] ? `, but ${silent[0].reason}` : "";
+  const text = `no backup ${id} was found${but}. Next: swarm volume backups`;
+  throw new SwarmError("not-found", text);
+}
+
+/** Sends the client the file of a backup, as it is stored. */
+export async function sendBackup(
+  request: StoredBackupWork,
+  modules: DataModules,
+  client: Client,
+): Promise<void> {
+  const [file, other] = (await filesOf(request, modules, client)).files;
+  try {
+    for await (const stdout of readFile(modules, file, client.signal))
+      await client.send({ kind: "stdout", stdout });
+  } catch (cause) {
+    if (!other || !isSwarmError(cause, "invalid")) throw cause;
+    throw new SwarmError("invalid", `${cause.message}. Try --node ${other.hostname}`, { cause });
+  }
+}
+
+/** Deletes a backup on all nodes that answer, and sends the client those that do not. */
+export async function removeBackup(
+  request: StoredBackupWork,
+  modules: DataModules,
+  client: Client,
+): Promise<void> {
+  const { files, silent } = await filesOf(request, modules, client);
+  for (const file of files) await removeFile(modules, file, client.signal);
+  await client.send({ kind: "inventory", inventory: make("Inventory", { unasked: silent }) });
+}

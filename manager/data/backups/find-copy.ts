@@ -1,0 +1,129 @@
+/** Which copy of a volume a backup or restore means. */
+import { SwarmError } from "../../../lib/errors.ts";
+import { shellWord } from "../../../lib/words.ts";
+import { activeClaims, replicaKey, volumeKey } from "../../../model/volume-copies.ts";
+import {
+  VolumeCopyState as State,
+  type NodeVolume,
+  type UserVolumeWork,
+  type VolumeCopy,
+} from "../../../proto/generated.ts";
+import type { PlacedVolume } from "../incoming.ts";
+import { listVolumes } from "../inventory.ts";
+import type { DataModules } from "../modules.ts";
+
+const RUNTIMES = ["docker", "process"];
+/** More copies are only counted in an error. */
+const NAMED_MAX = 10;
+const STATE_TEXTS: Readonly<Record<State, string>> = {
+  [State.CURRENT]: "unused",
+  [State.SUPERSEDED]: "superseded",
+  [State.LEFT_BEHIND]: "left behind",
+  [State.INCOMING]: "incomplete",
+};
+
+/** A volume as its node has listed it. */
+export type FoundVolume = PlacedVolume & NodeVolume;
+
+type Request = Pick<UserVolumeWork, "volume" | "node">;
+
+function ambiguous(name: string, places: readonly (readonly [string, string])[]): SwarmError {
+  if (new Set(places.map(([node]) => node)).size === 1)
+    return new SwarmError(
+      "invalid",
+      `there is a volume ${name} in two runtimes: choose one with --runtime`,
+    );
+  const named = places.slice(0, NAMED_MAX).map(([node, use]) => `${node} (${use})`);
+  const more = places.length > NAMED_MAX ? ` and ${places.length - NAMED_MAX} more nodes` : "";
+  const text = `there is a volume ${name} on ${named.join(", ")}${more}: choose one with --node`;
+  return new SwarmError("invalid", text);
+}
+
+/**
+ * The only copy that replicas use, or else the only current one, or else the only one. Undefined if there is none.
+ * @throws SwarmError `invalid` that says who uses each
+ */
+export function currentAmong(copies: readonly VolumeCopy[]): VolumeCopy | undefined {
+  const used = copies.filter((copy) => activeClaims(copy).length > 0);
+  const current = copies.filter(({ state }) => state === State.CURRENT);
+  const [found, other] = [used, current, copies].find(({ length }) => length > 0) ?? [];
+  if (!found || !other) return found;
+  const useOf = (copy: VolumeCopy): string => {
+    const users = activeClaims(copy).map((claim) =>
+      claim.slot ? replicaKey(claim) : claim.service,
+    );
+    return users.length > 0 ? `used by ${users.join(", ")}` : STATE_TEXTS[copy.state];
+  };
+  throw ambiguous(
+    found.name,
+    copies.map((copy) => [copy.hostname, useOf(copy)]),
+  );
+}
+
+function unreachable({ name, hostname, nodeId }: VolumeCopy, reason: string): SwarmError {
+  const text = `the current copy of volume ${name} is on ${hostname}, but ${reason}. If that node is lost: swarm volume recover ${shellWord(hostname || nodeId)}. Another node can be named with --node`;
+  return new SwarmError("unavailable", text);
+}
+
+/**
+ * The one volume that the request means. Undefined if its node does not have it, or no node does. `recorded` is its
+ * record, which a deleted volume has too.
+ */
+export async function findCopy(
+  { volume, node }: Request,
+  modules: DataModules,
+  withSizes: boolean,
+  signal: AbortSignal,
+): Promise<{ readonly found: FoundVolume | undefined; readonly recorded: VolumeCopy | undefined }> {
+  const { name = "", runtime = "" } = volume ?? {};
+  if (name === "") throw new SwarmError("invalid", "name a volume");
+  const { volumes, unasked } = await listVolumes(modules, { name, node, withSizes }, signal);
+  const { view } = modules.store;
+  const runtimes = runtime === "" ? RUNTIMES : [runtime];
+  const nodeId = node === "" ? "" : view.node.resolve(node).id;
+  const recorded = currentAmong(
+    runtimes
+      .flatMap((one) => [...view.volumeCopy.by("volume", volumeKey({ runtime: one, name }))])
+      .filter((copy) => nodeId === "" || copy.nodeId === nodeId),
+  );
+  const silent = unasked.find((one) => !recorded || one.nodeId === recorded.nodeId);
+  if (recorded && !view.node.get(recorded.nodeId)) throw unreachable(recorded, "it was removed");
+  if (recorded && silent && node === "") throw unreachable(recorded, silent.reason);
+  const all = volumes.filter((one) =>
+    recorded
+      ? one.nodeId === recorded.nodeId && one.volume?.runtime === recorded.runtime
+      : runtimes.includes(one.volume?.runtime ?? ""),
+  );
+  const useOf = ({ users }: NodeVolume): string =>
+    users.length > 0
+      ? `used by ${users.map(({ serviceName }) => serviceName).join(", ")}`
+      : "unused";
+  if (all.length > 1)
+    throw ambiguous(
+      name,
+      all.map((one) => [modules.nodes.nameOf(one.nodeId), useOf(one)]),
+    );
+  if (silent)
+    throw new SwarmError(
+      "unavailable",
+      silent.reason + (node ? "" : ". Name the node with --node"),
+    );
+  const [found] = all;
+  return { found: found?.volume ? { ...found, volume: found.volume } : undefined, recorded };
+}
+
+/** Like {@link findCopy}, with its size, for a volume that must exist. */
+export async function existingCopy(
+  request: Request,
+  modules: DataModules,
+  signal: AbortSignal,
+): Promise<FoundVolume> {
+  const { found, recorded } = await findCopy(request, modules, true, signal);
+  if (found) return found;
+  const node = recorded?.hostname ?? request.node;
+  const where = node === "" ? "no node has a" : `node ${node} has no`;
+  throw new SwarmError(
+    "not-found",
+    `${where} volume ${request.volume?.name}. Next: swarm volume ls`,
+  );
+}

@@ -1,0 +1,219 @@
+/** What is recovered after a node is lost, and where. Nothing is changed here. */
+import { isSwarmError, SwarmError } from "../../../lib/errors.ts";
+import { hasFeature } from "../../../model/node-features.ts";
+import { hasEnded } from "../../../model/task-state.ts";
+import {
+  activeClaims,
+  claimOf,
+  copyId,
+  holdsData,
+  isOutdated,
+  namesCopy,
+  replicaKey,
+  replicaOfTask,
+  volumeKey,
+  type Replica,
+} from "../../../model/volume-copies.ts";
+import { nodeScopeOf, replicaOf, volumeAt, volumeSources } from "../../../model/volume-mounts.ts";
+import {
+  NodeState,
+  TaskState,
+  type Node,
+  type Task,
+  type VolumeCopy,
+} from "../../../proto/generated.ts";
+import { factsOf } from "../../scheduler/cluster-facts.ts";
+import { NodeInfo } from "../../scheduler/node-info.ts";
+import { judge } from "../../scheduler/verdict.ts";
+import type { Store } from "../../store/store.ts";
+import type { StoreView } from "../../store/tables.ts";
+import { volumeLookupOf } from "../../store/volume-lookup.ts";
+import type { PlacedVolume } from "../incoming.ts";
+import { hostnameOf } from "../node-calls.ts";
+import { neededBy } from "../records/needs.ts";
+
+/** The filter whose objection a recovery removes, by replacing the copy. */
+const OUTDATED_FILTER = "outdated-volume";
+
+/** Volumes that must get to one node, because replicas share them. */
+export interface Group {
+  readonly copies: readonly VolumeCopy[];
+  /** The replicas, each as its service would create it now. */
+  readonly tasks: readonly Task[];
+}
+
+/** The volumes of a lost node. */
+export interface RecoveryPlan {
+  readonly groups: readonly Group[];
+  /** Those that need no recovery, with the reason. */
+  readonly skipped: readonly { readonly copy: VolumeCopy; readonly why: string }[];
+}
+
+/** Throws unless the node is down, or was removed. */
+export function mustBeLost(view: StoreView, nodeId: string): void {
+  const node = view.node.get(nodeId);
+  if (!node || node.status?.state === NodeState.DOWN) return;
+  throw new SwarmError(
+    "failed-precondition",
+    `node ${hostnameOf(node)} is not down, and its data is newer than any backup. If it has just failed, try again when "swarm node ls" shows it as Down. To empty it: swarm node drain --with-data`,
+  );
+}
+
+/**
+ * The id of the node that `ref` names: by its id or host name if it was removed, since the records keep those. A machine
+ * may have joined under the name of a lost one.
+ */
+export function lostNodeId(view: StoreView, ref: string): string {
+  const named = [...view.volumeCopy.all()].filter(
+    ({ nodeId, hostname }) => nodeId === ref || hostname === ref,
+  );
+  const isGone = ({ nodeId }: VolumeCopy): boolean =>
+    (view.node.get(nodeId)?.status?.state ?? NodeState.DOWN) === NodeState.DOWN;
+  const ids = [...new Set(named.filter(isGone).map(({ nodeId }) => nodeId))];
+  const open = ids.filter((id) => planRecovery(view, id).groups.length > 0);
+  if (open.length > 1)
+    throw new SwarmError(
+      "invalid",
+      `several lost nodes were called ${ref}: name one by its ID (${open.join(", ")})`,
+    );
+  try {
+    return open[0] ?? ids[0] ?? view.node.resolve(ref).id;
+  } catch (cause) {
+    if (!isSwarmError(cause, "not-found")) throw cause;
+    const text = `there is no node ${ref}, and no volume is recorded on one of that name. Next: swarm volume ls`;
+    throw new SwarmError("not-found", text, { cause });
+  }
+}
+
+/** The source of the mount by which the task has the copy. */
+export function sourceOf(view: StoreView, task: Task, copy: VolumeCopy): string | undefined {
+  const lookup = volumeLookupOf(view);
+  return volumeSources(task.spec).find((source) => namesCopy(source, task, copy, lookup));
+}
+
+function tasksNeeding(view: StoreView, copy: VolumeCopy): readonly Task[] {
+  const lookup = volumeLookupOf(view);
+  return neededBy(view, copy).flatMap(({ service: name, slot }) => {
+    const service = slot === 0 ? undefined : lookup.service(name);
+    return service ? [replicaOf(service, slot)] : [];
+  });
+}
+
+function whySkipped(view: StoreView, copy: VolumeCopy): string {
+  if (neededBy(view, copy).length === 0) return "no service uses it";
+  if (tasksNeeding(view, copy).length === 0)
+    return "it is that node's own data of a global service";
+  const successor = [...view.volumeCopy.all()].find(
+    (other) =>
+      other.dataId === copy.dataId && other.id !== copy.id && activeClaims(other).length > 0,
+  );
+  const isDone = successor && activeClaims(copy).length === 0;
+  return isDone ? `it was recovered to ${successor.hostname} already` : "";
+}
+
+/** Sorts the volumes of a node into groups. */
+export function planRecovery(view: StoreView, nodeId: string): RecoveryPlan {
+  const all = [...view.volumeCopy.by("node", nodeId)]
+    .filter((copy) => !isOutdated(copy) && !copy.isRemote && (holdsData(copy) || copy.lostAtMs > 0))
+    .toSorted((a, b) => (volumeKey(a) < volumeKey(b) ? -1 : 1))
+    .map((copy) => ({ copy, why: whySkipped(view, copy) }));
+  const keyOf = (task: Task): string => replicaKey(replicaOfTask(task));
+  let groups: readonly Group[] = [];
+  for (const { copy } of all.filter(({ why }) => why === "")) {
+    const own = tasksNeeding(view, copy);
+    const keys = new Set(own.map(keyOf));
+    const joined = groups.filter(({ tasks }) => tasks.some((task) => keys.has(keyOf(task))));
+    const others = joined.flatMap(({ tasks }) => tasks).filter((task) => !keys.has(keyOf(task)));
+    const copies = [...joined.flatMap((group) => group.copies), copy];
+    groups = [
+      ...groups.filter((group) => !joined.includes(group)),
+      { copies, tasks: [...others, ...own] },
+    ];
+  }
+  return { groups, skipped: all.filter(({ why }) => why !== "") };
+}
+
+/** The volume that takes the place of `copy` on `node`. Its name differs if it is a template with the node in it. */
+export function placeOn(
+  view: StoreView,
+  { tasks }: Group,
+  copy: VolumeCopy,
+  node: Node,
+): PlacedVolume {
+  const [volume = { runtime: copy.runtime, name: copy.name }] = tasks.flatMap((task) => {
+    const source = sourceOf(view, task, copy);
+    return source === undefined ? [] : [volumeAt(source, task, nodeScopeOf(node))];
+  });
+  return { nodeId: node.id, volume };
+}
+
+/** Whether the replica is one of the group's. */
+export function isIn({ tasks }: Group, replica: Replica): boolean {
+  return tasks.some((task) => replicaKey(replicaOfTask(task)) === replicaKey(replica));
+}
+
+/** The copies on `node` whose data the group's would replace. */
+function replacedOn(view: StoreView, group: Group, node: Node): readonly VolumeCopy[] {
+  return group.copies.flatMap((copy) => {
+    const there = view.volumeCopy.get(copyId(node.id, placeOn(view, group, copy, node).volume));
+    return there ? [there] : [];
+  });
+}
+
+/** What would have to change for the group to get to `node`; empty if nothing. */
+export function obstacleFor(store: Store, group: Group, node: Node): string {
+  const { view } = store;
+  const there = replacedOn(view, group, node);
+  if (!hasFeature(node, there.length > 0 ? "keeps-replaced" : "data"))
+    return `upgrade swarmd on node ${hostnameOf(node)}`;
+  for (const copy of there) {
+    const other = neededBy(view, copy).find((claim) => !isIn(group, claim));
+    if (other)
+      return `move ${replicaKey(other)}, which has its own volume ${copy.name} on node ${hostnameOf(node)}`;
+  }
+  const info = new NodeInfo(node, factsOf(store));
+  for (const task of view.task.by("node", node.id))
+    if (!isIn(group, replicaOfTask(task))) info.add(task);
+  for (const replica of group.tasks) {
+    const endpoint = view.service.get(replica.serviceId)?.endpoint ?? null;
+    const task = { ...replica, id: replicaKey(replicaOfTask(replica)), endpoint };
+    const lacks = judge(task, info).lacks.filter(({ filter }) => filter !== OUTDATED_FILTER);
+    if (lacks.length > 0) return lacks.map(({ change }) => change).join(", and ");
+    info.add({ ...task, nodeId: node.id, desiredState: TaskState.RUNNING });
+  }
+  return "";
+}
+
+/**
+ * The nodes that suit the group, the best first: where its replicas have started meanwhile; then those without data under
+ * its names, and with the fewest tasks.
+ * @param only the user's choice; empty = any
+ * @throws SwarmError `failed-precondition` if there is none
+ */
+export function targetsFor(store: Store, group: Group, only: string): readonly Node[] {
+  const { view } = store;
+  const rankOf = (node: Node): number => {
+    const there = replacedOn(view, group, node);
+    const isUsed = (copy: VolumeCopy): boolean =>
+      group.tasks.some((task) => claimOf(copy, replicaOfTask(task))?.hasLeft === false);
+    return there.some(isUsed)
+      ? 0
+      : there.some((copy) => !isOutdated(copy) && holdsData(copy))
+        ? 2
+        : 1;
+  };
+  const ready = [...view.node.all()].filter(({ status }) => status?.state === NodeState.READY);
+  const judged = (only === "" ? ready : [view.node.resolve(only)])
+    .map((node) => ({
+      node,
+      rank: rankOf(node),
+      load: [...view.task.by("node", node.id)].filter((task) => !hasEnded(task)).length,
+      obstacle: obstacleFor(store, group, node),
+    }))
+    .toSorted((a, b) => a.rank - b.rank || a.load - b.load || (a.node.id < b.node.id ? -1 : 1));
+  const fitting = judged.filter(({ obstacle }) => obstacle === "");
+  if (fitting.length > 0) return fitting.map(({ node }) => node);
+  const names = group.tasks.map((task) => replicaKey(replicaOfTask(task))).join(", ");
+  const first = judged[0]?.obstacle ?? "add a node";
+  throw new SwarmError("failed-precondition", `no node can run ${names}. First ${first}`);
+}

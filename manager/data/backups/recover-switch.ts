@@ -1,0 +1,220 @@
+/** Takes replicas from wherever they are to their recovered volumes. */
+import { deadline } from "../../../lib/deadline.ts";
+import { SwarmError } from "../../../lib/errors.ts";
+import { hasEnded, isLost, isWanted, stateOf } from "../../../model/task-state.ts";
+import { claimOf, namesCopy, replicaOfTask, withClaims } from "../../../model/volume-copies.ts";
+import {
+  TaskState,
+  VolumeCopyState,
+  type SlotHold,
+  type Task,
+  type VolumeCopy,
+} from "../../../proto/generated.ts";
+import { decidedBy } from "../../store/asker.ts";
+import { slotKey } from "../../store/schema.ts";
+import type { StoreView } from "../../store/tables.ts";
+import type { Transaction } from "../../store/transaction.ts";
+import { volumeLookupOf } from "../../store/volume-lookup.ts";
+import type { PlacedVolume } from "../incoming.ts";
+import { slotLease } from "../leases.ts";
+import type { Client, DataModules } from "../modules.ts";
+import { CopyDraft, placeOf } from "../records/copy-draft.ts";
+import { handOver } from "../records/handover.ts";
+import { replicaName } from "../replicas.ts";
+import { untilStored } from "../until-stored.ts";
+import { isIn, mustBeLost, sourceOf, type Group } from "./recover-plan.ts";
+
+/** How long a replica may take to run before the command goes on without it. */
+const START_WAIT_MS = 300_000;
+const OCCASION = "a recovery of volumes";
+
+/** A lost copy, and the volume that has been filled from its backup. */
+export interface Refilled {
+  readonly copy: VolumeCopy;
+  readonly to: PlacedVolume;
+}
+
+function tasksOf(view: StoreView, replica: Task): readonly Task[] {
+  return [...view.task.by("slot", slotKey(replica))];
+}
+
+/** Changes the holds of each service of `replicas` in one write. */
+function changeHolds(
+  tx: Transaction,
+  replicas: readonly Task[],
+  change: (holds: readonly SlotHold[], own: readonly Task[]) => readonly SlotHold[],
+): void {
+  for (const id of new Set(replicas.map(({ serviceId }) => serviceId))) {
+    const service = tx.view.service.get(id);
+    const own = replicas.filter(({ serviceId }) => serviceId === id);
+    if (service) tx.update("service", { ...service, holds: change(service.holds, own) });
+  }
+}
+
+/** Ends the replica's tasks on lost nodes. Its next task would wait for them until the grace period is over. */
+function orphanLost(tx: Transaction, replica: Task, nowMs: number): void {
+  for (const task of tasksOf(tx.view, replica)) {
+    if (task.nodeId === "" || hasEnded(task) || !task.status) continue;
+    if (!isLost(tx.view.node.get(task.nodeId))) continue;
+    const message = "orphaned: its volumes were recovered on another node";
+    const status = { ...task.status, state: TaskState.ORPHANED, message, timestampMs: nowMs };
+    tx.update("task", { ...task, status });
+  }
+}
+
+/** Takes the group's claims from the copies that its replicas have started on meanwhile. Returns those that nobody uses now. */
+function supersede(tx: Transaction, group: Group, { copy, to }: Refilled): readonly VolumeCopy[] {
+  const [draft, lookup] = [new CopyDraft(tx.view), volumeLookupOf(tx.view)];
+  const used = new Set(
+    group.tasks.flatMap((task) => {
+      const [replica, source] = [replicaOfTask(task), sourceOf(tx.view, task, copy)];
+      return [...lookup.claimedBy(replica)].filter(
+        (other) =>
+          ![copy.nodeId, to.nodeId].includes(other.nodeId) &&
+          claimOf(other, replica)?.hasLeft === false &&
+          source !== undefined &&
+          namesCopy(source, task, other, lookup),
+      );
+    }),
+  );
+  const changed = [...used].map((other) => {
+    const claims = other.claims.filter((claim) => !isIn(group, claim));
+    return claims.length > 0
+      ? withClaims(other, claims)
+      : { ...other, claims, state: VolumeCopyState.SUPERSEDED };
+  });
+  for (const other of changed) draft.put(other);
+  draft.write(tx);
+  return changed.filter(({ claims }) => claims.length === 0);
+}
+
+/** The switch of one group. Unless {@link Switch.handOver} succeeds, disposal lets the replicas go on as before. */
+export class Switch implements Disposable {
+  readonly #group: Group;
+  readonly #targetId: string;
+  readonly #modules: DataModules;
+  readonly #client: Client;
+  readonly #leases: Disposable[] = [];
+  #held: readonly Task[] = [];
+
+  constructor(group: Group, targetId: string, modules: DataModules, client: Client) {
+    this.#group = group;
+    this.#targetId = targetId;
+    this.#modules = modules;
+    this.#client = client;
+  }
+
+  /** Stops the replicas. Those that wait for the lost node are held too, so that none starts empty at the last moment. */
+  async stop(lostId: string): Promise<void> {
+    const { store, leases, nodes } = this.#modules;
+    for (const replica of this.#replicated())
+      this.#leases.push(
+        leases.take(slotLease(replica.serviceId, replica.slot), replicaName(replica)),
+      );
+    this.#held = await store.update(
+      (tx) => {
+        mustBeLost(tx.view, lostId);
+        const held = this.#replicated().flatMap((replica) => {
+          const wanted = tasksOf(tx.view, replica).find(isWanted);
+          const nodeId = wanted && tx.view.node.get(wanted.nodeId || lostId)?.id;
+          return nodeId ? [{ ...replica, nodeId }] : [];
+        });
+        changeHolds(tx, held, (holds, own) => [
+          ...holds.filter(({ slot }) => !own.some((replica) => replica.slot === slot)),
+          ...own.map(({ slot, nodeId }) => ({ slot, nodeId, isReleased: false })),
+        ]);
+        return held;
+      },
+      decidedBy(OCCASION, this.#client.signal),
+      true,
+    );
+    for (const replica of this.#held.filter(({ nodeId }) => nodeId !== lostId))
+      this.#client.tell({
+        step: "stop",
+        subject: replicaName(replica),
+        node: nodes.nameOf(replica.nodeId),
+      });
+    const haveStopped = (view: StoreView): true | undefined =>
+      this.#held
+        .flatMap((replica) => tasksOf(view, replica))
+        .every(
+          (task) => !isWanted(task) && (hasEnded(task) || isLost(view.node.get(task.nodeId))),
+        ) || undefined;
+    await untilStored(store, haveStopped, this.#client.signal);
+  }
+
+  /**
+   * Gives the replicas their recovered volumes, and lets them start, in one write. The lost copies become left behind, so
+   * nothing deletes their newer data if the node returns.
+   */
+  async handOver(all: readonly Refilled[]): Promise<void> {
+    const { store, clock } = this.#modules;
+    const superseded = await store.update(
+      (tx) => {
+        for (const { copy, to } of all) {
+          if (!tx.view.volumeCopy.get(copy.id))
+            throw new SwarmError("aborted", `volume ${copy.name} was removed meanwhile`);
+          handOver(tx, placeOf(copy), to, clock.now(), { isLeftBehind: true });
+        }
+        changeHolds(tx, this.#held, (holds, own) =>
+          holds.map((hold) =>
+            own.some(({ slot }) => slot === hold.slot)
+              ? { ...hold, nodeId: this.#targetId, isReleased: true }
+              : hold,
+          ),
+        );
+        for (const replica of this.#held) orphanLost(tx, replica, clock.now());
+        return all.flatMap((one) => supersede(tx, this.#group, one));
+      },
+      decidedBy(OCCASION, this.#client.signal),
+    );
+    for (const { name, hostname } of superseded)
+      this.#client.tell({ step: "replaced", subject: name, node: hostname });
+  }
+
+  /** Waits until the replicas run on the target. Throws if one does not. */
+  async untilRunning(): Promise<void> {
+    const { store, clock, nodes } = this.#modules;
+    const node = nodes.nameOf(this.#targetId);
+    for (const replica of this.#replicated()) {
+      const subject = replicaName(replica);
+      const failure = (why: string): SwarmError =>
+        new SwarmError(
+          "failed-precondition",
+          `${subject} has its data on node ${node}, but ${why}. Next: swarm service ps ${replica.serviceAnnotations?.name}`,
+        );
+      using limit = deadline(
+        clock,
+        START_WAIT_MS,
+        this.#client.signal,
+        failure("does not run yet"),
+      );
+      const runs = (view: StoreView): boolean | undefined => {
+        if (view.service.get(replica.serviceId)?.holds.some(({ slot }) => slot === replica.slot))
+          return undefined;
+        const wanted = tasksOf(view, replica).filter(isWanted);
+        const ended = wanted.find(hasEnded);
+        if (ended) throw failure(`has ended: ${ended.status?.err || ended.status?.message}`);
+        if (wanted.some((task) => stateOf(task) !== TaskState.RUNNING)) return undefined;
+        const astray = wanted.find(({ nodeId }) => nodeId !== this.#targetId);
+        if (astray) throw failure(`runs on ${nodes.nameOf(astray.nodeId)}`);
+        // None is wanted while the service is scaled down.
+        return wanted.length > 0;
+      };
+      if (await untilStored(store, runs, limit.signal))
+        this.#client.tell({ step: "moved", subject, node });
+    }
+  }
+
+  [Symbol.dispose](): void {
+    for (const lease of this.#leases.splice(0)) lease[Symbol.dispose]();
+  }
+
+  /** A job finds the recovered volume at its next run. */
+  #replicated(): readonly Task[] {
+    const { view } = this.#modules.store;
+    return this.#group.tasks.filter(
+      ({ serviceId }) => view.service.get(serviceId)?.spec?.mode === "replicated",
+    );
+  }
+}

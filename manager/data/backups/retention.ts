@@ -1,0 +1,108 @@
+/** Where backups are kept, for how long, and which ones belong to a copy of a volume. Nothing is changed here. */
+import { parseBackupId } from "../../../lib/backup-id.ts";
+import {
+  NodeAvailability,
+  NodeRole,
+  type StoredBackup,
+  type VolumeCopy,
+} from "../../../proto/generated.ts";
+import type { Keeper } from "./catalog.ts";
+
+/** When the backup was made, by the leader's clock at that time. */
+export function madeAtMs({ id }: StoredBackup): number {
+  return parseBackupId(id)?.madeAtMs ?? 0;
+}
+
+/** A backup that is dated in the future was made by a clock that was ahead, so it is older than those made since. */
+function newestFirst(backups: readonly StoredBackup[], nowMs: number): readonly StoredBackup[] {
+  const isAhead = (backup: StoredBackup): number => Number(madeAtMs(backup) > nowMs);
+  return backups.toSorted((a, b) => isAhead(a) - isAhead(b) || madeAtMs(b) - madeAtMs(a));
+}
+
+/** Skep 0.3.0 did not note which copy it had backed up. */
+export function hasUnknownOrigin({ sourceNodeId }: StoredBackup): boolean {
+  return sourceNodeId === "";
+}
+
+/** Whether an operator has meant the node to hold the data of others. */
+export function isTrusted({ node, hasBackupDir }: Keeper): boolean {
+  return hasBackupDir || node.role === NodeRole.MANAGER;
+}
+
+/**
+ * The nodes in the order in which they are given backups: those with a `--backup-dir`, the leader first; then managers;
+ * then workers. A drained node may be about to go, so it comes last among its like.
+ */
+export function rankKeepers(keepers: readonly Keeper[], leaderId: string): readonly Keeper[] {
+  const rank = (keeper: Keeper): number => {
+    if (keeper.hasBackupDir) return keeper.node.id === leaderId ? 0 : 1;
+    const isDrained = keeper.node.spec?.availability === NodeAvailability.DRAIN;
+    return (isTrusted(keeper) ? 2 : 4) + Number(isDrained);
+  };
+  return keepers.toSorted((a, b) => rank(a) - rank(b) || (a.node.id < b.node.id ? -1 : 1));
+}
+
+export interface Retention {
+  /** The backup that has just been made. It is among the others. */
+  readonly made: StoredBackup;
+  readonly keep: number;
+  /** The nodes with a copy of the volume that was left behind, lost or deleted. */
+  readonly lostOn: ReadonlySet<string>;
+  readonly nowMs: number;
+}
+
+const directoryOf = ({ id }: StoredBackup): string => id.slice(0, id.lastIndexOf("/"));
+
+/** Without records, only the node tells one copy from another. */
+function isSameLineage(a: StoredBackup, b: StoredBackup): boolean {
+  if (a.runtime !== b.runtime) return false;
+  return a.dataId !== "" && b.dataId !== ""
+    ? a.dataId === b.dataId
+    : a.sourceNodeId === b.sourceNodeId;
+}
+
+/**
+ * The files that a new backup makes surplus. It only ever replaces backups of its own lineage, and those of unknown origin
+ * while no data of the volume is known to be lost.
+ */
+export function expired(
+  all: readonly StoredBackup[],
+  { made, keep, lostOn, nowMs }: Retention,
+): readonly StoredBackup[] {
+  const beside = all.filter((one) => directoryOf(one) === directoryOf(made));
+  const isOnlyLineage =
+    lostOn.size === 0 && beside.every((one) => hasUnknownOrigin(one) || isSameLineage(one, made));
+  const own = newestFirst(beside, nowMs).filter((one) =>
+    hasUnknownOrigin(one) ? isOnlyLineage : isSameLineage(one, made),
+  );
+  const ids = [...new Set([made, ...own].map(({ id }) => id))];
+  const lasts = [
+    own.find(hasUnknownOrigin),
+    own.find((one) => !one.isEmpty),
+    own.find((one) => one.nodeId !== made.sourceNodeId),
+    ...[...lostOn].map((nodeId) => own.find((one) => one.sourceNodeId === nodeId)),
+  ];
+  const kept = new Set([...ids.slice(0, keep), ...lasts.map((one) => one?.id)]);
+  return own.filter(({ id }) => !kept.has(id));
+}
+
+/** The files from which the data of `copy` can be recovered, the best first. */
+export function backupsOf(
+  copy: VolumeCopy,
+  all: readonly StoredBackup[],
+  nowMs: number,
+): readonly StoredBackup[] {
+  const sorted = newestFirst(all, nowMs);
+  const isNamed = ({ id }: StoredBackup): boolean => {
+    const name = parseBackupId(id);
+    const isOwn = ({ service, slot }: VolumeCopy["claims"][number]): boolean =>
+      service === name?.service && String(slot) === name.slot;
+    return name?.volume === copy.name && copy.claims.some(isOwn);
+  };
+  const known = sorted.filter((one) =>
+    one.dataId === ""
+      ? one.sourceNodeId === copy.nodeId && isNamed(one)
+      : one.dataId === copy.dataId,
+  );
+  return [...known, ...sorted.filter((one) => hasUnknownOrigin(one) && isNamed(one))];
+}

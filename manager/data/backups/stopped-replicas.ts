@@ -1,0 +1,62 @@
+import { SwarmError } from "../../../lib/errors.ts";
+import type { Task } from "../../../proto/generated.ts";
+import type { PlacedVolume } from "../incoming.ts";
+import { slotLease } from "../leases.ts";
+import type { Client, DataModules } from "../modules.ts";
+import {
+  hold,
+  mustBeHoldable,
+  release,
+  replicaName,
+  untilRunsAgain,
+  usersOf,
+} from "../replicas.ts";
+
+/** The tasks that mount the volume, and run or are about to. */
+export function tasksOn({ store }: DataModules, { nodeId, volume }: PlacedVolume): readonly Task[] {
+  return usersOf(store.view, store.view.node.resolve(nodeId), volume);
+}
+
+/** Throws with `advice` if a task has the volume. */
+export function mustBeUnused(modules: DataModules, placed: PlacedVolume, advice: string): void {
+  const [user] = tasksOn(modules, placed);
+  if (!user) return;
+  const text = `${replicaName(user)} uses volume ${placed.volume.name}: ${advice}`;
+  throw new SwarmError("failed-precondition", text);
+}
+
+/** Replicas that are stopped for a backup or restore. They start again on disposal at the latest. */
+export class StoppedReplicas implements Disposable {
+  readonly #modules: DataModules;
+  readonly #client: Client;
+  readonly #leases: Disposable[] = [];
+  #tasks: readonly Task[] = [];
+
+  constructor(modules: DataModules, client: Client) {
+    this.#modules = modules;
+    this.#client = client;
+  }
+
+  /** Stops all of `tasks`, or none if one of them could not start again. */
+  async stop(tasks: readonly Task[]): Promise<void> {
+    const { store, leases } = this.#modules;
+    for (const task of tasks) mustBeHoldable(store, task);
+    for (const task of tasks)
+      this.#leases.push(leases.take(slotLease(task.serviceId, task.slot), replicaName(task)));
+    this.#tasks = tasks;
+    for (const task of tasks) await hold(this.#modules, task, this.#client);
+  }
+
+  /** Starts them again, and waits until they run. */
+  async start(): Promise<void> {
+    const [modules, client] = [this.#modules, this.#client];
+    for (const task of this.#tasks) await release(modules, task, task.nodeId, client.signal);
+    this[Symbol.dispose]();
+    for (const task of this.#tasks)
+      await untilRunsAgain(modules, { task, nodeId: task.nodeId }, client);
+  }
+
+  [Symbol.dispose](): void {
+    for (const lease of this.#leases.splice(0)) lease[Symbol.dispose]();
+  }
+}

@@ -1,0 +1,125 @@
+import assert from "node:assert/strict";
+import { blocksOf } from "../../docs/blocks.ts";
+import { DATA_LAB, otherWorker, Postgres, swarm } from "../../lab/data-lab.ts";
+import { useLab } from "../../lab/lab.ts";
+import { until } from "../../system/until.ts";
+
+const MEGABYTES = 64;
+/** From Debian's package `restic`. */
+const RESTIC = "/usr/bin/restic";
+const RESTIC_ENV =
+  "export RESTIC_REPOSITORY=/srv/off-site RESTIC_PASSWORD_FILE=/root/restic-password";
+
+describe("docs/volume-backups.md, with a PostgreSQL on three machines", function () {
+  this.timeout(300_000);
+  const lab = useLab(DATA_LAB);
+  const db = new Postgres(lab);
+  const m1 = () => lab.member("m1").host;
+  const blocks = blocksOf("docs/volume-backups.md").map(({ text }) => text);
+  const unused = new Set(blocks);
+  const report = (text: string): void => void process.stdout.write(`        ${text}\n`);
+
+  /** Runs the block that has `words`. `lost` stands for the worker that it names. Resolves to all that it prints. */
+  async function example(words: string, lost = ""): Promise<string> {
+    const block = blocks.find((text) => text.includes(words)) ?? assert.fail(words);
+    unused.delete(block);
+    let printed = "";
+    for (const line of block.split("\n")) {
+      const command = (/^m1# (.+)$/.exec(line)?.[1] ?? assert.fail(line)).replace(
+        / w\d$/,
+        ` ${lost}`,
+      );
+      const { code, out, err } = await m1().try(`${RESTIC_ENV}; ${command}`);
+      assert.equal(code, 0, `${command}\n${out}${err}`);
+      printed += out + err;
+    }
+    return printed;
+  }
+
+  function untilDown(name: string): Promise<boolean> {
+    const states = () => swarm(lab, "node", "ls", "--format", "{{.Hostname}} {{.Status}}");
+    return until(`${name} is down`, async () => (await states()).includes(`${name} Down`), 120_000);
+  }
+
+  async function mustHaveRows(): Promise<void> {
+    assert.equal(await db.ask("select n from written"), "1");
+    assert.equal(await db.ask("select count(*) from ballast"), String(MEGABYTES * 1024));
+  }
+
+  before(async () => {
+    await m1().copy([RESTIC], "/usr/local/bin");
+    m1().write("/root/restic-password", "sesame");
+    await db.create(MEGABYTES);
+    await db.ask("insert into written values (1)");
+  });
+
+  it("backs it up by hand", async () => {
+    assert.match(
+      await example("pgdata-check"),
+      /pgdata is complete[^]*pgdata-check on m1 is restored/,
+    );
+    await m1().run("mkdir plain && tar -xf pgdata.tar -C plain && test $(ls -A plain) = pg");
+  });
+
+  it("backs it up on a schedule, onto another machine", async () => {
+    await swarm(
+      lab,
+      "service",
+      "update",
+      "--detach",
+      "--label-add",
+      "skep.backup.stop=true",
+      "--label-add",
+      "skep.backup.schedule=* * * * *",
+      "db",
+    );
+    const status = () =>
+      swarm(lab, "service", "inspect", "--format", "{{json .BackupStatus}}", "db");
+    await until("a backup is made", async () => (await status()).includes("MadeAt"), 150_000);
+    const listed = await example("skep.backup.schedule");
+    assert.match(listed, new RegExp(`^db\\.1/pgdata/\\w+\\.tar .* ${await db.home()} +m1$`, "m"));
+    await mustHaveRows();
+  });
+
+  it("runs it again after one command when its node is destroyed", async () => {
+    const lost = await db.home();
+    await db.ask("insert into written values (2)");
+    await lab.kill(lost);
+    await untilDown(lost);
+    const beganMs = performance.now();
+    const printed = await example("recover w1", lost);
+    const doneMs = performance.now();
+    await db.ask("select 1");
+    const seconds = [doneMs, performance.now()].map((ms) => ((ms - beganMs) / 1000).toFixed(1));
+    assert.match(
+      printed,
+      new RegExp(`pgdata is recovered on ${otherWorker(lost)} .* The data is .* old`),
+    );
+    await mustHaveRows();
+    const size = await swarm(lab, "volume", "backups", "--format", "{{.Size}}");
+    report(
+      `${size.split("\n").at(-1)}: the command took ${seconds[0]} s, PostgreSQL answered after ${seconds[1]} s`,
+    );
+  });
+
+  it("copies the backups off site", async () => {
+    assert.match(await example("restic init"), /pgdata is complete/);
+  });
+
+  it("runs it again when the whole cluster is lost", async () => {
+    const last = await db.home();
+    const worker = lab.member(last).host;
+    await worker.run("swarm leave --force && docker container prune -f && docker volume rm pgdata");
+    await m1().run("swarm leave --force && rm -r /var/lib/skep/backups");
+    await example("restic restore");
+    await untilDown(last);
+    const token = await swarm(lab, "join-token", "--quiet", "worker");
+    await worker.run(`swarm join --token ${token} ${m1().address}:2377`);
+    const states = () => swarm(lab, "node", "ls", "--format", "{{.Hostname}} {{.Status}}");
+    await until("the new worker is ready", async () => (await states()).includes(`${last} Ready`));
+    await example("recover w2", last);
+    await mustHaveRows();
+  });
+
+  it("has no other examples", () => assert.deepEqual([...unused], []));
+});

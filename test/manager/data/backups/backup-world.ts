@@ -1,0 +1,195 @@
+/** A leader and nodes that do their work on real directories, without tasks or a network. */
+import assert from "node:assert/strict";
+import fs from "node:fs";
+import os from "node:os";
+import path from "node:path";
+import { silentLog } from "../../../../lib/log.ts";
+import { SeededRandom } from "../../../../lib/random.ts";
+import { readCatalog } from "../../../../manager/data/backups/catalog.ts";
+import { ScheduledBackup } from "../../../../manager/data/backups/store-backup.ts";
+import { Leases } from "../../../../manager/data/leases.ts";
+import type { Client, DataModules } from "../../../../manager/data/modules.ts";
+import { NodeCalls, type OpenSession } from "../../../../manager/data/node-calls.ts";
+import { VolumeRecords } from "../../../../manager/data/records/volume-records.ts";
+import { Store } from "../../../../manager/store/store.ts";
+import { NODE_FEATURES } from "../../../../model/node-features.ts";
+import { copyId, withClaims } from "../../../../model/volume-copies.ts";
+import { make, type Fields } from "../../../../proto/codec.ts";
+import {
+  MountType,
+  NodeRole,
+  NodeState,
+  type AccessInput,
+  type VolumeCopy,
+  type WorkProgress,
+} from "../../../../proto/generated.ts";
+import { BackupFiles } from "../../../../worker/data/backup-files.ts";
+import { dataAnswer } from "../../../../worker/data/data-answer.ts";
+import { Volumes } from "../../../../worker/runtime/process/volumes.ts";
+import { LocalRaft } from "../../../fakes/local-raft.ts";
+import { aNode, aService } from "../../../fakes/objects.ts";
+import { SimClock } from "../../../fakes/sim-clock.ts";
+
+const volumeOf = (name: string) => ({ runtime: "process", name });
+
+export class BackupWorld {
+  readonly clock = new SimClock();
+  readonly #random = new SeededRandom("backups");
+  readonly store = new Store({ clock: this.clock, random: this.#random });
+  readonly modules: DataModules;
+  readonly told: Fields<WorkProgress>[] = [];
+  readonly #root = fs.mkdtempSync(path.join(os.tmpdir(), "backup-world-"));
+  readonly #signal = new AbortController().signal;
+
+  constructor() {
+    const { store, clock } = this;
+    store.attach(new LocalRaft(store));
+    const nodes = new NodeCalls(store, (...args) => this.#open(...args));
+    const parts = {
+      store,
+      clock,
+      random: this.#random,
+      log: silentLog,
+      nodes,
+      leases: new Leases(store),
+    };
+    this.modules = { ...parts, records: new VolumeRecords(parts, this.#signal) };
+  }
+
+  /** A client that sends `archive`. */
+  client(archive: Uint8Array = Buffer.alloc(0)): Client {
+    async function* inputs(): AsyncIterable<AccessInput> {
+      yield { kind: "data", data: archive };
+      yield { kind: "end", end: true };
+    }
+    const tell = (progress: Fields<WorkProgress>): void => void this.told.push(progress);
+    return { signal: this.#signal, inputs: inputs(), send: () => Promise.resolve(), tell };
+  }
+
+  /** Those whose names begin with `m` are managers. */
+  async addNodes(...ids: readonly string[]): Promise<void> {
+    for (const id of ids) {
+      const node = aNode(id, { role: id.startsWith("m") ? NodeRole.MANAGER : NodeRole.WORKER });
+      const description = make("NodeDescription", { ...node.description, features: NODE_FEATURES });
+      fs.mkdirSync(this.path(id));
+      await this.store.update((tx) => tx.create("node", { ...node, description }));
+    }
+  }
+
+  async lose(id: string): Promise<void> {
+    const status = make("NodeStatus", { state: NodeState.DOWN });
+    await this.store.update((tx) => tx.update("node", { ...tx.view.node.resolve(id), status }));
+  }
+
+  async addService(
+    name: string,
+    volumes: readonly string[],
+    constraints: readonly string[] = [],
+  ): Promise<void> {
+    const mounts = volumes.map((source) =>
+      make("Mount", { type: MountType.VOLUME, source, target: `/${source}` }),
+    );
+    const process = make("ProcessSpec", { command: ["sleep"], mounts });
+    const task = make("TaskSpec", {
+      runtime: "process",
+      process,
+      placement: make("Placement", { constraints }),
+    });
+    await this.store.update((tx) => tx.create("service", aService(name, { spec: { task } })));
+  }
+
+  /** Writes the file `rows` of a volume, which the first replicas of `services` use. */
+  async fill(
+    nodeId: string,
+    name: string,
+    rows: string,
+    ...services: readonly string[]
+  ): Promise<void> {
+    await new Volumes(this.path(nodeId, "volumes")).create(name, {});
+    fs.writeFileSync(this.path(nodeId, "volumes", name, "_data/rows"), rows);
+    await this.modules.records.refresh(nodeId, this.#signal);
+    if (services.length > 0) await this.claim(nodeId, name, services, false);
+  }
+
+  async claim(
+    nodeId: string,
+    name: string,
+    services: readonly string[],
+    hasLeft: boolean,
+  ): Promise<void> {
+    const claims = services.map((service) => ({ service, slot: 1, hasLeft }));
+    await this.store.update((tx) =>
+      tx.update("volumeCopy", withClaims(this.copy(nodeId, name), claims)),
+    );
+  }
+
+  /** Makes a scheduled backup, an hour after the last. Returns why no other node has it. */
+  async backUp(service: string, nodeId: string, name: string, keep = 2): Promise<string> {
+    this.clock.set(3_600_000);
+    const due = {
+      service,
+      replica: { serviceId: service, slot: 1 },
+      exec: () => assert.fail("no command is set"),
+      placed: { nodeId, volume: volumeOf(name) },
+      rule: make("VolumeBackup", { keep }),
+      catalog: await readCatalog(this.modules, service, this.#signal),
+      leaderId: "m1",
+    };
+    return new ScheduledBackup(due, this.modules, this.client()).run();
+  }
+
+  /** The files of the backups on a node, the oldest first. */
+  backupsOn(nodeId: string): readonly string[] {
+    const dir = this.path(nodeId, "backups/volumes");
+    const names = fs.existsSync(dir)
+      ? fs.readdirSync(dir, { recursive: true, encoding: "utf8" })
+      : [];
+    return names
+      .filter((name) => name.endsWith(".tar"))
+      .map((name) => path.join(dir, name))
+      .toSorted();
+  }
+
+  /** The file `rows` of each volume on a node. The time in the name of replaced data is left out. */
+  rowsOn(nodeId: string): Readonly<Record<string, string>> {
+    const names = new Volumes(this.path(nodeId, "volumes")).names();
+    const read = (name: string): string =>
+      fs.readFileSync(this.path(nodeId, "volumes", name, "_data/rows"), "utf8");
+    return Object.fromEntries(names.map((name) => [name.replace(/-\d{8}T\w+$/, ""), read(name)]));
+  }
+
+  copy(nodeId: string, name: string): VolumeCopy {
+    return (
+      this.store.view.volumeCopy.get(copyId(nodeId, volumeOf(name))) ??
+      assert.fail(`${nodeId} has no ${name}`)
+    );
+  }
+
+  path(...parts: readonly string[]): string {
+    return path.join(this.#root, ...parts);
+  }
+
+  close(): void {
+    fs.rmSync(this.#root, { recursive: true });
+  }
+
+  async *#open(...[nodeId, ask, inputs, signal]: Parameters<OpenSession>): ReturnType<OpenSession> {
+    assert.ok(ask.kind === "nodeWork");
+    const { clock } = this;
+    const backups = new BackupFiles(
+      { stateDir: this.path(nodeId) },
+      { clock, random: this.#random },
+    );
+    const data = { volumes: [new Volumes(this.path(nodeId, "volumes"))], backups };
+    const answer = dataAnswer(ask.nodeWork, { data, clock }, signal);
+    const feed = async (): Promise<void> => {
+      for await (const input of inputs) await answer.take?.(input);
+    };
+    feed().catch(() => {});
+    try {
+      yield* answer.outputs();
+    } finally {
+      await answer.close?.();
+    }
+  }
+}

@@ -1,0 +1,156 @@
+import assert from "node:assert/strict";
+import fs from "node:fs";
+import { backUpVolume } from "../../../../manager/data/backups/back-up.ts";
+import { recoverNode } from "../../../../manager/data/backups/recover.ts";
+import { restoreVolume } from "../../../../manager/data/backups/restore.ts";
+import { make, type Fields } from "../../../../proto/codec.ts";
+import { VolumeCopyState as State, type RecoverWork } from "../../../../proto/generated.ts";
+import { BackupWorld } from "./backup-world.ts";
+
+describe("backups of volumes on the leader", () => {
+  let world: BackupWorld;
+  const request = make("UserVolumeWork", {
+    volume: { runtime: "", name: "data" },
+    overwrite: true,
+  });
+  const recover = (fields: Fields<RecoverWork> = {}): Promise<void> =>
+    recoverNode(make("RecoverWork", { node: "w1", ...fields }), world.modules, world.client());
+  /** The rows in each backup on a node. */
+  const backedUp = (nodeId: string): readonly (string | undefined)[] =>
+    world.backupsOn(nodeId).map((file) => /row \w+/.exec(fs.readFileSync(file, "latin1"))?.[0]);
+  const damage = (file = ""): void =>
+    fs.writeFileSync(file, fs.readFileSync(file, "latin1").replace("row ", "rot "), "latin1");
+
+  beforeEach(async () => {
+    world = new BackupWorld();
+    await world.addNodes("m1", "w1", "w2");
+    await world.addService("db", ["data"], ["node.role==worker"]);
+    await world.fill("w1", "data", "row 1", "db");
+    assert.equal(await world.backUp("db", "w1", "data"), "");
+  });
+  afterEach(() => world.close());
+
+  async function startEmpty(nodeId: string): Promise<void> {
+    await world.lose("w1");
+    await world.claim("w1", "data", ["db"], true);
+    await world.fill(nodeId, "data", "row new", "db");
+  }
+
+  describe("on a schedule", () => {
+    it("are kept on a manager, and only the newest", async () => {
+      for (const row of ["row 2", "row 3"]) {
+        await world.fill("w1", "data", row);
+        await world.backUp("db", "w1", "data");
+      }
+      assert.deepEqual(["m1", "w1", "w2"].map(backedUp), [["row 2", "row 3"], [], []]);
+    });
+
+    it("go to a worker too if the only manager has the volume, or say why not", async () => {
+      await startEmpty("m1");
+      assert.equal(await world.backUp("db", "m1", "data"), "");
+      assert.deepEqual(["m1", "w2"].map(backedUp), [["row 1", "row new"], ["row new"]]);
+      await world.lose("w2");
+      assert.equal(await world.backUp("db", "m1", "data"), "node w1 is not ready");
+    });
+
+    it("of a replica that has started empty do not push out those of its lost data", async () => {
+      await startEmpty("w2");
+      for (let run = 0; run < 2; run++) await world.backUp("db", "w2", "data", 1);
+      assert.deepEqual(backedUp("m1"), ["row 1", "row new"]);
+    });
+  });
+
+  describe("by hand", () => {
+    it("mean the copy that is in use, and otherwise say who uses each", async () => {
+      await world.fill("w2", "data", "row other");
+      await backUpVolume(request, world.modules, world.client());
+      assert.equal(world.told.at(-1)?.node, "w1");
+      await world.claim("w2", "data", ["shop"], false);
+      const both = /on w1 \(used by db\.1\), w2 \(used by shop\.1\): choose one with --node/;
+      await assert.rejects(backUpVolume(request, world.modules, world.client()), both);
+    });
+
+    it("replace data only if they are sound, and keep it", async () => {
+      const [file = ""] = world.backupsOn("m1");
+      const [sound, { dataId }] = [fs.readFileSync(file), world.copy("w1", "data")];
+      await world.fill("w1", "data", "row 2");
+      damage(file);
+      await assert.rejects(
+        restoreVolume(request, world.modules, world.client(fs.readFileSync(file))),
+        /is damaged/,
+      );
+      assert.deepEqual(world.rowsOn("w1"), { data: "row 2" });
+      await restoreVolume(request, world.modules, world.client(sound));
+      assert.deepEqual(world.rowsOn("w1"), { data: "row 1", "data.skep-replaced": "row 2" });
+      const kept = world.told.find(({ step }) => step === "replaced")?.subject ?? "";
+      assert.equal(world.copy("w1", kept).state, State.SUPERSEDED);
+      assert.equal(world.copy("w1", "data").dataId, dataId);
+    });
+  });
+
+  describe("recover a lost node", () => {
+    it("only when it is down", () => assert.rejects(recover(), /w1 is not down/));
+
+    it("within the constraints, leaving its own copy protected, and only once", async () => {
+      await world.lose("w1");
+      world.clock.set(90_000);
+      await recover();
+      assert.deepEqual([world.rowsOn("m1"), world.rowsOn("w2")], [{}, { data: "row 1" }]);
+      assert.equal(world.told.find(({ step }) => step === "recovered")?.ageMs, 90_000);
+      assert.equal(world.copy("w1", "data").state, State.LEFT_BEHIND);
+      assert.deepEqual(world.copy("w2", "data").claims, [
+        { service: "db", slot: 1, hasLeft: false },
+      ]);
+      await world.fill("w2", "data", "row 2");
+      await recover();
+      assert.deepEqual(world.rowsOn("w2"), { data: "row 2" });
+    });
+
+    it("that was removed, from its own lineage, keeping what was written since", async () => {
+      await startEmpty("w2");
+      await world.backUp("db", "w2", "data");
+      await world.store.update((tx) => tx.remove("node", tx.view.node.resolve("w1")));
+      await recover();
+      assert.deepEqual(world.rowsOn("w2"), { data: "row 1", "data.skep-replaced": "row new" });
+    });
+
+    it("and supersede new data on another node", async () => {
+      await startEmpty("m1");
+      await recover();
+      assert.deepEqual(
+        [world.rowsOn("m1"), world.rowsOn("w2")],
+        [{ data: "row new" }, { data: "row 1" }],
+      );
+      assert.equal(world.copy("m1", "data").state, State.SUPERSEDED);
+    });
+
+    it("from an older backup if the latest is damaged", async () => {
+      await world.fill("w1", "data", "row 2");
+      await world.backUp("db", "w1", "data");
+      damage(world.backupsOn("m1")[1]);
+      await world.lose("w1");
+      await recover();
+      assert.deepEqual(world.rowsOn("w2"), { data: "row 1" });
+      assert.ok(world.told.some(({ message = "" }) => /cannot be used/.test(message)));
+    });
+
+    it("never over the data of another replica", async () => {
+      await world.addService("shop", ["data"]);
+      await world.fill("w2", "data", "row shop", "shop");
+      await world.lose("w1");
+      await assert.rejects(recover({ to: "w2" }), /shop\.1, which has its own volume data/);
+      assert.deepEqual(world.rowsOn("w2"), { data: "row shop" });
+    });
+
+    it("without splitting the volumes of replicas that share one, unless asked to", async () => {
+      await world.addService("report", ["data", "out"]);
+      await world.claim("w1", "data", ["db", "report"], false);
+      await world.fill("w1", "out", "row out", "report");
+      await world.lose("w1");
+      await assert.rejects(recover(), /volume out has no backup.*--partial/);
+      assert.deepEqual(world.rowsOn("w2"), {});
+      await assert.rejects(recover({ partial: true }), /volume out has no backup\. /);
+      assert.deepEqual(world.rowsOn("w2"), { data: "row 1" });
+    });
+  });
+});
