@@ -15,8 +15,8 @@ function mounts(spec: MaybeSpec, test: (mount: Mount) => boolean): boolean {
   return workloadOf(spec)?.mounts.some(test) ?? false;
 }
 
-/** A socket, such as the Docker Engine's, holds no data. */
-function isWritableBind({ type, readOnly, source }: Mount): boolean {
+/** Whether the mount is a bind mount that may get data. A socket, such as the Docker Engine's, holds none. */
+export function isWritableBind({ type, readOnly, source }: Mount): boolean {
   return type === MountType.BIND && !readOnly && !source.endsWith(".sock");
 }
 

@@ -82,6 +82,8 @@ const TABLE: Readonly<Record<string, Right>> = {
   "POST /skep/v1/services/rebalance": operate("everything"),
   "POST /skep/v1/services/:id/run": operate("service", "command"),
   "POST /skep/v1/services/:id/move": operate("everything"),
+  "GET /skep/v1/services/:id/move-plan": view("everything"),
+  "GET /skep/v1/nodes/:id/drain-plan": view("everything"),
   "GET /skep/v1/moves": view("everything"),
 
   "GET /tasks": view("list"),

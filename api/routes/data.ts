@@ -1,10 +1,11 @@
 /** Images and local volumes of all nodes. The leader does the work (`manager/data`). */
 import type { SwarmImages, SwarmVolumes } from "../../lib/docker-api/data-types.ts";
-import { make } from "../../proto/codec.ts";
+import { make, type Fields } from "../../proto/codec.ts";
 import {
   PruneClass,
   type AccessOutput,
   type Inventory,
+  type PlanMovesWork,
   type SwarmWork,
   type UserVolumeWork,
 } from "../../proto/generated.ts";
@@ -14,7 +15,13 @@ import { badRequest } from "../request-error.ts";
 import { empty, json, param, type Reply, type Route } from "../route.ts";
 import { execTakeover } from "../task-access/exec.ts";
 import { openAccess } from "../task-access/open.ts";
-import { nodeImageJson, nodeVolumeJson, PRUNE_CLASSES, unaskedJson } from "../translate/data.ts";
+import {
+  movesPlanJson,
+  nodeImageJson,
+  nodeVolumeJson,
+  PRUNE_CLASSES,
+  unaskedJson,
+} from "../translate/data.ts";
 import { wantsUpgrade, type Takeover, type UpgradeRoute } from "../upgrades.ts";
 import { mustBeSafeWithLeader } from "./older-leader.ts";
 
@@ -112,8 +119,28 @@ function move(request: ApiRequest): Promise<Takeover> {
     slot: body.unsigned("Slot"),
     node: body.text("Node"),
     overwrite: body.flag("Overwrite") ?? false,
+    leaveData: body.flag("LeaveData") ?? false,
   };
-  return takeOver(request, { kind: "move", move: make("MoveWork", asked) });
+  return takeOver(request, { kind: "move", move: asked });
+}
+
+async function planMoves(request: ApiRequest, asked: Fields<PlanMovesWork>): Promise<Reply> {
+  const work = { kind: "planMoves", planMoves: make("PlanMovesWork", asked) } as const;
+  const [inventory] = await inventoriesOf(request, work);
+  return json(movesPlanJson(inventory?.plan ?? make("MovesPlan")));
+}
+
+function planMove(request: ApiRequest): Promise<Reply> {
+  const { query } = request;
+  const slot = query.get("slot") ?? "0";
+  if (!/^\d{1,15}$/.test(slot)) throw badRequest("slot must be a number");
+  const [service, node] = [param(request, "id"), query.get("node") ?? ""];
+  return planMoves(request, { service, slot: Number(slot), node });
+}
+
+function planDrain(request: ApiRequest): Promise<Reply> {
+  const withoutData = !looseFlag(request.query, "withData");
+  return planMoves(request, { node: param(request, "id"), withoutData });
 }
 
 function backUp(request: ApiRequest): Promise<Takeover> {
@@ -157,5 +184,7 @@ export const dataRoutes: readonly Route[] = [
   { method: "GET", path: "/skep/v1/images", untimed: true, handle: listImages },
   { method: "GET", path: "/skep/v1/volumes", untimed: true, handle: listVolumes },
   { method: "DELETE", path: "/skep/v1/volumes/:name", untimed: true, handle: removeVolume },
+  { method: "GET", path: "/skep/v1/services/:id/move-plan", untimed: true, handle: planMove },
+  { method: "GET", path: "/skep/v1/nodes/:id/drain-plan", untimed: true, handle: planDrain },
   ...dataUpgrades.map(({ method, path }) => ({ method, path, handle: wantsUpgrade })),
 ];

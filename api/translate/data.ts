@@ -4,6 +4,7 @@ import {
   PruneClass,
   VolumeCopyState,
   VolumeTrouble,
+  type MovesPlan,
   type NodeImage,
   type NodeVolume,
   type UnaskedNode,
@@ -103,5 +104,23 @@ export function progressJson(progress: WorkProgress): Json.WorkProgress {
     Total: progress.totalBytes,
     Message: progress.message,
     ...(progress.backup !== "" && { Backup: progress.backup, Age: progress.ageMs * NS_PER_MS }),
+  };
+}
+
+/** What moves would copy and leave. */
+export function movesPlanJson({ moves, left }: MovesPlan): Json.MovesPlan {
+  return {
+    Moves: moves.map(({ replicas, volumes, leavesData }) => ({
+      Replicas: replicas.map(({ serviceName, slot }) => ({ Service: serviceName, Slot: slot })),
+      Volumes: volumes,
+      LeavesData: leavesData,
+    })),
+    Left: left.map((one) => ({
+      Kind: one.kind,
+      Name: one.name,
+      Service: one.serviceName,
+      Slot: one.slot,
+      Reason: one.reason,
+    })),
   };
 }

@@ -32,12 +32,21 @@ export function restoreVolume(
   return finish(operation(work, { ...volumeCall(volume, "/restore"), body }, { bytes: archive }));
 }
 
-/** Moves a replica with its volumes to the node `to`, or else to the suitable one with the fewest tasks. */
+export interface MoveOptions {
+  /** @default the suitable node with the fewest tasks */
+  readonly to?: string | undefined;
+  readonly overwrite?: boolean | undefined;
+  /** Whether to go on although some data cannot be copied. */
+  readonly leaveData?: boolean | undefined;
+}
+
+/** Moves a replica with its volumes, and the replicas that share them. */
 export function moveReplica(
   work: DataWork,
   { service, slot }: Replica,
-  { to, overwrite }: { readonly to?: string | undefined; readonly overwrite?: boolean | undefined },
+  { to, overwrite, leaveData }: MoveOptions,
 ): Promise<void> {
   const path = `/skep/v1/services/${segment(service)}/move`;
-  return finish(operation(work, { path, body: { Slot: slot, Node: to, Overwrite: overwrite } }));
+  const body = { Slot: slot, Node: to, Overwrite: overwrite, LeaveData: leaveData };
+  return finish(operation(work, { path, body }));
 }

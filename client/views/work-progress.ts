@@ -16,6 +16,10 @@ const TEXTS: Readonly<Record<string, (progress: WorkProgress) => string>> = {
   repair: ({ Subject }) => `Copying the files of ${Subject} that differ`,
   stop: ({ Subject, Node }) => `Stopping ${Subject} on ${Node}`,
   start: ({ Subject, Node }) => `Starting ${Subject} on ${Node}`,
+  wait: ({ Subject, Node }) => `Waiting until ${Subject} has ended on ${Node}`,
+  move: ({ Subject, Node }) => `Moving ${Subject} from ${Node}`,
+  "moved-stopped": ({ Subject, Node }) =>
+    `${Subject} has its data on ${Node}, and will start there.`,
   moved: ({ Subject, Node }) => `${Subject} runs on ${Node}.`,
   kept: ({ Subject, Node }) =>
     `The old data stays on ${Node}. To remove it: swarm volume rm --node ${Node} ${Subject}`,

@@ -131,3 +131,28 @@ export interface WorkProgress {
   readonly Backup?: string;
   readonly Age?: number;
 }
+
+/** Data that a move or a drain leaves on its node. docs/api.md lists the kinds. */
+export interface LeftData {
+  readonly Kind: string;
+  /** The name of a volume, the source of a bind mount, or the target of an anonymous volume. */
+  readonly Name: string;
+  /** Empty if it is the data of no service. */
+  readonly Service: string;
+  /** 0 in a global service. */
+  readonly Slot: number;
+  /** With the kind `blocked`: why the replica cannot be moved. */
+  readonly Reason: string;
+}
+
+/** `GET /skep/v1/services/{id}/move-plan` and `GET /skep/v1/nodes/{id}/drain-plan`. */
+export interface MovesPlan {
+  /** The replicas of each move share volumes, so moving one of them moves all. */
+  readonly Moves: readonly {
+    readonly Replicas: readonly { readonly Service: string; readonly Slot: number }[];
+    readonly Volumes: readonly string[];
+    /** Whether `Left` has data of these replicas. */
+    readonly LeavesData: boolean;
+  }[];
+  readonly Left: readonly LeftData[];
+}

@@ -1,99 +1,200 @@
-/** What is checked before a replica is moved. Nothing is changed here. */
-import { SwarmError } from "../../lib/errors.ts";
+/** What is checked before replicas are moved. Nothing is changed here. */
+import { isSwarmError, SwarmError } from "../../lib/errors.ts";
 import { hasFeature } from "../../model/node-features.ts";
-import { hasEnded, isWanted, stateOf } from "../../model/task-state.ts";
-import { volumesOf } from "../../model/volume-mounts.ts";
-import {
-  TaskState,
-  type MoveWork,
-  type Node,
-  type Task,
-  type VolumeName,
+import { hasEnded, isWanted } from "../../model/task-state.ts";
+import { activeClaims, copyId, isOutdated, volumeKey } from "../../model/volume-copies.ts";
+import { nodeScopeOf, replicaOf, volumeAt, volumeSources } from "../../model/volume-mounts.ts";
+import type {
+  MoveWork,
+  Node,
+  Service,
+  Task,
+  VolumeCopy,
+  VolumeName,
 } from "../../proto/generated.ts";
 import type { Store } from "../store/store.ts";
+import type { StoreView } from "../store/tables.ts";
+import type { DataModules } from "./modules.ts";
+import { serviceNameOf, type Group, type Resident } from "./move-group.ts";
 import { hostnameOf } from "./node-calls.ts";
+import { neededBy } from "./records/needs.ts";
 import { mustBeHoldable, obstacleOn, replicaName, usersOf } from "./replicas.ts";
 
-/** A move that can be made. */
+/** A move of a group from one node to another. */
 export interface MovePlan {
-  readonly task: Task;
+  readonly group: Group;
+  readonly source: Node;
   readonly target: Node;
-  /** The name of each volume on both nodes, which differ if it is a template with the node in it. */
-  readonly volumes: readonly { readonly from: VolumeName; readonly to: VolumeName }[];
+  /** Whether current data on the target may be replaced. */
+  readonly overwrite: boolean;
 }
 
-function refusal(text: string): SwarmError {
+/** The error of a move that cannot be made. */
+export function refusal(text: string): SwarmError {
   return new SwarmError("failed-precondition", text);
 }
 
-function replicaOf({ view }: Store, { service: ref, slot }: MoveWork): Task {
-  const service = view.service.resolve(ref);
-  const name = service.spec?.annotations?.name ?? "";
-  if (service.spec?.mode !== "replicated")
+/** The nodes of the service's replicas by slot: of those that have a task, and of those that only have data. */
+function placesOf(view: StoreView, service: Service): readonly Map<number, string>[] {
+  const name = serviceNameOf(service);
+  const [running, stopped] = [new Map<number, string>(), new Map<number, string>()];
+  for (const task of view.task.by("service", service.id))
+    if (isWanted(task) && !hasEnded(task) && task.nodeId !== "")
+      running.set(task.slot, task.nodeId);
+  for (const copy of view.volumeCopy.by("service", name))
+    for (const claim of copy.isRemote || isOutdated(copy) ? [] : neededBy(view, copy))
+      if (claim.service === name && !claim.hasLeft) stopped.set(claim.slot, copy.nodeId);
+  return [running, stopped];
+}
+
+/**
+ * The replica that a request means, and the node that it runs on or has its data on.
+ * @throws SwarmError `not-found`, or `failed-precondition` if there is no such replica
+ */
+export function findReplica(
+  view: StoreView,
+  request: Pick<MoveWork, "service" | "slot">,
+): { readonly name: string; readonly source: Node } {
+  const service = view.service.resolve(request.service);
+  const name = serviceNameOf(service);
+  if (isOnEachNode(service))
     throw refusal(`${name} is not a replicated service, so its tasks cannot be moved`);
-  const tasks = [...view.task.by("service", service.id)].filter(
-    (task) => isWanted(task) && (slot === 0 || task.slot === slot),
-  );
-  if (new Set(tasks.map((task) => task.slot)).size > 1)
-    throw refusal(`${name} has several replicas: name one, as in ${name}.${tasks[0]?.slot}`);
-  const task = tasks.find((one) => stateOf(one) === TaskState.RUNNING);
-  if (task) return task;
-  throw refusal(
-    `${slot === 0 ? name : `${name}.${slot}`} does not run. Next: swarm service ps ${name}`,
+  const [running = new Map(), stopped = new Map()] = placesOf(view, service);
+  const wanted = [...view.task.by("service", service.id)].filter(isWanted).map(({ slot }) => slot);
+  const [only, other] = new Set<number>(wanted.length > 0 ? wanted : stopped.keys());
+  if (request.slot === 0 && other !== undefined)
+    throw refusal(`${name} has several replicas: name one, as in ${name}.${only}`);
+  const slot = request.slot || only;
+  const nodeId: string | undefined = running.get(slot) ?? stopped.get(slot);
+  const replica = slot === undefined ? name : `${name}.${slot}`;
+  if (nodeId === undefined)
+    throw refusal(
+      `${replica} does not run, and no data of it is known. Next: swarm service ps ${name}`,
+    );
+  const source = view.node.get(nodeId);
+  if (source) return { name: replica, source };
+  throw refusal(`the node with the data of ${replica} was removed. Next: swarm volume ls`);
+}
+
+/** Whether the service has a task on each node, with data of its own. */
+export function isOnEachNode({ spec }: Service): boolean {
+  return spec?.mode !== "replicated" && spec?.mode !== "replicatedJob";
+}
+
+/** The tasks that are stopped for the move. Those of jobs are waited for instead. */
+export function heldTasks({ members }: Group): readonly Task[] {
+  return members.flatMap(({ service, tasks }) =>
+    service.spec?.mode === "replicated" ? tasks : [],
   );
 }
 
-/** Throws unless the task's successor could run on `node`, and have its volumes to itself there. */
-export function mustSuit(store: Store, task: Task, node: Node): void {
-  const [name, there] = [replicaName(task), hostnameOf(node)];
-  if (node.id === task.nodeId) throw refusal(`${name} runs on node ${there} already`);
-  const obstacle = hasFeature(node, "data")
-    ? obstacleOn(store, task, node)
-    : `upgrade swarmd on node ${there}`;
-  if (obstacle !== "") throw refusal(`${name} cannot run on node ${there}. First ${obstacle}`);
-  mustNotShare(store, task, node);
-}
-
-function mustNotShare({ view }: Store, task: Task, node: Node): void {
-  for (const volume of volumesOf(task, node)) {
-    const other = usersOf(view, node, volume).find(({ id }) => id !== task.id);
-    if (other)
+/** Throws unless the group can leave its node. */
+export function mustBeMovable({ store, records }: DataModules, group: Group): void {
+  const [first] = group.members;
+  for (const member of group.members) {
+    const { service, name, tasks } = member;
+    const shares = member === first ? "" : ` shares a volume with ${first?.name}, and`;
+    if (isOnEachNode(service))
       throw refusal(
-        `${replicaName(other)} uses volume ${volume.name} on node ${hostnameOf(node)} too, so ` +
-          `${replicaName(task)} cannot be moved with it`,
+        `${serviceNameOf(service)}${shares} runs on each node, so it cannot be moved. ` +
+          `To copy the volume, use swarm volume backup and restore`,
       );
+    if (!records.areKept && (tasks.length === 0 || service.spec?.mode !== "replicated"))
+      throw refusal(
+        `${name}${shares} is stopped or a job, which can be moved only when all managers are upgraded. Next: swarm info`,
+      );
+  }
+  for (const task of heldTasks(group)) mustBeHoldable(store, task);
+  if (group.copied.length === 0 && heldTasks(group).length === 0)
+    throw refusal(`${first?.name} does not run, and has no volume that can be copied`);
+}
+
+function tasksOf({ service, slot, tasks }: Resident): readonly Task[] {
+  const specs = [service.spec, service.previousSpec];
+  return [...tasks, ...specs.map((spec) => replicaOf(service, slot, spec))];
+}
+
+/** The name of a volume on the target, which differs if it is a template with the node in it. */
+export function nameOnTarget({ group, source, target }: MovePlan, from: VolumeName): VolumeName {
+  for (const task of group.members.flatMap(tasksOf))
+    for (const template of volumeSources(task.spec))
+      if (volumeKey(volumeAt(template, task, nodeScopeOf(source))) === volumeKey(from))
+        return volumeAt(template, task, nodeScopeOf(target));
+  return from;
+}
+
+/** Whether the copy has data that only `--overwrite` may replace. An older node does not say if it is empty, but checks. */
+function isInTheWay(copy: VolumeCopy | undefined, node: Node): boolean {
+  if (!copy || isOutdated(copy) || !hasFeature(node, "keeps-replaced")) return false;
+  return copy.isPresent && !copy.isEmpty;
+}
+
+/** Throws unless the target's volume for `from` may be replaced. */
+export function mustBeFree(view: StoreView, plan: MovePlan, from: VolumeName): void {
+  const { group, target, overwrite } = plan;
+  const [to, there, name] = [nameOnTarget(plan, from), hostnameOf(target), group.members[0]?.name];
+  const [user] = usersOf(view, target, to);
+  if (user)
+    throw refusal(
+      `${replicaName(user)} uses volume ${to.name} on node ${there} too, so ${name} cannot be moved with it. ` +
+        `Choose another node with --to`,
+    );
+  const copy = view.volumeCopy.get(copyId(target.id, to));
+  if (overwrite || !copy || !isInTheWay(copy, target)) return;
+  const [claim] = [...activeClaims(copy), ...copy.claims];
+  const whose = claim ? ` of ${claim.service}.${claim.slot}` : "";
+  throw new SwarmError(
+    "exists",
+    `volume ${to.name} on node ${there} contains data${whose} already. ` +
+      `To replace it, and keep it under another name: swarm service move --overwrite --to ${there} ${name}`,
+  );
+}
+
+/** Throws unless all members could run on the target, with the specs that their services have now. */
+export function mustFit(store: Store, { group, source, target }: MovePlan): void {
+  const there = hostnameOf(target);
+  const arrived: Task[] = [];
+  for (const { service, slot, name, tasks } of group.members) {
+    if (target.id === source.id)
+      throw refusal(
+        `${name} ${tasks.length > 0 ? "runs" : "has its data"} on node ${there} already`,
+      );
+    const task = tasks[0] ?? replicaOf(service, slot);
+    const obstacle = hasFeature(target, "data")
+      ? obstacleOn(store, task, target, arrived)
+      : `upgrade swarmd on node ${there}`;
+    const [first] = group.members;
+    const who = name === first?.name ? name : `${name}, which shares a volume with ${first?.name},`;
+    if (obstacle !== "") throw refusal(`${who} cannot run on node ${there}. First ${obstacle}`);
+    arrived.push(...tasks);
   }
 }
 
-/** The suitable node with the fewest tasks. */
-function bestNode(store: Store, task: Task): Node {
+/** Throws unless the group can run on the target, and have its volumes to itself there. */
+export function mustSuit(store: Store, plan: MovePlan): void {
+  mustFit(store, plan);
+  for (const from of plan.group.copied) mustBeFree(store.view, plan, from);
+}
+
+/** The move to the suitable node with the fewest tasks. Nodes that have the group's remote volumes come first. */
+export function bestMove(store: Store, move: Omit<MovePlan, "target">): MovePlan {
   const { view } = store;
-  const load = ({ id }: Node): number =>
-    [...view.task.by("node", id)].filter((other) => !hasEnded(other)).length;
-  const others = [...view.node.all()].filter(({ id }) => id !== task.nodeId);
-  let first: unknown;
-  for (const { node } of others
-    .map((one) => ({ node: one, load: load(one) }))
-    .toSorted((a, b) => a.load - b.load))
+  const ranked = [...view.node.all()]
+    .filter(({ id }) => id !== move.source.id)
+    .map((target) => ({
+      target,
+      lacks: move.group.remote.filter((one) => !view.volumeCopy.get(copyId(target.id, one))).length,
+      load: [...view.task.by("node", target.id)].filter((task) => !hasEnded(task)).length,
+    }))
+    .toSorted((a, b) => a.lacks - b.lacks || a.load - b.load);
+  let first: SwarmError | undefined;
+  for (const { target } of ranked)
     try {
-      mustSuit(store, task, node);
-      return node;
+      mustSuit(store, { ...move, target });
+      return { ...move, target };
     } catch (error) {
+      if (!isSwarmError(error)) throw error;
       first ??= error;
     }
   throw first ?? refusal("the swarm has no other node");
-}
-
-/** @throws SwarmError `not-found`, or `failed-precondition` with what prevents the move */
-export function planMove(store: Store, request: MoveWork): MovePlan {
-  const task = replicaOf(store, request);
-  const source = store.view.node.resolve(task.nodeId);
-  mustBeHoldable(store, task);
-  mustNotShare(store, task, source);
-  const target =
-    request.node === "" ? bestNode(store, task) : store.view.node.resolve(request.node);
-  mustSuit(store, task, target);
-  const there = volumesOf(task, target);
-  const volumes = volumesOf(task, source).map((from, at) => ({ from, to: there[at] ?? from }));
-  return { task, target, volumes };
 }

@@ -1,156 +1,270 @@
-import { isSwarmError, SwarmError } from "../../lib/errors.ts";
-import { hasWritableBind } from "../../model/task-data.ts";
-import {
-  VolumeWorkStep as Step,
-  type MoveWork,
-  type NodeVolume,
-  type VolumeName,
-} from "../../proto/generated.ts";
+import { deadline } from "../../lib/deadline.ts";
+import { isSwarmError, messageOf } from "../../lib/errors.ts";
+import { newId } from "../../lib/ids.ts";
+import { leftDataText } from "../../lib/left-data.ts";
+import { isAnonymousName } from "../../lib/local-volume.ts";
+import { hasFeature } from "../../model/node-features.ts";
+import { hasEnded } from "../../model/task-state.ts";
+import { volumeKey } from "../../model/volume-copies.ts";
+import { replicaOf } from "../../model/volume-mounts.ts";
+import type { LeftData, MoveWork } from "../../proto/generated.ts";
+import { decidedBy } from "../store/asker.ts";
+import type { StoreView } from "../store/tables.ts";
+import type { Transaction } from "../store/transaction.ts";
 import type { ImageCopies } from "./images.ts";
 import { discardIncoming, leaseVolume } from "./incoming.ts";
-import { listVolumes } from "./inventory.ts";
 import { slotLease } from "./leases.ts";
 import type { Client, DataModules } from "./modules.ts";
-import { mustSuit, planMove, type MovePlan } from "./move-plan.ts";
-import { hostnameOf, volumeWork } from "./node-calls.ts";
-import { hold, release, replicaName, untilRunsAgain } from "./replicas.ts";
+import { VolumeTransfer } from "./move-copy.ts";
+import type { NodeContents } from "./move-group.ts";
+import {
+  heldTasks,
+  mustBeMovable,
+  mustFit,
+  mustSuit,
+  nameOnTarget,
+  refusal,
+  type MovePlan,
+} from "./move-plan.ts";
+import {
+  handOverAll,
+  markIncoming,
+  mustBeUntouched,
+  releaseOnTarget,
+  replacementOf,
+  tasksOnSource,
+} from "./move-records.ts";
+import { groupNow, planMove } from "./move-survey.ts";
+import { hostnameOf } from "./node-calls.ts";
+import { hold, replicaName, untilRunsAgain } from "./replicas.ts";
+import { untilStored } from "./until-stored.ts";
 
-/** A volume is copied again while its task runs, as long as the last copy took longer than this: less is left then. */
-const QUICK_COPY_MS = 3_000;
-const LIVE_COPIES_MAX = 3;
+/** How long a move waits for a job that uses one of its volumes. */
+const JOB_WAIT_MS = 300_000;
+const REFRESH_WAIT_MS = 10_000;
 
-/** The step that is reported to the client for each run of rsync. */
-const RUNS = {
-  copy: Step.RECEIVE,
-  "copy-changes": Step.RECEIVE,
-  verify: Step.COMPARE,
-  repair: Step.REPAIR,
-} as const;
+/** Leases that end together. */
+class Taken implements Disposable {
+  readonly #leases: Disposable[] = [];
 
-/** A volume as it is on the source, and its name on the target. */
-interface Moved {
-  readonly found: NodeVolume;
-  readonly to: VolumeName;
+  add(lease: Disposable): void {
+    this.#leases.push(lease);
+  }
+
+  [Symbol.dispose](): void {
+    for (const lease of this.#leases.splice(0)) lease[Symbol.dispose]();
+  }
 }
 
 /**
- * Moves one replica with its local volumes. The replica belongs to the source until the single write that releases its
- * hold. Whatever ends the move before that lets it start on the source again, whose data is never changed.
+ * Moves replicas with the volumes that they share. They belong to the source until the single write that releases their
+ * holds and hands the records over. Whatever ends the move before that lets them start on the source again.
  */
 class Move {
-  readonly #plan: MovePlan;
-  readonly #overwrite: boolean;
+  readonly transfers: readonly VolumeTransfer[];
+  readonly #contents: NodeContents;
   readonly #modules: DataModules;
   readonly #client: Client;
+  #plan: MovePlan;
 
-  constructor(plan: MovePlan, overwrite: boolean, modules: DataModules, client: Client) {
+  constructor(plan: MovePlan, contents: NodeContents, modules: DataModules, client: Client) {
     this.#plan = plan;
-    this.#overwrite = overwrite;
+    this.#contents = contents;
     this.#modules = modules;
     this.#client = client;
+    this.transfers = plan.group.copied.map((volume) => {
+      const to = { nodeId: plan.target.id, volume: nameOnTarget(plan, volume) };
+      return new VolumeTransfer({ nodeId: plan.source.id, volume }, to, modules, client);
+    });
   }
 
-  /** Checks the target, and copies while the replica runs. */
-  async prepare(images: ImageCopies): Promise<readonly Moved[]> {
-    const { task, target, volumes } = this.#plan;
-    const all: Moved[] = [];
+  /** Checks the target, and copies while the replicas run. */
+  async prepare(images: ImageCopies): Promise<void> {
     let neededBytes = 0;
-    for (const { from, to } of volumes) {
-      const found = await this.#measure(from);
-      neededBytes += Math.max(0, found.sizeBytes);
-      await this.#onTarget(Step.PREPARE, { found, to }, neededBytes);
-      all.push({ found, to });
+    for (const transfer of this.transfers) {
+      const replacement = replacementOf(this.#modules.store.view, this.#plan, transfer.from.volume);
+      neededBytes += await transfer.prepare(replacement, neededBytes);
     }
-    await images.sendAhead(task, target.id, this.#client);
-    for (const moved of all)
-      for (let copies = 0; copies < LIVE_COPIES_MAX; copies++) {
-        const { clock } = this.#modules;
-        const began = clock.monotonic();
-        await this.#run(copies === 0 ? "copy" : "copy-changes", moved, false);
-        if (clock.monotonic() - began < QUICK_COPY_MS) break;
+    await this.#sendImages(images);
+    for (const transfer of this.transfers) await transfer.copyLive();
+  }
+
+  /** Stops the replicas, completes and verifies the copies, and lets the replicas start on the target. */
+  async switch(): Promise<MovePlan> {
+    const [modules, client] = [this.#modules, this.#client];
+    const { store, records, leases, clock } = modules;
+    for (const { from } of this.transfers) await records.lock(from, client.signal);
+    await this.#untilJobsEnd();
+    await records.refresh(this.#plan.target.id, client.signal);
+    const plan = this.#planAgain();
+    using taken = new Taken();
+    const tasks = heldTasks(plan.group);
+    for (const task of tasks)
+      taken.add(leases.take(slotLease(task.serviceId, task.slot), replicaName(task)));
+    for (const task of tasks) await hold(modules, task, client);
+    const known = tasksOnSource(store.view, plan);
+    for (const transfer of this.transfers) await transfer.complete();
+    const check = (view: StoreView): void => {
+      mustBeUntouched(view, plan, known);
+      mustFit(store, { ...plan, target: view.node.resolve(plan.target.id) });
+    };
+    check(store.view);
+    const hasRecords = records.areKept;
+    client.tell({ step: "switch", node: hostnameOf(plan.target) });
+    for (const transfer of this.transfers) await this.#commit(transfer, hasRecords);
+    await this.#write((tx) => {
+      check(tx.view);
+      releaseOnTarget(tx, plan);
+      if (hasRecords)
+        handOverAll(tx, plan, { nowMs: clock.now(), newId: () => newId(modules.random) });
+    });
+    return plan;
+  }
+
+  /** A node gets a missing image by itself, only later. */
+  async #sendImages(images: ImageCopies): Promise<void> {
+    const { group, source, target } = this.#plan;
+    for (const { service, slot, name } of group.members)
+      try {
+        const task = { ...replicaOf(service, slot), nodeId: source.id };
+        await images.sendAhead(task, target.id, this.#client);
+      } catch (error) {
+        if (this.#client.signal.aborted || !isSwarmError(error)) throw error;
+        const message = `the image of ${name} was not sent ahead, so it may take longer to start: ${error.message}`;
+        this.#client.tell({ step: "warning", message });
       }
-    return all;
   }
 
-  /** Stops the replica, completes and verifies the copies, and lets it start on the target. */
-  async switch(all: readonly Moved[]): Promise<void> {
-    const { task, target } = this.#plan;
-    const { store, leases } = this.#modules;
-    using _ = leases.take(slotLease(task.serviceId, task.slot), replicaName(task));
-    await hold(this.#modules, task, this.#client);
-    for (const moved of all) await this.#complete(moved);
-    mustSuit(store, task, store.view.node.resolve(target.id));
-    for (const moved of all) await this.#onTarget(Step.COMMIT, moved);
-    await release(this.#modules, task, target.id, this.#client.signal);
+  /** Jobs and the tasks of `swarm run` are not interrupted. The lock keeps further ones away. */
+  async #untilJobsEnd(): Promise<void> {
+    const { store, clock } = this.#modules;
+    const jobIn = (view: StoreView): string | undefined =>
+      tasksOnSource(view, this.#plan)
+        .filter((task) => task.jobIteration || view.service.get(task.serviceId)?.isOneOff)
+        .filter((task) => !hasEnded(task))
+        .map(replicaName)[0];
+    const subject = jobIn(store.view);
+    if (subject === undefined) return;
+    this.#client.tell({ step: "wait", subject, node: hostnameOf(this.#plan.source) });
+    const late = refusal(
+      `${subject} still uses a volume that is to be moved: try again when it has ended`,
+    );
+    using limit = deadline(clock, JOB_WAIT_MS, this.#client.signal, late);
+    await untilStored(store, (view) => jobIn(view) === undefined || undefined, limit.signal);
   }
 
-  async #measure({ runtime, name }: VolumeName): Promise<NodeVolume> {
-    const request = { name, withSizes: true, node: this.#plan.task.nodeId };
-    const { volumes, unasked } = await listVolumes(this.#modules, request, this.#client.signal);
-    const found = volumes.find(({ volume }) => volume?.runtime === runtime);
-    if (found?.isLocal) return found;
-    const text = `volume ${name} is not a directory on its node's disk, so it cannot be copied`;
-    throw new SwarmError("failed-precondition", unasked[0]?.reason ?? text);
+  /** While the volumes were copied, tasks may have been replaced, and further replicas may have begun to use them. */
+  #planAgain(): MovePlan {
+    const { group: before, target } = this.#plan;
+    const { store } = this.#modules;
+    const name = before.members[0]?.name ?? "";
+    const group = groupNow(this.#modules, this.#contents, name);
+    const [had, has] = [before, group].map(({ copied, left }) =>
+      [...copied.map(volumeKey), ...left.filter(isLasting).map((one) => one.name)]
+        .toSorted()
+        .join(),
+    );
+    const isKnown = group.members.every(({ volumes }) =>
+      [...volumes.keys()].every(
+        (key) =>
+          this.#contents.listed.has(key) || before.members.some((one) => one.volumes.has(key)),
+      ),
+    );
+    if (had !== has || !isKnown)
+      throw refusal(
+        `the mounts of ${name}, or of a replica that shares them, have changed: try again`,
+      );
+    mustBeMovable(this.#modules, group);
+    this.#plan = { ...this.#plan, group, target: store.view.node.resolve(target.id) };
+    mustSuit(store, this.#plan);
+    return this.#plan;
   }
 
-  async #complete(moved: Moved): Promise<void> {
-    await this.#run("copy-changes", moved, true);
-    try {
-      await this.#run("verify", moved, true);
-    } catch (error) {
-      // A program that writes through a memory mapping changes files without changing their times.
-      if (!isSwarmError(error, "aborted")) throw error;
-      await this.#run("repair", moved, true);
-      await this.#run("verify", moved, true);
-    }
+  async #commit(transfer: VolumeTransfer, hasRecords: boolean): Promise<void> {
+    const [plan, from] = [this.#plan, transfer.from.volume];
+    const replacement = hasRecords
+      ? await this.#write((tx) => markIncoming(tx, plan, from, newId(this.#modules.random)))
+      : { overwrite: plan.overwrite, dropReplaced: false };
+    for (const { name } of await transfer.commit(replacement))
+      this.#client.tell({ step: "replaced", subject: name, node: hostnameOf(plan.target) });
   }
 
-  async #onTarget(step: Step, { found, to }: Moved, neededBytes = 0): Promise<void> {
-    const fields = { volume: to, labels: found.labels, overwrite: this.#overwrite, mustRest: true };
-    const work = volumeWork({ step, neededBytes, ...fields });
-    await this.#modules.nodes.call({ nodeId: this.#plan.target.id, work }, this.#client.signal);
-  }
-
-  #run(step: keyof typeof RUNS, { found, to }: Moved, mustRest: boolean): Promise<void> {
-    const { task, target } = this.#plan;
-    const totalBytes = step === "copy" ? Math.max(0, found.sizeBytes) : 0;
-    const progress = { step, subject: to.name, node: hostnameOf(target), totalBytes };
-    let doneBytes = 0;
-    const onSent = (bytes: number): void =>
-      this.#client.tell({ ...progress, doneBytes: (doneBytes += bytes) });
-    onSent(0);
-    const send = volumeWork({ step: Step.SEND, volume: found.volume, mustRest });
-    const sender = { nodeId: task.nodeId, work: send };
-    const receiver = { nodeId: target.id, work: volumeWork({ step: RUNS[step], volume: to }) };
-    return this.#modules.nodes.connect({ sender, receiver }, onSent, this.#client.signal);
+  #write<T>(build: (tx: Transaction) => T): Promise<T> {
+    return this.#modules.store.update(build, decidedBy("a copy of volumes", this.#client.signal));
   }
 }
 
-/** See `MoveWork`. Resolves when the replica runs on the target. */
+/** An anonymous volume is another one with each task. */
+function isLasting({ kind }: LeftData): boolean {
+  return kind !== "anonymous";
+}
+
+/** Refuses a move that leaves data unasked, and names what it leaves. Bind mounts only get the warning. */
+function announce(
+  { group, source, target, overwrite }: MovePlan,
+  { listed }: NodeContents,
+  { leaveData }: MoveWork,
+  client: Client,
+): void {
+  const warn = (message: string): void => client.tell({ step: "warning", message });
+  const texts = group.left.map(({ kind, name, serviceName, slot, reason }) =>
+    leftDataText({ Kind: kind, Name: name, Service: serviceName, Slot: slot, Reason: reason }),
+  );
+  if (!leaveData && group.left.some(({ kind }) => kind !== "bind"))
+    throw refusal(`${texts.join("; ")}. To move without this data, add --leave-data`);
+  texts.forEach(warn);
+  const mayHaveAnonymous = [...listed.values()].some(
+    ({ volume, isMounted }) => isMounted && isAnonymousName(volume?.name ?? ""),
+  );
+  if (mayHaveAnonymous && !hasFeature(source, "keeps-replaced"))
+    warn(
+      `anonymous volumes are not copied, and swarmd on ${hostnameOf(source)} is too old to say whose they are`,
+    );
+  if (overwrite && !hasFeature(target, "keeps-replaced"))
+    warn(`swarmd on ${hostnameOf(target)} is too old to keep the data that is replaced`);
+  for (const { name } of group.members)
+    client.tell({ step: "move", subject: name, node: hostnameOf(source) });
+}
+
+/** Removes what is left of the transfers on the target, and updates its records, also after the client has gone. */
+async function cleanUp({ transfers }: Move, nodeId: string, modules: DataModules): Promise<void> {
+  for (const { to } of transfers) await discardIncoming(modules, to);
+  using limit = deadline(modules.clock, REFRESH_WAIT_MS, new AbortController().signal);
+  await modules.records.refresh(nodeId, limit.signal).catch((error: unknown) => {
+    modules.log.debug({ nodeId, reason: messageOf(error) }, "the volumes could not be listed");
+  });
+}
+
+/** See `MoveWork`. Resolves when the replicas that ran do so on the target. */
 export async function moveReplica(
   request: MoveWork,
   { images, ...modules }: DataModules & { readonly images: ImageCopies },
   client: Client,
 ): Promise<void> {
-  const plan = planMove(modules.store, request);
-  const { task, target, volumes } = plan;
-  const subject = replicaName(task);
-  const incoming = volumes.map(({ to }) => ({ nodeId: target.id, volume: to }));
-  const taken: Disposable[] = [];
-  using _ = { [Symbol.dispose]: () => taken.forEach((lease) => lease[Symbol.dispose]()) };
-  for (const { from } of volumes)
-    taken.push(leaseVolume(modules, { nodeId: task.nodeId, volume: from }));
-  for (const placed of incoming) taken.push(leaseVolume(modules, placed));
-  if (hasWritableBind(task.spec))
-    client.tell({ step: "warning", message: `the bind mounts of ${subject} are not copied` });
-  try {
-    const move = new Move(plan, request.overwrite, modules, client);
-    await move.switch(await move.prepare(images));
-    await untilRunsAgain(modules, { task, nodeId: target.id }, client);
-  } finally {
-    for (const placed of incoming) await discardIncoming(modules, placed);
+  const { contents, ...first } = await planMove(modules, request, client.signal);
+  const { source, target } = first;
+  const move = new Move(first, contents, modules, client);
+  using targets = new Taken();
+  using sources = new Taken();
+  for (const { from, to } of move.transfers) {
+    sources.add(leaseVolume(modules, from));
+    targets.add(leaseVolume(modules, to));
   }
-  client.tell({ step: "moved", subject, node: hostnameOf(target) });
-  const node = modules.nodes.nameOf(task.nodeId);
-  for (const { from } of volumes) client.tell({ step: "kept", subject: from.name, node });
+  announce(first, contents, request, client);
+  try {
+    await move.prepare(images);
+    const { group } = await move.switch();
+    const node = hostnameOf(target);
+    client.tell({ step: "switched", node });
+    const tasks = heldTasks(group);
+    for (const task of tasks) await untilRunsAgain(modules, { task, nodeId: target.id }, client);
+    for (const { name, tasks: own } of group.members)
+      client.tell({ step: own.length > 0 ? "moved" : "moved-stopped", subject: name, node });
+  } finally {
+    // The locks end with these leases, and the replicas must not wait for a target that is away.
+    sources[Symbol.dispose]();
+    await cleanUp(move, target.id, modules);
+  }
+  for (const { from } of move.transfers)
+    client.tell({ step: "kept", subject: from.volume.name, node: hostnameOf(source) });
 }

@@ -17,6 +17,8 @@ import { untilStored } from "./until-stored.ts";
 
 /** How long a replica may take to run again before the command stops waiting for it. */
 const START_WAIT_MS = 300_000;
+/** The scheduler's filters for states of copies that the operation itself sets or ends. */
+const COPY_FILTERS: ReadonlySet<string> = new Set(["outdated-volume", "locked-volume"]);
 
 /** `service.slot`, or with the node's id for a global service. */
 export function replicaName(task: Task): string {
@@ -32,12 +34,27 @@ export function usersOf(view: StoreView, node: Node, volume: VolumeName): readon
   );
 }
 
-/** What would have to change for the task's successor to be placed on `node`; empty if nothing. */
-export function obstacleOn(store: Store, task: Task, node: Node): string {
+/**
+ * What would have to change for the task's successor to be placed on `node`; empty if nothing. The successor has the
+ * service's current spec: a task that still fits its node is not replaced when only its constraints change.
+ * @param arriving tasks whose successors go to that node too
+ */
+export function obstacleOn(
+  store: Store,
+  task: Task,
+  node: Node,
+  arriving: readonly Task[] = [],
+): string {
+  const successorOf = (one: Task): Task => {
+    const spec = store.view.service.get(one.serviceId)?.spec?.task ?? one.spec;
+    return { ...one, spec, volumeNodeId: "" };
+  };
   const info = new NodeInfo(node, factsOf(store));
   for (const other of store.view.task.by("node", node.id)) info.add(other);
-  const { lacks } = judge({ ...task, volumeNodeId: "" }, info);
-  return lacks.map(({ change }) => change).join(", and ");
+  for (const other of arriving) info.add(successorOf(other));
+  const { lacks } = judge(successorOf(task), info);
+  const lasting = lacks.filter(({ filter }) => !COPY_FILTERS.has(filter));
+  return lasting.map(({ change }) => change).join(", and ");
 }
 
 function refusal(task: Task, why: string): SwarmError {

@@ -21,6 +21,7 @@ import { restoreVolume } from "./backups/restore.ts";
 import { ImageCopies } from "./images.ts";
 import { recordedVolumes, shownVolumes } from "./inventory.ts";
 import type { Client, DataModules } from "./modules.ts";
+import { planMoves } from "./move-survey.ts";
 import { moveReplica } from "./move.ts";
 import { operate } from "./operation.ts";
 import { neededVolumes, removeVolume, withRemovals } from "./remove-volume.ts";
@@ -117,6 +118,10 @@ export class DataWork {
       }
       case "listVolumes":
         return sendInventory(await this.#listVolumes(work.listVolumes, signal), client);
+      case "planMoves": {
+        const plan = await planMoves(work.planMoves, modules, signal);
+        return client.send({ kind: "inventory", inventory: make("Inventory", { plan }) });
+      }
       case "move":
         return moveReplica(work.move, { ...modules, images }, client);
       case "backup":

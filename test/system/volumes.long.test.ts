@@ -67,19 +67,18 @@ describe("local volumes of processes", function () {
     assert.match(await done("volume ls"), /^data +m1 +2\.\d+MiB +\(unused\)\ndata +w1 .* db\.1$/m);
   });
 
-  it("are not overwritten by a move, or removed while they are used", async () => {
-    await refused("service move db --to m1", /--overwrite/);
-    await refused("node drain --with-data w1", /--overwrite/);
+  it("are not removed while they are used", async () => {
     await refused("volume rm data", /choose one with --node/);
     await refused("volume rm --node w1 data", /db\.1 uses volume data/);
     assert.equal(await home(), "w1");
   });
 
-  it("leave a node that is drained with its data", async () => {
-    await done("volume rm --node m1 data");
+  it("leave a node that is drained with its data, and replace their old copy", async () => {
+    inVolume("m1", "rm twin && echo stale >stale && echo two >dir/fïle");
     await done("node drain --with-data --wait w1");
     assert.equal(await home(), "m1");
     assert.equal(inVolume("m1", DESCRIBE), content);
+    assert.equal(await done("volume ls -q --node m1"), "data\n");
     await done("volume rm --node w1 data");
   });
 

@@ -87,7 +87,9 @@ export async function* receive(
   if (first !== "") throw new SwarmError("aborted", `the copy differs from the original: ${first}`);
 }
 
-/** Makes the directory `to` equal to `from`, both on this node. */
+/** Fills the directory `to` from `from`, both on this node, as the basis for {@link receive}. */
 export async function copyLocally(from: string, to: string, signal: AbortSignal): Promise<void> {
   await runTool(["rsync", ...EXACT.split(" "), `${from}/`, `${to}/`], signal, [0, PARTIAL]);
+  // A later run would not separate hard links that are equal files by then. It does create missing ones.
+  await runTool(["find", to, "-type", "f", "-links", "+1", "-delete"], signal);
 }

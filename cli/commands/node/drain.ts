@@ -2,13 +2,10 @@ import { NS_PER_MS } from "../../../lib/units.ts";
 import { deadline } from "../../../lib/deadline.ts";
 import type { Node } from "../../../lib/docker-api/types.ts";
 import { SwarmError } from "../../../lib/errors.ts";
-import type { Api } from "../../../client/api.ts";
 import { setAvailability } from "../../../client/calls/availability.ts";
-import { listVolumes, replicasUsing } from "../../../client/calls/inventory.ts";
-import { moveReplica } from "../../../client/calls/volumes.ts";
 import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
-import { dataWorkOf } from "../../data/data-work.ts";
+import { moveAllData, tellLeftData } from "../../data/drain.ts";
 import { boolFlag, durationFlag } from "../../flags/option.ts";
 import { watchDrain } from "../../progress/drain.ts";
 import { forEachName } from "../../verbs/each.ts";
@@ -16,6 +13,7 @@ import { forEachName } from "../../verbs/each.ts";
 interface DrainFlags {
   /** Nanoseconds. */
   readonly deadline?: number;
+  readonly leaveData?: boolean;
   readonly quiet?: boolean;
   readonly wait?: boolean;
   readonly withData?: boolean;
@@ -27,6 +25,7 @@ export function addNodeDrain(command: SwarmCommand, context: Context): void {
     .argument("NODE")
     .argument("[NODE...]")
     .addOption(durationFlag("deadline", "Maximum time to wait; the drain continues afterwards"))
+    .addOption(boolFlag("leave-data", "With --with-data: drain although some data cannot be moved"))
     .addOption(boolFlag("q,quiet", "Suppress progress output"))
     .addOption(boolFlag("wait", "Wait until the nodes have no tasks left"))
     .addOption(
@@ -35,19 +34,6 @@ export function addNodeDrain(command: SwarmCommand, context: Context): void {
     .action((first: string, rest: readonly string[], flags: DrainFlags) =>
       runDrain([first, ...rest], flags, command, context),
     );
-}
-
-/** Moves the node's replicas with data one after another. The first failure leaves the rest where they are. */
-async function moveData(
-  api: Api,
-  node: string,
-  flags: DrainFlags,
-  context: Context,
-): Promise<void> {
-  const { Volumes, Unasked } = await listVolumes(api, { node, size: false });
-  if (Unasked[0]) throw new SwarmError("unavailable", Unasked[0].Reason);
-  using work = dataWorkOf(api, context, flags);
-  for (const replica of await replicasUsing(api, Volumes)) await moveReplica(work, replica, {});
 }
 
 async function runDrain(
@@ -59,9 +45,12 @@ async function runDrain(
   const api = await apiOf(command, context);
   if (flags.withData && names.length > 1)
     throw new SwarmError("invalid", "--with-data drains one node at a time: name one");
+  if (flags.leaveData && !flags.withData)
+    throw new SwarmError("invalid", "--leave-data needs --with-data: without it, no data is moved");
   const nodes: Node[] = [];
   await forEachName(names, context, async (name) => {
-    if (flags.withData) await moveData(api, name, flags, context);
+    if (flags.withData) await moveAllData(api, name, flags, context);
+    else await tellLeftData(api, name, context);
     nodes.push(await setAvailability(api, name, "drain", context));
     context.out.write(`${name}\n`);
   });

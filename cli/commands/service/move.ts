@@ -1,11 +1,16 @@
-import { moveReplica } from "../../../client/calls/volumes.ts";
+import type { Api } from "../../../client/api.ts";
+import type { Replica } from "../../../client/calls/inventory.ts";
+import { planMove } from "../../../client/calls/move-plans.ts";
+import { SwarmError } from "../../../lib/errors.ts";
 import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
-import { dataWorkOf } from "../../data/data-work.ts";
+import { confirm } from "../../confirm.ts";
+import { leftLines, runMove } from "../../data/move.ts";
 import { replicaNamed } from "../../data/replica-name.ts";
 import { boolFlag, textFlag } from "../../flags/option.ts";
 
 interface MoveFlags {
+  readonly leaveData?: boolean;
   readonly overwrite?: boolean;
   readonly quiet?: boolean;
   readonly to?: string;
@@ -15,13 +20,35 @@ interface MoveFlags {
 export function addServiceMove(command: SwarmCommand, context: Context): void {
   command
     .argument("SERVICE", "or SERVICE.SLOT for one of several replicas")
-    .addOption(boolFlag("overwrite", "Replace the data of volumes that the other node has already"))
+    .addOption(boolFlag("leave-data", "Go on although some of the replica's data cannot be copied"))
+    .addOption(
+      boolFlag(
+        "overwrite",
+        "Replace other data in the target's volumes, and keep it under a new name",
+      ),
+    )
     .addOption(boolFlag("q,quiet", "Suppress progress output"))
     .addOption(
       textFlag("to", "Node to move it to (default: the one with the fewest tasks)", "node"),
     )
     .action(async (name: string, flags: MoveFlags) => {
-      using work = dataWorkOf(await apiOf(command, context), context, flags);
-      await moveReplica(work, replicaNamed(name), flags);
+      const [api, replica] = [await apiOf(command, context), replicaNamed(name)];
+      const leaveData = flags.leaveData || (await askToLeaveData(api, replica, flags, context));
+      await runMove(api, replica, { ...flags, leaveData }, context);
     });
+}
+
+/** On a terminal, shows the data that the move would leave. Returns true if there is some and the user accepts that. */
+async function askToLeaveData(
+  api: Api,
+  replica: Replica,
+  { to }: MoveFlags,
+  context: Context,
+): Promise<boolean> {
+  if (!context.terminal.isInputTTY) return false;
+  const { Left = [] } = (await planMove(api, replica, to)) ?? {};
+  if (Left.length === 0) return false;
+  context.err.write(`This move leaves data behind:\n${leftLines(Left)}`);
+  if (await confirm("Move without it?", "--leave-data", context)) return true;
+  throw new SwarmError("failed-precondition", "nothing was moved");
 }

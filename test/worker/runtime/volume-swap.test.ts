@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { spawnSync } from "node:child_process";
 import fs from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -11,6 +12,7 @@ import type { VolumeStore } from "../../../worker/runtime/node-data.ts";
 import { Volumes } from "../../../worker/runtime/process/volumes.ts";
 import { swapData, type SwapModules } from "../../../worker/runtime/volume-swap.ts";
 import { SimClock } from "../../fakes/sim-clock.ts";
+import { skipWhere } from "../../skip-where.ts";
 
 const { signal } = new AbortController();
 const [OLD, NEW] = ["old-1,old-2", "new-1,new-2"];
@@ -96,6 +98,14 @@ describe("the replacement of a volume's data", () => {
     assert.deepEqual(await step({ step: Step.COMMIT }), []);
     await step({ step: Step.DISCARD });
     assert.deepEqual(contents(), ["newest"]);
+  });
+
+  it("can begin with a copy of the old data, which stays untouched", async function () {
+    skipWhere(this, spawnSync("rsync", ["--version"]).error ? "rsync is not installed" : "");
+    await step({ step: Step.PREPARE, overwrite: true, seed: true });
+    fs.writeFileSync(join(pathOf("db.skep-incoming"), "old-1"), "changed");
+    assert.deepEqual(contents(), [OLD, OLD]);
+    assert.equal(fs.readFileSync(join(pathOf("db"), "old-1"), "utf8"), "");
   });
 
   it("is refused without `overwrite`, and not done twice", async () => {

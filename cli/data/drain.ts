@@ -1,0 +1,85 @@
+/** What `node drain` does about the data on a node. */
+import type { Api } from "../../client/api.ts";
+import { listVolumes, replicasUsing } from "../../client/calls/inventory.ts";
+import { planDrain } from "../../client/calls/move-plans.ts";
+import type { LeftData, MovesPlan } from "../../lib/docker-api/data-types.ts";
+import { isSwarmError, SwarmError } from "../../lib/errors.ts";
+import { shellWord } from "../../lib/words.ts";
+import type { Context } from "../context.ts";
+import { leftLines, runMove } from "./move.ts";
+
+interface DataFlags {
+  readonly leaveData?: boolean;
+  readonly quiet?: boolean;
+}
+
+/** Names the replicas that a drain without data takes from their volumes. The drain does not depend on the answer. */
+export async function tellLeftData(api: Api, node: string, context: Context): Promise<void> {
+  const plan = await planDrain(api, node, false).catch((error: unknown) => {
+    if (context.signal.aborted || !isSwarmError(error)) throw error;
+    return undefined;
+  });
+  if (!plan?.Left.length) return;
+  context.err.write(
+    `Data stays on ${node}:\n${leftLines(plan.Left)}` +
+      `To move it instead, use --with-data. To undo the drain: swarm node activate ${shellWord(node)}\n`,
+  );
+}
+
+/** What version 0.3.0 did, for managers that cannot tell what else is on the node. */
+async function moveUsers(
+  api: Api,
+  node: string,
+  flags: DataFlags,
+  context: Context,
+): Promise<void> {
+  const { Volumes, Unasked } = await listVolumes(api, { node, size: false });
+  if (Unasked[0]) throw new SwarmError("unavailable", Unasked[0].Reason);
+  context.err.write(
+    "Warning: an older manager answers. Only the plain local volumes of running replicas are moved.\n",
+  );
+  for (const replica of await replicasUsing(api, Volumes))
+    await runMove(api, replica, flags, context);
+}
+
+/** What is on the node according to `plan`. Until all managers keep records, the old copies of `moved` look unused. */
+function remaining({ Moves, Left }: MovesPlan, moved: ReadonlySet<string>): readonly LeftData[] {
+  const unmoved = Moves.flatMap(({ Replicas, Volumes, LeavesData }) => {
+    const Reason = LeavesData ? "other data would stay behind" : "it has arrived during the drain";
+    const { Service = "", Slot = 0 } = Replicas[0] ?? {};
+    return Volumes.map((Name) => ({ Kind: "blocked", Name, Service, Slot, Reason }));
+  });
+  return [...Left.filter(({ Kind, Name }) => Kind !== "unused" || !moved.has(Name)), ...unmoved];
+}
+
+/**
+ * Moves the node's replicas with data, one group after another. The first failure leaves the rest where they are.
+ * Throws if data remains on the node, unless `leaveData` is set.
+ */
+export async function moveAllData(
+  api: Api,
+  node: string,
+  flags: DataFlags,
+  context: Context,
+): Promise<void> {
+  const plan = await planDrain(api, node, true);
+  if (!plan) return moveUsers(api, node, flags, context);
+  const moved = new Set<string>();
+  for (const { Replicas, LeavesData } of plan.Moves) {
+    const [first] = Replicas;
+    if (!first || (LeavesData && !flags.leaveData)) continue;
+    const replica = { service: first.Service, slot: first.Slot };
+    for (const name of await runMove(api, replica, flags, context)) moved.add(name);
+  }
+  const after = moved.size > 0 ? await planDrain(api, node, true) : plan;
+  if (!after) throw new SwarmError("unavailable", "the leader of the swarm has changed: try again");
+  const left = remaining(after, moved);
+  if (left.length === 0) return;
+  context.err.write(`Data stays on ${node}:\n${leftLines(left)}`);
+  if (flags.leaveData) return;
+  throw new SwarmError(
+    "failed-precondition",
+    `${node} was not drained. Move, back up or remove this data, or go on without it: ` +
+      `swarm node drain --with-data --leave-data ${shellWord(node)}`,
+  );
+}

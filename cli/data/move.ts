@@ -1,0 +1,51 @@
+import type { Api } from "../../client/api.ts";
+import type { Replica } from "../../client/calls/inventory.ts";
+import { moveReplica, type MoveOptions } from "../../client/calls/volumes.ts";
+import type { LeftData, WorkProgress } from "../../lib/docker-api/data-types.ts";
+import { leftDataText } from "../../lib/left-data.ts";
+import type { Context } from "../context.ts";
+import { printable } from "../render/printable.ts";
+import { dataWorkOf } from "./data-work.ts";
+
+/** One indented line for each entry. */
+export function leftLines(left: readonly LeftData[]): string {
+  return left.map((one) => `  ${printable(leftDataText(one))}\n`).join("");
+}
+
+/** Where the replicas will run if a move ends after `steps`; empty if it has not begun. */
+export function interruptionText(steps: readonly WorkProgress[]): string {
+  const find = (step: string): WorkProgress | undefined => steps.find(({ Step }) => Step === step);
+  const names = steps.flatMap(({ Step, Subject }) => (Step === "move" ? [Subject] : [])).join(", ");
+  const [source, target] = [find("move")?.Node, find("switch")?.Node];
+  if (source === undefined) return "";
+  if (find("switched")) return `The data has been moved: ${names} will run on ${target}.`;
+  if (target === undefined)
+    return `The move is cancelled: ${names} will run on ${source}, where the data is unchanged.`;
+  return `The move was in its last step: ${names} will run on ${source} or ${target}, with all data. To see which: swarm volume ls`;
+}
+
+/**
+ * Moves a replica and shows the steps. After Ctrl-C it says where the replica will run.
+ * @returns the names of the volumes that were copied
+ */
+export async function runMove(
+  api: Api,
+  replica: Replica,
+  options: MoveOptions & { readonly quiet?: boolean },
+  context: Context,
+): Promise<readonly string[]> {
+  using work = dataWorkOf(api, context, options);
+  const steps: WorkProgress[] = [];
+  const onProgress = (progress: WorkProgress): void => {
+    if (progress.Done === 0) steps.push(progress);
+    work.onProgress(progress);
+  };
+  try {
+    await moveReplica({ ...work, onProgress }, replica, options);
+  } catch (error) {
+    const text = interruptionText(steps);
+    if (context.signal.aborted && text !== "") work.onWarning(text);
+    throw error;
+  }
+  return steps.flatMap(({ Step, Subject }) => (Step === "kept" ? [Subject] : []));
+}

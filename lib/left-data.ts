@@ -1,0 +1,21 @@
+import type { LeftData } from "./docker-api/data-types.ts";
+
+const TEXTS: Readonly<Record<string, (name: string, owner: string, reason: string) => string>> = {
+  bind: (name, owner) => `the bind mount ${name} of ${owner} is not copied`,
+  device: (name, owner) =>
+    `volume ${name} of ${owner} has driver options, such as a directory of its node, and is not copied`,
+  anonymous: (name, owner) =>
+    `the anonymous volume at ${name} in ${owner} is not copied, and ends with its task`,
+  global: (name, owner) => `volume ${name} belongs to the global service ${owner}`,
+  blocked: (name, owner, reason) => `volume ${name} of ${owner} cannot be moved: ${reason}`,
+  "left-behind": (name, owner) => `volume ${name} has data that ${owner} has left behind`,
+  unused: (name) => `volume ${name} has data that belongs to no service`,
+  waits: (name, owner) => `${owner} will wait for its volume ${name}`,
+  "starts-empty": (name, owner) => `${owner} will start elsewhere without its volume ${name}`,
+};
+
+/** What a move or a drain leaves on a node, in words. */
+export function leftDataText({ Kind, Name, Service, Slot, Reason }: LeftData): string {
+  const owner = Slot === 0 ? Service : `${Service}.${Slot}`;
+  return TEXTS[Kind]?.(Name, owner, Reason) ?? `${Name} stays on its node`;
+}

@@ -1,0 +1,161 @@
+/** Which replicas have data on a node, which of them must move together, and what of their data cannot be copied. */
+import { isOnDisk } from "../../lib/local-volume.ts";
+import { newestOf } from "../../model/newest-task.ts";
+import { isLocalMount, isWritableBind } from "../../model/task-data.ts";
+import { hasEnded } from "../../model/task-state.ts";
+import { isOutdated, replicaKey, volumeKey } from "../../model/volume-copies.ts";
+import { replicaOf, volumesOf } from "../../model/volume-mounts.ts";
+import { workloadOf } from "../../model/workload.ts";
+import { make } from "../../proto/codec.ts";
+import {
+  MountType,
+  type LeftData,
+  type Mount,
+  type Node,
+  type NodeVolume,
+  type Service,
+  type Task,
+  type VolumeName,
+} from "../../proto/generated.ts";
+import { slotKey } from "../store/schema.ts";
+import type { StoreView } from "../store/tables.ts";
+import { placeOf } from "./records/copy-draft.ts";
+import { neededBy } from "./records/needs.ts";
+
+/** A replica that runs on the node, or has its data there. */
+export interface Resident {
+  readonly service: Service;
+  readonly slot: number;
+  /** `service.slot`. */
+  readonly name: string;
+  /** Its tasks on the node that have not ended. */
+  readonly tasks: readonly Task[];
+  /** Its volumes there that the spec takes for local ones, by their `volumeKey`. */
+  readonly volumes: ReadonlyMap<string, VolumeName>;
+}
+
+/** What is on one node. */
+export interface NodeContents {
+  readonly node: Node;
+  readonly residents: readonly Resident[];
+  /** The volumes that it has listed, by their `volumeKey`. */
+  readonly listed: ReadonlyMap<string, NodeVolume>;
+}
+
+/** Replicas that share volumes, directly or through each other. */
+export interface Group {
+  readonly members: readonly Resident[];
+  /** The volumes that are copied. */
+  readonly copied: readonly VolumeName[];
+  /** Those that refer to a directory or device of the node. */
+  readonly devices: readonly VolumeName[];
+  /** Those that were created beforehand, for a file server or with a plugin. */
+  readonly remote: readonly VolumeName[];
+  readonly left: readonly LeftData[];
+}
+
+/** The name of a service. */
+export function serviceNameOf({ spec }: Service): string {
+  return spec?.annotations?.name ?? "";
+}
+
+function isLatest(view: StoreView, task: Task): boolean {
+  return newestOf([...view.task.by("slot", slotKey(task))])?.id === task.id;
+}
+
+/** The replicas on `node`. Without records, a replica that does not run is known only from its last task. */
+export function residentsOf(view: StoreView, node: Node, hasRecords: boolean): readonly Resident[] {
+  const all = new Map<string, Resident>();
+  const add = (
+    service: Service,
+    slot: number,
+    volumes: readonly VolumeName[],
+    tasks: readonly Task[] = [],
+  ): void => {
+    const name = replicaKey({ service: serviceNameOf(service), slot });
+    const known = all.get(name);
+    const entries = volumes.map((volume) => [volumeKey(volume), volume] as const);
+    const own = new Map([...(known?.volumes ?? []), ...entries]);
+    all.set(name, {
+      service,
+      slot,
+      name,
+      tasks: [...(known?.tasks ?? []), ...tasks],
+      volumes: own,
+    });
+  };
+  for (const task of view.task.by("node", node.id)) {
+    const service = view.service.get(task.serviceId);
+    if (!service || service.isOneOff) continue;
+    if (!hasEnded(task)) add(service, task.slot, volumesOf(task, node), [task]);
+    else if (isLatest(view, task)) add(service, task.slot, hasRecords ? [] : volumesOf(task, node));
+  }
+  for (const copy of view.volumeCopy.by("node", node.id))
+    for (const claim of isOutdated(copy) ? [] : neededBy(view, copy)) {
+      const [service] = view.service.named(claim.service);
+      if (service && !claim.hasLeft) add(service, claim.slot, [placeOf(copy).volume]);
+    }
+  return [...all.values()];
+}
+
+/** An entry of the list of what stays on a node. */
+export function leftOf({ service, slot }: Resident, kind: string, name: string): LeftData {
+  return make("LeftData", { kind, name, serviceName: serviceNameOf(service), slot });
+}
+
+/** Whether each task gets a new volume on the node's disk for the mount. */
+function isPerTask(mount: Mount): boolean {
+  const { name: driver = "", options } = mount.volume?.driver ?? {};
+  const isStored = isOnDisk({ driver, fileSystem: options?.["type"] ?? "" });
+  return mount.type === MountType.VOLUME && !mount.readOnly && isStored && !isLocalMount(mount);
+}
+
+/** The targets of the task's anonymous volumes that may have data. Only its node knows of those that the image declares. */
+function anonymousTargets(task: Task, { listed }: NodeContents): readonly string[] {
+  const own = [...listed.values()].filter(({ taskId }) => taskId === task.id);
+  const declared = (workloadOf(task.spec)?.mounts ?? []).filter(isPerTask);
+  const targets = new Set([...declared, ...own].map(({ target }) => target));
+  for (const { target, isEmpty, isRemote } of own) if (isEmpty || isRemote) targets.delete(target);
+  return [...targets];
+}
+
+function isDevice(found: NodeVolume | undefined): boolean {
+  return found !== undefined && !found.isLocal && !found.isRemote;
+}
+
+function leftBy(member: Resident, contents: NodeContents): readonly LeftData[] {
+  const { service, slot, tasks, volumes } = member;
+  const { spec } = tasks[0] ?? replicaOf(service, slot);
+  const binds = (workloadOf(spec)?.mounts ?? []).filter(isWritableBind);
+  const devices = [...volumes].filter(([key]) => isDevice(contents.listed.get(key)));
+  const anonymous = new Set(tasks.flatMap((task) => anonymousTargets(task, contents)));
+  return [
+    ...devices.map(([, { name }]) => leftOf(member, "device", name)),
+    ...[...anonymous].map((target) => leftOf(member, "anonymous", target)),
+    ...binds.map(({ source }) => leftOf(member, "bind", source)),
+  ];
+}
+
+/** `first`, and the replicas that have to move with it. */
+export function groupOf(first: Resident, contents: NodeContents): Group {
+  const { residents, listed } = contents;
+  const members = new Set([first]);
+  const volumes = new Map<string, VolumeName>();
+  // The loop also visits the members that it adds.
+  for (const member of members)
+    for (const [key, volume] of member.volumes) {
+      const isNew = !volumes.has(key) && listed.get(key)?.isLocal;
+      const sharing = isNew ? residents.filter((other) => other.volumes.has(key)) : [];
+      for (const other of sharing) members.add(other);
+      volumes.set(key, volume);
+    }
+  const where = (test: (found: NodeVolume | undefined) => boolean): readonly VolumeName[] =>
+    [...volumes].filter(([key]) => test(listed.get(key))).map(([, volume]) => volume);
+  return {
+    members: [...members],
+    copied: where((found) => found?.isLocal ?? false),
+    devices: where(isDevice),
+    remote: where((found) => found?.isRemote ?? false),
+    left: [...members].flatMap((member) => leftBy(member, contents)),
+  };
+}

@@ -1,0 +1,115 @@
+/** What a move writes to the store, besides the holds of its replicas. */
+import { hasFeature } from "../../model/node-features.ts";
+import { hasEnded } from "../../model/task-state.ts";
+import { claimOf, copyId, isOutdated, volumeKey } from "../../model/volume-copies.ts";
+import { volumesOf } from "../../model/volume-mounts.ts";
+import { isRecorded } from "../../model/volume-use.ts";
+import { VolumeCopyState, type Task, type VolumeName } from "../../proto/generated.ts";
+import type { StoreView } from "../store/tables.ts";
+import type { Transaction } from "../store/transaction.ts";
+import { serviceNameOf } from "./move-group.ts";
+import { heldTasks, mustBeFree, nameOnTarget, refusal, type MovePlan } from "./move-plan.ts";
+import { CopyDraft } from "./records/copy-draft.ts";
+import { handOver } from "./records/handover.ts";
+import { claimed, type Moment } from "./records/task-use.ts";
+import { replicaName } from "./replicas.ts";
+
+/** What a node may do with the data that the target's volume has. */
+export interface Replacement {
+  readonly overwrite: boolean;
+  /** Whether that data is an earlier state of what is moved, and need not be kept. */
+  readonly dropReplaced: boolean;
+}
+
+/** How the target's volume for `from` is replaced. An outdated copy of other data needs a node that keeps it. */
+export function replacementOf(view: StoreView, plan: MovePlan, from: VolumeName): Replacement {
+  const { source, target, overwrite } = plan;
+  const old = view.volumeCopy.get(copyId(target.id, nameOnTarget(plan, from)));
+  if (!old || !isOutdated(old)) return { overwrite, dropReplaced: false };
+  const dropReplaced = old.dataId === view.volumeCopy.get(copyId(source.id, from))?.dataId;
+  return {
+    overwrite: overwrite || dropReplaced || hasFeature(target, "keeps-replaced"),
+    dropReplaced,
+  };
+}
+
+/**
+ * Records the target's volume as incoming, before it gets the new data: if the move then fails, the copy must not look
+ * current. It gets the id of the moved data only if it has no other data, which a later attempt has to keep.
+ */
+export function markIncoming(
+  tx: Transaction,
+  plan: MovePlan,
+  from: VolumeName,
+  newId: string,
+): Replacement {
+  mustBeFree(tx.view, plan, from);
+  const replacement = replacementOf(tx.view, plan, from);
+  const draft = new CopyDraft(tx.view);
+  const placed = { nodeId: plan.target.id, volume: nameOnTarget(plan, from) };
+  const copy = draft.getOrMake(placed, () => newId);
+  const isOwn = replacement.dropReplaced || !copy.isPresent || copy.isEmpty;
+  const moved = draft.get({ nodeId: plan.source.id, volume: from });
+  const dataId = isOwn && moved ? moved.dataId : newId;
+  draft.put({ ...copy, state: VolumeCopyState.INCOMING, claims: [], dataId });
+  draft.write(tx);
+  return replacement;
+}
+
+/** The tasks on the source that mount one of the copied volumes, also those that have ended. */
+export function tasksOnSource(view: StoreView, { group, source }: MovePlan): readonly Task[] {
+  const keys = new Set(group.copied.map(volumeKey));
+  return [...view.task.by("node", source.id)].filter((task) =>
+    volumesOf(task, source).some((volume) => keys.has(volumeKey(volume))),
+  );
+}
+
+/** Throws if a task may have written to the source since `known` were its only tasks, and had all ended. */
+export function mustBeUntouched(view: StoreView, plan: MovePlan, known: readonly Task[]): void {
+  const ids = new Set(known.filter(hasEnded).map(({ id }) => id));
+  const late = tasksOnSource(view, plan).find(({ id }) => !ids.has(id));
+  if (late)
+    throw refusal(`${replicaName(late)} has started on the old copy during the move: try again`);
+}
+
+/** Lets the replicas that are held start on the target. */
+export function releaseOnTarget(tx: Transaction, { group, target }: MovePlan): void {
+  const tasks = heldTasks(group);
+  for (const serviceId of new Set(tasks.map((task) => task.serviceId))) {
+    const service = tx.view.service.resolve(serviceId);
+    const isMoved = (slot: number): boolean =>
+      tasks.some((task) => task.serviceId === serviceId && task.slot === slot);
+    const holds = service.holds.map((hold) =>
+      isMoved(hold.slot) && !hold.isReleased
+        ? { slot: hold.slot, nodeId: target.id, isReleased: true }
+        : hold,
+    );
+    tx.update("service", { ...service, holds });
+  }
+}
+
+/** Makes the target's copies the current ones, and notes that the replicas have left the volumes that were not copied. */
+export function handOverAll(tx: Transaction, plan: MovePlan, { nowMs, newId }: Moment): void {
+  const { group, source, target } = plan;
+  // Its claim would be added to the old copy afterwards.
+  const unnoted = tasksOnSource(tx.view, plan).find((task) => !isRecorded(task));
+  if (unnoted) throw refusal(`${replicaName(unnoted)} has only just used the volume: try again`);
+  for (const from of group.copied) {
+    const to = { nodeId: target.id, volume: nameOnTarget(plan, from) };
+    handOver(tx, { nodeId: source.id, volume: from }, to, nowMs);
+  }
+  const draft = new CopyDraft(tx.view);
+  for (const volume of group.devices)
+    for (const { service, slot } of group.members) {
+      const replica = { service: serviceNameOf(service), slot };
+      const copy = draft.get({ nodeId: source.id, volume });
+      if (!copy || !claimOf(copy, replica)) continue;
+      draft.put(claimed(copy, replica, true));
+      const fresh = draft.getOrMake(
+        { nodeId: target.id, volume: nameOnTarget(plan, volume) },
+        newId,
+      );
+      if (!isOutdated(fresh)) draft.put(claimed(fresh, replica, false));
+    }
+  draft.write(tx);
+}

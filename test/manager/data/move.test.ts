@@ -1,0 +1,286 @@
+import assert from "node:assert/strict";
+import { SwarmError } from "../../../lib/errors.ts";
+import { replacedName } from "../../../lib/local-volume.ts";
+import { planMoves } from "../../../manager/data/move-survey.ts";
+import { make, type Fields } from "../../../proto/codec.ts";
+import {
+  MountType,
+  NodeAvailability,
+  TaskState,
+  VolumeCopyState as State,
+  VolumeWorkStep as Step,
+  type Mount,
+  type PlanMovesWork,
+  type Service,
+} from "../../../proto/generated.ts";
+import { aService, aTask } from "../../fakes/objects.ts";
+import { JOB_MS, MoveCluster } from "./move-fixture.ts";
+
+const { signal } = new AbortController();
+const KEPT = `node2/${replacedName("data", 0)}`;
+
+function serviceOf(name: string, ...given: readonly (string | Fields<Mount>)[]): Service {
+  const mounts = given.map((one) =>
+    make("Mount", typeof one === "string" ? { type: MountType.VOLUME, source: one } : one),
+  );
+  const container = make("ContainerSpec", { image: "busybox", mounts });
+  return aService(name, { spec: { task: make("TaskSpec", { runtime: "container", container }) } });
+}
+
+function jobOf(name: string, volume: string): Service {
+  const service = serviceOf(name, volume);
+  const replicatedJob = { maxConcurrent: 1, totalCompletions: 1 };
+  const spec = make("ServiceSpec", { ...service.spec, mode: "replicatedJob", replicatedJob });
+  return { ...service, spec, jobStatus: make("JobStatus", { jobIteration: { index: 0 } }) };
+}
+
+describe("a move", () => {
+  let cluster: MoveCluster;
+  beforeEach(async () => (cluster = await MoveCluster.open()));
+  afterEach(() => cluster.stop());
+
+  const pass = (ms = 1_000): Promise<void> => cluster.harness.clock.advance(ms);
+  const homeOf = (name: string): string | undefined => cluster.harness.running(name)[0]?.nodeId;
+  const stateOn = (node: string): State | undefined =>
+    cluster.harness.store.view.volumeCopy.get(`${node}/docker/data`)?.state;
+
+  /** Starts the services on node1, one after another. */
+  async function start(...services: readonly Service[]): Promise<void> {
+    await cluster.harness.setAvailability("node2", NodeAvailability.PAUSE);
+    for (const service of services) {
+      await cluster.harness.add(service);
+      await pass();
+    }
+    await cluster.harness.setAvailability("node2", NodeAvailability.ACTIVE);
+  }
+
+  async function scale(name: string, replicas: number): Promise<void> {
+    await cluster.harness.change(name, (service) => ({
+      ...service,
+      spec: make("ServiceSpec", { ...service.spec, mode: "replicated", replicated: { replicas } }),
+    }));
+    await pass();
+  }
+
+  function runAgain(name: string): Promise<void> {
+    const jobStatus = make("JobStatus", { jobIteration: { index: 1 } });
+    return cluster.harness.change(name, (service) => ({ ...service, jobStatus }));
+  }
+
+  function constrain(name: string, ...constraints: readonly string[]): Promise<void> {
+    const placement = make("Placement", { constraints });
+    return cluster.harness.change(name, (service) => ({
+      ...service,
+      spec: make("ServiceSpec", {
+        ...service.spec,
+        task: make("TaskSpec", { ...service.spec?.task, placement }),
+      }),
+    }));
+  }
+
+  /** Does something when a node has done `step` for the first time. */
+  function once(step: Step, act: () => unknown): void {
+    cluster.afterStep = (done) => {
+      if (done !== step) return undefined;
+      cluster.afterStep = () => {};
+      return act();
+    };
+  }
+  const fail = (): never => {
+    throw new SwarmError("unavailable", "the connection is lost");
+  };
+
+  it("takes along the services that share a volume, also through another one", async () => {
+    await start(serviceOf("db", "data"), serviceOf("both", "data", "logs"));
+    await start(serviceOf("tail", "logs"), serviceOf("other", "own"));
+    await cluster.move({ service: "db" });
+    assert.deepEqual(["db", "both", "tail", "other"].map(homeOf), [
+      "node2",
+      "node2",
+      "node2",
+      "node1",
+    ]);
+    assert.match(cluster.rows()["node2/data"] ?? "", /^db,both,(db,both|both,db)$/);
+    assert.match(cluster.rows()["node2/logs"] ?? "", /^both,tail,(tail,both|both,tail)$/);
+    assert.deepEqual([stateOn("node1"), stateOn("node2")], [State.SUPERSEDED, State.CURRENT]);
+  });
+
+  it("waits for a job that runs, whose next run finds the new copy", async () => {
+    await start(serviceOf("db", "data"), jobOf("nightly", "data"));
+    await cluster.move({ service: "db" });
+    assert.ok(cluster.told.includes("wait nightly.1"));
+    assert.equal(cluster.harness.tasks("nightly")[0]?.status?.state, TaskState.COMPLETE);
+    await runAgain("nightly");
+    await pass();
+    assert.equal(cluster.rows()["node2/data"], "db,nightly,db,nightly");
+  });
+
+  it("keeps a job that is due meanwhile from the old copy", async () => {
+    await start(serviceOf("db", "data"), jobOf("nightly", "data"));
+    await pass(JOB_MS);
+    once(Step.COMPARE, async () => {
+      await runAgain("nightly");
+      await new Promise<void>((resolve) => cluster.harness.clock.after(1_000, resolve));
+    });
+    await cluster.move({ service: "db" });
+    await pass();
+    assert.equal(cluster.rows()["node1/data"], "db,nightly");
+    assert.match(cluster.rows()["node2/data"] ?? "", /^db,nightly,(db,nightly|nightly,db)$/);
+  });
+
+  it("is given up if a task has got to the old copy nevertheless", async () => {
+    await start(serviceOf("db", "data"));
+    const status = make("TaskStatus", { state: TaskState.COMPLETE });
+    const late = aTask("late", serviceOf("late", "data"), {
+      nodeId: "node1",
+      status,
+      serviceId: "",
+    });
+    once(Step.COMMIT, () => cluster.harness.store.update((tx) => tx.create("task", late)));
+    await assert.rejects(cluster.move({ service: "db" }), /late\.1 has started on the old copy/);
+    await pass();
+    assert.deepEqual([homeOf("db"), stateOn("node2")], ["node1", State.INCOMING]);
+  });
+
+  it("moves a service that is scaled to 0 by its record", async () => {
+    await start(serviceOf("db", "data"));
+    await scale("db", 0);
+    await cluster.move({ service: "db" });
+    assert.ok(cluster.told.includes("moved-stopped db.1"));
+    await scale("db", 1);
+    assert.deepEqual(cluster.rows(), { "node1/data": "db", "node2/data": "db,db" });
+  });
+
+  it("goes by the constraints that each service has now", async () => {
+    await start(serviceOf("db", "data"), serviceOf("web", "data"));
+    await constrain("web", "node.hostname==node1");
+    await assert.rejects(
+      cluster.move({ service: "db" }),
+      /web\.1, which shares a volume with db\.1, cannot run/,
+    );
+    await constrain("web");
+    await cluster.move({ service: "db" });
+    assert.equal(homeOf("web"), "node2");
+  });
+
+  it("replaces its own old copy on the way back, without piling up copies", async () => {
+    await start(serviceOf("db", "data"));
+    for (let moves = 0; moves < 3; moves++) await cluster.move({ service: "db" });
+    assert.deepEqual(cluster.rows(), { "node1/data": "db,db,db", "node2/data": "db,db,db,db" });
+  });
+
+  it("replaces other data only when told to, and keeps that", async () => {
+    await start(serviceOf("db", "data"));
+    cluster.disks.set("node2/data", { rows: ["foreign"] });
+    await assert.rejects(cluster.move({ service: "db", node: "node2" }), /--overwrite/);
+    await cluster.move({ service: "db", overwrite: true });
+    assert.deepEqual(cluster.rows(), {
+      "node1/data": "db",
+      "node2/data": "db,db",
+      [KEPT]: "foreign",
+    });
+    assert.ok(cluster.told.includes(`replaced ${replacedName("data", 0)}`));
+  });
+
+  it("leaves no copy that looks current if it fails at the end, and can be repeated", async () => {
+    await start(serviceOf("db", "data"));
+    once(Step.COMMIT, fail);
+    await assert.rejects(cluster.move({ service: "db" }), /connection is lost/);
+    await pass();
+    assert.deepEqual(
+      [homeOf("db"), stateOn("node1"), stateOn("node2")],
+      ["node1", State.CURRENT, State.INCOMING],
+    );
+    await cluster.move({ service: "db" });
+    assert.deepEqual(cluster.rows(), { "node1/data": "db,db", "node2/data": "db,db,db" });
+  });
+
+  it("does not take other data for its own after an attempt that failed before replacing it", async () => {
+    await start(serviceOf("db", "data"));
+    cluster.disks.set("node2/data", { rows: ["foreign"] });
+    once(Step.COMMIT, () => {
+      cluster.disks.delete(KEPT);
+      cluster.disks.set("node2/data", { rows: ["foreign"] });
+      fail();
+    });
+    await assert.rejects(cluster.move({ service: "db", overwrite: true }), /connection is lost/);
+    await pass();
+    await cluster.move({ service: "db" });
+    assert.equal(cluster.rows()[KEPT], "foreign");
+  });
+
+  it("goes on if the image cannot be sent ahead, and past a bind mount, with warnings", async () => {
+    await start(serviceOf("db", "data", { type: MountType.BIND, source: "/srv" }));
+    cluster.sendAhead = fail;
+    await cluster.move({ service: "db" });
+    assert.equal(homeOf("db"), "node2");
+    assert.match(
+      cluster.told.join("\n"),
+      /bind mount \/srv of db\.1 is not copied[^]*not sent ahead/,
+    );
+  });
+
+  it("names anonymous volumes with data and those on devices, and leaves them only when told to", async () => {
+    cluster.disks.set("node1/disk", { rows: [], isLocal: false });
+    await start(serviceOf("db", "data", "disk"));
+    const taskId = cluster.harness.running("db")[0]?.id ?? "";
+    cluster.disks.set(`node1/${"a".repeat(64)}`, { rows: ["key"], taskId, target: "/cache" });
+    cluster.disks.set(`node1/${"b".repeat(64)}`, { rows: [], taskId, target: "/empty" });
+    await assert.rejects(
+      cluster.move({ service: "db" }),
+      /volume disk of db\.1 has driver options[^;]*; the anonymous volume at \/cache [^;]*--leave-data/,
+    );
+    assert.deepEqual(cluster.told, []);
+    await cluster.move({ service: "db", leaveData: true });
+    assert.equal(cluster.rows()["node2/data"], "db,db");
+    const left = cluster.harness.store.view.volumeCopy.get("node1/docker/disk");
+    assert.equal(left?.state, State.LEFT_BEHIND);
+  });
+
+  it("is not blocked by a shared NFS volume that was created beforehand on both nodes", async () => {
+    const nfs = { rows: [], isLocal: false, isRemote: true };
+    cluster.disks.set("node1/nfs", nfs);
+    await start(serviceOf("db", "data", "nfs"), serviceOf("web", "nfs"));
+    await assert.rejects(cluster.move({ service: "db" }), /node node2 has no such volume/);
+    cluster.disks.set("node2/nfs", nfs);
+    await cluster.move({ service: "db" });
+    assert.deepEqual(["db", "web"].map(homeOf), ["node2", "node1"]);
+  });
+
+  describe("of everything on a node", () => {
+    async function plan(fields: Fields<PlanMovesWork> = {}): Promise<readonly string[]> {
+      const request = make("PlanMovesWork", { node: "node1", ...fields });
+      const { moves, left } = await planMoves(request, cluster.modules, signal);
+      return [
+        ...moves.map(
+          ({ replicas }) =>
+            `move ${replicas
+              .map((one) => one.serviceName)
+              .toSorted()
+              .join()}`,
+        ),
+        ...left.map(({ kind, name, serviceName }) => `${kind} ${name} ${serviceName}`.trim()),
+      ].toSorted();
+    }
+
+    it("is planned with all that would stay there", async () => {
+      const wiki = serviceOf("wiki", { type: MountType.BIND, source: "/srv" });
+      await start(serviceOf("db", "data"), jobOf("nightly", "data"), serviceOf("old", "archive"));
+      await start(wiki, serviceOf("pinned", "pin"), serviceOf("stateless"));
+      await scale("old", 0);
+      await constrain("pinned", "node.hostname==node1");
+      cluster.disks.set("node1/stray", { rows: ["row"] });
+      cluster.disks.set("node1/blank", { rows: [] });
+      const stays = ["bind /srv wiki", "blocked pin pinned", "unused stray"];
+      assert.deepEqual(await plan(), [...stays, "move db,nightly", "move old"].toSorted());
+      await cluster.move({ service: "db" });
+      await cluster.move({ service: "old" });
+      assert.deepEqual(await plan(), stays);
+    });
+
+    it("is what a plain drain lacks, whose plan names the replicas that lose their volumes", async () => {
+      await start(serviceOf("db", "data"), serviceOf("stateless"));
+      assert.deepEqual(await plan({ withoutData: true }), ["starts-empty data db"]);
+    });
+  });
+});
