@@ -25,6 +25,12 @@ export function isLocalVolume(mount: VolumeMount): boolean {
   return mount.source !== "" && !PER_TASK.test(mount.source) && isOnDisk(mount);
 }
 
+/** The directory of the node that a volume with these `driver_opts` refers to, as with `type=none,o=bind`; empty if none. */
+export function boundDirectory(options: Readonly<Record<string, string>>): string {
+  const { o = "", device = "" } = options;
+  return /(?:^|,)r?bind(?:,|$)/.test(o) && device.startsWith("/") ? device : "";
+}
+
 /** Whether the engine has made up the name, for a mount without a source. */
 export function isAnonymousName(name: string): boolean {
   return /^[\da-f]{64}$/.test(name);

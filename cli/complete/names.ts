@@ -1,5 +1,6 @@
 import { filtersQuery, type Api } from "../../client/api.ts";
 import { nameOfNode } from "../../client/calls/names.ts";
+import { listVolumeBackups } from "../../client/calls/volume-backups.ts";
 import type { Service } from "../../lib/docker-api/service-types.ts";
 import type { JoinToken } from "../../lib/docker-api/skep-types.ts";
 import type { SecretOrConfig, Network, Node, Task } from "../../lib/docker-api/types.ts";
@@ -14,6 +15,11 @@ export async function readCandidates(
 ): Promise<readonly Candidate[]> {
   const list = <T>(): Promise<T[]> => api.request<T[]>({ method: "GET", path: `/${kind}s` });
   switch (kind) {
+    case "backup":
+      return (await listVolumeBackups(api)).Backups.map(({ ID, SourceNode }) => ({
+        word: ID,
+        about: SourceNode,
+      }));
     case "node":
       return (await list<Node>()).map((node) => ({
         word: nameOfNode(node),

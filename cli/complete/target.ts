@@ -9,6 +9,7 @@ export interface Candidate {
 
 /** Kinds of objects whose names are read from the cluster. */
 export type NameKind =
+  | "backup"
   | "config"
   | "context"
   | "join-token"
@@ -36,6 +37,7 @@ export interface Target {
 
 /** Argument names in usage lines → the kind of object they stand for. */
 const KINDS_BY_NOUN: Readonly<Record<string, NameKind>> = {
+  BACKUP: "backup",
   CONFIG: "config",
   CONTEXT: "context",
   "JOIN-TOKEN": "join-token",

@@ -88,7 +88,9 @@ export class VolumeStep {
     if (!found) throw new SwarmError("not-found", `there is no volume ${name}`);
     // The engine may be on another machine.
     if (found.path !== "" && existsSync(dirname(found.path))) return found.path;
-    const text = `volume ${name} is not a directory on this node's disk, so it cannot be copied`;
+    const text = found.boundDir
+      ? `volume ${name} refers to the directory ${found.boundDir}, which Skep does not write to. Stop its services, and fill that yourself, for example with tar`
+      : `volume ${name} is a file system of its own, or belongs to a plugin, so it cannot be copied`;
     throw new SwarmError("failed-precondition", text);
   }
 
@@ -147,7 +149,10 @@ export class VolumeStep {
 
   async *#export(): AsyncIterable<AccessOutput> {
     const warnings: string[] = [];
-    yield* dataOf(pack(await this.#source(), (text) => warnings.push(text), this.#signal));
+    const [found] = await this.#store.list(this.#name, this.#signal);
+    if (this.#work.mustRest) await this.#mustRest();
+    const path = found?.boundDir || (await this.#pathOf(this.#name));
+    yield* dataOf(pack(path, (text) => warnings.push(text), this.#signal));
     for (const message of warnings)
       yield { kind: "progress", progress: make("WorkProgress", { step: "warning", message }) };
   }

@@ -27,6 +27,8 @@ export interface StoredVolume {
   readonly name: string;
   /** The directory with its data; empty if it is a file system, or belongs to a plugin. */
   readonly path: string;
+  /** The directory of the node that it only refers to. That is backed up, but never written. */
+  readonly boundDir?: string;
   readonly labels: Readonly<Record<string, string>>;
   /** Whether a container that runs, or is about to, has it. The leader knows that of tasks anyway. */
   readonly isMounted: boolean;

@@ -15,6 +15,7 @@ import {
   type Replica,
 } from "../../../model/volume-copies.ts";
 import { nodeScopeOf, replicaOf, volumeAt, volumeSources } from "../../../model/volume-mounts.ts";
+import { workloadOf } from "../../../model/workload.ts";
 import {
   NodeState,
   TaskState,
@@ -145,6 +146,19 @@ export function placeOn(
     return source === undefined ? [] : [volumeAt(source, task, nodeScopeOf(node))];
   });
   return { nodeId: node.id, volume };
+}
+
+/** The labels that the group's first task would give the volume if it created it. */
+export function labelsOf(
+  view: StoreView,
+  { tasks }: Group,
+  copy: VolumeCopy,
+): Readonly<Record<string, string>> {
+  const mounts = tasks.flatMap((task) => {
+    const own = sourceOf(view, task, copy);
+    return (workloadOf(task.spec)?.mounts ?? []).filter(({ source }) => source === own);
+  });
+  return mounts[0]?.volume?.labels ?? {};
 }
 
 /** Whether the replica is one of the group's. */

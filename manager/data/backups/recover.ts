@@ -8,6 +8,7 @@ import type { Client, DataModules } from "../modules.ts";
 import { hostnameOf } from "../node-calls.ts";
 import { readCatalog, readFile } from "./catalog.ts";
 import {
+  labelsOf,
   lostNodeId,
   mustBeLost,
   obstacleFor,
@@ -107,7 +108,10 @@ class Recovery {
           `node ${hostnameOf(target)} no longer suits. Try again, or ${obstacle}`,
         );
       await change.stop(this.#lostId);
-      for (const { to } of all) await commitIncoming(to, true, modules, client);
+      for (const { copy, to } of all) {
+        const labels = labelsOf(modules.store.view, group, copy);
+        await commitIncoming(to, { overwrite: true, labels }, modules, client);
+      }
       // Before the replicas are released, so that the volumes are not locked for long after that.
       for (const { to } of leased.splice(0)) await discardIncoming(modules, to);
       await change.handOver(all);

@@ -55,14 +55,14 @@ export async function fillIncoming(
 /** Gives the volume what {@link fillIncoming} has unpacked, and says where its old data is. The caller has its lease. */
 export async function commitIncoming(
   placed: PlacedVolume,
-  overwrite: boolean,
+  fields: Pick<StepFields, "overwrite" | "labels">,
   modules: DataModules,
   client: Client,
 ): Promise<void> {
   const { nodeId, volume } = placed;
   await modules.records.lock(placed, client.signal);
   mustBeUnused(modules, placed, "it has started meanwhile. Try again");
-  const work = volumeWork({ step: Step.COMMIT, volume, overwrite, mustRest: true });
+  const work = volumeWork({ step: Step.COMMIT, volume, ...fields, mustRest: true });
   const { volumes } = await modules.nodes.call({ nodeId, work }, client.signal);
   const node = modules.nodes.nameOf(nodeId);
   for (const kept of volumes) client.tell({ step: "replaced", subject: kept.volume?.name, node });
@@ -156,7 +156,7 @@ export async function restoreVolume(
       const backup = { overwrite, mustRest: !stop, neededBytes, content: () => sentBy(client) };
       const manifest = await fillIncoming(placed, backup, modules, client);
       if (stop) await stopped.stop(tasksOn(modules, placed));
-      await commitIncoming(placed, overwrite, modules, client);
+      await commitIncoming(placed, { overwrite }, modules, client);
       await record(placed, manifest, modules, client);
     } finally {
       await discardIncoming(modules, placed);

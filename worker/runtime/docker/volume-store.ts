@@ -1,7 +1,7 @@
 import type Docker from "dockerode";
 import type { ContainerInfo } from "dockerode";
 import { isSwarmError } from "../../../lib/errors.ts";
-import { isAnonymousName, isOnDisk } from "../../../lib/local-volume.ts";
+import { boundDirectory, isAnonymousName, isOnDisk } from "../../../lib/local-volume.ts";
 import type { StoredVolume, VolumeStore } from "../node-data.ts";
 import { TASK_ID_LABEL } from "./container-config.ts";
 import { engineCall } from "./engine-client.ts";
@@ -43,6 +43,7 @@ export class EngineVolumeStore implements VolumeStore {
     return wanted.map(({ Name, Driver, Options, Mountpoint, Labels }) => ({
       name: Name,
       path: Driver === "local" && Object.keys(Options ?? {}).length === 0 ? Mountpoint : "",
+      boundDir: Driver === "local" ? boundDirectory(Options ?? {}) : "",
       labels: Labels ?? {},
       isMounted: mounted.has(Name),
       hasStoppedContainer: held.has(Name),

@@ -4,7 +4,7 @@ import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { SwarmError } from "../../../lib/errors.ts";
-import { isOnDisk } from "../../../lib/local-volume.ts";
+import { boundDirectory, isOnDisk } from "../../../lib/local-volume.ts";
 import type { MountVolumeOptions, Task } from "../../../proto/generated.ts";
 import type { StoredVolume, VolumeStore } from "../node-data.ts";
 import { invalidMount } from "../mounts.ts";
@@ -67,7 +67,14 @@ export class Volumes implements VolumeStore {
         );
         const path = Object.keys(options).length > 0 ? "" : join(this.#dir, name, "_data");
         const isRemote = !isOnDisk({ driver: "", fileSystem: options["type"] ?? "" });
-        return { name, path, labels, isMounted: false, isRemote };
+        return {
+          name,
+          path,
+          boundDir: boundDirectory(options),
+          labels,
+          isMounted: false,
+          isRemote,
+        };
       }),
     );
   }

@@ -19,7 +19,9 @@ import {
   MountType,
   NodeRole,
   NodeState,
+  TaskState,
   type AccessInput,
+  type VolumeBackup,
   type VolumeCopy,
   type WorkProgress,
 } from "../../../../proto/generated.ts";
@@ -27,7 +29,7 @@ import { BackupFiles } from "../../../../worker/data/backup-files.ts";
 import { dataAnswer } from "../../../../worker/data/data-answer.ts";
 import { Volumes } from "../../../../worker/runtime/process/volumes.ts";
 import { LocalRaft } from "../../../fakes/local-raft.ts";
-import { aNode, aService } from "../../../fakes/objects.ts";
+import { aNode, aService, aTask } from "../../../fakes/objects.ts";
 import { SimClock } from "../../../fakes/sim-clock.ts";
 
 const volumeOf = (name: string) => ({ runtime: "process", name });
@@ -38,6 +40,8 @@ export class BackupWorld {
   readonly store = new Store({ clock: this.clock, random: this.#random });
   readonly modules: DataModules;
   readonly told: Fields<WorkProgress>[] = [];
+  /** The leader's passphrase for backups. */
+  passphrase: string | undefined;
   readonly #root = fs.mkdtempSync(path.join(os.tmpdir(), "backup-world-"));
   readonly #signal = new AbortController().signal;
 
@@ -53,7 +57,8 @@ export class BackupWorld {
       nodes,
       leases: new Leases(store),
     };
-    this.modules = { ...parts, records: new VolumeRecords(parts, this.#signal) };
+    const backupPassphrase = () => Promise.resolve(this.passphrase);
+    this.modules = { ...parts, backupPassphrase, records: new VolumeRecords(parts, this.#signal) };
   }
 
   /** A client that sends `archive`. */
@@ -98,6 +103,25 @@ export class BackupWorld {
     await this.store.update((tx) => tx.create("service", aService(name, { spec: { task } })));
   }
 
+  /** Adds a running task of the service's first replica. */
+  async start(service: string, nodeId: string): Promise<void> {
+    const status = make("TaskStatus", { state: TaskState.RUNNING });
+    await this.store.update((tx) =>
+      tx.create(
+        "task",
+        aTask(`${service}-1`, tx.view.service.resolve(service), { nodeId, status }),
+      ),
+    );
+  }
+
+  /** Gives a volume `driver_opts`. */
+  setOptions(nodeId: string, name: string, options: Readonly<Record<string, string>>): void {
+    fs.writeFileSync(
+      this.path(nodeId, "volumes", name, "volume.json"),
+      JSON.stringify({ labels: {}, options }),
+    );
+  }
+
   /** Writes the file `rows` of a volume, which the first replicas of `services` use. */
   async fill(
     nodeId: string,
@@ -124,14 +148,19 @@ export class BackupWorld {
   }
 
   /** Makes a scheduled backup, an hour after the last. Returns why no other node has it. */
-  async backUp(service: string, nodeId: string, name: string, keep = 2): Promise<string> {
+  async backUp(
+    service: string,
+    nodeId: string,
+    name: string,
+    rule: Fields<VolumeBackup> = { keep: 2 },
+  ): Promise<string> {
     this.clock.set(3_600_000);
     const due = {
       service,
       replica: { serviceId: service, slot: 1 },
       exec: () => assert.fail("no command is set"),
       placed: { nodeId, volume: volumeOf(name) },
-      rule: make("VolumeBackup", { keep }),
+      rule: make("VolumeBackup", rule),
       catalog: await readCatalog(this.modules, service, this.#signal),
       leaderId: "m1",
     };

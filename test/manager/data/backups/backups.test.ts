@@ -5,6 +5,7 @@ import { recoverNode } from "../../../../manager/data/backups/recover.ts";
 import { restoreVolume } from "../../../../manager/data/backups/restore.ts";
 import { make, type Fields } from "../../../../proto/codec.ts";
 import { VolumeCopyState as State, type RecoverWork } from "../../../../proto/generated.ts";
+import { withEnv } from "../../../with-env.ts";
 import { BackupWorld } from "./backup-world.ts";
 
 describe("backups of volumes on the leader", () => {
@@ -55,8 +56,42 @@ describe("backups of volumes on the leader", () => {
 
     it("of a replica that has started empty do not push out those of its lost data", async () => {
       await startEmpty("w2");
-      for (let run = 0; run < 2; run++) await world.backUp("db", "w2", "data", 1);
+      for (let run = 0; run < 2; run++) await world.backUp("db", "w2", "data", { keep: 1 });
       assert.deepEqual(backedUp("m1"), ["row 1", "row new"]);
+    });
+
+    it("neither stop another service that mounts the volume, nor run their command in it", async () => {
+      await world.addService("pay", ["data"]);
+      await world.start("pay", "w1");
+      await world.backUp("db", "w1", "data", { command: "id", stop: true });
+      const told = world.told.filter(({ step }) => step !== "backup").map(({ message }) => message);
+      assert.deepEqual(told, [
+        "volume data: its replica does not run, so the command was not run",
+        "volume data: it was in use by pay.1: a schedule stops only its own service",
+      ]);
+    });
+
+    it("fail before anything is stopped if the volume cannot be read", async () => {
+      await world.start("db", "w1");
+      fs.writeFileSync(world.path("tar"), "#!/bin/sh\nexit 1\n", { mode: 0o755 });
+      const backUp = () => world.backUp("db", "w1", "data", { stop: true });
+      const PATH = `${world.path()}:${process.env["PATH"]}`;
+      await assert.rejects(withEnv({ PATH }, backUp), /not GNU tar/);
+      world.setOptions("w1", "data", { type: "ext4", device: "/dev/none" });
+      await assert.rejects(backUp(), /a file system of its own/);
+      assert.deepEqual(
+        [world.store.view.service.resolve("db").holds, backedUp("m1")],
+        [[], ["row 1"]],
+      );
+    });
+
+    it("include a directory that the volume binds, which is never written", async () => {
+      fs.mkdirSync(world.path("bound"));
+      fs.writeFileSync(world.path("bound/rows"), "row bound");
+      world.setOptions("w1", "data", { type: "none", o: "bind", device: world.path("bound") });
+      await world.backUp("db", "w1", "data");
+      assert.deepEqual(backedUp("m1"), ["row 1", "row bound"]);
+      await assert.rejects(restoreVolume(request, world.modules, world.client()), /does not write/);
     });
   });
 
@@ -132,6 +167,17 @@ describe("backups of volumes on the leader", () => {
       await recover();
       assert.deepEqual(world.rowsOn("w2"), { data: "row 1" });
       assert.ok(world.told.some(({ message = "" }) => /cannot be used/.test(message)));
+    });
+
+    it("from an encrypted backup, and not from an older one for lack of its passphrase", async () => {
+      await world.fill("w1", "data", "row 2");
+      world.passphrase = "sesame";
+      await world.backUp("db", "w1", "data");
+      world.passphrase = undefined;
+      await world.lose("w1");
+      await assert.rejects(recover(), /add --passphrase-file/);
+      await recover({ passphrase: "sesame" });
+      assert.deepEqual(world.rowsOn("w2"), { data: "row 2" });
     });
 
     it("never over the data of another replica", async () => {
