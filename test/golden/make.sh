@@ -2,8 +2,8 @@
 # Writes the state directories and backups of a release, with a build of that release. Run it once for each release and
 # commit the result: a state written by the current build would prove nothing about the format of the release.
 #
-#     git clone . ../release && git -C ../release checkout 9c69cb05 && (cd ../release && npm ci)
-#     sudo test/golden/make.sh ../release 0.2.0 && npx oxfmt test/golden
+#     git clone . ../release && git -C ../release checkout 80a75dd0 && (cd ../release && npm ci)
+#     sudo test/golden/make.sh ../release 0.3.0 && npx oxfmt test/golden
 #
 # Runs a manager and two workers of that build in a network namespace, creates one object of every kind, and stops the nodes
 # while they are working: first with SIGTERM, and after a restart with SIGKILL, so that the journal has entries that the
@@ -126,6 +126,26 @@ until_true tasks_are cache running 1
 until_true tasks_are probe running 2
 until_true tasks_are import complete 2
 until_true tasks_are sweep complete 2
+# Local volumes: one of a replica that runs, from a stack whose file is kept, and one of a service that is scaled to 0.
+mkdir "$dir/mnt"
+cat >"$dir/compose.yaml" <<YAML
+services:
+  db:
+    image: process
+    command: sleep 3600
+    networks: [host]
+    volumes: ["rows:$dir/mnt"]
+    deploy: { labels: { skep.runtime: process, skep.volume: sticky }, placement: { constraints: [node.labels.zone==a] } }
+networks: { host: { external: true } }
+volumes: { rows: {} }
+YAML
+swarm manager stack deploy -d -c "$dir/compose.yaml" shop
+create --name archive --constraint node.role==manager --mount "source=archive,target=$dir/mnt" -- sleep 3600
+until_true tasks_are shop_db running 1
+until_true tasks_are archive running 1
+for name in shop_db archive; do swarm manager service exec $name sh -c "echo row >$dir/mnt/rows" </dev/null; done
+swarm manager service scale -d archive=0
+until_true tasks_are archive running 0
 # A rollout that does not end while a test runs the state.
 swarm manager service update -q -d --update-parallelism 1 --update-delay 9h --env-add GREETING=hi web
 until_true tasks_are web shutdown 1

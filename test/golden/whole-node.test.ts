@@ -102,6 +102,26 @@ for (const release of RELEASES)
       });
     });
 
+    if (release === "0.3.0")
+      it("gets records of its volumes, also of a stopped replica and of a node that is away", async () => {
+        const facts = await factsOf("manager-stopped", release);
+        directory = await unpackGolden("manager-stopped", release);
+        await move(directory);
+        await open((facts as { readonly manager: { readonly objects: Objects } }).manager.objects);
+        const format = "{{.Name}} on {{.Node}}: {{.UsedBy}}";
+        const socket = join(directory, "swarm.sock");
+        await eventually("both are listed with their replicas", async () => {
+          const { out } = await runSwarm(
+            ["volume", "ls", "--no-size", "--format", format],
+            undefined,
+            { socket },
+          );
+          return (
+            out === "archive on manager: archive.1 (stopped)\nshop_rows on worker: shop_db.1\n"
+          );
+        });
+      });
+
     for (const name of goldenBackups(release))
       it(`is restored from ${name}.backup, and runs its tasks`, async () => {
         const { objects } = (await factsOf(name, release)) as { readonly objects: Objects };

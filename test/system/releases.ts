@@ -6,7 +6,11 @@ import path from "node:path";
 const ROOT = path.join(import.meta.dirname, "..", "..");
 
 /** The commits of the releases. */
-export const RELEASE_COMMITS = { "0.1.0": "8e86ee4", "0.2.0": "9c69cb05" } as const;
+export const RELEASE_COMMITS = {
+  "0.1.0": "8e86ee4",
+  "0.2.0": "9c69cb05",
+  "0.3.0": "80a75dd0",
+} as const;
 
 /** The releases have no `--timeout-factor`, so this edits their source to multiply the leader's grace periods. */
 function widenTimeouts(dir: string, factor: number): void {
