@@ -15,6 +15,7 @@ interface Release {
 const RELEASES: readonly Release[] = [
   { version: "0.1.0", flags: [] },
   { version: "0.2.0", flags: THIS_BUILD.flags },
+  { version: "0.3.0", flags: THIS_BUILD.flags },
 ];
 
 /** How often a cluster is upgraded and downgraded again. */

@@ -126,7 +126,10 @@ class MountUse {
     const others = this.#elsewhere();
     const used = others.filter((other) => claimOf(other, replica)?.hasLeft === false);
     const copy = this.#copy();
-    if (this.#isOvertaken() || (used.length > 0 && this.#isDoubtful)) return this.#noteSide(copy);
+    const isOvertaken = this.#isOvertaken();
+    // From before there were records. Its data may have been moved or left, so the copy stays without a claim.
+    if (isOvertaken && this.#task.volumeUse === VolumeUse.NONE) return;
+    if (isOvertaken || (used.length > 0 && this.#isDoubtful)) return this.#noteSide(copy);
     for (const other of used) draft.put(claimed(other, replica, true));
     if (others.length === 0 && !claimOf(copy, replica)) this.#noteLeft();
     // The runtime has created a deleted volume again.

@@ -1,0 +1,98 @@
+import assert from "node:assert/strict";
+import path from "node:path";
+import { until, useCluster } from "../system/cluster.ts";
+import { buildRelease } from "../system/releases.ts";
+import { THIS_BUILD, type SwarmProcess } from "../system/swarm-process.ts";
+
+describe("a swarm of 0.3.0 with local volumes, which is upgraded", function () {
+  this.timeout(900_000);
+  const cluster = useCluster(0, 0);
+  const DB = "--name db --label skep.volume=sticky --mount source=data,target=/mnt";
+  let programs: readonly number[];
+
+  async function swarm(line: string, ...more: string[]): Promise<string> {
+    const { code, out, err } = await cluster.node("m1").swarm(...line.split(" "), ...more);
+    assert.equal(code, 0, err);
+    return out;
+  }
+  const create = (flags: string) =>
+    swarm(`service create -q ${flags} --runtime process -- sleep 100000`);
+  const copies = async () =>
+    (await swarm("volume ls --format", "{{.Name}} {{.Node}} {{.State}} {{.UsedBy}}"))
+      .trim()
+      .split("\n");
+
+  async function upgrade(node: SwarmProcess): Promise<void> {
+    await node.stop("SIGTERM");
+    node.build = THIS_BUILD;
+    node.start();
+    await until(`${node.name} has registered`, async () => node.registered || undefined);
+    await cluster.allReady(3);
+  }
+
+  before(async () => {
+    const dir = path.join(cluster.root, "0.3.0");
+    buildRelease("0.3.0", dir);
+    for (const name of ["m1", "m2", "m3", "w1"]) {
+      const node = cluster.place(name);
+      node.build = { ...THIS_BUILD, swarmd: path.join(dir, "dist", "node", "main.js") };
+      node.start();
+      await cluster.answering(node);
+    }
+    await cluster.init(cluster.node("m1"));
+    await cluster.allReady(1);
+    await create(DB);
+    for (const name of ["m2", "m3"]) await cluster.join(cluster.node(name), "Manager");
+    await cluster.join(cluster.node("w1"), "Worker");
+    await cluster.allReady(3);
+    await swarm("service exec db sh -c", "echo old >/mnt/rows");
+    await swarm("service move -q db --to m2");
+    await swarm("service exec db sh -c", "echo new >/mnt/rows");
+    await create(
+      "--name archive --constraint node.hostname==w1 --mount source=archive,target=/mnt",
+    );
+    await swarm("service scale -d archive=0");
+    programs = await cluster.processCount(1);
+  });
+
+  it("has no records while a manager is older, and calls no stopped replica's volume unused", async () => {
+    await upgrade(cluster.node("m1"));
+    await upgrade(cluster.node("m2"));
+    // The older manager hands over if it leads.
+    await cluster.node("m3").stop("SIGTERM");
+    cluster.node("m3").start();
+    await cluster.allReady(3);
+    await until("the volumes are listed", async () => {
+      assert.deepEqual(await copies(), [
+        "archive w1 - archive.1",
+        "data m1 - db.1",
+        "data m2 - db.1",
+      ]);
+      return true;
+    });
+  });
+
+  it("then gets them without restarting a task, also for a worker that is still older", async () => {
+    await upgrade(cluster.node("m3"));
+    await until("the volumes have records", async () => {
+      assert.deepEqual(await copies(), [
+        "archive w1 current archive.1 (stopped)",
+        "data m1 unclear (a service mounts this name)",
+        "data m2 unclear db.1",
+      ]);
+      return true;
+    });
+    assert.deepEqual(await cluster.processCount(1), programs);
+  });
+
+  it("and starts a service that is created again on the copy that it had", async () => {
+    await cluster.removeService("db");
+    await create(DB);
+    assert.equal(await swarm("service exec db cat /mnt/rows"), "new\n");
+    await swarm("volume choose data --node m2");
+    assert.deepEqual((await copies()).slice(1), [
+      "data m1 superseded (unused)",
+      "data m2 current db.1",
+    ]);
+  });
+});
