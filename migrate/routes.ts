@@ -3,6 +3,7 @@
  * from its beginning after an interruption at any point.
  */
 import { MANAGER_PORT } from "../hosts/membership.ts";
+import { about } from "../hosts/until.ts";
 import { isSwarmError } from "../lib/errors.ts";
 import { constraintsOf, isAboutRole, type MovedNode } from "./core/snapshot.ts";
 import { PHASES, type Phase, type Route } from "./journal.ts";
@@ -49,10 +50,15 @@ const attempt =
       move.failedSteps.push(error.message);
     });
 
-/** Roles are restored last, which shortens the downtime, unless they decide where a service runs. */
+/**
+ * Roles are restored last, which shortens the downtime, unless they decide where a service runs. If that fails, only those
+ * services stay down.
+ */
 async function restoreNeededRoles(move: Move): Promise<void> {
-  if (move.snapshot.services.some(({ spec }) => constraintsOf(spec).some(isAboutRole)))
-    await restoreRoles(move);
+  const waiting = move.snapshot.services.filter(({ spec }) => constraintsOf(spec).some(isAboutRole));
+  if (waiting.length === 0) return;
+  const restored = restoreRoles(move);
+  for (const { name } of waiting) await move.tryFor(name, about("it needs the roles of the nodes", restored));
 }
 
 const STOP: readonly Action[] = [holdAnonymousVolumes, stopServices, disconnectContainers];
