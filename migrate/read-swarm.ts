@@ -1,5 +1,6 @@
 /** Reads a running swarm, of Docker or of Skep. It changes nothing. */
 import { filtersQuery, segment, type Api, type Query } from "../client/api.ts";
+import { listVolumes } from "../client/calls/inventory.ts";
 import { networkNames } from "../client/calls/networks.ts";
 import { nodeName } from "../client/views/swarm.ts";
 import { nodeAddress } from "../hosts/destinations.ts";
@@ -119,21 +120,11 @@ export function anonymousMounts({
   );
 }
 
-/** An element of `GET /skep/v1/volumes`. */
-interface RecordedVolume extends Pick<NodeVolume, "NodeID" | "Name" | "Runtime"> {
-  readonly State?: string;
-  readonly Users: readonly {
-    readonly Service: string;
-    readonly Slot: number;
-    readonly HasLeft?: boolean;
-  }[];
-}
-
-/** Docker, and Skep before 0.3.0, do not have the route. */
-async function recordedVolumes(manager: Api): Promise<readonly RecordedVolume[]> {
+/** The volumes of the engines, as Skep lists them. Docker, and Skep before 0.3.0, do not have the route. */
+export async function engineVolumes(manager: Api): Promise<readonly NodeVolume[]> {
   try {
-    type Listed = { readonly Volumes: readonly RecordedVolume[] };
-    return (await get<Listed>(manager, "/skep/v1/volumes", { recorded: 1 })).Volumes;
+    const { Volumes } = await listVolumes(manager, { size: false });
+    return Volumes.filter(({ Runtime }) => Runtime === "docker");
   } catch (error) {
     if (isSwarmError(error, "not-found")) return [];
     throw error;
@@ -148,11 +139,9 @@ export async function readCopies(
 ): Promise<KnownCopies> {
   const key = ({ hostname, volume }: KnownCopy): string => `${hostname}/${volume}`;
   const all = new Map(copies.map((copy) => [key(copy), copy]));
-  for (const { NodeID, Name: volume, Runtime, State: state, Users } of await recordedVolumes(
-    manager,
-  )) {
+  for (const { NodeID, Name: volume, State: state, Users } of await engineVolumes(manager)) {
     const hostname = hostnames.get(NodeID);
-    if (hostname === undefined || state === undefined || Runtime !== "docker") continue;
+    if (hostname === undefined || state === undefined) continue;
     const users = Users.filter(({ HasLeft }) => !HasLeft).map((user) => ({
       service: user.Service,
       slot: user.Slot,

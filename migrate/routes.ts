@@ -31,6 +31,7 @@ import { copyObjects } from "./steps/objects.ts";
 import { readSecrets, removeReader } from "./steps/secrets.ts";
 import { checkServices, checkUnchanged, startServices, stopServices } from "./steps/services.ts";
 import { awaitTasks, verify } from "./steps/verify.ts";
+import { chooseVolumes, forgetFormerNodes } from "./steps/volume-records.ts";
 
 type Action = (move: Move) => Promise<void>;
 
@@ -55,10 +56,13 @@ const attempt =
  * services stay down.
  */
 async function restoreNeededRoles(move: Move): Promise<void> {
-  const waiting = move.snapshot.services.filter(({ spec }) => constraintsOf(spec).some(isAboutRole));
+  const waiting = move.snapshot.services.filter(({ spec }) =>
+    constraintsOf(spec).some(isAboutRole),
+  );
   if (waiting.length === 0) return;
   const restored = restoreRoles(move);
-  for (const { name } of waiting) await move.tryFor(name, about("it needs the roles of the nodes", restored));
+  for (const { name } of waiting)
+    await move.tryFor(name, about("it needs the roles of the nodes", restored));
 }
 
 const STOP: readonly Action[] = [holdAnonymousVolumes, stopServices, disconnectContainers];
@@ -91,7 +95,7 @@ const TO_SKEP: Readonly<Record<Phase, readonly Step[]>> = {
   ],
   finish: [
     ["Ending Docker's swarm", (move) => leave(move, all(move), "docker")],
-    ["Starting the services in Skep", restoreNeededRoles, ...START],
+    ["Starting the services in Skep", restoreNeededRoles, ...START, attempt(chooseVolumes)],
     [
       "Restoring the roles of the nodes",
       (move) => moveManager(move, MANAGER_PORT),
@@ -166,7 +170,7 @@ const RESTORE_SKEP: Readonly<Record<Phase, readonly Step[]>> = {
       (move) => join(move, all(move)),
       restoreRoles,
     ],
-    ["Starting the services in Skep", ...START],
+    ["Starting the services in Skep", forgetFormerNodes, ...START, attempt(chooseVolumes)],
     ["Restoring the roles of the nodes", attempt(restoreAvailability), serveDockerSocket],
     VERIFY,
   ],

@@ -2,7 +2,7 @@
 import { STICKY, unpinnedVolumes } from "../../client/views/volumes.ts";
 import type { Obstacle } from "../../hosts/prerequisites.ts";
 import { PORT_LABEL_PREFIX } from "../../lib/docker-api/port-labels.ts";
-import { SCHEDULE_LABEL } from "../../lib/docker-api/labels.ts";
+import { SCHEDULE_LABEL, STACK_LABEL } from "../../lib/docker-api/labels.ts";
 import {
   constraintsOf,
   dataOf,
@@ -31,8 +31,6 @@ const ESSENTIAL_LABELS: readonly (readonly [label: string, what: string])[] = [
   ["skep.network.proxy-protocol", "send the PROXY protocol"],
   [PORT_LABEL_PREFIX, "publish a port on some addresses only"],
 ];
-
-const STACK_LABEL = "com.docker.stack.namespace";
 
 function applied(Subject: string, rules: readonly Rule[]): readonly Obstacle[] {
   return rules.flatMap(([applies, Cause, Remedy]) => (applies ? { Subject, Cause, Remedy } : []));
@@ -78,10 +76,11 @@ function serviceBlockers(service: MovedService, target: Product): readonly Obsta
   ]);
 }
 
-/** The first volume of a service whose copies are on several hosts, if no replica is known to use any of them. */
+/** The first volume of a service with several or outdated copies, if no replica is known to use any of them. */
 function undecidedVolume({ slots, copies = [] }: MovedService): string | undefined {
-  if (slots.some(Boolean) || onlyHost(copies) !== "") return undefined;
-  return copies[0]?.volume;
+  const isClear =
+    onlyHost(copies) !== "" && copies.every(({ state = "current" }) => state === "current");
+  return slots.some(Boolean) || isClear ? undefined : copies[0]?.volume;
 }
 
 /** What would start a replica on another host than that of its data. */
@@ -183,7 +182,7 @@ function copiesRule(service: MovedService, target: Product): Rule {
   const hosts = [...new Set(slots.filter(Boolean))];
   const stray = copies.some(({ hostname }) => !hosts.includes(hostname));
   const undecided = undecidedVolume(service);
-  const found = `its volumes exist on several hosts: ${copiesText(copies)}`;
+  const found = `the copies of its volumes are ${copiesText(copies)}`;
   if (undecided !== undefined)
     return [
       true,
@@ -196,7 +195,7 @@ function copiesRule(service: MovedService, target: Product): Rule {
     stray && hosts.length > 0,
     `${found}. Its data is that on ${hosts.join(", ")}`,
     target === "skep"
-      ? "afterwards, remove the copies that you do not need: swarm volume ls"
+      ? "the other copies become superseded. To return to one afterwards: swarm volume choose NAME --node NODE"
       : "Docker may start it on another copy later: add a constraint that names the host",
   ];
 }

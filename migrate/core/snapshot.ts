@@ -1,4 +1,5 @@
 /** A swarm as it is carried over. Nodes and networks are called by name, because their ids change. */
+import type { VolumeState } from "../../lib/docker-api/data-types.ts";
 import type { ServiceSpec } from "../../lib/docker-api/service-types.ts";
 import type { Labels, NodeSpec, SwarmSpec } from "../../lib/docker-api/types.ts";
 
@@ -95,8 +96,8 @@ export interface MovedService {
 export interface VolumeCopy {
   readonly volume: string;
   readonly hostname: string;
-  /** As Skep has recorded it, such as `current` or `superseded`. Docker and Skep 0.3.0 record nothing. */
-  readonly state?: string;
+  /** As Skep has recorded it. Docker and Skep 0.3.0 record nothing. */
+  readonly state?: VolumeState;
 }
 
 /** A container outside services, on a network of the swarm. */

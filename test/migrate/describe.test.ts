@@ -2,8 +2,9 @@ import assert from "node:assert/strict";
 import type { Service, ServiceSpec } from "../../lib/docker-api/service-types.ts";
 import type { Task } from "../../lib/docker-api/types.ts";
 import { describeNetwork, describeService } from "../../migrate/core/describe.ts";
+import type { MovedService } from "../../migrate/core/snapshot.ts";
 import { specDifferences, specFor, translateSpec } from "../../migrate/core/translate.ts";
-import type { KnownCopy } from "../../migrate/core/volumes.ts";
+import { choicesOf, type KnownCopy } from "../../migrate/core/volumes.ts";
 import { aMovedService, aSpec } from "./snapshots.ts";
 
 const user = (slot: number) => ({ service: "db", slot });
@@ -27,6 +28,10 @@ const AROUND = {
     on("moved", { m1: { state: "superseded" }, w1: { state: "current", users: [user(1)] } }),
     on("own", {
       m1: { state: "current", users: [user(2)] },
+      w1: { state: "current", users: [user(1)] },
+    }),
+    on("stale", {
+      m1: { state: "current", users: [] },
       w1: { state: "current", users: [user(1)] },
     }),
     on("restored", { m1: { state: "left-behind" }, w1: { state: "current", users: [] } }),
@@ -146,6 +151,37 @@ describe("migrate: a service in a snapshot", () => {
     );
     assert.equal(described(job, [done, task(2, "a", "failed", "shutdown")]).completions, 1);
     assert.equal(described(aSpec("web")).completions, undefined);
+  });
+});
+
+describe("migrate: the choice of a volume's current copy in Skep", () => {
+  const chosen = (volume: string, slots: readonly string[], more: Partial<MovedService> = {}) =>
+    choicesOf(
+      [aMovedService(aSpec("db", slots.length, volume), { slots, ...more })],
+      AROUND.copies,
+    );
+
+  it("is made for a replica whose volume has a copy that nobody uses", () => {
+    assert.deepEqual(chosen("stale", ["w1"]), [
+      { volume: "stale", hostname: "w1", service: "db", slot: 1 },
+    ]);
+    assert.deepEqual(chosen("own", ["w1", "m1"]), []);
+  });
+
+  it("is not a guess, and does not take a replica back", () => {
+    assert.deepEqual(chosen("unclear", [""]), []);
+    assert.deepEqual(chosen("stale", ["m1"]), []);
+  });
+
+  it("does not supersede what may be the data of a stopped service", () => {
+    const db = aMovedService(aSpec("db", 1, "stale"), { slots: ["w1"] });
+    const stopped = aMovedService(aSpec("old", 0, "stale"), { slots: [""] });
+    assert.deepEqual(choicesOf([db, stopped], AROUND.copies), []);
+  });
+
+  it("does not supersede data that was left behind", () => {
+    const copies = [{ volume: "stale", hostname: "m1", state: "left-behind" }] as const;
+    assert.deepEqual(chosen("stale", ["w1"], { copies }), []);
   });
 });
 

@@ -84,7 +84,7 @@ describe("migrate: the plan", () => {
     const copies = [
       { volume: "data", hostname: "m1", state: "superseded" },
       { volume: "data", hostname: "m2" },
-    ];
+    ] as const;
     const swarm = (spec: ServiceSpec, host: string, runningOn: readonly string[] = []) => ({
       nodes,
       services: [aMovedService(spec, { slots: [host], runningOn, copies })],

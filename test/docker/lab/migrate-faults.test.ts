@@ -41,6 +41,9 @@ describe("a move of a manager and a worker, with what can go wrong", function ()
     m1.run(`${cli} node ls --format '{{.Hostname}} {{.Status}} {{.Availability}}'`);
   const ACTIVE = "machine1 Ready Active\nmachine2 Ready Active";
 
+  const states = (volume: string) =>
+    m1.run(`swarm volume ls --format '{{.Node}} {{.State}}' ${volume}`);
+
   before(async () => {
     const tar = await makeImageTar(site().dir, { programs: [], scripts: [], hasNode: false });
     [m1, m2] = [await site().add("machine1"), await site().add("machine2")];
@@ -94,6 +97,19 @@ describe("a move of a manager and a worker, with what can go wrong", function ()
     assert.equal(await inside(m2, "db", "cat /data/rows"), "new");
   });
 
+  it("records which copy is current, and leaves the choice for a stopped service to the user", async () => {
+    assert.equal(await states("db"), "machine1 superseded\nmachine2 current");
+    await m1.run("swarm service scale -d archive=1");
+    await m1.run("swarm volume choose archive --node machine2");
+    assert.equal(await inside(m2, "archive", "cat /data/rows"), "new");
+    await m1.run("swarm service scale archive=0; swarm update --volume-policy wait");
+    const plan = await m1.run("swarm migrate export --dry-run");
+    assert.match(
+      plan,
+      /archive on machine1 \(superseded\), machine2\. Its data is that on machine2/,
+    );
+  });
+
   it("returns to Skep from an export that Docker refuses", async () => {
     m1.write("/root/compose.yaml", STACK);
     m1.write("/root/Dockerfile", "FROM app:1\nENV A=1\n");
@@ -105,6 +121,8 @@ describe("a move of a manager and a worker, with what can go wrong", function ()
     assert.match(err, /manager of Skep's swarm is machine1.*To return to Skep: swarm migrate run/);
     await m1.run("swarm migrate run --data-path-addr ''");
     assert.equal(await nodes("swarm"), ACTIVE);
+    for (const volume of ["archive", "db"])
+      assert.equal(await states(volume), "machine1 superseded\nmachine2 current");
     assert.equal(await inside(m2, "db", "cat /data/rows"), "new");
   });
 
