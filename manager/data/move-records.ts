@@ -26,7 +26,8 @@ export function replacementOf(view: StoreView, plan: MovePlan, from: VolumeName)
   const { source, target, overwrite } = plan;
   const old = view.volumeCopy.get(copyId(target.id, nameOnTarget(plan, from)));
   if (!old || !isOutdated(old)) return { overwrite, dropReplaced: false };
-  const dropReplaced = old.dataId === view.volumeCopy.get(copyId(source.id, from))?.dataId;
+  const moved = view.volumeCopy.get(copyId(source.id, from));
+  const dropReplaced = old.dataId !== "" && old.dataId === moved?.dataId;
   return {
     overwrite: overwrite || dropReplaced || hasFeature(target, "keeps-replaced"),
     dropReplaced,

@@ -25,6 +25,7 @@ import {
 import { slotKey } from "../../store/schema.ts";
 import { volumeLookupOf } from "../../store/volume-lookup.ts";
 import { placeOf, type CopyDraft, type PlacedVolume } from "./copy-draft.ts";
+import { noteRewound } from "./handover.ts";
 import { claimed, unclaimed } from "./task-use.ts";
 
 /** A user's choice. See `ChooseVolumeWork`. */
@@ -103,7 +104,8 @@ class Chooser {
       throw refusal(`${where} is left from a move or restore that did not finish: run that again`);
     if (mustExist && !copy.isPresent && !this.#choice.empty)
       throw refusal(`there is no ${where}. To start there without its data, add --empty`);
-    const fresh = isDeleted(copy) ? { dataId: this.#newId(), lastUsedAtMs: 0 } : {};
+    const dataId = isDeleted(copy) || copy.dataId === "" ? this.#newId() : copy.dataId;
+    const fresh = isDeleted(copy) ? { dataId, lastUsedAtMs: 0 } : { dataId };
     const claims = copy.claims.filter(
       (claim) => !claim.hasLeft || this.#live(copy).includes(claim),
     );
@@ -206,5 +208,7 @@ class Chooser {
  * @throws SwarmError `failed-precondition` if the node lacks a volume, or it is not clear which replica is meant
  */
 export function noteChoice(choice: Choice, draft: CopyDraft, newId: () => string): Outcome {
-  return new Chooser(choice, draft, newId).run();
+  const outcome = new Chooser(choice, draft, newId).run();
+  for (const copy of outcome.current) noteRewound(draft, copy);
+  return outcome;
 }

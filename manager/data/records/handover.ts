@@ -1,12 +1,30 @@
 /** What operations on volumes change in the records. Each is part of the transaction that lets the replicas start again. */
 import { assert } from "../../../lib/assert.ts";
-import { activeClaims, claimOf, withClaims } from "../../../model/volume-copies.ts";
-import { VolumeCopyState as State } from "../../../proto/generated.ts";
+import {
+  activeClaims,
+  claimOf,
+  isOutdated,
+  volumeKey,
+  withClaims,
+} from "../../../model/volume-copies.ts";
+import { VolumeCopyState as State, type VolumeCopy } from "../../../proto/generated.ts";
 import type { Transaction } from "../../store/transaction.ts";
-import { CopyDraft, type PlacedVolume } from "./copy-draft.ts";
+import { CopyDraft, placeOf, type PlacedVolume } from "./copy-draft.ts";
 
 /** A copy that an operation has just filled. */
 const FILLED = { state: State.CURRENT, isPresent: true, isEmpty: false, lostAtMs: 0 } as const;
+
+/**
+ * `current` has gone back to an earlier state of its data, so its outdated copies may have more than it has. They lose
+ * its id: a move deletes an outdated copy with the same id, and keeps any other.
+ */
+export function noteRewound(draft: CopyDraft, current: VolumeCopy): void {
+  for (const stored of draft.view.volumeCopy.by("volume", volumeKey(current))) {
+    const copy = draft.get(placeOf(stored));
+    if (copy && isOutdated(copy) && copy.dataId === current.dataId)
+      draft.put({ ...copy, dataId: "" });
+  }
+}
 
 /**
  * The data of `from` is now in `to`, whose own was replaced. The replicas of `from` go on there.
@@ -35,6 +53,7 @@ export function handOver(
   const left = source.claims.map((claim) => ({ ...claim, hasLeft: true }));
   if (isLeftBehind) draft.put({ ...withClaims(source, left), state: State.LEFT_BEHIND });
   else draft.put({ ...source, claims: [], state: State.SUPERSEDED, lostAtMs: 0 });
+  if (isLeftBehind) noteRewound(draft, source);
   draft.write(tx);
 }
 

@@ -2,6 +2,9 @@ import assert from "node:assert/strict";
 import { SwarmError } from "../../../lib/errors.ts";
 import { replacedName } from "../../../lib/local-volume.ts";
 import { planMoves } from "../../../manager/data/move-survey.ts";
+import { noteChoice } from "../../../manager/data/records/choice.ts";
+import { CopyDraft, type PlacedVolume } from "../../../manager/data/records/copy-draft.ts";
+import { handOver } from "../../../manager/data/records/handover.ts";
 import { make, type Fields } from "../../../proto/codec.ts";
 import {
   MountType,
@@ -18,6 +21,10 @@ import { JOB_MS, MoveCluster } from "./move-fixture.ts";
 
 const { signal } = new AbortController();
 const KEPT = `node2/${replacedName("data", 0)}`;
+
+function placed(nodeId: string): PlacedVolume {
+  return { nodeId, volume: { runtime: "docker", name: "data" } };
+}
 
 function serviceOf(name: string, ...given: readonly (string | Fields<Mount>)[]): Service {
   const mounts = given.map((one) =>
@@ -167,6 +174,33 @@ describe("a move", () => {
     await start(serviceOf("db", "data"));
     for (let moves = 0; moves < 3; moves++) await cluster.move({ service: "db" });
     assert.deepEqual(cluster.rows(), { "node1/data": "db,db,db", "node2/data": "db,db,db,db" });
+  });
+
+  it("keeps the newer copy that a user has turned away from", async () => {
+    await start(serviceOf("db", "data"));
+    await cluster.move({ service: "db" });
+    await scale("db", 0);
+    await cluster.harness.store.update((tx) => {
+      const draft = new CopyDraft(tx.view);
+      noteChoice({ ...placed("node1"), replica: undefined, empty: false }, draft, () => "new");
+      draft.write(tx);
+    });
+    await cluster.move({ service: "db" });
+    assert.deepEqual(cluster.rows(), { "node1/data": "db", "node2/data": "db", [KEPT]: "db,db" });
+  });
+
+  it("keeps an old copy that may be newer than the backup from which the data was recovered", async () => {
+    await start(serviceOf("db", "data"));
+    await cluster.move({ service: "db" });
+    await scale("db", 0);
+    const node3 = { ...cluster.harness.store.view.node.resolve("node2"), id: "node3", meta: null };
+    await cluster.harness.store.update((tx) => tx.create("node", node3));
+    cluster.disks.set("node3/data", { rows: ["backup"] });
+    await cluster.harness.store.update((tx) =>
+      handOver(tx, placed("node2"), placed("node3"), 1, { isLeftBehind: true }),
+    );
+    await cluster.move({ service: "db", node: "node1" });
+    assert.equal(cluster.rows()[KEPT.replace("node2", "node1")], "db");
   });
 
   it("replaces other data only when told to, and keeps that", async () => {
