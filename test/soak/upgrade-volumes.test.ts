@@ -40,7 +40,6 @@ describe("a swarm of 0.3.0 with local volumes, which is upgraded", function () {
       await cluster.answering(node);
     }
     await cluster.init(cluster.node("m1"));
-    await cluster.allReady(1);
     await create(DB);
     for (const name of ["m2", "m3"]) await cluster.join(cluster.node(name), "Manager");
     await cluster.join(cluster.node("w1"), "Worker");
