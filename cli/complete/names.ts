@@ -1,4 +1,5 @@
 import { filtersQuery, type Api } from "../../client/api.ts";
+import { listVolumes } from "../../client/calls/inventory.ts";
 import { nameOfNode } from "../../client/calls/names.ts";
 import { listVolumeBackups } from "../../client/calls/volume-backups.ts";
 import type { Service } from "../../lib/docker-api/service-types.ts";
@@ -46,6 +47,10 @@ export async function readCandidates(
     case "secret":
     case "config":
       return (await list<SecretOrConfig>()).map(({ Spec }) => ({ word: Spec.Name, about: kind }));
+    case "volume": {
+      const { Volumes } = await listVolumes(api, { size: false, recorded: true });
+      return [...new Set(Volumes.map(({ Name }) => Name))].map((word) => ({ word, about: "" }));
+    }
     case "task":
       return (await list<Task>()).map((task) => ({ word: task.ID, about: task.Status.State }));
   }

@@ -18,7 +18,8 @@ export type NameKind =
   | "secret"
   | "service"
   | "stack"
-  | "task";
+  | "task"
+  | "volume";
 
 /** What can stand at the cursor. */
 export interface Target {
@@ -47,6 +48,7 @@ const KINDS_BY_NOUN: Readonly<Record<string, NameKind>> = {
   SERVICE: "service",
   STACK: "stack",
   TASK: "task",
+  VOLUME: "volume",
 };
 
 /** Flags whose value names an object. */

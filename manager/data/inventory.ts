@@ -115,7 +115,10 @@ export async function listVolumes(
   };
   const waitMs = withSizes ? SIZES_WAIT_MS : LIST_WAIT_MS;
   const onAnswer = (nodeId: string, answer: Inventory): Promise<void> =>
-    records.note(nodeId, answer, { version, name }, signal);
+    records.note(nodeId, answer, { version, name }, signal).catch((error: unknown) => {
+      // A user looks for what fills the leader's disk.
+      if (!isSwarmError(error, "exhausted")) throw error;
+    });
   const found = await askAll(
     modules,
     nodesOf(store.view, request.node),

@@ -221,14 +221,14 @@ export class VolumeRecords implements Controller {
   }
 
   /**
-   * Drops the records of deleted copies that no service needs, and those on removed nodes that no replica has claimed.
-   * The claimed ones stay for a service that is created again, and to be recovered from backups.
+   * Drops the records of deleted copies that no service needs, and those on removed nodes, unless a replica that could
+   * run elsewhere has claimed them: they stay for a service that is created again, and to be recovered from backups.
    */
   #dropUnneeded(tx: Transaction): boolean {
     for (const copy of tx.view.volumeCopy.all()) {
       const isUnneeded = isDeleted(copy)
         ? neededBy(tx.view, copy).length === 0
-        : copy.claims.length === 0 && !tx.view.node.get(copy.nodeId);
+        : copy.claims.every(({ slot }) => slot === 0) && !tx.view.node.get(copy.nodeId);
       if (isUnneeded) tx.remove("volumeCopy", copy);
       if (tx.size >= RECORD_CHANGES_MAX) return false;
     }

@@ -1,14 +1,15 @@
+import { bindingTo, UNBOUND } from "../../../model/volume-binding.ts";
 import { make } from "../../../proto/codec.ts";
 import { TaskState } from "../../../proto/generated.ts";
 import type { Draft } from "./draft.ts";
 import { newTask } from "./new-task.ts";
-import { contextAt, isOccupied, type ServiceContext } from "./service-context.ts";
-import { DATA_NODE_WAIT_MS } from "./slot-data.ts";
+import { contextAt, historyOf, isOccupied, type ServiceContext } from "./service-context.ts";
+import { DATA_NODE_WAIT_MS, goesByRecords } from "./slot-data.ts";
 import { BY_NUMBER, slotAt, type Slots } from "./slot.ts";
 
 /**
  * Stops the replicas that are held, and starts those that were released on the node with their data, whatever the
- * restart policy says.
+ * restart policy says. The records of volumes name that node, or else the hold does.
  * @returns whether the service's holds have changed, so that nothing else may write it in this step
  */
 export function planHolds(ctx: ServiceContext, slots: Slots, draft: Draft): boolean {
@@ -18,12 +19,18 @@ export function planHolds(ctx: ServiceContext, slots: Slots, draft: Draft): bool
     if (!isReleased) for (const task of slot.wanted) draft.end(slot, task, TaskState.SHUTDOWN);
     // A hold may be released before its task was ever stopped.
     if (!isReleased || slot.wanted.length > 0) continue;
-    const origin = make("TaskOrigin", { reason: "started again after its volumes were copied" });
-    const desired = isOccupied(ctx, slot) ? TaskState.READY : TaskState.RUNNING;
-    draft.create(slot, {
-      ...newTask(contextAt(ctx, slot), slot, desired, origin),
+    const at = contextAt(ctx, slot);
+    const locations = goesByRecords(at, historyOf(at, slot)) ? at.locator.locate(number) : [];
+    const { leftVolumes, ...binding } = bindingTo(at, locations, false) ?? {
+      ...UNBOUND,
       volumeNodeId: nodeId,
+    };
+    const origin = make("TaskOrigin", {
+      reason: "started again after its volumes were copied",
+      leftVolumes,
     });
+    const desired = isOccupied(ctx, slot) ? TaskState.READY : TaskState.RUNNING;
+    draft.create(slot, { ...newTask(at, slot, desired, origin), ...binding });
     draft.wake(ctx.now + DATA_NODE_WAIT_MS);
   }
   const holds = service.holds.filter(({ isReleased }) => !isReleased);
