@@ -8,7 +8,7 @@ describe("a swarm of 0.3.0 with local volumes, which is upgraded", function () {
   this.timeout(900_000);
   const cluster = useCluster(0, 0);
   const DB = "--name db --label skep.volume=sticky --mount source=data,target=/mnt";
-  let programs: readonly number[];
+  let taskId: string | undefined;
 
   async function swarm(line: string, ...more: string[]): Promise<string> {
     const { code, out, err } = await cluster.node("m1").swarm(...line.split(" "), ...more);
@@ -51,7 +51,7 @@ describe("a swarm of 0.3.0 with local volumes, which is upgraded", function () {
       "--name archive --constraint node.hostname==w1 --mount source=archive,target=/mnt",
     );
     await swarm("service scale -d archive=0");
-    programs = await cluster.processCount(1);
+    taskId = (await cluster.running("db", 1))[0]?.ID;
   });
 
   it("has no records while a manager is older, and calls no stopped replica's volume unused", async () => {
@@ -81,7 +81,7 @@ describe("a swarm of 0.3.0 with local volumes, which is upgraded", function () {
       ]);
       return true;
     });
-    assert.deepEqual(await cluster.processCount(1), programs);
+    assert.equal((await cluster.running("db", 1))[0]?.ID, taskId);
   });
 
   it("and starts a service that is created again on the copy that it had", async () => {
