@@ -64,7 +64,10 @@ describe("local volumes of processes", function () {
     assert.match(await done("service move db.1 --to w1"), /db\.1 runs on w1\./);
     assert.equal(await home(), "w1");
     assert.deepEqual([inVolume("w1", DESCRIBE), inVolume("m1", DESCRIBE)], [content, content]);
-    assert.match(await done("volume ls"), /^data +m1 +2\.\d+MiB +\(unused\)\ndata +w1 .* db\.1$/m);
+    assert.match(
+      await done("volume ls"),
+      /^data +m1 +2\.\d+MiB +\(unused\) +superseded .*\ndata +w1 .* db\.1 +current /m,
+    );
   });
 
   it("are not removed while they are used", async () => {
