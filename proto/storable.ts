@@ -50,7 +50,8 @@ const keyOf = (field: protobuf.Field): FieldKey => `${typeName(field.parent!)}.$
  */
 const SAID_ANEW: keyof Messages = "NodeDescription";
 
-function fieldsSinceFirstRelease(): readonly FieldKey[] {
+/** The fields of the stored messages `roots`, at any depth. */
+function fieldsBelow(roots: readonly protobuf.Type[]): readonly protobuf.Field[] {
   const seen = new Set([messageType(SAID_ANEW)]);
   const visit = (type: protobuf.Type): void => {
     if (seen.has(type)) return;
@@ -58,10 +59,21 @@ function fieldsSinceFirstRelease(): readonly FieldKey[] {
     for (const { resolvedType } of type.fieldsArray)
       if (resolvedType instanceof protobuf.Type) visit(resolvedType);
   };
-  for (const name of STORED) visit(messageType(name));
+  for (const root of roots) visit(root);
   seen.delete(messageType(SAID_ANEW));
-  return [...seen]
-    .flatMap((type) => type.fieldsArray)
+  return [...seen].flatMap((type) => type.fieldsArray);
+}
+
+/** If `key` is a kind of object, the fields of such objects at any depth; otherwise none. */
+export function fieldsOfKind(key: FieldKey): readonly FieldKey[] {
+  const type = messageType("StoreObject").fieldsArray.find(
+    (field) => keyOf(field) === key,
+  )?.resolvedType;
+  return type instanceof protobuf.Type ? fieldsBelow([type]).map(keyOf) : [];
+}
+
+function fieldsSinceFirstRelease(): readonly FieldKey[] {
+  return fieldsBelow(STORED.map((name) => messageType(name)))
     .filter((field) => field.id > (FIRST.get(typeName(field.parent!)) ?? 0))
     .map(keyOf)
     .toSorted();

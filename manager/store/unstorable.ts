@@ -7,7 +7,13 @@ import {
   type StoreChange,
   type StoreTransaction,
 } from "../../proto/generated.ts";
-import { unstorable, withoutFields, type FieldKey, type FoundField } from "../../proto/storable.ts";
+import {
+  fieldsOfKind,
+  unstorable,
+  withoutFields,
+  type FieldKey,
+  type FoundField,
+} from "../../proto/storable.ts";
 import type { RaftStatus } from "../../raft/index.ts";
 import { KINDS, nounOf, type Kind } from "./schema.ts";
 import type { StoreView } from "./tables.ts";
@@ -52,7 +58,9 @@ export function unstorableBy(
 export function heldBack(status: RaftStatus, view: StoreView): Unstorable {
   const missing = unstorableBy(status, view);
   if (missing.size === 0) return missing;
-  const used = inUse(new Set(missing.keys()), view);
+  const found = [...inUse(new Set(missing.keys()), view).keys()];
+  // A kind that is written needs all of its fields, above all its id.
+  const used = new Set(found.flatMap((key) => [key, ...fieldsOfKind(key)]));
   return new Map([...missing].filter(([key]) => !used.has(key)));
 }
 

@@ -104,6 +104,16 @@ describe("what an older manager cannot store", () => {
     assert.deepEqual(leader.heldBack.get("Task.23"), ["m2"]);
   });
 
+  it("is written with all of its fields if it is a kind of objects in use", async () => {
+    const { leader, says } = await openGroup(STORABLE);
+    const create = (id: string) =>
+      leader.update((tx) => tx.create("volumeCopy", make("VolumeCopy", { id, name: "data" })));
+    await create("a");
+    await says("");
+    await create("b");
+    assert.equal(leader.view.volumeCopy.get("b")?.name, "data");
+  });
+
   it("is left out of what people ask for where managers note it for themselves", async () => {
     const { leader } = await openGroup(STORABLE);
     const tx = new Transaction(leader.view);
