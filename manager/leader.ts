@@ -80,6 +80,7 @@ export class Leader {
   #usage: UsageHistory | undefined;
   #taskAccess: AccessBroker | undefined;
   #hasLed = false;
+  #hasFollowed = false;
 
   constructor(options: LeaderOptions, modules: LeaderModules) {
     this.#options = options;
@@ -130,7 +131,8 @@ export class Leader {
     let term = 0;
     let leadership: { readonly link: Linked; readonly ended: Promise<void> } | undefined;
     try {
-      for await (const { leading } of this.#modules.raft.watchStatus(signal)) {
+      for await (const { id, leaderId, leading } of this.#modules.raft.watchStatus(signal)) {
+        this.#hasFollowed ||= leaderId !== 0 && leaderId !== id;
         if (leading === term) continue;
         term = leading;
         leadership?.link.abort(cancelled("leadership ended"));
@@ -179,8 +181,9 @@ export class Leader {
     const nodes = new NodeCalls(store, (...args) => taskAccess.call(...args));
     const leases = new Leases(store);
     const records = new VolumeRecords({ ...modules, nodes, leases }, signal);
+    const isColdStart = !this.#hasLed && !this.#hasFollowed;
     const dispatcher = new Dispatcher(
-      { nodeId, times: this.#times() },
+      { nodeId, isColdStart, times: this.#times() },
       {
         ...modules,
         meter: withHistory(autoscaler, usage),

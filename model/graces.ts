@@ -52,13 +52,18 @@ export function graceOf({ service, spec }: GraceSubject, graces: Graces): number
   );
 }
 
+/** Whether tasks with data on the node get the grace period of a reboot: it was shut down, or the whole swarm was off. */
+export function isBootAwaited(node: Node | undefined): boolean {
+  return isShuttingDown(node) || (node?.status?.absence?.mayBeBooting ?? false);
+}
+
 /** Whether the task no longer waits for `node`, because that has been away for longer than its grace period. */
 export function isGivenUp(node: Node | undefined, task: GraceSubject, graces: Graces): boolean {
   if (!isLost(node)) return false;
   const absence = node?.status?.absence;
   if (!absence) return true;
-  if (!isShuttingDown(node)) return absence.countedMs >= graceOf(task, graces);
-  // Nothing runs there any more, so only its data is worth waiting for.
-  if (!hasDataOnNode(task.spec)) return true;
-  return absence.countedMs >= Math.max(graceOf(task, graces), graces.rebootMs);
+  if (hasDataOnNode(task.spec) && isBootAwaited(node))
+    return absence.countedMs >= Math.max(graceOf(task, graces), graces.rebootMs);
+  // Nothing runs on a machine that was shut down, so only its data is worth waiting for.
+  return isShuttingDown(node) || absence.countedMs >= graceOf(task, graces);
 }

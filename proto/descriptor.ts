@@ -765,6 +765,10 @@ export const descriptor = JSON.parse(`{
         "held": {
          "type": "bool",
          "id": 2
+        },
+        "mayBeBooting": {
+         "type": "bool",
+         "id": 270
         }
        }
       },

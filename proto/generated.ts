@@ -698,6 +698,8 @@ export interface Absence {
   readonly countedMs: number;
   /** The node is not DOWN only because many others are silent too. */
   readonly held: boolean;
+  /** No leader has seen the node since all managers were off, so it may still be booting. Also on a node that is not DOWN. */
+  readonly mayBeBooting: boolean;
 }
 
 export interface NodeStatus {

@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from "node:util";
 import { DEFAULTS } from "../../lib/defaults.ts";
 import type { Graces } from "../../model/graces.ts";
 import { NodeState, type NodeStatus } from "../../proto/generated.ts";
@@ -53,7 +54,7 @@ const UNKNOWN: Verdict = {
 const HELD: Verdict = {
   state: NodeState.DISCONNECTED,
   message: "many nodes are silent at once, so its tasks are not replaced yet",
-  absence: { countedMs: 0, held: true },
+  absence: { countedMs: 0, held: true, mayBeBooting: false },
 };
 
 /** How an absence begins. */
@@ -65,6 +66,8 @@ export interface Beginning {
   readonly isSilent: boolean;
   /** How long it may wait on purpose before it looks for a new leader. See {@link extraMs}. */
   readonly spreadMs: number;
+  /** See `Absence.may_be_booting`. It is stored at once, so that it outlasts this leader. */
+  readonly mayBeBooting: boolean;
 }
 
 /** What the verdicts depend on, besides time. */
@@ -92,6 +95,7 @@ interface Entry {
   readonly cause: Cause;
   readonly began: Readings;
   readonly spreadMs: number;
+  readonly mayBeBooting: boolean;
   /** What the store has, or is about to get. */
   verdict: Verdict | null;
   isSilent: boolean;
@@ -140,12 +144,20 @@ export class Absences {
     };
   }
 
-  begin(nodeId: string, { cause, status, isSilent, spreadMs }: Beginning): void {
+  begin(nodeId: string, { cause, status, isSilent, spreadMs, mayBeBooting }: Beginning): void {
     const { awakeMs, openMs, calmMs } = this.#now;
     // Behind a crowd, the node's next attempt may time out. It then waits as it would for a new leader.
     const mayWait = cause === "connection" && this.#isArriving && this.#hasCrowdBehind;
     const began = { awakeMs, openMs: openMs + (mayWait ? spreadMs : 0), calmMs: calmMs + spreadMs };
-    const entry = { cause, began, spreadMs, verdict: status, isSilent, count: undefined };
+    const entry = {
+      cause,
+      began,
+      spreadMs,
+      mayBeBooting,
+      verdict: status,
+      isSilent,
+      count: undefined,
+    };
     this.#entries.set(nodeId, entry);
   }
 
@@ -184,9 +196,10 @@ export class Absences {
     let isPending = false;
     for (const [nodeId, entry] of this.#entries) {
       const isDown = entry.verdict?.state === NodeState.DOWN;
-      const verdict = isDown
+      const found = isDown
         ? this.#counted(nodeId, entry, facts)
         : this.#early(nodeId, entry, facts, census);
+      const verdict = entry.mayBeBooting ? asBooting(found, entry.verdict) : found;
       if (verdict && verdict !== entry.verdict) verdicts.set(nodeId, (entry.verdict = verdict));
       isPending ||= this.#nextMs(nodeId, entry, facts) < Infinity;
     }
@@ -256,7 +269,7 @@ export class Absences {
   #down(entry: Entry, message: string, dueMs: number, { graces }: Circumstances): Verdict {
     const fromMs = Math.max(dueMs, extraMs(entry, graces));
     entry.count = { baseMs: DEFAULTS.statelessGraceMs, fromMs };
-    const absence = { countedMs: this.#countOf(entry, graces), held: false };
+    const absence = { countedMs: this.#countOf(entry, graces), held: false, mayBeBooting: false };
     return {
       state: NodeState.DOWN,
       message,
@@ -269,7 +282,7 @@ export class Absences {
     const countedMs = this.#countOf(entry, facts.graces);
     if (!entry.verdict || countedMs < this.#nextMs(nodeId, entry, facts)) return undefined;
     const { state, message } = entry.verdict;
-    return { state, message, absence: { countedMs, held: false } };
+    return { state, message, absence: { countedMs, held: false, mayBeBooting: false } };
   }
 
   #countOf(entry: Entry, graces: Graces): number {
@@ -290,6 +303,16 @@ export class Absences {
     const nextMs = Math.min(...facts.deadlines(nodeId).filter((ms) => ms > countedMs));
     return nextMs === Infinity ? nextMs : Math.min(nextMs, countedMs + CHECKPOINT_MS);
   }
+}
+
+/** The verdict `found`, or else the `last` one, with the mark of a node that may be booting. Undefined if that is no news. */
+function asBooting(found: Verdict | undefined, last: Verdict | null): Verdict | undefined {
+  const unmarked = found ?? last;
+  if (!unmarked || unmarked.absence?.mayBeBooting) return undefined;
+  const { state, message, absence } = unmarked;
+  const { countedMs = 0, held = false } = absence ?? {};
+  const verdict = { state, message, absence: { countedMs, held, mayBeBooting: true } };
+  return isDeepStrictEqual(verdict, last) ? undefined : verdict;
 }
 
 /**

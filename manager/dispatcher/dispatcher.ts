@@ -44,6 +44,8 @@ export interface DispatcherOptions {
   readonly nodeId: string;
   /** @default DISPATCHER_TIMES */
   readonly times?: DispatcherTimes;
+  /** Whether this manager has known no other leader since it started, as after a power cut of all machines. @default false */
+  readonly isColdStart?: boolean;
 }
 
 /**
@@ -74,7 +76,11 @@ export class Dispatcher implements DispatcherApi {
     this.admission = new Admission(modules.clock);
     this.#health = new NodeHealth(
       this.#times,
-      { isConnected: (id) => this.#sessions.has(id), isQueued: () => this.admission.isQueued },
+      {
+        isConnected: (id) => this.#sessions.has(id),
+        isQueued: () => this.admission.isQueued,
+        isColdStart: options.isColdStart,
+      },
       modules,
     );
     this.#statuses = new StatusWriter(options.nodeId, modules);

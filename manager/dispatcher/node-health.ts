@@ -2,8 +2,9 @@ import { isDeepStrictEqual } from "node:util";
 import type { Cancel } from "../../lib/clock.ts";
 import { SwarmError } from "../../lib/errors.ts";
 import { firstOf } from "../../lib/first-of.ts";
-import { graceMs, gracesOf, type Graces } from "../../model/graces.ts";
-import { isLost, isShuttingDown } from "../../model/task-state.ts";
+import { graceMs, gracesOf, isBootAwaited, type Graces } from "../../model/graces.ts";
+import { hasDataOnNode } from "../../model/task-data.ts";
+import { isLost } from "../../model/task-state.ts";
 import type { Call } from "../../proto/call.ts";
 import { ChangeKind, Departure, NodeState } from "../../proto/generated.ts";
 import type { Node, NodeDescription, NodeStatus } from "../../proto/generated.ts";
@@ -63,6 +64,8 @@ export interface Presence {
   isConnected(nodeId: string): boolean;
   /** Whether registrations wait for their turn. */
   isQueued(): boolean;
+  /** See `DispatcherOptions.isColdStart`. @default false */
+  readonly isColdStart?: boolean | undefined;
 }
 
 function shows(status: NodeStatus | null, { state, message, absence }: Verdict): boolean {
@@ -73,6 +76,16 @@ function shows(status: NodeStatus | null, { state, message, absence }: Verdict):
 /** Whether the node has registered at some time. */
 function hasBeenUp({ description }: Node): boolean {
   return Boolean(description?.hostname);
+}
+
+/** Whether tasks with data may still wait for the node. Only such nodes are marked as booting, which spares writes. */
+function hasAwaitedData(view: StoreView, node: Node): boolean {
+  const [cluster] = view.cluster.all();
+  const countedMs = node.status?.absence?.countedMs ?? Infinity;
+  if (isLost(node) && countedMs >= gracesOf(cluster).statefulMs) return false;
+  for (const { claims } of view.volumeCopy.by("node", node.id)) if (claims.length > 0) return true;
+  for (const { spec } of view.task.by("node", node.id)) if (hasDataOnNode(spec)) return true;
+  return false;
 }
 
 /**
@@ -214,7 +227,10 @@ export class NodeHealth implements Controller {
     const isSilent = departure === Departure.NONE && hasBeenUp(node);
     this.#countTime();
     const spreadMs = reconnectSpreadMs(view.node.size);
-    this.#absences.begin(nodeId, { cause, status, isSilent, spreadMs });
+    const isLate =
+      this.#presence.isColdStart === true && found === "new-leader" && hasAwaitedData(view, node);
+    const mayBeBooting = isLate || (status?.absence?.mayBeBooting ?? false);
+    this.#absences.begin(nodeId, { cause, status, isSilent, spreadMs, mayBeBooting });
     this.#keepTicking();
   }
 
@@ -276,7 +292,7 @@ export class NodeHealth implements Controller {
     this.#ownGraces ??= [
       ...new Set([...view.service.all()].flatMap(({ spec }) => graceMs(spec?.replaceAfter) ?? [])),
     ];
-    const reboot = isShuttingDown(view.node.get(nodeId)) ? [graces.rebootMs] : [];
+    const reboot = isBootAwaited(view.node.get(nodeId)) ? [graces.rebootMs] : [];
     return [graces.statelessMs, graces.statefulMs, ...reboot, ...this.#ownGraces];
   }
 

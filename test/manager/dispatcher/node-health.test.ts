@@ -19,8 +19,15 @@ import {
 import { Orphans } from "../../../manager/dispatcher/orphans.ts";
 import { runController } from "../../../manager/store/controller.ts";
 import { Store } from "../../../manager/store/store.ts";
+import { gracesOf, isGivenUp } from "../../../model/graces.ts";
 import { make } from "../../../proto/codec.ts";
-import { Departure, NodeState, TaskState, type NodeStatus } from "../../../proto/generated.ts";
+import {
+  Departure,
+  MountType,
+  NodeState,
+  TaskState,
+  type NodeStatus,
+} from "../../../proto/generated.ts";
 import { LocalRaft } from "../../fakes/local-raft.ts";
 import { aNode, aService, aTask } from "../../fakes/objects.ts";
 import { SimClock } from "../../fakes/sim-clock.ts";
@@ -53,7 +60,7 @@ class Cluster {
   }
 
   /** A new leader takes over. */
-  async nextLeader(times: Partial<DispatcherTimes> = {}): Promise<NodeHealth> {
+  async nextLeader(times: Partial<DispatcherTimes> = {}, isColdStart = false): Promise<NodeHealth> {
     await this.end();
     const { random, store, raft } = this;
     const clock: Clock = {
@@ -64,7 +71,7 @@ class Cluster {
     };
     const modules = { clock, random, store, raft, log: silentLog };
     const all = { ...DISPATCHER_TIMES, ...times };
-    const presence = { isConnected: () => false, isQueued: () => this.isQueued };
+    const presence = { isConnected: () => false, isQueued: () => this.isQueued, isColdStart };
     this.#abort = new AbortController();
     this.#health = new NodeHealth(all, presence, modules);
     this.#running = Promise.all(
@@ -475,5 +482,58 @@ describe("node health under one leader", () => {
         [NodeState.DOWN, null],
       );
     });
+  });
+});
+
+describe("a node that is late after the whole swarm was off", () => {
+  const mounts = [make("Mount", { type: MountType.VOLUME, source: "data", target: "/data" })];
+  const container = make("ContainerSpec", { mounts });
+  const withData = make("TaskSpec", { runtime: "container", container });
+  const service = aService("db");
+  let cluster: Cluster;
+  const givenUp = (spec = withData): boolean =>
+    isGivenUp(cluster.store.view.node.get("late"), { service, spec }, gracesOf(undefined));
+
+  beforeEach(async () => {
+    cluster = new Cluster();
+    await cluster.store.update((tx) => {
+      tx.create("service", service);
+      for (const id of ["late", "plain"])
+        tx.create("node", aNode(id, { status: READY, description }));
+      tx.create("task", aTask("t", service, { nodeId: "late", spec: withData }));
+    });
+  });
+  afterEach(() => cluster.end());
+
+  for (const changeAtMs of [500, 30_000])
+    it(`keeps its tasks with data for the reboot grace period, if the leader changes after ${changeAtMs} ms too`, async () => {
+      await cluster.nextLeader({}, true);
+      await cluster.clock.advance(changeAtMs);
+      await cluster.nextLeader();
+      await cluster.clock.advance(60_000);
+      assert.deepEqual([givenUp(), givenUp(make("TaskSpec"))], [false, true]);
+      assert.equal(cluster.status("plain")?.absence?.mayBeBooting, false);
+      await cluster.clock.advance(230_000 - changeAtMs);
+      assert.equal(givenUp(), false);
+      await cluster.clock.advance(70_000);
+      assert.equal(givenUp(), true);
+    });
+
+  it("has the usual grace period once it has been seen", async () => {
+    const health = await cluster.nextLeader({}, true);
+    await cluster.clock.advance(60_000);
+    await health.ready("late", description, ADDR);
+    health.disconnected("late");
+    await cluster.clock.advance(25_000);
+    assert.equal(givenUp(), true);
+  });
+
+  it("has the usual grace period after an ordinary failover, and is not waited for again", async () => {
+    await cluster.nextLeader();
+    await cluster.clock.advance(40_000);
+    assert.equal(givenUp(), true);
+    await cluster.nextLeader({}, true);
+    await cluster.clock.advance(1_000);
+    assert.equal(givenUp(), true);
   });
 });
