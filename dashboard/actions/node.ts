@@ -1,3 +1,4 @@
+import { copyLines, readNodeData } from "../../client/calls/node-data.ts";
 import { readNode, writeNode } from "../../client/calls/nodes.ts";
 import { readModifyWrite } from "../../client/calls/read-modify-write.ts";
 import { nodeName, type Swarm } from "../../client/views/swarm.ts";
@@ -5,7 +6,7 @@ import { capitalize } from "../../lib/ago.ts";
 import type { JoinToken, NodeLoss } from "../../lib/docker-api/skep-types.ts";
 import type { Node, NodeSpec } from "../../lib/docker-api/types.ts";
 import { NS_PER_MS } from "../../lib/units.ts";
-import { read } from "../api.ts";
+import { pageApi, read } from "../api.ts";
 import { changesOf, editable, linesText } from "../core/pairs.ts";
 import { counted } from "../core/text.ts";
 import { pairFlags, swarmLine, type Action, type ActionWork } from "./action.ts";
@@ -69,6 +70,17 @@ function editLabels(node: Node): Action {
   };
 }
 
+/** The data that leaves the swarm with the node. */
+async function dataOf(node: Node, signal: AbortSignal): Promise<readonly string[]> {
+  const { copies, failure } = await readNodeData(pageApi(signal), node.ID);
+  if (failure !== "") return [`Its local volumes could not be listed: ${failure}.`];
+  const next = `Afterwards, "${swarmLine("volume recover", nodeName(node))}" restores them on other nodes from their backups.`;
+  return [
+    ...copyLines(copies).map((line) => `Volume ${line}.`),
+    ...(copies.some(({ IsProtected }) => IsProtected) ? [next] : []),
+  ];
+}
+
 function remove(node: Node): Action {
   const name = nodeName(node);
   const force = node.Status.State !== "down";
@@ -79,9 +91,10 @@ function remove(node: Node): Action {
     isDestructive: true,
     affects: [
       `${force ? "The node is not down. " : ""}Its certificate is revoked, so it can only join again as a new node.`,
-      "Replicas that wait for their local volumes on it start elsewhere, without that data.",
+      "Its local volumes stay on its disk, where no replica can reach them.",
     ],
-    forecast: (signal) => lossOf(node, signal),
+    forecast: async (signal) =>
+      (await Promise.all([lossOf(node, signal), dataOf(node, signal)])).flat(),
     command: () => swarmLine(force ? "node rm --force" : "node rm", name),
     run: (_, { api }) =>
       api.request({ method: "DELETE", path: `/nodes/${node.ID}`, query: { force } }),

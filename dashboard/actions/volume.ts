@@ -91,6 +91,7 @@ function backUp(volume: VolumeRef, node: string, isUsed: boolean): Action {
 /** What can be done with a local volume now. */
 export function volumeActions(volume: NodeVolume, { nodes, services }: Swarm): readonly Action[] {
   const { Name: name, NodeID, Runtime: runtime, Users, IsLocal, Size } = volume;
+  if (volume.IsReachable === false) return [];
   const ref = { name, node: NodeID, runtime };
   const own = nodes.find(({ ID }) => ID === NodeID);
   const node = own ? nodeName(own) : NodeID;
@@ -99,7 +100,7 @@ export function volumeActions(volume: NodeVolume, { nodes, services }: Swarm): r
       (one) => one !== own && one.Status.State === "ready" && one.Spec.Availability === "active",
     )
     .map(nodeName);
-  const [user, second] = Users;
+  const [user, second] = Users.filter(({ HasLeft }) => !HasLeft);
   const service = services.find((one) => serviceName(one) === user?.Service);
   const isMovable = IsLocal && !second && service?.Spec.Mode?.Replicated && others.length > 0;
   const remove: Action = {
@@ -109,13 +110,22 @@ export function volumeActions(volume: NodeVolume, { nodes, services }: Swarm): r
     isDestructive: true,
     affects: [
       `Its data${Size < 0 ? "" : `, ${sizeText(Size)},`} is deleted and cannot be recovered.`,
+      ...(volume.Prune === "outdated" ? [] : ["It may be the only copy of that data."]),
     ],
     command: () => swarmLine("volume rm --node", node, name),
     run: (_, { api }) => removeVolume(api, ref),
   };
   return [
     ...(user && isMovable ? [move(user, others)] : []),
-    ...(IsLocal ? [backUp(ref, node, Users.length > 0)] : []),
+    ...(IsLocal
+      ? [
+          backUp(
+            ref,
+            node,
+            Users.some(({ TaskID }) => TaskID !== ""),
+          ),
+        ]
+      : []),
     ...(isUnused(volume) ? [remove] : []),
   ];
 }

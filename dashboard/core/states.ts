@@ -2,6 +2,7 @@
 import { hasFailed, isJob, type Count } from "../../client/views/swarm.ts";
 import type { Service } from "../../lib/docker-api/service-types.ts";
 import type { Finding } from "../../lib/docker-api/skep-types.ts";
+import type { NodeVolume } from "../../lib/docker-api/data-types.ts";
 import type { Node, Task } from "../../lib/docker-api/types.ts";
 
 export type Tone = "good" | "busy" | "warn" | "bad" | "idle";
@@ -61,4 +62,17 @@ export function taskState(task: Task): State {
 /** `leader`, `manager` or `worker`. */
 export function roleOf({ ManagerStatus, Spec }: Node): string {
   return ManagerStatus?.Leader ? "leader" : Spec.Role;
+}
+
+/** The state of a copy of a volume, or what is wrong with it. Undefined if it has no record. */
+export function copyState({ State: state, Trouble, IsReachable }: NodeVolume): State | undefined {
+  if (Trouble === "node-removed") return { tone: "bad", text: "node removed" };
+  if (Trouble === "unclear") return { tone: "warn", text: "unclear which copy is current" };
+  if (Trouble === "deleted")
+    return { tone: "bad", text: IsReachable ? "deleted, and created again" : "deleted" };
+  if (state === undefined) return undefined;
+  const text = state.replace("-", " ");
+  if (IsReachable === false) return { tone: "warn", text: `${text}, node not reachable` };
+  if (Trouble === "left") return { tone: "warn", text };
+  return { tone: state === "current" ? "good" : "idle", text };
 }

@@ -1,25 +1,38 @@
 import type { JSX } from "preact";
-import { isUnused, userName } from "../../client/views/inventory.ts";
+import { isUnused, userName, userText } from "../../client/views/inventory.ts";
 import { nodeName } from "../../client/views/swarm.ts";
+import { ago } from "../../lib/ago.ts";
 import type { NodeVolume, SwarmVolumes } from "../../lib/docker-api/data-types.ts";
 import { volumeActions } from "../actions/volume.ts";
+import { copyState } from "../core/states.ts";
 import { sizeText } from "../core/text.ts";
 import { usePage } from "../page-context.ts";
 import { nodeLink, serviceLink } from "../route.ts";
 import { Actions, Title } from "../ui/layout.tsx";
+import { StateLabel } from "../ui/state.tsx";
 import { Table, type Column } from "../ui/table.tsx";
 import { useAnswer } from "../use-answer.ts";
 import { Unasked } from "./unasked.tsx";
 import type { View } from "./view.ts";
 
+function withoutUsers(volume: NodeVolume): string {
+  if (volume.IsMounted) return "a container";
+  if (volume.IsProtected) return "a service may need it";
+  return isUnused(volume) ? "unused" : "";
+}
+
+function stateOf(volume: NodeVolume): JSX.Element | undefined {
+  const state = copyState(volume);
+  return state && <StateLabel {...state} />;
+}
+
 function usersOf(volume: NodeVolume): JSX.Element {
-  if (volume.Users.length === 0)
-    return <span class="quiet">{isUnused(volume) ? "unused" : "a container"}</span>;
+  if (volume.Users.length === 0) return <span class="quiet">{withoutUsers(volume)}</span>;
   return (
     <span class="list">
       {volume.Users.map((user) => (
-        <a key={user.TaskID} href={serviceLink(user.Service)}>
-          {userName(user)}
+        <a key={userName(user)} href={serviceLink(user.Service)}>
+          {userText(user)}
         </a>
       ))}
     </span>
@@ -27,13 +40,19 @@ function usersOf(volume: NodeVolume): JSX.Element {
 }
 
 /** The volumes of all nodes. Measuring them is work, so they are read again only after an action. */
-export function VolumesScreen({ swarm }: View): JSX.Element {
+export function VolumesScreen({ swarm, now }: View): JSX.Element {
   const answer = useAnswer<SwarmVolumes>("/skep/v1/volumes", { size: true }, usePage().done);
   const names = new Map(swarm.nodes.map((node) => [node.ID, nodeName(node)]));
-  const nodeOf = ({ NodeID }: NodeVolume): string => names.get(NodeID) ?? NodeID;
+  const nodeOf = ({ NodeID, Node }: NodeVolume): string => names.get(NodeID) ?? (Node || NodeID);
   const columns: readonly Column<NodeVolume>[] = [
     { title: "Name", key: ({ Name }) => Name, cell: ({ Name }) => Name },
-    { title: "Node", key: nodeOf, cell: (one) => <a href={nodeLink(one.NodeID)}>{nodeOf(one)}</a> },
+    {
+      title: "Node",
+      key: nodeOf,
+      cell: (one) =>
+        names.has(one.NodeID) ? <a href={nodeLink(one.NodeID)}>{nodeOf(one)}</a> : nodeOf(one),
+    },
+    { title: "State", key: (one) => copyState(one)?.text ?? "", cell: stateOf },
     {
       title: "Size",
       class: "minor number",
@@ -41,6 +60,14 @@ export function VolumesScreen({ swarm }: View): JSX.Element {
       cell: ({ Size }) => (Size < 0 ? "" : sizeText(Size)),
     },
     { title: "Used by", key: ({ Users }) => Users.map(userName).join(), cell: usersOf },
+    { title: "Owner", class: "minor", key: ({ Owner = "" }) => Owner, cell: ({ Owner }) => Owner },
+    {
+      title: "Last used",
+      class: "minor",
+      key: ({ LastUsedAt = "" }) => LastUsedAt,
+      cell: ({ Users, LastUsedAt }) =>
+        Users.some(({ TaskID }) => TaskID !== "") ? "Now" : LastUsedAt && ago(LastUsedAt, now),
+    },
     { title: "Actions", class: "tools", cell: (one) => <Actions of={volumeActions(one, swarm)} /> },
   ];
   const idOf = ({ NodeID, Runtime, Name }: NodeVolume): string => `${NodeID} ${Runtime} ${Name}`;

@@ -229,7 +229,10 @@ describe("daily work in the dashboard, without a terminal", function () {
     await dialog().locator("[type=submit]").click();
     await dialog().getByText(`The old data stays on ${from}`).waitFor();
     await button("Close").click();
-    await row("unused").waitFor();
+    await row("unused").getByText("superseded").waitFor();
+    await row("shop_db.1").getByText("current").waitFor();
+    assert.equal(await button("Remove", row("shop_db.1")).count(), 0);
+    await look("volumes");
     await button("Back up", row("shop_db.1")).click();
     const downloaded = page.waitForEvent("download");
     await confirm("swarm volume backup");
