@@ -63,6 +63,15 @@ function left(
   if (!old) return undefined;
   const isIt = ({ Service, Slot }: User): boolean => Service === user.Service && Slot === user.Slot;
   const now = all.find(({ Users }) => Users.some((one) => isIt(one) && !one.HasLeft));
+  if (now && copies.every(({ DataID }) => DataID === now.DataID))
+    return {
+      Code: "volumes-left-behind",
+      Cause: `${userName(user)} runs on a backup of local volume ${old.Name}`,
+      Evidence:
+        `what it wrote after that backup is only on ${describeAll(copies, facts.nowMs)}. ` +
+        `If that node is back, this returns to its data: ${choose(old)}`,
+      Next: choose(now),
+    };
   const accept = now ? ` To keep the new data instead: ${choose(now)}` : "";
   return {
     Code: "volumes-left-behind",

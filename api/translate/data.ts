@@ -59,6 +59,7 @@ function recordJson(record: VolumeCopy): Partial<Json.NodeVolume> {
     Node: record.hostname,
     State: STATES[record.state],
     Owner: record.owner,
+    DataID: record.dataId,
     LastUsedAt: timeOf(record.lastUsedAtMs),
     DeletedAt: timeOf(record.lostAtMs),
   };

@@ -66,6 +66,8 @@ export interface NodeVolume {
   readonly Node?: string | undefined;
   /** The stack, or else the service, that has used it first. */
   readonly Owner?: string | undefined;
+  /** The same in copies that descend from each other, by a move or a backup. */
+  readonly DataID?: string | undefined;
   /** When a task last started or ended on it. */
   readonly LastUsedAt?: string | undefined;
   /** When it was found to be deleted directly on its node. */

@@ -1,15 +1,14 @@
 /** `swarm volume choose`: makes one copy the current one, and restarts the replicas that run on others. It deletes nothing. */
-import { deadline } from "../../lib/deadline.ts";
 import { SwarmError } from "../../lib/errors.ts";
 import { newId } from "../../lib/ids.ts";
 import { isIncomingName, isReplacedName } from "../../lib/local-volume.ts";
 import { leftVolumesOf } from "../../model/task-data.ts";
-import { hasEnded, isLost, isWanted, stateOf } from "../../model/task-state.ts";
+import { hasEnded, isLost, isWanted } from "../../model/task-state.ts";
 import { isOutdated } from "../../model/volume-copies.ts";
 import { replicaOf, volumeRuntime } from "../../model/volume-mounts.ts";
 import { isRecorded } from "../../model/volume-use.ts";
 import { make } from "../../proto/codec.ts";
-import { NodeState, TaskState, type ChooseVolumeWork, type Task } from "../../proto/generated.ts";
+import { NodeState, type ChooseVolumeWork, type Task } from "../../proto/generated.ts";
 import { factsOf } from "../scheduler/cluster-facts.ts";
 import { outdatedCopyFilter } from "../scheduler/filters/volume-copies.ts";
 import { NodeInfo } from "../scheduler/node-info.ts";
@@ -23,15 +22,11 @@ import { slotLease } from "./leases.ts";
 import type { Client, DataModules } from "./modules.ts";
 import { noteChoice, type Choice, type ChosenReplica, type Outcome } from "./records/choice.ts";
 import { CopyDraft, placeOf } from "./records/copy-draft.ts";
+import { refusal } from "./refusal.ts";
+import { untilRunsAgain } from "./replicas.ts";
 import { untilStored } from "./until-stored.ts";
 
-/** How long the replicas may take to run on the chosen copy before the command stops waiting for them. */
-const START_WAIT_MS = 300_000;
 const OCCASION = "the choice of a volume's copy";
-
-function refusal(text: string): SwarmError {
-  return new SwarmError("failed-precondition", text);
-}
 
 function nameOf({ service, slot }: ChosenReplica): string {
   return `${service.spec?.annotations?.name}.${slot}`;
@@ -141,30 +136,6 @@ function commit(
   return outcome;
 }
 
-async function untilRunning(
-  { store, clock }: DataModules,
-  replica: ChosenReplica,
-  nodeId: string,
-  { signal }: Client,
-): Promise<void> {
-  const name = replica.service.spec?.annotations?.name;
-  const failure = (why: string): SwarmError =>
-    refusal(`the copy is chosen, but ${nameOf(replica)} ${why}. Next: swarm service ps ${name}`);
-  using limit = deadline(clock, START_WAIT_MS, signal, failure("does not run yet"));
-  const runs = (view: StoreView): true | undefined => {
-    if (view.service.get(replica.service.id)?.holds.some(({ slot }) => slot === replica.slot))
-      return undefined;
-    const wanted = tasksOf(view, replica).filter(isWanted);
-    const ended = wanted.find(hasEnded);
-    if (ended) throw failure(`has ended: ${ended.status?.err || ended.status?.message}`);
-    return (
-      wanted.every((task) => task.nodeId === nodeId && stateOf(task) === TaskState.RUNNING) ||
-      undefined
-    );
-  };
-  await untilStored(store, runs, limit.signal);
-}
-
 /** Stops the replicas that run elsewhere, and then writes the choice. Until then, any failure lets them start where they were. */
 async function switchOver(
   choice: Choice,
@@ -224,8 +195,8 @@ export async function chooseVolume(
   for (const { name, hostname } of others.filter(isOutdated))
     client.tell({ step: "superseded", subject: name, node: hostname });
   for (const replica of starting.filter(({ service }) => service.spec?.mode === "replicated")) {
-    client.tell({ step: "start", subject: nameOf(replica), node });
-    await untilRunning(modules, replica, nodeId, client);
-    client.tell({ step: "moved", subject: nameOf(replica), node });
+    const task = replicaOf(replica.service, replica.slot);
+    if (await untilRunsAgain(modules, { task, nodeId }, client))
+      client.tell({ step: "moved", subject: nameOf(replica), node });
   }
 }

@@ -70,7 +70,7 @@ export function mustBeHoldable(store: Store, task: Task): void {
     throw refusal(task, "it does not belong to a replicated service");
   if (service.holds.some(({ slot }) => slot === task.slot))
     throw refusal(task, "it is being started again");
-  const others = [...view.task.by("slot", slotKey(task))].filter(
+  const others = tasksInSlot(view, task).filter(
     (other) => other.id !== task.id && (isWanted(other) || !hasEnded(other)),
   );
   const now = view.task.get(task.id);
@@ -100,7 +100,7 @@ export async function hold(
     true,
   );
   const hasStopped = (view: StoreView): true | undefined => {
-    const tasks = [...view.task.by("slot", slotKey(task))];
+    const tasks = tasksInSlot(view, task);
     // It may have failed and been replaced between the check and the hold.
     if (tasks.some((other) => other.nodeId !== "" && other.nodeId !== nodeId && !hasEnded(other)))
       throw refusal(task, "it has been replaced on another node");
@@ -130,12 +130,20 @@ export async function release(
   );
 }
 
-/** Waits until the successor of a task that was held runs. Throws if it fails. */
+/** The tasks in the slot of `replica`. */
+export function tasksInSlot(view: StoreView, replica: Task): readonly Task[] {
+  return [...view.task.by("slot", slotKey(replica))];
+}
+
+/**
+ * Waits until the slot of `task` runs on the node with its data. Throws if it fails, or runs elsewhere.
+ * @returns false if the service has been scaled down or removed meanwhile
+ */
 export async function untilRunsAgain(
   { store, clock, nodes }: DataModules,
   { task, nodeId }: { readonly task: Task; readonly nodeId: string },
   client: Client,
-): Promise<void> {
+): Promise<boolean> {
   const [subject, node] = [replicaName(task), nodes.nameOf(nodeId)];
   const failure = (why: string): SwarmError =>
     new SwarmError(
@@ -144,14 +152,16 @@ export async function untilRunsAgain(
     );
   client.tell({ step: "start", subject, node });
   using limit = deadline(clock, START_WAIT_MS, client.signal, failure("does not run yet"));
-  const runs = (view: StoreView): true | undefined => {
-    const { holds } = view.service.resolve(task.serviceId);
-    if (holds.some(({ slot }) => slot === task.slot)) return undefined;
-    const wanted = [...view.task.by("slot", slotKey(task))].filter(isWanted);
+  const runs = (view: StoreView): boolean | undefined => {
+    if (view.service.get(task.serviceId)?.holds.some(({ slot }) => slot === task.slot))
+      return undefined;
+    const wanted = tasksInSlot(view, task).filter(isWanted);
     const ended = wanted.find(hasEnded);
     if (ended) throw failure(`has ended: ${ended.status?.err || ended.status?.message}`);
-    // None is wanted if the service has been scaled down meanwhile.
-    return wanted.every((one) => stateOf(one) === TaskState.RUNNING) || undefined;
+    if (wanted.some((one) => stateOf(one) !== TaskState.RUNNING)) return undefined;
+    const astray = wanted.find((one) => one.nodeId !== nodeId);
+    if (astray) throw failure(`runs on ${nodes.nameOf(astray.nodeId)}`);
+    return wanted.length > 0;
   };
-  await untilStored(store, runs, limit.signal);
+  return await untilStored(store, runs, limit.signal);
 }

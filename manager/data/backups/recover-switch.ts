@@ -1,7 +1,6 @@
 /** Takes replicas from wherever they are to their recovered volumes. */
-import { deadline } from "../../../lib/deadline.ts";
 import { SwarmError } from "../../../lib/errors.ts";
-import { hasEnded, isLost, isWanted, stateOf } from "../../../model/task-state.ts";
+import { hasEnded, isLost, isWanted } from "../../../model/task-state.ts";
 import { claimOf, namesCopy, replicaOfTask, withClaims } from "../../../model/volume-copies.ts";
 import {
   TaskState,
@@ -11,7 +10,6 @@ import {
   type VolumeCopy,
 } from "../../../proto/generated.ts";
 import { decidedBy } from "../../store/asker.ts";
-import { slotKey } from "../../store/schema.ts";
 import type { StoreView } from "../../store/tables.ts";
 import type { Transaction } from "../../store/transaction.ts";
 import { volumeLookupOf } from "../../store/volume-lookup.ts";
@@ -20,22 +18,16 @@ import { slotLease } from "../leases.ts";
 import type { Client, DataModules } from "../modules.ts";
 import { CopyDraft, placeOf } from "../records/copy-draft.ts";
 import { handOver } from "../records/handover.ts";
-import { replicaName } from "../replicas.ts";
+import { replicaName, tasksInSlot, untilRunsAgain } from "../replicas.ts";
 import { untilStored } from "../until-stored.ts";
 import { isIn, mustBeLost, sourceOf, type Group } from "./recover-plan.ts";
 
-/** How long a replica may take to run before the command goes on without it. */
-const START_WAIT_MS = 300_000;
 const OCCASION = "a recovery of volumes";
 
 /** A lost copy, and the volume that has been filled from its backup. */
 export interface Refilled {
   readonly copy: VolumeCopy;
   readonly to: PlacedVolume;
-}
-
-function tasksOf(view: StoreView, replica: Task): readonly Task[] {
-  return [...view.task.by("slot", slotKey(replica))];
 }
 
 /** Changes the holds of each service of `replicas` in one write. */
@@ -53,7 +45,7 @@ function changeHolds(
 
 /** Ends the replica's tasks on lost nodes. Its next task would wait for them until the grace period is over. */
 function orphanLost(tx: Transaction, replica: Task, nowMs: number): void {
-  for (const task of tasksOf(tx.view, replica)) {
+  for (const task of tasksInSlot(tx.view, replica)) {
     if (task.nodeId === "" || hasEnded(task) || !task.status) continue;
     if (!isLost(tx.view.node.get(task.nodeId))) continue;
     const message = "orphaned: its volumes were recovered on another node";
@@ -115,7 +107,7 @@ export class Switch implements Disposable {
       (tx) => {
         mustBeLost(tx.view, lostId);
         const held = this.#replicated().flatMap((replica) => {
-          const wanted = tasksOf(tx.view, replica).find(isWanted);
+          const wanted = tasksInSlot(tx.view, replica).find(isWanted);
           const nodeId = wanted && tx.view.node.get(wanted.nodeId || lostId)?.id;
           return nodeId ? [{ ...replica, nodeId }] : [];
         });
@@ -136,7 +128,7 @@ export class Switch implements Disposable {
       });
     const haveStopped = (view: StoreView): true | undefined =>
       this.#held
-        .flatMap((replica) => tasksOf(view, replica))
+        .flatMap((replica) => tasksInSlot(view, replica))
         .every(
           (task) => !isWanted(task) && (hasEnded(task) || isLost(view.node.get(task.nodeId))),
         ) || undefined;
@@ -174,36 +166,14 @@ export class Switch implements Disposable {
 
   /** Waits until the replicas run on the target. Throws if one does not. */
   async untilRunning(): Promise<void> {
-    const { store, clock, nodes } = this.#modules;
-    const node = nodes.nameOf(this.#targetId);
-    for (const replica of this.#replicated()) {
-      const subject = replicaName(replica);
-      const failure = (why: string): SwarmError =>
-        new SwarmError(
-          "failed-precondition",
-          `${subject} has its data on node ${node}, but ${why}. Next: swarm service ps ${replica.serviceAnnotations?.name}`,
-        );
-      using limit = deadline(
-        clock,
-        START_WAIT_MS,
-        this.#client.signal,
-        failure("does not run yet"),
-      );
-      const runs = (view: StoreView): boolean | undefined => {
-        if (view.service.get(replica.serviceId)?.holds.some(({ slot }) => slot === replica.slot))
-          return undefined;
-        const wanted = tasksOf(view, replica).filter(isWanted);
-        const ended = wanted.find(hasEnded);
-        if (ended) throw failure(`has ended: ${ended.status?.err || ended.status?.message}`);
-        if (wanted.some((task) => stateOf(task) !== TaskState.RUNNING)) return undefined;
-        const astray = wanted.find(({ nodeId }) => nodeId !== this.#targetId);
-        if (astray) throw failure(`runs on ${nodes.nameOf(astray.nodeId)}`);
-        // None is wanted while the service is scaled down.
-        return wanted.length > 0;
-      };
-      if (await untilStored(store, runs, limit.signal))
-        this.#client.tell({ step: "moved", subject, node });
-    }
+    const [modules, nodeId, client] = [this.#modules, this.#targetId, this.#client];
+    for (const task of this.#replicated())
+      if (await untilRunsAgain(modules, { task, nodeId }, client))
+        client.tell({
+          step: "moved",
+          subject: replicaName(task),
+          node: modules.nodes.nameOf(nodeId),
+        });
   }
 
   [Symbol.dispose](): void {

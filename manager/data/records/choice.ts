@@ -1,5 +1,4 @@
 /** What changes in the records when a user makes one copy of a volume the current one. */
-import { SwarmError } from "../../../lib/errors.ts";
 import { hasEnded, isWanted } from "../../../model/task-state.ts";
 import {
   claimOf,
@@ -24,6 +23,7 @@ import {
 } from "../../../proto/generated.ts";
 import { slotKey } from "../../store/schema.ts";
 import { volumeLookupOf } from "../../store/volume-lookup.ts";
+import { refusal } from "../refusal.ts";
 import { placeOf, type CopyDraft, type PlacedVolume } from "./copy-draft.ts";
 import { noteRewound } from "./handover.ts";
 import { claimed, unclaimed } from "./task-use.ts";
@@ -47,10 +47,6 @@ export interface Outcome {
   readonly current: readonly VolumeCopy[];
   /** The copies that the replicas leave, or that were in doubt, as they are afterwards. */
   readonly others: readonly VolumeCopy[];
-}
-
-function refusal(text: string): SwarmError {
-  return new SwarmError("failed-precondition", text);
 }
 
 class Chooser {

@@ -101,7 +101,9 @@ class MountUse {
 
   #touch(): void {
     const copy = this.#draft.get(this.#placed);
-    if (copy) this.#draft.put({ ...copy, lastUsedAtMs: this.#moment.nowMs });
+    // Nobody knows when an orphan has ended.
+    if (copy && stateOf(this.#task) !== TaskState.ORPHANED)
+      this.#draft.put({ ...copy, lastUsedAtMs: this.#moment.nowMs });
   }
 
   /** A replica's first task claims its copy at once: it may write before its node reports that it has started. */

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { copyFindings } from "../../../health/copy-findings.ts";
 import type { Facts } from "../../../health/facts.ts";
 import { dataOn, dataRulesOf } from "../../../manager/control/volume-forecast.ts";
+import { handOver } from "../../../manager/data/records/handover.ts";
 import { withVolumesOf } from "../../../manager/data/run-volumes.ts";
 import { workloadOf } from "../../../model/workload.ts";
 import { make } from "../../../proto/codec.ts";
@@ -283,6 +284,24 @@ describe("the records of local volumes", () => {
       assert.deepEqual(cluster.places("db"), ["node2"]);
       assert.deepEqual(findings(), []);
     });
+  });
+
+  it("say that a replica runs on a backup, until that is accepted", async () => {
+    await createOn("node3", "db", { sticky: true });
+    await set("node3", NodeState.DOWN);
+    cluster.disk("node2").add("data");
+    const on = (nodeId: string) => ({ nodeId, volume: { runtime: "docker", name: "data" } });
+    await cluster.harness.store.update((tx) =>
+      handOver(tx, on("node3"), on("node2"), 1, { isLeftBehind: true }),
+    );
+    await cluster.settle();
+    assert.deepEqual(cluster.places("db"), ["node2"]);
+    assert.deepEqual(
+      findings().map(({ Cause, Next }) => [Cause, Next]),
+      [["db.1 runs on a backup of local volume data", "swarm volume choose data --node node2"]],
+    );
+    await cluster.choose("node2");
+    assert.deepEqual(findings(), []);
   });
 
   it("free a sticky replica whose node is removed, and say what it has left", async () => {
