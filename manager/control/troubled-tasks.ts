@@ -5,7 +5,7 @@ import { TaskState, type Task } from "../../proto/generated.ts";
 import { slotKey } from "../store/schema.ts";
 import type { StoreView } from "../store/tables.ts";
 
-type Cause = "failed" | "waits" | "lost" | "volumes" | "restarted";
+type Cause = "failed" | "waits" | "lost" | "volumes" | "options" | "restarted";
 
 function hasFailed(task: Task): boolean {
   return stateOf(task) === TaskState.FAILED || stateOf(task) === TaskState.REJECTED;
@@ -19,6 +19,7 @@ function causeOf(tasks: readonly Task[], view: StoreView): Cause | undefined {
   if (!runs) return open.length > 0 ? "waits" : undefined;
   if (open.some(({ nodeId }) => isLost(view.node.get(nodeId)))) return "lost";
   if (open.some((task) => leftVolumesOf(task) !== null)) return "volumes";
+  if (open.some(({ status }) => status?.container?.outdatedVolumes.length)) return "options";
   return tasks.some(hasFailed) ? "restarted" : undefined;
 }
 

@@ -35,7 +35,8 @@ type Archive = (knownLayers: number, signal: AbortSignal) => AsyncIterable<Uint8
 /** Whom a copy is made for. */
 type Waiter = Pick<Client, "signal" | "tell">;
 
-function imageOf(task: Task | undefined): string {
+/** The image of a task; empty for a process. */
+export function imageOf(task: Task | undefined): string {
   return task?.spec?.runtime === "container" ? task.spec.container.image : "";
 }
 

@@ -11,7 +11,7 @@ import type { LeftData, MoveWork } from "../../proto/generated.ts";
 import { decidedBy } from "../store/asker.ts";
 import type { StoreView } from "../store/tables.ts";
 import type { Transaction } from "../store/transaction.ts";
-import type { ImageCopies } from "./images.ts";
+import { imageOf, type ImageCopies } from "./images.ts";
 import { discardIncoming, leaseVolume } from "./incoming.ts";
 import { slotLease } from "./leases.ts";
 import type { Client, DataModules } from "./modules.ts";
@@ -124,7 +124,10 @@ class Move {
   /** A node gets a missing image by itself, only later. */
   async #sendImages(images: ImageCopies): Promise<void> {
     const { group, source, target } = this.#plan;
-    for (const { service, slot, name } of group.members)
+    const byImage = new Map(
+      group.members.map((one) => [imageOf(replicaOf(one.service, one.slot)), one]),
+    );
+    for (const { service, slot, name } of byImage.values())
       try {
         const task = { ...replicaOf(service, slot), nodeId: source.id };
         await images.sendAhead(task, target.id, this.#client);
