@@ -41,11 +41,6 @@ export function hasLocalVolume(spec: MaybeSpec): boolean {
   return mounts(spec, isLocalMount);
 }
 
-/** Whether the task has a bind mount that it can write to. */
-export function hasWritableBind(spec: MaybeSpec): boolean {
-  return mounts(spec, isWritableBind);
-}
-
 /** Whether the task has a local volume, or a writable bind mount. */
 export function hasDataOnNode(spec: MaybeSpec): boolean {
   return hasLocalVolume(spec) || mounts(spec, isWritableBind);

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { linked } from "../../../lib/abort.ts";
 import { containerTask, noFiles } from "../../worker/runtime/tasks.ts";
 import { IMAGE } from "../busybox-image.ts";
@@ -19,6 +20,7 @@ describe("a container that is shut down while it starts", function () {
     it(`does not run when its ${step} was broken off`, async () => {
       const dir = await mkdtemp(join(tmpdir(), "skep-docker-"));
       const runtime = await openEngineRuntime(engine().host, dir);
+      await using _ = { [Symbol.asyncDispose]: () => runtime.close() };
       const task = containerTask(`half-${step}`, {
         image: IMAGE,
         command: ["sleep", "1000"],
@@ -28,7 +30,8 @@ describe("a container that is shut down while it starts", function () {
       using link = linked(signal);
       if (step === "start") await controller.prepare(signal);
       const begun = controller[step](link.signal);
-      // The engine has received the request, and nobody waits for the answer.
+      // The start is requested once the task's volumes are checked. Then nobody waits for the answer.
+      if (step === "start") await nextTurn();
       link.abort();
       await assert.rejects(begun);
       await controller.shutdown(signal);
@@ -43,7 +46,6 @@ describe("a container that is shut down while it starts", function () {
       assert.deepEqual(running, step === "start" ? [false] : left.map(() => false));
       await controller.remove(signal);
       assert.equal(await controller.facts(signal), null);
-      await runtime.close();
       await rm(dir, { recursive: true });
     });
   }

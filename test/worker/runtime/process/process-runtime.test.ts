@@ -122,6 +122,7 @@ for (const sandbox of [true, false])
         exitCode: 137,
         ports: [],
         networkNamespace: "",
+        outdatedVolumes: [],
       });
     });
 
