@@ -26,6 +26,16 @@ function stateOf(volume: NodeVolume): JSX.Element | undefined {
   return state && <StateLabel {...state} />;
 }
 
+/** A phone has no room for the column of states. */
+function nameOf(volume: NodeVolume): JSX.Element {
+  return (
+    <>
+      {volume.Name}
+      <div class="phone-only">{stateOf(volume)}</div>
+    </>
+  );
+}
+
 function usersOf(volume: NodeVolume): JSX.Element {
   if (volume.Users.length === 0) return <span class="quiet">{withoutUsers(volume)}</span>;
   return (
@@ -45,14 +55,14 @@ export function VolumesScreen({ swarm, now }: View): JSX.Element {
   const names = new Map(swarm.nodes.map((node) => [node.ID, nodeName(node)]));
   const nodeOf = ({ NodeID, Node }: NodeVolume): string => names.get(NodeID) ?? (Node || NodeID);
   const columns: readonly Column<NodeVolume>[] = [
-    { title: "Name", key: ({ Name }) => Name, cell: ({ Name }) => Name },
+    { title: "Name", key: ({ Name }) => Name, cell: nameOf },
     {
       title: "Node",
       key: nodeOf,
       cell: (one) =>
         names.has(one.NodeID) ? <a href={nodeLink(one.NodeID)}>{nodeOf(one)}</a> : nodeOf(one),
     },
-    { title: "State", key: (one) => copyState(one)?.text ?? "", cell: stateOf },
+    { title: "State", class: "minor", key: (one) => copyState(one)?.text ?? "", cell: stateOf },
     {
       title: "Size",
       class: "minor number",

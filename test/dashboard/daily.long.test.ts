@@ -229,8 +229,8 @@ describe("daily work in the dashboard, without a terminal", function () {
     await dialog().locator("[type=submit]").click();
     await dialog().getByText(`The old data stays on ${from}`).waitFor();
     await button("Close").click();
-    await row("unused").getByText("superseded").waitFor();
-    await row("shop_db.1").getByText("current").waitFor();
+    await row("unused").getByText("superseded").last().waitFor();
+    await row("shop_db.1").getByText("current").last().waitFor();
     assert.equal(await button("Remove", row("shop_db.1")).count(), 0);
     await look("volumes");
     await button("Back up", row("shop_db.1")).click();

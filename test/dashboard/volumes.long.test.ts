@@ -1,0 +1,63 @@
+import assert from "node:assert/strict";
+import fs from "node:fs";
+import path from "node:path";
+import { sandboxRefusal } from "../../worker/runtime/process/sandbox.ts";
+import { skipWhere } from "../skip-where.ts";
+import { until, useCluster } from "../system/cluster.ts";
+import { chromiumPath, linkOf, openBrowser } from "./open-browser.ts";
+import { assertReadable } from "./readable.ts";
+
+const WAIT_MS = 60_000;
+
+describe("the volume of a stopped replica in the dashboard", function () {
+  this.timeout(3 * WAIT_MS);
+  const cluster = useCluster(chromiumPath() === "" ? 0 : 1, 1);
+
+  it("is not offered for removal, and is named when its node is removed", async function () {
+    skipWhere(this, chromiumPath() === "" ? "needs Chromium" : sandboxRefusal());
+    const Target = path.join(cluster.root, "mnt");
+    fs.mkdirSync(Target);
+    await cluster.create("db", {
+      script: `echo row >${Target}/rows; exec sleep 3600`,
+      container: { Mounts: [{ Type: "volume", Source: "data", Target }] },
+      template: { Placement: { Constraints: ["node.role==worker"] } },
+    });
+    await cluster.running("db", 1);
+    const manager = cluster.node("m1");
+    assert.equal((await manager.swarm("service", "scale", "db=0")).code, 0);
+    await until(
+      "db has stopped",
+      async () => (await manager.swarm("volume", "ls")).out.includes("db.1 (stopped)") || undefined,
+    );
+    await using browser = await openBrowser(chromiumPath());
+    const page = await browser.newPage();
+    page.setDefaultTimeout(WAIT_MS);
+    const command = manager.follow("dashboard", "--url");
+    try {
+      await page.goto(await linkOf(command));
+      const volumes = page.locator("nav").getByRole("link", { name: "Volumes" });
+      const row = page.locator("tbody tr", { hasText: "db.1 (stopped)" });
+      await volumes.click();
+      await row.getByRole("button", { name: "Back up" }).waitFor();
+      assert.equal(await row.getByRole("button", { name: "Remove" }).count(), 0);
+
+      await cluster.node("w1").stop("SIGKILL");
+      await page.reload();
+      await row.getByText("current, node not reachable").last().waitFor();
+      assert.equal(await row.getByRole("button").count(), 0);
+      await row.getByRole("link", { name: "w1" }).click();
+      await page.getByRole("button", { name: "Remove", exact: true }).click();
+      const dialog = page.getByRole("dialog");
+      await dialog.getByText("Volume data (current): db.1 (stopped).").waitFor();
+      await dialog.getByText("swarm volume recover w1").waitFor();
+      await dialog.locator("[type=submit]").click();
+      await page.waitForURL(/#\/nodes$/);
+      await volumes.click();
+      await row.getByText("node removed").last().waitFor();
+      await page.setViewportSize({ width: 360, height: 800 });
+      await assertReadable(page, "volumes on a phone");
+    } finally {
+      await command.stop();
+    }
+  });
+});
