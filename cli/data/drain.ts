@@ -2,6 +2,7 @@
 import type { Api } from "../../client/api.ts";
 import { listVolumes, replicasUsing } from "../../client/calls/inventory.ts";
 import { planDrain } from "../../client/calls/move-plans.ts";
+import { isForbidden } from "../../client/calls/rights.ts";
 import type { LeftData, MovesPlan } from "../../lib/docker-api/data-types.ts";
 import { isSwarmError, SwarmError } from "../../lib/errors.ts";
 import { shellWord } from "../../lib/words.ts";
@@ -62,6 +63,11 @@ export async function moveAllData(
   flags: DataFlags,
   context: Context,
 ): Promise<void> {
+  if (await isForbidden(api, "POST /nodes/:id/update"))
+    throw new SwarmError(
+      "denied",
+      "a drain requires the role admin, so nothing was moved. To move one replica: swarm service move",
+    );
   const plan = await planDrain(api, node, true);
   if (!plan) return moveUsers(api, node, flags, context);
   const moved = new Set<string>();

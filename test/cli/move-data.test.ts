@@ -38,6 +38,14 @@ describe("commands that may leave data on a node", () => {
     assert.match(err, /volume pages of wiki\.1 cannot be moved[^]*gamma was not drained/);
   });
 
+  it("node drain --with-data moves nothing for someone who may not drain", async () => {
+    const Allowed = ["POST /skep/v1/services/:id/move"];
+    api.script(({ path }) => (path.endsWith("/whoami") ? { json: { Allowed } } : undefined));
+    const { status, err } = await swarm("node drain --with-data gamma");
+    assert.match(err, /requires the role admin, so nothing was moved/);
+    assert.deepEqual([status, api.received("POST", "/").length], [1, 0]);
+  });
+
   it("a plain node drain names the replicas that will wait, and goes on", async () => {
     answer([{ ...bind, Kind: "waits", Name: "pages" }]);
     const { status, err } = await swarm("node drain gamma");
