@@ -2,6 +2,7 @@
 import { deadline } from "../../lib/deadline.ts";
 import { SwarmError } from "../../lib/errors.ts";
 import { slotOf } from "../../model/task-name.ts";
+import { replicasOf } from "../../model/scale.ts";
 import { hasEnded, isLost, isWanted, stateOf } from "../../model/task-state.ts";
 import { volumesOf } from "../../model/volume-mounts.ts";
 import { TaskState, type Node, type Task, type VolumeName } from "../../proto/generated.ts";
@@ -150,7 +151,8 @@ export async function untilRunsAgain(
       "failed-precondition",
       `${subject} has its data on node ${node}, but ${why}. Next: swarm service ps ${task.serviceAnnotations?.name}`,
     );
-  client.tell({ step: "start", subject, node });
+  const service = store.view.service.get(task.serviceId);
+  if (service && replicasOf(service) > 0) client.tell({ step: "start", subject, node });
   using limit = deadline(clock, START_WAIT_MS, client.signal, failure("does not run yet"));
   const runs = (view: StoreView): boolean | undefined => {
     if (view.service.get(task.serviceId)?.holds.some(({ slot }) => slot === task.slot))

@@ -14,11 +14,13 @@ import {
   volumeKey,
   type Replica,
 } from "../../../model/volume-copies.ts";
+import { lastUsed } from "../../../model/volume-location.ts";
 import { nodeScopeOf, replicaOf, volumeAt, volumeSources } from "../../../model/volume-mounts.ts";
 import { workloadOf } from "../../../model/workload.ts";
 import {
   NodeState,
   TaskState,
+  VolumeCopyState,
   type Node,
   type Task,
   type VolumeCopy,
@@ -110,6 +112,18 @@ function whySkipped(view: StoreView, copy: VolumeCopy): string {
   );
   const isDone = successor && activeClaims(copy).length === 0;
   return isDone ? `it was recovered to ${successor.hostname} already` : "";
+}
+
+/** The copy on a ready node from which the data of `copy` was last moved away. */
+export function predecessorOf(view: StoreView, copy: VolumeCopy): VolumeCopy | undefined {
+  const earlier = [...view.volumeCopy.by("volume", volumeKey(copy))].filter(
+    (other) =>
+      other.state === VolumeCopyState.SUPERSEDED &&
+      other.dataId === copy.dataId &&
+      holdsData(other) &&
+      view.node.get(other.nodeId)?.status?.state === NodeState.READY,
+  );
+  return lastUsed(earlier);
 }
 
 /** Sorts the volumes of a node into groups. */

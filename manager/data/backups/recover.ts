@@ -1,4 +1,5 @@
 /** Restores the volumes of a lost node from their latest backups on other nodes, and starts their replicas there. */
+import { humanDuration } from "../../../lib/ago.ts";
 import { isSwarmError, SwarmError } from "../../../lib/errors.ts";
 import { unsealed } from "../../../lib/sealed-stream.ts";
 import { shellWord } from "../../../lib/words.ts";
@@ -14,6 +15,7 @@ import {
   obstacleFor,
   placeOn,
   planRecovery,
+  predecessorOf,
   targetsFor,
   type Group,
 } from "./recover-plan.ts";
@@ -51,6 +53,7 @@ class Recovery {
 
   /** Recovers a group. Throws unless all its volumes are recovered, and its replicas run. */
   async recover(whole: Group): Promise<void> {
+    for (const copy of whole.copies) this.#refuseIfOutdone(copy);
     const lacking = whole.copies.filter((copy) => this.#filesOf(copy).length === 0);
     const group = { ...whole, copies: whole.copies.filter((copy) => !lacking.includes(copy)) };
     const lack = lacking.map(noBackup).join(", ");
@@ -70,6 +73,23 @@ class Recovery {
         this.#warn(error.message);
       }
     if (lack !== "") throw new SwarmError("not-found", lack);
+  }
+
+  /** Throws if a move has left newer data on another node than the backups have. Only the user may go back to that. */
+  #refuseIfOutdone(copy: VolumeCopy): void {
+    const { store, clock } = this.#modules;
+    const [earlier, [file]] = [predecessorOf(store.view, copy), this.#filesOf(copy)];
+    if (!earlier || (file && madeAtMs(file) >= earlier.lastUsedAtMs)) return;
+    const age = (atMs: number): string => humanDuration(clock.now() - atMs).toLowerCase();
+    const lack = file
+      ? `the latest backup of volume ${copy.name} is ${age(madeAtMs(file))} old`
+      : noBackup(copy);
+    throw new SwarmError(
+      "not-found",
+      `${lack}, but node ${earlier.hostname} has a${file ? " newer" : "n earlier"} copy from before a move` +
+        `${earlier.lastUsedAtMs > 0 ? `, last used ${age(earlier.lastUsedAtMs)} ago` : ""}. ` +
+        `To go on with that: swarm volume choose ${shellWord(copy.name)} --node ${shellWord(earlier.hostname)}`,
+    );
   }
 
   #warn(message: string): void {
@@ -205,6 +225,6 @@ export async function recoverNode(
       failures.push(error.code === "not-found" ? error.message : `${names}: ${error.message}`);
     });
   if (failures.length === 0) return;
-  const text = `not all volumes of node ${request.node} are back: ${failures.join("; ")}. See "swarm volume backups", and then run "swarm volume recover ${shellWord(request.node)}" again`;
+  const text = `not all volumes of node ${request.node} are back:\n${failures.map((one) => `  ${one}\n`).join("")}"swarm volume backups" lists the backups. To try again: swarm volume recover ${shellWord(request.node)}`;
   throw new SwarmError("failed-precondition", text);
 }

@@ -159,6 +159,29 @@ describe("backups of volumes on the leader", () => {
       assert.equal(world.copy("m1", "data").state, State.SUPERSEDED);
     });
 
+    for (const isNewer of [true, false])
+      it(`${isNewer ? "not " : ""}over a copy that a move has left, if that is ${isNewer ? "newer" : "older"} than the backup`, async () => {
+        await world.fill("w2", "data", "row moved");
+        const lastUsedAtMs = world.clock.now() + (isNewer ? 60_000 : -60_000);
+        const { dataId } = world.copy("w1", "data");
+        await world.store.update((tx) =>
+          tx.update("volumeCopy", {
+            ...world.copy("w2", "data"),
+            dataId,
+            lastUsedAtMs,
+            state: State.SUPERSEDED,
+          }),
+        );
+        await world.lose("w1");
+        world.clock.set(120_000);
+        const result = await recover().then(() => "done", String);
+        assert.match(
+          result,
+          isNewer ? /node w2 has a newer copy[^]*choose data --node w2/ : /^done$/,
+        );
+        assert.equal(world.rowsOn("w2")["data"], isNewer ? "row moved" : "row 1");
+      });
+
     it("from an older backup if the latest is damaged", async () => {
       await world.fill("w1", "data", "row 2");
       await world.backUp("db", "w1", "data");
@@ -195,7 +218,7 @@ describe("backups of volumes on the leader", () => {
       await world.lose("w1");
       await assert.rejects(recover(), /volume out has no backup.*--partial/);
       assert.deepEqual(world.rowsOn("w2"), {});
-      await assert.rejects(recover({ partial: true }), /volume out has no backup\. /);
+      await assert.rejects(recover({ partial: true }), /volume out has no backup\n/);
       assert.deepEqual(world.rowsOn("w2"), { data: "row 1" });
     });
   });
