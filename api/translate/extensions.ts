@@ -190,8 +190,13 @@ function readVolumeBackup(labels: ExtensionLabels): VolumeBackup | null {
   const [cron, timeZone, command] = [take("schedule"), take("time-zone"), take("command")];
   const [keep, stop] = [take("keep"), readFlag(labels, "backup.stop")];
   if (cron === "") {
-    if (timeZone || command || keep || stop)
-      throw badRequest(`the labels ${PREFIX}backup.… need ${PREFIX}backup.schedule`);
+    const set = Object.entries({ "time-zone": timeZone, command, keep, stop }).flatMap(
+      ([name, value]) => (value ? [`${PREFIX}backup.${name}`] : []),
+    );
+    if (set.length > 0)
+      throw badRequest(
+        `the labels ${PREFIX}backup.… need ${PREFIX}backup.schedule: set that, or remove ${set.join(", ")}`,
+      );
     return null;
   }
   if (!/^(?:[1-9]\d{0,3})?$/.test(keep))
