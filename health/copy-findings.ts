@@ -66,7 +66,7 @@ function left(
   if (now && copies.every(({ DataID }) => DataID === now.DataID))
     return {
       Code: "volumes-left-behind",
-      Cause: `${userName(user)} runs on a backup of local volume ${old.Name}`,
+      Cause: `${userName(user)} goes on from a backup of local volume ${old.Name}`,
       Evidence:
         `what it wrote after that backup is only on ${describeAll(copies, facts.nowMs)}. ` +
         `If that node is back, this returns to its data: ${choose(old)}`,
@@ -83,19 +83,30 @@ function left(
   };
 }
 
-function gone(copy: NodeVolume, user: User, facts: Facts): Words {
+/** Names the superseded copies that a replica could go back to; empty if there are none. */
+function olderCopies(all: readonly NodeVolume[], { nowMs, nodes = [] }: Facts): string {
+  const older = all
+    .filter(({ State, NodeID }) => State === "superseded" && nodes.some(({ ID }) => ID === NodeID))
+    .toSorted((a, b) => Date.parse(b.LastUsedAt ?? "") - Date.parse(a.LastUsedAt ?? "") || 0);
+  const [latest] = older;
+  if (!latest) return "";
+  return `Older data is on ${describeAll(older, nowMs)}. To go on with that: ${choose(latest)}. `;
+}
+
+function gone(copy: NodeVolume, user: User, all: readonly NodeVolume[], facts: Facts): Words {
   const [name, node] = [shellWord(copy.Name), shellWord(nodeOf(copy))];
+  const older = olderCopies(all, facts);
   if (copy.Trouble === "deleted")
     return {
       Code: "volume-deleted",
       Cause: `volume ${copy.Name} of ${userName(user)} was deleted directly on node ${nodeOf(copy)}`,
-      Evidence: `that was noticed ${ago(copy.DeletedAt, facts.nowMs).toLowerCase()}. To go on without its data: ${choose(copy)} --empty`,
+      Evidence: `that was noticed ${ago(copy.DeletedAt, facts.nowMs).toLowerCase()}. ${older}To go on without its data: ${choose(copy)} --empty`,
       Next: `swarm volume backups ${name}`,
     };
   return {
     Code: "volume-node-removed",
     Cause: `volume ${copy.Name} of ${userName(user)} is on node ${nodeOf(copy)}, which was removed`,
-    Evidence: `no other node has its data. To go on without it: swarm volume choose ${name} --node NODE --empty`,
+    Evidence: `no other node has its latest data. ${older}To go on without it: swarm volume choose ${name} --node NODE --empty`,
     Next: `swarm volume recover ${node}`,
   };
 }
@@ -109,7 +120,8 @@ function findingsOf(
     all.filter(({ Trouble }) => Trouble === trouble);
   const found: (readonly [string, Words])[] = [];
   for (const copy of [...having("deleted"), ...having("node-removed")])
-    for (const user of copy.Users.slice(0, 1)) found.push([user.Service, gone(copy, user, facts)]);
+    for (const user of copy.Users.slice(0, 1))
+      found.push([user.Service, gone(copy, user, all, facts)]);
   const leavers = having("left").flatMap(({ Users }) => Users.filter(({ HasLeft }) => HasLeft));
   for (const [name, user] of new Map(leavers.map((one) => [userName(one), one]))) {
     const copies = having("left").filter(({ Users }) =>

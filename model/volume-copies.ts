@@ -65,9 +65,9 @@ export function isOutdated({ state }: VolumeCopy): boolean {
   return state === State.SUPERSEDED || state === State.INCOMING;
 }
 
-/** Whether the copy was deleted, and has not been created again. */
-export function isDeleted({ lostAtMs, isPresent }: VolumeCopy): boolean {
-  return lostAtMs > 0 && !isPresent;
+/** Whether the copy was deleted, and has not been filled again. */
+export function isDeleted({ lostAtMs, isPresent, isEmpty }: VolumeCopy): boolean {
+  return lostAtMs > 0 && (!isPresent || isEmpty);
 }
 
 /** Whether there may be files in the copy, on its node's disk. A replica may have written some since the node's report. */

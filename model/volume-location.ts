@@ -118,7 +118,10 @@ export class Locator {
     // Services that constraints keep apart have independent data under one name.
     const isOthers = (copy: VolumeCopy): boolean =>
       liveClaims(copy, this.#lookup).some((claim) => claim.service !== service);
-    const meant = filled.filter((copy) => this.#fits(copy) || !isOthers(copy));
+    // Whether they would allow a node that was removed is not known.
+    const isApart = (copy: VolumeCopy): boolean =>
+      this.#lookup.node(copy.nodeId) !== undefined && !this.#fits(copy) && isOthers(copy);
+    const meant = filled.filter((copy) => !isApart(copy));
     const found = preferring(meant, (copy) => this.#fits(copy));
     // So have the replicas of one service, and any of their copies is as good as another.
     const isOfReplicas = (found[0]?.claims ?? []).some((first) =>

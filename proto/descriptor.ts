@@ -3769,6 +3769,10 @@ export const descriptor = JSON.parse(`{
         "isLocked": {
          "type": "bool",
          "id": 16
+        },
+        "instanceId": {
+         "type": "string",
+         "id": 17
         }
        },
        "nested": {
@@ -6118,6 +6122,10 @@ export const descriptor = JSON.parse(`{
         "isRemote": {
          "type": "bool",
          "id": 241
+        },
+        "instanceId": {
+         "type": "string",
+         "id": 248
         },
         "changedAtMs": {
          "type": "int64",

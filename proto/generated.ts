@@ -1882,6 +1882,8 @@ export interface VolumeCopy {
   readonly lostAtMs: number;
   /** Whether an operation keeps new tasks away from it. */
   readonly isLocked: boolean;
+  /** From the latest report of its node; empty = not known. It changes if the volume is deleted and created again, and stays if its machine joins as another node. */
+  readonly instanceId: string;
 }
 
 export interface Network {
@@ -2667,6 +2669,7 @@ export interface NodeVolume {
   /** As in VolumeCopy. */
   readonly isEmpty: boolean;
   readonly isRemote: boolean;
+  readonly instanceId: string;
   /** The latest change of a file in it; 0 = not measured. */
   readonly changedAtMs: number;
   /** Added by the leader. */

@@ -4,11 +4,16 @@ import type { VolumeCopy } from "./generated.ts";
 const DIGEST_CHARS = 16;
 
 /** What a node reports of each named volume. */
-export type ReportedVolume = Pick<VolumeCopy, "runtime" | "name" | "isEmpty" | "isRemote">;
+export type ReportedVolume = Pick<
+  VolumeCopy,
+  "runtime" | "name" | "isEmpty" | "isRemote" | "instanceId"
+>;
 
 /** Equal for equal reports, in any order. A node sends it with its heartbeats, and the leader compares it with the records. */
 export function volumesDigest(volumes: readonly ReportedVolume[]): string {
-  const lines = volumes.map((one) => `${one.runtime} ${one.name} ${one.isEmpty} ${one.isRemote}`);
+  const lines = volumes.map(
+    (one) => `${one.runtime} ${one.name} ${one.isEmpty} ${one.isRemote} ${one.instanceId}`,
+  );
   const hash = createHash("sha256").update(lines.toSorted().join("\n"));
   return hash.digest("base64url").slice(0, DIGEST_CHARS);
 }

@@ -10,6 +10,7 @@ import { make } from "../../proto/codec.ts";
 import type { ListVolumesWork, NodeVolume } from "../../proto/generated.ts";
 import type { StoredVolume, VolumeStore } from "../runtime/node-data.ts";
 import { listSettled } from "../runtime/volume-swap.ts";
+import { instanceIdOf } from "./instance-id.ts";
 import { runTool } from "./tool.ts";
 
 /** du could not read a file: it has vanished meanwhile. */
@@ -44,6 +45,14 @@ async function isEmpty({ path }: StoredVolume): Promise<boolean> {
   }
 }
 
+async function contentOf(
+  volume: StoredVolume,
+): Promise<Pick<NodeVolume, "isEmpty" | "instanceId">> {
+  const hasNothing = await isEmpty(volume);
+  const path = isAnonymousName(volume.name) ? "" : volume.path;
+  return { isEmpty: hasNothing, instanceId: await instanceIdOf(path, hasNothing) };
+}
+
 /** The volumes of all runtimes. */
 export async function listVolumes(
   { name, withSizes }: Pick<ListVolumesWork, "name" | "withSizes">,
@@ -61,7 +70,7 @@ export async function listVolumes(
           isLocal: found.path !== "",
           isMounted: found.isMounted,
           hasStoppedContainer: found.hasStoppedContainer ?? false,
-          isEmpty: await isEmpty(found),
+          ...(await contentOf(found)),
           isRemote: found.isRemote,
           ...found.mount,
         }),

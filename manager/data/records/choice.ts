@@ -188,7 +188,7 @@ class Chooser {
 
   #retire(copy: VolumeCopy): readonly VolumeCopy[] {
     if (this.#live(copy).length > 0) return [copy];
-    if (isDeleted(copy)) {
+    if (isDeleted(copy) || !this.#lookup.node(copy.nodeId)) {
       this.#draft.remove(copy);
       return [];
     }

@@ -11,8 +11,14 @@ import { VolumeCopyState as State, type VolumeCopy } from "../../../proto/genera
 import type { Transaction } from "../../store/transaction.ts";
 import { CopyDraft, placeOf, type PlacedVolume } from "./copy-draft.ts";
 
-/** A copy that an operation has just filled. */
-const FILLED = { state: State.CURRENT, isPresent: true, isEmpty: false, lostAtMs: 0 } as const;
+/** A copy that an operation has just filled, and perhaps created again. */
+const FILLED = {
+  state: State.CURRENT,
+  isPresent: true,
+  isEmpty: false,
+  lostAtMs: 0,
+  instanceId: "",
+} as const;
 
 /**
  * `current` has gone back to an earlier state of its data, so its outdated copies may have more than it has. They lose

@@ -3,9 +3,12 @@ import { STACK_LABEL } from "../../../lib/docker-api/labels.ts";
 import { isAnonymousName, isIncomingName, isReplacedName } from "../../../lib/local-volume.ts";
 import {
   activeClaims,
+  claimOf,
   copyId,
+  isDeleted,
   isOutdated,
   liveClaims,
+  volumeKey,
   withClaims,
 } from "../../../model/volume-copies.ts";
 import { nodeScopeOf } from "../../../model/volume-mounts.ts";
@@ -41,10 +44,12 @@ function stateByName({ name }: VolumeName): State {
   return isReplacedName(name) ? State.SUPERSEDED : State.CURRENT;
 }
 
-function found(copy: VolumeCopy, { isEmpty, isRemote, labels }: NodeVolume): VolumeCopy {
-  const state = copy.meta ? copy.state : stateByName(copy);
+function found(copy: VolumeCopy, listed: NodeVolume, { newId }: Moment): VolumeCopy {
+  const { isEmpty, isRemote, instanceId, labels } = listed;
+  // Backups of new data must not push out those of the deleted data.
+  const dataId = isDeleted(copy) && !isEmpty ? newId() : copy.dataId;
   const owner = copy.owner || (labels[STACK_LABEL] ?? "");
-  const next = { ...copy, state, owner, isPresent: true, isEmpty, isRemote };
+  const next = { ...copy, owner, dataId, isPresent: true, isEmpty, isRemote, instanceId };
   // Nothing was left behind in a copy that a task has never filled.
   const hasNothing = isRemote || (isEmpty && copy.lastUsedAtMs === 0);
   return hasNothing ? withClaims(next, activeClaims(next)) : next;
@@ -61,6 +66,34 @@ function missing(copy: VolumeCopy, draft: CopyDraft, nowMs: number): VolumeCopy 
   return claims.some(({ hasLeft }) => !hasLeft) ? { ...copy, isPresent: false } : undefined;
 }
 
+/** Takes over the record that the volume had before its machine was removed from the swarm and joined again. */
+function rejoined(copy: VolumeCopy, instanceId: string, draft: CopyDraft): VolumeCopy {
+  const { view } = draft;
+  const earlier = [...view.volumeCopy.by("volume", volumeKey(copy))].find(
+    (other) => other.instanceId === instanceId && !view.node.get(other.nodeId),
+  );
+  if (!earlier) return copy;
+  draft.remove(earlier);
+  const { state, owner, dataId } = earlier;
+  const lastUsedAtMs = Math.max(earlier.lastUsedAtMs, copy.lastUsedAtMs);
+  const claims = [...earlier.claims.filter((claim) => !claimOf(copy, claim)), ...copy.claims];
+  return withClaims({ ...copy, state, owner, dataId, lastUsedAtMs }, claims);
+}
+
+/** The record that belongs to the listed volume, which may not be the one that `copy` was made for. */
+function identified(
+  copy: VolumeCopy,
+  { instanceId }: NodeVolume,
+  draft: CopyDraft,
+  moment: Moment,
+): VolumeCopy {
+  if (instanceId === "" || instanceId === copy.instanceId) return copy;
+  if (copy.instanceId === "") return rejoined(copy, instanceId, draft);
+  // It was deleted and created again since the last report.
+  if (copy.isEmpty || isOutdated(copy)) return copy;
+  return missing(copy, draft, moment.nowMs) ?? withClaims({ ...copy, dataId: moment.newId() }, []);
+}
+
 /** Adds the differences to the draft, until that is full. Returns whether it has all of them. */
 export function noteReport(report: NodeReport, draft: CopyDraft, moment: Moment): boolean {
   const { nodeId, runtimes, name, version, isBusy } = report;
@@ -71,8 +104,10 @@ export function noteReport(report: NodeReport, draft: CopyDraft, moment: Moment)
   for (const one of report.volumes) {
     if (!one.volume || isAnonymousName(one.volume.name)) continue;
     listed.add(copyId(nodeId, one.volume));
-    const copy = draft.getOrMake({ nodeId, volume: one.volume }, moment.newId);
-    if (versionOf(copy) <= version) draft.put({ ...found(copy, one), hostname });
+    const known = draft.getOrMake({ nodeId, volume: one.volume }, moment.newId);
+    if (versionOf(known) > version) continue;
+    const copy = known.meta ? known : { ...known, state: stateByName(known) };
+    draft.put({ ...found(identified(copy, one, draft, moment), one, moment), hostname });
     if (draft.size >= RECORD_CHANGES_MAX) return false;
   }
   const { volumeCopy: table } = draft.view;

@@ -135,7 +135,9 @@ class MountUse {
     for (const other of used) draft.put(claimed(other, replica, true));
     if (others.length === 0 && !claimOf(copy, replica)) this.#noteLeft();
     // The runtime has created a deleted volume again.
-    const fresh = isDeleted(copy) ? { dataId: newId(), isPresent: true, isEmpty: true } : {};
+    const fresh = isDeleted(copy)
+      ? { dataId: newId(), isPresent: true, isEmpty: true, instanceId: "" }
+      : {};
     draft.put({ ...claimed(copy, replica, false), ...fresh, lastUsedAtMs: nowMs });
   }
 

@@ -36,7 +36,10 @@ function unclearAmong(view: StoreView, copies: readonly VolumeCopy[]): readonly 
   const [first] = filled;
   if (!first || filled.length < 2 || filled.some(isNodeOwn)) return [];
   if (isAwaited(view, first)) return filled;
-  const unclaimed = filled.filter(({ claims }) => claims.length === 0);
+  // A copy that was left behind is not forgotten with its service while another one mounts the volume.
+  const unclaimed = filled.filter(
+    (copy) => activeClaims(copy).length === 0 && neededBy(view, copy).length === 0,
+  );
   const [used, other] = filled.filter((copy) => activeClaims(copy).length > 0);
   if (unclaimed.length === 0 || other || mayBeNeededBy(view, first).length === 0) return [];
   return used ? [used, ...unclaimed] : unclaimed;

@@ -38,6 +38,8 @@ export class RecordCluster {
   modules!: DataModules;
   /** How often nodes have been asked for their volumes. */
   lists = 0;
+  /** What nodes report of their volumes beyond the name, by `NODE/NAME`. */
+  readonly details = new Map<string, { readonly instanceId: string; readonly isEmpty?: boolean }>();
   readonly #disks = new Map<string, Set<string>>();
   #services = 0;
 
@@ -91,7 +93,11 @@ export class RecordCluster {
   async *#answer(nodeId: string) {
     this.lists++;
     const volumes = [...this.disk(nodeId)].map((name) =>
-      make("NodeVolume", { volume: { runtime: "docker", name }, isLocal: true }),
+      make("NodeVolume", {
+        volume: { runtime: "docker", name },
+        isLocal: true,
+        ...this.details.get(`${nodeId}/${name}`),
+      }),
     );
     yield await Promise.resolve({
       kind: "inventory" as const,
@@ -109,6 +115,8 @@ export class RecordCluster {
         name,
         isEmpty: false,
         isRemote: false,
+        instanceId: "",
+        ...this.details.get(`${id}/${name}`),
       }));
       this.modules.records.onHeartbeat(id, volumesDigest(volumes));
     }

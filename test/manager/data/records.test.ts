@@ -298,7 +298,12 @@ describe("the records of local volumes", () => {
     assert.deepEqual(cluster.places("db"), ["node2"]);
     assert.deepEqual(
       findings().map(({ Cause, Next }) => [Cause, Next]),
-      [["db.1 runs on a backup of local volume data", "swarm volume choose data --node node2"]],
+      [
+        [
+          "db.1 goes on from a backup of local volume data",
+          "swarm volume choose data --node node2",
+        ],
+      ],
     );
     await cluster.choose("node2");
     assert.deepEqual(findings(), []);
@@ -326,6 +331,85 @@ describe("the records of local volumes", () => {
     );
     await cluster.choose("node3");
     assert.deepEqual(cluster.copies(), ["data node3 current db.1"]);
+  });
+
+  for (const isEmpty of [true, false])
+    it(`notice a volume that was replaced by ${isEmpty ? "an empty" : "another"} one between two reports`, async () => {
+      await waitPolicy();
+      cluster.details.set("node3/data", { instanceId: "first" });
+      await createOn("node3", "db");
+      await cluster.scale("db", 0);
+      const [before] = cluster.listed();
+      cluster.details.set("node3/data", { instanceId: "second", isEmpty });
+      await cluster.settle();
+      await cluster.scale("db", 1);
+      assert.deepEqual(
+        findings().map(({ Code }) => Code),
+        ["volume-deleted"],
+      );
+      assert.match(cluster.places("db").join(), isEmpty ? /its volume was deleted/ : /^node3$/);
+      // Other data has other backups.
+      assert.equal(cluster.listed()[0]?.DataID === before?.DataID, isEmpty);
+      await cluster.choose("node3");
+      assert.deepEqual(
+        [cluster.copies(), cluster.places("db")],
+        [["data node3 current db.1"], ["node3"]],
+      );
+    });
+
+  for (const isSame of [true, false])
+    it(`${isSame ? "follow" : "are not taken over by another"} disk ${isSame ? "that joins again" : "with that name"} after its node was removed`, async () => {
+      await waitPolicy();
+      cluster.details.set("node3/data", { instanceId: "first" });
+      await createOn("node3", "db");
+      const node = cluster.harness.store.view.node.resolve("node3");
+      await removeNode("node3");
+      cluster.disk("node4").add("data");
+      cluster.details.set("node4/data", {
+        instanceId: isSame ? "first" : "other",
+        isEmpty: !isSame,
+      });
+      await cluster.harness.store.update((tx) =>
+        tx.create("node", { ...node, id: "node4", meta: null }),
+      );
+      await cluster.settle();
+      await cluster.settle();
+      assert.deepEqual(
+        cluster.copies(),
+        isSame
+          ? ["data node4 current db.1"]
+          : ["data node3 current db.1 !node-removed", "data node4 current"],
+      );
+    });
+
+  it("name the older copy when the node with the current one is removed", async () => {
+    await failOver();
+    await cluster.choose("node2");
+    await waitPolicy();
+    await removeNode("node2");
+    assert.match(
+      findings()[0]?.Evidence ?? "",
+      /Older data is on node node3 .*choose data --node node3\./,
+    );
+  });
+
+  it("keep a new service waiting for the data of another on a removed node, if that is the policy", async () => {
+    await waitPolicy();
+    await createOn("node3", "db");
+    await removeNode("node3");
+    await cluster.create("report", { mode: "job" });
+    assert.match(cluster.places("report").join(), /on a node that was removed/);
+  });
+
+  it("report a copy that a removed service has left behind, while another one mounts the volume", async () => {
+    await failOver();
+    await cluster.remove("db");
+    assert.deepEqual(findings(), []);
+    await cluster.create("other");
+    assert.deepEqual(
+      [cluster.places("other"), findings().map(({ Code }) => Code)],
+      [["node2"], ["volume-copies-unclear"]],
+    );
   });
 
   it("forget one that no service needs, and a task that was rejected", async () => {

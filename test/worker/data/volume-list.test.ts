@@ -1,0 +1,38 @@
+import assert from "node:assert/strict";
+import fs from "node:fs";
+import os from "node:os";
+import path from "node:path";
+import { listVolumes } from "../../../worker/data/volume-list.ts";
+import { Volumes } from "../../../worker/runtime/process/volumes.ts";
+
+describe("the id of a listed volume", () => {
+  const { signal } = new AbortController();
+  let root = "";
+  const open = (dir = "disk") => new Volumes(path.join(root, dir));
+  const idOn = async (dir?: string) =>
+    (await listVolumes({ name: "", withSizes: false }, [open(dir)], signal))[0]?.instanceId;
+
+  beforeEach(async () => {
+    root = fs.mkdtempSync(path.join(os.tmpdir(), "volume-list-"));
+    await open().create("data", {});
+  });
+  afterEach(() => fs.rmSync(root, { recursive: true }));
+
+  it("is the same in lists that are made at once, and on a copy of the disk", async () => {
+    const ids = await Promise.all([idOn(), idOn()]);
+    fs.cpSync(path.join(root, "disk"), path.join(root, "copy"), {
+      recursive: true,
+      verbatimSymlinks: true,
+    });
+    assert.match(ids[0] ?? "", /^[\w-]{36}$/);
+    assert.deepEqual([ids[1], await idOn("copy")], [ids[0], ids[0]]);
+    assert.deepEqual(fs.readdirSync(path.join(root, "disk/data/_data")), []);
+  });
+
+  it("changes when the volume is deleted and created again", async () => {
+    const before = await idOn();
+    await open().remove("data");
+    await open().create("data", {});
+    assert.notEqual(await idOn(), before);
+  });
+});
