@@ -10,6 +10,7 @@ import {
   type VolumeCopy,
 } from "../proto/generated.ts";
 import { nodeFits } from "./constraint.ts";
+import { importedNode } from "./imported.ts";
 import { hasLocalVolume } from "./task-data.ts";
 import { isDrained, type NodeLookup } from "./task-state.ts";
 import { isDeleted } from "./volume-copies.ts";
@@ -62,6 +63,12 @@ export function waitsFor(ctx: DataContext, host: Node): boolean {
   const { constraints = [], scheduler = "" } = spec?.placement ?? {};
   if (scheduler !== "" || isDrained(host) || !nodeFits(host, constraints)) return false;
   return !ctx.isGivenUp(host.id, spec);
+}
+
+/** The binding of a slot that has not run yet to its node in the swarm that it is imported from, if it waits for that. */
+export function importedBinding(ctx: DataContext, slot: number): Binding | undefined {
+  const node = ctx.node(importedNode(ctx.service, slot));
+  return node && waitsFor(ctx, node) ? { ...UNBOUND, volumeNodeId: node.id } : undefined;
 }
 
 function leaving(copy: VolumeCopy | undefined): LeftVolumes | null {

@@ -1592,6 +1592,10 @@ export const descriptor = JSON.parse(`{
         "checkOnly": {
          "type": "bool",
          "id": 210
+        },
+        "imported": {
+         "type": "Imported",
+         "id": 240
         }
        }
       },

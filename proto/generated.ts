@@ -1040,6 +1040,8 @@ export interface PlanServiceRequest {
   readonly spec: ServiceSpec | null;
   /** Only validates the spec; the response is empty. */
   readonly checkOnly: boolean;
+  /** As in CreateServiceRequest, for a new service. */
+  readonly imported: Imported | null;
 }
 
 /** Forecast of the effects if the service were written now. Nothing is written. */

@@ -2,6 +2,7 @@ import type { ApiRequest } from "../api-request.ts";
 import { empty, json, param, type Reply, type Route } from "../route.ts";
 import { planJson, verdictsJson, whatIfJson } from "../translate/forecast.ts";
 import { moveJson } from "../translate/move.ts";
+import { readImported } from "../translate/service.ts";
 import { withSwarmNetworks } from "../local/swarm-networks.ts";
 import { findService, readSpec } from "./services.ts";
 
@@ -26,7 +27,8 @@ async function plan(request: ApiRequest): Promise<Reply> {
   const id = ref === "" ? "" : (await findService(request, ref)).id;
   const spec = await withSwarmNetworks(request, readSpec(request).spec);
   const checkOnly = request.query.get("check") === "true";
-  return json(planJson(await control.planService({ id, spec, checkOnly }, request.call)));
+  const imported = readImported(request.body.object("Imported"));
+  return json(planJson(await control.planService({ id, spec, checkOnly, imported }, request.call)));
 }
 
 /** Predicts which services survive the loss of the nodes in `?down=a,b`. */

@@ -41,6 +41,7 @@ import { stateOf } from "../../model/task-state.ts";
 import { staysWithData } from "../../model/volume-binding.ts";
 import { dataOn, dataRulesOf } from "./volume-forecast.ts";
 import { clusterMounts } from "../../model/workload.ts";
+import { checkImported } from "./validate/imported.ts";
 
 function verdictOf(task: Task, { info, lacks }: Verdict): NodeVerdict {
   return make("NodeVerdict", {
@@ -146,7 +147,11 @@ async function planService(
         registryAuthFromPrevious: false,
         isProven: true,
       })
-    : make("Service", { id: newId(random), spec: withUserScale(spec, null).spec });
+    : make("Service", {
+        id: newId(random),
+        spec: withUserScale(spec, null).spec,
+        imported: checkImported(request.imported, spec, store.view),
+      });
   if (!nodes) return make("PlanServiceResponse");
   const present = [...store.view.task.by("service", planned.id)].filter(isActive);
   const isDirty = dirtyTest(planned, (id) => store.view.node.get(id));

@@ -1,6 +1,11 @@
 /** What the records of local volumes add to a forecast. */
 import { gracesOf, isGivenUp } from "../../model/graces.ts";
-import { bindingTo, staysWithData, type DataContext } from "../../model/volume-binding.ts";
+import {
+  bindingTo,
+  importedBinding,
+  staysWithData,
+  type DataContext,
+} from "../../model/volume-binding.ts";
 import { holdsData, isOutdated, liveClaims } from "../../model/volume-copies.ts";
 import { Locator } from "../../model/volume-location.ts";
 import type { Service } from "../../proto/generated.ts";
@@ -23,7 +28,9 @@ export function dataRulesOf(
   };
   const locator = new Locator(service, volumeLookupOf(view));
   return {
-    bindingOf: (slot) => bindingTo(ctx, locator.locate(slot), false),
+    bindingOf: (slot) =>
+      (service.meta ? undefined : importedBinding(ctx, slot)) ??
+      bindingTo(ctx, locator.locate(slot), false),
     staysWithData: staysWithData(ctx),
   };
 }

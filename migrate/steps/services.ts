@@ -46,15 +46,24 @@ export async function newIdsOf(move: Move, manager: Api): Promise<NewIds> {
   };
 }
 
+function newNodeId(move: Move, ids: NewIds, hostname: string): string {
+  return (hostname && ids.nodes.get(move.node(hostname).id)) ?? "";
+}
+
 /** Lets Skep validate each service and forecast its placement, while Docker still runs it. */
 export async function checkServices(move: Move): Promise<void> {
   const manager = await move.newManager();
   const ids = await newIdsOf(move, manager);
-  const check = async ({ spec, runningOn }: MovedService): Promise<void> => {
+  const check = async (service: MovedService): Promise<void> => {
+    const { spec, runningOn, slots } = service;
+    // Without the hosts of its data, a stale volume of the same name would make the replica wait.
+    const SlotNodes = hasData(service)
+      ? slots.map((hostname) => newNodeId(move, ids, hostname))
+      : [];
     const call = {
       method: "POST",
       path: "/skep/v1/services/plan",
-      body: withoutRoles(translateSpec(spec, ids)),
+      body: { ...withoutRoles(translateSpec(spec, ids)), Imported: { SlotNodes } },
     } as const;
     const { Placements, Explanation } = await manager.request<ServicePlan>(call);
     const placed = Placements.reduce((sum, { Tasks }) => sum + Tasks, 0);
@@ -169,8 +178,7 @@ export async function startServices(move: Move): Promise<void> {
     listServices(manager, {}, false),
   ]);
   const logins = move.record.settings.withRegistryAuth ? await work.readLogins() : undefined;
-  const nodeIdOf = (hostname: string): string =>
-    (hostname && ids.nodes.get(move.node(hostname).id)) ?? "";
+  const nodeIdOf = (hostname: string): string => newNodeId(move, ids, hostname);
   const names = new Set(present.map(({ Spec }) => Spec.Name));
   const missing = snapshot.services.filter(({ name }) => !names.has(name));
   const stuck = await stillRunning(move, missing);

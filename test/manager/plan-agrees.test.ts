@@ -100,7 +100,7 @@ describe("what a plan says of an update", () => {
         const before = new Set(cluster.running(id).map((task) => task.id));
         const spec = specOf(of as Fields<ServiceSpec>, changes);
 
-        const planned = await api.planService({ id, spec, checkOnly: false }, call);
+        const planned = await api.planService({ id, spec, checkOnly: false, imported: null }, call);
         const version = cluster.service(id).meta?.version ?? null;
         await api.updateService({ ...make("UpdateServiceRequest"), id, spec, version }, call);
         const isCurrent = upToDate(() => cluster.store.view);

@@ -1,13 +1,12 @@
 /** Where the data of a slot is, and whether its next task has to run there. */
 import { endOfWait } from "../../../model/end-of-wait.ts";
-import { importedNode } from "../../../model/imported.ts";
 import { hasLocalVolume } from "../../../model/task-data.ts";
 import { isWanted } from "../../../model/task-state.ts";
 import {
   bindingTo,
+  importedBinding,
   isSticky,
   UNBOUND,
-  waitsFor,
   type Binding,
   type DataContext,
 } from "../../../model/volume-binding.ts";
@@ -76,8 +75,8 @@ export function bindingOf(
   if (slot === 0) return UNBOUND;
   const locations = goesByRecords(ctx, tasks) ? ctx.locator.locate(slot) : undefined;
   const hasRun = tasks.some(hasStarted) || locations?.some(({ own }) => own);
-  const first = hasRun ? undefined : ctx.node(importedNode(ctx.service, slot));
-  if (first && !mayLeave && waitsFor(ctx, first)) return { ...UNBOUND, volumeNodeId: first.id };
+  const first = hasRun || mayLeave ? undefined : importedBinding(ctx, slot);
+  if (first) return first;
   if (!locations) return bindingByTasks(ctx, tasks, successor);
   const recorded = bindingTo(ctx, locations, mayLeave);
   if (recorded) return recorded;

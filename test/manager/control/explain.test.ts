@@ -228,7 +228,10 @@ describe("control: what would happen", () => {
   });
 
   const plan = async (id: string, spec: ServiceSpec) => {
-    const answer = await harness.api.planService({ id, spec, checkOnly: false }, harness.call);
+    const answer = await harness.api.planService(
+      { id, spec, checkOnly: false, imported: null },
+      harness.call,
+    );
     const { kept, replaced, removed, waiting, explanation } = answer;
     const shares = Object.fromEntries(answer.placements.map((p) => [p.nodeId, p.tasks]));
     return { kept, replaced, removed, waiting, explanation, shares };

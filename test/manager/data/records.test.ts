@@ -133,6 +133,18 @@ describe("the records of local volumes", () => {
     });
   });
 
+  it("let a forecast put an imported replica on its node, although another has a stale copy", async () => {
+    for (const node of ["node1", "node2"]) cluster.disk(node).add("data");
+    await cluster.settle();
+    await cluster.create("db", { replicas: 0 });
+    const planned = { ...cluster.service("db"), meta: null };
+    const imported = make("Imported", { slotNodes: ["node2"] });
+    const bound = [planned, { ...planned, imported }].map(
+      (service) => dataRulesOf(service, cluster.harness.store.view).bindingOf(1)?.volumeNodeId,
+    );
+    assert.deepEqual(bound, ["", "node2"]);
+  });
+
   describe("know independent data under one name", () => {
     it("of a global service, which binds no other", async () => {
       await cluster.create("agent", { mode: "global" });
