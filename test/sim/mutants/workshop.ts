@@ -16,12 +16,21 @@ import { partOf, type Mutant } from "./mutant.ts";
 const ROOT = fileURLToPath(new URL("../../../", import.meta.url));
 
 /** Parts of the repository that are copied for a mutant; the others are shared. */
-const COPIED = ["raft", "manager", "model", "test/fakes", "test/seed.ts", "test/sim"];
-const CODE = ["lib", "proto", "ca", "worker"];
+const COPIED = [
+  "raft",
+  "manager",
+  "model",
+  "test/fakes",
+  "test/histories",
+  "test/seed.ts",
+  "test/sim",
+];
+const CODE = ["lib", "proto", "ca", "worker", "api", "client", "health"];
 const SHARED = [...CODE, "node_modules", "package.json", "tsconfig.json"];
 
 /** A copy of the repository with a mutant in it. */
 export interface Workshop {
+  readonly directory: string;
   /** The simulator in the copy. */
   readonly main: string;
   remove(): void;
@@ -58,6 +67,7 @@ export function plant(mutant: Mutant): Workshop {
       patched(sourceOf(mutant, file), mutant, file),
     );
   return {
+    directory,
     main: join(directory, "test/sim/main.ts"),
     remove: () => rmSync(directory, { recursive: true, force: true }),
   };

@@ -45,6 +45,8 @@ export interface WorkerWorld extends MachineWorld {
 export class SimWorker {
   readonly name: string;
   readonly networking: NodeNetworking;
+  /** Replaces fields of what its agent reports. */
+  readonly description: Partial<NodeDescription>;
   readonly programs: Programs;
   readonly clock: SimClock;
   readonly disk = new TaskDisk();
@@ -65,17 +67,20 @@ export class SimWorker {
       resources,
       networking,
       managers,
+      description = {},
     }: {
       readonly name: string;
       readonly resources: Resources;
       readonly networking: NodeNetworking;
       readonly managers: readonly string[];
+      readonly description?: Partial<NodeDescription>;
     },
     random: SeededRandom,
     world: WorkerWorld,
   ) {
     this.name = name;
     this.networking = networking;
+    this.description = description;
     this.#random = random;
     this.#world = world;
     this.#managers = managers;
@@ -85,6 +90,11 @@ export class SimWorker {
 
   get running(): boolean {
     return this.#life !== undefined;
+  }
+
+  /** The thread of its agent, while one is running. */
+  get lane(): Lane | undefined {
+    return this.#life?.lane;
   }
 
   start(): void {
@@ -234,6 +244,7 @@ class AgentLife implements Process {
         runtimes: ["docker"],
         networking: this.#worker.networking,
         departure: this.announcement.departure,
+        ...this.#worker.description,
       }),
     );
   }

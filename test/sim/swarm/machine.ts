@@ -34,6 +34,8 @@ export interface MachineWorld {
   readonly isCalm: () => boolean;
   /** Called at every start and end of a task's program. */
   readonly onChange: () => void;
+  /** Called when a machine creates the container of a task. */
+  readonly onCreate?: (task: Task) => void;
 }
 
 /** The programs that run on a machine. Like real ones, they outlive the agent that started them. */
@@ -68,6 +70,7 @@ export class Programs {
       const fate = fateOf(task, this.#random.split(task.id));
       body = { task, fate, running: false, starts: 0, exit: null, ended: new AutoResetEvent() };
       this.bodies.set(task.id, body);
+      this.#world.onCreate?.(task);
     }
     return body;
   }

@@ -1,0 +1,76 @@
+import assert from "node:assert/strict";
+import { SEED } from "../seed.ts";
+import { patched, sourceOf } from "../sim/mutants/workshop.ts";
+import { explore } from "./explore.ts";
+import { Tally } from "./history.ts";
+import { PLANTED_BUGS } from "./planted.ts";
+import { simulated } from "./sim/sim-world.ts";
+
+const HISTORIES = Number(process.env["SKEP_HISTORIES"] ?? 24);
+
+/** How often each must have happened in 100 histories: about half of the usual. A command counts only if it has succeeded. */
+const PER_HUNDRED_MIN: Readonly<Record<string, number>> = {
+  activate: 17,
+  backup: 16,
+  "backup expired": 18,
+  choose: 25,
+  "client killed": 11,
+  "damaged archive refused": 6,
+  "deploy job": 19,
+  "deploy side": 19,
+  drain: 10,
+  "drain with data": 6,
+  "finding names missing rows": 120,
+  "leader change": 2,
+  "leader killed": 9,
+  move: 17,
+  "node back": 28,
+  "node killed": 15,
+  "node lost": 18,
+  "node off": 19,
+  "node rm": 16,
+  "node silent": 10,
+  "policy start-empty": 25,
+  "policy sticky": 12,
+  "policy wait": 12,
+  prune: 13,
+  recover: 9,
+  redeploy: 6,
+  restore: 6,
+  rollback: 7,
+  "scale to 0": 17,
+  "scheduled backup": 30,
+  "stack rm": 10,
+  update: 38,
+  "volume rm of unused": 7,
+  "volume rm refused": 10,
+};
+
+describe("simulated histories of volumes", function () {
+  this.timeout(120_000 + HISTORIES * 2_000);
+
+  it(`lose no row, and hide none from its replica, in ${HISTORIES} histories`, async () => {
+    const tally = new Tally();
+    await explore(simulated(HISTORIES, SEED), tally);
+    // A few dozen histories of a fresh seed may lack any one thing, so the rates are for the fixed seed and for long runs.
+    // Even for that seed they scatter more, and count half.
+    const share = HISTORIES >= 500 ? HISTORIES / 100 : SEED === 1 ? HISTORIES / 200 : 0;
+    const least = Object.entries(PER_HUNDRED_MIN).map(
+      ([what, rate]) => [what, Math.floor(rate * share)] as const,
+    );
+    assert.deepEqual(tally.rarerThan([["history", HISTORIES], ...least]), []);
+    if (process.env["SKEP_HISTORIES"]) process.stdout.write(`        ${tally.toString()}\n`);
+  });
+
+  it("depend only on their seed", async () => {
+    const tallies = [new Tally(), new Tally()];
+    for (const tally of tallies) await explore(simulated(1, SEED), tally);
+    assert.equal(String(tallies[0]), String(tallies[1]));
+  });
+
+  for (const { mutant } of PLANTED_BUGS)
+    it(`have the planted bug ${mutant.name}, which fits the code as it is`, () => {
+      for (const { file } of mutant.patches)
+        assert.notEqual(patched(sourceOf(mutant, file), mutant, file), sourceOf(mutant, file));
+    });
+});

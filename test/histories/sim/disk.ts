@@ -1,0 +1,159 @@
+/** A node's volumes and backups in memory, and its answers to the leader. It follows worker/data, without tar and rsync. */
+import { SwarmError } from "../../../lib/errors.ts";
+import { incomingName, replacedName } from "../../../lib/local-volume.ts";
+import { make } from "../../../proto/codec.ts";
+import {
+  VolumeWorkStep as Step,
+  type AccessOutput,
+  type NodeVolume,
+  type NodeWork,
+  type StoredBackup,
+  type VolumeWork,
+} from "../../../proto/generated.ts";
+import { volumesDigest } from "../../../proto/volumes-digest.ts";
+import { backupOutputs } from "../../../worker/data/backup-work.ts";
+import type { BackupStore } from "../../../worker/runtime/node-data.ts";
+import { tarOf } from "../../fakes/tar.ts";
+import { rowsIn, rowText, type Disk } from "../world.ts";
+
+const RUNTIME = "docker";
+
+/** What a request runs in. */
+export interface Work {
+  readonly input: AsyncIterable<Uint8Array>;
+  readonly signal: AbortSignal;
+  /** Takes a moment, in which the node may be killed. Throws if the request was cancelled. */
+  readonly pause: () => Promise<void>;
+  readonly nowMs: () => number;
+  readonly isMounted: (name: string) => boolean;
+}
+
+async function collected(input: AsyncIterable<Uint8Array>): Promise<Buffer> {
+  const chunks: Uint8Array[] = [];
+  for await (const chunk of input) chunks.push(chunk);
+  return Buffer.concat(chunks);
+}
+
+function inventory(volumes: readonly NodeVolume[]): AccessOutput {
+  return {
+    kind: "inventory",
+    inventory: make("Inventory", { volumes, volumeRuntimes: [RUNTIME] }),
+  };
+}
+
+export class SimDisk implements Disk {
+  readonly volumes = new Map<string, readonly number[]>();
+  readonly backups = new Map<string, readonly number[]>();
+  readonly #files = new Map<string, { readonly backup: StoredBackup; readonly content: Buffer }>();
+
+  create(name: string): void {
+    if (!this.volumes.has(name)) this.volumes.set(name, []);
+  }
+
+  digest(): string {
+    const all = [...this.volumes].map(([name, rows]) => ({ name, isEmpty: rows.length === 0 }));
+    return volumesDigest(
+      all.map((one) => ({ ...one, runtime: RUNTIME, isRemote: false, instanceId: "" })),
+    );
+  }
+
+  async *answer(request: NodeWork, work: Work): AsyncIterable<AccessOutput> {
+    await work.pause();
+    if (request.kind === "volume") yield* this.#step(request.volume, work);
+    else if (request.kind === "backupFile")
+      yield* backupOutputs(request.backupFile, this.#store(), work.input, work.signal);
+    else if (request.kind === "listVolumes") {
+      const listed = this.#list(request.listVolumes.name, work);
+      await work.pause();
+      yield inventory(listed);
+    } else if (request.kind === "listImages") yield inventory([]);
+    else throw new SwarmError("unimplemented", "simulated nodes have no images");
+    await work.pause();
+  }
+
+  #list(only: string, { isMounted }: Work): readonly NodeVolume[] {
+    return [...this.volumes]
+      .filter(([name]) => only === "" || name === only)
+      .map(([name, { length }]) =>
+        make("NodeVolume", {
+          volume: { runtime: RUNTIME, name },
+          sizeBytes: length,
+          isLocal: true,
+          isEmpty: length === 0,
+          isMounted: isMounted(name),
+        }),
+      );
+  }
+
+  #rowsOf(name: string): readonly number[] {
+    const rows = this.volumes.get(name);
+    if (rows) return rows;
+    throw new SwarmError("not-found", `there is no volume ${name}`);
+  }
+
+  async *#step(request: VolumeWork, work: Work): AsyncIterable<AccessOutput> {
+    const { step, mustRest, overwrite } = request;
+    const name = request.volume?.name ?? "";
+    const incoming = incomingName(name);
+    const isWritten = step === Step.PREPARE || step === Step.COMMIT;
+    const mayRest = isWritten || step === Step.SEND || step === Step.EXPORT;
+    if ((step === Step.REMOVE || (mustRest && mayRest)) && work.isMounted(name))
+      throw new SwarmError("failed-precondition", `a container uses volume ${name}`);
+    const old = this.volumes.get(name) ?? [];
+    if (isWritten && !overwrite && old.length > 0)
+      throw new SwarmError("exists", `volume ${name} contains data already`);
+    if (step === Step.PREPARE) this.volumes.set(incoming, request.seed ? old : []);
+    else if (step === Step.REMOVE) this.volumes.delete(name);
+    else if (step === Step.DISCARD) this.volumes.delete(incoming);
+    else if (step === Step.COMMIT) yield await this.#commit(name, request, work);
+    else if (step === Step.SEND || step === Step.EXPORT) {
+      const rows = this.#rowsOf(name).map(rowText).join("");
+      yield { kind: "stdout", stdout: tarOf(rows === "" ? {} : { rows }) };
+    } else {
+      const rows = rowsIn(await collected(work.input));
+      const had = this.#rowsOf(incoming);
+      if (step !== Step.COMPARE) this.volumes.set(incoming, rows);
+      else if (had.join() !== rows.join()) throw new SwarmError("aborted", "the copy differs");
+    }
+  }
+
+  async #commit(name: string, { dropReplaced }: VolumeWork, work: Work): Promise<AccessOutput> {
+    const old = this.volumes.get(name) ?? [];
+    this.volumes.set(name, this.#rowsOf(incomingName(name)));
+    this.volumes.set(incomingName(name), []);
+    if (old.length === 0) return inventory([]);
+    let atMs = work.nowMs();
+    while (this.volumes.has(replacedName(name, atMs))) atMs += 1_000;
+    const kept = replacedName(name, atMs);
+    this.volumes.set(kept, old);
+    await work.pause();
+    if (dropReplaced) this.volumes.delete(kept);
+    return inventory(this.#list(kept, work));
+  }
+
+  #store(): BackupStore {
+    const files = this.#files;
+    return {
+      isChosen: false,
+      list: async (service) =>
+        [...files.values()]
+          .map(({ backup }) => backup)
+          .filter(({ id }) => service === "" || id.startsWith(`${service}.`)),
+      mustHaveRoom: () => Promise.resolve(),
+      write: async (backup, input) => {
+        const content = await collected(input);
+        files.set(backup.id, { backup: { ...backup, sizeBytes: content.length }, content });
+        this.backups.set(backup.id, rowsIn(content));
+      },
+      async *read(id) {
+        const file = files.get(id);
+        if (!file) throw new SwarmError("not-found", `there is no backup ${id}`);
+        yield file.content;
+      },
+      remove: async (id) => {
+        files.delete(id);
+        this.backups.delete(id);
+      },
+    };
+  }
+}

@@ -1,0 +1,187 @@
+/** The only manager of a simulated history. Its log stands in for Raft, which test/sim/raft covers. */
+import { removedNodeError } from "../../../ca/removed-node.ts";
+import { onAbort } from "../../../lib/abort.ts";
+import { AutoResetEvent } from "../../../lib/auto-reset-event.ts";
+import { SwarmError } from "../../../lib/errors.ts";
+import { silentLog } from "../../../lib/log.ts";
+import type { SeededRandom } from "../../../lib/random.ts";
+import type { BootstrapObject } from "../../../manager/control/bootstrap.ts";
+import { openControl } from "../../../manager/control/control.ts";
+import { leaderOnly } from "../../../manager/leader-link.ts";
+import { Leader } from "../../../manager/leader.ts";
+import { Store } from "../../../manager/store/store.ts";
+import type { Call, Caller } from "../../../proto/call.ts";
+import {
+  DispatcherService,
+  NetworkMapsService,
+  ReachBrokerService,
+  type ControlApi,
+  type DispatcherApi,
+} from "../../../proto/generated.ts";
+import type { RpcService } from "../../../proto/method.ts";
+import type { CommittedEntry, Proposed, RaftStatus } from "../../../raft/index.ts";
+import { Lane, SimClock, type Process } from "../../sim/raft/lane.ts";
+import type { Scheduler } from "../../sim/scheduler.ts";
+import type { Server } from "../../sim/swarm/wire.ts";
+import { MANAGER, type SimNode } from "./node.ts";
+
+/** The longest time until a proposal is committed, µs. */
+const COMMIT_MAX_US = 8_000;
+
+/** What outlives the manager's process. */
+export interface ManagerWorld {
+  readonly scheduler: Scheduler;
+  readonly epochMs: number;
+  readonly bootstrap: readonly BootstrapObject[];
+  readonly raft: { term: number; readonly log: CommittedEntry[] };
+  readonly node: (id: string) => SimNode;
+  readonly onViolation: (error: unknown) => void;
+}
+
+function notLeader(): never {
+  throw new SwarmError("not-leader", "this manager is not the leader");
+}
+
+/** One run of the manager: the real store, control API and leader. */
+export class SimManager implements Process, Server {
+  readonly name = MANAGER;
+  readonly scheduler: Scheduler;
+  readonly lane: Lane;
+  readonly store: Store;
+  readonly control: ControlApi;
+  readonly leader: Leader;
+  alive = true;
+  readonly #world: ManagerWorld;
+  readonly #random: SeededRandom;
+  readonly #proposals: { readonly data: Uint8Array; readonly done: (at: Proposed) => void }[] = [];
+  readonly #watchers = new Set<AutoResetEvent>();
+  readonly #members: RaftStatus["members"] = [];
+  #leading = 0;
+
+  constructor(random: SeededRandom, world: ManagerWorld) {
+    this.scheduler = world.scheduler;
+    this.lane = new Lane(this, "");
+    this.#world = world;
+    this.#random = random.split("raft");
+    const clock = new SimClock(world.scheduler, 0, world.epochMs).on(this.lane);
+    const store = new Store({ clock, random });
+    this.store = store;
+    store.apply(world.raft.log);
+    const raft = {
+      status: () => this.#status(),
+      watchStatus: (signal: AbortSignal) => this.#watch(signal),
+      propose: (data: Uint8Array) => this.#propose(data),
+      readBarrier: () => Promise.resolve(world.raft.log.length),
+      removeMember: () => Promise.resolve(),
+    };
+    store.attach(raft);
+    const modules = { clock, random, log: silentLog, store, raft };
+    this.control = openControl(modules);
+    const audit = { record: () => Promise.resolve() };
+    this.leader = new Leader(
+      { nodeId: MANAGER, bootstrap: world.bootstrap },
+      { ...modules, audit, csi: new Map(), readMetric: notLeader },
+    );
+    this.lane.guard(this.leader.run(new AbortController().signal));
+  }
+
+  fail(error: unknown): void {
+    if (this.alive) this.#world.onViolation(error);
+  }
+
+  lead(): void {
+    this.#setLeading(++this.#world.raft.term);
+  }
+
+  stepDown(): void {
+    while (this.#proposals.length > 0) this.#commit();
+    this.#setLeading(0);
+  }
+
+  /** Some of its open proposals are committed all the same. */
+  kill(): void {
+    const { log, term } = this.#world.raft;
+    this.alive = false;
+    this.#leading = 0;
+    for (const { data } of this.#proposals.splice(0, this.#random.int(this.#proposals.length + 1)))
+      log.push({ index: log.length + 1, term, data });
+  }
+
+  api(service: RpcService<unknown>, { nodeId }: Caller): object | undefined {
+    const [cluster] = this.store.view.cluster.all();
+    if (cluster?.blacklistedCertificates[nodeId]) throw removedNodeError(nodeId);
+    const { dispatcher, taskAccess } = this.leader;
+    const node = this.#world.node(nodeId);
+    if (!dispatcher || !taskAccess) notLeader();
+    if (service === NetworkMapsService) return dispatcher.networkMaps;
+    if (service === DispatcherService)
+      return {
+        ...leaderOnly(DispatcherService, () => dispatcher, notLeader),
+        heartbeat: (request, call) =>
+          dispatcher.heartbeat({ ...request, volumesDigest: node.digest() }, call),
+      } satisfies DispatcherApi;
+    if (service !== ReachBrokerService) return undefined;
+    const { lane } = this;
+    return {
+      // oxlint-disable-next-line require-yield -- the notices go to the simulated disk, not to the agent
+      async *listenReach(request: { readonly sessionId: string }, call: Call) {
+        const life = node.worker.lane;
+        for await (const notice of taskAccess.listenReach(request, call))
+          if (life?.alive && lane.alive) lane.guard(node.serve(notice, taskAccess, call));
+      },
+    };
+  }
+
+  #setLeading(term: number): void {
+    this.#leading = term;
+    for (const watcher of this.#watchers) watcher.set();
+  }
+
+  #status(): RaftStatus {
+    const { term, log } = this.#world.raft;
+    const [leading, members] = [this.#leading, this.#members];
+    const role = leading > 0 ? "leader" : "follower";
+    const progress = { commit: log.length, applied: log.length };
+    return {
+      id: 1,
+      term,
+      role,
+      leaderId: leading > 0 ? 1 : 0,
+      ...progress,
+      leading,
+      members,
+      removed: false,
+    };
+  }
+
+  async *#watch(signal: AbortSignal): AsyncIterable<RaftStatus> {
+    const changed = new AutoResetEvent();
+    const release = onAbort(signal, () => changed.set());
+    this.#watchers.add(changed);
+    try {
+      while (!signal.aborted) {
+        yield this.#status();
+        await changed.wait();
+      }
+    } finally {
+      release();
+      this.#watchers.delete(changed);
+    }
+  }
+
+  async #propose(data: Uint8Array): Promise<Proposed> {
+    if (this.#leading === 0) notLeader();
+    this.lane.after(this.#random.int(COMMIT_MAX_US), ["commit"], () => this.#commit());
+    return await new Promise((done) => void this.#proposals.push({ data, done }));
+  }
+
+  #commit(): void {
+    const { log, term } = this.#world.raft;
+    const proposal = this.#proposals.shift();
+    if (!proposal) return;
+    const entry = { index: log.length + 1, term, data: proposal.data };
+    log.push(entry);
+    this.store.apply([entry]);
+    proposal.done(entry);
+  }
+}

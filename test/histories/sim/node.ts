@@ -1,0 +1,151 @@
+/** A simulated node: the real agent, a disk in memory, and programs that write rows. */
+import { linked } from "../../../lib/abort.ts";
+import { isSwarmError, SwarmError } from "../../../lib/errors.ts";
+import type { SeededRandom } from "../../../lib/random.ts";
+import { NODE_FEATURES } from "../../../model/node-features.ts";
+import type { Call } from "../../../proto/call.ts";
+import { make } from "../../../proto/codec.ts";
+import type {
+  AccessNotice,
+  AccessOutput,
+  AccessRequest,
+  ReachBrokerApi,
+  ServeAccessRequest,
+  Task,
+} from "../../../proto/generated.ts";
+import { STORABLE } from "../../../proto/storable.ts";
+import { Feed } from "../../../manager/data/node-calls.ts";
+import { SimWorker, type WorkerWorld } from "../../sim/swarm/agent.ts";
+import { resourcesOf } from "../../sim/swarm/machine.ts";
+import { Violation } from "../../sim/violation.ts";
+import { volumeOf, type ClusterNode, type ServiceName, type Write } from "../world.ts";
+import { SimDisk, type Work } from "./disk.ts";
+
+/** The longest pause within a request, µs. */
+const PAUSE_MAX_US = 20_000;
+/** How often a node looks at its volumes for its heartbeats. */
+const LOOK_PERIOD_US = 10_000_000;
+
+export const MANAGER = "m1";
+
+export interface NodeWorld extends WorkerWorld {
+  /** Called when a node begins to serve a request. */
+  readonly onRequest: () => void;
+}
+
+function replicaOf({
+  serviceAnnotations,
+  slot,
+  jobIteration,
+}: Task): Pick<Write, "service" | "slot"> {
+  return { service: serviceAnnotations?.name as ServiceName, slot: jobIteration ? 1 : slot };
+}
+
+function mountOf(task: Task): string {
+  const { service, slot } = replicaOf(task);
+  return volumeOf(service, slot);
+}
+
+export class SimNode implements ClusterNode {
+  readonly id: string;
+  readonly hostname: string;
+  readonly disk = new SimDisk();
+  readonly worker: SimWorker;
+  readonly #world: NodeWorld;
+  readonly #random: SeededRandom;
+  #look = { atUs: -Infinity, digest: "" };
+
+  constructor({ id, hostname }: ClusterNode, random: SeededRandom, world: NodeWorld) {
+    this.id = id;
+    this.hostname = hostname;
+    this.#world = world;
+    this.#random = random.split("requests");
+    const options = {
+      name: id,
+      resources: resourcesOf(4, 8),
+      networking: make("NodeNetworking"),
+      managers: [MANAGER],
+      description: { hostname, features: NODE_FEATURES, storable: STORABLE },
+    };
+    const onCreate = (task: Task): void => this.disk.create(mountOf(task));
+    this.worker = new SimWorker(options, random, { ...world, onCreate });
+  }
+
+  /** What its next heartbeat says about its volumes. */
+  digest(): string {
+    const atUs = this.#world.scheduler.now;
+    if (atUs - this.#look.atUs >= LOOK_PERIOD_US) this.#look = { atUs, digest: this.disk.digest() };
+    return this.#look.digest;
+  }
+
+  write(nextRow: () => number): readonly Write[] {
+    return this.worker.programs.running().map((task) => {
+      const row = nextRow();
+      const seen = [...(this.disk.volumes.get(mountOf(task)) ?? []), row];
+      this.disk.volumes.set(mountOf(task), seen);
+      return { ...replicaOf(task), row, nodeId: this.id, seen };
+    });
+  }
+
+  /** Answers a request of the leader in place of the agent, whose answers need a real disk. */
+  async serve({ id, ask }: AccessNotice, broker: ReachBrokerApi, call: Call): Promise<void> {
+    const { lane } = this.worker;
+    if (!lane || !ask) return;
+    this.#world.onRequest();
+    using link = linked(call.signal);
+    const { signal } = link;
+    const feed = new Feed();
+    async function* input(): AsyncIterable<Uint8Array> {
+      for await (const next of feed.inputs(signal)) if (next.kind === "data") yield next.data;
+    }
+    const outputs = this.#outputs(ask, {
+      input: input(),
+      signal,
+      // A request that is cancelled may have had its effect already.
+      pause: () =>
+        lane.sleep(this.#random.int(PAUSE_MAX_US), "request").then(() => signal.throwIfAborted()),
+      nowMs: () => this.worker.clock.on(lane).now(),
+      isMounted: (name) => this.#isMounted(name),
+    });
+    const { onViolation } = this.#world;
+    async function* replies(): AsyncIterable<ServeAccessRequest> {
+      yield make("ServeAccessRequest", { id });
+      try {
+        for await (const output of outputs) yield make("ServeAccessRequest", { output });
+        yield make("ServeAccessRequest", { done: true });
+      } catch (error) {
+        if (signal.aborted) return;
+        if (!isSwarmError(error)) return onViolation(error);
+        yield make("ServeAccessRequest", { errorCode: error.code, errorMessage: error.message });
+      }
+    }
+    try {
+      for await (const next of broker.serveReach(replies(), { ...call, signal }))
+        if (!lane.alive) continue;
+        else if (next.kind === "data") await feed.put(next.data, signal);
+        else feed.end();
+    } catch (error) {
+      if (!isSwarmError(error)) onViolation(error);
+    } finally {
+      link.abort();
+    }
+  }
+
+  /** As in an engine, a container that was created and has not started counts. */
+  #isMounted(name: string): boolean {
+    const bodies = [...this.worker.programs.bodies.values()];
+    return bodies.some(({ task, exit }) => exit === null && mountOf(task) === name);
+  }
+
+  async *#outputs(ask: AccessRequest, work: Work): AsyncIterable<AccessOutput> {
+    if (ask.kind === "nodeWork") return yield* this.disk.answer(ask.nodeWork, work);
+    await work.pause();
+    const task = this.worker.programs.running().find(({ id }) => id === ask.taskIds[0]);
+    if (!task || ask.kind !== "exec")
+      throw new SwarmError("failed-precondition", "the task does not run");
+    const [command, { service }] = [ask.exec.command.at(-1), replicaOf(task)];
+    if (command !== `dump ${service}`)
+      throw new Violation("foreign-command", `"${command}" has run in a task of ${service}`);
+    yield { kind: "exit", exit: 0 };
+  }
+}

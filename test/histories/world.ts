@@ -1,0 +1,147 @@
+/** What a history needs of a cluster. The simulation and the whole machines each implement it. */
+import type { Finding } from "../../lib/docker-api/skep-types.ts";
+
+/** The services of a history, and the volumes that they mount. `side` and `job` share that of `db`. */
+export const SERVICES = {
+  db: { source: "data", replicas: 1 },
+  side: { source: "data", replicas: 1 },
+  job: { source: "data", replicas: 1 },
+  shard: { source: "shard-{{.Task.Slot}}", replicas: 2 },
+} as const;
+
+export type ServiceName = keyof typeof SERVICES;
+
+/** The volume of a replica. */
+export function volumeOf(service: ServiceName, slot: number): string {
+  return SERVICES[service].source.replace("{{.Task.Slot}}", String(slot));
+}
+
+/** What stays the same during a history. */
+export interface Setup {
+  /** Makes the simulation's delays and ids differ. */
+  readonly seed: number;
+  readonly policy: "start-empty" | "sticky" | "wait";
+  /** Scheduled backups are made every minute, and two are kept. */
+  readonly schedule: "none" | "live" | "stop";
+}
+
+export interface ClusterNode {
+  readonly id: string;
+  /** A machine that has replaced a lost one has the same name. */
+  readonly hostname: string;
+}
+
+/** A user's command. Nodes are named by their ids; an empty one leaves the choice to Skep. */
+export type Request =
+  | {
+      readonly kind: "deploy";
+      readonly service: ServiceName;
+      readonly version: number;
+      /** A node that a constraint excludes. */
+      readonly avoid: string;
+    }
+  | { readonly kind: "scale"; readonly service: ServiceName; readonly replicas: number }
+  | { readonly kind: "rollback" | "stack rm"; readonly service: ServiceName }
+  | {
+      readonly kind: "move";
+      readonly service: ServiceName;
+      readonly slot: number;
+      readonly node: string;
+      readonly overwrite: boolean;
+    }
+  | { readonly kind: "drain"; readonly node: string; readonly withData: boolean }
+  | { readonly kind: "activate" | "node rm" | "recover"; readonly node: string }
+  | {
+      readonly kind: "backup";
+      readonly volume: string;
+      readonly node: string;
+      readonly stop: boolean;
+    }
+  | {
+      readonly kind: "restore";
+      readonly volume: string;
+      readonly node: string;
+      readonly archive: Buffer;
+    }
+  | {
+      readonly kind: "choose";
+      readonly volume: string;
+      readonly node: string;
+      readonly replica: { readonly service: ServiceName; readonly slot: number } | undefined;
+      readonly empty: boolean;
+    }
+  | { readonly kind: "volume rm"; readonly volume: string; readonly node: string }
+  | { readonly kind: "prune"; readonly all: boolean };
+
+export interface Outcome {
+  /** Whether the command has reported success. */
+  readonly isDone: boolean;
+  /** Its progress and its error. */
+  readonly text: string;
+  /** What a backup has written. */
+  readonly archive?: Buffer;
+}
+
+/** The client of a running command. */
+export interface Watcher {
+  /** Kills it. */
+  readonly signal: AbortSignal;
+  readonly onStep: () => void;
+}
+
+/** A row that a replica has written and acknowledged. */
+export interface Write {
+  readonly row: number;
+  readonly service: ServiceName;
+  readonly slot: number;
+  readonly nodeId: string;
+  /** The rows in its volume afterwards. */
+  readonly seen: readonly number[];
+}
+
+/** The rows on one node, read from its disk. */
+export interface Disk {
+  readonly volumes: ReadonlyMap<string, readonly number[]>;
+  /** By the name of the file. */
+  readonly backups: ReadonlyMap<string, readonly number[]>;
+}
+
+export interface World {
+  /** The manager, which also runs tasks, and then the workers. */
+  readonly nodes: readonly ClusterNode[];
+  readonly isSimulated: boolean;
+  /** About how many steps a move reports. */
+  readonly stepsPerMove: number;
+  run(request: Request, watcher: Watcher): Promise<Outcome>;
+  /** What `swarm volume ls --unused` lists. */
+  unused(): Promise<readonly { readonly volume: string; readonly node: string }[]>;
+  findings(): Promise<readonly Finding[]>;
+
+  /** Has each container that runs append a row, also on nodes whose swarmd does not run. */
+  write(nextRow: () => number): Promise<readonly Write[]>;
+  /** Resolves when it is time to write again, or `signal` aborts. */
+  untilWrite(signal: AbortSignal): Promise<void>;
+  /** Also of a node that is off. */
+  disk(nodeId: string): Disk;
+
+  sleep(ms: number): Promise<void>;
+  /** Waits until the cluster has reacted to what has happened. */
+  settle(): Promise<void>;
+  /** Resolves when there is a leader again. */
+  changeLeader(isKilled: boolean): Promise<void>;
+  /** Kills a worker's swarmd, or cuts its power. */
+  stop(nodeId: string, isPowerCut: boolean): Promise<void>;
+  start(nodeId: string): Promise<void>;
+  /** Joins a machine with an empty disk in place of one that is off. */
+  replace(nodeId: string): Promise<ClusterNode>;
+}
+
+/** A row as it is stored. */
+export function rowText(row: number): string {
+  return `row-${row}\n`;
+}
+
+/** The rows in a file, or in an uncompressed archive of it. */
+export function rowsIn(content: Buffer | string): readonly number[] {
+  return [...content.toString().matchAll(/row-(\d+)\n/g)].map(([, row]) => Number(row));
+}
