@@ -13,6 +13,8 @@ const MANAGER_PARTS: Readonly<Record<string, readonly string[]>> = {
   backup: ["store"],
   // The scheduler only for forecasts: another test keeps its loop out.
   control: ["store", "scheduler"],
+  // The scheduler's filters say where data can go.
+  data: ["store", "scheduler"],
   dispatcher: ["store"],
   gates: ["store", "metric"],
   logs: ["store"],

@@ -18,7 +18,7 @@ import { slotKey } from "../store/schema.ts";
 import type { StoreView } from "../store/tables.ts";
 import type { Transaction } from "../store/transaction.ts";
 import { leaseVolume } from "./incoming.ts";
-import { slotLease } from "./leases.ts";
+import { LeaseSet, slotLease } from "./leases.ts";
 import type { Client, DataModules } from "./modules.ts";
 import { noteChoice, type Choice, type ChosenReplica, type Outcome } from "./records/choice.ts";
 import { CopyDraft, placeOf } from "./records/copy-draft.ts";
@@ -148,11 +148,10 @@ async function switchOver(
   const held = planned.replicas.filter((one) => isElsewhere(store.view, one, choice.nodeId));
   const job = held.find(({ service }) => service.spec?.mode !== "replicated");
   if (job) throw refusal(`${nameOf(job)} is running on another copy: try again when it has ended`);
-  const taken: Disposable[] = [];
-  using _ = { [Symbol.dispose]: () => taken.forEach((lease) => lease[Symbol.dispose]()) };
+  using taken = new LeaseSet();
   for (const copy of [...planned.current, ...planned.others])
-    taken.push(leaseVolume(modules, placeOf(copy)));
-  for (const one of held) taken.push(leases.take(slotLease(one.service.id, one.slot), nameOf(one)));
+    taken.add(leaseVolume(modules, placeOf(copy)));
+  for (const one of held) taken.add(leases.take(slotLease(one.service.id, one.slot), nameOf(one)));
   for (const copy of planned.others.filter(isOutdated)) await records.lock(placeOf(copy), signal);
   for (const one of held) client.tell({ step: "stop-replica", subject: nameOf(one) });
   await store.update((tx) => setHolds(tx, held, undefined), decidedBy(OCCASION, signal));

@@ -10,6 +10,19 @@ export function slotLease(serviceId: string, slot: number): string {
   return `${serviceId}/${slot}`;
 }
 
+/** Leases that end together. */
+export class LeaseSet implements Disposable {
+  readonly #leases: Disposable[] = [];
+
+  add(lease: Disposable): void {
+    this.#leases.push(lease);
+  }
+
+  [Symbol.dispose](): void {
+    for (const lease of this.#leases.splice(0)) lease[Symbol.dispose]();
+  }
+}
+
 /**
  * What the running operations of this leader work on: replicas, volumes, and the services of `swarm run`. A hold or such
  * a service without a lease was left by an operation or a leader that has gone. Its replica starts again where its data

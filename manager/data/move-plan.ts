@@ -19,6 +19,7 @@ import { serviceNameOf, type Group, type Resident } from "./move-group.ts";
 import { hostnameOf } from "./node-calls.ts";
 import { neededBy } from "./records/needs.ts";
 import { mustBeHoldable, obstacleOn, replicaName, usersOf } from "./replicas.ts";
+import { refusal } from "./refusal.ts";
 
 /** A move of a group from one node to another. */
 export interface MovePlan {
@@ -27,11 +28,6 @@ export interface MovePlan {
   readonly target: Node;
   /** Whether current data on the target may be replaced. */
   readonly overwrite: boolean;
-}
-
-/** The error of a move that cannot be made. */
-export function refusal(text: string): SwarmError {
-  return new SwarmError("failed-precondition", text);
 }
 
 /** The nodes of the service's replicas by slot: of those that have a task, and of those that only have data. */

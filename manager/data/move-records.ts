@@ -8,11 +8,12 @@ import { VolumeCopyState, type Task, type VolumeName } from "../../proto/generat
 import type { StoreView } from "../store/tables.ts";
 import type { Transaction } from "../store/transaction.ts";
 import { serviceNameOf } from "./move-group.ts";
-import { heldTasks, mustBeFree, nameOnTarget, refusal, type MovePlan } from "./move-plan.ts";
+import { heldTasks, mustBeFree, nameOnTarget, type MovePlan } from "./move-plan.ts";
 import { CopyDraft } from "./records/copy-draft.ts";
 import { handOver } from "./records/handover.ts";
 import { claimed, type Moment } from "./records/task-use.ts";
 import { replicaName } from "./replicas.ts";
+import { refusal } from "./refusal.ts";
 
 /** What a node may do with the data that the target's volume has. */
 export interface Replacement {

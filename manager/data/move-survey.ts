@@ -32,10 +32,10 @@ import {
   mustBeMovable,
   mustFit,
   mustSuit,
-  refusal,
   type MovePlan,
 } from "./move-plan.ts";
 import { hostnameOf } from "./node-calls.ts";
+import { refusal } from "./refusal.ts";
 
 const LIST_WAIT_MS = 30_000;
 

@@ -13,7 +13,7 @@ import type { StoreView } from "../store/tables.ts";
 import type { Transaction } from "../store/transaction.ts";
 import { imageOf, type ImageCopies } from "./images.ts";
 import { discardIncoming, leaseVolume } from "./incoming.ts";
-import { slotLease } from "./leases.ts";
+import { LeaseSet, slotLease } from "./leases.ts";
 import type { Client, DataModules } from "./modules.ts";
 import { VolumeTransfer } from "./move-copy.ts";
 import type { NodeContents } from "./move-group.ts";
@@ -23,7 +23,6 @@ import {
   mustFit,
   mustSuit,
   nameOnTarget,
-  refusal,
   type MovePlan,
 } from "./move-plan.ts";
 import {
@@ -38,23 +37,11 @@ import { groupNow, planMove } from "./move-survey.ts";
 import { hostnameOf } from "./node-calls.ts";
 import { hold, replicaName, untilRunsAgain } from "./replicas.ts";
 import { untilStored } from "./until-stored.ts";
+import { refusal } from "./refusal.ts";
 
 /** How long a move waits for a job that uses one of its volumes. */
 const JOB_WAIT_MS = 300_000;
 const REFRESH_WAIT_MS = 10_000;
-
-/** Leases that end together. */
-class Taken implements Disposable {
-  readonly #leases: Disposable[] = [];
-
-  add(lease: Disposable): void {
-    this.#leases.push(lease);
-  }
-
-  [Symbol.dispose](): void {
-    for (const lease of this.#leases.splice(0)) lease[Symbol.dispose]();
-  }
-}
 
 /**
  * Moves replicas with the volumes that they share. They belong to the source until the single write that releases their
@@ -97,7 +84,7 @@ class Move {
     await this.#untilJobsEnd();
     await records.refresh(this.#plan.target.id, client.signal);
     const plan = this.#planAgain();
-    using taken = new Taken();
+    using taken = new LeaseSet();
     const tasks = heldTasks(plan.group);
     for (const task of tasks)
       taken.add(leases.take(slotLease(task.serviceId, task.slot), replicaName(task)));
@@ -247,8 +234,8 @@ export async function moveReplica(
   const { contents, ...first } = await planMove(modules, request, client.signal);
   const { source, target } = first;
   const move = new Move(first, contents, modules, client);
-  using targets = new Taken();
-  using sources = new Taken();
+  using targets = new LeaseSet();
+  using sources = new LeaseSet();
   for (const { from, to } of move.transfers) {
     sources.add(leaseVolume(modules, from));
     targets.add(leaseVolume(modules, to));

@@ -28,6 +28,7 @@ import {
   type ListedVolume,
 } from "./records/removal.ts";
 import { replicaName, usersOf } from "./replicas.ts";
+import { refusal } from "./refusal.ts";
 
 const STATE_WORDS: Readonly<Record<State, string>> = {
   [State.CURRENT]: "current",
@@ -183,7 +184,6 @@ function mustBeRemovable(request: UserVolumeWork, modules: DataModules, found: L
   const { nodeId, volume } = found;
   const now = { ...found, ...described(view, [found], modules.records.areKept)[0], volume };
   const what = `volume ${volume.name} on node ${hostOf(modules, now)}`;
-  const refusal = (text: string): SwarmError => new SwarmError("failed-precondition", text);
   const node = view.node.get(nodeId);
   const [task] = node && !now.isUnlisted ? usersOf(view, node, volume) : [];
   if (task)

@@ -14,7 +14,7 @@ import type { StoreView } from "../../store/tables.ts";
 import type { Transaction } from "../../store/transaction.ts";
 import { volumeLookupOf } from "../../store/volume-lookup.ts";
 import type { PlacedVolume } from "../incoming.ts";
-import { slotLease } from "../leases.ts";
+import { LeaseSet, slotLease } from "../leases.ts";
 import type { Client, DataModules } from "../modules.ts";
 import { CopyDraft, placeOf } from "../records/copy-draft.ts";
 import { handOver } from "../records/handover.ts";
@@ -86,7 +86,7 @@ export class Switch implements Disposable {
   readonly #targetId: string;
   readonly #modules: DataModules;
   readonly #client: Client;
-  readonly #leases: Disposable[] = [];
+  readonly #leases = new LeaseSet();
   #held: readonly Task[] = [];
 
   constructor(group: Group, targetId: string, modules: DataModules, client: Client) {
@@ -100,7 +100,7 @@ export class Switch implements Disposable {
   async stop(lostId: string): Promise<void> {
     const { store, leases, nodes } = this.#modules;
     for (const replica of this.#replicated())
-      this.#leases.push(
+      this.#leases.add(
         leases.take(slotLease(replica.serviceId, replica.slot), replicaName(replica)),
       );
     this.#held = await store.update(
@@ -177,7 +177,7 @@ export class Switch implements Disposable {
   }
 
   [Symbol.dispose](): void {
-    for (const lease of this.#leases.splice(0)) lease[Symbol.dispose]();
+    this.#leases[Symbol.dispose]();
   }
 
   /** A job finds the recovered volume at its next run. */

@@ -5,6 +5,7 @@ import { unsealed } from "../../../lib/sealed-stream.ts";
 import { shellWord } from "../../../lib/words.ts";
 import type { Node, RecoverWork, StoredBackup, VolumeCopy } from "../../../proto/generated.ts";
 import { discardIncoming, leaseVolume } from "../incoming.ts";
+import { LeaseSet } from "../leases.ts";
 import type { Client, DataModules } from "../modules.ts";
 import { hostnameOf } from "../node-calls.ts";
 import { readCatalog, readFile } from "./catalog.ts";
@@ -107,13 +108,13 @@ class Recovery {
       to: placeOn(modules.store.view, group, copy, target),
     }));
     using change = new Switch(group, target.id, modules, client);
-    const leases: Disposable[] = [];
+    const leases = new LeaseSet();
     const leased: Refilled[] = [];
     const used = new Map<Refilled, StoredBackup>();
     try {
       for (const one of all) {
-        leases.push(leaseVolume(modules, { nodeId: this.#lostId, volume: one.copy }));
-        leases.push(leaseVolume(modules, one.to));
+        leases.add(leaseVolume(modules, { nodeId: this.#lostId, volume: one.copy }));
+        leases.add(leaseVolume(modules, one.to));
         leased.push(one);
       }
       for (const one of all) used.set(one, await this.#fill(one));
@@ -137,7 +138,7 @@ class Recovery {
       await change.handOver(all);
     } finally {
       for (const { to } of leased) await discardIncoming(modules, to);
-      for (const lease of leases) lease[Symbol.dispose]();
+      leases[Symbol.dispose]();
     }
     for (const [{ to }, file] of used)
       client.tell({

@@ -1,7 +1,7 @@
 import { SwarmError } from "../../../lib/errors.ts";
 import type { Task } from "../../../proto/generated.ts";
 import type { PlacedVolume } from "../incoming.ts";
-import { slotLease } from "../leases.ts";
+import { LeaseSet, slotLease } from "../leases.ts";
 import type { Client, DataModules } from "../modules.ts";
 import {
   hold,
@@ -29,7 +29,7 @@ export function mustBeUnused(modules: DataModules, placed: PlacedVolume, advice:
 export class StoppedReplicas implements Disposable {
   readonly #modules: DataModules;
   readonly #client: Client;
-  readonly #leases: Disposable[] = [];
+  readonly #leases = new LeaseSet();
   #tasks: readonly Task[] = [];
 
   constructor(modules: DataModules, client: Client) {
@@ -42,7 +42,7 @@ export class StoppedReplicas implements Disposable {
     const { store, leases } = this.#modules;
     for (const task of tasks) mustBeHoldable(store, task);
     for (const task of tasks)
-      this.#leases.push(leases.take(slotLease(task.serviceId, task.slot), replicaName(task)));
+      this.#leases.add(leases.take(slotLease(task.serviceId, task.slot), replicaName(task)));
     this.#tasks = tasks;
     for (const task of tasks) await hold(this.#modules, task, this.#client);
   }
@@ -57,6 +57,6 @@ export class StoppedReplicas implements Disposable {
   }
 
   [Symbol.dispose](): void {
-    for (const lease of this.#leases.splice(0)) lease[Symbol.dispose]();
+    this.#leases[Symbol.dispose]();
   }
 }
