@@ -284,19 +284,18 @@ class LabWorld implements World {
     const onMachine = async ({ host }: Member): Promise<readonly Write[]> => {
       const nodeId = this.nodes.findLast(({ hostname }) => hostname === host.name)!.id;
       const containers = host.isRunning ? await orNothing(host.docker.listContainers()) : [];
-      const writes = containers.map(async ({ Id, Labels }) => {
-        const [, service, slot] =
+      const writes: Write[] = [];
+      // One after the other, so that each sees the rows that come before its own in the result.
+      for (const { Id, Labels } of containers) {
+        const [, name, slot] =
           /^(\w+)_app\.(\d+)\./.exec(Labels["com.docker.swarm.task.name"] ?? "") ?? [];
-        if (!service) return [];
-        const row = nextRow();
+        if (!name || !host.isRunning) continue;
+        const [row, service] = [nextRow(), name as ServiceName];
         const seen = await orNothing(append(host, Id, row));
-        const replica = {
-          service: service as ServiceName,
-          slot: service === "job" ? 1 : Number(slot),
-        };
-        return seen.includes(row) ? [{ ...replica, row, nodeId, seen }] : [];
-      });
-      return (await Promise.all(writes)).flat();
+        if (seen.includes(row))
+          writes.push({ service, slot: service === "job" ? 1 : Number(slot), row, nodeId, seen });
+      }
+      return writes;
     };
     return (await Promise.all(this.#lab.members.map(onMachine))).flat();
   }

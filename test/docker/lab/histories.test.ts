@@ -9,7 +9,7 @@ const HISTORIES = Number(process.env["SKEP_MACHINE_HISTORIES"] ?? 30);
 
 /** How often each must have succeeded in 30 histories. */
 const PER_THIRTY_MIN = [
-  ["row", 1_000],
+  ["row", 500],
   ["move", 2],
   ["backup", 2],
   ["choose", 2],
