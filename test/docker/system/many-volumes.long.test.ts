@@ -1,0 +1,44 @@
+import assert from "node:assert/strict";
+import { setTimeout as sleep } from "node:timers/promises";
+import type { SwarmVolumes } from "../../../lib/docker-api/data-types.ts";
+import type { Manager } from "../../../lib/docker-api/skep-types.ts";
+import { until, useCluster } from "../../system/cluster.ts";
+import { useEngine } from "../engine.ts";
+
+const VOLUMES = 10_000;
+const CREATED_AT_ONCE = 50;
+/** Longer than the longest pause between two looks of a node at its volumes. */
+const IDLE_MS = 130_000;
+
+describe(`${VOLUMES} volumes of a real engine`, function () {
+  this.timeout(900_000);
+  const engine = useEngine();
+  const cluster = useCluster(0, 0);
+
+  it("get records, and cause no Raft write while nothing changes", async () => {
+    for (let done = 0; done < VOLUMES; done += CREATED_AT_ONCE)
+      await Promise.all(
+        Array.from({ length: CREATED_AT_ONCE }, (_, at) =>
+          engine().docker.createVolume({ Name: `data-${done + at}` }),
+        ),
+      );
+    const manager = await cluster.add("m1");
+    await cluster.init(manager);
+    const flags = ["--runtime", "docker", "--docker-host", engine().host];
+    await cluster.join(await cluster.add("w1", flags), "Worker");
+    await until("all have records", async () => {
+      const { Volumes } = await manager.get<SwarmVolumes>("/skep/v1/volumes?recorded=1");
+      return Volumes.length === VOLUMES || undefined;
+    });
+    const commit = async (): Promise<number> => {
+      const [only] = await manager.get<Manager[]>("/skep/v1/managers");
+      return only?.Report?.Commit ?? 0;
+    };
+    await sleep(5_000);
+    const before = await commit();
+    assert.ok(before > 0);
+    await sleep(IDLE_MS);
+    const { code, out } = await manager.swarm("volume", "ls", "--quiet", "--no-size");
+    assert.deepEqual([code, out.trim().split("\n").length, await commit()], [0, VOLUMES, before]);
+  });
+});
