@@ -1,3 +1,4 @@
+import type Docker from "dockerode";
 import assert from "node:assert/strict";
 import { IMAGE, importImage, makeBusyboxTar } from "../docker/busybox-image.ts";
 import { skipWhere } from "../skip-where.ts";
@@ -10,6 +11,16 @@ import type { LanFamilies } from "./lan.ts";
 import type { Machine } from "./machine.ts";
 import { HOOK_LIMIT_MS, Site } from "./site.ts";
 import { SwarmdService } from "./swarmd-service.ts";
+
+/** False also for a container that was removed since it was listed. */
+async function isRunning(container: Docker.Container): Promise<boolean> {
+  try {
+    return (await container.inspect()).State.Running;
+  } catch (error) {
+    if ((error as { statusCode?: number }).statusCode === 404) return false;
+    throw error;
+  }
+}
 
 /** Image of the engines' containers, unless a suite chooses another. */
 const BUSYBOX_ALONE: LabImage = { name: IMAGE, make: makeBusyboxTar };
@@ -146,7 +157,7 @@ export class Lab {
       const list = await host.docker.listContainers({ all: true, filters });
       for (const { Id: id, Labels: labels } of list)
         // An engine whose disk was full keeps listing containers as running after they have exited.
-        if (all || (await host.docker.getContainer(id).inspect()).State.Running)
+        if (all || (await isRunning(host.docker.getContainer(id))))
           found.push({ id, host: host.name, taskId: labels["com.docker.swarm.task.id"] ?? "" });
     }
     return found;
