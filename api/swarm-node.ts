@@ -6,6 +6,7 @@ import type {
   DiskReport,
   NeededVolume,
   NetworkReport,
+  NodeCondition,
   NodeAvailability,
   OverlayNetwork,
   ReportResponse,
@@ -213,6 +214,8 @@ export interface SwarmNode {
    * seconds if other nodes do not answer.
    */
   examineNetworks(isRepair: boolean, signal: AbortSignal): Promise<NetworkReport>;
+  /** What is wrong with this node; undefined unless its worker runs. */
+  conditions(): readonly NodeCondition[] | undefined;
   /** The overlays that this node uses, as its network maps describe them; on workers too. */
   overlays(): readonly OverlayNetwork[];
   /**

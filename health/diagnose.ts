@@ -1,6 +1,7 @@
 import type { Finding, Health } from "../lib/docker-api/skep-types.ts";
 import { backups } from "./backup-checks.ts";
 import type { Check } from "./check.ts";
+import { conditions } from "./condition-checks.ts";
 import type { Facts } from "./facts.ts";
 import { answers, dataTools, disks, dockerEngine, dockerSwarm, membership } from "./host-checks.ts";
 import { clocks, lag, ports, quorum, versions } from "./manager-checks.ts";
@@ -23,6 +24,7 @@ const CHECKS: readonly Check[] = [
   dataTools,
   certificates,
   nodesUp,
+  conditions,
   overlays,
   services,
   addresses,

@@ -91,7 +91,8 @@ export const disks: Check = (facts) => {
 export const dockerEngine: Check = (facts) => {
   const { Version = "", Required = false } = facts.host?.Engine ?? {};
   if (Version !== "") return { well: `engine ${Version}`, findings: [] };
-  if (!Required) return undefined;
+  // In a swarm, the node's conditions say more.
+  if (!Required || facts.host?.Conditions?.some(({ Type }) => Type === "Runtime")) return undefined;
   const finding: Finding = {
     Code: "engine-down",
     Level: "broken",

@@ -11,6 +11,7 @@ import type {
   Departure,
   DiskReport,
   NetworkReport,
+  NodeCondition,
   OverlayNetwork,
   NeededVolume,
 } from "../proto/generated.ts";
@@ -295,6 +296,10 @@ export class LocalNode implements SwarmNode {
 
   examineNetworks(isRepair: boolean, signal: AbortSignal): Promise<NetworkReport> {
     return this.#membership.requireMember().examineNetworks(isRepair, signal);
+  }
+
+  conditions(): readonly NodeCondition[] | undefined {
+    return this.member?.conditions();
   }
 
   overlays(): readonly OverlayNetwork[] {

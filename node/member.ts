@@ -18,6 +18,7 @@ import {
   NodeRole,
   type NetworkMapsApi,
   type NetworkReport,
+  type NodeCondition,
   type OverlayNetwork,
   type SessionMessage,
   type NeededVolume,
@@ -150,6 +151,11 @@ export class Member {
   /** Counters of the node's networks; undefined before the worker runs. */
   get networkCounts(): NodeNetworkCounts | undefined {
     return this.#workerHalf.worker?.networkCounts;
+  }
+
+  /** See `SwarmNode.conditions`. */
+  conditions(): readonly NodeCondition[] | undefined {
+    return this.#workerHalf.worker?.conditions.list;
   }
 
   /** See `SwarmNode.overlays`. */

@@ -683,6 +683,30 @@ export const descriptor = JSON.parse(`{
         }
        }
       },
+      "NodeCondition": {
+       "fields": {
+        "type": {
+         "type": "string",
+         "id": 1
+        },
+        "reason": {
+         "type": "string",
+         "id": 2
+        },
+        "subject": {
+         "type": "string",
+         "id": 3
+        },
+        "detail": {
+         "type": "string",
+         "id": 4
+        },
+        "sinceMs": {
+         "type": "int64",
+         "id": 5
+        }
+       }
+      },
       "NodeDescription": {
        "fields": {
         "hostname": {
@@ -745,6 +769,11 @@ export const descriptor = JSON.parse(`{
         "departure": {
          "type": "Departure",
          "id": 212
+        },
+        "conditions": {
+         "rule": "repeated",
+         "type": "NodeCondition",
+         "id": 290
         }
        }
       },

@@ -667,6 +667,19 @@ export interface PortTrouble {
   readonly reason: string;
 }
 
+/** Something that is wrong with a node, or that it cannot check. It does not change while its cause lasts. */
+export interface NodeCondition {
+  /** `type` and `reason` are listed in lib/node-conditions.ts. */
+  readonly type: string;
+  readonly reason: string;
+  /** What it is about, such as a path; may be empty. */
+  readonly subject: string;
+  /** Evidence for people, from the moment when it began. */
+  readonly detail: string;
+  /** By the node's clock. */
+  readonly sinceMs: number;
+}
+
 export interface NodeDescription {
   readonly hostname: string;
   readonly platform: Platform | null;
@@ -682,7 +695,7 @@ export interface NodeDescription {
   readonly networking: NodeNetworking | null;
   /** The fields that a manager can store and version 0.1.0 could not, as `Task.22 Task.23`. Empty on workers and from 0.1.0. */
   readonly storable: string;
-  /** Why the node cannot store its tasks and must get no new ones; empty when it can. */
+  /** Why a disk of the node allows no new tasks; empty when all do. For managers that do not know `conditions`. */
   readonly diskTrouble: string;
   /** Settings that it knows and version 0.2.0 would ignore (model/node-features.ts). */
   readonly features: readonly string[];
@@ -690,6 +703,7 @@ export interface NodeDescription {
   readonly ownPorts: readonly number[];
   /** Set from the moment when swarmd announces its end until it registers again. */
   readonly departure: Departure;
+  readonly conditions: readonly NodeCondition[];
 }
 
 /** What the leader has concluded about a node that is away. */
@@ -3979,6 +3993,7 @@ export interface Messages {
   NodeNetworking: NodeNetworking;
   SilentPeer: SilentPeer;
   PortTrouble: PortTrouble;
+  NodeCondition: NodeCondition;
   NodeDescription: NodeDescription;
   Absence: Absence;
   NodeStatus: NodeStatus;

@@ -3,6 +3,7 @@ import { join } from "node:path";
 import type { Clock } from "../lib/clock.ts";
 import { SwarmError } from "../lib/errors.ts";
 import type { Logger } from "../lib/log.ts";
+import { ruleOf } from "../lib/node-conditions.ts";
 import type { Random } from "../lib/random.ts";
 import { Scope } from "../lib/scope.ts";
 import type { Tracer } from "../lib/tracer.ts";
@@ -31,6 +32,7 @@ import type { AgentConnection } from "./agent/session.ts";
 import { TaskSet } from "./agent/task-set.ts";
 import { openTaskStore, type TaskStore } from "./agent/task-store.ts";
 import { WatchedTaskStore } from "./agent/watched-task-store.ts";
+import { NodeConditions } from "./conditions/node-conditions.ts";
 import type { DataPlane } from "./network/data-plane.ts";
 import { MapsFile } from "./network/maps-file.ts";
 import { NodeNetwork, type NodeNetworkCounts } from "./network/node-network.ts";
@@ -107,6 +109,8 @@ const NETWORKS_FILE = "networks";
 
 /** The worker part of a node: keeps the node registered and runs the tasks assigned to it. */
 export class Worker {
+  /** What is wrong with this node. */
+  readonly conditions: NodeConditions;
   readonly #options: WorkerOptions;
   readonly #modules: WorkerModules;
   readonly #store: WatchedTaskStore;
@@ -133,8 +137,12 @@ export class Worker {
   ) {
     this.#options = options;
     this.#modules = modules;
-    this.#store = new WatchedTaskStore(store);
+    this.#store = new WatchedTaskStore(store, (detail) => {
+      const found = [{ reason: "disk-failing", subject: options.dir, detail } as const];
+      this.conditions.observe("task-store", detail === "" ? [] : found);
+    });
     this.#ownPlane = ownPlane;
+    this.conditions = new NodeConditions(modules);
     this.#announcement = new Announcement(modules.clock);
     this.#csiInfo = new CsiInfo({ ...modules, drivers: modules.csi ?? NO_DRIVERS });
   }
@@ -210,7 +218,7 @@ export class Worker {
       const releases = [
         onTlsUpdate(listener),
         plane?.portTroubles.onNews(listener),
-        this.#store.onNews(listener),
+        this.conditions.onNews(listener),
         announcement.onNews(listener),
       ];
       return () => releases.forEach((release) => release?.());
@@ -234,6 +242,7 @@ export class Worker {
       await scope.join();
     } finally {
       leaveEngine?.();
+      this.conditions.stop();
       await network.close();
       await volumes.close();
       this.#volumesLeft = volumes.all;
@@ -323,6 +332,7 @@ export class Worker {
     const networking = await network.describe(signal, address);
     const portTroubles = this.#modules.dataPlane?.portTroubles.list() ?? [];
     const csiInfo = await this.#csiInfo.describe(signal);
+    const conditions = this.conditions.list;
     return make("NodeDescription", {
       hostname,
       platform: { architecture: found.architecture, os: found.os },
@@ -339,7 +349,9 @@ export class Worker {
       tlsInfo: this.#modules.tlsInfo(),
       csiInfo,
       runtimes: found.runtimes,
-      diskTrouble: this.#store.trouble,
+      conditions,
+      diskTrouble:
+        conditions.find(({ reason }) => ruleOf(reason)?.effect === "no-tasks")?.detail ?? "",
       networking: networking && { ...networking, address, portTroubles },
       features: NODE_FEATURES,
       ownPorts: this.#options.ownPorts ?? [],

@@ -9,6 +9,7 @@ import { nodeError } from "../request-error.ts";
 import { empty, json, list, type Reply, type Route } from "../route.ts";
 import type { ManagerAnswer } from "../swarm-node.ts";
 import { some, timeText, type Json } from "../translate/common.ts";
+import { conditionJson } from "../translate/node.ts";
 
 function diskJson(disk: DiskReport | null): Json | undefined {
   if (!disk) return undefined;
@@ -37,6 +38,7 @@ async function host(request: ApiRequest): Promise<Reply> {
     ReplacedStates: node.replacedStates(),
     MissingDataTools: await node.missingDataTools(),
     Disk: diskJson(await node.disk()),
+    Conditions: node.conditions()?.map(conditionJson),
     Engine: await engineJson(request),
   });
 }

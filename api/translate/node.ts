@@ -1,4 +1,6 @@
 import { VERSION_LABEL } from "../../lib/docker-api/extensions.ts";
+import { ruleOf } from "../../lib/node-conditions.ts";
+import { currentConditions } from "../../model/conditions.ts";
 import { FIRST_RELEASE, versionAfterFirst } from "../../lib/version.ts";
 import { make } from "../../proto/codec.ts";
 import {
@@ -11,12 +13,21 @@ import {
   type Node,
   type CsiNodeInfo,
   type EngineDescription,
+  type NodeCondition,
   type NodeDescription,
   type NodeSpec,
 } from "../../proto/generated.ts";
 import { badRequest } from "../request-error.ts";
 import type { JsonObject } from "../json-object.ts";
-import { annotationsJson, base64, metaJson, readAnnotations, some, type Json } from "./common.ts";
+import {
+  annotationsJson,
+  base64,
+  metaJson,
+  readAnnotations,
+  some,
+  timeText,
+  type Json,
+} from "./common.ts";
 import { Names } from "./names.ts";
 import { resourcesJson } from "./resources.ts";
 
@@ -96,6 +107,18 @@ function managerJson(status: ManagerStatus | null): Json | undefined {
   };
 }
 
+/** A condition of a node. */
+export function conditionJson({ type, reason, subject, detail, sinceMs }: NodeCondition): Json {
+  return {
+    Type: type,
+    Status: ruleOf(reason)?.isUnknown ? "unknown" : "failing",
+    Reason: reason,
+    Subject: some(subject),
+    Detail: some(detail),
+    Since: sinceMs === 0 ? undefined : timeText(sinceMs),
+  };
+}
+
 /** A node as `GET /nodes/{id}` prints it. */
 export function nodeJson(node: Node): Json {
   const { spec, status } = node;
@@ -113,6 +136,7 @@ export function nodeJson(node: Node): Json {
       Message: some(status?.message ?? ""),
       Addr: some(status?.addr ?? ""),
       UnreachableFrom: some(status?.unreachableFrom ?? []),
+      Conditions: some(currentConditions(node).map(conditionJson)),
     },
     ManagerStatus: managerJson(node.managerStatus),
   };

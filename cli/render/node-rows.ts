@@ -1,5 +1,6 @@
 import { formatBytes } from "../../lib/units.ts";
 import type { Node, SwarmInfo } from "../../lib/docker-api/types.ts";
+import { reportsConditions } from "../../client/views/conditions.ts";
 import { nodeVersion } from "../../client/views/node-versions.ts";
 import { capitalize } from "../../lib/ago.ts";
 import { byName } from "../../lib/by-name.ts";
@@ -30,6 +31,9 @@ export const NODE_LISTING: Listing<Node> = {
     MEMORY: ({ Description: { Resources } }) => formatBytes(Resources?.MemoryBytes ?? 0),
     LABELS: ({ Spec }) => labelText(Spec.Labels),
     "SKEP VERSION": nodeVersion,
+    CONDITIONS: (node) =>
+      node.Status.Conditions?.map(({ Reason }) => Reason).join(",") ??
+      (nodeVersion(node) !== "" && reportsConditions(node) ? "ok" : "unknown"),
   },
 };
 

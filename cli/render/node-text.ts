@@ -1,3 +1,4 @@
+import { conditionLine } from "../../client/views/conditions.ts";
 import { formatBytes } from "../../lib/units.ts";
 import type { Node } from "../../lib/docker-api/types.ts";
 import { capitalize } from "../../lib/ago.ts";
@@ -18,6 +19,10 @@ export function nodeText(node: Node): string {
       field("Availability", capitalize(node.Spec.Availability)),
       field("Address", status.Addr),
     ]),
+    ...block(
+      "Conditions",
+      (status.Conditions ?? []).map((one) => field(one.Type, conditionLine(one))),
+    ),
     ...(manager
       ? block("Manager Status", [
           field("Address", manager.Addr),

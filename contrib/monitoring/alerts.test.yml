@@ -37,6 +37,21 @@ tests:
               summary: 40 nodes went silent together, so their tasks are replaced only slowly
               runbook: "On a manager: swarm doctor"
 
+  - name: a node with a condition, and one that cannot check
+    interval: 1m
+    input_series:
+      - { series: 'swarm_manager_node_conditions{instance="m1",reason="disk-full"}', values: 0 1 1 }
+      - { series: 'swarm_manager_node_conditions{instance="m1",reason="disk-unknown"}', values: 1 1 1 }
+    alert_rule_test:
+      - { eval_time: 1m, alertname: SwarmNodeUnhealthy, exp_alerts: [] }
+      - eval_time: 2m
+        alertname: SwarmNodeUnhealthy
+        exp_alerts:
+          - exp_labels: { severity: warning, reason: disk-full }
+            exp_annotations:
+              summary: 1 nodes report disk-full
+              runbook: "On a manager: swarm doctor"
+
   - name: managers without a leader, and one that has lost sight of it
     interval: 1m
     input_series:

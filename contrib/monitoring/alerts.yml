@@ -43,6 +43,14 @@ groups:
           summary: "{{ $value }} nodes went silent together, so their tasks are replaced only slowly"
           runbook: "On a manager: swarm doctor"
 
+      - alert: SwarmNodeUnhealthy
+        expr: max without (instance) (swarm_manager_node_conditions{reason!="disk-unknown"}) > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $value }} nodes report {{ $labels.reason }}"
+          runbook: "On a manager: swarm doctor"
+
       - alert: SwarmServiceIncomplete
         expr: >-
           max without (instance) (swarm_service_tasks_running)

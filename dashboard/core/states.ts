@@ -1,4 +1,5 @@
 /** Colour means state: these are all the states that have one. */
+import { troublesOf } from "../../client/views/conditions.ts";
 import { hasFailed, isJob, type Count } from "../../client/views/swarm.ts";
 import type { Service } from "../../lib/docker-api/service-types.ts";
 import type { Finding } from "../../lib/docker-api/skep-types.ts";
@@ -43,9 +44,11 @@ export function serviceState(
 }
 
 /** The state of a node. */
-export function nodeState({ Status, Spec }: Node): State {
+export function nodeState(node: Node): State {
+  const { Status, Spec } = node;
   if (Status.State !== "ready")
     return { tone: Status.State === "down" ? "bad" : "warn", text: Status.State };
+  if (troublesOf(node).length > 0) return { tone: "warn", text: "unhealthy" };
   if (Spec.Availability === "active") return { tone: "good", text: "ready" };
   return { tone: "idle", text: Spec.Availability === "drain" ? "drained" : "paused" };
 }

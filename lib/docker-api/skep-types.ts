@@ -1,5 +1,5 @@
 import type { ServiceSpec } from "./service-types.ts";
-import type { Labels, NodeSpec } from "./types.ts";
+import type { Labels, NodeCondition, NodeSpec } from "./types.ts";
 
 /** The origin of a change. */
 export interface Origin {
@@ -218,6 +218,8 @@ export interface Host {
   /** Those of `rsync` and GNU's `tar` that the machine lacks. Absent from 0.3.0. */
   readonly MissingDataTools?: readonly string[];
   readonly Disk: Disk;
+  /** Absent outside a swarm, and from 0.3.0. */
+  readonly Conditions?: readonly NodeCondition[];
   /** Absent when swarmd uses no Docker Engine. An empty version means that the engine does not answer. */
   readonly Engine?: {
     readonly Version: string;

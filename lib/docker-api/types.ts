@@ -10,6 +10,16 @@ export interface Version {
 
 export type Labels = Readonly<Record<string, string>>;
 
+/** Something that is wrong with a node, or that it cannot check (docs/conditions.md). */
+export interface NodeCondition {
+  readonly Type: string;
+  readonly Status: "failing" | "unknown";
+  readonly Reason: string;
+  readonly Subject?: string;
+  readonly Detail?: string;
+  readonly Since?: string;
+}
+
 export interface Node {
   readonly ID: string;
   readonly Version: Version;
@@ -32,6 +42,8 @@ export interface Node {
     readonly Addr?: string;
     /** Ids of the nodes that do not reach it over overlays, although the managers do. */
     readonly UnreachableFrom?: readonly string[];
+    /** Only of a node that is ready. */
+    readonly Conditions?: readonly NodeCondition[];
   };
   readonly ManagerStatus?: {
     readonly Leader?: boolean;

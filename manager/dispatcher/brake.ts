@@ -1,24 +1,12 @@
-/** The brake engages when at least this many nodes are silent together, and more than this share of all. */
-export const BRAKE_NODES_MIN = 3;
-const BRAKE_SHARE = 1 / 3;
+import { BRAKE_HOLD_MS, BRAKE_STEP_MS, isMany } from "../../lib/brake.ts";
 
-/** How long it lets no node be declared down. */
-export const BRAKE_HOLD_MS = 60_000;
-
-/** After that, the time between two nodes that are. */
-export const BRAKE_STEP_MS = 10_000;
-
-/** How long it stays engaged when few nodes are still silent: they are probably about to return too. */
+/** How long the brake stays engaged when few nodes are still silent: they are probably about to return too. */
 export const BRAKE_LINGER_MS = 15_000;
 
 /** Nodes that are not down, and how many of them are silent. */
 export interface Census {
   readonly nodes: number;
   readonly silent: number;
-}
-
-function isMany({ nodes, silent }: Census): boolean {
-  return silent >= BRAKE_NODES_MIN && silent > nodes * BRAKE_SHARE;
 }
 
 /**
@@ -36,14 +24,14 @@ export class Brake {
   /** Releases the brake if the silence has been over for long enough. */
   observe(census: Census, nowMs: number): void {
     if (!this.#engaged) return;
-    if (isMany(census)) this.#engaged.manyAtMs = nowMs;
+    if (isMany(census.silent, census.nodes)) this.#engaged.manyAtMs = nowMs;
     else if (census.silent === 0 || nowMs - this.#engaged.manyAtMs >= BRAKE_LINGER_MS)
       this.release();
   }
 
   /** Whether one more node may be declared down now. */
   allows(census: Census, nowMs: number): boolean {
-    if (!this.#engaged && !isMany(census)) return true;
+    if (!this.#engaged && !isMany(census.silent, census.nodes)) return true;
     this.#engaged ??= { manyAtMs: nowMs, opensAtMs: nowMs + BRAKE_HOLD_MS };
     if (nowMs < this.#engaged.opensAtMs) return false;
     this.#engaged.opensAtMs = nowMs + BRAKE_STEP_MS;

@@ -1,4 +1,5 @@
 import type { Random } from "../../lib/random.ts";
+import { isLastChoice } from "../../model/conditions.ts";
 import { reservationOf } from "../../model/reservation.ts";
 import { PlacementStrategy, type Task } from "../../proto/generated.ts";
 import { withAffinities } from "./affinities.ts";
@@ -31,6 +32,15 @@ export function assign(task: Task, info: NodeInfo): Placement {
   const place = info.tasks.length;
   info.add(counted);
   return { task, nodeId: info.id, info, counted, place, genericResources, volumes };
+}
+
+/** Picks from `second` only when `first` has no node left. */
+function inTurn(first: Picker, second: Picker): Picker {
+  let current = first;
+  return {
+    next: () => current.next() ?? (current = second).next(),
+    placed: (fits) => current.placed(fits),
+  };
 }
 
 /**
@@ -79,7 +89,14 @@ export class GroupPass {
 
   #open(): Picker {
     const fitting: NodeInfo[] = [];
-    for (const info of this.#nodes.all()) if (this.pipeline.fits(info)) fitting.push(info);
+    const spare: NodeInfo[] = [];
+    for (const info of this.#nodes.all())
+      if (this.pipeline.fits(info)) (isLastChoice(info.node) ? spare : fitting).push(info);
+    const first = this.#pickerOf(fitting);
+    return spare.length === 0 ? first : inTurn(first, this.#pickerOf(spare));
+  }
+
+  #pickerOf(fitting: readonly NodeInfo[]): Picker {
     const sample = this.#sample;
     const { defaultStrategy, nowMs, random } = this.#options;
     const key = groupKey(sample);

@@ -3,6 +3,8 @@ import { inSlices } from "../../lib/in-slices.ts";
 import type { ClusterCounts } from "../../manager/cluster-counts.ts";
 import { addressUsage, HeldAddresses } from "../../manager/control/network-usage.ts";
 import { TaskTally } from "../../manager/control/service-counts.ts";
+import { CONDITIONS } from "../../lib/node-conditions.ts";
+import { currentConditions } from "../../model/conditions.ts";
 import { WAIT_REASONS, waitReason } from "../../model/wait-reason.ts";
 import { FILTERS } from "../../manager/scheduler/filters/index.ts";
 import type { Store } from "../../manager/store/store.ts";
@@ -76,6 +78,11 @@ export async function clusterFamilies(
       heldNodes.length,
     ),
     gauge(
+      "swarm_manager_node_conditions",
+      "Ready nodes that report a condition, by its reason",
+      samplesBy("reason", countConditions(view)),
+    ),
+    gauge(
       "swarm_manager_tasks_total",
       "Tasks by observed state",
       samplesByState(TaskState, states),
@@ -101,6 +108,14 @@ export async function clusterFamilies(
       ]),
     ),
   ];
+}
+
+function countConditions(view: StoreView): ReadonlyMap<string, number> {
+  const counts = new Map(Object.keys(CONDITIONS).map((reason) => [reason, 0]));
+  for (const node of view.node.all())
+    for (const reason of new Set(currentConditions(node).map((one) => one.reason)))
+      if (counts.has(reason)) add(counts, reason);
+  return counts;
 }
 
 /** The numbers of objects; 0 on workers. */

@@ -173,7 +173,7 @@ describe("tables", () => {
       api.objects.nodes.push(node(Hostname, Hostname, { Description }));
     };
     for (const name of ["w1", "w2", "w3", "w4", "w5"]) add(name, "0.3.0+1a2b3c4d");
-    assert.match(await print("node ls -o wide"), / w1 .* 0\.3\.0\+1a2b3c4d$/m);
+    assert.match(await print("node ls -o wide"), / w1 .* 0\.3\.0\+1a2b3c4d +unknown$/m);
     add("w6", "0.3.0+99887766");
     assert.equal(
       (await runSwarm(words("node ls"), api)).err,
@@ -185,7 +185,10 @@ describe("tables", () => {
     const [narrow, wide] = [await print("node ls"), await print("node ls -o wide")].map((text) =>
       text.split("\n"),
     );
-    assert.match(wide?.[0] ?? "", / ADDRESS +PLATFORM +CPUS +MEMORY +LABELS +SKEP VERSION$/);
+    assert.match(
+      wide?.[0] ?? "",
+      / ADDRESS +PLATFORM +CPUS +MEMORY +LABELS +SKEP VERSION +CONDITIONS$/,
+    );
     assert.match(wide?.[1] ?? "", / 10\.0\.0\.1 +linux\/x86_64 +2 +7\.451GiB +$/);
     for (const [at, line] of narrow!.entries()) assert.ok(wide?.[at]?.startsWith(line.trimEnd()));
   });

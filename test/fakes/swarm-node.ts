@@ -99,6 +99,7 @@ export class FakeSwarmNode implements SwarmNode {
     this.#fail();
     this.recovered.push(best);
   };
+  conditions = () => undefined;
   examineNetworks = async (isRepair: boolean): Promise<NetworkReport> => {
     this.#fail();
     const finding = make("NetworkFinding", {

@@ -10,16 +10,13 @@ const NO_TASK = "";
 /** A task store that knows whether its disk can be written: a node that cannot store tasks should get none. */
 export class WatchedTaskStore implements TaskStore {
   readonly #store: TaskStore;
-  readonly #listeners = new Set<() => void>();
+  readonly #onTrouble: (trouble: string) => void;
   #trouble = "";
 
-  constructor(store: TaskStore) {
+  /** `onTrouble` is told why changes cannot be stored, and gets an empty text when they can again. */
+  constructor(store: TaskStore, onTrouble: (trouble: string) => void) {
     this.#store = store;
-  }
-
-  /** Why changes cannot be stored; empty if the last one succeeded. */
-  get trouble(): string {
-    return this.#trouble;
+    this.#onTrouble = onTrouble;
   }
 
   load(): ReturnType<TaskStore["load"]> {
@@ -52,16 +49,10 @@ export class WatchedTaskStore implements TaskStore {
     }
   }
 
-  /** Calls the listener when {@link trouble} changes. Returns the unsubscriber. */
-  onNews(listener: () => void): () => void {
-    this.#listeners.add(listener);
-    return () => this.#listeners.delete(listener);
-  }
-
   #note(trouble: string): void {
     // Each attempt may fail at a different file: the first reason is kept until a write succeeds.
     if ((trouble === "") === (this.#trouble === "")) return;
     this.#trouble = trouble;
-    for (const listener of this.#listeners) listener();
+    this.#onTrouble(trouble);
   }
 }

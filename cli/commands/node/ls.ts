@@ -4,6 +4,8 @@ import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { groupFilters, addListFlags, type ListFlags } from "../../flags/list.ts";
 import { nodesByVersion, someNames } from "../../../client/views/node-versions.ts";
+import { conditionLine, troublesOf } from "../../../client/views/conditions.ts";
+import { printable } from "../../render/printable.ts";
 import { renderListing } from "../../render/listing.ts";
 import { NODE_LISTING, nodeRows } from "../../render/node-rows.ts";
 
@@ -27,11 +29,14 @@ export function addNodeLs(parent: SwarmCommand, context: Context): void {
   });
 }
 
-/** Says on standard error which nodes others do not reach: the table stays as Docker's. */
+/** Says on standard error what is wrong with nodes that are ready: the table stays as Docker's. */
 function printFaults(nodes: readonly Node[], context: Context): void {
-  for (const { ID, Description, Status } of nodes) {
-    if (Status.State !== "ready" || !Status.Message) continue;
+  for (const node of nodes) {
+    const { ID, Description, Status } = node;
     const name = Description.Hostname || ID;
+    for (const trouble of troublesOf(node))
+      context.err.write(`${printable(`${name}: ${conditionLine(trouble)}`)}. Next: swarm doctor\n`);
+    if (Status.State !== "ready" || !Status.Message) continue;
     context.err.write(`${name}: ${Status.Message}. Next: swarm network doctor ${name}\n`);
   }
 }

@@ -1,3 +1,4 @@
+import { troublesOf } from "../../../client/views/conditions.ts";
 import type { Service } from "../../../lib/docker-api/service-types.ts";
 import type { Node, Task } from "../../../lib/docker-api/types.ts";
 import { formatBytes } from "../../../lib/units.ts";
@@ -127,7 +128,9 @@ export function listsOf(known: Known): Lists {
   };
 }
 
-function stateOf({ Status, Spec }: Node): string {
+function stateOf(node: Node): string {
+  const { Status, Spec } = node;
+  if (troublesOf(node).length > 0) return "unhealthy";
   return Status.State === "ready" && Spec.Availability !== "active"
     ? Spec.Availability
     : Status.State;

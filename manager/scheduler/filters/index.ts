@@ -1,8 +1,8 @@
+import { conditionFilters } from "./conditions.ts";
 import { constraintFilter } from "./constraints.ts";
 import { deviceFilter } from "./devices.ts";
 import { featureFilter } from "./features.ts";
 import type { Filter } from "./filter.ts";
-import { diskFilter } from "./disk.ts";
 import { hostPortFilter } from "./host-port.ts";
 import { maxReplicasFilter } from "./max-replicas.ts";
 import { overlayFilter } from "./overlays.ts";
@@ -19,7 +19,7 @@ import { volumeFilter } from "./volumes.ts";
 export const FILTERS: readonly Filter[] = [
   ...volumeWaitFilters,
   readyFilter,
-  diskFilter,
+  ...conditionFilters,
   resourceFilter,
   pluginFilter,
   runtimeFilter,

@@ -1,3 +1,4 @@
+import { isLastChoice } from "../../../model/conditions.ts";
 import type { PlacementStrategy, Task } from "../../../proto/generated.ts";
 import { NodeInfo } from "../node-info.ts";
 import type { NodeSet } from "../node-set.ts";
@@ -137,7 +138,10 @@ function* bestMove(
 function targetCheck(sample: Task, held: HeldNodes, { mayTake }: MoveOptions) {
   const pipeline = new Pipeline(sample);
   return (info: NodeInfo): boolean =>
-    mayTake(info) && pipeline.fits(info) && pipeline.hasRoom(held.get(info));
+    mayTake(info) &&
+    !isLastChoice(info.node) &&
+    pipeline.fits(info) &&
+    pipeline.hasRoom(held.get(info));
 }
 
 /** The best node on each leaf of the preference tree, among those that may take a task. */

@@ -5,14 +5,18 @@ import { WatchedTaskStore } from "../../../worker/agent/watched-task-store.ts";
 describe("a task store that is watched", () => {
   it("tells once that its disk takes no writes, whatever file each attempt fails at, and once that it does", async () => {
     let failure = "";
-    const store = new WatchedTaskStore({
-      load: () => Promise.resolve({ assigned: [], unassigned: [] }),
-      save: () =>
-        failure === "" ? Promise.resolve() : Promise.reject(new SwarmError("unavailable", failure)),
-      close: () => Promise.resolve(),
-    });
     const told: string[] = [];
-    store.onNews(() => told.push(store.trouble));
+    const store = new WatchedTaskStore(
+      {
+        load: () => Promise.resolve({ assigned: [], unassigned: [] }),
+        save: () =>
+          failure === ""
+            ? Promise.resolve()
+            : Promise.reject(new SwarmError("unavailable", failure)),
+        close: () => Promise.resolve(),
+      },
+      (trouble) => told.push(trouble),
+    );
     for (failure of ["000005.ldb: no space", "MANIFEST-000004: no space"])
       await assert.rejects(store.save([]));
     failure = "";

@@ -1,0 +1,22 @@
+/** The conditions of nodes, for people. */
+import type { Node, NodeCondition } from "../../lib/docker-api/types.ts";
+import { conditionText } from "../../lib/node-conditions.ts";
+import { nodeVersion } from "./node-versions.ts";
+
+/** The versions that report no conditions. */
+const SILENT_VERSION = /^0\.[123]\./;
+
+/** What is wrong with the node, without what it cannot check. */
+export function troublesOf({ Status }: Node): readonly NodeCondition[] {
+  return (Status.Conditions ?? []).filter((condition) => condition.Status !== "unknown");
+}
+
+/** Whether a node without conditions has checked that it has none. */
+export function reportsConditions(node: Node): boolean {
+  return node.Status.State === "ready" && !SILENT_VERSION.test(nodeVersion(node));
+}
+
+/** A condition in one line, with its evidence. */
+export function conditionLine({ Reason, Subject, Detail }: NodeCondition): string {
+  return `${conditionText(Reason, Subject)}${Detail ? `: ${Detail}` : ""}`;
+}

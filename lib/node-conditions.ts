@@ -1,0 +1,108 @@
+/** What can be wrong with a node that answers, and what follows from it (docs/conditions.md). */
+
+export const CONDITION_TYPES = [
+  "Runtime",
+  "Disk",
+  "Memory",
+  "Network",
+  "Clock",
+  "Identity",
+] as const;
+
+export type ConditionType = (typeof CONDITION_TYPES)[number];
+
+/** What a condition means for new tasks. Tasks that run are never stopped because of one. */
+export type ConditionEffect =
+  | "no-tasks"
+  | "no-containers"
+  /** The node gets only tasks that fit on no other node. */
+  | "last-choice"
+  | "none";
+
+export interface ConditionRule {
+  readonly type: ConditionType;
+  readonly effect: ConditionEffect;
+  /** A few words for people. */
+  readonly text: string;
+  /** For how long it must be observed before it is reported. */
+  readonly raiseMs: number;
+  /** For how long it must be gone before it is withdrawn. */
+  readonly clearMs: number;
+  /** It says that the type cannot be checked, not that something is wrong. @default false */
+  readonly isUnknown?: boolean;
+}
+
+const AT_ONCE = { raiseMs: 0, clearMs: 0 } as const;
+
+/** Every reason of a condition. It is also the code of its finding. */
+export const CONDITIONS = {
+  // The runtime has waited already before it reports one of these.
+  "engine-down": {
+    type: "Runtime",
+    effect: "no-containers",
+    text: "the Docker Engine is down",
+    ...AT_ONCE,
+  },
+  "engine-hung": {
+    type: "Runtime",
+    effect: "no-containers",
+    text: "the Docker Engine hangs",
+    ...AT_ONCE,
+  },
+  "engine-failing": {
+    type: "Runtime",
+    effect: "no-containers",
+    text: "the Docker Engine cannot run containers",
+    ...AT_ONCE,
+  },
+  "disk-failing": { type: "Disk", effect: "no-tasks", text: "a disk rejects writes", ...AT_ONCE },
+  "disk-full": { type: "Disk", effect: "no-tasks", text: "a disk is full", ...AT_ONCE },
+  "inodes-exhausted": {
+    type: "Disk",
+    effect: "no-tasks",
+    text: "a disk has no inodes left",
+    ...AT_ONCE,
+  },
+  "disk-pressure": {
+    type: "Disk",
+    effect: "last-choice",
+    text: "a disk is nearly full",
+    raiseMs: 15_000,
+    clearMs: 10_000,
+  },
+  "inode-pressure": {
+    type: "Disk",
+    effect: "last-choice",
+    text: "a disk has few inodes left",
+    raiseMs: 15_000,
+    clearMs: 10_000,
+  },
+  "disk-unknown": {
+    type: "Disk",
+    effect: "none",
+    text: "a disk cannot be checked",
+    raiseMs: 15_000,
+    clearMs: 0,
+    isUnknown: true,
+  },
+  "memory-pressure": {
+    type: "Memory",
+    effect: "last-choice",
+    text: "memory is nearly exhausted",
+    raiseMs: 15_000,
+    clearMs: 15_000,
+  },
+} as const satisfies Record<string, ConditionRule>;
+
+export type ConditionReason = keyof typeof CONDITIONS;
+
+/** The rule of a reason; undefined if it comes from a newer version. */
+export function ruleOf(reason: string): ConditionRule | undefined {
+  return Object.hasOwn(CONDITIONS, reason) ? CONDITIONS[reason as ConditionReason] : undefined;
+}
+
+/** A condition in a few words, with what it is about: `a disk is full (/var/lib/docker)`. */
+export function conditionText(reason: string, subject: string = ""): string {
+  const text = ruleOf(reason)?.text ?? reason;
+  return subject === "" ? text : `${text} (${subject})`;
+}
