@@ -189,7 +189,7 @@ describe("tables", () => {
       wide?.[0] ?? "",
       / ADDRESS +PLATFORM +CPUS +MEMORY +LABELS +SKEP VERSION +CONDITIONS$/,
     );
-    assert.match(wide?.[1] ?? "", / 10\.0\.0\.1 +linux\/x86_64 +2 +7\.451GiB +$/);
+    assert.match(wide?.[1] ?? "", / 10\.0\.0\.1 +linux\/x86_64 +2 +7\.451GiB +unknown$/);
     for (const [at, line] of narrow!.entries()) assert.ok(wide?.[at]?.startsWith(line.trimEnd()));
   });
 
