@@ -91,6 +91,7 @@ export class ManagerRole {
           openRaftMember(
             {
               dir: modules.state.join("raft"),
+              reserveFile: modules.state.reserveFile,
               nodeId,
               clusterId,
               listenHost: listen.host,

@@ -26,6 +26,8 @@ const LEAVE_RETRY_MS = 100;
 export interface RaftMemberOptions {
   /** Raft's directory. */
   readonly dir: string;
+  /** See `RaftOptions`. */
+  readonly reserveFile: string;
   readonly nodeId: string;
   readonly clusterId: string;
   readonly listenHost: string;
@@ -115,6 +117,7 @@ export async function openRaftMember(
   const raft = await openRaft(
     {
       stateDir: options.dir,
+      reserveFile: options.reserveFile,
       clusterId: options.clusterId,
       self: { nodeId: options.nodeId },
       listenAddr: hostPortText({ host: options.listenHost, port }),

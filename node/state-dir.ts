@@ -93,6 +93,11 @@ export class StateDir {
     return this.#writeFailure;
   }
 
+  /** The file with which a manager holds space for the time when the disk is full. */
+  get reserveFile(): string {
+    return this.join("disk-reserve");
+  }
+
   /** Path of a directory or file inside. */
   join(...names: string[]): string {
     return path.join(this.path, ...names);
@@ -112,7 +117,11 @@ export class StateDir {
 
   /** Stores a membership; it is on disk when the promise resolves. */
   async save(membership: SavedMembership): Promise<void> {
-    await replaceFile(this.join(MEMBERSHIP_FILE), `${JSON.stringify(membership, null, 2)}\n`);
+    const file = this.join(MEMBERSHIP_FILE);
+    const text = `${JSON.stringify(membership, null, 2)}\n`;
+    // A manager saves its membership at every start, also on a full disk.
+    if (existsSync(file) && (await fs.readFile(file, "utf8")) === text) return;
+    await replaceFile(file, text);
   }
 
   /** Records that the node is leaving, so that a later start continues if this one does not reach {@link wipe}. */
@@ -154,6 +163,7 @@ export class StateDir {
   /** Removes the Raft state of a former manager, including the replaced ones. */
   async removeRaft(): Promise<void> {
     await removeStates(this.join("raft"));
+    await fs.rm(this.reserveFile, { force: true });
   }
 
   /** Unlocks the directory. */

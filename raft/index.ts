@@ -99,10 +99,11 @@ export interface RaftNode {
   /**
    * Appends `data` if this node leads. Resolves after the local state machine has applied it, in index order across
    * calls.
+   * @param isUrgent whether it is accepted while the disk is nearly full
    * @throws SwarmError `not-leader` (certainly not applied; `details.leader` = control address),
-   *   `exhausted` (uncommitted limit), `aborted` (leadership was lost: the outcome is unknown)
+   *   `exhausted` (uncommitted limit, full disk), `aborted` (leadership was lost: the outcome is unknown)
    */
-  propose(data: Uint8Array, signal?: AbortSignal): Promise<Proposed>;
+  propose(data: Uint8Array, signal?: AbortSignal, isUrgent?: boolean): Promise<Proposed>;
   /**
    * Resolves once this node has applied everything that was committed anywhere in the cluster at the time of the
    * call (linearizable read, Raft §6.4). Works on leaders and followers.

@@ -22,6 +22,7 @@ import {
   type Proposal,
 } from "./transaction.ts";
 import { heldBack, storablePart, type Unstorable } from "./unstorable.ts";
+import { endsService, freesSpace, keepsTrack, WIND_DOWN_MS } from "./urgent.ts";
 
 /** How often `update` calls its callback at most, if other transactions interfere. */
 const UPDATE_ATTEMPTS_MAX = 8;
@@ -76,6 +77,8 @@ export class Store implements StateMachine {
   /** The members of the Raft group for which `#heldBack` was computed. */
   #members: RaftStatus["members"] | undefined;
   #heldBack: Unstorable = new Map();
+  /** The end of {@link WIND_DOWN_MS}, monotonic. Every manager keeps it, because any may lead next. */
+  #windDownEnd = -Infinity;
 
   constructor({ clock, random, recorder }: StoreModules) {
     this.#clock = clock;
@@ -218,13 +221,18 @@ export class Store implements StateMachine {
     const pending: Pending = { proposal: part === whole ? proposal : undefined, outcome: "open" };
     this.#pending.set(sequence, pending);
     try {
-      await proposer.propose(data, signalOf(occasion));
+      await proposer.propose(data, signalOf(occasion), this.#isUrgent(tx, isAsked));
     } finally {
       this.#pending.delete(sequence);
     }
     const { outcome } = pending;
     assert(outcome !== "open", "a resolved proposal has been applied");
     return outcome === "done" ? undefined : outcome;
+  }
+
+  #isUrgent({ changes, view }: Transaction, isAsked: boolean): boolean {
+    if (isAsked) return changes.every((change) => freesSpace(change, view));
+    return this.#clock.monotonic() < this.#windDownEnd || changes.every(keepsTrack);
   }
 
   #heldBackNow(status: RaftStatus): Unstorable {
@@ -260,6 +268,7 @@ export class Store implements StateMachine {
 
   #publish(commit: Commit): void {
     if (commit.events.some(isManagerNews)) this.#members = undefined;
+    if (commit.events.some(endsService)) this.#windDownEnd = this.#clock.monotonic() + WIND_DOWN_MS;
     this.#history.push(commit);
     for (const listener of this.#listeners) listener(commit);
     this.#fanout.publish(commit);

@@ -12,6 +12,7 @@ import type { Defer, DriverPort } from "./driver/port.ts";
 import { RaftDriver } from "./driver/raft-driver.ts";
 import type { SnapshotSettings } from "./driver/snapshotting.ts";
 import { RAFT_FORMATS } from "./formats.ts";
+import { DiskReserve } from "./log/disk-reserve.ts";
 import { LevelLogStore } from "./log/level-log-store.ts";
 import type { LogStore } from "./log/log-store.ts";
 import { damaged } from "./log/storage-error.ts";
@@ -25,6 +26,8 @@ import { GrpcTransport } from "./transport/grpc-transport.ts";
 /** The options for the thread that runs a member; plain data. */
 export interface MemberOptions {
   readonly stateDir: string;
+  /** See `RaftOptions`. */
+  readonly reserveFile?: string;
   readonly clusterId: string;
   readonly nodeId: string;
   readonly listenAddr: string;
@@ -104,9 +107,10 @@ export class BoundMember {
    * directory already has a log.
    */
   async begin(identity: MemberIdentity, port: DriverPort): Promise<RaftDriver> {
-    const { stateDir, controlAddr, nodeId } = this.#options;
+    const { stateDir, reserveFile, controlAddr, nodeId } = this.#options;
+    const reserve = reserveFile === undefined ? undefined : new DiskReserve(reserveFile);
     const cipher = this.#cipher;
-    const store = await LevelLogStore.open({ directory: stateDir, cipher });
+    const store = await LevelLogStore.open({ directory: stateDir, cipher, reserve });
     try {
       if (!this.identity && store.hardState.term > 0)
         throw damaged(stateDir, "its member.json is missing");
@@ -120,7 +124,8 @@ export class BoundMember {
       await this.#retireKeys(store, snapshots);
       const transport = this.#transport;
       const { freeBytes = () => freeBytesIn(stateDir) } = this.#modules;
-      const modules = { ...this.#modules, store, snapshots, port, transport, cipher, freeBytes };
+      const disk = { freeBytes, reserve };
+      const modules = { ...this.#modules, store, snapshots, port, transport, cipher, ...disk };
       const driver = new RaftDriver({ ...this.#options, self, peers }, modules);
       await driver.start();
       return driver;

@@ -23,6 +23,8 @@ export const RAFT_TIMES = { tickMs: 100, electionTicks: 10, pingTimeoutMs: 3_000
 export interface RaftOptions {
   /** The directory of Raft's state; created with mode 0700. */
   readonly stateDir: string;
+  /** A file on the same disk that holds space for the time when the disk is full. @default none */
+  readonly reserveFile?: string;
   readonly clusterId: string;
   /** Without `id`, the member that starts a group draws one. */
   readonly self: { readonly nodeId: string; readonly id?: number };

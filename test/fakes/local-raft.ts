@@ -14,8 +14,10 @@ export class LocalRaft implements Proposer {
   #held = false;
   term = 1;
   leading = true;
-  /** Makes proposals fail, as a full disk does. */
+  /** Makes all proposals fail. */
   isFull = false;
+  /** Makes proposals fail that are not urgent, as a full disk does. */
+  isNearlyFull = false;
   /** The members in the status. */
   members: RaftStatus["members"] = [];
 
@@ -24,10 +26,11 @@ export class LocalRaft implements Proposer {
     this.#machines = machines;
   }
 
-  propose(data: Uint8Array): Promise<Proposed> {
+  propose(data: Uint8Array, _signal?: AbortSignal, isUrgent = false): Promise<Proposed> {
     if (!this.leading)
       return Promise.reject(new SwarmError("not-leader", "this manager is not the leader"));
-    if (this.isFull) return Promise.reject(new SwarmError("exhausted", "the disk is nearly full"));
+    if (this.isFull || (this.isNearlyFull && !isUrgent))
+      return Promise.reject(new SwarmError("exhausted", "the disk is nearly full"));
     return new Promise((done) => {
       this.#queue.push({ data, done });
       if (!this.#held) queueMicrotask(() => this.#drain());

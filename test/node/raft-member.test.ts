@@ -32,6 +32,7 @@ describe("a node's member of the Raft group", () => {
       {
         dir,
         timeoutFactor: 1,
+        reserveFile: join(dir, "reserve"),
         nodeId: "node1",
         clusterId: oldCa.clusterId,
         listenHost: "127.0.0.1",

@@ -1,8 +1,9 @@
 import type { Logger } from "../../../lib/log.ts";
+import type { DiskReserve } from "../log/disk-reserve.ts";
 import { portError, type PortError } from "./port.ts";
 
 /**
- * With less free space than this, no proposals are accepted. The rest is reserved for entries that others have
+ * With less free space than this, only urgent proposals are accepted. The rest is reserved for entries that others have
  * committed, and for LevelDB, which needs space to free space. A log that cannot grow ends the member.
  */
 export const FREE_BYTES_LOW = 64 * 1024 * 1024;
@@ -19,6 +20,8 @@ const MIB = 1024 * 1024;
 export interface FreeSpaceModules {
   /** Returns the free bytes on the disk of the state directory; undefined = unlimited. */
   readonly freeBytes: (() => Promise<number>) | undefined;
+  /** Grown while the disk has room. */
+  readonly reserve?: Pick<DiskReserve, "grow"> | undefined;
   readonly log: Logger;
 }
 
@@ -39,24 +42,27 @@ export class FreeSpace {
     return this.#low;
   }
 
-  /** Why proposals are refused; null when they are accepted. */
+  /** Why proposals that are not urgent are refused; null when they are accepted. */
   get refusal(): PortError | null {
     if (!this.#low) return null;
     const left = Math.floor(this.#bytes / MIB);
     return portError(
       "exhausted",
       `the disk of this manager's state directory is nearly full (${left} MiB left): free some ` +
-        `space; changes are accepted again once ${FREE_BYTES_ENOUGH / MIB} MiB are free`,
+        `space; changes are accepted again once ${FREE_BYTES_ENOUGH / MIB} MiB are free. If a service has filled it, ` +
+        '"swarm service rm SERVICE" and "swarm service scale SERVICE=0" still work; "docker system df -v" shows ' +
+        "what uses the space",
     );
   }
 
   /** Checks the disk if a check is due; `now`: monotonic ms. Called on every tick. */
   async look(now: number): Promise<void> {
-    const { freeBytes, log } = this.#modules;
+    const { freeBytes, reserve, log } = this.#modules;
     if (!freeBytes || this.#looking || now < this.#lookNext) return;
     this.#lookNext = now + LOOK_MS;
     this.#looking = true;
     try {
+      reserve?.grow(FREE_BYTES_ENOUGH);
       this.#bytes = await freeBytes();
     } finally {
       this.#looking = false;
@@ -65,7 +71,8 @@ export class FreeSpace {
     if (low === this.#low) return;
     this.#low = low;
     const fields = { freeBytes: this.#bytes };
-    if (low) log.error(fields, "the disk is nearly full: changes are refused until there is space");
+    if (low)
+      log.error(fields, "the disk is nearly full: only removals and scaling to 0 are accepted");
     else log.info(fields, "the disk has space again: changes are accepted");
   }
 }

@@ -27,6 +27,9 @@ const STALLS_TO_STEP_DOWN = 4;
  */
 const FULL_HAND_OVER_AGAIN_MS = 30_000;
 
+/** That interval doubles up to this one, because each election uses up some of the space that is left. */
+const FULL_HAND_OVER_AGAIN_MAX_MS = 3_600_000;
+
 /**
  * After the connection to the leader broke, each voter waits this much longer than the previous one, so that they
  * do not split the votes. An election takes a few milliseconds.
@@ -66,6 +69,8 @@ export class LeaderWatch {
   readonly #stallMs: number;
   #hostSeen: number;
   #handOverNext = 0;
+  #fullHandOverNext = 0;
+  #fullAgainMs = FULL_HAND_OVER_AGAIN_MS;
 
   constructor(stallMs: number, modules: LeaderWatchModules) {
     this.#modules = modules;
@@ -128,6 +133,10 @@ export class LeaderWatch {
    * tick.
    */
   check(status: Status): void {
+    if (!this.#modules.space.low) {
+      this.#fullHandOverNext = 0;
+      this.#fullAgainMs = FULL_HAND_OVER_AGAIN_MS;
+    }
     if (status.role !== "leader") return;
     const { core, clock, log, append, space, changes, group } = this.#modules;
     const now = clock.monotonic();
@@ -142,7 +151,12 @@ export class LeaderWatch {
     }
     if (status.transferee !== 0 || now < this.#handOverNext) return;
     const pressing = silent || stalled;
-    this.#handOverNext = now + (pressing ? HAND_OVER_AGAIN_MS : FULL_HAND_OVER_AGAIN_MS);
+    if (!pressing) {
+      if (now < this.#fullHandOverNext) return;
+      this.#fullHandOverNext = now + this.#fullAgainMs;
+      this.#fullAgainMs = Math.min(2 * this.#fullAgainMs, FULL_HAND_OVER_AGAIN_MAX_MS);
+    }
+    this.#handOverNext = now + HAND_OVER_AGAIN_MS;
     log.warn({ silent, stalled, full: space.low }, "handing leadership over");
     changes.transfer(0).catch((error: unknown) => {
       log.warn({ err: error }, "leadership could not be handed over");

@@ -13,7 +13,7 @@ import { decodeSnapshot, type SnapshotStore } from "../snapshots/snapshot-store.
 import type { Transport } from "../transport/transport.ts";
 import { AppendWorker } from "./append-worker.ts";
 import { ApplyQueue } from "./apply-queue.ts";
-import { FreeSpace } from "./free-space.ts";
+import { FreeSpace, type FreeSpaceModules } from "./free-space.ts";
 import { Group } from "./group.ts";
 import { LeaderWatch } from "./leader-watch.ts";
 import { MembershipChanges } from "./membership-changes.ts";
@@ -48,6 +48,8 @@ export interface DriverModules {
   readonly cipher: DataCipher | null;
   /** Returns the free bytes for the log store and the snapshots; undefined = not checked. */
   readonly freeBytes?: () => Promise<number>;
+  /** @default none */
+  readonly reserve?: FreeSpaceModules["reserve"];
   /** Runs a task in a later turn of the event loop, after pending input has been handled. */
   readonly defer: Defer;
   /** Called with the core before it takes part. Simulations use it to check the core's state. */
@@ -137,7 +139,7 @@ export function assembleParts(
     clock,
     awayMs: AWAY_TIMEOUTS * tickMs * electionTicks,
   });
-  const space = new FreeSpace({ freeBytes: modules.freeBytes, log });
+  const space = new FreeSpace({ freeBytes: modules.freeBytes, reserve: modules.reserve, log });
   const snapshotting: Snapshotting = new Snapshotting(options.snapshots, {
     core,
     store,

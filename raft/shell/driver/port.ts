@@ -54,7 +54,12 @@ export interface MemberAdded {
 
 /** Messages from the host, which runs the state machine, to the driver. */
 export type ToDriver =
-  | { readonly kind: "propose"; readonly id: number; readonly data: Uint8Array }
+  | {
+      readonly kind: "propose";
+      readonly id: number;
+      readonly data: Uint8Array;
+      readonly isUrgent?: boolean;
+    }
   | { readonly kind: "read"; readonly id: number }
   | { readonly kind: "log-end"; readonly id: number }
   | { readonly kind: "log-writes"; readonly id: number }

@@ -45,7 +45,7 @@ const LEADERSHIP_LOST = portError(
 export class Proposals {
   readonly #hooks: ProposalHooks;
   readonly #maxEntryBytes: number;
-  #waiting: { readonly id: number; readonly data: Uint8Array }[] = [];
+  #waiting: { readonly id: number; readonly data: Uint8Array; readonly isUrgent: boolean }[] = [];
   /** Proposals in the log that are not applied yet, by index. */
   readonly #appended = new Map<number, { readonly id: number; readonly term: number }>();
 
@@ -54,21 +54,25 @@ export class Proposals {
     this.#maxEntryBytes = maxEntryBytes;
   }
 
-  add(id: number, data: Uint8Array): void {
+  add(id: number, data: Uint8Array, isUrgent = false): void {
     if (data.length > this.#maxEntryBytes)
       this.#hooks.post({ kind: "refused", ids: [id], error: refusal("too-large", undefined) });
-    else this.#waiting.push({ id, data });
+    else this.#waiting.push({ id, data, isUrgent });
   }
 
   /** Proposes all waiting data as one append. */
   flush(core: RaftCore): void {
     if (this.#waiting.length === 0) return;
-    const batch = this.#waiting;
+    const full = core.role === "leader" ? this.#hooks.space.refusal : null;
+    const batch = full ? this.#waiting.filter(({ isUrgent }) => isUrgent) : this.#waiting;
+    if (full && batch.length < this.#waiting.length) {
+      const ids = this.#waiting.filter(({ isUrgent }) => !isUrgent).map(({ id }) => id);
+      this.#hooks.post({ kind: "refused", ids, error: full });
+    }
     this.#waiting = [];
+    if (batch.length === 0) return;
     const refuse = (error: PortError): void =>
       this.#hooks.post({ kind: "refused", ids: batch.map(({ id }) => id), error });
-    const full = core.role === "leader" ? this.#hooks.space.refusal : null;
-    if (full) return refuse(full);
     const result = core.propose(batch.map(({ data }) => data));
     if (!result.ok) return refuse(refusal(result.reason, this.#hooks.controlAddr(result.lead)));
     const first = result.index - batch.length + 1;

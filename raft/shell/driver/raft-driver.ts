@@ -104,7 +104,7 @@ export class RaftDriver {
     const { port, transport, cipher } = this.#modules;
     switch (message.kind) {
       case "propose":
-        return proposals.add(message.id, message.data);
+        return proposals.add(message.id, message.data, message.isUrgent);
       case "read":
         return reads.add(message.id);
       case "log-end":

@@ -87,10 +87,10 @@ export class RaftHost implements RaftNode {
     return Promise.race([this.#board.first(), this.#closed]);
   }
 
-  propose(data: Uint8Array, signal?: AbortSignal): Promise<Proposed> {
+  propose(data: Uint8Array, signal?: AbortSignal, isUrgent = false): Promise<Proposed> {
     const began = this.#modules.clock.monotonic();
     const proposed = this.#proposals.start(
-      (id) => this.#post({ kind: "propose", id, data }),
+      (id) => this.#post({ kind: "propose", id, data, isUrgent }),
       signal,
     );
     proposed.then(

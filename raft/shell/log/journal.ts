@@ -10,6 +10,7 @@ import {
 } from "node:fs";
 import { promisify } from "node:util";
 import type { Clock } from "../../../lib/clock.ts";
+import { isErrnoException } from "../../../lib/errno.ts";
 
 /** If syncs take longer than this on average, they do not run in the calling thread. */
 const SYNC_SLOW_MS = 8;
@@ -32,6 +33,17 @@ function fill(fd: number, from: number, size: number): void {
   fdatasyncSync(fd);
 }
 
+/** Allocates the file up to `size`, as far as the disk has room. Returns the size of the file. */
+function extend(fd: number, size: number): number {
+  try {
+    const from = fstatSync(fd).size;
+    if (from < size) fill(fd, from, size);
+  } catch (error) {
+    if (!isErrnoException(error, "ENOSPC", "EDQUOT")) throw error;
+  }
+  return fstatSync(fd).size;
+}
+
 /**
  * A file of fixed size that is allocated once. It is written from its start, and again from its start when the
  * database has all of its contents. So each write is one write and one sync of existing blocks. Both run in the
@@ -41,20 +53,23 @@ function fill(fd: number, from: number, size: number): void {
 export class Journal {
   readonly #fd: number;
   readonly #size: number;
+  /** The size with the overflow. */
+  readonly #fileSize: number;
   readonly #clock: Pick<Clock, "monotonic">;
   #at = 0;
   #syncMs = 0;
 
-  private constructor(fd: number, size: number, clock: Pick<Clock, "monotonic">) {
+  private constructor(fd: number, size: number, fileSize: number, clock: Pick<Clock, "monotonic">) {
     this.#fd = fd;
     this.#size = size;
+    this.#fileSize = fileSize;
     this.#clock = clock;
   }
 
-  /** Opens or creates a journal of `size` bytes. Also returns the contents of the file. */
+  /** Opens or creates a journal of `size` bytes, and an overflow for a full disk. Also returns the contents of the file. */
   static open(
     path: string,
-    size: number,
+    { size, overflow }: { readonly size: number; readonly overflow: number },
     clock: Pick<Clock, "monotonic">,
   ): { readonly journal: Journal; readonly content: Uint8Array } {
     const fd = openSync(path, constants.O_RDWR | constants.O_CREAT, 0o600);
@@ -62,7 +77,8 @@ export class Journal {
       const content = new Uint8Array(fstatSync(fd).size);
       const filled = readSync(fd, content, 0, content.length, 0);
       if (filled < size) fill(fd, filled, size);
-      return { journal: new Journal(fd, size, clock), content: content.subarray(0, filled) };
+      const journal = new Journal(fd, size, extend(fd, size + overflow), clock);
+      return { journal, content: content.subarray(0, filled) };
     } catch (error) {
       closeSync(fd);
       throw error;
@@ -72,6 +88,11 @@ export class Journal {
   /** Whether `bytes` more bytes fit in. */
   fits(bytes: number): boolean {
     return this.#at + bytes <= this.#size;
+  }
+
+  /** Whether `bytes` more bytes fit in if the overflow is used. */
+  fitsOverflow(bytes: number): boolean {
+    return this.#at + bytes <= this.#fileSize;
   }
 
   /** Appends the bytes. Resolves when they are durable. */

@@ -5,6 +5,7 @@ import { systemClock, type Clock } from "../../../lib/clock.ts";
 import { syncPathSync } from "../../../lib/durable-file.ts";
 import { messageOf, SwarmError } from "../../../lib/errors.ts";
 import { sameBytes } from "./binary.ts";
+import type { Reserve } from "./disk-reserve.ts";
 import { HeadFile } from "./head-file.ts";
 import { encodeFrame, scanJournal } from "./journal-frame.ts";
 import { Journal } from "./journal.ts";
@@ -18,6 +19,9 @@ import { storageError, damaged } from "./storage-error.ts";
  */
 const JOURNAL_BYTES = 1024 * 1024;
 
+/** On a full disk the journal goes on for this many bytes. They are allocated in advance, so nothing else can take them. */
+const OVERFLOW_BYTES = 3 * 1024 * 1024;
+
 /**
  * Larger writes go directly to the database, in another thread: with that many entries per write, the thread
  * switches hardly matter, and the next entries are prepared in the meantime.
@@ -29,6 +33,8 @@ export interface LogDiskOptions {
   readonly directory: string;
   /** Size of the journal; 0 writes everything to the database. @default JOURNAL_BYTES */
   readonly journalBytes?: number;
+  /** Space for a full disk. With it, the journal has an overflow too. @default none */
+  readonly reserve?: Reserve | undefined;
   /** @default systemClock */
   readonly clock?: Pick<Clock, "monotonic">;
 }
@@ -87,15 +93,22 @@ export class LogDisk {
   readonly database: LogDatabase;
   readonly #journal: Journal;
   readonly #anchor: HeadFile;
+  readonly #reserve: Reserve | undefined;
   /** Operations that are in the journal but not in the database yet; at most as large as the journal. */
   #unmoved: LogOperation[] = [];
   /** The encoded head that belongs to them; null when everything is in the database. */
   #unmovedHead: Uint8Array | null = null;
 
-  private constructor(database: LogDatabase, journal: Journal, anchor: HeadFile) {
+  private constructor(
+    database: LogDatabase,
+    journal: Journal,
+    anchor: HeadFile,
+    reserve: Reserve | undefined,
+  ) {
     this.database = database;
     this.#journal = journal;
     this.#anchor = anchor;
+    this.#reserve = reserve;
   }
 
   /**
@@ -103,17 +116,22 @@ export class LogDisk {
    * @throws SwarmError as {@link openDatabase}; `exhausted` or `internal` when the journal cannot be
    *   written
    */
-  static async open(options: LogDiskOptions): Promise<OpenedDisk> {
-    const { directory, journalBytes = JOURNAL_BYTES, clock = systemClock } = options;
+  static open(options: LogDiskOptions): Promise<OpenedDisk> {
+    return options.reserve?.lend(() => LogDisk.#open(options)) ?? LogDisk.#open(options);
+  }
+
+  static async #open(options: LogDiskOptions): Promise<OpenedDisk> {
+    const { directory, reserve, journalBytes = JOURNAL_BYTES, clock = systemClock } = options;
+    const sizes = { size: journalBytes, overflow: reserve ? OVERFLOW_BYTES : 0 };
     mkdirSync(directory, { recursive: true, mode: 0o700 });
     chmodSync(directory, 0o700);
     const database = await openDatabase(directory);
     try {
-      const { journal, content } = Journal.open(journalPath(directory), journalBytes, clock);
+      const { journal, content } = Journal.open(journalPath(directory), sizes, clock);
       const damage = await replay(database, content);
       const { file, head: anchor } = HeadFile.open(join(directory, "head"));
       syncPathSync(directory);
-      return { disk: new LogDisk(database, journal, file), anchor, damage };
+      return { disk: new LogDisk(database, journal, file, reserve), anchor, damage };
     } catch (error) {
       await database.close();
       throw storageError("opening the Raft log in", directory, error);
@@ -135,7 +153,7 @@ export class LogDisk {
   ): Promise<void> {
     const bytes = encodeHead(head);
     const frame = encodeFrame(head.sequence, bytes, operations);
-    if (frame.length <= FRAME_BYTES_MAX && this.#journal.fits(frame.length)) {
+    if (this.#belongsInJournal(frame.length)) {
       await this.#journal.append(frame);
       for (const operation of operations) this.#unmoved.push(operation);
       this.#unmovedHead = bytes;
@@ -143,10 +161,11 @@ export class LogDisk {
     this.#anchor.write(head.sequence, bytes, syncAnchor);
   }
 
-  /** Closes the files. With `move`, the contents of the journal are moved to the database first. */
+  /** Closes the files. With `move`, the contents of the journal are moved to the database first, if that has room. */
   async close(move: boolean): Promise<void> {
     try {
-      if (move && this.#unmovedHead) await this.#move([], this.#unmovedHead);
+      if (move && this.#unmovedHead && !this.#reserve?.isTight())
+        await this.#move([], this.#unmovedHead);
     } finally {
       this.#journal.close();
       this.#anchor.close();
@@ -154,12 +173,19 @@ export class LogDisk {
     }
   }
 
+  #belongsInJournal(bytes: number): boolean {
+    if (bytes <= FRAME_BYTES_MAX && this.#journal.fits(bytes)) return true;
+    return this.#journal.fitsOverflow(bytes) && this.#reserve?.isTight() === true;
+  }
+
   /** Writes the contents of the journal, and then `operations`, to the database. */
   async #move(operations: readonly LogOperation[], head: Uint8Array): Promise<void> {
     const put: LogOperation = { type: "put", key: HEAD_KEY, value: head };
     // Always synced: if LevelDB starts a new log file between two batches, it may lose the first and keep the
     // second.
-    await this.database.batch([...this.#unmoved, ...operations, put], { sync: true });
+    const write = (): Promise<void> =>
+      this.database.batch([...this.#unmoved, ...operations, put], { sync: true });
+    await (this.#reserve?.lend(write) ?? write());
     this.#unmoved = [];
     this.#unmovedHead = null;
     this.#journal.rewind();

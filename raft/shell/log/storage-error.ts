@@ -7,7 +7,8 @@ export function storageError(what: string, directory: string, cause: unknown): S
   return full
     ? new SwarmError(
         "exhausted",
-        `${what} ${directory} failed because the disk is full: free some space and start swarmd again`,
+        `${what} ${directory} failed because the disk is full: free some space and start swarmd again. ` +
+          'If a task has filled it, "docker system df -v" names its container, and "docker rm -f CONTAINER" removes it',
         { cause },
       )
     : new SwarmError(

@@ -47,10 +47,19 @@ describe("a Raft group whose disks fill up", () => {
     assert.equal(refusal.code, "exhausted");
     assert.match(refusal.message, /nearly full \(0 MiB left\): free some space/);
     assert.equal(await node.readBarrier(group.signal), node.status().applied);
+    assert.match(refusal.message, /"swarm service rm SERVICE" and "swarm service scale SERVICE=0"/);
+    const inOneTurn = await Promise.allSettled([
+      node.propose(text),
+      node.propose(Buffer.from("urgent"), undefined, true),
+    ]);
+    assert.deepEqual(
+      inOneTurn.map(({ status }) => status),
+      ["rejected", "fulfilled"],
+    );
     fill(group.members, FREE_BYTES_ENOUGH);
     await group.propose("after");
     const [member] = group.members;
     const lines = member?.machine.lines.filter((line) => line !== "refused");
-    assert.deepEqual(lines, ["before", "after"]);
+    assert.deepEqual(lines, ["before", "urgent", "after"]);
   });
 });

@@ -174,5 +174,11 @@ describe("LeaderWatch", () => {
     watching.hostSeen();
     watching.check(leading);
     assert.equal(transfers, 2);
+    for (const expected of [2, 3]) {
+      await clock.advance(30_000);
+      watching.hostSeen();
+      watching.check(leading);
+      assert.equal(transfers, expected, "the interval doubles");
+    }
   });
 });

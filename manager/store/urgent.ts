@@ -1,0 +1,33 @@
+/** Which transactions are written although the leader's disk is nearly full. */
+import { isStopped } from "../../model/scale.ts";
+import { ChangeKind } from "../../proto/generated.ts";
+import type { Change, StoreEvent, StoreView } from "./tables.ts";
+
+/**
+ * For this long after a service was removed or scaled to 0, all of the manager's own work is urgent: controllers write
+ * the end of its tasks in the same transactions as their other plans.
+ */
+export const WIND_DOWN_MS = 60_000;
+
+/** Whether the event is the removal of a service, or its scaling to 0. */
+export function endsService(event: StoreEvent): boolean {
+  if (event.kind !== "service") return false;
+  if (event.change === ChangeKind.REMOVE) return true;
+  return event.old !== undefined && isStopped(event.object) && !isStopped(event.old);
+}
+
+/** Whether a user's change may free disk space: it removes an object, or scales a service to 0. */
+export function freesSpace(change: Change, view: StoreView): boolean {
+  if (change.action === "remove") return true;
+  if (change.kind !== "service" || change.action !== "update") return false;
+  const stored = view.service.get(change.object.id);
+  return stored !== undefined && isStopped(change.object) && !isStopped(stored);
+}
+
+/**
+ * Whether a change by the manager only records what becomes of existing nodes and tasks. A node cannot register
+ * without that. Such changes die down while no task is created.
+ */
+export function keepsTrack({ kind, action }: Change): boolean {
+  return action === "remove" || (action === "update" && (kind === "node" || kind === "task"));
+}

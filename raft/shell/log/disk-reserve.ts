@@ -1,0 +1,77 @@
+import { appendFileSync, statfsSync, statSync, truncateSync } from "node:fs";
+import { dirname } from "node:path";
+import { isErrnoException } from "../../../lib/errno.ts";
+
+const MIB = 1024 * 1024;
+
+/** LevelDB needs this much to turn a full write buffer into a table, which it also does when it is opened. */
+const RESERVE_BYTES_MAX = 32 * MIB;
+
+/** The reserve on a small disk. */
+const RESERVE_BYTES_MIN = 8 * MIB;
+
+/** Most bytes that one call of {@link DiskReserve.grow} writes, because it blocks its thread. */
+const GROWTH_BYTES_MAX = 8 * MIB;
+
+/** What a log store needs to know of its disk. */
+export interface Reserve {
+  /** Whether the database may run out of space if it is written to. */
+  isTight(): boolean;
+  /** Runs `work`. If space is tight, it gets the reserve, and what it leaves is reserved again. */
+  lend<T>(work: () => Promise<T>): Promise<T>;
+}
+
+/** A file of zeros that holds disk space for the log's database, so that a member can start on a full disk. */
+export class DiskReserve implements Reserve {
+  readonly #path: string;
+  #isLent = false;
+
+  constructor(path: string) {
+    this.#path = path;
+  }
+
+  isTight(): boolean {
+    return this.#freeBytes() < RESERVE_BYTES_MAX;
+  }
+
+  async lend<T>(work: () => Promise<T>): Promise<T> {
+    const held = this.#heldBytes();
+    if (held === 0 || !this.isTight()) return work();
+    truncateSync(this.#path);
+    this.#isLent = true;
+    try {
+      return await work();
+    } finally {
+      this.#isLent = false;
+      // At once: whatever has filled the disk may still be writing.
+      this.#add(held);
+    }
+  }
+
+  /** Takes a step towards the full size. Beyond the minimum, it leaves `spareBytes` free. */
+  grow(spareBytes: number): void {
+    const held = this.#heldBytes();
+    if (held >= RESERVE_BYTES_MAX || this.#isLent || this.isTight()) return;
+    const wanted = Math.max(RESERVE_BYTES_MIN - held, this.#freeBytes() - spareBytes);
+    this.#add(Math.min(wanted, RESERVE_BYTES_MAX - held, GROWTH_BYTES_MAX));
+  }
+
+  #add(bytes: number): void {
+    if (bytes <= 0) return;
+    try {
+      appendFileSync(this.#path, Buffer.alloc(bytes), { mode: 0o600 });
+    } catch (error) {
+      // What fitted stays reserved. Other faults of the disk are reported by the writes of the log.
+      if (!isErrnoException(error)) throw error;
+    }
+  }
+
+  #heldBytes(): number {
+    return statSync(this.#path, { throwIfNoEntry: false })?.size ?? 0;
+  }
+
+  #freeBytes(): number {
+    const { bavail, bsize } = statfsSync(dirname(this.#path));
+    return bavail * bsize;
+  }
+}

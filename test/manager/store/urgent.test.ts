@@ -1,0 +1,79 @@
+import assert from "node:assert/strict";
+import { SeededRandom } from "../../../lib/random.ts";
+import { Store } from "../../../manager/store/store.ts";
+import type { Transaction } from "../../../manager/store/transaction.ts";
+import { WIND_DOWN_MS } from "../../../manager/store/urgent.ts";
+import { make } from "../../../proto/codec.ts";
+import { TaskState } from "../../../proto/generated.ts";
+import { LocalRaft } from "../../fakes/local-raft.ts";
+import { aNode, aService, aTask } from "../../fakes/objects.ts";
+import { SimClock } from "../../fakes/sim-clock.ts";
+
+type Build = (tx: Transaction) => void;
+
+describe("a store whose leader's disk is nearly full", () => {
+  const [web, other] = [aService("web"), aService("other")];
+  const REFUSED = { code: "exhausted" };
+  let clock: SimClock;
+  let store: Store;
+
+  const ask = (build: Build): Promise<void> => store.update(build, undefined, true);
+  const scale =
+    (replicas: number): Build =>
+    (tx) => {
+      const stored = tx.view.service.resolve(web.id);
+      const spec = make("ServiceSpec", {
+        ...stored.spec,
+        mode: "replicated",
+        replicated: { replicas },
+      });
+      tx.update("service", { ...stored, spec });
+    };
+  const remove: Build = (tx) => tx.remove("service", tx.view.service.resolve(web.id));
+  const createTask = (id: string): Promise<void> =>
+    store.update((tx) => tx.create("task", aTask(id, other)));
+
+  beforeEach(async () => {
+    clock = new SimClock();
+    store = new Store({ clock, random: new SeededRandom("urgent") });
+    const raft = new LocalRaft(store);
+    store.attach(raft);
+    await store.update((tx) => {
+      for (const service of [web, other]) tx.create("service", service);
+      tx.create("node", aNode("n1"));
+      tx.create("task", aTask("t1", web));
+    });
+    await ask(scale(2));
+    raft.isNearlyFull = true;
+  });
+
+  it("refuses other requests than those that free space", async () => {
+    await assert.rejects(ask(scale(3)), REFUSED);
+    await assert.rejects(
+      ask((tx) => tx.create("service", aService("new"))),
+      REFUSED,
+    );
+    await ask(scale(0));
+    await assert.rejects(ask(scale(0)), REFUSED);
+    await assert.rejects(ask(scale(1)), REFUSED);
+  });
+
+  it("records what becomes of nodes and tasks, but creates no tasks", async () => {
+    await store.update((tx) => {
+      tx.update("node", tx.view.node.resolve("n1"));
+      tx.update("task", { ...tx.view.task.resolve("t1"), desiredState: TaskState.SHUTDOWN });
+    });
+    await assert.rejects(createTask("t2"), REFUSED);
+  });
+
+  for (const [what, build] of [
+    ["removed", remove],
+    ["scaled to 0", scale(0)],
+  ] as const)
+    it(`lets the controllers work for a while after a service was ${what}`, async () => {
+      await ask(build);
+      await createTask("t2");
+      await clock.advance(WIND_DOWN_MS);
+      await assert.rejects(createTask("t3"), REFUSED);
+    });
+});
