@@ -1,11 +1,13 @@
 import os from "node:os";
+import path from "node:path";
 import { cancelled } from "../lib/abort.ts";
-import { systemClock, type Cancel } from "../lib/clock.ts";
+import { every, systemClock, type Cancel } from "../lib/clock.ts";
 import { currentUser } from "../lib/current-user.ts";
 import { defaultPaths } from "../lib/default-paths.ts";
 import { exitStatus, messageOf } from "../lib/errors.ts";
 import { lingerAdvice } from "../lib/advice.ts";
 import { openLog, type Logger } from "../lib/log.ts";
+import { LOG_FILE_CHECK_MS, rotateLogFile } from "../lib/log-file.ts";
 import { buildVersion } from "../lib/version.ts";
 import { systemRandom } from "../lib/random.ts";
 import { Departure } from "../proto/generated.ts";
@@ -76,6 +78,8 @@ async function run(options: SwarmdOptions): Promise<void> {
   const tracer = await openTraces({ ...modules, hostname: options.hostname });
   const swarmd = await Swarmd.open(options, { ...modules, tracer }, (error) => fail(log, error));
   log.info({ addresses: swarmd.addresses, version: VERSION }, "swarmd answers");
+  const logFile = path.join(options.stateDir, "swarmd.log");
+  every(systemClock, LOG_FILE_CHECK_MS, () => void rotateLogFile(logFile, process.stderr.fd));
   const hint = lingerAdvice(user);
   if (hint !== "") log.warn({ hint }, "swarmd loses files that it needs when your session ends");
   const resumed = swarmd.node.resume(starting.signal).catch((error: unknown) => {

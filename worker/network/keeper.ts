@@ -1,5 +1,5 @@
 import type { ChildProcess } from "node:child_process";
-import { closeSync, openSync } from "node:fs";
+import { closeSync, ftruncateSync, openSync } from "node:fs";
 import { basename, join } from "node:path";
 import { sleep, type Clock } from "../../lib/clock.ts";
 import { spawn } from "../../lib/spawn.ts";
@@ -36,6 +36,11 @@ export async function startKeeper(
   return failure === "" ? (readStat(keeper.pid) ?? "it has ended") : failure;
 }
 
+/** The file with the error output of a {@link Detached} program. */
+export function errorsFileOf(program: string, dir: string): string {
+  return join(dir, `${basename(program)}.errors`);
+}
+
 /** A process that outlives the one that starts it. Its error output is in a file in `dir`, which also marks it. */
 export class Detached {
   readonly #child: ChildProcess;
@@ -43,8 +48,10 @@ export class Detached {
   #isOver = false;
 
   constructor([program = "", ...args]: readonly string[], dir: string) {
-    this.#errors = join(dir, `${basename(program)}.errors`);
-    const errors = openSync(this.#errors, "w", 0o600);
+    this.#errors = errorsFileOf(program, dir);
+    // Opened for appending, so that the file can be emptied while the process runs.
+    const errors = openSync(this.#errors, "a", 0o600);
+    ftruncateSync(errors);
     this.#child = spawn(program, args, {
       cwd: "/",
       env: { PATH: TOOL_ENV["PATH"], [WORKER_MARK]: dir },

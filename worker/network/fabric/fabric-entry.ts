@@ -8,7 +8,9 @@ import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { every, systemClock as clock } from "../../../lib/clock.ts";
 import { messageOf } from "../../../lib/errors.ts";
+import { LOG_FILE_CHECK_MS, rotateLogFile } from "../../../lib/log-file.ts";
 import { openLog } from "../../../lib/log.ts";
+import { errorsFileOf } from "../keeper.ts";
 import { systemRandom as random } from "../../../lib/random.ts";
 import { ENGINE_MAX_MS } from "./driver.ts";
 import { openFabricProcess } from "./fabric-process.ts";
@@ -39,6 +41,11 @@ const requests = { open: 0, waiting: 0, lastMs: clock.monotonic() };
 let isExiting = false;
 
 mkdirSync(dir, { recursive: true, mode: 0o700 });
+every(
+  clock,
+  LOG_FILE_CHECK_MS,
+  () => void rotateLogFile(errorsFileOf(process.execPath, dir), process.stderr.fd),
+);
 const options = { dir, file: flags.namespace, userNamespace: Number(flags["user-namespace"]) };
 const fabric = await openFabricProcess(options, { clock, random, log, exit }).catch(
   (error: unknown) => {
