@@ -1,6 +1,7 @@
 import type { Duplex } from "node:stream";
 import type { Api } from "../client/api.ts";
 import type { Examiner } from "../health/examiner.ts";
+import type { Facts } from "../health/facts.ts";
 import { linked } from "../lib/abort.ts";
 import type { Clock } from "../lib/clock.ts";
 import type { Health } from "../lib/docker-api/skep-types.ts";
@@ -31,15 +32,28 @@ export class Loopback {
   }
 
   /** The findings that `person` may see. */
-  async health(person: Person, isFresh: boolean, signal: AbortSignal): Promise<Health> {
+  health(person: Person, isFresh: boolean, signal: AbortSignal): Promise<Health> {
+    return this.#examining(person, signal, (examiner, api, inner) =>
+      examiner.examine(api, isFresh, inner),
+    );
+  }
+
+  /** The facts behind {@link health}. */
+  facts(person: Person, signal: AbortSignal): Promise<Facts> {
+    return this.#examining(person, signal, (examiner, api, inner) =>
+      examiner.gather(api, false, inner),
+    );
+  }
+
+  async #examining<T>(
+    person: Person,
+    signal: AbortSignal,
+    use: (examiner: Examiner, api: Api, signal: AbortSignal) => Promise<T>,
+  ): Promise<T> {
     const { Examiner: Loaded } = await import("../health/examiner.ts");
     this.#examiner ??= new Loaded(this.#clock);
     // Node warns of many listeners on an ordinary signal.
     using work = linked(signal);
-    return await this.#examiner.examine(
-      await this.apiAs(person, work.signal),
-      isFresh,
-      work.signal,
-    );
+    return await use(this.#examiner, await this.apiAs(person, work.signal), work.signal);
   }
 }

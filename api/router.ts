@@ -17,6 +17,7 @@ import { nodeRoutes } from "./routes/nodes.ts";
 import { networkRoutes } from "./routes/networks.ts";
 import { pruneNetworkRoutes } from "./routes/prune-networks.ts";
 import { taskAccessRoutes, taskAccessUpgrades } from "./routes/task-access.ts";
+import { receiverRoutes } from "./routes/receivers.ts";
 import { secretRoutes } from "./routes/secrets.ts";
 import { serviceRoutes } from "./routes/services.ts";
 import { joinTokenRoutes } from "./routes/join-tokens.ts";
@@ -52,6 +53,7 @@ export const ROUTES: readonly Route[] = [
   ...diskUsageRoutes,
   ...eventRoutes,
   ...joinTokenRoutes,
+  ...receiverRoutes,
   ...skepRoutes,
   ...changeRoutes,
   ...backupRoutes,

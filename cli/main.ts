@@ -81,7 +81,10 @@ async function ask(question: string, signal: AbortSignal, hidden = false): Promi
 }
 
 async function answerOf(lines: Interface, question: string, signal: AbortSignal): Promise<string> {
-  const ended = once(lines, "close").then(() => "");
+  // A last line without a line break does not answer the question, but is emitted before the end.
+  let unfinished = "";
+  lines.once("line", (line) => (unfinished = line));
+  const ended = once(lines, "close").then(() => unfinished);
   try {
     return await Promise.race([lines.question(question, { signal }), ended]);
   } finally {

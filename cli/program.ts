@@ -50,6 +50,9 @@ function addGroups(root: SwarmCommand, context: Context): void {
   root.laterGroup("node", "Manage Swarm nodes", async (command) => {
     (await import("./commands/node/index.ts")).addNodeCommands(command, context);
   });
+  root.laterGroup("notify", "Send the doctor's findings to webhooks", async (command) => {
+    (await import("./commands/notify/index.ts")).addNotifyCommands(command, context);
+  });
   root.laterGroup("service", "Manage Swarm services", async (command) => {
     (await import("./commands/service/index.ts")).addServiceCommands(command, context);
   });

@@ -4,6 +4,7 @@ import type { Clock } from "../lib/clock.ts";
 import { deadline } from "../lib/deadline.ts";
 import type { SwarmVolumes } from "../lib/docker-api/data-types.ts";
 import { TROUBLED_FILTER } from "../lib/docker-api/extensions.ts";
+import type { Receiver } from "../lib/docker-api/notify-types.ts";
 import type { Service } from "../lib/docker-api/service-types.ts";
 import type {
   AddressUsage,
@@ -61,15 +62,16 @@ class Reader {
 
 async function readCluster(
   reader: Reader,
-): Promise<Pick<Facts, "times" | "services" | "tasks" | "addressUsage">> {
+): Promise<Pick<Facts, "times" | "services" | "tasks" | "addressUsage" | "receivers">> {
   const filters = filtersQuery({ [TROUBLED_FILTER]: ["true"] });
-  const [times, services, tasks, addressUsage] = await Promise.all([
+  const [times, services, tasks, addressUsage, receivers] = await Promise.all([
     reader.settled<NodeTimes[]>("the nodes' certificates", "/skep/v1/nodes/times", LOCAL),
     reader.settled<Service[]>("services", "/services", { ...LOCAL, status: true }),
     reader.settled<Task[]>("tasks", "/tasks", { ...LOCAL, filters }),
     reader.settled<AddressUsage>("the networks' addresses", "/skep/v1/networks/usage", LOCAL),
+    reader.settled<Receiver[]>("receivers", "/skep/v1/receivers", LOCAL),
   ]);
-  return { times, services, tasks, addressUsage };
+  return { times, services, tasks, addressUsage, receivers };
 }
 
 /** Only the leader can measure volumes. Without one, that is the finding. */
@@ -92,6 +94,11 @@ export class Examiner {
 
   /** With `isFresh`, no earlier probe is reused. */
   async examine(api: Api, isFresh: boolean, signal: AbortSignal): Promise<Health> {
+    return diagnose(await this.gather(api, isFresh, signal));
+  }
+
+  /** The facts that {@link examine} judges. */
+  async gather(api: Api, isFresh: boolean, signal: AbortSignal): Promise<Facts> {
     const reader = new Reader(api, this.#clock, signal);
     const { Swarm: swarm } = await reader.get<Info>("/info");
     const isManager = swarm.ControlAvailable;
@@ -107,7 +114,7 @@ export class Examiner {
       readVolumes(reader, nodes),
     ]);
     const failures = { ...probed.failures, ...reader.failures };
-    return diagnose({
+    return {
       ...probed,
       ...cluster,
       nowMs: this.#clock.now(),
@@ -115,7 +122,7 @@ export class Examiner {
       nodes,
       volumes,
       failures,
-    });
+    };
   }
 
   /** Probes again as soon as the managers' states in Raft, `members`, have changed. */

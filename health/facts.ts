@@ -1,4 +1,5 @@
 import type { NodeVolume } from "../lib/docker-api/data-types.ts";
+import type { Receiver } from "../lib/docker-api/notify-types.ts";
 import type { Service } from "../lib/docker-api/service-types.ts";
 import type { AddressUsage, Host, Manager, NodeTimes } from "../lib/docker-api/skep-types.ts";
 import type { Node, SwarmInfo, Task } from "../lib/docker-api/types.ts";
@@ -18,6 +19,8 @@ export interface Facts {
   readonly addressUsage?: AddressUsage | undefined;
   /** The copies of the volumes that need attention. Undefined also without records, and for a role that may not list volumes. */
   readonly volumes?: readonly NodeVolume[] | undefined;
+  /** Undefined also for others than admins. */
+  readonly receivers?: readonly Receiver[] | undefined;
   /** Errors by what could not be read. */
   readonly failures: Readonly<Record<string, string>>;
 }

@@ -17,6 +17,7 @@ const below = (directory: string, formats: readonly FileFormat[]): readonly File
 /** Every file of a state directory whose format this program defines. */
 export const STATE_FORMATS: readonly FileFormat[] = [
   { path: "node.json", newest: FIRST_FORMAT, formatOf: jsonFormat },
+  { path: "notifications.json", newest: FIRST_FORMAT, formatOf: jsonFormat },
   // PEM parsers skip the text before the first block.
   {
     path: "certificates/*",

@@ -28,6 +28,8 @@ export interface SavedMembership {
 /** Error codes of a disk that is full, or became read-only after an error. */
 const NO_WRITES = ["ENOSPC", "EDQUOT", "EROFS"];
 const MEMBERSHIP_FILE = "node.json";
+/** What this manager has told receivers while it had no leader. */
+export const NOTIFICATIONS_FILE = "notifications.json";
 const LOCK_FILE = "swarmd.pid";
 /** Exists while the node leaves its swarm. */
 const LEAVING_FILE = "leaving";
@@ -147,6 +149,7 @@ export class StateDir {
   async wipe(): Promise<void> {
     await fs.rm(this.join(MEMBERSHIP_FILE), { force: true });
     for (const name of MEMBERSHIP_DIRS) await this.#remove(name);
+    await this.#remove(NOTIFICATIONS_FILE);
     await this.removeRaft();
     await this.unmarkLeaving();
   }

@@ -20,8 +20,9 @@ import { NodeDashboard } from "./dashboard.ts";
 import { Disk } from "./disk.ts";
 import { LocalNode } from "./local-node.ts";
 import type { Metrics } from "./metrics/endpoint.ts";
+import { startNotifier } from "./notify/start.ts";
 import type { SwarmdOptions } from "./options.ts";
-import { StateDir } from "./state-dir.ts";
+import { NOTIFICATIONS_FILE, StateDir } from "./state-dir.ts";
 import { openTaskSocket } from "./task-socket.ts";
 import type { TraceExporter } from "./traces/exporter.ts";
 
@@ -118,6 +119,7 @@ export class Swarmd {
   readonly #dashboard: NodeDashboard;
   readonly #metrics: Metrics | undefined;
   readonly #schedule: RunningSchedule | undefined;
+  readonly #stopNotifier: () => Promise<void>;
 
   private constructor(parts: {
     readonly node: LocalNode;
@@ -126,6 +128,7 @@ export class Swarmd {
     readonly dashboard: NodeDashboard;
     readonly metrics: Metrics | undefined;
     readonly schedule: RunningSchedule | undefined;
+    readonly stopNotifier: () => Promise<void>;
     readonly addresses: readonly string[];
   }) {
     this.node = parts.node;
@@ -134,6 +137,7 @@ export class Swarmd {
     this.#dashboard = parts.dashboard;
     this.#metrics = parts.metrics;
     this.#schedule = parts.schedule;
+    this.#stopNotifier = parts.stopNotifier;
     this.addresses = parts.addresses;
   }
 
@@ -193,7 +197,21 @@ export class Swarmd {
       }
       const { addresses } = api;
       await openTaskSocket(api, options, { state, log: modules.log });
-      return new Swarmd({ node, state, api, dashboard, metrics, schedule, addresses });
+      const stopNotifier = startNotifier(state.join(NOTIFICATIONS_FILE), {
+        ...modules,
+        manager: () => node.member?.manager,
+        facts: (signal) => api.loopback.facts(LOCAL, signal),
+      });
+      return new Swarmd({
+        node,
+        state,
+        api,
+        dashboard,
+        metrics,
+        schedule,
+        stopNotifier,
+        addresses,
+      });
     } catch (error) {
       dashboard?.close();
       await opened?.close();
@@ -206,6 +224,7 @@ export class Swarmd {
 
   /** Closes the API, hands leadership over and stops. Tasks keep running. */
   async stop(): Promise<void> {
+    await this.#stopNotifier();
     this.#dashboard.close();
     await this.#api.close();
     await this.#schedule?.stop();

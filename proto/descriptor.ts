@@ -2824,6 +2824,74 @@ export const descriptor = JSON.parse(`{
       "RemoveJoinTokenResponse": {
        "fields": {}
       },
+      "CreateReceiverRequest": {
+       "fields": {
+        "spec": {
+         "type": "ReceiverSpec",
+         "id": 1
+        },
+        "url": {
+         "type": "string",
+         "id": 2
+        }
+       }
+      },
+      "CreateReceiverResponse": {
+       "fields": {
+        "receiver": {
+         "type": "Receiver",
+         "id": 1
+        }
+       }
+      },
+      "ListReceiversRequest": {
+       "fields": {
+        "consistency": {
+         "type": "ReadConsistency",
+         "id": 1
+        }
+       }
+      },
+      "ListReceiversResponse": {
+       "fields": {
+        "receivers": {
+         "rule": "repeated",
+         "type": "Receiver",
+         "id": 1
+        }
+       }
+      },
+      "RemoveReceiverRequest": {
+       "fields": {
+        "ref": {
+         "type": "string",
+         "id": 1
+        }
+       }
+      },
+      "RemoveReceiverResponse": {
+       "fields": {}
+      },
+      "TestReceiverRequest": {
+       "fields": {
+        "ref": {
+         "type": "string",
+         "id": 1
+        }
+       }
+      },
+      "TestReceiverResponse": {
+       "fields": {
+        "error": {
+         "type": "string",
+         "id": 1
+        },
+        "host": {
+         "type": "string",
+         "id": 2
+        }
+       }
+      },
       "ReadUnlockKeyRequest": {
        "fields": {}
       },
@@ -3137,6 +3205,22 @@ export const descriptor = JSON.parse(`{
         "RemoveJoinToken": {
          "requestType": "RemoveJoinTokenRequest",
          "responseType": "RemoveJoinTokenResponse"
+        },
+        "ListReceivers": {
+         "requestType": "ListReceiversRequest",
+         "responseType": "ListReceiversResponse"
+        },
+        "CreateReceiver": {
+         "requestType": "CreateReceiverRequest",
+         "responseType": "CreateReceiverResponse"
+        },
+        "RemoveReceiver": {
+         "requestType": "RemoveReceiverRequest",
+         "responseType": "RemoveReceiverResponse"
+        },
+        "TestReceiver": {
+         "requestType": "TestReceiverRequest",
+         "responseType": "TestReceiverResponse"
         },
         "Watch": {
          "requestType": "WatchRequest",
@@ -3884,6 +3968,112 @@ export const descriptor = JSON.parse(`{
         "uses": {
          "type": "uint64",
          "id": 5
+        }
+       }
+      },
+      "ReceiverSpec": {
+       "fields": {
+        "annotations": {
+         "type": "Annotations",
+         "id": 1
+        },
+        "heartbeat": {
+         "type": "bool",
+         "id": 2
+        }
+       }
+      },
+      "ReportedFinding": {
+       "fields": {
+        "code": {
+         "type": "string",
+         "id": 1
+        },
+        "level": {
+         "type": "string",
+         "id": 2
+        },
+        "subjectKind": {
+         "type": "string",
+         "id": 3
+        },
+        "subjectId": {
+         "type": "string",
+         "id": 4
+        },
+        "subjectName": {
+         "type": "string",
+         "id": 5
+        },
+        "cause": {
+         "type": "string",
+         "id": 6
+        },
+        "evidence": {
+         "type": "string",
+         "id": 7
+        },
+        "next": {
+         "type": "string",
+         "id": 8
+        },
+        "resolved": {
+         "type": "bool",
+         "id": 9
+        }
+       }
+      },
+      "Delivery": {
+       "fields": {
+        "error": {
+         "type": "string",
+         "id": 1
+        },
+        "failures": {
+         "type": "uint32",
+         "id": 2
+        },
+        "sinceMs": {
+         "type": "int64",
+         "id": 3
+        }
+       }
+      },
+      "Receiver": {
+       "fields": {
+        "id": {
+         "type": "string",
+         "id": 1
+        },
+        "meta": {
+         "type": "Meta",
+         "id": 2
+        },
+        "spec": {
+         "type": "ReceiverSpec",
+         "id": 3
+        },
+        "url": {
+         "type": "string",
+         "id": 4
+        },
+        "host": {
+         "type": "string",
+         "id": 5
+        },
+        "open": {
+         "rule": "repeated",
+         "type": "ReportedFinding",
+         "id": 6
+        },
+        "queue": {
+         "rule": "repeated",
+         "type": "ReportedFinding",
+         "id": 7
+        },
+        "delivery": {
+         "type": "Delivery",
+         "id": 8
         }
        }
       },
@@ -5888,7 +6078,8 @@ export const descriptor = JSON.parse(`{
           "extension",
           "resource",
           "joinToken",
-          "volumeCopy"
+          "volumeCopy",
+          "receiver"
          ]
         }
        },
@@ -5940,6 +6131,10 @@ export const descriptor = JSON.parse(`{
         "volumeCopy": {
          "type": "VolumeCopy",
          "id": 12
+        },
+        "receiver": {
+         "type": "Receiver",
+         "id": 310
         }
        }
       },

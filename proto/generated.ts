@@ -1592,6 +1592,41 @@ export interface RemoveJoinTokenRequest {
 
 export interface RemoveJoinTokenResponse {}
 
+export interface CreateReceiverRequest {
+  readonly spec: ReceiverSpec | null;
+  readonly url: string;
+}
+
+export interface CreateReceiverResponse {
+  readonly receiver: Receiver | null;
+}
+
+export interface ListReceiversRequest {
+  readonly consistency: ReadConsistency;
+}
+
+export interface ListReceiversResponse {
+  readonly receivers: readonly Receiver[];
+}
+
+export interface RemoveReceiverRequest {
+  /** Id, or exact name, or a prefix of the id. */
+  readonly ref: string;
+}
+
+export interface RemoveReceiverResponse {}
+
+/** The leader sends one request to the receiver, and records the result. */
+export interface TestReceiverRequest {
+  readonly ref: string;
+}
+
+export interface TestReceiverResponse {
+  /** As in Delivery. */
+  readonly error: string;
+  readonly host: string;
+}
+
 export interface ReadUnlockKeyRequest {}
 
 export interface ReadUnlockKeyResponse {
@@ -1927,6 +1962,52 @@ export interface JoinToken {
   readonly digest: Uint8Array;
   /** Number of nodes that it has admitted. Written only by the CA server. */
   readonly uses: number;
+}
+
+export interface ReceiverSpec {
+  readonly annotations: Annotations | null;
+  /** It gets a request every minute instead of findings. */
+  readonly heartbeat: boolean;
+}
+
+/** A finding of the doctor, as a receiver is told of it. */
+export interface ReportedFinding {
+  readonly code: string;
+  readonly level: string;
+  readonly subjectKind: string;
+  readonly subjectId: string;
+  readonly subjectName: string;
+  readonly cause: string;
+  readonly evidence: string;
+  readonly next: string;
+  readonly resolved: boolean;
+}
+
+/** The result of the latest requests to a receiver. */
+export interface Delivery {
+  /** Empty = accepted. Never contains a part of the URL or of the reply's body. */
+  readonly error: string;
+  /** Failures in a row, counted only until the receiver is failing. */
+  readonly failures: number;
+  /** When the requests began to succeed, or to fail. */
+  readonly sinceMs: number;
+}
+
+/** Where notifications go. */
+export interface Receiver {
+  readonly id: string;
+  readonly meta: Meta | null;
+  readonly spec: ReceiverSpec | null;
+  /** A secret: the control API returns it empty. */
+  readonly url: string;
+  /** Host and port of the URL. */
+  readonly host: string;
+  /** The findings that were queued as new, and not yet as resolved. Written only by the leader's notifier. */
+  readonly open: readonly ReportedFinding[];
+  /** What it has not accepted yet, the oldest first. Written only by the leader's notifier. */
+  readonly queue: readonly ReportedFinding[];
+  /** Null = nothing was sent yet. */
+  readonly delivery: Delivery | null;
 }
 
 export interface RootRotation {
@@ -2600,7 +2681,7 @@ export interface JoinTokenSpec {
 /** One object of any kind. */
 export type StoreObject = {
 
-} & ({ readonly object: "node"; readonly node: Node } | { readonly object: "service"; readonly service: Service } | { readonly object: "task"; readonly task: Task } | { readonly object: "network"; readonly network: Network } | { readonly object: "cluster"; readonly cluster: Cluster } | { readonly object: "secret"; readonly secret: Secret } | { readonly object: "config"; readonly config: Config } | { readonly object: "volume"; readonly volume: Volume } | { readonly object: "extension"; readonly extension: Extension } | { readonly object: "resource"; readonly resource: Resource } | { readonly object: "joinToken"; readonly joinToken: JoinToken } | { readonly object: "volumeCopy"; readonly volumeCopy: VolumeCopy } | { readonly object?: undefined });
+} & ({ readonly object: "node"; readonly node: Node } | { readonly object: "service"; readonly service: Service } | { readonly object: "task"; readonly task: Task } | { readonly object: "network"; readonly network: Network } | { readonly object: "cluster"; readonly cluster: Cluster } | { readonly object: "secret"; readonly secret: Secret } | { readonly object: "config"; readonly config: Config } | { readonly object: "volume"; readonly volume: Volume } | { readonly object: "extension"; readonly extension: Extension } | { readonly object: "resource"; readonly resource: Resource } | { readonly object: "joinToken"; readonly joinToken: JoinToken } | { readonly object: "volumeCopy"; readonly volumeCopy: VolumeCopy } | { readonly object: "receiver"; readonly receiver: Receiver } | { readonly object?: undefined });
 
 /** One change. CREATE contains the whole new object (its meta is filled when it is applied); UPDATE contains the whole object, or only the fields that differ from the stored one; REMOVE contains only the kind and the id. */
 export interface StoreChange {
@@ -4139,6 +4220,14 @@ export interface Messages {
   ListJoinTokensResponse: ListJoinTokensResponse;
   RemoveJoinTokenRequest: RemoveJoinTokenRequest;
   RemoveJoinTokenResponse: RemoveJoinTokenResponse;
+  CreateReceiverRequest: CreateReceiverRequest;
+  CreateReceiverResponse: CreateReceiverResponse;
+  ListReceiversRequest: ListReceiversRequest;
+  ListReceiversResponse: ListReceiversResponse;
+  RemoveReceiverRequest: RemoveReceiverRequest;
+  RemoveReceiverResponse: RemoveReceiverResponse;
+  TestReceiverRequest: TestReceiverRequest;
+  TestReceiverResponse: TestReceiverResponse;
   ReadUnlockKeyRequest: ReadUnlockKeyRequest;
   ReadUnlockKeyResponse: ReadUnlockKeyResponse;
   WatchRequest: WatchRequest;
@@ -4168,6 +4257,10 @@ export interface Messages {
   Network: Network;
   JoinTokens: JoinTokens;
   JoinToken: JoinToken;
+  ReceiverSpec: ReceiverSpec;
+  ReportedFinding: ReportedFinding;
+  Delivery: Delivery;
+  Receiver: Receiver;
   RootRotation: RootRotation;
   RootCa: RootCa;
   EncryptionKey: EncryptionKey;
@@ -4523,6 +4616,10 @@ export interface ControlApi {
   listJoinTokens(request: ListJoinTokensRequest, call: Call): Promise<ListJoinTokensResponse>;
   createJoinToken(request: CreateJoinTokenRequest, call: Call): Promise<CreateJoinTokenResponse>;
   removeJoinToken(request: RemoveJoinTokenRequest, call: Call): Promise<RemoveJoinTokenResponse>;
+  listReceivers(request: ListReceiversRequest, call: Call): Promise<ListReceiversResponse>;
+  createReceiver(request: CreateReceiverRequest, call: Call): Promise<CreateReceiverResponse>;
+  removeReceiver(request: RemoveReceiverRequest, call: Call): Promise<RemoveReceiverResponse>;
+  testReceiver(request: TestReceiverRequest, call: Call): Promise<TestReceiverResponse>;
   watch(request: WatchRequest, call: Call): AsyncIterable<WatchMessage>;
 }
 
@@ -4587,6 +4684,10 @@ export const ControlService: RpcService<ControlApi> = {
     listJoinTokens: method("skep.v1.Control/ListJoinTokens", "ListJoinTokensRequest", "ListJoinTokensResponse", false, false),
     createJoinToken: method("skep.v1.Control/CreateJoinToken", "CreateJoinTokenRequest", "CreateJoinTokenResponse", false, false),
     removeJoinToken: method("skep.v1.Control/RemoveJoinToken", "RemoveJoinTokenRequest", "RemoveJoinTokenResponse", false, false),
+    listReceivers: method("skep.v1.Control/ListReceivers", "ListReceiversRequest", "ListReceiversResponse", false, false),
+    createReceiver: method("skep.v1.Control/CreateReceiver", "CreateReceiverRequest", "CreateReceiverResponse", false, false),
+    removeReceiver: method("skep.v1.Control/RemoveReceiver", "RemoveReceiverRequest", "RemoveReceiverResponse", false, false),
+    testReceiver: method("skep.v1.Control/TestReceiver", "TestReceiverRequest", "TestReceiverResponse", false, false),
     watch: method("skep.v1.Control/Watch", "WatchRequest", "WatchMessage", false, true),
   },
 };

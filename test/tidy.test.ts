@@ -43,6 +43,7 @@ const CORES = [
   "client/logs",
   "client/views",
   "health/diagnose.ts",
+  "health/notices",
   "migrate/core",
   "cli/spec",
   "cli/top/core",

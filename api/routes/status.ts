@@ -1,7 +1,7 @@
 import { NS_PER_MS } from "../../lib/units.ts";
 import { versionAfterFirst } from "../../lib/version.ts";
 import { X509Certificate } from "node:crypto";
-import type { Certificate, DiskReport, Node } from "../../proto/generated.ts";
+import { NodeState, type Certificate, type DiskReport, type Node } from "../../proto/generated.ts";
 import type { ApiRequest } from "../api-request.ts";
 import { askLocal } from "../local/ask-local.ts";
 import { askInDockerSwarm } from "../local/docker-swarm.ts";
@@ -110,11 +110,13 @@ function validityJson(certificate: Certificate | null): Json {
 }
 
 /** For each node, the time of its last change of state and the validity of its certificate. */
-function timesJson({ id, status, certificate }: Node): Json {
+function timesJson({ id, status, certificate, description }: Node): Json {
+  const isAnnounced = status?.state === NodeState.DISCONNECTED && Boolean(description?.departure);
   return {
     ID: id,
     StateSince: timeText(status?.sinceMs ?? 0),
     Held: status?.absence?.held || undefined,
+    Announced: some(isAnnounced),
     Certificate: validityJson(certificate),
   };
 }

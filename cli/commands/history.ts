@@ -9,7 +9,17 @@ import { CHANGE_LISTING, changeRows, proofText } from "../render/change-rows.ts"
 import { renderListing, type ListOptions } from "../render/listing.ts";
 
 /** Kinds of objects that users change. */
-const KINDS = ["cluster", "config", "join-token", "network", "node", "secret", "service", "volume"];
+const KINDS = [
+  "cluster",
+  "config",
+  "join-token",
+  "network",
+  "node",
+  "receiver",
+  "secret",
+  "service",
+  "volume",
+];
 
 /** Number of changes shown by default. */
 const LIMIT = 100;

@@ -2,6 +2,7 @@ import { filtersQuery, type Api } from "../../client/api.ts";
 import { listVolumes } from "../../client/calls/inventory.ts";
 import { nameOfNode } from "../../client/calls/names.ts";
 import { listVolumeBackups } from "../../client/calls/volume-backups.ts";
+import type { Receiver } from "../../lib/docker-api/notify-types.ts";
 import type { Service } from "../../lib/docker-api/service-types.ts";
 import type { JoinToken } from "../../lib/docker-api/skep-types.ts";
 import type { SecretOrConfig, Network, Node, Task } from "../../lib/docker-api/types.ts";
@@ -43,6 +44,10 @@ export async function readCandidates(
       const path = "/skep/v1/join-tokens";
       const tokens = await api.request<JoinToken[]>({ method: "GET", path });
       return tokens.map(({ ID, Name, Role }) => ({ word: Name ?? ID, about: Role }));
+    }
+    case "receiver": {
+      const all = await api.request<Receiver[]>({ method: "GET", path: "/skep/v1/receivers" });
+      return all.map(({ ID, Name, Host }) => ({ word: Name ?? ID, about: Host }));
     }
     case "secret":
     case "config":

@@ -15,6 +15,7 @@ export type NameKind =
   | "join-token"
   | "network"
   | "node"
+  | "receiver"
   | "secret"
   | "service"
   | "stack"
@@ -44,6 +45,7 @@ const KINDS_BY_NOUN: Readonly<Record<string, NameKind>> = {
   "JOIN-TOKEN": "join-token",
   NETWORK: "network",
   NODE: "node",
+  RECEIVER: "receiver",
   SECRET: "secret",
   SERVICE: "service",
   STACK: "stack",

@@ -279,6 +279,8 @@ export interface NodeTimes {
   readonly StateSince: string;
   /** Its tasks are not replaced yet, because many nodes are silent at once. */
   readonly Held?: boolean;
+  /** It has announced a restart of swarmd or a shutdown, and is still expected back. */
+  readonly Announced?: boolean;
   readonly Certificate: { readonly NotBefore?: string; readonly NotAfter?: string };
 }
 
@@ -317,7 +319,7 @@ export interface Problem {
 
 /** What a finding is about. The cluster has no id or name. */
 export interface Subject {
-  readonly Kind: "cluster" | "node" | "service" | "network";
+  readonly Kind: "cluster" | "node" | "service" | "network" | "receiver";
   readonly ID: string;
   readonly Name: string;
 }

@@ -61,6 +61,7 @@ const USERS_FIELDS: Readonly<Partial<Record<Kind, readonly string[]>>> = {
   volume: ["spec", "pendingDelete"],
   node: ["spec"],
   joinToken: ["spec"],
+  receiver: ["spec"],
   cluster: ["spec", "rootCa", "unlockKey"],
 };
 

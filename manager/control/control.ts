@@ -12,6 +12,7 @@ import { joinTokenApi } from "./join-tokens.ts";
 import { networkApi } from "./networks.ts";
 import { nodeApi } from "./nodes.ts";
 import { rebalanceApi } from "./rebalance.ts";
+import { receiverApi } from "./receivers.ts";
 import { resourceApi } from "./resources.ts";
 import { secretApi } from "./secrets.ts";
 import { serviceApi } from "./services.ts";
@@ -47,6 +48,7 @@ export function openControl({
     ...changeApi(modules),
     ...clusterApi(modules),
     ...joinTokenApi(modules),
+    ...receiverApi(modules),
     ...watchApi(modules),
   };
   return confirmingRefusals(api, modules);

@@ -37,6 +37,7 @@ const KNOWN: { readonly [K in Kind]: readonly FilterKey[] } = {
   resource: [...COMMON, "kind"],
   joinToken: COMMON,
   volumeCopy: COMMON,
+  receiver: COMMON,
 };
 
 const isSet = (value: ListFilter[FilterKey]): boolean =>

@@ -1,6 +1,7 @@
 import type {
   Cluster,
   JoinToken,
+  Receiver,
   Secret,
   SecretSpec,
   Service,
@@ -23,6 +24,11 @@ export function redactSecret(secret: Secret): Secret {
 /** A join token without its digest. */
 export function redactJoinToken(token: JoinToken): JoinToken {
   return { ...token, digest: NO_BYTES };
+}
+
+/** A receiver without its URL, and without what it is told. */
+export function redactReceiver(receiver: Receiver): Receiver {
+  return { ...receiver, url: "", open: [], queue: [] };
 }
 
 /** A spec without registry credentials. */

@@ -17,6 +17,7 @@ import { withManagerStatus } from "./manager-status.ts";
 import {
   redactCluster,
   redactJoinToken,
+  redactReceiver,
   redactSecret,
   redactService,
   redactTask,
@@ -53,6 +54,8 @@ function present({ raft }: ControlModules, kind: Kind, object: Objects[Kind]): S
       return toStoreObject(kind, redactCluster(object as Objects["cluster"]));
     case "joinToken":
       return toStoreObject(kind, redactJoinToken(object as Objects["joinToken"]));
+    case "receiver":
+      return toStoreObject(kind, redactReceiver(object as Objects["receiver"]));
     case "node":
       return toStoreObject(kind, withManagerStatus(object as Objects["node"], raft.status()));
     default:

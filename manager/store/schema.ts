@@ -12,6 +12,7 @@ import {
   type Network,
   type NetworkAttachment,
   type Node,
+  type Receiver,
   type Resource,
   type Secret,
   type Service,
@@ -34,6 +35,7 @@ export interface Objects {
   resource: Resource;
   joinToken: JoinToken;
   volumeCopy: VolumeCopy;
+  receiver: Receiver;
 }
 
 export type Kind = keyof Objects;
@@ -216,6 +218,7 @@ export const SCHEMAS = {
       },
     },
   },
+  receiver: { ...named, nameOf: (receiver: Receiver) => nameOf(receiver) || receiver.id },
   volumeCopy: {
     nameOf: (copy: VolumeCopy) => copy.name,
     uniqueName: false,

@@ -203,6 +203,14 @@ describe("people over TCP", () => {
     assert.deepEqual(JSON.parse(text), { message });
   });
 
+  it("may not see, add, test or remove receivers of notifications, unless they are admins", async () => {
+    const path = "/skep/v1/receivers";
+    for (const line of [`GET ${path}`, `POST ${path}`, `POST ${path}/a/test`, `DELETE ${path}/a`])
+      for (const who of ["vera", "otto", "wendy"])
+        assert.equal(await status(who, line), 403, `${who}: ${line}`);
+    assert.equal(await status("ada", `GET ${path}`), 200);
+  });
+
   it("are known by their token, or told that they are not known", async () => {
     assert.equal(await status("token:t0ken", "GET /services"), 200);
     assert.equal(await status("token:t0ken", "GET /secrets"), 403);

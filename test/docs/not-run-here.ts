@@ -14,6 +14,7 @@ export const RUN_ELSEWHERE: readonly (Blocks & { readonly test: string })[] = [
   { page: "docs/migrating.md", test: "test/docker/lab/migrate.test.ts" },
   { page: "docs/hosts.md", test: "test/docker/lab/add-nodes.test.ts" },
   { page: "docs/volume-backups.md", test: "test/docker/lab/volume-backups.test.ts" },
+  { page: "docs/notifications.md", test: "test/system/notifications.long.test.ts" },
   { page: "docs/https.md", test: "test/docker/lab/proxies.test.ts" },
   ...["tutorial", "services", "jobs", "secrets", "volumes", "moving-data", "images"].map(
     (name) => ({

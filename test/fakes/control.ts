@@ -462,6 +462,8 @@ export class FakeControl implements Partial<ControlApi> {
 
   getCluster: ControlApi["getCluster"] = async () => ({ cluster: this.cluster });
 
+  listReceivers: ControlApi["listReceivers"] = async () => ({ receivers: [] });
+
   updateCluster: ControlApi["updateCluster"] = async ({ version, spec, rotation }) => {
     this.#check(this.cluster, version);
     const rootCa = this.cluster.rootCa;

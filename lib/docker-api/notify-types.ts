@@ -1,0 +1,37 @@
+/** Receivers of notifications, and what they get. */
+import type { Finding } from "./skep-types.ts";
+
+/** An element of `GET /skep/v1/receivers`. */
+export interface Receiver {
+  readonly ID: string;
+  readonly Name?: string;
+  readonly CreatedAt: string;
+  /** Host and port: all that is shown of the URL. */
+  readonly Host: string;
+  readonly Heartbeat: boolean;
+  /** Absent until the first request. */
+  readonly Delivery?: {
+    /** Why the last request failed; absent if it was accepted. */
+    readonly Error?: string;
+    /** When the requests began to succeed, or to fail. */
+    readonly Since: string;
+    /** Several in a row have failed. */
+    readonly Failing: boolean;
+  };
+}
+
+/** The beginning or the end of a finding. */
+export interface Notice extends Omit<Finding, "TaskID"> {
+  readonly State: "new" | "resolved";
+}
+
+/** The body that is posted to a webhook. */
+export interface Notification {
+  /** For people; the field that Slack and Mattermost show. */
+  readonly text: string;
+  readonly ClusterID: string;
+  /** Host name of the manager that sends it. */
+  readonly Manager: string;
+  /** The oldest first. Empty in a test. */
+  readonly Findings: readonly Notice[];
+}

@@ -1,0 +1,93 @@
+/** The bodies of notifications. One text has to suit Slack, Mattermost and ntfy: docs/notifications.md has their rules. */
+import type { Notice, Notification } from "../lib/docker-api/notify-types.ts";
+
+/** Below ntfy's 4,096 bytes for a message, and the 4,000 characters at which Slack splits one. */
+const TEXT_BYTES_MAX = 3_500;
+
+/** With the text, below the 16 KiB of JSON that every version of ntfy reads. */
+const FINDINGS_BYTES_MAX = 11_000;
+
+/** Longest line of the text, so that one finding always fits. */
+const LINE_CHARS_MAX = 700;
+
+/** Longest host name of the sender. */
+const SENDER_CHARS_MAX = 64;
+
+/** Who sends a notification. */
+export type Sender = Pick<Notification, "ClusterID" | "Manager">;
+
+/** Characters with a meaning in a chat, and what is shown instead. */
+const STAND_INS: Readonly<Record<string, string>> = {
+  "@": "(at)",
+  "<": "‹",
+  ">": "›",
+  "&": "＆",
+  "`": "'",
+  "*": "∗",
+  "~": "∼",
+  "[": "(",
+  "]": ")",
+  "|": "¦",
+  "\\": "∖",
+  "#": "♯",
+  $: "＄",
+};
+
+/** One line in which nothing is a mention, a link, an emoji code or markup. No escape works in all three chats. */
+export function inert(text: string): string {
+  return (
+    text
+      .normalize("NFKC")
+      .replaceAll(/[\p{C}\s]+/gu, " ")
+      .replaceAll(" && ", "; ")
+      .replaceAll(/[@<>&`*~[\]|\\#$]/g, (char) => STAND_INS[char] ?? "")
+      // Inside a word it is no emphasis, and the services of stacks have one.
+      .replaceAll(/(?<![a-z\d])_|_(?![a-z\d])/gi, "＿")
+      // Schemes of URLs, and emoji codes.
+      .replaceAll(/:(?=\S)/g, "∶")
+      // Bare domains and addresses become links too.
+      .replaceAll(/(?<=\S)[.。](?=[^\s\d.()"',;])|(?<=www)\.(?=\d)/gi, "[.]")
+      .replaceAll(/(?<=\d\.\d{1,3}\.\d{1,3})\.(?=\d)/g, "[.]")
+  );
+}
+
+/** At most `charsMax` characters of `text`, with an ellipsis if there were more. */
+export function clipped(text: string, charsMax: number): string {
+  const chars = Array.from(text.slice(0, 2 * charsMax + 1));
+  return chars.length <= charsMax ? text : `${chars.slice(0, charsMax - 1).join("")}…`;
+}
+
+const bytesOf = (text: string): number => new TextEncoder().encode(text).length;
+
+/** The first `texts` that fit into `bytesMax` with a separator each; at least one. */
+function fitting(texts: readonly string[], bytesMax: number): readonly string[] {
+  let bytes = 0;
+  return texts.filter((text, at) => (bytes += bytesOf(text) + 1) <= bytesMax || at === 0);
+}
+
+function lineOf({ State, Level, Cause, Evidence, Next }: Notice): string {
+  const text =
+    State === "resolved"
+      ? `RESOLVED: ${Cause}`
+      : `${Level.toUpperCase()}: ${Cause}${Evidence && `: ${Evidence}`}${Next && `. Next: ${Next}`}`;
+  return clipped(inert(text), LINE_CHARS_MAX);
+}
+
+function titleOf({ ClusterID, Manager }: Sender): string {
+  return `Swarm ${ClusterID.slice(0, 12)}, manager ${clipped(inert(Manager), SENDER_CHARS_MAX)}`;
+}
+
+/** A message with the first notices of `queue`, as many as fit. */
+export function notificationOf(queue: readonly Notice[], sender: Sender): Notification {
+  const asJson = queue.map((notice) => JSON.stringify(notice));
+  const Findings = queue.slice(0, fitting(asJson, FINDINGS_BYTES_MAX).length);
+  const lines = fitting([titleOf(sender), ...Findings.map(lineOf)], TEXT_BYTES_MAX);
+  const more = Findings.length - (lines.length - 1);
+  const rest = more > 0 ? [`and ${more} more. Next: swarm doctor`] : [];
+  return { text: [...lines, ...rest].join("\n"), ...sender, Findings };
+}
+
+/** The message of `swarm notify test`. */
+export function testNotification(sender: Sender): Notification {
+  return { text: `${titleOf(sender)}\nTEST: notifications arrive here`, ...sender, Findings: [] };
+}

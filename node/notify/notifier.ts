@@ -1,0 +1,116 @@
+import type { Facts } from "../../health/facts.ts";
+import {
+  failedSurvey,
+  leaderlessSurvey,
+  leaderSurvey,
+  QUORUM_HOLDS,
+  type Survey,
+} from "../../health/notices/survey.ts";
+import { linked } from "../../lib/abort.ts";
+import { messageOf } from "../../lib/errors.ts";
+import type { Store } from "../../manager/store/store.ts";
+import type { Sender } from "../../model/notification.ts";
+import type { Receiver } from "../../proto/generated.ts";
+import type { RaftStatus } from "../../raft/index.ts";
+import { LedgerFile } from "./ledger-file.ts";
+import { Outbox, type Keeper, type OutboxModules } from "./outbox.ts";
+import { storeKeeper } from "./store-keeper.ts";
+
+/** What the notifier uses of a manager. */
+export interface NotifyingManager {
+  readonly store: Pick<Store, "view" | "update">;
+  readonly raft: { status(): Pick<RaftStatus, "id" | "members" | "leaderId" | "leading"> };
+}
+
+export interface NotifierModules extends OutboxModules {
+  /** Undefined while this node is no manager. */
+  readonly manager: () => NotifyingManager | undefined;
+  /** Examines the swarm as an admin. */
+  readonly facts: (signal: AbortSignal) => Promise<Facts>;
+}
+
+/** The outboxes of one time as leader, by receiver. */
+interface Leadership {
+  readonly manager: NotifyingManager;
+  readonly term: number;
+  readonly outboxes: Map<string, Outbox>;
+}
+
+function senderOf({ store: { view }, raft }: NotifyingManager): Sender {
+  const { id, members } = raft.status();
+  const nodeId = members.find((member) => member.id === id)?.nodeId ?? "";
+  const [cluster] = view.cluster.all();
+  return {
+    ClusterID: cluster?.id ?? "",
+    Manager: view.node.get(nodeId)?.description?.hostname || nodeId,
+  };
+}
+
+/**
+ * Tells receivers of findings. The leader reports all of them and keeps its ledgers in the store. The lack of a leader
+ * is reported by each manager that notices it, with ledgers in a file.
+ */
+export class Notifier {
+  readonly #modules: NotifierModules;
+  readonly #file: LedgerFile;
+  /** For the lack of a leader, by receiver. */
+  readonly #own = new Map<string, Outbox>();
+  #leadership: Leadership | undefined;
+
+  constructor(file: string, modules: NotifierModules) {
+    this.#modules = modules;
+    this.#file = new LedgerFile(file, modules.log);
+  }
+
+  /** Examines the swarm, `elapsedMs` after the last round, and sends what is due. */
+  async round(elapsedMs: number, signal: AbortSignal): Promise<void> {
+    const manager = this.#modules.manager();
+    if (!manager) return;
+    const { leading: term, leaderId } = manager.raft.status();
+    const ofLeader = term === 0 ? undefined : await this.#survey(leaderSurvey, signal);
+    const ofQuorum = leaderId === 0 ? await this.#survey(leaderlessSurvey, signal) : QUORUM_HOLDS;
+    const receivers = [...manager.store.view.receiver.all()];
+    const webhooks = receivers.filter(({ spec }) => !spec?.heartbeat);
+    const sender = senderOf(manager);
+    const steps = this.#outboxesOf(webhooks, this.#own, ({ id }) => this.#file.keeper(id)).map(
+      (outbox): readonly [Outbox, Survey] => [outbox, ofQuorum],
+    );
+    if (ofLeader && manager.raft.status().leading === term) {
+      if (this.#leadership?.manager !== manager || this.#leadership.term !== term)
+        this.#leadership = { manager, term, outboxes: new Map() };
+      const isLeading = (): boolean => manager.raft.status().leading === term;
+      const keeper = (receiver: Receiver): Keeper =>
+        storeKeeper(receiver, { ...this.#modules, store: manager.store, isLeading });
+      for (const outbox of this.#outboxesOf(receivers, this.#leadership.outboxes, keeper))
+        steps.push([outbox, ofLeader]);
+    }
+    // Node warns of many listeners on an ordinary signal.
+    using work = linked(signal);
+    await Promise.all(
+      steps.map(([outbox, survey]) => outbox.step(survey, elapsedMs, sender, work.signal)),
+    );
+  }
+
+  async #survey(judge: (facts: Facts) => Survey, signal: AbortSignal): Promise<Survey> {
+    try {
+      return judge(await this.#modules.facts(signal));
+    } catch (error) {
+      signal.throwIfAborted();
+      return failedSurvey(messageOf(error));
+    }
+  }
+
+  /** Gives `outboxes` one for each of `receivers`, and no others. */
+  #outboxesOf(
+    receivers: readonly Receiver[],
+    outboxes: Map<string, Outbox>,
+    keeperOf: (receiver: Receiver) => Keeper,
+  ): readonly Outbox[] {
+    for (const id of outboxes.keys())
+      if (!receivers.some((one) => one.id === id)) outboxes.delete(id);
+    for (const receiver of receivers)
+      if (!outboxes.has(receiver.id))
+        outboxes.set(receiver.id, new Outbox(receiver, keeperOf(receiver), this.#modules));
+    return [...outboxes.values()];
+  }
+}

@@ -1,0 +1,281 @@
+import assert from "node:assert/strict";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { diagnose } from "../../health/diagnose.ts";
+import type { Facts } from "../../health/facts.ts";
+import { OPEN_MAX, QUEUE_MAX } from "../../health/notices/tracker.ts";
+import type { Notification } from "../../lib/docker-api/notify-types.ts";
+import type { Service } from "../../lib/docker-api/service-types.ts";
+import type { Manager } from "../../lib/docker-api/skep-types.ts";
+import type { Node } from "../../lib/docker-api/types.ts";
+import { silentLog } from "../../lib/log.ts";
+import { SeededRandom } from "../../lib/random.ts";
+import { Store } from "../../manager/store/store.ts";
+import { Notifier, type NotifyingManager } from "../../node/notify/notifier.ts";
+import { make } from "../../proto/codec.ts";
+import { LocalRaft } from "../fakes/local-raft.ts";
+import { SimClock } from "../fakes/sim-clock.ts";
+
+const DISK = { FreeBytes: 50e9, NeededBytes: 64e6, SyncTime: 2e6 };
+
+function aManager(NodeID: string, FreeBytes = DISK.FreeBytes, LeaderID = "m1"): Manager {
+  const log = { Term: 1, LastTerm: 1, LastIndex: 1, Commit: 1, ChangedAt: "" };
+  const Report = {
+    Version: "1",
+    ClockAhead: 0,
+    ClockError: 0,
+    ...log,
+    LeaderID,
+    Disk: { ...DISK, FreeBytes },
+  };
+  return { NodeID, Addr: `${NodeID}:1`, RaftReachable: true, Report };
+}
+
+const silent = (NodeID: string): Manager => ({
+  NodeID,
+  Addr: `${NodeID}:1`,
+  RaftReachable: false,
+  Error: "no answer",
+});
+
+function aNode(ID: string, State: string): Node {
+  const Spec = { Role: "worker", Availability: "active" };
+  return {
+    ID,
+    Version: { Index: 1 },
+    CreatedAt: "",
+    Spec,
+    Description: { Hostname: ID },
+    Status: { State },
+  };
+}
+
+const WELL: Facts = {
+  nowMs: 0,
+  swarm: { NodeID: "m1", NodeAddr: "m1", LocalNodeState: "active", ControlAvailable: true },
+  host: { StateDir: "/state", ReplacedStates: [], Disk: DISK },
+  managers: [aManager("m1"), aManager("m2"), aManager("m3")],
+  failures: {},
+};
+const DOWN = { nodes: [aNode("w1", "down")] };
+const LOST = { managers: [aManager("m1", DISK.FreeBytes, ""), silent("m2"), silent("m3")] };
+const withFree = (bytes: number) => ({
+  managers: [aManager("m1"), aManager("m2", bytes), aManager("m3")],
+});
+
+function short(State: string): Partial<Facts> {
+  const ServiceStatus = { RunningTasks: 2, DesiredTasks: 3 };
+  const service = {
+    ID: "s",
+    Spec: { Name: "web", TaskTemplate: {} },
+    ServiceStatus,
+    UpdateStatus: { State },
+  };
+  return { services: [service as unknown as Service] };
+}
+
+describe("the notifier", () => {
+  const { signal } = new AbortController();
+  let dir: string;
+  let store: Store;
+  let notifier: Notifier;
+  let role: { leading: number; leaderId: number };
+  let facts: Facts | undefined;
+  let isFull: boolean;
+  let failure: string;
+  let requests: number;
+  let accepted: string[][];
+
+  const manager: NotifyingManager = {
+    store: {
+      get view() {
+        return store.view;
+      },
+      update: (...args) => (isFull ? Promise.reject(new Error("full")) : store.update(...args)),
+    },
+    raft: { status: () => ({ id: 1, members: [], ...role }) },
+  };
+  const restart = (): void => {
+    notifier = new Notifier(join(dir, "notifications.json"), {
+      clock: new SimClock(),
+      log: silentLog,
+      manager: () => manager,
+      facts: () => (facts ? Promise.resolve(facts) : Promise.reject(new Error("no answer"))),
+      call: async (_url, body) => {
+        requests++;
+        const { Findings = [] } = JSON.parse(body ?? "{}") as Partial<Notification>;
+        if (failure === "") accepted.push(Findings.map(({ State, Code }) => `${State} ${Code}`));
+        return failure;
+      },
+    });
+  };
+  /** Lets time pass with these facts; returns the messages that were accepted meanwhile. */
+  const during = async (seconds: number, some: Partial<Facts> | null = {}): Promise<string[][]> => {
+    facts = some ? { ...WELL, ...some } : undefined;
+    for (let passed = 0; passed < seconds; passed += 10) await notifier.round(10_000, signal);
+    return accepted.splice(0);
+  };
+  const stored = () => store.view.receiver.get("r")!;
+
+  beforeEach(async () => {
+    dir = mkdtempSync(join(tmpdir(), "skep-notify-"));
+    store = new Store({ clock: new SimClock(), random: new SeededRandom("notify") });
+    store.attach(new LocalRaft(store));
+    await store.update((tx) => tx.create("receiver", make("Receiver", { id: "r" })));
+    role = { leading: 1, leaderId: 1 };
+    [isFull, failure, requests, accepted] = [false, "", 0, []];
+    restart();
+  });
+  afterEach(() => rmSync(dir, { recursive: true }));
+
+  it("sends findings in one batch after 30 s, then their end, and writes nothing in between", async () => {
+    const both = { ...DOWN, ...withFree(1) };
+    assert.deepEqual(await during(30, both), []);
+    assert.deepEqual(await during(10, both), [["new disk-full", "new node-away"]]);
+    const { version } = store;
+    assert.deepEqual(await during(600, both), []);
+    assert.equal(store.version, version);
+    assert.deepEqual(await during(40), [["resolved disk-full", "resolved node-away"]]);
+    assert.deepEqual([stored().open, stored().queue], [[], []]);
+  });
+
+  it("ignores short findings, and sends a flapping one less and less often", async () => {
+    const cycles = async (on: number, off: number): Promise<number> => {
+      let count = 0;
+      for (let n = 0; n < 20; n++)
+        count += (await during(on, DOWN)).length + (await during(off)).length;
+      return count;
+    };
+    assert.equal(await cycles(20, 30), 0);
+    assert.equal(await cycles(60, 60), 3);
+  });
+
+  it("reports a warning again when it has become broken, once", async () => {
+    assert.equal((await during(60, withFree(100e6))).length, 1);
+    assert.deepEqual(await during(600, withFree(1)), [["new disk-full"]]);
+    assert.deepEqual(await during(600, withFree(100e6)), []);
+  });
+
+  it("does not resolve what could not be checked", async () => {
+    await during(40, withFree(1));
+    const unknown = [
+      { failures: { managers: "late" } },
+      null,
+      { managers: [aManager("m1"), silent("m2"), aManager("m3")] },
+    ];
+    for (const some of unknown)
+      assert.ok(!(await during(120, some)).flat().includes("resolved disk-full"));
+    assert.ok((await during(40)).flat().includes("resolved disk-full"));
+  });
+
+  it("does not resolve a service's finding that another one hides", async () => {
+    assert.deepEqual(await during(200, short("completed")), [["new tasks-missing"]]);
+    const [service] = short("paused").services ?? [];
+    const ServiceStatus = { RunningTasks: 3, DesiredTasks: 3 };
+    assert.deepEqual(await during(200, { services: [{ ...service, ServiceStatus } as Service] }), [
+      ["new update-paused"],
+    ]);
+  });
+
+  it("does not resolve a condition that has become unknown or worse", async () => {
+    const having = (Reason: string): Partial<Facts> => {
+      const Status = { State: "ready", Conditions: [{ Type: "Disk", Reason }] };
+      return { nodes: [{ ...aNode("w1", "ready"), Status } as unknown as Node] };
+    };
+    assert.deepEqual(await during(60, having("disk-pressure")), [["new disk-pressure"]]);
+    assert.deepEqual(await during(60, having("disk-unknown")), []);
+    assert.deepEqual(await during(60, having("disk-full")), [["new disk-full"]]);
+    assert.deepEqual(await during(60, having("disk-pressure")), [["resolved disk-full"]]);
+  });
+
+  it("is silent about a rolling update and an announced restart", async () => {
+    assert.deepEqual(await during(3_600, short("updating")), []);
+    assert.deepEqual(await during(20, short("completed")), []);
+    const restarting = {
+      nodes: [aNode("m2", "disconnected")],
+      managers: [aManager("m1"), silent("m2"), aManager("m3")],
+      times: [{ ID: "m2", StateSince: "", Announced: true, Certificate: {} }],
+    };
+    assert.deepEqual(await during(120, restarting), []);
+    assert.equal((await during(30, { ...restarting, times: [] })).flat().length, 3);
+  });
+
+  it("keeps what a failing receiver has missed for the next leader, without writing for each attempt", async () => {
+    failure = "status 500";
+    await during(120, DOWN);
+    await during(60);
+    const { version } = store;
+    requests = 0;
+    await during(600);
+    assert.deepEqual([store.version, requests, stored().delivery?.failures], [version, 10, 3]);
+    failure = "";
+    restart();
+    assert.deepEqual(await during(60), [["new node-away", "resolved node-away"]]);
+    assert.equal(stored().delivery?.error, "");
+  });
+
+  it("leaves it to the next leader to resolve a finding, and does not repeat it", async () => {
+    await during(40, DOWN);
+    role = { leading: 0, leaderId: 2 };
+    assert.deepEqual(await during(60), []);
+    role = { leading: 3, leaderId: 1 };
+    assert.deepEqual(await during(60, DOWN), []);
+    restart();
+    assert.deepEqual(await during(60), [["resolved node-away"]]);
+  });
+
+  it("sends although nothing can be stored, and stores it later", async () => {
+    isFull = true;
+    assert.deepEqual(await during(120, DOWN), [["new node-away"]]);
+    isFull = false;
+    await during(10, DOWN);
+    assert.equal(stored().open.length, 1);
+  });
+
+  it("reports a lost quorum and its end across restarts, also after a damaged file", async () => {
+    writeFileSync(join(dir, "notifications.json"), "{");
+    restart();
+    role = { leading: 0, leaderId: 0 };
+    assert.deepEqual(await during(60, { ...LOST, ...DOWN }), [["new quorum-lost"]]);
+    restart();
+    assert.deepEqual(await during(60, LOST), []);
+    restart();
+    role = { leading: 0, leaderId: 2 };
+    assert.deepEqual(await during(60), [["resolved quorum-lost"]]);
+  });
+
+  it("bounds what it stores, and sends the rest later", async () => {
+    const nodes = Array.from({ length: OPEN_MAX + 5 }, (_, n) => aNode(`w${n}`, "down"));
+    failure = "status 500";
+    await during(40, { nodes });
+    assert.equal(stored().queue.length, QUEUE_MAX);
+    failure = "";
+    assert.equal((await during(400, { nodes })).flat().length, OPEN_MAX);
+  });
+
+  it("sends a heartbeat every minute while it leads, and writes only the first result", async () => {
+    await store.update((tx) =>
+      tx.update("receiver", { ...stored(), spec: make("ReceiverSpec", { heartbeat: true }) }),
+    );
+    const { version } = store;
+    assert.deepEqual(await during(180, DOWN), [[], [], []]);
+    assert.equal(store.version, version + 1);
+    role = { leading: 0, leaderId: 0 };
+    assert.deepEqual(await during(180, LOST), []);
+  });
+
+  it("has a finding for a receiver that keeps failing", () => {
+    const receivers = [true, false].map((Failing) => ({
+      ID: `r-${Failing}`,
+      CreatedAt: "",
+      Host: "h",
+      Heartbeat: false,
+      Delivery: { Error: "status 500", Since: "", Failing },
+    }));
+    assert.deepEqual(
+      diagnose({ ...WELL, receivers }).Findings.map(({ Code, Next }) => [Code, Next]),
+      [["receiver-failing", "swarm notify test r-true"]],
+    );
+  });
+});
