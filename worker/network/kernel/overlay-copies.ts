@@ -26,7 +26,7 @@ export class OverlayCopies {
   take(map: Overlay | undefined, delta: OverlayDelta): ChangedOverlay {
     const { networkId, changes } = delta;
     const known = this.#copies.get(networkId);
-    if (map && known?.canFollow(delta)) {
+    if (map && known?.canFollow(delta) && known.keepsMtu(map, delta)) {
       const changed = known.follow(map, changes);
       this.#use(networkId, known);
       return changed;

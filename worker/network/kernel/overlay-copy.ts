@@ -71,6 +71,12 @@ export class OverlayCopy {
     return !isWhole && !changes.some(isOwn);
   }
 
+  /** Whether the overlay's MTU stays. Another one concerns all of its entries, so a new copy has to be made. */
+  keepsMtu(map: Overlay, { changes }: OverlayDelta): boolean {
+    if (!changes.some(({ item }) => item === "node")) return true;
+    return localOverlay(map, this.#nodeId, this.#hasRelay)?.peersMtu === this.#local?.peersMtu;
+  }
+
   /** Takes over the items that are named in `changes` from the original. */
   follow(map: Overlay, changes: readonly OverlayChange[]): ChangedOverlay {
     const selection = this.#select(map, changes);

@@ -1,5 +1,5 @@
 import { isIPv4, isIPv6 } from "node:net";
-import { isAddressIn } from "../../../../lib/subnet.ts";
+import { isAddressIn, parseSubnet, sizeOf, subnetText } from "../../../../lib/subnet.ts";
 import { MTU_OPTION } from "../../../../model/overlay.ts";
 import { relayDestination } from "../encryption/relay-path.ts";
 import type { LocalOverlay, Peer } from "../local-overlay.ts";
@@ -19,7 +19,7 @@ export interface Device {
   readonly neighbours: ReadonlyMap<string, string>;
   /** Forwarding entries, by MAC: the address of the node or the relay, and the port if it is another. */
   readonly forwarding: ReadonlyMap<string, string>;
-  /** Routes through the interface: the node's own address, as their packets' source, by destination. */
+  /** Routes through the interface: the node's own address, as their packets' source, and any MTU, by destination. */
   readonly routes: ReadonlyMap<string, string>;
 }
 
@@ -38,6 +38,11 @@ const VXLAN_OVERHEAD = { ipv4: 50, ipv6: 70 };
 /** Bytes that ESP adds to a packet: header, IV, at most 3 for alignment, trailer and checksum (RFC 4106). */
 const ESP_OVERHEAD = 8 + 8 + 3 + 2 + 16;
 
+/** Linux turns IPv6 off on an interface with a smaller MTU (RFC 8200 §5). */
+const IPV6_MTU_MIN = 1_280;
+/** The largest packet that any overlay carries in one piece over links with that MTU. */
+export const NARROW_MTU = IPV6_MTU_MIN - VXLAN_OVERHEAD.ipv6 - ESP_OVERHEAD;
+
 /** By interface name. */
 export type Devices = ReadonlyMap<string, Device>;
 
@@ -50,11 +55,27 @@ export function overheadOf({ underlay, isEncrypted }: LocalOverlay): number {
 }
 
 /**
- * MTU of an overlay on this node: the one that its creator set, or else what the interfaces of all its nodes carry.
+ * The largest packet that an overlay carries in one piece: what its creator set, or else what the interfaces of all
+ * its nodes carry.
  */
-export function mtuOf(overlay: LocalOverlay, { mtu }: Underlay): number {
+export function pathMtuOf(overlay: LocalOverlay, { mtu }: Pick<Underlay, "mtu">): number {
   const asked = Number(overlay.map.network.options[MTU_OPTION] ?? 0);
   return asked > 0 ? asked : Math.min(mtu, overlay.peersMtu) - overheadOf(overlay);
+}
+
+/** MTU of an overlay's interfaces on this node. Where it is above {@link pathMtuOf}, large packets are fragmented. */
+export function mtuOf(overlay: LocalOverlay, way: Underlay): number {
+  return Math.max(pathMtuOf(overlay, way), leastMtuOf(overlay));
+}
+
+/** Whether the interfaces of an overlay have a larger MTU than its nodes report that they carry. */
+export function isNarrow(overlay: LocalOverlay): boolean {
+  const mtu = overlay.map.nodes.get(overlay.nodeId)?.mtu || Infinity;
+  return Math.min(mtu, overlay.peersMtu) - overheadOf(overlay) < leastMtuOf(overlay);
+}
+
+function leastMtuOf({ map }: LocalOverlay): number {
+  return map.network.subnets.some((subnet) => subnet.includes(":")) ? IPV6_MTU_MIN : 0;
 }
 
 /** The VXLAN interface of an overlay, as it should be configured. It has the node's own addresses. */
@@ -74,8 +95,31 @@ export function wantedVxlan(overlay: LocalOverlay, way: Underlay): Device {
     addresses: new Set([cidr, ipv6Cidr].filter(Boolean)),
     neighbours: remoteAddresses(overlay),
     forwarding: new Map([...peers.values()].map((peer) => [peer.mac, wayTo(peer)])),
-    routes: new Map(others.map((subnet) => [subnet, address])),
+    routes: new Map([
+      ...others.map((subnet) => [subnet, address] as const),
+      ...narrowRoutes(overlay, way),
+    ]),
   };
+}
+
+/**
+ * Gives IPv4 the MTU that an overlay really carries, where its interface has a larger one. Each half of a subnet has
+ * a route, because the whole one has the kernel's.
+ */
+function narrowRoutes(
+  overlay: LocalOverlay,
+  way: Underlay,
+): readonly (readonly [string, string])[] {
+  const mtu = pathMtuOf(overlay, way);
+  if (mtu === mtuOf(overlay, way)) return [];
+  return overlay.map.network.subnets
+    .flatMap((text) => parseSubnet(text) ?? [])
+    .flatMap((whole) =>
+      [0, sizeOf(whole) / 2].map((at) =>
+        subnetText({ first: whole.first + at, bits: whole.bits + 1 }),
+      ),
+    )
+    .map((half) => [half, `${overlay.address} mtu ${mtu}`]);
 }
 
 function wayTo({ underlay, encryption }: Peer): string {

@@ -43,6 +43,7 @@ export interface KernelState {
     readonly dst: string;
     readonly dev?: string;
     readonly prefsrc?: string;
+    readonly metrics?: readonly { readonly mtu?: number }[];
   }[];
   readonly forwarding: readonly ShownForwarding[];
 }
@@ -78,7 +79,14 @@ export function devicesIn(shown: KernelState): Devices {
       addresses: new Set(given.map(({ local, prefixlen }) => `${local}/${prefixlen}`)),
       neighbours: new Map(neighbours.get(name)?.map(({ dst, lladdr = "" }) => [dst, lladdr])),
       forwarding: readForwarding(forwarding.get(name) ?? []),
-      routes: new Map(routes.get(name)?.map(({ dst, prefsrc = "" }) => [dst, prefsrc])),
+      routes: new Map(
+        routes
+          .get(name)
+          ?.map(({ dst, prefsrc = "", metrics: [{ mtu } = {}] = [] }) => [
+            dst,
+            mtu ? `${prefsrc} mtu ${mtu}` : prefsrc,
+          ]),
+      ),
     });
   }
   return devices;

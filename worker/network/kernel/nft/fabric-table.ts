@@ -1,3 +1,4 @@
+import { isNarrow, NARROW_MTU } from "../devices/devices.ts";
 import { IPV4, IPV6, type Family } from "../family.ts";
 import type { LocalOverlay } from "../local-overlay.ts";
 import { FABRIC_END, HOST_END, LINK_PREFIXES, TO_HOST_MARK, VXLAN_PREFIX } from "../names.ts";
@@ -10,6 +11,8 @@ import { refuse, SKIP_MIDSTREAM, type BaseChain, type Table } from "./table.ts";
 const FROM_HOST = "ct mark 1";
 const TO_HOST = "ct mark 2";
 const UPLINK = `"${FABRIC_END.device}"`;
+/** Bytes of the IP and TCP headers, which a segment's size does not include. */
+const TCP_HEADERS = { ip: 40, ip6: 60 } as const;
 
 /** An interface's group is the VXLAN id of its overlay. */
 function sets({ addressType: address }: Family): Readonly<Record<string, string>> {
@@ -18,6 +21,8 @@ function sets({ addressType: address }: Family): Readonly<Record<string, string>
     "same-overlay": "type devgroup . devgroup;",
     "own-overlay": "type mark . devgroup;",
     subnets: `type ${address} : mark; flags interval;`,
+    // Overlays whose interfaces have a larger MTU than the links between the nodes carry.
+    narrow: "type devgroup;",
     // The node's own address on each overlay.
     gateways: `type devgroup . ${address};`,
     sources: `type devgroup : ${address};`,
@@ -38,7 +43,16 @@ function chains(family: Family): Readonly<Record<string, BaseChain>> {
   const only = (wanted: Family, rule: string): readonly string[] =>
     family === wanted ? [rule] : [];
   const mayLeave = `iifname "${LINK_PREFIXES.external}*"`;
+  const clamp = `tcp flags and syn != 0 tcp option maxseg size set ${NARROW_MTU - TCP_HEADERS[ip]}`;
   return {
+    // Many paths drop fragments, so TCP must not need them. The kernel never raises a segment size.
+    "mangle-forward": {
+      hook: "filter hook forward priority -150",
+      rules: [
+        `oifgroup @narrow oifname "${VXLAN_PREFIX}*" ${clamp}`,
+        `iifgroup @narrow iifname "${VXLAN_PREFIX}*" ${clamp}`,
+      ],
+    },
     // Addresses outside may be those of an overlay too, so the way to the host is chosen by a mark.
     "mangle-prerouting": {
       hook: "filter hook prerouting priority -150",
@@ -126,6 +140,7 @@ function rulesOf(overlay: LocalOverlay, family: Family): Rules {
   if (address === "") return NO_RULES;
   const elements = new Elements();
   elements.put("gateways", `${overlay.vni} . ${address}`);
+  if (isNarrow(overlay)) elements.put("narrow", `${overlay.vni}`);
   const add = overlay.map.network.ingress ? addIngress : addOverlay;
   return { chains: add(overlay, family, elements), elements: elements.sets };
 }
