@@ -1,6 +1,7 @@
 import { BlockList, isIP } from "node:net";
+import type { JsonObject } from "./json-object.ts";
 import { badRequest } from "./request-error.ts";
-import type { HostAddress } from "./swarm-node.ts";
+import type { HostAddress, NamedInterfaces } from "./swarm-node.ts";
 import { DEFAULTS } from "../lib/defaults.ts";
 import { hostPortText, type HostPort, PORT_MAX } from "../lib/host-port.ts";
 
@@ -77,9 +78,13 @@ function systemAddress(addresses: readonly HostAddress[]): string {
 }
 
 /** `ListenAddr`: an IP or an interface, with an optional port. Throws 400. */
-export function readListenAddr(text: string, addresses: readonly HostAddress[]): HostPort {
+export function readListenAddr(
+  text: string,
+  addresses: readonly HostAddress[],
+  usualPort: number = DEFAULTS.managerPort,
+): HostPort {
   if (text === "") throw badRequest(`invalid ListenAddr "": invalid empty address`);
-  const { host, port } = readHostPort(text, DEFAULTS.managerPort);
+  const { host, port } = readHostPort(text, usualPort);
   if (host === "") return { host: "0.0.0.0", port };
   const ip = isIP(host) ? host : interfaceAddress(host, addresses);
   if (ip === undefined)
@@ -125,4 +130,15 @@ export function readDataPathAddr(text: string, addresses: readonly HostAddress[]
   if (ip === undefined || UNSPECIFIED.has(ip))
     throw badRequest("data path address must be a non-zero IP address or network interface");
   return ip;
+}
+
+/** The interfaces among a valid `AdvertiseAddr` and `DataPathAddr`, as a field of a request; none if there are none. */
+export function readInterfaces(body: Pick<JsonObject, "text">): {
+  readonly interfaces?: NamedInterfaces;
+} {
+  const [advertise, dataPath] = ["AdvertiseAddr", "DataPathAddr"].map((field) => {
+    const { host } = readHostPort(body.text(field), 0);
+    return host === "" || isIP(host) ? undefined : host;
+  });
+  return advertise || dataPath ? { interfaces: { advertise, dataPath } } : {};
 }

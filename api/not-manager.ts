@@ -16,6 +16,8 @@ const TEXTS: Readonly<Record<LocalNodeState, string>> = {
 };
 
 /** Docker's 503 for a request that only a manager can answer. Clients match the text. */
-export function notManager({ state }: LocalState): RequestError {
+export function notManager({ state, error }: LocalState): RequestError {
+  if (state === "pending" && error !== "")
+    return new RequestError(503, `This node is not a swarm manager. ${error}`);
   return new RequestError(503, TEXTS[state]);
 }

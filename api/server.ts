@@ -51,6 +51,8 @@ export interface ApiOptions {
    * everything
    */
   readonly access?: string | undefined;
+  /** Calls `listen` for a host, now or later. @default at once */
+  readonly openHost?: (host: string, listen: () => Promise<void>) => Promise<void>;
 }
 
 /** The reason why a request is aborted when its time limit expires. */
@@ -324,7 +326,8 @@ export async function openApiServer(options: ApiOptions, modules: ApiModules): P
   // A client without a certificate may have a token.
   const tls = options.tls && { ...options.tls, isCertificateOptional: access !== undefined };
   try {
-    for (const host of options.hosts) await api.listen(host, tls);
+    const { openHost = (_, listen) => listen() } = options;
+    for (const host of options.hosts) await openHost(host, () => api.listen(host, tls));
   } catch (error) {
     await api.close();
     throw error;

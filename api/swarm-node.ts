@@ -4,6 +4,7 @@ import type {
   AttachResponse,
   ClusterSpec,
   DiskReport,
+  LostAddress,
   NeededVolume,
   NetworkReport,
   NodeCondition,
@@ -105,6 +106,46 @@ export interface HostAddress {
   readonly internal: boolean;
 }
 
+/** The interfaces that a user has named instead of addresses. */
+export interface NamedInterfaces {
+  readonly advertise?: string | undefined;
+  readonly dataPath?: string | undefined;
+}
+
+/** A flag of swarmd with an address that the machine does not have yet. */
+export interface AwaitedListener {
+  readonly flag: string;
+  readonly address: string;
+}
+
+/** How the node's addresses relate to those of its machine. */
+export interface AddressState {
+  readonly lost: readonly LostAddress[];
+  readonly awaited: readonly AwaitedListener[];
+  /** The last change of a manager's advertised address, `host:port` each. */
+  readonly move?: { readonly from: string; readonly to: string; readonly atMs: number } | undefined;
+}
+
+/** `POST /skep/v1/addresses`, validated. What is undefined, empty or port 0 stays as it is. */
+export interface MoveRequest {
+  readonly listen: HostPort | undefined;
+  readonly advertise: HostPort | undefined;
+  readonly dataPathAddr: string;
+  readonly interfaces?: NamedInterfaces;
+  /** Current addresses of managers, `host:port` each. */
+  readonly managers: readonly string[];
+}
+
+/** The result of a {@link MoveRequest}. */
+export interface Moved {
+  /** False for a manager that has found no leader yet. */
+  readonly isRegistered: boolean;
+  /** The new `host:port` of the swarm's only manager, which no other can tell the workers; otherwise empty. */
+  readonly soleManagerAddr: string;
+  /** The named addresses that the machine does not have. */
+  readonly foreign: readonly string[];
+}
+
 /** `POST /swarm/init`, validated and with all defaults filled in. */
 export interface InitRequest {
   /** Port 0 = any free one. Undefined = unchanged, when forcing a new cluster. */
@@ -113,6 +154,7 @@ export interface InitRequest {
   readonly advertise: HostPort | undefined;
   /** IP address for overlay traffic; empty = the advertised one. */
   readonly dataPathAddr: string;
+  readonly interfaces?: NamedInterfaces;
   /** UDP port for VXLAN. */
   readonly dataPathPort: number;
   /** CIDR strings; empty = the default. */
@@ -134,6 +176,7 @@ export interface JoinRequest {
   readonly advertise: HostPort | undefined;
   /** IP address for overlay traffic; empty = the advertised one. */
   readonly dataPathAddr: string;
+  readonly interfaces?: NamedInterfaces;
   /** `host[:port]` each, at least one. */
   readonly remoteAddrs: readonly string[];
   readonly joinToken: string;
@@ -148,6 +191,7 @@ export interface RestoreRequest {
   readonly advertise: HostPort;
   /** IP address for overlay traffic; empty = the advertised one. */
   readonly dataPathAddr: string;
+  readonly interfaces?: NamedInterfaces;
   /** How long nodes have to find the manager before their tasks are replaced, milliseconds. */
   readonly nodeGraceMs: number;
 }
@@ -164,6 +208,8 @@ export interface SwarmNode {
   hostFacts(): HostFacts;
   /** Current addresses of the machine's interfaces. */
   hostAddresses(): readonly HostAddress[];
+  /** Cheap, never waits. */
+  addressState(): AddressState;
   /** Status of the state directory's disk; never rejects. */
   disk(): Promise<DiskReport>;
   /** Asks every known manager for its status. Takes a few seconds if one does not answer. */
@@ -209,6 +255,11 @@ export interface SwarmNode {
    * one. Its tasks keep running.
    */
   rejoin(addrs: readonly string[], signal: AbortSignal): Promise<void>;
+  /**
+   * Gives this node other addresses; it keeps its identity and its tasks. A worker resolves when it has registered
+   * again. If the node cannot start at them, it keeps those that it had.
+   */
+  move(request: MoveRequest, signal: AbortSignal): Promise<Moved>;
   /**
    * Examines the networks of this node, on workers too; `isRepair` first repairs what the node can repair. Takes a few
    * seconds if other nodes do not answer.

@@ -110,6 +110,7 @@ const EXAMPLES: readonly Example[] = [
   ["swarm recover --plan", "show the state of each manager, and what may be lost"],
   ["swarm recover", "show the same, ask for confirmation, and start the new cluster"],
   ["swarm rejoin 10.0.0.1:2377", "give a node the new address of a manager"],
+  ["swarm rejoin --advertise-addr eth0", "move this node to the address that eth0 has now"],
   ["swarm restore /backup/swarm", "start a swarm from a backup on this machine"],
   [
     "swarm run shop_web -- ./manage.py migrate",

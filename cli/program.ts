@@ -135,9 +135,13 @@ function addVerbs(root: SwarmCommand, context: Context): void {
       (await import("./commands/recover.ts")).addRecover(command, context);
     },
   );
-  root.later("rejoin", "Connect this node to its managers at a new address", async (command) => {
-    (await import("./commands/rejoin.ts")).addRejoin(command, context);
-  });
+  root.later(
+    "rejoin",
+    "Reconnect this node after its own or its managers' address has changed",
+    async (command) => {
+      (await import("./commands/rejoin.ts")).addRejoin(command, context);
+    },
+  );
   root.later("restore", "Restore a swarm from a backup", async (command) => {
     (await import("./commands/restore.ts")).addRestore(command, context);
   });

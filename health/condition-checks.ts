@@ -22,7 +22,11 @@ const SHOW_ENGINE_LOG = "journalctl --unit docker --lines 20";
 const largest = (path: string): string => `du -xh --max-depth=2 ${path} | sort -h | tail`;
 const mostFiles = (path: string): string => `du -x --inodes --max-depth=2 ${path} | sort -n | tail`;
 
-const ADVICE: Readonly<Record<ConditionReason, Advice>> = {
+/** address-checks.ts makes its finding, also while the node waits for the address and has no conditions. */
+const ADDRESS_LOST = "address-lost";
+type AdvisedReason = Exclude<ConditionReason, typeof ADDRESS_LOST>;
+
+const ADVICE: Readonly<Record<AdvisedReason, Advice>> = {
   "engine-down": { level: "broken", command: () => `${START_ENGINE} || ${SHOW_ENGINE_LOG}` },
   "engine-hung": { level: "broken", command: () => RESTART_ENGINE },
   "engine-failing": { level: "broken", command: () => SHOW_ENGINE_LOG },
@@ -48,7 +52,7 @@ const EFFECTS: Readonly<Record<ConditionEffect, string>> = {
 function findingOf(facts: Facts, about: Subject, condition: NodeCondition): Finding {
   const { Reason, Subject: subject = "", Detail = "" } = condition;
   const rule = ruleOf(Reason);
-  const { level, command } = rule ? ADVICE[Reason as ConditionReason] : OTHER;
+  const { level, command } = rule ? ADVICE[Reason as AdvisedReason] : OTHER;
   return {
     Code: Reason,
     Level: level,
@@ -101,7 +105,9 @@ export const conditions: Check = (facts) => {
   if (host?.Conditions) byNode.set(swarm.NodeID, host.Conditions);
   if (byNode.size === 0) return undefined;
   const findings = [...byNode].flatMap(([nodeId, all]) =>
-    all.map((condition) => findingOf(facts, aboutNode(facts, nodeId), condition)),
+    all
+      .filter(({ Reason }) => Reason !== ADDRESS_LOST)
+      .map((condition) => findingOf(facts, aboutNode(facts, nodeId), condition)),
   );
   const checked = facts.nodes ? `${nodes.filter(reportsConditions).length} checked` : "this node";
   return {

@@ -1,4 +1,5 @@
 import type { Finding, Health } from "../lib/docker-api/skep-types.ts";
+import { knownManagers, ownAddresses } from "./address-checks.ts";
 import { backups } from "./backup-checks.ts";
 import type { Check } from "./check.ts";
 import { conditions } from "./condition-checks.ts";
@@ -13,9 +14,11 @@ import { volumes } from "./volume-checks.ts";
 import { volumeOptions } from "./volume-option-checks.ts";
 
 const CHECKS: readonly Check[] = [
+  ownAddresses,
   membership,
   quorum,
   ports,
+  knownManagers,
   lag,
   clocks,
   disks,

@@ -40,6 +40,8 @@ const aboutSelf = (facts: Facts): Subject => aboutNode(facts, facts.swarm.NodeID
 /** Checks that this node is a working member of its swarm. */
 export const membership: Check = (facts) => {
   const { LocalNodeState: state, Error: error = "" } = facts.swarm;
+  // A manager that waits for its address has that finding.
+  if (state === "pending" && facts.host?.LostAddresses?.length) return undefined;
   const found = MEMBERSHIPS[state];
   const Evidence = error || `its state is "${state}"`;
   return {

@@ -1,13 +1,16 @@
 import { someNames } from "../client/views/node-versions.ts";
 import { nodeName } from "../client/views/swarm.ts";
 import { humanDuration } from "../lib/ago.ts";
-import type { Finding } from "../lib/docker-api/skep-types.ts";
+import type { Finding, Host } from "../lib/docker-api/skep-types.ts";
 import type { Node } from "../lib/docker-api/types.ts";
 import { shellWord } from "../lib/words.ts";
 import { aboutNode, CLUSTER, on, type Check } from "./check.ts";
 
 /** A certificate with less than this fraction of its lifetime left should have been renewed already. */
 const CERTIFICATE_LEFT_MIN = 0.1;
+
+/** A worker that has not found a moved manager is down after this time, milliseconds. */
+const MOVE_NOTICED_MS = 600_000;
 
 /** Checks that certificates are renewed in time. */
 export const certificates: Check = (facts) => {
@@ -48,8 +51,15 @@ function nextFor(node: Node): string {
   return `start the machine and its swarmd. If it is gone for good: ${demote}swarm node rm ${word}`;
 }
 
+/** For a worker that went silent before this manager moved, or soon after; otherwise empty. */
+function rejoinAdvice(node: Node, sinceMs: number, move: Host["Move"]): string {
+  if (!move || node.Spec.Role === "manager" || sinceMs > Date.parse(move.At) + MOVE_NOTICED_MS)
+    return "";
+  return `on ${nodeName(node)}: swarm rejoin ${move.To} (this manager was at ${move.From}). Otherwise: `;
+}
+
 /** Finds nodes that are away. */
-export const nodesUp: Check = ({ nodes, times = [], nowMs }) => {
+export const nodesUp: Check = ({ nodes, times = [], nowMs, host }) => {
   if (!nodes) return undefined;
   const timesOf = new Map(times.map((one) => [one.ID, one]));
   const held = nodes.filter(({ ID }) => timesOf.get(ID)?.Held);
@@ -64,7 +74,7 @@ export const nodesUp: Check = ({ nodes, times = [], nowMs }) => {
       Subject: { Kind: "node", ID, Name: nodeName(node) },
       Cause: `node ${nodeName(node)} is ${Status.State}`,
       Evidence: `for ${span}${Status.Message ? `, "${Status.Message}"` : ""}`,
-      Next: nextFor(node),
+      Next: `${rejoinAdvice(node, since, host?.Move)}${nextFor(node)}`,
     };
   });
   if (held.length > 0)

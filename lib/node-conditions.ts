@@ -85,6 +85,14 @@ export const CONDITIONS = {
     clearMs: 0,
     isUnknown: true,
   },
+  // A worker that follows its address has a new one before this is raised.
+  "address-lost": {
+    type: "Network",
+    effect: "last-choice",
+    text: "an address of the node is gone",
+    raiseMs: 5_000,
+    clearMs: 0,
+  },
   "memory-pressure": {
     type: "Memory",
     effect: "last-choice",

@@ -118,9 +118,11 @@ export class ControlServer {
           return;
         }
         const why = /EADDRINUSE/.test(error.message) ? "the port is taken" : error.message;
-        const text =
-          `cannot listen on ${address}: ${why}. ` +
-          "Stop what uses the port; a node that is not in a swarm yet can also use another port (--listen-addr)";
+        const text = /EADDRNOTAVAIL/.test(error.message)
+          ? `cannot listen on ${address}: this machine does not have that address. ` +
+            "Bring up its interface, or name another with --listen-addr (in a swarm: swarm rejoin --listen-addr)"
+          : `cannot listen on ${address}: ${why}. ` +
+            "Stop what uses the port; a node that is not in a swarm yet can also use another port (--listen-addr)";
         reject(new SwarmError("unavailable", text, { cause: error }));
       });
     });

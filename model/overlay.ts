@@ -46,6 +46,12 @@ export function underlayOf({ description, status }: Node): string {
   return description?.networking?.address || status?.addr || "";
 }
 
+/** Whether the machine no longer has the address at which other nodes reach the node's tasks. */
+export function hasLostUnderlay({ description }: Node): boolean {
+  const { address, lostAddresses = [] } = description?.networking ?? {};
+  return lostAddresses.some((lost) => lost.address === address);
+}
+
 /** Option of a network with the MTU of its interfaces. */
 export const MTU_OPTION = "com.docker.network.driver.mtu";
 

@@ -2,6 +2,7 @@ import fs from "node:fs";
 import net from "node:net";
 import os from "node:os";
 import type { HostAddress, HostFacts } from "../api/swarm-node.ts";
+import { isErrnoException } from "../lib/errno.ts";
 import { SwarmError } from "../lib/errors.ts";
 import { splitHostPort } from "../lib/host-port.ts";
 
@@ -44,6 +45,15 @@ export function hostAddresses(): readonly HostAddress[] {
       .filter(({ address }) => !address.startsWith("fe80:") && !address.startsWith("169.254."))
       .map(({ address, internal }) => ({ name, address, internal })),
   );
+}
+
+/** Whether nothing can listen on `host` because the machine does not have that address, or cannot use it yet. */
+export function isAbsent(host: string): Promise<boolean> {
+  return new Promise((resolve) => {
+    const probe = net.createServer((socket) => socket.destroy());
+    probe.once("error", (error) => resolve(isErrnoException(error, "EADDRNOTAVAIL")));
+    probe.listen({ host, port: 0 }, () => probe.close(() => resolve(false)));
+  });
 }
 
 /** The local address of a connection to `addr` (`host:port`), which others can use to reach this machine. */

@@ -4,6 +4,7 @@ import { certificateTrouble } from "../ca/key-store.ts";
 import { abortable } from "../lib/abort.ts";
 import { sleep } from "../lib/clock.ts";
 import { messageOf, SwarmError } from "../lib/errors.ts";
+import { hostPortText } from "../lib/host-port.ts";
 import type { BackupSummary } from "../lib/prove-backup.ts";
 import type {
   AttachRequest,
@@ -16,11 +17,15 @@ import type {
   NeededVolume,
 } from "../proto/generated.ts";
 import type {
+  AddressState,
+  AwaitedListener,
   HostAddress,
   HostFacts,
   InitRequest,
   JoinRequest,
   ManagerAnswer,
+  Moved,
+  MoveRequest,
   RecoveryPlan,
   RestoreRequest,
   LocalState,
@@ -29,10 +34,12 @@ import type {
 import { isDamaged } from "../raft/shell/log/storage-error.ts";
 import { replacedStates } from "../raft/shell/offline/replaced-state.ts";
 import { forgetManagers } from "../worker/index.ts";
+import { AddressKeeper } from "./address-keeper.ts";
 import { missingDataTools } from "./data-tools.ts";
 import { hostAddresses, hostFacts, localAddressTowards } from "./host-facts.ts";
 import type { Member, MemberModules } from "./member.ts";
 import { isLocked, Membership } from "./membership.ts";
+import { lostAddresses } from "./own-addresses.ts";
 import { mayStepDown, planRecovery } from "./recovery-plan.ts";
 import type { SavedMembership } from "./state-dir.ts";
 import { DOCKER_TEXTS } from "../model/docker-texts.ts";
@@ -58,6 +65,8 @@ const isStranded = (error: unknown): boolean =>
 export class LocalNode implements SwarmNode {
   readonly #modules: MemberModules;
   readonly #membership: Membership;
+  readonly #keeper: AddressKeeper;
+  readonly #awaitedListeners: () => readonly AwaitedListener[];
   /** Settles when the membership of an earlier run has been resumed. */
   #resuming: Promise<unknown> = Promise.resolve();
 
@@ -66,12 +75,17 @@ export class LocalNode implements SwarmNode {
    * @param onFailure called when a running membership ends with an error
    */
   constructor(
-    modules: Omit<MemberModules, "beginAnew">,
+    modules: Omit<MemberModules, "beginAnew"> & {
+      readonly awaitedListeners?: () => readonly AwaitedListener[];
+    },
     saved: SavedMembership | undefined,
     onFailure: (error: unknown) => void,
   ) {
     this.#modules = { ...modules, beginAnew: () => this.#beginAnew() };
     this.#membership = new Membership(this.#modules, saved !== undefined, onFailure);
+    this.#awaitedListeners = modules.awaitedListeners ?? (() => []);
+    this.#keeper = new AddressKeeper(this.#membership, this.#modules);
+    this.#keeper.run().catch(onFailure);
   }
 
   get member(): Member | undefined {
@@ -109,13 +123,17 @@ export class LocalNode implements SwarmNode {
     if (!saved) return;
     await this.#membership.begin(signal, async (life) => {
       const start = await this.#membership.earlierMembership(saved, unlockKey);
-      await this.#membership.enter({ ...start, isResumed: true }, life);
+      await this.#keeper.resume(start, life);
     });
+  }
+
+  get #saved(): SavedMembership | undefined {
+    return (this.member ?? this.#membership.awaited)?.saved;
   }
 
   localState(): LocalState {
     const member = this.member;
-    const saved = member?.saved;
+    const saved = this.#saved;
     const leaderless = member?.manager && member.manager.raft.status().leaderId === 0;
     return {
       state: this.#membership.state,
@@ -137,6 +155,15 @@ export class LocalNode implements SwarmNode {
 
   hostAddresses(): readonly HostAddress[] {
     return hostAddresses();
+  }
+
+  addressState(): AddressState {
+    const saved = this.#saved;
+    return {
+      lost: saved ? lostAddresses(saved, hostAddresses()) : [],
+      awaited: this.#awaitedListeners(),
+      move: saved?.move && { ...saved.move, to: hostPortText(saved.advertise) },
+    };
   }
 
   disk(): Promise<DiskReport> {
@@ -218,6 +245,8 @@ export class LocalNode implements SwarmNode {
         listen: request.listen,
         advertise,
         dataPathAddr: request.dataPathAddr,
+        interfaces: request.interfaces,
+        isDetected: !request.advertise,
         raftPort: 0,
         managers: [joined.remote, ...remotes.filter((addr) => addr !== joined.remote)],
       };
@@ -264,7 +293,7 @@ export class LocalNode implements SwarmNode {
   }
 
   restore(
-    { listen, advertise, dataPathAddr, nodeGraceMs }: RestoreRequest,
+    { listen, advertise, dataPathAddr, interfaces, nodeGraceMs }: RestoreRequest,
     backup: AsyncIterable<Uint8Array>,
     asker: AbortSignal,
   ): Promise<BackupSummary> {
@@ -281,7 +310,7 @@ export class LocalNode implements SwarmNode {
         },
       );
       const { material, unlockKey, summary } = restored;
-      const at = { listen, advertise, dataPathAddr, raftPort: 0, managers: [] };
+      const at = { listen, advertise, dataPathAddr, interfaces, raftPort: 0, managers: [] };
       const saved: SavedMembership = { version: 1, nodeId, clusterId, ...at };
       const start = await this.#membership.newMembership(saved, material, unlockKey);
       await this.#membership.enterOrClean({ ...start, nodeGraceMs }, signal);
@@ -291,7 +320,11 @@ export class LocalNode implements SwarmNode {
   }
 
   rejoin(addrs: readonly string[], signal: AbortSignal): Promise<void> {
-    return this.#membership.requireMember().rejoin(addrs, signal);
+    return this.#keeper.rejoin(addrs, signal);
+  }
+
+  move(request: MoveRequest, signal: AbortSignal): Promise<Moved> {
+    return this.#keeper.move(request, signal);
   }
 
   examineNetworks(isRepair: boolean, signal: AbortSignal): Promise<NetworkReport> {
@@ -355,6 +388,11 @@ export class LocalNode implements SwarmNode {
         listen,
         advertise: request?.advertise ?? before.advertise,
         dataPathAddr: request?.dataPathAddr || before.dataPathAddr,
+        interfaces: {
+          advertise: (request?.advertise ? request : before).interfaces?.advertise,
+          dataPath: (request?.dataPathAddr ? request : before).interfaces?.dataPath,
+        },
+        ...(request?.advertise && { isDetected: false }),
         managers: [],
       };
       // Forcing a new cluster cancels an earlier, interrupted leave: the next start must not continue it.

@@ -44,6 +44,8 @@ export interface ManagerRoleStart {
    * leader
    */
   readonly nodeGraceMs?: number | undefined;
+  /** See `RaftOptions.peerHosts`. */
+  readonly peerHosts?: Readonly<Record<string, string>> | undefined;
   /** Multiplies the timeouts that detect failed nodes and a failed leader. */
   readonly timeoutFactor: number;
 }
@@ -71,7 +73,15 @@ export class ManagerRole {
 
   /** Listens, and starts or joins the Raft group, or rejoins it as the member of earlier runs. */
   static async open(
-    { saved, managers, bootstrap, unlockKey, nodeGraceMs, timeoutFactor }: ManagerRoleStart,
+    {
+      saved,
+      managers,
+      bootstrap,
+      unlockKey,
+      nodeGraceMs,
+      timeoutFactor,
+      peerHosts,
+    }: ManagerRoleStart,
     modules: ManagerRoleModules,
     signal: AbortSignal,
   ): Promise<ManagerRole> {
@@ -100,6 +110,7 @@ export class ManagerRole {
               controlAddr,
               unlockKey,
               timeoutFactor,
+              peerHosts,
               joinThrough: bootstrap ? null : managers.filter((addr) => addr !== controlAddr),
             },
             modules,

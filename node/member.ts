@@ -33,6 +33,8 @@ import type { MeasuredTasks, NodeNetworkCounts } from "../worker/index.ts";
 import { askLeader, type ManagerConnection } from "./ask-leader.ts";
 import { askManagers, probeManagers } from "./ask-managers.ts";
 import type { Disk } from "./disk.ts";
+import { hostAddresses } from "./host-facts.ts";
+import { dataPathOf, lostAddresses } from "./own-addresses.ts";
 import type { ManagerRole } from "./manager-role.ts";
 import { WorkerHalf, type WorkerHalfModules } from "./worker-half.ts";
 import type { SavedMembership } from "./state-dir.ts";
@@ -62,6 +64,8 @@ export interface MemberStart {
    * leader
    */
   readonly nodeGraceMs?: number | undefined;
+  /** Where other managers are now, by node id. @default where Raft knows them */
+  readonly peerHosts?: Readonly<Record<string, string>> | undefined;
   /** The node was already in the swarm when its process started. */
   readonly isResumed?: boolean;
 }
@@ -124,7 +128,7 @@ export class Member {
     this.#renewal = new CertificateRenewal({
       ...modules,
       tls: this.tls,
-      managers: () => this.#certifiers,
+      managers: () => this.managerAddrs,
       keys: this.#keys,
       certifySelf: () => this.#certifySelf(),
     });
@@ -200,10 +204,24 @@ export class Member {
     return this.#registered;
   }
 
+  /** Reports the addresses that the machine has lost as conditions of the node. */
+  observeAddresses(): void {
+    const lost = lostAddresses(this.#saved, hostAddresses()).map(
+      ({ address, device }) =>
+        ({ reason: "address-lost", subject: address, detail: `it was on ${device}` }) as const,
+    );
+    this.#workerHalf.worker?.conditions.observe("addresses", lost);
+  }
+
+  /** See `Worker.findManagers`. */
+  findManagers(addrs: readonly string[]): void {
+    this.#workerHalf.worker?.findManagers(addrs);
+  }
+
   /** See `SwarmNode.rejoin`. */
   async rejoin(addrs: readonly string[], signal: AbortSignal): Promise<void> {
     const registered = this.#nextSession();
-    this.#workerHalf.worker?.findManagers(addrs);
+    this.findManagers(addrs);
     await abortable(registered, signal);
     // The agent falls back to the managers that it knew before.
     const answers = await probeManagers(addrs, this.#modules, signal);
@@ -306,10 +324,10 @@ export class Member {
   }
 
   /**
-   * Managers to ask for a certificate, `host:port` each. Those of the worker come first: they include the ones
+   * All addresses at which a manager may be, `host:port` each. Those of the worker come first: they include the ones
    * named by a user, while the managers of the last session may all be gone.
    */
-  get #certifiers(): readonly string[] {
+  get managerAddrs(): readonly string[] {
     const known = this.managers.map(({ addr }) => addr);
     return [...new Set([...(this.#workerHalf.worker?.managers ?? []), ...known])];
   }
@@ -376,13 +394,16 @@ export class Member {
   }
 
   async #openWorker(): Promise<void> {
-    const address = this.#saved.dataPathAddr || this.#saved.advertise.host;
-    const managers = this.managers.map(({ addr }) => addr);
+    const address = dataPathOf(this.#saved);
+    // Raft may not know its members yet, and the saved ones may have moved.
+    const own = this.manager ? [this.manager.controlAddr] : [];
+    const managers = [...new Set([...this.managers.map(({ addr }) => addr), ...own])];
     const worker = await this.#workerHalf.openWorker(
       { address, managers },
       {
         connect: (addr, pings) => this.#connect(addr, pings),
         tls: this.tls,
+        lostAddresses: () => lostAddresses(this.#saved, hostAddresses()),
         tlsInfo: () => tlsInfoOf(this.tls.material),
         storable: () =>
           parseIdentity(this.tls.material.certificate).role === "manager" ? STORABLE : "",
@@ -411,13 +432,18 @@ export class Member {
   }
 
   async #openManager(
-    { bootstrap, unlockKey, nodeGraceMs }: Omit<MemberStart, "saved" | "material" | "keys">,
+    {
+      bootstrap,
+      unlockKey,
+      nodeGraceMs,
+      peerHosts,
+    }: Omit<MemberStart, "saved" | "material" | "keys">,
     signal: AbortSignal,
   ): Promise<void> {
     const managers = this.managers.map(({ addr }) => addr);
     const { timeoutFactor } = this.#modules.options;
     const times = { nodeGraceMs, timeoutFactor };
-    const start = { saved: this.#saved, managers, bootstrap, unlockKey, ...times };
+    const start = { saved: this.#saved, managers, bootstrap, unlockKey, peerHosts, ...times };
     // Loaded on demand: the manager is more than half of the program.
     const { ManagerRole: Role } = await import("./manager-role.ts");
     const parts = {

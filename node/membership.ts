@@ -6,7 +6,9 @@ import { isSwarmError, messageOf, SwarmError } from "../lib/errors.ts";
 import { DOCKER_TEXTS } from "../model/docker-texts.ts";
 import type { TlsMaterial } from "../proto/node-tls.ts";
 import { certificateOf } from "./certificate.ts";
+import { hostAddresses } from "./host-facts.ts";
 import { Member, type MemberModules, type MemberStart } from "./member.ts";
+import { withHolders } from "./own-addresses.ts";
 import type { SavedMembership } from "./state-dir.ts";
 import { clearMembership } from "./worker-half.ts";
 
@@ -24,6 +26,7 @@ export class Membership {
   #state: LocalNodeState;
   #error = "";
   #member: Member | undefined;
+  #awaited: MemberStart | undefined;
   /** The change in progress. */
   #change: Promise<unknown> | undefined;
   #evicting: Promise<void> = Promise.resolve();
@@ -47,6 +50,11 @@ export class Membership {
     return this.#member;
   }
 
+  /** The membership that starts as soon as the machine has its address. */
+  get awaited(): MemberStart | undefined {
+    return this.#state === "pending" ? this.#awaited : undefined;
+  }
+
   get isChanging(): boolean {
     return this.#change !== undefined;
   }
@@ -66,6 +74,14 @@ export class Membership {
     this.#member = undefined;
   }
 
+  /** Lets go of a member that has stopped and will start again. `reason` tells users what it waits for. */
+  suspend(reason: string, awaited?: MemberStart): void {
+    this.#member = undefined;
+    this.#awaited = awaited;
+    this.#state = "pending";
+    this.#error = reason;
+  }
+
   /** Clears what the membership `saved` has left on this machine, if given, and wipes the node's state. */
   async forget(saved: SavedMembership | undefined, signal: AbortSignal): Promise<void> {
     const { state, log } = this.#modules;
@@ -77,6 +93,7 @@ export class Membership {
     }
     await state.wipe();
     this.unlockKey = null;
+    this.#awaited = undefined;
     this.#state = "inactive";
     this.#error = "";
   }
@@ -90,6 +107,8 @@ export class Membership {
 
   requireMember(): Member {
     if (this.#member) return this.#member;
+    if (this.#state === "pending")
+      throw new SwarmError("unavailable", this.#error || "the node is starting: try again");
     throw new SwarmError("failed-precondition", "this node is not part of a swarm");
   }
 
@@ -182,8 +201,10 @@ export class Membership {
   async enter(start: MemberStart, signal: AbortSignal): Promise<void> {
     this.#state = "pending";
     this.#error = "";
+    this.#awaited = undefined;
     try {
-      const member = await Member.open(start, this.#modules, signal);
+      const saved = withHolders(start.saved, hostAddresses());
+      const member = await Member.open({ ...start, saved }, this.#modules, signal);
       this.#member = member;
       this.#state = "active";
       void member.ended().catch((error) => this.#ended(member, error));

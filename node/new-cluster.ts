@@ -29,7 +29,7 @@ export async function createCluster(
   request: InitRequest,
   { clock, random }: { readonly clock: Clock; readonly random: Random },
 ): Promise<NewCluster> {
-  const { listen, advertise, dataPathAddr } = request;
+  const { listen, advertise, dataPathAddr, interfaces } = request;
   assert(listen && advertise, "a new cluster has addresses");
   const nodeId = newId(random);
   checkCluster(request.spec);
@@ -54,7 +54,7 @@ export async function createCluster(
     },
     random,
   );
-  const addresses = { listen, advertise, dataPathAddr, raftPort: 0, managers: [] };
+  const addresses = { listen, advertise, dataPathAddr, interfaces, raftPort: 0, managers: [] };
   const saved: SavedMembership = { version: 1, nodeId, clusterId, ...addresses };
   return { saved, material: made.material, bootstrap };
 }

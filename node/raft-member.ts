@@ -42,6 +42,8 @@ export interface RaftMemberOptions {
    * starts the group. A node that merely knows no manager must not start one: it would lead a second, empty swarm.
    */
   readonly joinThrough: readonly string[] | null;
+  /** See `RaftOptions.peerHosts`. */
+  readonly peerHosts?: Readonly<Record<string, string>> | undefined;
   /** Multiplies the election timeout and the timeout of pings. */
   readonly timeoutFactor: number;
 }
@@ -124,6 +126,7 @@ export async function openRaftMember(
       advertiseAddr: hostPortText({ host: options.advertiseHost, port }),
       controlAddr: options.controlAddr,
       tls: first,
+      peerHosts: options.peerHosts,
       kek: options.unlockKey,
       electionTicks: RAFT_TIMES.electionTicks * options.timeoutFactor,
       pingTimeoutMs: RAFT_TIMES.pingTimeoutMs * options.timeoutFactor,

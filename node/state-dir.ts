@@ -1,6 +1,7 @@
 import { existsSync } from "node:fs";
 import fs from "node:fs/promises";
 import path from "node:path";
+import type { NamedInterfaces } from "../api/swarm-node.ts";
 import { isErrnoException } from "../lib/errno.ts";
 import { messageOf, SwarmError } from "../lib/errors.ts";
 import { removeStates, settleState } from "../raft/shell/offline/replaced-state.ts";
@@ -19,6 +20,14 @@ export interface SavedMembership {
   readonly advertise: HostPort;
   /** IP address for the traffic of tasks. @default the advertised one */
   readonly dataPathAddr?: string;
+  /** The interfaces that were named instead of these addresses. */
+  readonly interfaces?: NamedInterfaces | undefined;
+  /** Whether the node chose the advertised address itself. */
+  readonly isDetected?: boolean;
+  /** The interface on which each of these addresses was last seen. Addresses that the machine never had are absent. */
+  readonly holders?: Readonly<Record<string, string>>;
+  /** When this manager last got another advertised address, and the former one as `host:port`. */
+  readonly move?: { readonly from: string; readonly atMs: number };
   /** Port for Raft peers; 0 while the node is a worker. */
   readonly raftPort: number;
   /** The last known managers, `host:port` each, to connect to after a restart. */

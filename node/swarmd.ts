@@ -7,6 +7,7 @@ import {
   type TlsOptions,
 } from "../api/index.ts";
 import { LOCAL } from "../api/access/person.ts";
+import type { AwaitedListener } from "../api/swarm-node.ts";
 import type { Health } from "../lib/docker-api/skep-types.ts";
 import { cancelled } from "../lib/abort.ts";
 import { messageOf, SwarmError } from "../lib/errors.ts";
@@ -18,6 +19,7 @@ import { textOf } from "../lib/text-file.ts";
 import type { BackupSchedule, ScheduleModules, ScheduleOptions } from "./backup-schedule.ts";
 import { NodeDashboard } from "./dashboard.ts";
 import { Disk } from "./disk.ts";
+import { LateListeners } from "./late-listeners.ts";
 import { LocalNode } from "./local-node.ts";
 import type { Metrics } from "./metrics/endpoint.ts";
 import { startNotifier } from "./notify/start.ts";
@@ -117,7 +119,8 @@ export class Swarmd {
   readonly #state: StateDir;
   readonly #api: ApiServer;
   readonly #dashboard: NodeDashboard;
-  readonly #metrics: Metrics | undefined;
+  readonly #metrics: Metrics;
+  readonly #late: LateListeners;
   readonly #schedule: RunningSchedule | undefined;
   readonly #stopNotifier: () => Promise<void>;
 
@@ -126,7 +129,8 @@ export class Swarmd {
     readonly state: StateDir;
     readonly api: ApiServer;
     readonly dashboard: NodeDashboard;
-    readonly metrics: Metrics | undefined;
+    readonly metrics: Metrics;
+    readonly late: LateListeners;
     readonly schedule: RunningSchedule | undefined;
     readonly stopNotifier: () => Promise<void>;
     readonly addresses: readonly string[];
@@ -136,6 +140,7 @@ export class Swarmd {
     this.#api = parts.api;
     this.#dashboard = parts.dashboard;
     this.#metrics = parts.metrics;
+    this.#late = parts.late;
     this.#schedule = parts.schedule;
     this.#stopNotifier = parts.stopNotifier;
     this.addresses = parts.addresses;
@@ -158,13 +163,20 @@ export class Swarmd {
       modules.log.error(fields, "the state directory cannot be written to: running tasks continue");
     }
     let opened: ApiServer | undefined;
-    let metrics: Metrics | undefined;
+    let endpoint: Metrics | undefined;
+    const metrics: Metrics = { close: async () => endpoint?.close() };
+    const late = new LateListeners({ ...modules, onFailure });
+    const awaitedListeners = (): readonly AwaitedListener[] => late.awaited;
     let schedule: RunningSchedule | undefined;
     let dashboard: NodeDashboard | undefined;
     try {
       const saved = await state.load();
       const disk = new Disk(state.path, modules.clock);
-      const node = new LocalNode({ ...modules, state, disk, options }, saved, onFailure);
+      const node = new LocalNode(
+        { ...modules, state, disk, options, awaitedListeners },
+        saved,
+        onFailure,
+      );
       if (options.backups) schedule = await openSchedule(options.backups, { ...modules, node });
       const backups = schedule?.schedule;
       const passthrough = await localEngine(options, modules);
@@ -173,9 +185,17 @@ export class Swarmd {
         ...modules,
         apiAs: (person, signal) => api.loopback.apiAs(person, signal),
       });
-      if (options.dashboardAddr) await dashboard.listen(options.dashboardAddr, tls);
+      const { dashboardAddr, metricsAddr } = options;
+      const page = dashboard;
+      if (dashboardAddr)
+        await late.open("--dashboard-addr", dashboardAddr, () => page.listen(dashboardAddr, tls));
       const api: ApiServer = await openApiServer(
-        { hosts: options.hosts, tls, access: options.access },
+        {
+          hosts: options.hosts,
+          tls,
+          access: options.access,
+          openHost: (host, listen) => late.open("--host", host, listen),
+        },
         {
           ...modules,
           node,
@@ -187,13 +207,15 @@ export class Swarmd {
         },
       );
       opened = api;
-      if (options.metricsAddr) {
+      if (metricsAddr) {
         // Loaded on demand, because it would slow down every start.
         const { openMetrics } = await import("./metrics/endpoint.ts");
         const { clock, tracer } = modules;
         const health = (signal: AbortSignal): Promise<Health> =>
           api.loopback.health(LOCAL, false, signal);
-        metrics = await openMetrics(options.metricsAddr, node, { clock, backups, tracer, health });
+        await late.open("--metrics-addr", metricsAddr, async () => {
+          endpoint = await openMetrics(metricsAddr, node, { clock, backups, tracer, health });
+        });
       }
       const { addresses } = api;
       await openTaskSocket(api, options, { state, log: modules.log });
@@ -208,15 +230,17 @@ export class Swarmd {
         api,
         dashboard,
         metrics,
+        late,
         schedule,
         stopNotifier,
         addresses,
       });
     } catch (error) {
+      await late.close();
       dashboard?.close();
       await opened?.close();
       await schedule?.stop();
-      await metrics?.close();
+      await metrics.close();
       await state.close();
       throw error;
     }
@@ -225,11 +249,12 @@ export class Swarmd {
   /** Closes the API, hands leadership over and stops. Tasks keep running. */
   async stop(): Promise<void> {
     await this.#stopNotifier();
+    await this.#late.close();
     this.#dashboard.close();
     await this.#api.close();
     await this.#schedule?.stop();
     await this.node.stop();
-    await this.#metrics?.close();
+    await this.#metrics.close();
     await this.#state.close();
   }
 }

@@ -656,6 +656,38 @@ export const descriptor = JSON.parse(`{
         "relayed": {
          "type": "bool",
          "id": 150
+        },
+        "lostAddresses": {
+         "rule": "repeated",
+         "type": "LostAddress",
+         "id": 300
+        }
+       }
+      },
+      "AddressUse": {
+       "values": {
+        "ADDRESS_USE_ADVERTISE": 0,
+        "ADDRESS_USE_DATA_PATH": 1,
+        "ADDRESS_USE_LISTEN": 2
+       }
+      },
+      "LostAddress": {
+       "fields": {
+        "use": {
+         "type": "AddressUse",
+         "id": 1
+        },
+        "address": {
+         "type": "string",
+         "id": 2
+        },
+        "device": {
+         "type": "string",
+         "id": 3
+        },
+        "successor": {
+         "type": "string",
+         "id": 4
         }
        }
       },
@@ -7838,6 +7870,10 @@ export const descriptor = JSON.parse(`{
         "relayed": {
          "type": "bool",
          "id": 150
+        },
+        "addressLost": {
+         "type": "bool",
+         "id": 300
         }
        }
       },

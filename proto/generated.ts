@@ -80,6 +80,14 @@ export const PublishMode = {
 } as const;
 export type PublishMode = (typeof PublishMode)[keyof typeof PublishMode];
 
+/** The flag that gave a node an address. */
+export const AddressUse = {
+  ADVERTISE: 0,
+  DATA_PATH: 1,
+  LISTEN: 2,
+} as const;
+export type AddressUse = (typeof AddressUse)[keyof typeof AddressUse];
+
 /** Why swarmd is about to end. */
 export const Departure = {
   NONE: 0,
@@ -650,6 +658,18 @@ export interface NodeNetworking {
   readonly esp: string;
   /** Packets of overlays that are not encrypted get to it best through the relays, too: swarmd does not run as root. */
   readonly relayed: boolean;
+  /** Addresses that the node needs, and that its machine no longer has. */
+  readonly lostAddresses: readonly LostAddress[];
+}
+
+/** An address of a node that its machine had, and no longer has. */
+export interface LostAddress {
+  readonly use: AddressUse;
+  readonly address: string;
+  /** The interface that had it. */
+  readonly device: string;
+  /** The address or interface that can replace it; empty if there is no obvious one. */
+  readonly successor: string;
 }
 
 /** A node that does not answer another one. */
@@ -3344,6 +3364,8 @@ export interface OverlayNode {
   readonly ipv6: string;
   /** As in `NodeNetworking`. */
   readonly relayed: boolean;
+  /** Its machine no longer has the address `underlay`. */
+  readonly addressLost: boolean;
 }
 
 /** A task with an address on the overlay, from its assignment to a node until it has ended. */
@@ -4072,6 +4094,7 @@ export interface Messages {
   CsiNodeInfo: CsiNodeInfo;
   UsedSubnet: UsedSubnet;
   NodeNetworking: NodeNetworking;
+  LostAddress: LostAddress;
   SilentPeer: SilentPeer;
   PortTrouble: PortTrouble;
   NodeCondition: NodeCondition;

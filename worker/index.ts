@@ -5,7 +5,7 @@ export type { OpenRuntimeOptions, RuntimeChoice } from "./runtime/open-runtime.t
 export { UNUSED_MIN_MS } from "./runtime/docker/images/collection.ts";
 export type { ImageOptions } from "./runtime/docker/docker-runtime.ts";
 export type { Runtime } from "./runtime/runtime.ts";
-export { forgetManagers } from "./agent/managers.ts";
+export { forgetManagers, loadManagers } from "./agent/managers.ts";
 export { csiNodes } from "./volumes/csi-node.ts";
 export type { DataPlane } from "./network/data-plane.ts";
 export type { NodeNetworkCounts } from "./network/node-network.ts";

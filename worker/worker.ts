@@ -14,6 +14,7 @@ import { make } from "../proto/codec.ts";
 import { Departure } from "../proto/generated.ts";
 import type {
   GenericResource,
+  LostAddress,
   NetworkReport,
   NodeDescription,
   NodeTlsInfo,
@@ -86,6 +87,8 @@ export interface WorkerModules {
   readonly connect: (addr: string, pings: Pings) => AgentConnection;
   /** The roots that the node trusts now, for its description. */
   readonly tlsInfo: () => NodeTlsInfo | null;
+  /** Its addresses that the machine no longer has, for its description. @default none */
+  readonly lostAddresses?: () => readonly LostAddress[];
   /** What the node could store as a manager, for its description. @default nothing */
   readonly storable?: () => string;
   /** Registers a listener for changes of the trusted roots; returns the unsubscriber. @default never called */
@@ -184,8 +187,7 @@ export class Worker {
     await tasks.open();
     scope.run(() => tasks.run());
     scope.run((inner) => this.#store.watch(this.#modules.clock, inner));
-    const managers = new ManagerList(this.#knownManagers());
-    this.#managers = managers;
+    const managers = this.#managerList();
     const announcement = this.#announcement;
     const describe = async (inner: AbortSignal): Promise<NodeDescription> => {
       // An announcement does not wait for the engine, which may hang.
@@ -267,8 +269,7 @@ export class Worker {
 
   /** Adds the managers at `addrs` (`host:port` each), and connects to the first one now. */
   findManagers(addrs: readonly string[]): void {
-    const managers = this.#managers;
-    if (!managers) throw new SwarmError("unavailable", "the node is starting: try again");
+    const managers = this.#managerList();
     managers.add(addrs);
     saveManagers(this.#options.dir, managers.addrs);
   }
@@ -320,9 +321,10 @@ export class Worker {
     return new NodeVolumes(dir, { ...modules, drivers, secret }, signal);
   }
 
-  #knownManagers(): readonly string[] {
+  #managerList(): ManagerList {
     const { dir, managers } = this.#options;
-    return [...new Set([...managers, ...loadManagers(dir, this.#modules.log)])];
+    this.#managers ??= new ManagerList([...managers, ...loadManagers(dir, this.#modules.log)]);
+    return this.#managers;
   }
 
   async #describe(network: NodeNetwork, signal: AbortSignal): Promise<NodeDescription> {
@@ -331,6 +333,7 @@ export class Worker {
     const found = await this.#modules.runtime.describe(signal);
     const networking = await network.describe(signal, address);
     const portTroubles = this.#modules.dataPlane?.portTroubles.list() ?? [];
+    const lostAddresses = this.#modules.lostAddresses?.() ?? [];
     const csiInfo = await this.#csiInfo.describe(signal);
     const conditions = this.conditions.list;
     return make("NodeDescription", {
@@ -352,7 +355,7 @@ export class Worker {
       conditions,
       diskTrouble:
         conditions.find(({ reason }) => ruleOf(reason)?.effect === "no-tasks")?.detail ?? "",
-      networking: networking && { ...networking, address, portTroubles },
+      networking: networking && { ...networking, address, portTroubles, lostAddresses },
       features: NODE_FEATURES,
       ownPorts: this.#options.ownPorts ?? [],
       storable: this.#modules.storable?.() ?? "",

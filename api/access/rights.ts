@@ -160,6 +160,7 @@ const TABLE: Readonly<Record<string, Right>> = {
   "GET /skep/v1/backup": ADMIN,
   "POST /skep/v1/restore": ADMIN,
   "POST /skep/v1/managers": ADMIN,
+  "POST /skep/v1/addresses": ADMIN,
   "GET /skep/v1/recovery": ADMIN,
   "POST /skep/v1/recovery": ADMIN,
 };

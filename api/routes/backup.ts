@@ -4,19 +4,23 @@ import { parseDuration, NS_PER_MS } from "../../lib/units.ts";
 import {
   readAdvertiseAddr,
   readDataPathAddr,
+  readInterfaces,
   readListenAddr,
   readRemoteAddr,
 } from "../addresses.ts";
 import type { ApiRequest } from "../api-request.ts";
 import { badRequest, nodeError, toHttpError } from "../request-error.ts";
-import { empty, type Reply, type Route } from "../route.ts";
-import type { RestoreRequest } from "../swarm-node.ts";
+import { empty, json, type Reply, type Route } from "../route.ts";
+import type { MoveRequest, RestoreRequest } from "../swarm-node.ts";
 import { wantsUpgrade, type Takeover, type UpgradeRoute } from "../upgrades.ts";
 import { refuseMember } from "./swarm.ts";
 import { DEFAULTS } from "../../lib/defaults.ts";
 
 const REJOIN_TIMEOUT =
   "no manager of this node's swarm has answered there yet. The node keeps trying, and its tasks keep running.";
+const MOVE_TIMEOUT =
+  "this node has not reached a manager from its new address yet. It keeps trying, and its tasks keep running. " +
+  "If the managers have moved too: swarm rejoin HOST:PORT";
 
 /** Sends the swarm's whole state, including secrets and the CA's key, for `swarm backup`. */
 async function takeBackup(request: ApiRequest): Promise<Reply> {
@@ -37,6 +41,7 @@ function readRestore({ body, modules }: ApiRequest): RestoreRequest {
     listen,
     advertise: readAdvertiseAddr(body.text("AdvertiseAddr"), listen, addresses),
     dataPathAddr: readDataPathAddr(body.text("DataPathAddr"), addresses),
+    ...readInterfaces(body),
     nodeGraceMs,
   };
 }
@@ -84,10 +89,43 @@ async function rejoin({ body, modules, call }: ApiRequest): Promise<Reply> {
   return empty();
 }
 
+function readMove({ body, modules }: ApiRequest): MoveRequest {
+  const addresses = modules.node.hostAddresses();
+  const [listen, advertise] = [body.text("ListenAddr"), body.text("AdvertiseAddr")];
+  const dataPathAddr = readDataPathAddr(body.text("DataPathAddr"), addresses);
+  if (!listen && !advertise && !dataPathAddr)
+    throw badRequest("give AdvertiseAddr, DataPathAddr or ListenAddr");
+  return {
+    listen: listen ? readListenAddr(listen, addresses, 0) : undefined,
+    advertise: advertise
+      ? readAdvertiseAddr(advertise, { host: "", port: 0 }, addresses)
+      : undefined,
+    dataPathAddr,
+    ...readInterfaces(body),
+    managers: body.texts("Addrs").map(readRemoteAddr),
+  };
+}
+
+/** Gives this node other addresses: `{AdvertiseAddr, DataPathAddr, ListenAddr, Addrs}`. */
+async function move(request: ApiRequest): Promise<Reply> {
+  const asked = readMove(request);
+  try {
+    const moved = await request.modules.node.move(asked, request.call.signal);
+    return json({
+      Registered: moved.isRegistered,
+      SoleManagerAddr: moved.soleManagerAddr || undefined,
+      ForeignAddresses: moved.foreign,
+    });
+  } catch (error) {
+    throw nodeError(error);
+  }
+}
+
 export const backupRoutes: readonly Route[] = [
   { method: "GET", path: "/skep/v1/backup", handle: takeBackup, streams: true },
   { method: "POST", path: "/skep/v1/restore", handle: wantsUpgrade },
   { method: "POST", path: "/skep/v1/managers", handle: rejoin, late: REJOIN_TIMEOUT },
+  { method: "POST", path: "/skep/v1/addresses", handle: move, late: MOVE_TIMEOUT },
 ];
 
 export const backupUpgrades: readonly UpgradeRoute[] = [

@@ -9,7 +9,7 @@ import { nodeError } from "../request-error.ts";
 import { empty, json, list, type Reply, type Route } from "../route.ts";
 import type { ManagerAnswer } from "../swarm-node.ts";
 import { some, timeText, type Json } from "../translate/common.ts";
-import { conditionJson } from "../translate/node.ts";
+import { lostAddressJson, conditionJson } from "../translate/node.ts";
 
 function diskJson(disk: DiskReport | null): Json | undefined {
   if (!disk) return undefined;
@@ -33,7 +33,11 @@ async function engineJson(request: ApiRequest): Promise<Json | undefined> {
 /** Status of this swarmd, inside or outside a swarm. */
 async function host(request: ApiRequest): Promise<Reply> {
   const { node } = request.modules;
+  const { lost, awaited, move } = node.addressState();
   return json({
+    LostAddresses: lost.map(lostAddressJson),
+    AwaitedListeners: some(awaited.map(({ flag, address }) => ({ Flag: flag, Address: address }))),
+    Move: move && { From: move.from, To: move.to, At: new Date(move.atMs).toISOString() },
     StateDir: node.hostFacts().stateDir,
     ReplacedStates: node.replacedStates(),
     MissingDataTools: await node.missingDataTools(),

@@ -10,6 +10,7 @@ import {
   isSpecific,
   readAdvertiseAddr,
   readDataPathAddr,
+  readInterfaces,
   readListenAddr,
   readRemoteAddr,
 } from "../addresses.ts";
@@ -102,6 +103,7 @@ function readInit(request: ApiRequest): InitRequest {
   return {
     ...readAddresses(request, forceNewCluster),
     dataPathAddr: readDataPathAddr(body.text("DataPathAddr"), modules.node.hostAddresses()),
+    ...readInterfaces(body),
     dataPathPort,
     ...pools,
     forceNewCluster,
@@ -126,6 +128,7 @@ function readJoin({ body, modules }: ApiRequest): JoinRequest {
     listen,
     advertise: advertise ? readAdvertiseAddr(advertise, listen, addresses) : undefined,
     dataPathAddr: readDataPathAddr(body.text("DataPathAddr"), addresses),
+    ...readInterfaces(body),
     remoteAddrs: remoteAddrs.map(readRemoteAddr),
     joinToken: body.text("JoinToken").trim(),
     availability: readAvailability(body),

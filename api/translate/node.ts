@@ -4,6 +4,8 @@ import { currentConditions } from "../../model/conditions.ts";
 import { FIRST_RELEASE, versionAfterFirst } from "../../lib/version.ts";
 import { make } from "../../proto/codec.ts";
 import {
+  AddressUse,
+  type LostAddress,
   NodeAvailability,
   NodeMembership,
   NodeRole,
@@ -119,6 +121,22 @@ export function conditionJson({ type, reason, subject, detail, sinceMs }: NodeCo
   };
 }
 
+const ADDRESS_USES: Readonly<Record<AddressUse, string>> = {
+  [AddressUse.ADVERTISE]: "advertise",
+  [AddressUse.DATA_PATH]: "data-path",
+  [AddressUse.LISTEN]: "listen",
+};
+
+/** An element of `LostAddresses`. */
+export function lostAddressJson({ use, address, device, successor }: LostAddress): Json {
+  return {
+    Use: ADDRESS_USES[use],
+    Address: address,
+    Interface: device,
+    Successor: some(successor),
+  };
+}
+
 /** A node as `GET /nodes/{id}` prints it. */
 export function nodeJson(node: Node): Json {
   const { spec, status } = node;
@@ -137,6 +155,7 @@ export function nodeJson(node: Node): Json {
       Addr: some(status?.addr ?? ""),
       UnreachableFrom: some(status?.unreachableFrom ?? []),
       Conditions: some(currentConditions(node).map(conditionJson)),
+      LostAddresses: some(node.description?.networking?.lostAddresses.map(lostAddressJson) ?? []),
     },
     ManagerStatus: managerJson(node.managerStatus),
   };

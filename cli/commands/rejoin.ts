@@ -1,11 +1,49 @@
+import { SwarmError } from "../../lib/errors.ts";
 import { apiOf, type SwarmCommand } from "../command.ts";
 import type { Context } from "../context.ts";
+import { addPlaceFlags, placeBody, type PlaceFlags } from "../daemon/membership.ts";
 
-/** `swarm rejoin`: gives a node the new addresses of its managers. */
+/** The answer to `POST /skep/v1/addresses`. */
+interface Moved {
+  readonly Registered: boolean;
+  readonly SoleManagerAddr?: string;
+  readonly ForeignAddresses: readonly string[];
+}
+
+const NO_LEADER =
+  "This manager has moved, but the swarm has no leader yet. Move the other managers too, and name the new " +
+  "addresses of all:\n\n    swarm rejoin --advertise-addr ADDRESS MANAGER...\n";
+
+function report({ Registered, SoleManagerAddr, ForeignAddresses }: Moved, context: Context): void {
+  for (const address of ForeignAddresses)
+    context.err.write(
+      `WARNING: ${address} is not an address of this machine: other nodes can connect only if it is forwarded here.\n`,
+    );
+  context.out.write(Registered ? "This node has moved. Its tasks kept running.\n" : NO_LEADER);
+  if (SoleManagerAddr)
+    context.out.write(
+      `On each worker that does not become Ready, run:\n\n    swarm rejoin ${SoleManagerAddr}\n`,
+    );
+}
+
+/** `swarm rejoin`: gives a node the new addresses of its managers, or its own. */
 export function addRejoin(command: SwarmCommand, context: Context): void {
-  command.argument("HOST:PORT...").action(async (addrs: readonly string[]) => {
-    const api = await apiOf(command, context);
-    await api.request({ method: "POST", path: "/skep/v1/managers", body: { Addrs: addrs } });
-    context.out.write("This node has reconnected to its swarm. Its tasks kept running.\n");
-  });
+  addPlaceFlags(command, "unchanged")
+    .argument("[HOST:PORT...]")
+    .action(async (Addrs: readonly string[], flags: PlaceFlags) => {
+      const isMove = Boolean(flags.advertiseAddr || flags.dataPathAddr || flags.listenAddr);
+      if (!isMove && Addrs.length === 0)
+        throw new SwarmError(
+          "invalid",
+          "name the new address of a manager, or this node's own with --advertise-addr",
+        );
+      const api = await apiOf(command, context);
+      if (isMove) {
+        const body = { ...placeBody(flags), ListenAddr: flags.listenAddr ?? "", Addrs };
+        const path = "/skep/v1/addresses";
+        return report(await api.request<Moved>({ method: "POST", path, body }), context);
+      }
+      await api.request({ method: "POST", path: "/skep/v1/managers", body: { Addrs } });
+      context.out.write("This node has reconnected to its swarm. Its tasks kept running.\n");
+    });
 }

@@ -27,7 +27,10 @@ export function addAddressFlags(command: SwarmCommand): SwarmCommand {
 }
 
 /** Adds {@link PlaceFlags}. */
-export function addPlaceFlags(command: SwarmCommand): SwarmCommand {
+export function addPlaceFlags(
+  command: SwarmCommand,
+  listenDefault: string = DEFAULTS.listenAddr,
+): SwarmCommand {
   return command
     .addOption(textFlag("advertise-addr", 'Advertised address (format: "<ip|interface>[:port]")'))
     .addOption(
@@ -36,7 +39,7 @@ export function addPlaceFlags(command: SwarmCommand): SwarmCommand {
     .addOption(
       textFlag(
         "listen-addr",
-        `Listen address (format: "<ip|interface>[:port]") (default ${DEFAULTS.listenAddr})`,
+        `Listen address (format: "<ip|interface>[:port]") (default ${listenDefault})`,
         "node-addr",
       ),
     ) as SwarmCommand;

@@ -1,5 +1,5 @@
 import type { ServiceSpec } from "./service-types.ts";
-import type { Labels, NodeCondition, NodeSpec } from "./types.ts";
+import type { Labels, LostAddress, NodeCondition, NodeSpec } from "./types.ts";
 
 /** The origin of a change. */
 export interface Origin {
@@ -217,6 +217,12 @@ export interface Host {
   readonly ReplacedStates: readonly string[];
   /** Those of `rsync` and GNU's `tar` that the machine lacks. Absent from 0.3.0. */
   readonly MissingDataTools?: readonly string[];
+  /** Absent from 0.3.0. */
+  readonly LostAddresses?: readonly LostAddress[];
+  /** Flags of swarmd whose addresses the machine does not have yet. */
+  readonly AwaitedListeners?: readonly { readonly Flag: string; readonly Address: string }[];
+  /** The last change of this manager's advertised address, `host:port` each. */
+  readonly Move?: { readonly From: string; readonly To: string; readonly At: string };
   readonly Disk: Disk;
   /** Absent outside a swarm, and from 0.3.0. */
   readonly Conditions?: readonly NodeCondition[];

@@ -44,6 +44,8 @@ export interface Node {
     readonly UnreachableFrom?: readonly string[];
     /** Only of a node that is ready. */
     readonly Conditions?: readonly NodeCondition[];
+    /** Skep's own. */
+    readonly LostAddresses?: readonly LostAddress[];
   };
   readonly ManagerStatus?: {
     readonly Leader?: boolean;
@@ -195,4 +197,15 @@ export interface SecretOrConfig {
     readonly Driver?: { readonly Name: string };
     readonly Data?: string;
   };
+}
+
+/** An address of a node that its machine had, and no longer has. */
+export interface LostAddress {
+  /** The flag that sets it is `--USE-addr`. */
+  readonly Use: "advertise" | "data-path" | "listen";
+  readonly Address: string;
+  /** The interface that had it. */
+  readonly Interface: string;
+  /** The address or interface that can replace it, if there is an obvious one. */
+  readonly Successor?: string;
 }

@@ -17,7 +17,7 @@ import { checkVersion, readView, type ControlModules } from "./context.ts";
 import { listObjects } from "./list.ts";
 import { keepsQuorum, memberOf, withManagerStatus } from "./manager-status.ts";
 import { removeNode } from "./node-removal.ts";
-import { unreachableNodes, unreachableText } from "./unreachable-nodes.ts";
+import { translationText, unreachableNodes, unreachableText } from "./unreachable-nodes.ts";
 import { forbidden } from "./validate/check.ts";
 import { checkNode } from "./validate/node.ts";
 
@@ -31,7 +31,7 @@ function withUnreachableFrom(view: StoreView): (node: Node) => Node {
   return (node) => {
     const others = unreachable.get(node.id);
     if (!others || !node.status) return node;
-    const message = unreachableText(others, nameOf);
+    const message = unreachableText(others, nameOf) + translationText(node);
     return { ...node, status: { ...node.status, message, unreachableFrom: [...others] } };
   };
 }

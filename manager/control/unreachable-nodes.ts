@@ -1,3 +1,4 @@
+import { hasLostUnderlay, underlayOf } from "../../model/overlay.ts";
 import { NodeState, type Node } from "../../proto/generated.ts";
 
 /** Nodes that a message names; it counts the others. */
@@ -39,7 +40,9 @@ export function unreachableNodes(nodes: Iterable<Node>): ReadonlyMap<string, rea
 
 function brokenPairs(nodes: Iterable<Node>): Map<string, BrokenPair> {
   const ready = new Map<string, Node>();
-  for (const node of nodes) if (node.status?.state === NodeState.READY) ready.set(node.id, node);
+  // A lost address explains the reports about its node and by it.
+  for (const node of nodes)
+    if (node.status?.state === NodeState.READY && !hasLostUnderlay(node)) ready.set(node.id, node);
   const pairs = new Map<string, BrokenPair>();
   for (const { id, description } of ready.values())
     for (const { nodeId, heard } of description?.networking?.silentPeers ?? []) {
@@ -58,4 +61,11 @@ export function unreachableText(others: readonly string[], nameOf: (id: string) 
   const rest = others.length - names.length;
   const all = rest > 0 ? `${names.join(", ")} and ${rest} more` : names.join(" and ");
   return `no packets of overlay networks pass between it and ${all}`;
+}
+
+/** What is added for a node whose connection to the leader comes from another address than it advertises. */
+export function translationText(node: Node): string {
+  const [advertised, seen] = [underlayOf(node), node.status?.addr ?? ""];
+  if (seen === "" || seen === advertised) return "";
+  return `; it advertises ${advertised} but connects from ${seen}: if it is behind NAT, it needs a tunnel`;
 }

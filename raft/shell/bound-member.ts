@@ -33,6 +33,7 @@ export interface MemberOptions {
   readonly listenAddr: string;
   readonly advertiseAddr: string;
   readonly controlAddr: string;
+  readonly peerHosts?: Readonly<Record<string, string>> | undefined;
   readonly tls: TlsMaterial;
   /** The key-encryption key of a locked directory, 32 bytes. */
   readonly kek: Uint8Array | null;

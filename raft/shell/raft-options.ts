@@ -40,6 +40,11 @@ export interface RaftOptions {
    * to a member.
    */
   readonly join?: JoinTicket | ((addr: string, signal: AbortSignal) => Promise<JoinTicket>);
+  /**
+   * The hosts at which other members are now, by node id; used until they report their own addresses. Members that
+   * have all moved cannot find each other without it.
+   */
+  readonly peerHosts?: Readonly<Record<string, string>> | undefined;
   readonly tls: TlsMaterial;
   /** The key-encryption key of a locked directory, 32 bytes. @default null */
   readonly kek?: Uint8Array | null;

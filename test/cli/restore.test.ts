@@ -57,4 +57,22 @@ describe("swarm restore", () => {
     assert.deepEqual(rig.node.rejoins, [["10.0.0.9:2377", "m2:99"]]);
     assert.equal((await swarm("rejoin")).status, 1);
   });
+
+  it("moves a node, warns of an address that it lacks, and says what its workers need", async () => {
+    rig.node.activate();
+    rig.node.moved = {
+      isRegistered: true,
+      soleManagerAddr: "10.0.0.9:2377",
+      foreign: ["10.0.0.9"],
+    };
+    const { status, out, err } = await swarm("rejoin", "--advertise-addr", "10.0.0.9", "m2");
+    assert.equal(status, 0, err);
+    const advertise = { host: "10.0.0.9", port: 0 };
+    assert.deepEqual(rig.node.moves, [
+      { advertise, listen: undefined, dataPathAddr: "", managers: ["m2:2377"] },
+    ]);
+    assert.match(out, /\n {4}swarm rejoin 10\.0\.0\.9:2377\n$/);
+    assert.match(err, /^WARNING: 10\.0\.0\.9 is not an address of this machine/);
+    assert.equal((await swarm("rejoin", "--advertise-addr", "no-such-interface")).status, 1);
+  });
 });

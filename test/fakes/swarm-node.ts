@@ -15,7 +15,10 @@ import {
 } from "../../proto/generated.ts";
 import type {
   HostAddress,
+  AddressState,
   HostFacts,
+  Moved,
+  MoveRequest,
   InitRequest,
   JoinRequest,
   LocalState,
@@ -76,6 +79,8 @@ export class FakeSwarmNode implements SwarmNode {
     isCurrent: true,
     objects: { cluster: 1, node: 2 },
   };
+  moves: MoveRequest[] = [];
+  moved: Moved = { isRegistered: true, soleManagerAddr: "", foreign: [] };
   rejoins: (readonly string[])[] = [];
   /** The key that unlocks a locked node. */
   readonly unlockKey = new Uint8Array(32).fill(7);
@@ -172,6 +177,16 @@ export class FakeSwarmNode implements SwarmNode {
     this.restores.push({ request, received });
     this.activate();
     return this.restored;
+  }
+
+  addressState(): AddressState {
+    return { lost: [], awaited: [] };
+  }
+
+  async move(request: MoveRequest): Promise<Moved> {
+    this.#fail();
+    this.moves.push(request);
+    return this.moved;
   }
 
   async rejoin(addrs: readonly string[]): Promise<void> {

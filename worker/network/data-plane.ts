@@ -28,7 +28,7 @@ export interface OverlayPaths {
   readonly network: string;
   /** This node's own address on the overlay. */
   readonly address: string;
-  /** The largest IP packet that its tasks send, bytes. */
+  /** The largest IP packet that it should carry in one piece, bytes. */
   readonly mtu: number;
   /** What the node adds to such a packet, bytes. */
   readonly overhead: number;
@@ -38,6 +38,8 @@ export interface OverlayPaths {
   readonly needs: readonly string[];
   /** The other nodes that the managers have not lost, by node id. */
   readonly peers: ReadonlyMap<string, { readonly address: string; readonly underlay: string }>;
+  /** The addresses that nodes advertise but no longer have, by node id. There are no paths from or to these nodes. */
+  readonly lostAddresses?: ReadonlyMap<string, string>;
 }
 
 /** Entries of other programs that were found and repaired at the same time. */

@@ -17,9 +17,10 @@ import type {
 import { NO_NETWORK, type ListeningProbe, type TaskNetwork } from "../runtime/runtime.ts";
 import { awaitListening, heldPorts } from "./await-listening.ts";
 import type { DataPlane, NetworkCounts } from "./data-plane.ts";
+import { Detours } from "./detours.ts";
 import { NetworkDoctor, type DoctorCounts } from "./doctor/network-doctor.ts";
 import type { SavedMaps } from "./maps-file.ts";
-import { Overlays, type OverlayMaps } from "./overlays.ts";
+import { Overlays, type OverlayDelta, type OverlayMaps } from "./overlays.ts";
 import { Settling, type AskLeader } from "./settling.ts";
 
 /** Longest time that a task waits until its networks are set up on this node. */
@@ -62,6 +63,7 @@ export class NodeNetwork {
   readonly #overlays = new Overlays();
   readonly #turns = new SerialQueue({ what: "network maps", max: WAITING_MAX });
   readonly #settling: Settling;
+  readonly #detours: Detours;
   readonly #doctor: NetworkDoctor | undefined;
   /** Struck when other maps are in force. */
   readonly #changed = new Condition();
@@ -77,7 +79,11 @@ export class NodeNetwork {
     this.#settling = new Settling(modules);
     this.#scope = new Scope(signal);
     const { plane } = modules;
-    this.#doctor = plane && new NetworkDoctor({ nodeId }, { ...modules, plane });
+    this.#detours = new Detours(nodeId);
+    const onRound = async (): Promise<void> => {
+      if (plane) await this.#turns.run(() => this.#follow([], plane));
+    };
+    this.#doctor = plane && new NetworkDoctor({ nodeId }, { ...modules, plane, onRound });
   }
 
   /** Counters for metrics; undefined if the node takes no part in the cluster's networks. */
@@ -240,9 +246,16 @@ export class NodeNetwork {
   async #apply(message: NetworkMapMessage, plane: DataPlane): Promise<void> {
     const deltas = this.#overlays.apply(message);
     const { maps } = this.#overlays;
-    if (deltas.length > 0) await plane.follow(maps, deltas);
+    await this.#follow(deltas, plane);
     this.#inForce = new Map([...maps.keys()].map((id) => [id, this.#ownAddress(id, maps)]));
     this.#changed.notifyAll();
+  }
+
+  /** Passes changes of the maps to the data plane, and those of the nodes that it has to avoid. */
+  async #follow(deltas: readonly OverlayDelta[], plane: DataPlane): Promise<void> {
+    const silent = this.#doctor?.silentPaths() ?? [];
+    const routed = this.#detours.route({ maps: this.#overlays.maps, deltas }, silent);
+    if (routed.deltas.length > 0) await plane.follow(routed.maps, routed.deltas);
   }
 
   #ownAddress(networkId: string, maps: OverlayMaps): string {

@@ -7,7 +7,7 @@ import {
   type Task,
 } from "../../../proto/generated.ts";
 import type { StoreEvent, StoreView } from "../../store/tables.ts";
-import { underlayOf } from "../../../model/overlay.ts";
+import { hasLostUnderlay, underlayOf } from "../../../model/overlay.ts";
 import { OverlayBook } from "./overlay-book.ts";
 import {
   isBesideMesh,
@@ -182,6 +182,7 @@ export class OverlayBooks {
       old !== undefined &&
       old.attachments === attachments &&
       underlayOf(old) === underlayOf(object) &&
+      hasLostUnderlay(old) === hasLostUnderlay(object) &&
       (["esp", "mtu", "relayed"] as const).every(
         (field) => old.description?.networking?.[field] === object.description?.networking?.[field],
       );

@@ -23,7 +23,7 @@ import { countsConnections, holdsClients } from "../../../model/scale.ts";
 import { taskName } from "../../../model/task-name.ts";
 import { VXLAN_IDS } from "../../store/schema.ts";
 import type { StoreView } from "../../store/tables.ts";
-import { isEncrypted, underlayOf } from "../../../model/overlay.ts";
+import { hasLostUnderlay, isEncrypted, underlayOf } from "../../../model/overlay.ts";
 import { stateOf } from "../../../model/task-state.ts";
 import { namesOf, shortIdOf } from "./task-names.ts";
 
@@ -126,6 +126,7 @@ function nodeOn(network: OverlayNetwork, node: Node): OverlayNode | null {
     down: isDown(node),
     esp: isEncrypted(network.options) ? (node.description?.networking?.esp ?? "") : "",
     relayed: node.description?.networking?.relayed ?? false,
+    addressLost: hasLostUnderlay(node),
   };
 }
 

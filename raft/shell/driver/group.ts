@@ -1,4 +1,5 @@
 import type { Clock } from "../../../lib/clock.ts";
+import { hostPortText, splitHostPort } from "../../../lib/host-port.ts";
 import { decodeConfChange } from "../../core/conf-change-codec.ts";
 import type { RaftCore } from "../../core/raft-core.ts";
 import type { Entry, Id } from "../../core/types.ts";
@@ -12,6 +13,8 @@ export interface GroupModules {
   readonly clock: Pick<Clock, "monotonic">;
   /** A member counts as unreachable after this long without a message. */
   readonly awayMs: number;
+  /** See `RaftOptions.peerHosts`. */
+  readonly peerHosts?: Readonly<Record<string, string>> | undefined;
 }
 
 /** The members of the group, as far as this node has applied its log, and their addresses. */
@@ -109,6 +112,11 @@ export class Group {
   updatePeers(): void {
     const peers = new Map(this.#told.map((member) => [member.id, member]));
     for (const [id, member] of this.#membership.members) peers.set(id, member);
+    for (const [id, member] of peers) {
+      const host = this.#modules.peerHosts?.[member.nodeId];
+      if (host)
+        peers.set(id, { ...member, addr: hostPortText({ ...splitHostPort(member.addr), host }) });
+    }
     for (const [id, member] of this.#heard) peers.set(id, member);
     for (const id of this.#membership.removed) peers.delete(id);
     peers.delete(this.#selfId);

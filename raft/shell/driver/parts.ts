@@ -28,6 +28,8 @@ export interface DriverOptions {
   readonly self: MemberRecord;
   /** Members reported to a joining node. It uses them until the log contains them. */
   readonly peers: readonly MemberRecord[];
+  /** See `RaftOptions.peerHosts`. */
+  readonly peerHosts?: Readonly<Record<string, string>> | undefined;
   readonly tickMs: number;
   readonly electionTicks: number;
   readonly snapshots: SnapshotSettings;
@@ -134,6 +136,7 @@ export function assembleParts(
   const post = port.post.bind(port);
   const { core, membership, config } = openCore(options, modules, () => snapshotting.sendable());
   const group = new Group(options.self, options.peers, membership, {
+    peerHosts: options.peerHosts,
     core,
     transport,
     clock,

@@ -79,8 +79,10 @@ export class PeerServer {
           reject(
             new SwarmError(
               "unavailable",
-              `the Raft port ${addr} cannot be opened (${error.message}): is another process ` +
-                `using it?`,
+              `the Raft port ${addr} cannot be opened (${error.message}): ` +
+                (/EADDRNOTAVAIL/.test(error.message)
+                  ? "this machine does not have that address"
+                  : "is another process using it?"),
               { cause: error },
             ),
           );

@@ -57,6 +57,7 @@ describe("/skep/v1", () => {
     assert.deepEqual((await rig.get("/skep/v1/host")).json(), {
       StateDir: "/var/lib/skep",
       ReplacedStates: rig.node.replaced,
+      LostAddresses: [],
       MissingDataTools: ["rsync"],
       Disk,
     });

@@ -155,7 +155,16 @@ function paths({ measured, overlays, isHeard }: NetworkFacts): Checked {
   const silent = measured.filter(({ mtu }) => mtu === 0);
   const narrow = measured.filter(({ mtu, path }) => mtu > 0 && mtu < path.mtu);
   const lossy = measured.filter(({ lost, mtu }) => lost > 0 && mtu > 0);
+  const gone = new Map(overlays.flatMap(({ lostAddresses = [] }) => [...lostAddresses]));
   const findings = [
+    ...listed([...gone], ([nodeId, address]) =>
+      finding(
+        FindingLevel.BROKEN,
+        `node ${nodeId} no longer has the address ${address}`,
+        "other nodes send the packets of overlays there; the doctor names the command that moves it",
+        "swarm doctor",
+      ),
+    ),
     ...listed(byNode(silent), ([first, ...others]) => {
       const { nodeId, address, underlay } = first.path;
       const all = [first, ...others];
@@ -194,7 +203,7 @@ function paths({ measured, overlays, isHeard }: NetworkFacts): Checked {
   ];
   const slowest = Math.max(0, ...measured.map(({ latencyMs }) => latencyMs));
   const well = `paths to other nodes (${measured.length}, up to ${slowest.toFixed(1)} ms)`;
-  return { well: measured.length === 0 || silent.length > 0 ? "" : well, findings };
+  return { well: measured.length === 0 || silent.length + gone.size > 0 ? "" : well, findings };
 }
 
 /** The commands that open ufw, as an example for any firewall. */

@@ -45,6 +45,8 @@ export interface NetworkDoctorModules {
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Logger;
+  /** Called after each round of probes. @default nothing */
+  readonly onRound?: () => Promise<void>;
 }
 
 /**
@@ -81,6 +83,11 @@ export class NetworkDoctor {
     return this.#watch.silentPeers();
   }
 
+  /** The paths that have not answered for several rounds. */
+  silentPaths(): readonly Path[] {
+    return this.#watch.in("silent");
+  }
+
   /** Probes and examines until `signal` aborts. */
   async run(signal: AbortSignal): Promise<void> {
     const { clock, log } = this.#modules;
@@ -90,6 +97,7 @@ export class NetworkDoctor {
       await sleep(clock, roundMs - (clock.now() % roundMs), signal);
       try {
         await this.#round(Math.floor(clock.now() / roundMs), signal);
+        await this.#modules.onRound?.();
         if (count % ROUNDS_PER_EXAMINATION === 0) await this.#examineQuietly(signal);
       } catch (error) {
         signal.throwIfAborted();

@@ -1,6 +1,6 @@
 import type { Inspection, OverlayPaths } from "../data-plane.ts";
 import { readHostFacts } from "../doctor/host-facts.ts";
-import { overheadOf } from "./devices/devices.ts";
+import { overheadOf, pathMtuOf } from "./devices/devices.ts";
 import type { Difference } from "./difference.ts";
 import { FABRIC_TABLE } from "./nft/fabric-table.ts";
 import { HOST_TABLE } from "./nft/host-table.ts";
@@ -34,11 +34,16 @@ export async function readHosts(
   ];
 }
 
-/** The ways to the other nodes that the managers have not lost. */
+/** The ways to the other nodes that the managers have not lost, and that have their addresses. */
 export function pathsOf({ devices }: FabricParts, all: OverlaysInUse): readonly OverlayPaths[] {
   return [...all].map(([networkId, overlay]) => {
     const { address, map, peers, isEncrypted, isRelayed, vxlanPort, relayPort } = overlay;
-    const known = [...peers].filter(([nodeId]) => !map.nodes.get(nodeId)?.down);
+    const isLost = map.nodes.get(overlay.nodeId)?.addressLost ?? false;
+    const isAway = (id: string): boolean => {
+      const node = map.nodes.get(id);
+      return node !== undefined && (node.down || node.addressLost);
+    };
+    const known = [...peers].filter(([nodeId]) => !isAway(nodeId) && !isLost);
     const hasEsp = known.some(
       ([, { encryption }]) => encryption !== null && encryption !== "relay",
     );
@@ -47,16 +52,21 @@ export function pathsOf({ devices }: FabricParts, all: OverlaysInUse): readonly 
       ...(isRelayed ? [`${relayPort}/tcp`] : []),
       ...(hasEsp ? ["esp"] : []),
     ];
-    const { device } = devices.underlay(overlay.underlay);
-    const sizes = { mtu: devices.mtuOf(overlay), overhead: overheadOf(overlay) };
+    const way = devices.underlay(overlay.underlay);
+    const sizes = { mtu: pathMtuOf(overlay, way), overhead: overheadOf(overlay) };
     return {
       networkId,
       network: map.network.name,
       address,
-      device,
+      device: way.device,
       needs,
       ...sizes,
       peers: new Map(known),
+      lostAddresses: new Map(
+        [...map.nodes].flatMap(([id, node]) =>
+          node.addressLost && !node.down && peers.size > 0 ? [[id, node.underlay] as const] : [],
+        ),
+      ),
     };
   });
 }
