@@ -43,6 +43,8 @@ export interface SwarmdOptions {
   readonly dataPlane: DataPlaneChoice;
   /** When images are pulled, and when they are removed. */
   readonly images: ImageOptions;
+  /** Whether the logs of containers get a size limit if nothing else sets one. @default false */
+  readonly limitTaskLogs?: boolean;
   /** Name of the node as others see it. */
   readonly hostname: string;
   /** Engine labels of the node. */
@@ -192,6 +194,7 @@ interface SwarmdFlags {
   readonly dockerHost: string;
   readonly dataPlane: DataPlaneChoice;
   readonly preferLocalImages?: boolean;
+  readonly taskLogLimit: boolean;
   readonly imageGc: boolean;
   readonly imageGcUnused: number;
   readonly imageGcDisk: number;
@@ -227,6 +230,7 @@ function optionsFrom(flags: SwarmdFlags, defaultHost: string): SwarmdOptions {
     dockerHost: flags.dockerHost,
     dataPlane: flags.dataPlane,
     images: imageOptions(flags),
+    limitTaskLogs: flags.taskLogLimit,
     hostname: flags.hostname,
     labels: flags.label,
     genericResources: flags.genericResource,
@@ -275,11 +279,11 @@ export function swarmdCommand(
         .default("auto"),
     )
     .option("--prefer-local-images", "use a local image without asking the registry for its tag")
-    .option("--no-image-gc", "never remove images that were pulled for tasks")
+    .option("--no-image-gc", "never remove images that were pulled or built for tasks")
     .addOption(
       new Option(
         "--image-gc-unused <duration>",
-        "remove images pulled for tasks after this time without use, 10m or more",
+        "remove such images after this time without use, 10m or more",
       )
         .argParser(unusedTime)
         .default(7 * 24 * 3_600_000, "168h"),
@@ -289,6 +293,7 @@ export function swarmdCommand(
         .argParser(percent)
         .default(85),
     )
+    .option("--no-task-log-limit", "do not limit the json-file logs of tasks to 100 MB each")
     .option("--hostname <name>", "name of the node", defaults.hostname)
     .addOption(
       new Option("--label <key=value>", "engine label of the node (repeatable)")

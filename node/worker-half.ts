@@ -155,14 +155,14 @@ function openNodeRuntime(
   signal: AbortSignal,
 ): Promise<Runtime> {
   const { options, state } = modules;
-  const { hostname, runtime, dockerHost, images, cdiDirs } = options;
+  const { hostname, runtime, dockerHost, images, cdiDirs, limitTaskLogs } = options;
   const node = { nodeId, hostname, architecture: os.machine(), os: process.platform };
   const dir = state.join("runtime");
   const apiSocket = taskSocket(options, state);
   const unix = options.hosts.filter((host) => host.startsWith("unix://"));
   const ownSockets = unix.map((host) => host.slice("unix://".length));
   const asked = { choice: runtime, dockerHost, dir, images, cdiDirs, node, apiSocket, ownSockets };
-  return openRuntime(asked, modules, signal);
+  return openRuntime({ ...asked, limitTaskLogs }, modules, signal);
 }
 
 /**

@@ -6491,6 +6491,10 @@ export const descriptor = JSON.parse(`{
         "isPushed": {
          "type": "bool",
          "id": 3
+        },
+        "isBuilt": {
+         "type": "bool",
+         "id": 330
         }
        }
       },
@@ -7085,6 +7089,24 @@ export const descriptor = JSON.parse(`{
          "rule": "repeated",
          "type": "string",
          "id": 2
+        }
+       }
+      },
+      "UnneededImagesRequest": {
+       "fields": {
+        "images": {
+         "rule": "repeated",
+         "type": "NodeImage",
+         "id": 1
+        }
+       }
+      },
+      "UnneededImagesResponse": {
+       "fields": {
+        "ids": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 1
         }
        }
       },
@@ -9289,6 +9311,10 @@ export const descriptor = JSON.parse(`{
         "NeededVolumes": {
          "requestType": "NeededVolumesRequest",
          "responseType": "NeededVolumesResponse"
+        },
+        "UnneededImages": {
+         "requestType": "UnneededImagesRequest",
+         "responseType": "UnneededImagesResponse"
         }
        }
       }

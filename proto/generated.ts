@@ -2836,8 +2836,10 @@ export interface LoadImageWork {
   readonly image: NodeImage | null;
   /** The image's name with its tag. */
   readonly name: string;
-  /** Whether a user has sent it: the name is moved to the image, and the node never removes it by itself. */
+  /** Whether a user has sent it: the name is moved to the image, and the node keeps it unless `is_built`. */
   readonly isPushed: boolean;
+  /** Whether it was pushed by `stack deploy --build`: the node removes it when the swarm no longer needs it. */
+  readonly isBuilt: boolean;
 }
 
 /** One step of a transfer. New data is collected in a separate volume, and replaces the real one in a single step. */
@@ -3065,6 +3067,16 @@ export interface NeededVolume {
   readonly name: string;
   /** The replicas (`service.slot`) or services that need its data. Empty if only a move, backup or restore works on it. */
   readonly neededBy: readonly string[];
+}
+
+export interface UnneededImagesRequest {
+  /** With their ids and tags. */
+  readonly images: readonly NodeImage[];
+}
+
+export interface UnneededImagesResponse {
+  /** Those that no service, revision or task refers to. */
+  readonly ids: readonly string[];
 }
 
 export interface NeededVolumesResponse {
@@ -4399,6 +4411,8 @@ export interface Messages {
   ObtainImageResponse: ObtainImageResponse;
   NeededVolumesRequest: NeededVolumesRequest;
   NeededVolume: NeededVolume;
+  UnneededImagesRequest: UnneededImagesRequest;
+  UnneededImagesResponse: UnneededImagesResponse;
   NeededVolumesResponse: NeededVolumesResponse;
   SessionRequest: SessionRequest;
   ManagerPeer: ManagerPeer;
@@ -4841,6 +4855,8 @@ export interface ReachBrokerApi {
   obtainImage(request: ObtainImageRequest, call: Call): AsyncIterable<ObtainImageResponse>;
   /** Before the caller removes volumes of its engine for a client. The request names no node: it is about the caller. */
   neededVolumes(request: NeededVolumesRequest, call: Call): Promise<NeededVolumesResponse>;
+  /** Before the caller removes images that are in no registry. */
+  unneededImages(request: UnneededImagesRequest, call: Call): Promise<UnneededImagesResponse>;
 }
 
 export const ReachBrokerService: RpcService<ReachBrokerApi> = {
@@ -4849,6 +4865,7 @@ export const ReachBrokerService: RpcService<ReachBrokerApi> = {
     serveReach: method("skep.v1.ReachBroker/ServeReach", "ServeAccessRequest", "AccessInput", true, true),
     obtainImage: method("skep.v1.ReachBroker/ObtainImage", "ObtainImageRequest", "ObtainImageResponse", false, true),
     neededVolumes: method("skep.v1.ReachBroker/NeededVolumes", "NeededVolumesRequest", "NeededVolumesResponse", false, false),
+    unneededImages: method("skep.v1.ReachBroker/UnneededImages", "UnneededImagesRequest", "UnneededImagesResponse", false, false),
   },
 };
 

@@ -2,6 +2,7 @@ import { segment, type Api } from "../../client/api.ts";
 import type { Service } from "../../lib/docker-api/service-types.ts";
 import type { TaskVerdicts } from "../../lib/docker-api/skep-types.ts";
 import type { Task } from "../../lib/docker-api/types.ts";
+import { messageOf } from "../../lib/errors.ts";
 import { FrameReader } from "../logs/frames.ts";
 import { portLines } from "../render/forecast-text.ts";
 import type { Snapshot } from "../../client/progress/snapshot.ts";
@@ -10,31 +11,33 @@ import type { Trouble } from "../../client/progress/trouble.ts";
 /** Number of lines of a failed task's output that are shown. */
 const OUTPUT_LINES = 5;
 
-/** The last lines that a task has printed; empty when they are not available. */
+/** Lines that show the end of a task's output, or say why it cannot be shown. */
 export async function lastOutput(api: Api, { ID, Spec }: Task): Promise<readonly string[]> {
+  let [text, failure] = ["", ""];
   try {
     const stream = await api.stream({
       method: "GET",
       path: `/tasks/${segment(ID)}/logs`,
       query: { stdout: 1, stderr: 1, tail: OUTPUT_LINES },
     });
-    const isPlain = Spec.ContainerSpec?.TTY === true;
     const reader = new FrameReader();
-    let text = "";
     for await (const chunk of stream) {
-      const frames = isPlain ? [] : reader.push(chunk as Buffer);
-      const printed = frames.filter((frame) => frame.stream !== "error");
-      text += isPlain ? String(chunk) : printed.map(({ payload }) => payload.toString()).join("");
+      if (Spec.ContainerSpec?.TTY) text += String(chunk).replaceAll("\r", "");
+      for (const frame of Spec.ContainerSpec?.TTY ? [] : reader.push(chunk as Buffer)) {
+        if (frame.stream === "error") failure = frame.payload.toString().trim();
+        else text += frame.payload.toString();
+      }
     }
-    return text
-      .trimEnd()
-      .split("\n")
-      .slice(-OUTPUT_LINES)
-      .filter((line) => line !== "");
-  } catch {
-    // The failure itself is reported without its output.
-    return [];
+  } catch (error) {
+    failure = messageOf(error);
   }
+  const lines = text
+    .trimEnd()
+    .split("\n")
+    .slice(-OUTPUT_LINES)
+    .filter((line) => line !== "");
+  if (lines.length > 0) return ["Its last output:", ...lines.map((line) => `  ${line}`)];
+  return [failure === "" ? "It printed nothing." : `Its output is not available: ${failure}`];
 }
 
 /** Reads the manager's explanation for the task; undefined when there is none. */
@@ -81,9 +84,7 @@ export async function adviceOn(
   const back = PreviousSpec ? `, or roll back: swarm service rollback ${name}` : "";
   return [
     text,
-    ...(output.length === 0
-      ? ["It printed nothing."]
-      : ["Its last output:", ...output.map((line) => `  ${line}`)]),
+    ...output,
     `Full output: swarm service logs ${name}. Change the service: swarm service update ${name}${back}`,
   ];
 }

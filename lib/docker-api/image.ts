@@ -42,3 +42,8 @@ export function splitTag(name: string): readonly [string, string] {
 export function copyTag(name: string, id: string): string {
   return `${splitTag(name)[0]}:skep-${id.replace("sha256:", "").slice(0, 12)}`;
 }
+
+/** Whether {@link copyTag} has made the name. */
+export function isCopyTag(name: string): boolean {
+  return /:skep-[0-9a-f]{12}$/.test(name);
+}

@@ -87,7 +87,7 @@ export class ImageCopies {
     const sources = search && reference !== "" ? await this.#sourcesFor(task, node) : known;
     if (sources.length === 0) return "";
     try {
-      const work = { name: nameIn(reference), isPushed: false };
+      const work = { name: nameIn(reference), isPushed: false, isBuilt: false };
       return (await this.#copy(sources, nodeId, work, { signal, tell: () => {} })).id;
     } catch (error) {
       if (signal.aborted || !isSwarmError(error)) throw error;
@@ -107,7 +107,7 @@ export class ImageCopies {
     if (reference === "" || !from || !to) return;
     const { images } = await listImages(this.#modules, reference, [from], waiter.signal);
     const sources = images.filter((image) => isRunnableOn(image, to));
-    const work = { name: nameIn(reference), isPushed: false };
+    const work = { name: nameIn(reference), isPushed: false, isBuilt: false };
     if (sources.length > 0) await this.#copy(sources, nodeId, work, waiter);
   }
 
@@ -123,15 +123,18 @@ export class ImageCopies {
       );
     const targets = this.#targets(request, image);
     if (request.upload) {
-      const work = { image, name, isPushed: true };
+      const work = { image, name, isPushed: true, isBuilt: request.toOneNode };
       image = await this.#load(targets.shift()?.id ?? "", work, uploadOf(client), client);
     }
     const { id } = image;
     const failures: string[] = [];
     const push = (node: Node): Promise<unknown> =>
-      this.#copy(this.#known.get(id) ?? [], node.id, { name, isPushed: true }, client).catch(
-        (error: unknown) => failures.push(messageOf(error)),
-      );
+      this.#copy(
+        this.#known.get(id) ?? [],
+        node.id,
+        { name, isPushed: true, isBuilt: false },
+        client,
+      ).catch((error: unknown) => failures.push(messageOf(error)));
     await Promise.all(targets.map(push));
     client.signal.throwIfAborted();
     if (failures.length === 0) return image;

@@ -12,6 +12,8 @@ import type {
   NeededVolumesResponse,
   ObtainImageRequest,
   SwarmWork,
+  UnneededImagesRequest,
+  UnneededImagesResponse,
 } from "../../proto/generated.ts";
 import { chooseVolume } from "./choose.ts";
 import { backUpVolume } from "./backups/back-up.ts";
@@ -23,6 +25,7 @@ import { recordedVolumes, shownVolumes } from "./inventory.ts";
 import type { Client, DataModules } from "./modules.ts";
 import { planMoves } from "./move-survey.ts";
 import { moveReplica } from "./move.ts";
+import { unneededImages } from "./needed-images.ts";
 import { operate } from "./operation.ts";
 import { neededVolumes, removeVolume, withRemovals } from "./remove-volume.ts";
 import { runOnce } from "./run.ts";
@@ -90,6 +93,11 @@ export class DataWork {
     { caller, signal }: Call,
   ): Promise<NeededVolumesResponse> {
     return { volumes: await neededVolumes(this.#modules, caller.nodeId, name, signal) };
+  }
+
+  /** Which of a node's images may be removed. */
+  unneededImages({ images }: UnneededImagesRequest): UnneededImagesResponse {
+    return { ids: unneededImages(this.#modules.store.view, images) };
   }
 
   async #listVolumes(request: ListVolumesWork, signal: AbortSignal): Promise<Inventory> {

@@ -17,6 +17,8 @@ import type {
   AccessRequest,
   NeededVolumesRequest,
   NeededVolumesResponse,
+  UnneededImagesRequest,
+  UnneededImagesResponse,
   ObtainImageRequest,
   ObtainImageResponse,
   ServeAccessRequest,
@@ -58,6 +60,7 @@ export interface LeaderWork {
   ): AsyncIterable<AccessOutput>;
   obtainImage(request: ObtainImageRequest, call: Call): Promise<string>;
   neededVolumes(request: NeededVolumesRequest, call: Call): Promise<NeededVolumesResponse>;
+  unneededImages(request: UnneededImagesRequest): UnneededImagesResponse;
 }
 
 /**
@@ -143,6 +146,12 @@ export class AccessBroker implements ReachApi, ReachBrokerApi {
     const { work } = this.#modules;
     if (!work) throw new SwarmError("unimplemented", "this leader cannot serve the request");
     return work.neededVolumes(request, call);
+  }
+
+  /** Tells a node which of its images it may remove. */
+  async unneededImages(request: UnneededImagesRequest): Promise<UnneededImagesResponse> {
+    if (this.#stopped) throw this.#stopped;
+    return this.#modules.work?.unneededImages(request) ?? { ids: [] };
   }
 
   /** Sends a node the requests for its tasks. A new stream of the same node replaces the old one. */

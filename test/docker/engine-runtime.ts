@@ -28,6 +28,7 @@ export function openEngineRuntime(
     taskFileDir: join(dir, "payloads"),
     imageRecords: join(dir, "images.json"),
     images,
+    lastOutputDir: join(dir, "last-output"),
     node: NODE,
     apiSocket,
     isAwaited: false,

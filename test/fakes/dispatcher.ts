@@ -236,6 +236,10 @@ export class FakeDispatcher implements DispatcherApi, LogBrokerApi, ReachBrokerA
     yield { id: "" };
   }
 
+  async unneededImages() {
+    return { ids: [] };
+  }
+
   async neededVolumes() {
     return { volumes: [] };
   }
@@ -285,6 +289,7 @@ function refusing(error: SwarmError): object {
     serveReach: stream,
     obtainImage: stream,
     neededVolumes: reject,
+    unneededImages: reject,
     follow: stream,
     settle: reject,
   };

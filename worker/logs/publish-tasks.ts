@@ -2,7 +2,7 @@ import { sleep, type Clock } from "../../lib/clock.ts";
 import { messageOf } from "../../lib/errors.ts";
 import { Scope } from "../../lib/scope.ts";
 import { make } from "../../proto/codec.ts";
-import { LogStream } from "../../proto/generated.ts";
+import { LogStream, TaskState } from "../../proto/generated.ts";
 import type {
   LogMessage,
   LogOptions,
@@ -112,6 +112,14 @@ export function withoutRepeats(lines: readonly LogMessage[]): readonly LogMessag
   });
 }
 
+/** See `LogRead`. A task that is being removed loses its log as intended. */
+function endOf({ task, status }: TaskRunner): number | undefined {
+  const { state, container, timestampMs } = status;
+  const hasRun = state === TaskState.FAILED || Boolean(container?.containerId);
+  const isKept = state > TaskState.RUNNING && task.desiredState < TaskState.REMOVE;
+  return hasRun && isKept ? timestampMs : undefined;
+}
+
 interface Copying {
   readonly clock: Clock;
   readonly queue: LineQueue;
@@ -127,7 +135,9 @@ async function copy(
   const rate = new LineRate(clock);
   const { id: taskId, serviceId } = runner.task;
   const context = make("LogContext", { taskId, serviceId, nodeId });
-  for await (const line of runner.controller().logs(read, signal)) {
+  for await (const line of runner
+    .controller()
+    .logs({ ...read, endedAtMs: endOf(runner) }, signal)) {
     const waitMs = rate.pass(line.data.length + NEWLINE_BYTES);
     if (waitMs > 0) await sleep(clock, waitMs, signal);
     const { timestamp, data, attrs } = line;

@@ -10,6 +10,12 @@ import type {
 /** Has the leader send this node the image of a task. Returns its id; empty if no node has it. */
 export type ObtainImage = (request: ObtainImageRequest, signal: AbortSignal) => Promise<string>;
 
+/** Asks the leader for the ids of those images that nothing in the swarm refers to. */
+export type FindUnneeded = (
+  images: readonly NodeImage[],
+  signal: AbortSignal,
+) => Promise<readonly string[]>;
+
 export interface ImageStore {
   /** All images, or the one that `reference` means here. */
   list(reference: string, signal: AbortSignal): Promise<readonly NodeImage[]>;
@@ -19,8 +25,8 @@ export interface ImageStore {
   countKnown(layers: readonly string[], signal: AbortSignal): Promise<number>;
   /** Loads the archive, checks that it is the expected image, and names it. Without one, the image is there already. */
   load(work: LoadImageWork, archive: Readable | null, signal: AbortSignal): Promise<NodeImage>;
-  /** Sets how missing images are obtained from other nodes, until the returned function is called. */
-  usePeers(obtain: ObtainImage): () => void;
+  /** Sets how missing images are obtained and unneeded ones are found, until the returned function is called. */
+  usePeers(obtain: ObtainImage, findUnneeded?: FindUnneeded): () => void;
 }
 
 export interface StoredVolume {

@@ -24,6 +24,8 @@ export interface OpenRuntimeOptions {
   /** Private directory for the state of the runtimes; created if missing. */
   readonly dir: string;
   readonly images: ImageOptions;
+  /** See `DockerRuntimeOptions`. */
+  readonly limitTaskLogs?: boolean | undefined;
   /** Socket of swarmd's own API, which containers get in place of the engine's; null = none. */
   readonly apiSocket: string | null;
   /** Other Unix sockets that swarmd listens on. */
@@ -85,7 +87,8 @@ async function openContainers(
   const names = [path, USUAL_SOCKET, ...ownSockets];
   const apiSocket = api === null ? null : { path: api, engine: path, names };
   const imageRecords = join(dir, "images.json");
-  const engine = { dockerHost, taskFileDir, imageRecords, images, node, apiSocket };
+  const logs = { lastOutputDir: join(dir, "last-output"), limitTaskLogs: options.limitTaskLogs };
+  const engine = { dockerHost, taskFileDir, imageRecords, images, node, apiSocket, ...logs };
   const note = join(dir, ENGINE_NOTE);
   const isKnown = existsSync(note) && readFileSync(note, "utf8") === dockerHost;
   try {

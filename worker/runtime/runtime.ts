@@ -143,6 +143,8 @@ export interface LogRead {
   readonly sinceMs: number;
   readonly stdout: boolean;
   readonly stderr: boolean;
+  /** When the task ended, if it has run and should still have a log. */
+  readonly endedAtMs?: number | undefined;
 }
 
 export interface LogLine {
@@ -184,7 +186,7 @@ export interface TaskController {
   remove(signal: AbortSignal, graceNs?: number): Promise<void>;
   /** The current facts; null before the task was started. */
   facts(signal: AbortSignal): Promise<TaskFacts | null>;
-  /** The lines in the order they were recorded. Ends when no more will come. */
+  /** The lines in the order they were recorded. Ends when no more will come; throws `not-found` if some are gone. */
   logs(read: LogRead, signal: AbortSignal): AsyncIterable<LogLine>;
   /** Access to the running task: commands, processes, usage, ports. */
   taskAccess(): TaskAccess;

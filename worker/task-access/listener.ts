@@ -7,7 +7,7 @@ import type { Caller } from "../../proto/call.ts";
 import { make } from "../../proto/codec.ts";
 import type { ReachBrokerApi, AccessNotice, ServeAccessRequest } from "../../proto/generated.ts";
 import { keepListening } from "../keep-listening.ts";
-import type { ObtainImage } from "../runtime/node-data.ts";
+import type { FindUnneeded, ObtainImage } from "../runtime/node-data.ts";
 import type { Answer, AnswerModules } from "./answer.ts";
 import { createAnswer, refusal } from "./create-answer.ts";
 
@@ -40,12 +40,20 @@ export async function runAccessListener(
   modules: AccessListenerModules,
   signal: AbortSignal,
 ): Promise<void> {
-  const release = modules.data?.images?.usePeers(peersOver(modules.broker, options.caller));
+  const release = modules.data?.images?.usePeers(
+    peersOver(modules.broker, options.caller),
+    unneededOver(modules.broker, options.caller),
+  );
   try {
     await keepListening("task access", () => listen(options, modules, signal), modules, signal);
   } finally {
     release?.();
   }
+}
+
+function unneededOver(broker: ReachBrokerApi, caller: Caller): FindUnneeded {
+  return async (images, signal) =>
+    (await broker.unneededImages({ images }, { caller, signal })).ids;
 }
 
 function peersOver(broker: ReachBrokerApi, caller: Caller): ObtainImage {

@@ -71,9 +71,6 @@ async function failuresText(api: Api, task: Task): Promise<string> {
   const failure = countFailures(new Map(), there.filter(hasEnded)).get(place);
   if (!failure) return "";
   const output = await lastOutput(api, failure.task);
-  const printed =
-    output.length === 0
-      ? "It printed nothing.\n"
-      : `Its last output:\n${output.map((line) => `  ${printable(line)}\n`).join("")}`;
+  const printed = output.map((line) => `${printable(line)}\n`).join("");
   return `\nIt ${printable(failureText(failure))}\n${printed}Full output: swarm task logs ${failure.task.ID}\n`;
 }

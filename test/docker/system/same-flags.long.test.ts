@@ -91,7 +91,7 @@ describe("the same flags give the same container as Docker's swarm mode", functi
     writeFileSync(join(dir, "env"), `FROM_FILE=1\n${TEMPLATES.join("\n")}\n`);
     await engine().docker.swarmInit({ ListenAddr: "127.0.0.1:2377", AdvertiseAddr: "127.0.0.1" });
     const { Name: hostname } = await engine().docker.info();
-    const flags = ["--runtime", "docker", "--docker-host", engine().host];
+    const flags = ["--runtime", "docker", "--docker-host", engine().host, "--no-task-log-limit"];
     const manager = await cluster.add(hostname, flags);
     await cluster.init(manager);
     await cluster.allReady(1);

@@ -8,13 +8,16 @@ import { isSwarmError } from "../../../lib/errors.ts";
 import { silentLog } from "../../../lib/log.ts";
 import { nextStep, failed } from "../../../worker/agent/task-machine.ts";
 import { TaskState } from "../../../proto/generated.ts";
+import { SwarmError } from "../../../lib/errors.ts";
+import { make } from "../../../proto/codec.ts";
+import type { FindUnneeded } from "../../../worker/runtime/node-data.ts";
 import { collectImages } from "../../../worker/runtime/docker/images/image-collector.ts";
 import { ImageRecords } from "../../../worker/runtime/docker/images/image-records.ts";
 import type { Runtime, TaskController } from "../../../worker/runtime/runtime.ts";
 import { containerTask, noFiles } from "../../worker/runtime/tasks.ts";
 import { eventually } from "../../worker/runtime/wait.ts";
 import { IMAGES, openEngineRuntime } from "../engine-runtime.ts";
-import { useEngine } from "../engine.ts";
+import { IMAGE, useEngine } from "../engine.ts";
 import { TestRegistry, type Credentials } from "../registry.ts";
 
 const { signal } = new AbortController();
@@ -175,11 +178,22 @@ describe("images of tasks", function () {
     const rules = { unusedMs: 7 * DAY_MS, diskPercent: 85 };
 
     /** Runs one round of the collector at a later time, with this percentage of the disk in use. */
-    function collect(laterMs: number, diskUse: number | null = null): Promise<readonly string[]> {
+    function collect(
+      laterMs: number,
+      diskUse: number | null = null,
+      unneeded: FindUnneeded = () => assert.fail("the leader is asked"),
+    ): Promise<readonly string[]> {
       const clock = { ...systemClock, now: () => systemClock.now() + laterMs };
       const records = new ImageRecords(join(dir, "images.json"), silentLog);
       const { docker } = engine();
-      const modules = { docker, clock, log: silentLog, records, diskUse: async () => diskUse };
+      const modules = {
+        docker,
+        clock,
+        log: silentLog,
+        records,
+        unneeded,
+        diskUse: async () => diskUse,
+      };
       return collectImages(rules, modules, signal);
     }
 
@@ -215,6 +229,56 @@ describe("images of tasks", function () {
       await prepared(image);
       assert.deepEqual(await collect(8 * DAY_MS), [old.id]);
       assert.equal(await idOf(image), id);
+    });
+
+    describe("after a build", () => {
+      const all: FindUnneeded = async (images) => images.map(({ id }) => id);
+
+      /** Creates an image, and names it as a push does. */
+      async function pushed(name: string, isBuilt: boolean, existing = ""): Promise<string> {
+        let id = existing;
+        if (id === "") {
+          const container = await engine().docker.createContainer({
+            Image: IMAGE,
+            Cmd: [`${++number}`],
+          });
+          id = ((await container.commit()) as { Id: string }).Id;
+          await container.remove();
+        }
+        const work = make("LoadImageWork", {
+          image: make("NodeImage", { id }),
+          name,
+          isPushed: true,
+          isBuilt,
+        });
+        await runtime.data?.images?.load(work, null, signal);
+        return id;
+      }
+
+      it("only when the leader says that nothing needs them, and never the newest", async () => {
+        const [old, needed, newest] = [
+          await pushed("shop:1", true),
+          await pushed("shop:1", true),
+          await pushed("shop:1", true),
+        ];
+        const silent: FindUnneeded = () => Promise.reject(new SwarmError("unimplemented", "older"));
+        assert.deepEqual(await collect(8 * DAY_MS, 99, silent), []);
+        assert.deepEqual(await collect(8 * DAY_MS, 99, async () => [old, newest]), [old]);
+        assert.deepEqual(
+          [await idOf(old), await idOf(needed), await idOf(newest)],
+          [null, needed, newest],
+        );
+        await pushed("shop:1", true);
+        assert.deepEqual(await collect(9 * DAY_MS, null, async () => [needed, newest]), [newest]);
+      });
+
+      it("not if a user has pushed them too, before or after", async () => {
+        const before = await pushed("kept:1", true, await pushed("kept:1", false));
+        const after = await pushed("kept:1", false, await pushed("kept:1", true));
+        await pushed("kept:1", true);
+        assert.deepEqual(await collect(8 * DAY_MS, 99, all), []);
+        assert.deepEqual([await idOf(before), await idOf(after)], [before, after]);
+      });
     });
 
     it("never those that somebody else has pulled, or has given a name", async () => {

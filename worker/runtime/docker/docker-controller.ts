@@ -57,6 +57,8 @@ import { readEngineLog } from "./engine-log.ts";
 import type { EnginePresence } from "./engine-presence.ts";
 import { boundPorts, outdatedBinding } from "./host-config.ts";
 import type { Images } from "./images/images.ts";
+import type { LastOutput } from "./last-output.ts";
+import type { LogLimit } from "./log-limit.ts";
 import { refuseSubpaths, bindSources, toMounts } from "./mounts.ts";
 import type { OverlayNetworks } from "./overlay-networks.ts";
 import { watchOutsideStop } from "./outside-stops.ts";
@@ -74,6 +76,10 @@ export interface DockerModules extends DockerTaskAccessModules {
   readonly presence: EnginePresence;
   readonly images: Images;
   readonly fileDir: TaskFileDir;
+  /** @default nothing is kept of failed tasks */
+  readonly lastOutput?: LastOutput;
+  /** @default logs are as the task and the engine configure them */
+  readonly logLimit?: LogLimit | undefined;
   readonly overlays: OverlayNetworks;
   /** The node's addresses, for ports that are published on certain ones. */
   readonly interfaces: () => NodeInterfaces;
@@ -191,7 +197,11 @@ export class DockerController implements TaskController {
     }
     const found = await this.#existing(signal);
     const [check = "NONE"] = found.Config.Healthcheck?.Test ?? [];
-    if (check !== "NONE") await this.#healthy(signal);
+    if (check !== "NONE")
+      await this.#healthy(signal).catch(async (error: unknown) => {
+        await this.#keepOutput(signal);
+        throw error;
+      });
     await this.#network?.untilListening?.((ports) => containerListensOn(found, ports), signal);
   }
 
@@ -217,7 +227,9 @@ export class DockerController implements TaskController {
     };
     const periodMs = hasRestrictedPort(this.#task.endpoint) ? ADDRESSES_PERIOD_MS : undefined;
     try {
-      return await this.#view.until(signal, ending, periodMs);
+      const exit = await this.#view.until(signal, ending, periodMs);
+      if (exit.code !== 0 || exit.error !== "") await this.#keepOutput(signal);
+      return exit;
     } finally {
       unwatch?.();
     }
@@ -234,6 +246,7 @@ export class DockerController implements TaskController {
     await this.#delete(signal);
     this.#view.unwatch();
     this.#modules.fileDir.remove(this.#task.id);
+    await this.#modules.lastOutput?.remove(this.#task.id);
     const { id, networks, spec } = this.#task;
     if (networks.length > 0 || hasNetworks(spec)) await this.#modules.overlays.release(id, signal);
     this.#removed = true;
@@ -253,14 +266,20 @@ export class DockerController implements TaskController {
   }
 
   async *logs(read: LogRead, signal: AbortSignal): AsyncIterable<LogLine> {
-    const found = read.follow ? await this.#started(signal) : await this.#view.find(signal);
-    if (!found) return;
+    const mayStart = read.follow && read.endedAtMs === undefined;
+    const found = mayStart ? await this.#started(signal) : await this.#view.find(signal);
+    if (!found) return yield* this.#modules.lastOutput?.read(this.#task.id, read) ?? [];
     const container = { id: found.Id, tty: found.Config.Tty };
     yield* readEngineLog(this.#modules.docker, container, read, signal);
   }
 
   taskAccess(): TaskAccess {
     return new DockerTaskAccess(containerName(this.#task), this.#modules, this.#attachment);
+  }
+
+  async #keepOutput(signal: AbortSignal): Promise<void> {
+    const container = { id: containerName(this.#task), tty: containerSpec(this.#task).tty };
+    await this.#modules.lastOutput?.keep(this.#task.id, container, signal);
   }
 
   /** Takes the task out of the load balancers as soon as somebody else stops its container. */
@@ -311,9 +330,10 @@ export class DockerController implements TaskController {
       networks,
       this.#modules.interfaces,
     );
+    const limited = (await this.#modules.logLimit?.apply(options, signal)) ?? options;
     const create = async (): Promise<void> => {
       this.#deleted = false;
-      await this.#view.change(() => docker.createContainer(options), signal);
+      await this.#view.change(() => docker.createContainer(limited), signal);
       this.#created = true;
     };
     try {

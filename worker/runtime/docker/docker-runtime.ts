@@ -34,6 +34,8 @@ import { engineDiskUse, runImageCollector } from "./images/image-collector.ts";
 import { ImageRecords } from "./images/image-records.ts";
 import { EngineImageStore } from "./images/image-store.ts";
 import { Images, type ImagesOptions } from "./images/images.ts";
+import { LastOutput } from "./last-output.ts";
+import { LogLimit } from "./log-limit.ts";
 import { OverlayNetworks } from "./overlay-networks.ts";
 import { Stops } from "./stops.ts";
 import { EngineVolumeStore } from "./volume-store.ts";
@@ -69,6 +71,10 @@ export interface DockerRuntimeOptions {
   /** File that records which images were pulled. */
   readonly imageRecords: string;
   readonly images: ImageOptions;
+  /** Private directory for the last lines of failed tasks. */
+  readonly lastOutputDir: string;
+  /** Whether logs get a size limit if nothing else sets one. @default false */
+  readonly limitTaskLogs?: boolean | undefined;
   readonly node: NodeScope;
   /** The socket that tasks get in place of the engine's; null = the engine's own. */
   readonly apiSocket: ApiSocket | null;
@@ -142,6 +148,7 @@ class DockerRuntime implements Runtime {
     );
     await overlays.adopt(new Map(held.filter(([id]) => known.has(id))), signal);
     for (const id of fileDir.tasks()) if (!known.has(id)) fileDir.remove(id);
+    await this.#modules.lastOutput?.keepOnly(known);
   }
 
   controller(task: Task, files: TaskFiles, network?: TaskNetworking): TaskController {
@@ -204,6 +211,8 @@ export async function openDockerRuntime(
     taskFileDir,
     imageRecords,
     images,
+    lastOutputDir,
+    limitTaskLogs,
     node,
     apiSocket,
     isAwaited,
@@ -227,6 +236,10 @@ export async function openDockerRuntime(
     presence: new EnginePresence({ docker, ...modules }),
     images: new Images(images, { docker, records, ...modules }),
     fileDir: new TaskFileDir(taskFileDir),
+    lastOutput: new LastOutput(lastOutputDir, { docker, ...modules }),
+    logLimit: limitTaskLogs
+      ? new LogLimit(node.nodeId, { docker, events, ...modules }, scope.signal)
+      : undefined,
     overlays: new OverlayNetworks({ docker, ...modules }, scope.signal),
     creations: new Limit(CREATIONS_PER_CPU * availableParallelism()),
     starts: new Limit(STARTS_PER_CPU * availableParallelism()),
@@ -237,7 +250,8 @@ export async function openDockerRuntime(
   const { collect } = images;
   if (collect) {
     const diskUse = (inner: AbortSignal): Promise<number | null> => engineDiskUse(docker, inner);
-    const parts = { docker, records, diskUse, ...modules };
+    const unneeded = shared.images.unneeded.bind(shared.images);
+    const parts = { docker, records, diskUse, unneeded, ...modules };
     scope.run((inner) => runImageCollector(collect, parts, inner));
   }
   const data = {

@@ -225,7 +225,8 @@ function extraHosts(lines: readonly string[]): string[] {
 }
 
 function logConfig(driver: Driver | null): HostConfig {
-  if (!driver || driver.name === "") return {};
+  // Options without a name are for the engine's default driver.
+  if (!driver || (driver.name === "" && Object.keys(driver.options).length === 0)) return {};
   return { LogConfig: { Type: driver.name, Config: driver.options } };
 }
 

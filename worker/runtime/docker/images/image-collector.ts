@@ -1,8 +1,12 @@
 import { statfs } from "node:fs/promises";
 import type Docker from "dockerode";
 import { sleep, type Clock } from "../../../../lib/clock.ts";
+import { deadline } from "../../../../lib/deadline.ts";
+import { isCopyTag } from "../../../../lib/docker-api/image.ts";
 import { isSwarmError } from "../../../../lib/errors.ts";
 import type { Logger } from "../../../../lib/log.ts";
+import { make } from "../../../../proto/codec.ts";
+import type { FindUnneeded } from "../../node-data.ts";
 import { engineCall } from "../engine-client.ts";
 import { candidates, type Candidate, type CollectionRules } from "./collection.ts";
 import type { ImageRecords } from "./image-records.ts";
@@ -11,12 +15,15 @@ import type { ImageRecords } from "./image-records.ts";
 const PERIOD_MS = 300_000;
 /** Most images removed in one round, as removals keep the engine's disk busy. */
 const REMOVALS_PER_ROUND = 20;
+/** How long the leader may take to say which images are needed. */
+const ASK_TIMEOUT_MS = 10_000;
 
 export interface CollectorModules {
   readonly docker: Docker;
   readonly clock: Clock;
   readonly log: Logger;
   readonly records: ImageRecords;
+  readonly unneeded: FindUnneeded;
   /** Percentage of the engine's disk that is in use; null if unknown. */
   readonly diskUse: (signal: AbortSignal) => Promise<number | null>;
 }
@@ -56,7 +63,7 @@ export async function runImageCollector(
 }
 
 /**
- * Runs one round: removes images that this node has pulled and no container needs. These are the expired ones and,
+ * Runs one round: removes images that this node has recorded and no container needs. These are the expired ones and,
  * while the disk is too full, the longest unused ones. Returns the ids of the removed images.
  */
 export async function collectImages(
@@ -69,13 +76,43 @@ export async function collectImages(
   const needed = new Set(containers.map(({ ImageID }) => ImageID));
   for (const id of needed) records.used(id, clock.now());
   const gone: string[] = [];
-  for (const candidate of candidates(records.all(), needed, rules, clock.now())) {
+  const unused = candidates(records.all(), needed, rules, clock.now());
+  const isFull =
+    unused.some(({ isExpired }) => !isExpired) && (await isDiskFull(rules, modules, signal));
+  const due = unused.filter(({ isExpired }) => isExpired || isFull);
+  for (const candidate of await withoutNeededCopies(due, modules, signal)) {
     if (gone.length >= REMOVALS_PER_ROUND) break;
     if (!candidate.isExpired && !(await isDiskFull(rules, modules, signal))) break;
     if (await removeImage(candidate, modules, signal)) gone.push(candidate.image.id);
   }
   records.save();
   return gone;
+}
+
+/**
+ * Leaves out the images that came from a build or another node, unless the leader says that nothing needs them: no
+ * registry has them, so this may be the only copy.
+ */
+async function withoutNeededCopies(
+  due: readonly Candidate[],
+  { unneeded, records, clock, log }: CollectorModules,
+  signal: AbortSignal,
+): Promise<readonly Candidate[]> {
+  const isCopy = ({ image }: Candidate): boolean => image.references.some(isCopyTag);
+  const copies = due
+    .filter(isCopy)
+    .map(({ image }) => make("NodeImage", { id: image.id, tags: image.references }));
+  if (copies.length === 0) return due;
+  using limit = deadline(clock, ASK_TIMEOUT_MS, signal);
+  let free: readonly string[] = [];
+  try {
+    free = await unneeded(copies, limit.signal);
+    for (const { id } of copies) if (!free.includes(id)) records.used(id, clock.now());
+  } catch (error) {
+    if (signal.aborted || !isSwarmError(error)) throw error;
+    log.debug({ err: error }, "images are kept, because the leader cannot tell which are needed");
+  }
+  return due.filter((candidate) => !isCopy(candidate) || free.includes(candidate.image.id));
 }
 
 async function isDiskFull(
@@ -88,13 +125,17 @@ async function isDiskFull(
 
 /** Removes an image; returns whether it is gone. */
 async function removeImage(
-  { image: { id, references }, isExpired }: Candidate,
+  { image: { id, references, usedAtMs, isBuilt }, isExpired }: Candidate,
   { docker, records, log }: CollectorModules,
   signal: AbortSignal,
 ): Promise<boolean> {
   try {
     const { RepoTags: tags } = await engineCall(() => docker.getImage(id).inspect(), signal);
     const isOurs = (tags ?? []).every((tag) => references.some((one) => isTag(one, tag)));
+    // It was used or pushed during this round.
+    if (records.get(id)?.usedAtMs !== usedAtMs) return false;
+    // The newest build has the image's name, until the next one takes it.
+    if (!isOurs && isBuilt) return false;
     if (!isOurs) {
       log.info({ image: id, tags }, "a pulled image has another name now and is kept");
       records.forget(id);

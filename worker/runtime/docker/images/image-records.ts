@@ -5,7 +5,7 @@ import { messageOf } from "../../../../lib/errors.ts";
 import type { Logger } from "../../../../lib/log.ts";
 import { replaceFileSync } from "../../../../lib/durable-file.ts";
 
-/** An image that this node has pulled for a task. */
+/** An image that this node has pulled or fetched for a task, or got from a build. */
 export interface PulledImage {
   /** The engine's id, `sha256:…`. */
   readonly id: string;
@@ -13,13 +13,15 @@ export interface PulledImage {
   readonly references: readonly string[];
   /** When a task last needed it, milliseconds since the epoch. */
   readonly usedAtMs: number;
+  /** Whether `stack deploy --build` has sent it. @default false */
+  readonly isBuilt?: boolean;
 }
 
 /** Most images remembered. Beyond that, the longest unused one is forgotten and never removed automatically. */
 const IMAGES_MAX = 1_000;
 
 /**
- * Records in a file which images were pulled for tasks of this node: only these are ever removed. If the file is
+ * Records in a file which images were pulled or built for tasks of this node: only these are ever removed. If the file is
  * lost, or swarmd ends between a pull and its record, the image is kept, which is the safe choice.
  */
 export class ImageRecords {
@@ -33,6 +35,10 @@ export class ImageRecords {
     this.#images = new Map(load(file, log).map((image) => [image.id, image]));
   }
 
+  get(id: string): PulledImage | undefined {
+    return this.#images.get(id);
+  }
+
   all(): readonly PulledImage[] {
     return [...this.#images.values()];
   }
@@ -43,6 +49,16 @@ export class ImageRecords {
 
   /** Records, also on disk, that the image was pulled as `reference`. */
   pulled(id: string, reference: string, nowMs: number): void {
+    this.#add({ ...this.#images.get(id), id, references: [], usedAtMs: nowMs }, reference);
+  }
+
+  /** Records, also on disk, that a build has sent the image, which has the tag `reference`. */
+  built(id: string, reference: string, nowMs: number): void {
+    this.#add({ id, references: [], usedAtMs: nowMs, isBuilt: true }, reference);
+  }
+
+  #add(image: PulledImage, reference: string): void {
+    const { id } = image;
     const references = new Set(this.#images.get(id)?.references).add(reference);
     // A reference names one image only: remove it from all others.
     for (const other of this.#images.values()) {
@@ -50,7 +66,7 @@ export class ImageRecords {
       const left = other.references.filter((one) => one !== reference);
       this.#images.set(other.id, { ...other, references: left });
     }
-    this.#images.set(id, { id, references: [...references], usedAtMs: nowMs });
+    this.#images.set(id, { ...image, references: [...references] });
     this.#bound();
     this.save();
   }
@@ -70,7 +86,10 @@ export class ImageRecords {
   save(): void {
     try {
       mkdirSync(dirname(this.#file), { recursive: true, mode: 0o700 });
-      replaceFileSync(this.#file, JSON.stringify({ images: this.all() }));
+      // Built images are listed apart: a version before 0.4.0 would remove them without asking whether they are needed.
+      const images = this.all().filter(({ isBuilt }) => !isBuilt);
+      const built = this.all().filter(({ isBuilt }) => isBuilt);
+      replaceFileSync(this.#file, JSON.stringify({ images, built }));
     } catch (error) {
       this.#log.warn({ err: error }, "the list of pulled images could not be written");
     }
@@ -86,10 +105,11 @@ export class ImageRecords {
 
 function load(file: string, log: Logger): readonly PulledImage[] {
   try {
-    const { images } = JSON.parse(readFileSync(file, "utf8")) as {
+    const { images, built } = JSON.parse(readFileSync(file, "utf8")) as {
       images?: readonly PulledImage[];
+      built?: readonly PulledImage[];
     };
-    return images ?? [];
+    return [...(images ?? []), ...(built ?? [])];
   } catch (error) {
     if (isErrnoException(error, "ENOENT")) return [];
     log.warn(

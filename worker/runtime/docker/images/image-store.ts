@@ -4,11 +4,11 @@ import type Docker from "dockerode";
 import type { ImageInspectInfo } from "dockerode";
 import { onAbort } from "../../../../lib/abort.ts";
 import { BoundedMap } from "../../../../lib/bounded-map.ts";
-import { copyTag, pinnedId, splitTag } from "../../../../lib/docker-api/image.ts";
+import { copyTag, isCopyTag, pinnedId, splitTag } from "../../../../lib/docker-api/image.ts";
 import { isSwarmError, SwarmError } from "../../../../lib/errors.ts";
 import { make } from "../../../../proto/codec.ts";
 import type { LoadImageWork, NodeImage } from "../../../../proto/generated.ts";
-import type { ImageStore, ObtainImage } from "../../node-data.ts";
+import type { FindUnneeded, ImageStore, ObtainImage } from "../../node-data.ts";
 import { engineCall } from "../engine-client.ts";
 import type { Images, ImagesModules } from "./images.ts";
 
@@ -88,7 +88,7 @@ export class EngineImageStore implements ImageStore {
   }
 
   async load(
-    { image, name, isPushed }: LoadImageWork,
+    { image, name, isPushed, isBuilt }: LoadImageWork,
     archive: Readable | null,
     signal: AbortSignal,
   ): Promise<NodeImage> {
@@ -107,13 +107,16 @@ export class EngineImageStore implements ImageStore {
     for (const [repo, tag] of (isPushed ? [copy, name] : [copy]).map(splitTag))
       await engineCall(() => this.#docker.getImage(id).tag({ repo, tag }), signal);
     const { records, clock } = this.#modules;
-    if (isPushed) records.forget(id);
-    else records.pulled(id, copy, clock.now());
+    // A copy that was here without a record was pushed to stay, and a build does not change that.
+    const isKept = !records.has(id) && found.tags.some(isCopyTag);
+    if (!isPushed) records.pulled(id, copy, clock.now());
+    else if (isBuilt && !isKept) records.built(id, copy, clock.now());
+    else records.forget(id);
     return found;
   }
 
-  usePeers(obtain: ObtainImage): () => void {
-    return this.#images.usePeers(obtain);
+  usePeers(obtain: ObtainImage, findUnneeded?: FindUnneeded): () => void {
+    return this.#images.usePeers(obtain, findUnneeded);
   }
 
   get #docker(): Docker {

@@ -3,9 +3,10 @@ import type { ImageInspectInfo } from "dockerode";
 import { abortable, cancelled } from "../../../../lib/abort.ts";
 import type { Clock } from "../../../../lib/clock.ts";
 import { pinnedId } from "../../../../lib/docker-api/image.ts";
-import { isSwarmError } from "../../../../lib/errors.ts";
+import { isSwarmError, SwarmError } from "../../../../lib/errors.ts";
 import type { Logger } from "../../../../lib/log.ts";
-import type { ObtainImage } from "../../node-data.ts";
+import type { NodeImage } from "../../../../proto/generated.ts";
+import type { FindUnneeded, ObtainImage } from "../../node-data.ts";
 import { engineCall, fromEngine } from "../engine-client.ts";
 import type { ImageRecords } from "./image-records.ts";
 import { isPinned, PullFailures } from "./pull-rules.ts";
@@ -45,6 +46,7 @@ export class Images {
   readonly #failures = new PullFailures();
   /** Undefined while the node has no session. */
   #peers: ObtainImage | undefined;
+  #findUnneeded: FindUnneeded | undefined;
 
   constructor(options: ImagesOptions, modules: ImagesModules) {
     this.#options = options;
@@ -66,11 +68,18 @@ export class Images {
   }
 
   /** See `ImageStore`. */
-  usePeers(obtain: ObtainImage): () => void {
+  usePeers(obtain: ObtainImage, findUnneeded?: FindUnneeded): () => void {
     this.#peers = obtain;
+    this.#findUnneeded = findUnneeded;
     return () => {
       if (this.#peers === obtain) this.#peers = undefined;
     };
+  }
+
+  /** See `FindUnneeded`. Throws `unavailable` while the node has no session. */
+  async unneeded(images: readonly NodeImage[], signal: AbortSignal): Promise<readonly string[]> {
+    if (this.#peers && this.#findUnneeded) return this.#findUnneeded(images, signal);
+    throw new SwarmError("unavailable", "the node is not connected to a manager");
   }
 
   /** An image that is pinned to its id is in no registry, so the nodes that are known to have it come first. */

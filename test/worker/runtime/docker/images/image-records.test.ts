@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, rmSync, readFileSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { silentLog } from "../../../../../lib/log.ts";
@@ -36,6 +36,13 @@ describe("the list of pulled images", () => {
     for (const id of ["a", "b"]) records.used(id, 9);
     records.save();
     assert.deepEqual(open().all(), [{ id: "a", references: ["app:1"], usedAtMs: 9 }]);
+  });
+
+  it("lists built images where an older version does not look for images to remove", () => {
+    open().built("a", "app:skep-0123456789ab", 1);
+    open().pulled("a", "app:1", 2);
+    assert.equal(open().get("a")?.isBuilt, true);
+    assert.deepEqual(JSON.parse(readFileSync(join(dir, "images.json"), "utf8")).images, []);
   });
 
   it("starts anew where its file is damaged or gone: no image is taken for ours by mistake", () => {
