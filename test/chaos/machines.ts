@@ -15,7 +15,8 @@ import {
 import type { SwarmProcess } from "../system/swarm-process.ts";
 import { pause } from "./pause.ts";
 
-const DISK_MEGABYTES = 96;
+/** Enough for a manager to accept changes again after its disk was full. */
+const DISK_MEGABYTES = 160;
 const FLAGS = ["--runtime", "process", "--data-plane", "kernel"];
 /** Path of the library in Debian's package libfaketime. */
 const FAKETIME = `/usr/lib/${{ x64: "x86_64", arm64: "aarch64" }[process.arch as "x64"]}-linux-gnu/faketime/libfaketimeMT.so.1`;

@@ -11,6 +11,9 @@ export const FREE_BYTES_LOW = 64 * 1024 * 1024;
 /** Proposals are accepted again from this much free space on. */
 export const FREE_BYTES_ENOUGH = 96 * 1024 * 1024;
 
+/** The reserve leaves this much free, so that it does not keep a small disk below {@link FREE_BYTES_ENOUGH}. */
+const SPARE_BYTES = 128 * 1024 * 1024;
+
 /** Interval between two checks of the disk. */
 const LOOK_MS = 1000;
 
@@ -62,7 +65,7 @@ export class FreeSpace {
     this.#lookNext = now + LOOK_MS;
     this.#looking = true;
     try {
-      reserve?.grow(FREE_BYTES_ENOUGH);
+      reserve?.grow(SPARE_BYTES);
       this.#bytes = await freeBytes();
     } finally {
       this.#looking = false;

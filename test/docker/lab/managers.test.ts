@@ -127,7 +127,6 @@ describe("hosts of managers, under a running service", function () {
   it("a full disk", async () => {
     await without(
       ({ host }) => host.disk.fill(),
-      // A manager whose log cannot grow exits, and systemd starts it again.
       ({ host }) => host.disk.free(),
     );
   });
