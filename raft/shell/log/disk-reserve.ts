@@ -1,6 +1,7 @@
 import { appendFileSync, statfsSync, statSync, truncateSync } from "node:fs";
 import { dirname } from "node:path";
 import { isErrnoException } from "../../../lib/errno.ts";
+import { isSwarmError } from "../../../lib/errors.ts";
 
 const MIB = 1024 * 1024;
 
@@ -13,12 +14,18 @@ const RESERVE_BYTES_MIN = 8 * MIB;
 /** Most bytes that one call of {@link DiskReserve.grow} writes, because it blocks its thread. */
 const GROWTH_BYTES_MAX = 8 * MIB;
 
+/** Space for one attempt of work that can be repeated. */
+const STEP_BYTES = 4 * MIB;
+
 /** What a log store needs to know of its disk. */
 export interface Reserve {
   /** Whether the database may run out of space if it is written to. */
   isTight(): boolean;
-  /** Runs `work`. If space is tight, it gets the reserve, and what it leaves is reserved again. */
-  lend<T>(work: () => Promise<T>): Promise<T>;
+  /**
+   * Runs `work`. If space is tight, it gets the reserve, and what it leaves is reserved again.
+   * @param isRepeatable whether it may run again after it has thrown `exhausted`
+   */
+  lend<T>(work: () => Promise<T>, isRepeatable?: boolean): Promise<T>;
 }
 
 /** A file of zeros that holds disk space for the log's database, so that a member can start on a full disk. */
@@ -34,17 +41,16 @@ export class DiskReserve implements Reserve {
     return this.#freeBytes() < RESERVE_BYTES_MAX;
   }
 
-  async lend<T>(work: () => Promise<T>): Promise<T> {
+  async lend<T>(work: () => Promise<T>, isRepeatable = false): Promise<T> {
     const held = this.#heldBytes();
     if (held === 0 || !this.isTight()) return work();
-    truncateSync(this.#path);
     this.#isLent = true;
     try {
-      return await work();
+      return await this.#attempt(work, held, isRepeatable ? STEP_BYTES : held);
     } finally {
       this.#isLent = false;
       // At once: whatever has filled the disk may still be writing.
-      this.#add(held);
+      this.#add(held - this.#heldBytes());
     }
   }
 
@@ -54,6 +60,18 @@ export class DiskReserve implements Reserve {
     if (held >= RESERVE_BYTES_MAX || this.#isLent || this.isTight()) return;
     const wanted = Math.max(RESERVE_BYTES_MIN - held, this.#freeBytes() - spareBytes);
     this.#add(Math.min(wanted, RESERVE_BYTES_MAX - held, GROWTH_BYTES_MAX));
+  }
+
+  /** Frees one step after another, so that another writer that is faster than `work` does not get all at once. */
+  async #attempt<T>(work: () => Promise<T>, held: number, step: number): Promise<T> {
+    const left = Math.max(0, held - step);
+    truncateSync(this.#path, left);
+    try {
+      return await work();
+    } catch (error) {
+      if (left === 0 || !isSwarmError(error, "exhausted")) throw error;
+      return this.#attempt(work, left, step);
+    }
   }
 
   #add(bytes: number): void {

@@ -66,7 +66,7 @@ async function openDatabase(directory: string): Promise<LogDatabase> {
         `another process has ${directory} open: stop it first, or choose another state directory`,
         { cause: error },
       );
-    if (/no space left/i.test(text)) throw storageError("opening", directory, cause);
+    if (/no space left|quota exceeded/i.test(text)) throw storageError("opening", directory, cause);
     throw damaged(directory, `LevelDB cannot open it (${messageOf(cause ?? error)})`, error);
   }
 }
@@ -117,7 +117,7 @@ export class LogDisk {
    *   written
    */
   static open(options: LogDiskOptions): Promise<OpenedDisk> {
-    return options.reserve?.lend(() => LogDisk.#open(options)) ?? LogDisk.#open(options);
+    return options.reserve?.lend(() => LogDisk.#open(options), true) ?? LogDisk.#open(options);
   }
 
   static async #open(options: LogDiskOptions): Promise<OpenedDisk> {

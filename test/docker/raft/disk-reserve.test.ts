@@ -18,7 +18,7 @@ describe("a log store with a reserve, on a disk without a free byte", function (
   before(async function () {
     skipWhere(this, process.getuid?.() === 0 ? "" : "mounts need root");
     disk = new LabDisk(await mkdtemp(join(tmpdir(), "skep-reserve-")));
-    disk.install(48);
+    disk.install(64);
   });
   after(async () => {
     if (!disk) return;
@@ -44,15 +44,19 @@ describe("a log store with a reserve, on a disk without a free byte", function (
       }
     };
     await append(1);
-    reserve.grow(Infinity);
+    reserve.grow(0);
+    reserve.grow(0);
     disk.fill();
     await append(4);
     await store.close();
     store = await LevelLogStore.open(options);
     assert.equal(store.lastIndex, 5);
     assert.equal(statfsSync(disk.path).bavail, 0, "what is left is reserved again");
-    await append(60);
-    await assert.rejects(append(100), { code: "exhausted", message: /docker rm -f CONTAINER/ });
+    await append(50);
+    await store.close();
+    // The database now needs more than the first step of the reserve.
+    store = await LevelLogStore.open(options);
+    await assert.rejects(append(200), { code: "exhausted", message: /docker rm -f CONTAINER/ });
     await store.close();
     disk.free();
     store = await LevelLogStore.open(options);

@@ -9,8 +9,9 @@ import { SystemCluster, until } from "../../system/cluster.ts";
 import type { SwarmProcess } from "../../system/swarm-process.ts";
 import { IMAGE, missingForEngines, useEngine } from "../engine.ts";
 
-/** Takes every byte that becomes free. */
-const FILLER = "while true; do cat /dev/zero >>/big; sleep 0.05; done 2>/dev/null";
+/** Fills the disk, and then takes what becomes free about as fast as a very busy log. */
+const FILLER =
+  "exec 2>/dev/null >/big; cat /dev/zero; while true; do head -c 500000 /dev/zero; sleep 0.02; done";
 
 for (const count of [1, 3])
   describe(`${count} managers on a disk that a task keeps full`, function () {

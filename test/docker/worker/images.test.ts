@@ -268,7 +268,7 @@ describe("images of tasks", function () {
           [await idOf(old), await idOf(needed), await idOf(newest)],
           [null, needed, newest],
         );
-        await pushed("shop:1", true);
+        await engine().docker.getImage(IMAGE).tag({ repo: "shop", tag: "1" });
         assert.deepEqual(await collect(9 * DAY_MS, null, async () => [needed, newest]), [newest]);
       });
 
