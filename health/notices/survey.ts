@@ -24,7 +24,7 @@ const UPGRADING_MS = 60 * 60_000;
 const LEADERLESS = new Set(["quorum-lost", "no-leader"]);
 
 /** Checked only on the node that is asked. */
-const OF_OWN_NODE = new Set(["engine-in-swarm"]);
+const OF_OWN_NODE = new Set(["engine-in-swarm", "listener-waits"]);
 
 /** What a rolling update causes. One that is stuck is paused, which is another finding. */
 const OF_UPDATES = new Set(["tasks-missing", "tasks-unscheduled", "dependency-unmet"]);
