@@ -1,7 +1,9 @@
 /** What the conditions of a node mean for its tasks. */
+import { BRAKE_HOLD_MS, BRAKE_STEP_MS, isMany } from "../lib/brake.ts";
 import { ruleOf } from "../lib/node-conditions.ts";
 import { make } from "../proto/codec.ts";
 import { NodeState, type Node, type NodeCondition, type TaskSpec } from "../proto/generated.ts";
+import { isLost } from "./task-state.ts";
 
 const NONE: readonly NodeCondition[] = [];
 
@@ -28,6 +30,24 @@ export function refusingConditions(
     const effect = ruleOf(reason)?.effect;
     return effect === "no-tasks" || (effect === "no-containers" && spec?.runtime === "container");
   });
+}
+
+/** Whether the condition says that the Docker Engine does not work. */
+export function isAboutRuntime({ type }: NodeCondition): boolean {
+  return type === "Runtime";
+}
+
+/** Whether the node has last reported that its Docker Engine does not work. */
+export function hasEngineFailed(node: Node | undefined): boolean {
+  return conditionsOf(node).some(isAboutRuntime);
+}
+
+/** How long the brake holds the tasks of each node whose engine has failed; empty unless many have. */
+export function engineHolds(nodes: Iterable<Node>): ReadonlyMap<string, number> {
+  const up = [...nodes].filter((node) => !isLost(node));
+  const failed = up.filter(hasEngineFailed).map(({ id }) => id);
+  if (!isMany(failed.length, up.length)) return new Map();
+  return new Map(failed.toSorted().map((id, at) => [id, BRAKE_HOLD_MS + at * BRAKE_STEP_MS]));
 }
 
 /** Whether the node gets only tasks that fit nowhere else. */

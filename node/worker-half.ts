@@ -20,6 +20,7 @@ import {
   type WorkerModules,
   type WorkerOptions,
 } from "../worker/index.ts";
+import { thisMachine } from "../worker/conditions/watch-machine.ts";
 import { BackupFiles } from "../worker/data/backup-files.ts";
 import type { SwarmdOptions } from "./options.ts";
 import type { SavedMembership, StateDir } from "./state-dir.ts";
@@ -104,6 +105,7 @@ export class WorkerHalf {
         ...this.#modules,
         ...link,
         runtime: this.#runtime,
+        machine: thisMachine,
         backups: new BackupFiles(
           { stateDir: state.path, chosenDir: options.backups?.dir },
           this.#modules,

@@ -482,6 +482,13 @@ export const descriptor = JSON.parse(`{
         }
        }
       },
+      "Interruption": {
+       "values": {
+        "INTERRUPTION_NONE": 0,
+        "INTERRUPTION_NODE": 1,
+        "INTERRUPTION_STALLED": 2
+       }
+      },
       "TaskStatus": {
        "fields": {
         "timestampMs": {
@@ -520,6 +527,10 @@ export const descriptor = JSON.parse(`{
         "refusingFilter": {
          "type": "string",
          "id": 210
+        },
+        "interruption": {
+         "type": "Interruption",
+         "id": 290
         }
        }
       },
@@ -1621,6 +1632,10 @@ export const descriptor = JSON.parse(`{
          "rule": "repeated",
          "type": "string",
          "id": 8
+        },
+        "waitsFor": {
+         "type": "string",
+         "id": 290
         }
        }
       },

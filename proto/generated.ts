@@ -80,6 +80,14 @@ export const PublishMode = {
 } as const;
 export type PublishMode = (typeof PublishMode)[keyof typeof PublishMode];
 
+/** Why a task has ended although its program is not at fault. */
+export const Interruption = {
+  NONE: 0,
+  NODE: 1,
+  STALLED: 2,
+} as const;
+export type Interruption = (typeof Interruption)[keyof typeof Interruption];
+
 /** The flag that gave a node an address. */
 export const AddressUse = {
   ADVERTISE: 0,
@@ -599,6 +607,7 @@ export interface TaskStatus {
   readonly appliedAtMs: number;
   /** Of a pending task: the scheduler's filter that refuses most nodes. */
   readonly refusingFilter: string;
+  readonly interruption: Interruption;
 }
 
 export interface EngineDescription {
@@ -1059,6 +1068,8 @@ export interface ExplainTaskResponse {
   readonly smallestChange: string;
   /** Nodes on which ports of the task's service cannot be reached, with the reasons, for people. */
   readonly portTroubles: readonly string[];
+  /** What the task waits for, for people; empty if it does not wait. */
+  readonly waitsFor: string;
 }
 
 /** Tasks of one kind on one node. */

@@ -1,5 +1,6 @@
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
+import { abortable, linked, onAbort } from "../lib/abort.ts";
 import type { Clock } from "../lib/clock.ts";
 import { SwarmError } from "../lib/errors.ts";
 import type { Logger } from "../lib/log.ts";
@@ -8,6 +9,7 @@ import type { Random } from "../lib/random.ts";
 import { Scope } from "../lib/scope.ts";
 import type { Tracer } from "../lib/tracer.ts";
 import { VERSION_LABEL } from "../lib/docker-api/extensions.ts";
+import { isAboutRuntime } from "../model/conditions.ts";
 import { NODE_FEATURES } from "../model/node-features.ts";
 import type { Caller } from "../proto/call.ts";
 import { make } from "../proto/codec.ts";
@@ -34,6 +36,7 @@ import { TaskSet } from "./agent/task-set.ts";
 import { openTaskStore, type TaskStore } from "./agent/task-store.ts";
 import { WatchedTaskStore } from "./agent/watched-task-store.ts";
 import { NodeConditions } from "./conditions/node-conditions.ts";
+import { watchMachine, type Machine } from "./conditions/watch-machine.ts";
 import type { DataPlane } from "./network/data-plane.ts";
 import { MapsFile } from "./network/maps-file.ts";
 import { NodeNetwork, type NodeNetworkCounts } from "./network/node-network.ts";
@@ -81,6 +84,8 @@ export interface WorkerModules {
   readonly tracer?: Tracer | undefined;
   /** Runs the tasks. The caller closes it after the worker has ended. */
   readonly runtime: Runtime;
+  /** @default its disks and memory are not watched */
+  readonly machine?: Machine;
   /** @default the node keeps no backups */
   readonly backups?: BackupStore | undefined;
   /** Opens a connection to the manager at `addr` with the node's current credentials. `pings` watches it. */
@@ -140,7 +145,7 @@ export class Worker {
   ) {
     this.#options = options;
     this.#modules = modules;
-    this.#store = new WatchedTaskStore(store, (detail) => {
+    this.#store = new WatchedTaskStore(store, modules.clock, (detail) => {
       const found = [{ reason: "disk-failing", subject: options.dir, detail } as const];
       this.conditions.observe("task-store", detail === "" ? [] : found);
     });
@@ -184,15 +189,16 @@ export class Worker {
     const parts = { ...common, store: this.#store };
     const tasks = new TaskSet(parts, scope.signal);
     this.#tasks = tasks;
-    await tasks.open();
+    await tasks.open(true);
     scope.run(() => tasks.run());
-    scope.run((inner) => this.#store.watch(this.#modules.clock, inner));
+    scope.run((inner) => this.#watch(inner));
+    scope.run((inner) => this.#store.watch(inner));
     const managers = this.#managerList();
     const announcement = this.#announcement;
     const describe = async (inner: AbortSignal): Promise<NodeDescription> => {
       // An announcement does not wait for the engine, which may hang.
       if (announcement.departure === Departure.NONE || !this.#described)
-        this.#described = await this.#describe(network, inner);
+        this.#described = await this.#describeSoon(network, inner);
       return { ...this.#described, departure: announcement.departure };
     };
     const sessions = {
@@ -308,6 +314,22 @@ export class Worker {
     await this.#store.close();
   }
 
+  /** Passes the state of the runtime and of the machine to the conditions, until `signal` aborts. */
+  async #watch(signal: AbortSignal): Promise<void> {
+    const { runtime, machine, clock } = this.#modules;
+    const { conditions } = this;
+    const { health } = runtime;
+    const observe = (): void =>
+      conditions.observe("runtime", health?.trouble ? [health.trouble] : []);
+    observe();
+    if (health) onAbort(signal, health.onChange(observe));
+    const paths = (): readonly (readonly string[])[] => [
+      [this.#options.dir],
+      health?.storage ?? [],
+    ];
+    if (machine) await watchMachine({ machine, conditions, clock, paths }, signal);
+  }
+
   #network(signal: AbortSignal): NodeNetwork {
     const { dataPlane: plane, ...modules } = this.#modules;
     const savedMaps = new MapsFile(join(this.#options.dir, NETWORKS_FILE), modules.log);
@@ -325,6 +347,31 @@ export class Worker {
     const { dir, managers } = this.#options;
     this.#managers ??= new ManagerList([...managers, ...loadManagers(dir, this.#modules.log)]);
     return this.#managers;
+  }
+
+  /**
+   * A whole description waits for the engine for seconds. When that has just failed, the last one is used instead: the
+   * managers must know of the failure when they replace the tasks that have ended with it.
+   */
+  async #describeSoon(network: NodeNetwork, signal: AbortSignal): Promise<NodeDescription> {
+    const last = this.#described;
+    if (!last || last.conditions.some(isAboutRuntime)) return this.#describe(network, signal);
+    using link = linked(signal);
+    const check = (): void => {
+      if (this.conditions.list.some(isAboutRuntime)) link.abort();
+    };
+    const release = this.conditions.onNews(check);
+    try {
+      check();
+      link.signal.throwIfAborted();
+      return await abortable(this.#describe(network, link.signal), link.signal);
+    } catch (error) {
+      if (signal.aborted || !link.signal.aborted) throw error;
+      const runtimes = last.runtimes.filter((name) => name !== "docker");
+      return { ...last, runtimes, conditions: this.conditions.list };
+    } finally {
+      release();
+    }
   }
 
   async #describe(network: NodeNetwork, signal: AbortSignal): Promise<NodeDescription> {

@@ -15,6 +15,7 @@ export function verdictsJson(answer: ExplainTaskResponse): Json {
     State: TASK_STATES.word(answer.state),
     Message: answer.message,
     Err: answer.err,
+    ...(answer.waitsFor !== "" && { WaitsFor: answer.waitsFor }),
     SmallestChange: answer.smallestChange,
     PortTroubles: answer.portTroubles,
     Nodes: answer.nodes.map((node) => ({

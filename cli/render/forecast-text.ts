@@ -7,8 +7,9 @@ const PORTS_MAX = 10;
 
 const plural = (count: number, noun: string): string => `${count} ${noun}${count === 1 ? "" : "s"}`;
 
-function state({ State, Message, Err }: TaskVerdicts): string {
-  return `${State}${Err || Message ? `: ${printable(Err || Message)}` : ""}\n`;
+function state({ State, Message, Err, WaitsFor }: TaskVerdicts): string {
+  const waits = WaitsFor ? `It waits for ${printable(WaitsFor)}.\n` : "";
+  return `${State}${Err || Message ? `: ${printable(Err || Message)}` : ""}\n${waits}`;
 }
 
 /** `swarm task why`: each node with the requirements it does not meet, and the smallest change that would help. */

@@ -96,6 +96,8 @@ export interface TaskVerdicts {
   readonly State: string;
   readonly Message: string;
   readonly Err: string;
+  /** What it waits for, for people. Absent if it does not wait, and from 0.3.0. */
+  readonly WaitsFor?: string;
   /** Empty when the task fits somewhere. */
   readonly SmallestChange: string;
   /**

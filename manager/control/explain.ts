@@ -39,6 +39,7 @@ import { dirtyTest } from "../../model/up-to-date.ts";
 import { checkService } from "./validate/service.ts";
 import { stateOf } from "../../model/task-state.ts";
 import { staysWithData } from "../../model/volume-binding.ts";
+import { waitText } from "./wait-text.ts";
 import { dataOn, dataRulesOf } from "./volume-forecast.ts";
 import { clusterMounts } from "../../model/workload.ts";
 import { checkImported } from "./validate/imported.ts";
@@ -103,6 +104,7 @@ async function explainTask(
     state: stateOf(task),
     message: task.status?.message ?? "",
     err: task.status?.err ?? "",
+    waitsFor: waitText(task, store.view.node.get(task.nodeId)),
     nodes: verdicts.map((verdict) => verdictOf(task, verdict)),
     smallestChange: smallestChange(verdicts) ?? "",
     portTroubles: portTroubles(task, nodes),

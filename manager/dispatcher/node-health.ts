@@ -2,6 +2,7 @@ import { isDeepStrictEqual } from "node:util";
 import type { Cancel } from "../../lib/clock.ts";
 import { SwarmError } from "../../lib/errors.ts";
 import { firstOf } from "../../lib/first-of.ts";
+import { isAboutRuntime } from "../../model/conditions.ts";
 import { graceMs, gracesOf, isBootAwaited, type Graces } from "../../model/graces.ts";
 import { hasDataOnNode } from "../../model/task-data.ts";
 import { isLost } from "../../model/task-state.ts";
@@ -71,6 +72,13 @@ export interface Presence {
 function shows(status: NodeStatus | null, { state, message, absence }: Verdict): boolean {
   if (status?.state !== state || status.message !== message) return false;
   return isDeepStrictEqual(status.absence ?? null, absence);
+}
+
+/** A swarmd that starts while its engine is down cannot describe it. Without its labels, running tasks would be rejected. */
+function withKnownEngine(now: NodeDescription, before: NodeDescription | null): NodeDescription {
+  if (!before?.engine || !now.conditions.some(isAboutRuntime)) return now;
+  const labels = { ...before.engine.labels, ...now.engine?.labels };
+  return { ...now, engine: { ...before.engine, labels }, resources: before.resources };
 }
 
 /** Whether the node has registered at some time. */
@@ -198,15 +206,16 @@ export class NodeHealth implements Controller {
     return this.#verdicts.size > 0 ? 0 : undefined;
   }
 
-  async #register(nodeId: string, description: NodeDescription, addr: string): Promise<void> {
+  async #register(nodeId: string, reported: NodeDescription, addr: string): Promise<void> {
     // What is being written is not in the store yet. Wait for it, so that the update below replaces it.
     const judged = this.#writing?.nodeIds.has(nodeId) ? this.#writing.done : undefined;
     const earlier = this.#registering.get(nodeId);
     if (judged || earlier) await Promise.allSettled([judged, earlier]);
-    const verdict = CONNECTED[description.departure] ?? CONNECTED[Departure.RESTART];
+    const verdict = CONNECTED[reported.departure] ?? CONNECTED[Departure.RESTART];
     await this.#modules.store.update((tx) => {
       const node = tx.view.node.get(nodeId);
       if (!node) return;
+      const description = withKnownEngine(reported, node.description);
       const isSame = shows(node.status, verdict) && node.status?.addr === addr;
       // So it is for most nodes that connect to a new leader.
       if (isSame && isDeepStrictEqual(node.description, description)) return;

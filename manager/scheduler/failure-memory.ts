@@ -8,10 +8,10 @@ export const FAILURES_MAX = 5;
 export class FailureMemory {
   readonly #failures = new Map<string, number[]>();
 
-  /** Records a failed task of the group. */
-  note(group: string, nowMs: number): void {
+  /** Records a failed task of the group, as `weight` failures. */
+  note(group: string, nowMs: number, weight: number = 1): void {
     const recent = this.#failures.get(group)?.filter((at) => nowMs - at < FAILURE_WINDOW_MS) ?? [];
-    recent.push(nowMs);
+    for (let n = 0; n < weight; n++) recent.push(nowMs);
     this.#failures.set(group, recent);
   }
 

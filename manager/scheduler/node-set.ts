@@ -1,6 +1,7 @@
-import type { Node, Task } from "../../proto/generated.ts";
+import { Interruption, type Node, type Task } from "../../proto/generated.ts";
 import { versionOf } from "../store/table.ts";
 import { NO_FACTS, VolumeUse, type ClusterFacts } from "./cluster-facts.ts";
+import { FAILURES_MAX } from "./failure-memory.ts";
 import { groupKey, holdsResources, NodeInfo, type LoadChange } from "./node-info.ts";
 import { type GenericResource, type VolumeAttachment } from "../../proto/generated.ts";
 
@@ -116,9 +117,10 @@ export class NodeSet {
     if (nodeId) this.#note(nodeId, this.#nodes.get(nodeId)?.remove(task));
   }
 
-  /** Records that a task failed on its node. */
+  /** Records that a task failed on its node. One that stalled there is enough to prefer other nodes. */
   noteFailure(task: Task, nowMs: number): void {
-    this.#nodes.get(task.nodeId)?.failures.note(groupKey(task), nowMs);
+    const weight = task.status?.interruption === Interruption.STALLED ? FAILURES_MAX : 1;
+    this.#nodes.get(task.nodeId)?.failures.note(groupKey(task), nowMs, weight);
     this.#generation++;
   }
 

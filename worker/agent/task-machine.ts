@@ -1,6 +1,15 @@
 import { isRetryable, messageOf } from "../../lib/errors.ts";
-import { TaskState } from "../../proto/generated.ts";
+import {
+  Interruption,
+  RestartPolicyCondition,
+  TaskState,
+  type Task,
+} from "../../proto/generated.ts";
+import { interruptionOf } from "../runtime/interruption.ts";
 import type { TaskExit } from "../runtime/runtime.ts";
+
+/** A task that does not run yet is given up when one step has failed again and again for so long. */
+export const STALL_MS = 120_000;
 
 /** The next step of a task. */
 export type Step =
@@ -16,6 +25,8 @@ export interface Progress {
   readonly state: TaskState;
   readonly message: string;
   readonly err: string;
+  /** @default the task was not interrupted */
+  readonly interruption?: Interruption;
 }
 
 function progress(state: TaskState, message: string, err = ""): Progress {
@@ -68,21 +79,45 @@ export function exited(exit: TaskExit): Progress {
   return progress(TaskState.FAILED, "started", `task: non-zero exit (${exit.code})${cause}`);
 }
 
+/** The result of a failed step. */
+export type Setback = Progress & { readonly retry: boolean };
+
+/** The state of a task that its node has ended. As it is not the task's own end, it is SHUTDOWN. */
+function endedByNode(error: unknown): Setback {
+  const ended = progress(TaskState.SHUTDOWN, "interrupted", messageOf(error));
+  return { ...ended, interruption: Interruption.NODE, retry: false };
+}
+
+/** The state `to`, except that an interrupted job has failed if it had begun and must not run twice. */
+export function asEndOf({ desiredState, spec }: Task, from: TaskState, to: Progress): Progress {
+  const runsOnce =
+    desiredState === TaskState.COMPLETE && spec?.restart?.condition === RestartPolicyCondition.NONE;
+  const isCut = to.interruption === Interruption.NODE && from >= TaskState.STARTING;
+  return runsOnce && isCut ? { ...to, state: TaskState.FAILED } : to;
+}
+
 /**
  * After an error during shutdown the state stays the same: the task may still be running, so the step is retried.
  */
-export function stillRuns(current: Progress, error: unknown): Progress & { readonly retry: true } {
+export function stillRuns(current: Progress, error: unknown): Setback {
+  if (interruptionOf(error) === Interruption.NODE) return endedByNode(error);
   return { ...current, err: messageOf(error), retry: true };
 }
 
 /**
  * The state after a failed step: REJECTED before STARTING, FAILED from then on. After a temporary error the state
- * stays the same, the status shows the reason, and the step is retried. A task that has ended does not change.
+ * stays the same, the status shows the reason, and the step is retried, unless a task that does not run yet has been
+ * getting such errors for {@link STALL_MS}. A task that has ended does not change.
  */
-export function failed(current: Progress, error: unknown): Progress & { readonly retry: boolean } {
+export function failed(current: Progress, error: unknown, failingMs: number = 0): Setback {
   if (current.state >= TaskState.COMPLETE) return { ...current, retry: false };
+  const kind = interruptionOf(error);
+  if (kind === Interruption.NODE) return endedByNode(error);
   const err = messageOf(error);
-  if (isRetryable(error)) return { ...current, err, retry: true };
+  const isStalled =
+    current.state < TaskState.RUNNING && (kind === Interruption.STALLED || failingMs >= STALL_MS);
+  if (isRetryable(error) && !isStalled) return { ...current, err, retry: true };
   const state = current.state < TaskState.STARTING ? TaskState.REJECTED : TaskState.FAILED;
-  return { ...progress(state, current.message, err), retry: false };
+  const ended = { ...progress(state, current.message, err), retry: false };
+  return isStalled ? { ...ended, interruption: Interruption.STALLED } : ended;
 }

@@ -7,7 +7,7 @@ import type { Logger } from "../../lib/log.ts";
 import type { Tracer } from "../../lib/tracer.ts";
 import { stepSpan } from "../../model/service-trace.ts";
 import { make } from "../../proto/codec.ts";
-import { TaskState, type Task, type TaskStatus } from "../../proto/generated.ts";
+import { Interruption, TaskState, type Task, type TaskStatus } from "../../proto/generated.ts";
 import { overlaysOf, type NodeNetwork } from "../network/node-network.ts";
 import type {
   Runtime,
@@ -18,6 +18,7 @@ import type {
   TaskNetworking,
 } from "../runtime/runtime.ts";
 import {
+  asEndOf,
   exited,
   failed,
   isClearable,
@@ -35,6 +36,13 @@ const STEP_RETRY_MS = 1_000;
 const STEP_WARN_PERIOD_MS = 60_000;
 
 type Work = Exclude<Step["kind"], "none" | "advance">;
+
+/** The container in a status without new facts. After an interruption, it tells whether the task may have run. */
+function containerAfter(before: TaskStatus, interruption: Interruption): TaskStatus["container"] {
+  if (interruption === Interruption.NONE || before.state < TaskState.STARTING)
+    return before.container;
+  return make("ContainerStatus", { ...before.container, pid: 0 });
+}
 
 export interface RunnerModules {
   readonly runtime: Pick<Runtime, "controller">;
@@ -70,6 +78,10 @@ export class TaskRunner {
   #isCleared = false;
   #current: { readonly kind: Work; readonly link: Linked } | null = null;
   #warnedAt = -Infinity;
+  /** Since when the step that leaves this state has been failing, monotonic. */
+  #failing: { readonly state: TaskState; readonly sinceMs: number } | undefined;
+  /** Nothing of the task can still start or run, although it was interrupted. */
+  #isStopped = false;
 
   constructor({ task, status }: StoredTask, modules: RunnerModules) {
     this.#task = task;
@@ -93,7 +105,11 @@ export class TaskRunner {
   /** The runtime's controller of the task. Throws if no runtime on this node can run the task. */
   controller(): TaskController {
     const { runtime, files } = this.#modules;
-    this.#controller ??= runtime.controller(this.#task, files, this.#networking());
+    this.#controller ??= runtime.controller(
+      { ...this.#task, status: this.#status },
+      files,
+      this.#networking(),
+    );
     return this.#controller;
   }
 
@@ -125,6 +141,12 @@ export class TaskRunner {
     return this.#status;
   }
 
+  /** Ends the task, which has not begun, because the node cannot run it. */
+  giveUp(error: unknown): Promise<void> {
+    this.#isStopped = true;
+    return this.#record(failed(this.#status, error), null);
+  }
+
   /** Runs until `signal` aborts. The task itself keeps running. */
   async run(signal: AbortSignal): Promise<void> {
     const release = onAbort(signal, () => this.#wakeup.set());
@@ -143,6 +165,8 @@ export class TaskRunner {
 
   /** Returns when the desired state may have changed. Removes the remains of a task that is no longer needed. */
   async #idle(signal: AbortSignal): Promise<void> {
+    if (this.#status.interruption !== Interruption.NONE && !this.#isStopped)
+      return this.#stopRemains(signal);
     if (this.#isCleared || !isClearable(this.#status.state, this.#task.desiredState))
       return this.#wakeup.wait();
     this.#isCleared = true;
@@ -156,6 +180,19 @@ export class TaskRunner {
         { taskId: this.#task.id, err: error },
         "task could not be removed yet; it is removed when it is no longer assigned",
       );
+    }
+  }
+
+  /** An engine that recovers may still carry out the start of a task that was given up. */
+  async #stopRemains(signal: AbortSignal): Promise<void> {
+    try {
+      await this.controller().shutdown(signal, this.graceNs);
+      this.#isStopped = true;
+    } catch (error) {
+      if (error instanceof InvariantError) throw error;
+      // Without its runtime, nothing can be done.
+      this.#isStopped = this.#controller === null;
+      await sleep(this.#modules.clock, STEP_RETRY_MS, signal);
     }
   }
 
@@ -268,10 +305,12 @@ export class TaskRunner {
   async #fail(kind: Work, error: unknown, signal: AbortSignal): Promise<void> {
     const { clock } = this.#modules;
     const lead = kind === "shutdown" ? stillRuns : failed;
-    const { retry, ...to } = lead(this.#status, error);
+    const { state } = this.#status;
+    if (this.#failing?.state !== state) this.#failing = { state, sinceMs: clock.monotonic() };
+    const { retry, ...to } = lead(this.#status, error, clock.monotonic() - this.#failing.sinceMs);
     this.#warn({ step: kind, retry, err: error });
     // If only the connection to the runtime failed, the status of a running task shows no error.
-    if (!retry || kind !== "wait") await this.#record(to, null);
+    if (!retry || kind !== "wait") await this.#record(asEndOf(this.#task, state, to), null);
     if (!retry) return;
     try {
       await sleep(clock, STEP_RETRY_MS, signal);
@@ -289,7 +328,7 @@ export class TaskRunner {
   }
 
   async #record(to: Progress, facts: TaskFacts | null): Promise<void> {
-    const { state, message, err } = to;
+    const { state, message, err, interruption = Interruption.NONE } = to;
     const before = this.#status;
     const container = facts
       ? make("ContainerStatus", {
@@ -299,7 +338,7 @@ export class TaskRunner {
           outdatedVolumes: facts.outdatedVolumes ?? [],
           ...facts.attached,
         })
-      : before.container;
+      : containerAfter(before, interruption);
     const isSame = before.state === state && before.message === message && before.err === err;
     if (isSame && isDeepStrictEqual(container, before.container)) return;
     this.#status = {
@@ -307,6 +346,7 @@ export class TaskRunner {
       state,
       message,
       err,
+      interruption,
       container,
       ports: facts ? facts.ports : before.ports,
       timestampMs: this.#modules.clock.now(),

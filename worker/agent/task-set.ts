@@ -8,8 +8,9 @@ import { Scope } from "../../lib/scope.ts";
 import type { Tracer } from "../../lib/tracer.ts";
 import { configIds, secretIds } from "../../model/workload.ts";
 import { make } from "../../proto/codec.ts";
-import { TaskState, type Task, type TaskStatus } from "../../proto/generated.ts";
+import { Interruption, TaskState, type Task, type TaskStatus } from "../../proto/generated.ts";
 import type { NodeNetwork } from "../network/node-network.ts";
+import { interrupted } from "../runtime/interruption.ts";
 import type { Runtime, TaskController, TaskFiles } from "../runtime/runtime.ts";
 import type { NodeVolumes } from "../volumes/node-volumes.ts";
 import type { Assignments, TaskChanges } from "./assignments.ts";
@@ -51,6 +52,8 @@ export interface TaskSetModules {
 
 /** Interval between attempts to store a new task on a disk that cannot be written. */
 const SAVE_RETRY_MS = 5_000;
+/** After so many of them the task is given up, so that another node takes it. */
+const SAVE_ATTEMPTS_MAX = 3;
 
 /** A task of this node, with the scope of its loop. */
 interface Entry {
@@ -110,13 +113,13 @@ export class TaskSet {
     this.#scope = new Scope(signal);
   }
 
-  /** Loads the tasks of the previous run: continues assigned ones and ends all others. */
-  async open(): Promise<void> {
+  /** Loads the tasks of the previous run: continues assigned ones and ends all others. See {@link Runtime.adopt}. */
+  async open(mayDefer: boolean = false): Promise<void> {
     const { store, runtime } = this.#modules;
     const { assigned, unassigned } = await store.load();
     const { signal } = this.#scope;
     const known = new Set(assigned.map(({ task }) => task.id));
-    await retry(() => runtime.adopt(known, signal), ADOPTION, this.#modules, signal);
+    await retry(() => runtime.adopt(known, signal, mayDefer), ADOPTION, this.#modules, signal);
     await this.#forget(unassigned);
     for (const stored of assigned) this.#add(stored, true);
   }
@@ -214,17 +217,19 @@ export class TaskSet {
   }
 
   /**
-   * Returns when the task is on disk, or is to be stopped anyway. Meanwhile its status shows the reason for the
+   * Returns when the task is on disk, or is to be stopped anyway, or was given up. Meanwhile its status shows the reason for the
    * wait.
    */
   async #untilSaved(runner: TaskRunner, signal: AbortSignal): Promise<void> {
     const { store, reporter, clock } = this.#modules;
-    while (runner.task.desiredState < TaskState.SHUTDOWN) {
+    for (let attempt = 1; runner.task.desiredState < TaskState.SHUTDOWN; attempt++) {
       try {
         await store.save([{ kind: "task", task: runner.task }]);
         return;
       } catch (error) {
         if (!isSwarmError(error, "unavailable")) throw error;
+        if (attempt === SAVE_ATTEMPTS_MAX)
+          return runner.giveUp(interrupted(Interruption.NODE, error.message));
         reporter.report(runner.task, runner.note(error.message));
       }
       await sleep(clock, SAVE_RETRY_MS, signal);

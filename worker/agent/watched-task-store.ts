@@ -1,21 +1,27 @@
+import { abortable } from "../../lib/abort.ts";
 import { sleep, type Clock } from "../../lib/clock.ts";
-import { messageOf } from "../../lib/errors.ts";
+import { deadline } from "../../lib/deadline.ts";
+import { messageOf, SwarmError } from "../../lib/errors.ts";
 import type { TaskChange, TaskStore } from "./task-store.ts";
 
 /** Interval between attempts to write to a disk that could not be written, milliseconds. */
 const TRY_AGAIN_MS = 5_000;
+/** A write that takes longer has failed. */
+const SAVE_TIMEOUT_MS = 30_000;
 /** Id of no task: removing it tests the disk and changes nothing. */
 const NO_TASK = "";
 
 /** A task store that knows whether its disk can be written: a node that cannot store tasks should get none. */
 export class WatchedTaskStore implements TaskStore {
   readonly #store: TaskStore;
+  readonly #clock: Clock;
   readonly #onTrouble: (trouble: string) => void;
   #trouble = "";
 
   /** `onTrouble` is told why changes cannot be stored, and gets an empty text when they can again. */
-  constructor(store: TaskStore, onTrouble: (trouble: string) => void) {
+  constructor(store: TaskStore, clock: Clock, onTrouble: (trouble: string) => void) {
     this.#store = store;
+    this.#clock = clock;
     this.#onTrouble = onTrouble;
   }
 
@@ -24,8 +30,13 @@ export class WatchedTaskStore implements TaskStore {
   }
 
   async save(changes: readonly TaskChange[]): Promise<void> {
+    const late = new SwarmError(
+      "unavailable",
+      `the disk has not answered for ${SAVE_TIMEOUT_MS / 1_000} s`,
+    );
+    using limit = deadline(this.#clock, SAVE_TIMEOUT_MS, new AbortController().signal, late);
     try {
-      await this.#store.save(changes);
+      await abortable(this.#store.save(changes), limit.signal);
       this.#note("");
     } catch (error) {
       this.#note(messageOf(error));
@@ -41,11 +52,11 @@ export class WatchedTaskStore implements TaskStore {
    * Tests the disk once at the start, and then at an interval while it cannot be written. On a node without new
    * tasks nothing else would.
    */
-  async watch(clock: Clock, signal: AbortSignal): Promise<void> {
+  async watch(signal: AbortSignal): Promise<void> {
     for (let isFirst = true; ; isFirst = false) {
       if (isFirst || this.#trouble !== "")
         await this.save([{ kind: "removed", taskId: NO_TASK }]).catch(() => {}); // `save` has noted the reason
-      await sleep(clock, TRY_AGAIN_MS, signal);
+      await sleep(this.#clock, TRY_AGAIN_MS, signal);
     }
   }
 

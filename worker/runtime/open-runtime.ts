@@ -58,7 +58,7 @@ export function overlayObstacle(runtime: Runtime, dir: string): string {
 /**
  * Opens the runtimes of this node. The process runtime is always available; Docker is if it was chosen, or if it
  * answers under `auto`. If this node has used the engine before, its containers may still run, so an engine that
- * does not answer is waited for: {@link Runtime.adopt} fails until it is back. Throws `unavailable` if Docker was
+ * does not answer is waited for (see {@link Runtime.adopt}). Throws `unavailable` if Docker was
  * chosen, was never used here and does not answer.
  */
 export async function openRuntime(

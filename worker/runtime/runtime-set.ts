@@ -24,6 +24,7 @@ export class RuntimeSet implements Runtime {
   readonly #log: Logger;
   readonly onEngine: Runtime["onEngine"];
   readonly data: NodeData;
+  readonly health: Runtime["health"];
   /** Why the node's engine offers no containers, so that each reason is logged once; empty if it does. */
   #refusal = "";
 
@@ -31,6 +32,7 @@ export class RuntimeSet implements Runtime {
     this.#kinds = kinds;
     this.#log = log;
     const { container } = kinds;
+    this.health = container?.health;
     this.onEngine = container?.onEngine && ((listener) => container.onEngine!(listener));
     this.#all = kinds.container ? [kinds.container, kinds.process] : [kinds.process];
     const volumes = this.#all.flatMap(({ data }) => data?.volumes ?? []);
@@ -52,9 +54,9 @@ export class RuntimeSet implements Runtime {
     };
   }
 
-  async adopt(known: ReadonlySet<string>, signal: AbortSignal): Promise<void> {
+  async adopt(known: ReadonlySet<string>, signal: AbortSignal, mayDefer?: boolean): Promise<void> {
     const adopted = this.#all.map((runtime) =>
-      this.#unlessRefused(runtime, () => runtime.adopt(known, signal)),
+      this.#unlessRefused(runtime, () => runtime.adopt(known, signal, mayDefer)),
     );
     await Promise.all(adopted);
   }

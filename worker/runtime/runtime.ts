@@ -6,6 +6,7 @@ import type {
   Secret,
   Task,
 } from "../../proto/generated.ts";
+import type { Observation } from "../conditions/damper.ts";
 import type { NodeData } from "./node-data.ts";
 import type { TaskAccess } from "./task-access.ts";
 
@@ -165,7 +166,7 @@ export const NO_ATTRS: LogLine["attrs"] = Object.freeze({});
  * controller of the same task continues where the old one stopped, and never starts a second instance.
  *
  * Errors whose code allows a retry (lib/errors.ts) are temporary, and the step is tried again. All others end the
- * task. A step that was aborted leaves nothing behind that would make the next one fail.
+ * task; those of interruption.ts say that its program is not at fault. A step that was aborted leaves nothing behind that would make the next one fail.
  */
 export interface TaskController {
   /** Does everything that can fail before the task's program runs: image, mounts, files, container. */
@@ -192,14 +193,25 @@ export interface TaskController {
   taskAccess(): TaskAccess;
 }
 
+/** The state of what a runtime needs besides swarmd. */
+export interface RuntimeHealth {
+  /** Why it can run no new task; undefined if it can. */
+  readonly trouble: Observation | undefined;
+  /** Where it keeps images and volumes: its main directory, and then others that may not exist. */
+  readonly storage: readonly string[];
+  /** Calls the listener when `trouble` has changed; returns the unsubscriber. */
+  onChange(listener: () => void): () => void;
+}
+
 /** Runs tasks on this node. Nothing in this interface assumes a container engine. */
 export interface Runtime {
   describe(signal: AbortSignal): Promise<RuntimeDescription>;
   /**
    * Called before the first controller is created, and again after it failed. Finds what earlier runs left behind:
    * tasks in `known` keep running for their new controllers; all other tasks of this node are ended and removed.
+   * With `mayDefer`, a runtime whose engine does not answer returns, and catches up before it changes any task.
    */
-  adopt(known: ReadonlySet<string>, signal: AbortSignal): Promise<void>;
+  adopt(known: ReadonlySet<string>, signal: AbortSignal, mayDefer?: boolean): Promise<void>;
   /**
    * Without `network`, the task is on none of the cluster's networks. Throws `failed-precondition` or `invalid` if
    * this node cannot run such a task at all.
@@ -210,6 +222,8 @@ export interface Runtime {
    * host's firewall. Returns the unsubscriber. @default there is no engine
    */
   onEngine?(listener: () => void): () => void;
+  /** @default it needs nothing that can fail */
+  readonly health?: RuntimeHealth | undefined;
   /** Its images and volumes. @default none */
   readonly data?: NodeData;
   /** Closes files and connections. Tasks keep running. */

@@ -1,4 +1,6 @@
+import { refusingConditions } from "../../../model/conditions.ts";
 import { endOfWait } from "../../../model/end-of-wait.ts";
+import { graceOf, gracesOf } from "../../../model/graces.ts";
 import { createdAt, stateOf, stateSince } from "../../../model/task-state.ts";
 import { staysWithData, waitsFor } from "../../../model/volume-binding.ts";
 import {
@@ -49,11 +51,16 @@ export function endDataWait(ctx: ServiceContext, slot: Slot, draft: Draft): void
 }
 
 /** When the task will have been refused by the node for long enough, or else when to look again. */
-function refusedUntil(ctx: ServiceContext, slot: Slot, task: Task, { status }: Node): number {
+function refusedUntil(ctx: ServiceContext, slot: Slot, task: Task, host: Node): number {
+  const { status } = host;
   const isRefused = stateOf(task) === TaskState.PENDING && task.status?.err !== "";
   const mayOpen = task.blockedByPredecessor || isOccupied(ctx, slot);
   if (status?.state !== NodeState.READY || !isRefused || mayOpen)
     return ctx.now + DATA_NODE_WAIT_MS;
   const since = Math.max(createdAt(task, ctx.now), status.sinceMs, ...slot.past.map(stateSince));
-  return endOfWait(since, DATA_NODE_WAIT_MS, ctx.now);
+  const isUnhealthy = refusingConditions(host, task.spec).length > 0;
+  const graceMs = isUnhealthy ? graceOf({ ...ctx, spec: task.spec }, gracesOf(ctx.cluster)) : 0;
+  const waitMs = Math.max(DATA_NODE_WAIT_MS, graceMs, ctx.engineHolds().get(host.id) ?? 0);
+  const until = waitMs === Infinity ? waitMs : endOfWait(since, waitMs, ctx.now);
+  return Math.min(until, ctx.now + DATA_NODE_WAIT_MS);
 }

@@ -7,9 +7,11 @@ import {
   stateOf,
   stateSince,
 } from "../../../model/task-state.ts";
+import { hasStarted } from "../../../model/volume-use.ts";
 import { isJob } from "../../../model/workload.ts";
 import { make } from "../../../proto/codec.ts";
 import {
+  Interruption,
   RestartPolicyCondition,
   TaskState,
   type RestartPolicy,
@@ -56,6 +58,8 @@ function resolvePolicy(policy: RestartPolicy | null): Policy {
  */
 export function mayRestart(task: Task, service: Service): boolean {
   const policy = resolvePolicy(service.spec?.task?.restart ?? null);
+  // The program has not had its one run yet.
+  if (task.status?.interruption === Interruption.NODE && !hasStarted(task)) return true;
   if (policy.condition === RestartPolicyCondition.NONE) return false;
   const onlyFailures =
     isJob(service.spec) || policy.condition === RestartPolicyCondition.ON_FAILURE;

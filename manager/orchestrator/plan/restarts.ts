@@ -11,6 +11,7 @@ import {
 import { TaskState, type Task, type TaskOrigin } from "../../../proto/generated.ts";
 import { endDataWait } from "./data-waits.ts";
 import type { Draft } from "./draft.ts";
+import { replaceableAt } from "./interruptions.ts";
 import { mayRestart, mayStartAt, originAfterFailure, originAfterMove } from "./restart-policy.ts";
 import {
   isAbandoned,
@@ -81,8 +82,9 @@ function mustBeReplaced(ctx: ServiceContext, slot: Slot, task: Task): boolean {
  * Whether a task is replaced now. A task that failed while it was prepared waits until its own delay is over;
  * otherwise a bad image would be retried without any delay.
  */
-function isDue({ now, service }: ServiceContext, task: Task, draft: Draft): boolean {
-  const notBefore = mayStartAt(task.origin, service, now);
+function isDue(ctx: ServiceContext, task: Task, draft: Draft): boolean {
+  const { now, service } = ctx;
+  const notBefore = Math.max(mayStartAt(task.origin, service, now), replaceableAt(ctx, task));
   if (notBefore <= now || !hasEnded(task)) return true;
   draft.wake(notBefore);
   return false;
@@ -103,5 +105,8 @@ function reasonToMove({ node }: ServiceContext, task: Task): string {
   const name = host.description?.hostname || host.id;
   if (isShuttingDown(host)) return `replaced: node ${name} shuts down`;
   if (isLost(host)) return `moved: node ${name} is down`;
-  return isDrained(host) ? `moved: node ${name} is drained` : "replaced after it was stopped";
+  if (isDrained(host)) return `moved: node ${name} is drained`;
+  return task.status?.interruption
+    ? `replaced: interrupted on node ${name}`
+    : "replaced after it was stopped";
 }

@@ -1,3 +1,4 @@
+import { engineHolds } from "../../../model/conditions.ts";
 import { gracesOf, isGivenUp } from "../../../model/graces.ts";
 import { hasData } from "../../../model/task-data.ts";
 import {
@@ -36,6 +37,8 @@ export interface ServiceContext extends TaskSource, VolumeContext {
   /** The stored tasks of a slot by its number, from all runs of a job. */
   readonly storedIn: (slot: number) => Iterable<Task>;
   readonly isDirty: IsDirty;
+  /** See {@link engineHolds}. */
+  readonly engineHolds: () => ReadonlyMap<string, number>;
   /** Why no task of the service may start yet; empty if they may. */
   readonly held: string;
   /** Why the store would refuse the given state of the service; empty if it would not. */
@@ -52,6 +55,7 @@ export function contextOf(service: Service, view: StoreView, now: number): Servi
   const held = heldBy(service, view);
   const refusal = (wanted: Service) => view.refusal("service", wanted)?.message ?? "";
   const volumes = volumeLookupOf(view);
+  let holds: ReadonlyMap<string, number> | undefined;
   const about = (one: Service, heldBack?: ServiceContext): ServiceContext => ({
     service: one,
     cluster,
@@ -62,6 +66,7 @@ export function contextOf(service: Service, view: StoreView, now: number): Servi
     locator: new Locator(one, volumes),
     storedIn: (slot) => view.task.by("slot", slotKey({ serviceId: one.id, slot, nodeId: "" })),
     isDirty: dirtyTest(one, node),
+    engineHolds: () => (holds ??= engineHolds(view.node.all())),
     held,
     refusal,
     heldBack,

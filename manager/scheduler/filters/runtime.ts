@@ -1,3 +1,4 @@
+import { hasEngineFailed } from "../../../model/conditions.ts";
 import type { Task } from "../../../proto/generated.ts";
 import { nameOf, nodes, type Filter } from "./filter.ts";
 
@@ -15,12 +16,16 @@ export const runtimeFilter: Filter = {
   prepare(task) {
     const needed = runtimeOf(task);
     if (needed === undefined) return undefined;
-    return ({ node }) => node.description?.runtimes.includes(needed) ?? false;
+    return ({ node }) =>
+      (node.description?.runtimes.includes(needed) ?? false) ||
+      (needed === "docker" && hasEngineFailed(node));
   },
   shortages(task, info) {
     const needed = runtimeOf(task);
     const offered = info.node.description?.runtimes ?? [];
     if (needed === undefined || offered.includes(needed)) return [];
+    // The filter for engines has named the cause.
+    if (needed === "docker" && hasEngineFailed(info.node)) return [];
     const change = `make the runtime ${needed} available on node ${nameOf(info)}`;
     return [{ what: "runtime", needed, available: offered.join(", "), change, cost: 2 }];
   },

@@ -9,7 +9,14 @@ import { silentLog } from "../../../lib/log.ts";
 import { SeededRandom } from "../../../lib/random.ts";
 import { retry } from "../../../lib/retry.ts";
 import { make, type Fields } from "../../../proto/codec.ts";
-import { MountType, PublishMode, type ContainerSpec, type Task } from "../../../proto/generated.ts";
+import {
+  Interruption,
+  MountType,
+  PublishMode,
+  type ContainerSpec,
+  type Task,
+} from "../../../proto/generated.ts";
+import { interruptionOf } from "../../../worker/runtime/interruption.ts";
 import { openRuntime } from "../../../worker/runtime/open-runtime.ts";
 import type {
   LogLine,
@@ -428,8 +435,12 @@ describe("docker runtime", function () {
   it("survives a restart of the engine", async () => {
     const controller = await run('trap "exit 9" TERM; while :; do sleep 0.01; done');
     const ended = retry(() => controller.wait(signal), RETRY, { clock, random }, signal);
+    const isInterrupted = assert.rejects(
+      ended,
+      (error) => interruptionOf(error) === Interruption.NODE,
+    );
     await engine().restart();
-    assert.notEqual((await ended).code, 0);
+    await isInterrupted;
     assert.equal((await (await run("exit 4")).wait(signal)).code, 4);
   });
 

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { SwarmError } from "../../../lib/errors.ts";
 import { WatchedTaskStore } from "../../../worker/agent/watched-task-store.ts";
+import { SimClock } from "../../fakes/sim-clock.ts";
 
 describe("a task store that is watched", () => {
   it("tells once that its disk takes no writes, whatever file each attempt fails at, and once that it does", async () => {
@@ -15,6 +16,7 @@ describe("a task store that is watched", () => {
             : Promise.reject(new SwarmError("unavailable", failure)),
         close: () => Promise.resolve(),
       },
+      new SimClock(),
       (trouble) => told.push(trouble),
     );
     for (failure of ["000005.ldb: no space", "MANIFEST-000004: no space"])
@@ -23,5 +25,20 @@ describe("a task store that is watched", () => {
     await store.save([]);
     await store.save([]);
     assert.deepEqual(told, ["000005.ldb: no space", ""]);
+  });
+
+  it("takes a write that does not end for one that has failed", async () => {
+    const clock = new SimClock();
+    const told: string[] = [];
+    const never = (): Promise<never> => new Promise(() => {});
+    const store = new WatchedTaskStore(
+      { load: never, save: never, close: never },
+      clock,
+      (trouble) => told.push(trouble),
+    );
+    const refused = assert.rejects(store.save([]), { code: "unavailable" });
+    await clock.advance(30_000);
+    await refused;
+    assert.deepEqual(told, ["the disk has not answered for 30 s"]);
   });
 });

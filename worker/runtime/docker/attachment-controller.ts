@@ -14,6 +14,7 @@ import type {
   TaskNetworking,
 } from "../runtime.ts";
 import type { AddressHolder, AddressHolders } from "./address-holders.ts";
+import type { Adoption } from "./adoption.ts";
 import { DockerTaskAccess, type DockerTaskAccessModules } from "./docker-task-access.ts";
 import { ALL_SUBJECTS, type EngineEvents } from "./engine-events.ts";
 import { engineCall } from "./engine-client.ts";
@@ -27,6 +28,7 @@ export interface AttachmentModules extends DockerTaskAccessModules {
   readonly clock: Clock;
   readonly overlays: OverlayNetworks;
   readonly holders: AddressHolders;
+  readonly adoption: Pick<Adoption, "untilDone">;
   /** Events of containers that join or leave networks. */
   readonly membership: Pick<EngineEvents, "subscribe">;
 }
@@ -57,6 +59,7 @@ export class AttachmentController implements TaskController {
   }
 
   async prepare(signal: AbortSignal): Promise<void> {
+    await this.#modules.adoption.untilDone(signal);
     const { id, nativeNetworks: native } = this.#task;
     if (native.length > 0) await this.#modules.overlays.holdNative(id, native, signal);
     const { interfaces = [] } = (await this.#network?.join(signal)) ?? {};

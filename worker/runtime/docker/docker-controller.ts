@@ -1,6 +1,7 @@
 import { existsSync } from "node:fs";
 import type Docker from "dockerode";
 import type { ContainerInspectInfo } from "dockerode";
+import { abortable } from "../../../lib/abort.ts";
 import type { Cancel } from "../../../lib/clock.ts";
 import { isSwarmError, SwarmError } from "../../../lib/errors.ts";
 import type { Limit } from "../../../lib/limit.ts";
@@ -9,9 +10,10 @@ import { hasNetworks } from "../../../model/overlay.ts";
 import { hasRestrictedPort } from "../../../model/restricted-ports.ts";
 import { imageSpan } from "../../../model/service-trace.ts";
 import { make } from "../../../proto/codec.ts";
-import type { Mount, Task } from "../../../proto/generated.ts";
+import { Interruption, type Mount, type Task } from "../../../proto/generated.ts";
 import { ADDRESSES_PERIOD_MS, type NodeInterfaces } from "../../network/port-addresses.ts";
 import { expandEnv } from "../env.ts";
+import { interrupted } from "../interruption.ts";
 import { placeClusterMounts } from "../mounts.ts";
 import type {
   BeforeStop,
@@ -26,6 +28,7 @@ import type {
 import type { TaskAccess } from "../task-access.ts";
 import { renderTaskFiles, type TaskFileDir, type TaskFile } from "../task-files.ts";
 import type { TemplateScope } from "../../../model/template.ts";
+import type { Adoption } from "./adoption.ts";
 import {
   archiveOf,
   placeApiSocket,
@@ -47,24 +50,28 @@ import {
   UNJOINED,
   type ContainerNetworks,
 } from "./container-networks.ts";
+import { ContainerEnd, stoppedByEngine } from "./container-end.ts";
 import { containerListensOn } from "./container-ports.ts";
 import { exitOf, unhealthyReason, ContainerView } from "./container-view.ts";
 import { disconnectedReason, type Endpoints } from "./disconnection.ts";
 import { Attachment } from "./docker-attach.ts";
 import { DockerTaskAccess, type DockerTaskAccessModules } from "./docker-task-access.ts";
 import type { EngineEvents } from "./engine-events.ts";
+import type { EngineHealth } from "./engine-health.ts";
 import { readEngineLog } from "./engine-log.ts";
-import type { EnginePresence } from "./engine-presence.ts";
 import { boundPorts, outdatedBinding } from "./host-config.ts";
 import type { Images } from "./images/images.ts";
 import type { LastOutput } from "./last-output.ts";
 import type { LogLimit } from "./log-limit.ts";
 import { refuseSubpaths, bindSources, toMounts } from "./mounts.ts";
 import type { OverlayNetworks } from "./overlay-networks.ts";
-import { watchOutsideStop } from "./outside-stops.ts";
+import { fatalSignals, watchOutsideStop } from "./outside-stops.ts";
 import type { Logger } from "../../../lib/log.ts";
 import type { Stops } from "./stops.ts";
 import { TaskVolumes } from "./task-volumes.ts";
+
+/** Errors of an engine that has done everything up to starting the program. */
+const PROGRAM_FAULT = /unable to start container process: .*exec: /;
 
 /** The modules that all containers of a node share. */
 export interface DockerModules extends DockerTaskAccessModules {
@@ -73,7 +80,8 @@ export interface DockerModules extends DockerTaskAccessModules {
   readonly events: EngineEvents;
   /** Events of containers that join or leave networks. */
   readonly membership: Pick<EngineEvents, "subscribe">;
-  readonly presence: EnginePresence;
+  readonly health: EngineHealth;
+  readonly adoption: Pick<Adoption, "untilDone">;
   readonly images: Images;
   readonly fileDir: TaskFileDir;
   /** @default nothing is kept of failed tasks */
@@ -105,6 +113,7 @@ export interface ControllerContext {
 export class DockerController implements TaskController {
   readonly #task: Task;
   readonly #view: ContainerView;
+  readonly #end: ContainerEnd;
   readonly #scope: TemplateScope;
   readonly #files: TaskFiles;
   readonly #volumes: TaskVolumes;
@@ -139,6 +148,7 @@ export class DockerController implements TaskController {
       this.#attachment = new Attachment(modules.docker.getContainer(containerName(task)));
     const membership = task.networks.length > 0 ? modules.membership : undefined;
     this.#view = new ContainerView(task.id, containerName(task), { ...modules, membership });
+    this.#end = new ContainerEnd(task.status?.container ?? null, modules);
     this.#scope = scope;
     this.#files = files;
     this.#volumes = new TaskVolumes(task, scope, modules.docker);
@@ -147,8 +157,42 @@ export class DockerController implements TaskController {
   }
 
   prepare(signal: AbortSignal): Promise<void> {
-    // Nothing of the task runs yet: if the engine is lost, another node may take it.
-    return this.#modules.presence.unlessLost((inner) => this.#prepare(inner), signal);
+    return this.#guarded((inner) => this.#prepare(inner), signal);
+  }
+
+  start(signal: AbortSignal): Promise<void> {
+    return this.#guarded((inner) => this.#start(inner), signal);
+  }
+
+  wait(signal: AbortSignal, beforeStop?: BeforeStop): Promise<TaskExit> {
+    return this.#guarded((inner) => this.#wait(inner, beforeStop), signal);
+  }
+
+  shutdown(signal: AbortSignal, graceNs?: number): Promise<void> {
+    return this.#guarded((inner) => this.#stop(inner, graceNs), signal);
+  }
+
+  /** Runs a step. It ends with an interruption if the engine is away and nothing of the task runs. */
+  #guarded<T>(step: (signal: AbortSignal) => Promise<T>, signal: AbortSignal): Promise<T> {
+    const { health, adoption } = this.#modules;
+    const work = async (inner: AbortSignal): Promise<T> => {
+      await adoption.untilDone(inner);
+      return step(inner);
+    };
+    return health.guard(() => this.#end.loss(), work, signal);
+  }
+
+  /** Turns a failure of `change` into an interruption if the engine cannot run any container. */
+  async #unlessFailing<T>(change: Promise<T>, signal: AbortSignal): Promise<T> {
+    try {
+      return await change;
+    } catch (error) {
+      if (!isSwarmError(error, "internal", "invalid") || PROGRAM_FAULT.test(error.message))
+        throw error;
+      if (!(await abortable(this.#modules.health.isFailing(), signal))) throw error;
+      const text = `the Docker Engine of the node cannot run containers: ${error.message}`;
+      throw interrupted(Interruption.NODE, text);
+    }
   }
 
   async #prepare(signal: AbortSignal): Promise<void> {
@@ -183,7 +227,7 @@ export class DockerController implements TaskController {
     }
   }
 
-  async start(signal: AbortSignal): Promise<void> {
+  async #start(signal: AbortSignal): Promise<void> {
     const { starts } = this.#modules;
     this.#view.watch();
     // A container that this controller has just created need not be inspected. Any other may have run before.
@@ -192,10 +236,12 @@ export class DockerController implements TaskController {
     this.#created = false;
     if (created) {
       this.#checkBinds();
+      this.#end.notEnded();
       const run = (): Promise<void> => starts.run(() => this.#run(signal), signal);
       await (this.#attachment?.thenStart(run, this.#modules.clock, signal) ?? run());
     }
     const found = await this.#existing(signal);
+    if (found.State.Running) this.#end.notEnded(found);
     const [check = "NONE"] = found.Config.Healthcheck?.Test ?? [];
     if (check !== "NONE")
       await this.#healthy(signal).catch(async (error: unknown) => {
@@ -205,17 +251,17 @@ export class DockerController implements TaskController {
     await this.#network?.untilListening?.((ports) => containerListensOn(found, ports), signal);
   }
 
-  async wait(signal: AbortSignal, beforeStop?: BeforeStop): Promise<TaskExit> {
+  async #wait(signal: AbortSignal, beforeStop?: BeforeStop): Promise<TaskExit> {
     let earlier: Endpoints | undefined;
     let unwatch: Cancel | undefined;
     const ending = async (): Promise<TaskExit | null> => {
       const found = await this.#existing(signal);
       earlier ??= found.NetworkSettings.Networks ?? {};
-      const exit = exitOf(found);
+      const exit = await this.#exitOf(found, signal);
       const unhealthy = unhealthyReason(found);
       this.#ended = exit !== null;
       if (exit) return unhealthy ? { ...exit, error: unhealthy } : exit;
-      if (beforeStop && this.#network) unwatch ??= this.#watchStop(found, beforeStop, signal);
+      unwatch ??= this.#watchStop(found, this.#network && beforeStop, signal);
       const error =
         disconnectedReason(this.#task, found, earlier) ||
         unhealthy ||
@@ -235,12 +281,18 @@ export class DockerController implements TaskController {
     }
   }
 
-  shutdown(signal: AbortSignal, graceNs?: number): Promise<void> {
-    return this.#stop(signal, graceNs);
+  /** The exit of the task's program; null while it runs. Throws an interruption if the engine has stopped it. */
+  async #exitOf(found: ContainerInspectInfo, signal: AbortSignal): Promise<TaskExit | null> {
+    const exit = exitOf(found);
+    if (!exit) this.#end.notEnded(found);
+    else if (!this.#stopping && (await this.#end.isByEngine(found, signal)))
+      throw stoppedByEngine();
+    return exit;
   }
 
   async remove(signal: AbortSignal, graceNs?: number): Promise<void> {
     if (this.#removed) return;
+    await this.#modules.adoption.untilDone(signal);
     // Most tasks were shut down before, which saves another stop request. The deletion kills what still runs.
     if (!this.#ended && graceNs !== 0) await this.#stop(signal, graceNs);
     await this.#delete(signal);
@@ -283,11 +335,15 @@ export class DockerController implements TaskController {
   }
 
   /** Takes the task out of the load balancers as soon as somebody else stops its container. */
-  #watchStop(found: ContainerInspectInfo, beforeStop: BeforeStop, signal: AbortSignal): Cancel {
+  #watchStop(
+    found: ContainerInspectInfo,
+    beforeStop: BeforeStop | undefined,
+    signal: AbortSignal,
+  ): Cancel {
     const container = {
       taskId: this.#task.id,
       pid: found.State.Pid,
-      stopSignal: (found.Config as { readonly StopSignal?: string }).StopSignal ?? "",
+      fatal: fatalSignals(found),
       graceMs: graceSeconds(containerSpec(this.#task)) * 1_000,
       isRunning: () =>
         this.#view.inspect(signal).then(
@@ -297,7 +353,8 @@ export class DockerController implements TaskController {
     };
     return watchOutsideStop(container, this.#modules, (reason) => {
       if (this.#stopping) return;
-      beforeStop(reason).catch((error: unknown) => {
+      this.#end.isSignalled = reason !== "";
+      beforeStop?.(reason).catch((error: unknown) => {
         // Nothing waits for the other nodes here, so it does not matter if that wait is cut short.
         if (signal.aborted || isSwarmError(error, "cancelled")) return;
         const fields = { err: error, task: this.#task.id };
@@ -333,7 +390,10 @@ export class DockerController implements TaskController {
     const limited = (await this.#modules.logLimit?.apply(options, signal)) ?? options;
     const create = async (): Promise<void> => {
       this.#deleted = false;
-      await this.#view.change(() => docker.createContainer(limited), signal);
+      await this.#unlessFailing(
+        this.#view.change(() => docker.createContainer(limited), signal),
+        signal,
+      );
       this.#created = true;
     };
     try {
@@ -403,11 +463,14 @@ export class DockerController implements TaskController {
   /** Starts the container. Errors of the engine are reported in swarm mode's words. */
   async #run(signal: AbortSignal): Promise<void> {
     try {
-      await this.#view.change((container) => container.start(), signal);
+      await this.#unlessFailing(
+        this.#view.change((container) => container.start(), signal),
+        signal,
+      );
     } catch (error) {
       if (!isSwarmError(error)) throw error;
       const message = `starting container failed: ${error.message}`;
-      throw new SwarmError(error.code, message, { cause: error });
+      throw new SwarmError(error.code, message, { cause: error, details: error.details });
     }
   }
 
@@ -431,7 +494,7 @@ export class DockerController implements TaskController {
   async #healthy(signal: AbortSignal): Promise<void> {
     await this.#view.until(signal, async () => {
       const found = await this.#existing(signal);
-      const exit = exitOf(found);
+      const exit = await this.#exitOf(found, signal);
       if (exit && exit.code !== 0)
         throw new SwarmError("failed-precondition", `task: non-zero exit (${exit.code})`);
       if (exit || found.State.Health?.Status === "healthy") return true;

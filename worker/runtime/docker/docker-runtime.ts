@@ -9,6 +9,7 @@ import { Scope } from "../../../lib/scope.ts";
 import type { Tracer } from "../../../lib/tracer.ts";
 import type { Task } from "../../../proto/generated.ts";
 import type { NodeInterfaces } from "../../network/port-addresses.ts";
+import { hostResources } from "../describe-host.ts";
 import { NetworkDialer } from "../network-dialer.ts";
 import type { NodeData } from "../node-data.ts";
 import type {
@@ -21,14 +22,17 @@ import type {
 import { TaskFileDir } from "../task-files.ts";
 import { taskScope, type NodeScope } from "../../../model/task-scope.ts";
 import { AddressHolders } from "./address-holders.ts";
+import { Adoption } from "./adoption.ts";
 import type { ApiSocket } from "./api-socket.ts";
 import { AttachmentController } from "./attachment-controller.ts";
 import { NODE_ID_LABEL, TASK_ID_LABEL } from "./container-config.ts";
 import { describeEngine } from "./describe-engine.ts";
 import { DockerController, type DockerModules } from "./docker-controller.ts";
 import { openEngineClient, engineCall } from "./engine-client.ts";
+import { limitRequests } from "./engine-deadlines.ts";
 import { MEMBERSHIP, EngineEvents, taskEvents, type EngineEventsModules } from "./engine-events.ts";
-import { EnginePresence } from "./engine-presence.ts";
+import { EngineHealth } from "./engine-health.ts";
+import { probeEngine } from "./engine-probe.ts";
 import type { CollectionRules } from "./images/collection.ts";
 import { engineDiskUse, runImageCollector } from "./images/image-collector.ts";
 import { ImageRecords } from "./images/image-records.ts";
@@ -91,45 +95,64 @@ export interface DockerRuntimeModules {
   readonly tracer?: Tracer | undefined;
 }
 
+type SharedModules = DockerModules & DockerRuntimeModules & { readonly adoption: Adoption };
+
 /** Runs tasks as containers of the local Docker Engine. */
 class DockerRuntime implements Runtime {
   readonly data: NodeData;
+  readonly health: EngineHealth;
   readonly #node: NodeScope;
-  readonly #modules: DockerModules & DockerRuntimeModules;
+  readonly #modules: SharedModules;
   readonly #scope: Scope;
   #described: RuntimeDescription | null = null;
   readonly #holders: AddressHolders;
 
   constructor(
     { node, data }: { readonly node: NodeScope; readonly data: NodeData },
-    modules: DockerModules & DockerRuntimeModules,
+    modules: SharedModules,
     scope: Scope,
   ) {
     this.data = data;
+    this.health = modules.health;
     this.#node = node;
     this.#modules = modules;
     this.#scope = scope;
     this.#holders = new AddressHolders(modules, scope);
     scope.run((signal) => modules.events.run(signal));
-    scope.run((signal) => modules.presence.run(signal));
+    scope.run(() => modules.health.run());
   }
 
   async describe(signal: AbortSignal): Promise<RuntimeDescription> {
-    const { docker, clock, presence } = this.#modules;
-    // The last description still identifies the engine, but it offers nothing now.
-    if (presence.isAway && this.#described) return { ...this.#described, runtimes: [] };
+    const { docker, clock, health } = this.#modules;
     const late = new SwarmError("unavailable", "the Docker Engine does not answer");
     using limit = deadline(clock, DESCRIBE_TIMEOUT_MS, signal, late);
+    // The report of a failure does not wait for an answer that was requested before.
+    const release = health.onChange(() => limit.abort(late));
     try {
-      this.#described = await describeEngine(docker, limit.signal);
+      if (!health.trouble) this.#described = await describeEngine(docker, limit.signal);
     } catch (error) {
       // If the engine is restarting, use its last description rather than lose the node.
-      if (!this.#described || !isSwarmError(error, "unavailable")) throw error;
+      if (!isSwarmError(error, "unavailable")) throw error;
+    } finally {
+      release();
     }
-    return this.#described;
+    if (this.#described && !health.trouble) return this.#described;
+    // The last description still identifies the engine, but it offers nothing now.
+    const { architecture, os } = this.#node;
+    const unknown = { engineVersion: "", labels: {}, plugins: [], resources: hostResources() };
+    if (!health.trouble) throw late;
+    return { architecture, os, ...unknown, ...this.#described, runtimes: [] };
   }
 
-  async adopt(known: ReadonlySet<string>, signal: AbortSignal): Promise<void> {
+  async adopt(known: ReadonlySet<string>, signal: AbortSignal, mayDefer = false): Promise<void> {
+    if (!mayDefer) return this.#adopt(known, signal);
+    const { adoption, clock } = this.#modules;
+    this.#scope.run((inner) => adoption.run(() => this.#adopt(known, inner), inner));
+    using limit = deadline(clock, ANSWER_TIMEOUT_MS, signal);
+    await adoption.untilDone(limit.signal).catch(() => signal.throwIfAborted());
+  }
+
+  async #adopt(known: ReadonlySet<string>, signal: AbortSignal): Promise<void> {
     const { docker, removals: limit, fileDir, overlays, log } = this.#modules;
     const filters = { label: [`${NODE_ID_LABEL}=${this.#node.nodeId}`] };
     const all = await engineCall(() => docker.listContainers({ all: true, filters }), signal);
@@ -221,11 +244,13 @@ export async function openDockerRuntime(
   signal: AbortSignal,
 ): Promise<Runtime> {
   const docker = await openEngineClient(dockerHost);
+  limitRequests(docker, modules.clock);
   const ping = (inner: AbortSignal): Promise<unknown> => engineCall(() => docker.ping(), inner);
   if (!isAwaited) await inTime(ping, modules.clock, signal);
   const scope = new Scope(new AbortController().signal);
   const events = new EngineEvents(taskEvents(node.nodeId), { docker, ...modules });
   const records = new ImageRecords(imageRecords, modules.log);
+  const probe = (inner: AbortSignal): Promise<string> => probeEngine(docker, node.nodeId, inner);
   const shared = {
     interfaces: networkInterfaces,
     ...modules,
@@ -233,7 +258,8 @@ export async function openDockerRuntime(
     events,
     membership: followMembership({ docker, ...modules }, scope),
     apiSocket,
-    presence: new EnginePresence({ docker, ...modules }),
+    health: new EngineHealth({ docker, events, probe, ...modules }, scope.signal),
+    adoption: new Adoption(modules),
     images: new Images(images, { docker, records, ...modules }),
     fileDir: new TaskFileDir(taskFileDir),
     lastOutput: new LastOutput(lastOutputDir, { docker, ...modules }),

@@ -24,7 +24,8 @@ export interface EventActor {
   readonly Attributes?: Readonly<Record<string, string>>;
 }
 
-interface EngineEvent {
+/** An event in the engine's format. */
+export interface EngineEvent {
   readonly Action?: string;
   readonly Actor?: EventActor;
 }
@@ -83,7 +84,9 @@ export class EngineEvents {
   readonly #modules: EngineEventsModules;
   readonly #listeners = new Map<string, Set<EventListener>>();
   readonly #onConnected = new Set<() => void>();
+  readonly #onInterrupted = new Set<() => void>();
   #connected = false;
+  #connections = 0;
   /** Why there is no stream, so that each reason is logged once; empty if there is one, or was. */
   #failure = "";
 
@@ -95,6 +98,17 @@ export class EngineEvents {
   /** Whether events are being received. */
   get connected(): boolean {
     return this.#connected;
+  }
+
+  /** How many streams have started so far. */
+  get connections(): number {
+    return this.#connections;
+  }
+
+  /** Calls `listener` whenever a stream has ended; returns the unsubscriber. */
+  onInterrupted(listener: () => void): () => void {
+    this.#onInterrupted.add(listener);
+    return () => this.#onInterrupted.delete(listener);
   }
 
   /** Calls `listener` for every event of the subject; returns the unsubscriber. */
@@ -142,6 +156,7 @@ export class EngineEvents {
     const cancel = every(clock, REFRESH_MS, () => this.#notifyAll());
     try {
       this.#connected = true;
+      this.#connections++;
       this.#failure = "";
       this.#notifyAll();
       for (const listener of this.#onConnected) listener();
@@ -156,6 +171,7 @@ export class EngineEvents {
       cancel();
       release();
       stream.destroy();
+      for (const listener of this.#onInterrupted) listener();
     }
   }
 

@@ -15,8 +15,8 @@ const SURVIVAL_MS = 5_000;
 export interface WatchedContainer {
   readonly taskId: string;
   readonly pid: number;
-  /** Name or number; empty for the default. */
-  readonly stopSignal: string;
+  /** See {@link fatalSignals}. */
+  readonly fatal: ReadonlySet<string>;
   readonly graceMs: number;
   /** Asks the engine. False if it does not answer. */
   readonly isRunning: () => Promise<boolean>;
@@ -27,16 +27,21 @@ function signalNumber(word: string): string {
   return String(constants.signals[name as NodeJS.Signals] ?? word);
 }
 
+/** The numbers of the signals with which the container is stopped or killed. */
+export function fatalSignals({ Config: config }: { readonly Config: object }): ReadonlySet<string> {
+  const { StopSignal: stopSignal = "" } = config as { readonly StopSignal?: string };
+  return new Set([signalNumber(stopSignal), signalNumber("KILL")]);
+}
+
 /**
  * Notices that a container is being stopped, without asking the engine: one that shuts down answers no requests while it
  * stops its containers. Calls `onChange` with the reason, and with an empty one if the container runs on after all.
  */
 export function watchOutsideStop(
-  { taskId, pid, stopSignal, graceMs, isRunning }: WatchedContainer,
+  { taskId, pid, fatal, graceMs, isRunning }: WatchedContainer,
   { events, clock }: { readonly events: EngineEvents; readonly clock: Clock },
   onChange: (reason: string) => void,
 ): Cancel {
-  const fatal = new Set([signalNumber(stopSignal), signalNumber("KILL")]);
   // Null if the engine's processes cannot be seen from here.
   const process = readStat(pid);
   let isOver = false;

@@ -44,6 +44,7 @@ const contextOf = (service: Service, now = NOW): ServiceContext => {
     heldBack: undefined,
     isGivenUp: (id: string) => isLost(node(id)),
     storedIn: () => [],
+    engineHolds: () => new Map(),
     ...noVolumes(service),
   };
 };

@@ -165,6 +165,7 @@ describe("slot table", () => {
             heldBack: undefined,
             isGivenUp: (id: string) => isLost(node(id)),
             storedIn: () => [],
+            engineHolds: () => new Map(),
             ...noVolumes(service),
           };
           planReplicated(ctx, slots, draft);

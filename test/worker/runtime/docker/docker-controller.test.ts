@@ -26,6 +26,10 @@ const task = make("Task", {
 const node = { nodeId: "n1", hostname: "host-a", architecture: "x86_64", os: "linux" };
 type Work = (signal: AbortSignal) => Promise<void>;
 const none = (): never => assert.fail("not asked for");
+const WORKING = {
+  health: { guard: (_: unknown, work: Work, signal: AbortSignal) => work(signal) } as never,
+  adoption: { untilDone: () => Promise.resolve() },
+};
 
 describe("a container's controller", () => {
   let directory: string;
@@ -44,6 +48,7 @@ describe("a container's controller", () => {
       remove: () => (deletions++ === 0 ? first : Promise.resolve()),
     };
     const modules: Partial<DockerModules> = {
+      ...WORKING,
       overlays: { release: () => Promise.resolve() } as unknown as OverlayNetworks,
       docker: { getContainer: () => container } as unknown as Docker,
       fileDir: new TaskFileDir(join(directory, "payloads")),
@@ -76,7 +81,7 @@ describe("a container's controller", () => {
     const modules: Partial<DockerModules> = {
       clock,
       tracer: { add: (span) => void spans.push(span) },
-      presence: { unlessLost: (work: Work, signal: AbortSignal) => work(signal) } as never,
+      ...WORKING,
       images: { ensure } as unknown as Images,
       creations: { run: () => Promise.resolve() } as unknown as Limit,
     };

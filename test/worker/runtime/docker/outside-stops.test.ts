@@ -6,6 +6,7 @@ import type {
   EventListener,
 } from "../../../../worker/runtime/docker/engine-events.ts";
 import {
+  fatalSignals,
   watchOutsideStop,
   type WatchedContainer,
 } from "../../../../worker/runtime/docker/outside-stops.ts";
@@ -27,7 +28,7 @@ function watch(more: Partial<WatchedContainer> = {}) {
   const container = {
     taskId: "t1",
     pid: process.pid,
-    stopSignal: "",
+    fatal: fatalSignals({ Config: {} }),
     graceMs: 10_000,
     isRunning: () => Promise.resolve(true),
     ...more,
@@ -47,7 +48,9 @@ function watch(more: Partial<WatchedContainer> = {}) {
 
 describe("a container that somebody else stops", () => {
   it("is noticed by its stop signal, and not by one that reloads it", () => {
-    const { reasons, signal } = watch({ stopSignal: "SIGQUIT" });
+    const { reasons, signal } = watch({
+      fatal: fatalSignals({ Config: { StopSignal: "SIGQUIT" } }),
+    });
     signal("1");
     signal("15");
     assert.deepEqual(reasons, []);

@@ -10,7 +10,7 @@ import type { FindUnneeded, ObtainImage } from "../../node-data.ts";
 import { engineCall, fromEngine } from "../engine-client.ts";
 import type { ImageRecords } from "./image-records.ts";
 import { isPinned, PullFailures } from "./pull-rules.ts";
-import { pullImage } from "./pull.ts";
+import { pullImage, type PullActivity } from "./pull.ts";
 
 export interface ImagesOptions {
   /** Whether a local image is used as it is, without asking the registry for a newer one. */
@@ -44,6 +44,7 @@ export class Images {
   /** Lookups of local images in progress. */
   readonly #looks = new Map<string, Promise<ImageInspectInfo>>();
   readonly #failures = new PullFailures();
+  readonly #activity: PullActivity = { atMs: 0 };
   /** Undefined while the node has no session. */
   #peers: ObtainImage | undefined;
   #findUnneeded: FindUnneeded | undefined;
@@ -181,7 +182,7 @@ export class Images {
     try {
       const list = await engineCall(() => docker.listImages(), signal);
       const before = new Set(list.map(({ Id }) => Id));
-      await pullImage(image, auth, this.#modules, signal);
+      await pullImage(image, auth, this.#modules, signal, this.#activity);
       this.#failures.succeeded(key);
       const id = await this.#find(image, signal);
       // An image that was there before belongs to the node's operator.

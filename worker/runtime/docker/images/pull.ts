@@ -2,16 +2,30 @@ import type { Readable } from "node:stream";
 import type Docker from "dockerode";
 import type { AuthConfig } from "dockerode";
 import { linked, onAbort } from "../../../../lib/abort.ts";
-import type { Clock } from "../../../../lib/clock.ts";
+import { every, type Clock } from "../../../../lib/clock.ts";
 import { SwarmError } from "../../../../lib/errors.ts";
+import { Interruption } from "../../../../proto/generated.ts";
+import { interrupted } from "../../interruption.ts";
 import { fromEngine } from "../engine-client.ts";
 
 /** Longest time without progress before a pull fails. */
-const STALL_LIMIT_MS = 300_000;
+export const STALL_LIMIT_MS = 120_000;
+/** The same while a layer is being unpacked, which ends with a long wait for the disk. */
+const UNPACK_LIMIT_MS = 300_000;
+const CHECK_PERIOD_MS = 5_000;
 
 /** One line of the engine's progress report. */
 interface Progress {
   readonly error?: string;
+  /** The layer. */
+  readonly id?: string;
+  readonly status?: string;
+  readonly progressDetail?: { readonly current?: number };
+}
+
+/** When any pull of an engine last made progress, monotonic. A layer may be queued behind those of other pulls. */
+export interface PullActivity {
+  atMs: number;
 }
 
 /** Credentials as base64url JSON, in the format of X-Registry-Auth. */
@@ -26,22 +40,21 @@ function authOf(registryAuth: string): AuthConfig | undefined {
 }
 
 /** Reads the report to its end; throws an error that it contains. */
-async function readReport(stream: Readable, onProgress: () => void): Promise<void> {
+async function readReport(stream: Readable, onLine: (line: Progress) => void): Promise<void> {
+  const take = (line: string): void => {
+    if (line.trim() === "") return;
+    const progress = JSON.parse(line) as Progress;
+    if (progress.error) throw new SwarmError("not-found", progress.error);
+    onLine(progress);
+  };
   stream.setEncoding("utf8");
   let rest = "";
   for await (const chunk of stream) {
-    onProgress();
     const lines = (rest + String(chunk)).split("\n");
     rest = lines.pop() ?? "";
-    for (const line of lines) check(line);
+    lines.forEach(take);
   }
-  check(rest);
-}
-
-function check(line: string): void {
-  if (line.trim() === "") return;
-  const { error } = JSON.parse(line) as Progress;
-  if (error) throw new SwarmError("not-found", error);
+  take(rest);
 }
 
 /**
@@ -53,21 +66,34 @@ export async function pullImage(
   registryAuth: string,
   { docker, clock }: { readonly docker: Docker; readonly clock: Clock },
   signal: AbortSignal,
+  activity: PullActivity = { atMs: 0 },
 ): Promise<void> {
   using link = linked(signal);
-  const late = new SwarmError("deadline", `no progress for ${STALL_LIMIT_MS / 1_000} s`);
-  const arm = (): (() => void) => clock.after(STALL_LIMIT_MS, () => link.abort(late));
-  let disarm = arm();
+  /** The last line of each layer. With the containerd image store, the engine repeats it while nothing happens. */
+  const layers = new Map<string, string>();
+  let ownAtMs = clock.monotonic();
+  const onLine = ({ id = "", status = "", progressDetail }: Progress): void => {
+    const line = `${status} ${progressDetail?.current ?? ""}`;
+    if (layers.get(id) === line) return;
+    layers.set(id, line);
+    activity.atMs = ownAtMs = clock.monotonic();
+  };
+  const disarm = every(clock, CHECK_PERIOD_MS, () => {
+    const has = (status: RegExp): boolean => [...layers.values()].some((one) => status.test(one));
+    const sinceMs = has(/^(?:Waiting|Pulling fs layer)/)
+      ? Math.max(ownAtMs, activity.atMs)
+      : ownAtMs;
+    const limitMs = has(/^Extracting/) ? UNPACK_LIMIT_MS : STALL_LIMIT_MS;
+    if (clock.monotonic() - sinceMs >= limitMs)
+      link.abort(interrupted(Interruption.STALLED, `no progress for ${limitMs / 1_000} s`));
+  });
   try {
     const authconfig = authOf(registryAuth);
     const options = { abortSignal: link.signal, ...(authconfig && { authconfig }) };
     const stream = (await docker.pull(image, options)) as Readable;
     const release = onAbort(link.signal, () => stream.destroy());
     try {
-      await readReport(stream, () => {
-        disarm();
-        disarm = arm();
-      });
+      await readReport(stream, onLine);
       link.signal.throwIfAborted();
     } finally {
       release();
@@ -84,5 +110,5 @@ export async function pullImage(
 function refused(image: string, cause: SwarmError): SwarmError {
   if (cause.code === "unavailable" || cause.code === "invalid") return cause;
   const message = `No such image: ${image} (pulling it failed: ${cause.message})`;
-  return new SwarmError("not-found", message, { cause });
+  return new SwarmError("not-found", message, { cause, details: cause.details });
 }

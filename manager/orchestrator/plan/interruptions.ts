@@ -1,0 +1,27 @@
+/** When a task is replaced that its node has ended. */
+import { BRAKE_STEP_MS } from "../../../lib/brake.ts";
+import { hasEngineFailed } from "../../../model/conditions.ts";
+import { endOfWait } from "../../../model/end-of-wait.ts";
+import { graceOf, gracesOf } from "../../../model/graces.ts";
+import { isVacated, stateSince } from "../../../model/task-state.ts";
+import { Interruption, type Task } from "../../../proto/generated.ts";
+import { isAbandoned, type ServiceContext } from "./service-context.ts";
+
+/** The least wait. Meanwhile the node's conditions arrive, which it sends separately. */
+export const INTERRUPTION_WAIT_MS = 2_000;
+
+/**
+ * When to replace an ended task, or else to look at it again; 0 = now. While the engine of its node does not work, the
+ * task waits as it would for a silent node.
+ */
+export function replaceableAt(ctx: ServiceContext, task: Task): number {
+  if ((task.status?.interruption ?? Interruption.NONE) === Interruption.NONE) return 0;
+  const host = ctx.node(task.nodeId);
+  if (isVacated(host) || isAbandoned(ctx, task)) return 0;
+  const after = (ms: number): number => endOfWait(stateSince(task), ms, ctx.now);
+  if (!hasEngineFailed(host)) return after(INTERRUPTION_WAIT_MS);
+  const graceMs = graceOf({ service: ctx.service, spec: task.spec }, gracesOf(ctx.cluster));
+  const waitMs = Math.max(graceMs, ctx.engineHolds().get(task.nodeId) ?? 0);
+  // Other nodes may recover, which releases the brake.
+  return Math.min(waitMs === Infinity ? waitMs : after(waitMs), ctx.now + BRAKE_STEP_MS);
+}

@@ -1,0 +1,103 @@
+/** Looks at the machine's disks and memory. */
+import { access, constants, readFile, realpath, stat, statfs } from "node:fs/promises";
+import { dirname } from "node:path";
+import { abortable } from "../../lib/abort.ts";
+import { sleep, type Clock } from "../../lib/clock.ts";
+import { isErrnoException } from "../../lib/errno.ts";
+import { messageOf } from "../../lib/errors.ts";
+import type { Observation } from "./damper.ts";
+import type { NodeConditions } from "./node-conditions.ts";
+import { diskPressure, memoryPressure, type DiskState, type Supply } from "./pressure.ts";
+
+/** Interval between two looks. */
+const PERIOD_MS = 5_000;
+
+/** A file system that does not answer for so long has failed. */
+const DISK_TIMEOUT_MS = 30_000;
+
+/** What can be read of a machine. */
+export interface Machine {
+  /** The file system of a directory. Rejects with the system's error, `EROFS` if it is read-only. */
+  disk(path: string): Promise<DiskState>;
+  /** Undefined if it is not known. */
+  memory(): Promise<Supply | undefined>;
+}
+
+async function mountPointOf(path: string): Promise<string> {
+  let point = await realpath(path);
+  const { dev } = await stat(point);
+  while (point !== "/" && (await stat(dirname(point))).dev === dev) point = dirname(point);
+  return point;
+}
+
+/** The machine on which this process runs. */
+export const thisMachine: Machine = {
+  async disk(path) {
+    const { bavail, bfree, blocks, bsize, ffree, files } = await statfs(path);
+    await access(path, constants.W_OK).catch((error: unknown) => {
+      // The engine may write where this process may not.
+      if (isErrnoException(error, "EROFS")) throw error;
+    });
+    return {
+      mountPoint: await mountPointOf(path),
+      bytes: { free: bavail * bsize, total: (blocks - bfree + bavail) * bsize },
+      inodes: { free: ffree, total: files },
+    };
+  },
+  async memory() {
+    const text = await readFile("/proc/meminfo", "latin1").catch(() => "");
+    const bytes = (name: string): number =>
+      Number(new RegExp(`^${name}:\\s+(\\d+) kB`, "m").exec(text)?.[1]) * 1024;
+    const supply = { free: bytes("MemAvailable"), total: bytes("MemTotal") };
+    return Number.isNaN(supply.free + supply.total) ? undefined : supply;
+  },
+};
+
+export interface WatchMachineModules {
+  readonly machine: Machine;
+  readonly conditions: Pick<NodeConditions, "observe">;
+  readonly clock: Clock;
+  /** The directories to look at, in groups. All but the first of a group are optional. */
+  readonly paths: () => readonly (readonly string[])[];
+}
+
+/** Reports what the machine is short of, until `signal` aborts. */
+export async function watchMachine(
+  { machine, conditions, clock, paths }: WatchMachineModules,
+  signal: AbortSignal,
+): Promise<void> {
+  let before: readonly Observation[] = [];
+  const look = async (path: string, isOptional: boolean): Promise<readonly Observation[]> => {
+    // The call is awaited all the same: each one that hangs would occupy a thread.
+    const cancel = clock.after(DISK_TIMEOUT_MS, () => {
+      const hung = { reason: "disk-failing", subject: path, detail: "it does not answer" } as const;
+      conditions.observe("machine", [...before, hung]);
+    });
+    try {
+      return diskPressure(await abortable(machine.disk(path), signal), before);
+    } catch (error) {
+      signal.throwIfAborted();
+      const found = { subject: path, detail: messageOf(error) };
+      if (isErrnoException(error, "EROFS", "EIO")) return [{ reason: "disk-failing", ...found }];
+      return isOptional ? [] : [{ reason: "disk-unknown", ...found }];
+    } finally {
+      cancel();
+    }
+  };
+  for (;;) {
+    const found: Observation[] = [];
+    for (const group of paths()) {
+      for (const [at, path] of group.entries()) {
+        const more = await look(path, at > 0);
+        found.push(...more);
+        // The directories below it would only say the same.
+        if (at === 0 && more.some(({ reason }) => /^disk-(failing|unknown)$/.test(reason))) break;
+      }
+    }
+    const memory = await machine.memory();
+    signal.throwIfAborted();
+    before = [...found, ...(memory ? memoryPressure(memory, before) : [])];
+    conditions.observe("machine", before);
+    await sleep(clock, PERIOD_MS, signal);
+  }
+}

@@ -1,0 +1,18 @@
+/** Errors that end a task although its program is not at fault. */
+import { isSwarmError, SwarmError, type ErrorCode } from "../../lib/errors.ts";
+import { Interruption } from "../../proto/generated.ts";
+
+/** An error that says why the task cannot go on here. With a code that is retried, it ends only a task that does not run yet. */
+export function interrupted(
+  kind: Interruption,
+  message: string,
+  code: ErrorCode = "failed-precondition",
+): SwarmError {
+  return new SwarmError(code, message, { details: { interruption: String(kind) } });
+}
+
+/** What {@link interrupted} has put into the error; NONE for any other. */
+export function interruptionOf(error: unknown): Interruption {
+  const kind = isSwarmError(error) ? error.details["interruption"] : undefined;
+  return kind === undefined ? Interruption.NONE : (Number(kind) as Interruption);
+}
