@@ -17,7 +17,9 @@ interface Advice {
 }
 
 const START_ENGINE = "systemctl reset-failed docker; systemctl restart docker";
-const RESTART_ENGINE = "systemctl restart containerd docker";
+/** A daemon that hangs would keep systemd waiting for 90 s. */
+const RESTART_ENGINE =
+  "systemctl kill --kill-who=main --signal=KILL containerd docker; systemctl restart containerd docker";
 const SHOW_ENGINE_LOG = "journalctl --unit docker --lines 20";
 const largest = (path: string): string => `du -xh --max-depth=2 ${path} | sort -h | tail`;
 const mostFiles = (path: string): string => `du -x --inodes --max-depth=2 ${path} | sort -n | tail`;

@@ -145,8 +145,8 @@ export class Machine {
     return out.trimEnd();
   }
 
-  /** Switches it on; resolves when its engine answers. */
-  async boot(): Promise<void> {
+  /** Switches it on; resolves when its engine answers, unless that is not expected to start. */
+  async boot({ needsEngine = true } = {}): Promise<void> {
     if (this.#nspawn) await this.#lan.replug(this.index);
     const env = { PATH: process.env["PATH"], ...NSPAWN_ENVIRONMENT };
     const nspawn = this.#spawn(this.#cgroup.command(...this.#nspawnCommand()), "console", env);
@@ -159,7 +159,7 @@ export class Machine {
     };
     this.#init = await eventually(`systemd runs on ${this.name}`, findInit, ANSWER_MS);
     fs.symlinkSync(`/proc/${this.#init}/root`, path.join(this.#dir, "live"));
-    await this.run("systemctl start multi-user.target docker");
+    await this.run(`systemctl start multi-user.target ${needsEngine ? "docker" : ""}`);
     const follow = ["journalctl", "--follow", "--lines=all", "--output=with-unit"];
     this.#journalReader = this.#spawn(this.command(...follow), "journal", process.env);
   }

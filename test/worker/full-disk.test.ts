@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { systemClock, type Clock } from "../../lib/clock.ts";
 import { SwarmError } from "../../lib/errors.ts";
 import { silentLog } from "../../lib/log.ts";
-import { TaskState, type Task } from "../../proto/generated.ts";
+import { Interruption, TaskState, type Task } from "../../proto/generated.ts";
 import { openTaskStore, type TaskChange, type TaskStore } from "../../worker/agent/task-store.ts";
 import { Worker } from "../../worker/worker.ts";
 import type { FakeDispatcher } from "../fakes/dispatcher.ts";
@@ -13,11 +13,27 @@ import { eventually } from "./runtime/wait.ts";
 import { WorkerFixture } from "./worker-fixture.ts";
 
 const FULL = "the task store cannot be written: No space left on device";
-/** Shorter intervals between attempts to write than in production. */
+/** The timers for further attempts to write. They end only in {@link afterAttempts}. */
+const attempts = new Set<() => void>();
 const clock: Clock = {
   ...systemClock,
-  after: (ms, fire) => systemClock.after(ms === 5_000 ? 10 : ms, fire),
+  after: (ms, fire) => {
+    if (ms !== 5_000) return systemClock.after(ms, fire);
+    attempts.add(fire);
+    return () => void attempts.delete(fire);
+  },
 };
+
+/** Lets attempts follow each other until `holds`. */
+function afterAttempts(holds: () => boolean): Promise<unknown> {
+  return eventually(() => {
+    if (holds()) return true;
+    const due = [...attempts];
+    attempts.clear();
+    for (const fire of due) fire();
+    return false;
+  });
+}
 
 const task = (id: string, desiredState: TaskState = TaskState.RUNNING): Task =>
   processTask(id, { command: ["true"] }, { desiredState });
@@ -70,7 +86,7 @@ describe("a worker whose disk is full", () => {
     leader.assign(task("new"));
     await eventually(() => leader.descriptions.at(-1)?.diskTrouble === FULL);
     disk.isFull = false;
-    await eventually(() => leader.descriptions.at(-1)?.diskTrouble === "");
+    await afterAttempts(() => leader.descriptions.at(-1)?.diskTrouble === "");
   });
 
   it("keeps its session, and tells how its tasks end", async () => {
@@ -87,8 +103,16 @@ describe("a worker whose disk is full", () => {
     assert.equal(leader.state("new"), TaskState.ASSIGNED);
     assert.ok(!machine.steps.includes("prepare new"));
     disk.isFull = false;
-    await reaches("new", TaskState.RUNNING);
+    await afterAttempts(() => leader.state("new") === TaskState.RUNNING);
     assert.equal(leader.statuses.get("new")?.err, "");
+  });
+
+  it("gives a new task up if there is still no room after some attempts", async () => {
+    leader.assign(task("new"));
+    await afterAttempts(() => leader.state("new") === TaskState.SHUTDOWN);
+    const { interruption, err } = leader.statuses.get("new") ?? {};
+    assert.deepEqual([interruption, err], [Interruption.NODE, FULL]);
+    assert.ok(!machine.steps.includes("prepare new"));
   });
 
   it("still stops and removes what it is told to", async () => {
@@ -103,7 +127,7 @@ describe("a worker whose disk is full", () => {
     leader.assign(task("new"), task("other"));
     await eventually(() => leader.statuses.get("other")?.err === FULL);
     leader.want("new", TaskState.SHUTDOWN);
-    await reaches("new", TaskState.SHUTDOWN);
+    await afterAttempts(() => leader.state("new") === TaskState.SHUTDOWN);
     leader.unassign("other");
     disk.isFull = false;
     leader.assign(task("last"));

@@ -202,7 +202,8 @@ export class EngineHealth implements RuntimeHealth {
     const silentMs = clock.monotonic() - (this.#silentSince ?? Infinity);
     // With socket activation, systemd accepts the connections of an engine that is down.
     const hasClosed = this.#refusal !== "" || (events.connections > 0 && !events.connected);
-    const isDown = silentMs >= DOWN_MS && hasClosed;
+    const wasDown = this.#trouble?.reason === "engine-down";
+    const isDown = silentMs >= DOWN_MS && (hasClosed || wasDown);
     if (isDown) return { reason: "engine-down", detail: this.#refusal || "it does not answer" };
     if (this.#failedPings >= HUNG_PINGS && !hasClosed)
       return {
