@@ -242,3 +242,34 @@ describe("the checks of nodes and managers", () => {
     ]);
   });
 });
+
+describe("the check of conditions", () => {
+  const down = { Type: "Runtime", Status: "failing", Reason: "engine-down" } as const;
+  const withConditions = (name: string, Conditions: Node["Status"]["Conditions"]): Node => ({
+    ...node(name),
+    Status: { State: "ready", Conditions },
+  });
+
+  it("names the node, the path and the command to run there", () => {
+    const full = {
+      Type: "Disk",
+      Status: "failing",
+      Reason: "disk-full",
+      Subject: "/my data",
+      Detail: "0B free",
+    } as const;
+    const { steps, text } = found({ nodes: [...WELL.nodes!, withConditions("w1", [full])] });
+    assert.deepEqual(steps, [
+      "broken: on host-w1: du -xh --max-depth=2 '/my data' | sort -h | tail",
+    ]);
+    assert.equal(text, "on node host-w1, a disk is full (/my data): 0B free; it gets no new tasks");
+  });
+
+  it("believes this node rather than the managers, and knows of the brake", () => {
+    const codes = (facts: Partial<Facts>) =>
+      diagnose({ ...WELL, ...facts }).Findings.map(({ Code }) => Code);
+    assert.deepEqual(codes({ host: { ...WELL.host!, Conditions: [down] } }), ["engine-down"]);
+    const nodes = ["m1", "m2", "m3"].map((name) => withConditions(name, [down]));
+    assert.equal(codes({ nodes })[0], "many-engines-failed");
+  });
+});

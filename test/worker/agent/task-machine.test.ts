@@ -1,14 +1,18 @@
 import assert from "node:assert/strict";
 import fc from "fast-check";
 import { SwarmError } from "../../../lib/errors.ts";
-import { TaskState } from "../../../proto/generated.ts";
+import { make } from "../../../proto/codec.ts";
+import { Interruption, RestartPolicyCondition, TaskState } from "../../../proto/generated.ts";
 import {
+  asEndOf,
   exited,
   failed,
   isClearable,
   nextStep,
+  STALL_MS,
   succeeded,
 } from "../../../worker/agent/task-machine.ts";
+import { interrupted } from "../../../worker/runtime/interruption.ts";
 
 /** Follows a task whose every step succeeds; returns the status messages. */
 function follow(start: TaskState, desired: TaskState): { state: TaskState; messages: string[] } {
@@ -112,5 +116,31 @@ describe("task machine", () => {
     const unhealthy = exited({ code: 0, error: "unhealthy container" });
     assert.equal(unhealthy.state, TaskState.FAILED);
     assert.equal(unhealthy.err, "task: non-zero exit (0): unhealthy container");
+  });
+});
+
+describe("a task whose program is not at fault", () => {
+  const at = (state: TaskState) => ({ state, message: "", err: "" });
+  const later = new SwarmError("unavailable", "the volume is not published yet");
+
+  it("is given up if it makes no progress before it runs, and never while it runs", () => {
+    assert.equal(failed(at(TaskState.PREPARING), later, STALL_MS - 1).retry, true);
+    const { state, interruption } = failed(at(TaskState.PREPARING), later, STALL_MS);
+    assert.deepEqual([state, interruption], [TaskState.REJECTED, Interruption.STALLED]);
+    const late = interrupted(Interruption.STALLED, "no answer", "deadline");
+    assert.equal(failed(at(TaskState.STARTING), late).state, TaskState.FAILED);
+    assert.equal(failed(at(TaskState.RUNNING), late, STALL_MS).retry, true);
+  });
+
+  it("has not failed if its node has ended it, unless it is a job that must not run twice", () => {
+    const to = failed(at(TaskState.RUNNING), interrupted(Interruption.NODE, "stopped"));
+    const spec = make("TaskSpec", {
+      restart: make("RestartPolicy", { condition: RestartPolicyCondition.NONE }),
+    });
+    const end = (desiredState: TaskState, from: TaskState) =>
+      asEndOf(make("Task", { spec, desiredState }), from, to).state;
+    assert.equal(end(TaskState.RUNNING, TaskState.RUNNING), TaskState.SHUTDOWN);
+    assert.equal(end(TaskState.COMPLETE, TaskState.PREPARING), TaskState.SHUTDOWN);
+    assert.equal(end(TaskState.COMPLETE, TaskState.RUNNING), TaskState.FAILED);
   });
 });
