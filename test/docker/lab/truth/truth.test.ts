@@ -93,6 +93,9 @@ describe("what Skep reports after a fault of a machine", function () {
     return out + err;
   }
 
+  // A fault that is not repaired would spoil the rows after it.
+  this.bail(true);
+
   for (const fault of ROWS)
     it(`${fault.name}: true within ${fault.within} s`, async () => {
       await act(fault.prepare);
