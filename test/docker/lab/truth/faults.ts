@@ -36,7 +36,7 @@ const signal = (name: string, unit: string): string =>
   `kill -${name} $(systemctl show --value --property MainPID ${unit})`;
 /** Leaves so many KiB on the disk. */
 const fill = (leftKiB: number): string =>
-  `mkdir -p /var/lib/hog; fallocate -l $(($(df --output=avail /var/lib/docker | tail -1) - ${leftKiB}))K /var/lib/hog/file`;
+  `mkdir -p /var/lib/docker/hog; fallocate -l $(($(df --output=avail /var/lib/docker | tail -1) - ${leftKiB}))K /var/lib/docker/hog/file`;
 const w1 = (lab: Lab) => lab.member("w1");
 
 export const FAULTS: readonly Fault[] = [
@@ -59,7 +59,7 @@ export const FAULTS: readonly Fault[] = [
     replica: "stays",
     finding: "disk-full",
     shows: /hog/,
-    remove: "rm -r /var/lib/hog",
+    remove: "rm -r /var/lib/docker/hog",
     isInGate: true,
   },
   { name: "dockerd is killed", cause: signal("KILL", "docker"), within: 45 },
@@ -133,7 +133,7 @@ export const FAULTS: readonly Fault[] = [
     replica: "stays",
     finding: "disk-pressure",
     shows: /hog/,
-    remove: "rm -r /var/lib/hog",
+    remove: "rm -r /var/lib/docker/hog",
   },
   {
     name: "the disk of the volumes has no inodes left",

@@ -65,12 +65,12 @@ describe("what Skep reports after a fault of a machine", function () {
     await until("all services work", isWhole);
   }
 
-  /** Asserts what must hold during the fault; returns its finding. */
+  /** Asserts what must hold during the fault; returns the findings with its code. */
   async function truth({
     finding: code,
     replica,
     needsNewTask,
-  }: Fault): Promise<Finding | undefined> {
+  }: Fault): Promise<readonly Finding[]> {
     const { agent: _, ...counts } = await trueCounts();
     assert.deepEqual(counts, { solo: 1, web: WEB_REPLICAS, ...(needsNewTask && { fresh: 2 }) });
     const place = (await serversOn(lab.member("w1").host, "solo")) === 1 ? "stays" : "moves";
@@ -80,8 +80,8 @@ describe("what Skep reports after a fault of a machine", function () {
     const aboutNodes = all.filter(({ Subject }) => Subject.Kind === "node");
     const named = new Set(aboutNodes.map(({ Subject }) => Subject.Name));
     assert.deepEqual([...named], code ? ["w1"] : [], JSON.stringify(all));
-    const found = aboutNodes.find(({ Code }) => Code === code);
-    assert.equal(found?.Code, code, JSON.stringify(all));
+    const found = aboutNodes.filter(({ Code }) => Code === code);
+    assert.equal(found[0]?.Code, code, JSON.stringify(all));
     return found;
   }
 
@@ -103,10 +103,10 @@ describe("what Skep reports after a fault of a machine", function () {
       await act(fault.cause);
       const begunAt = performance.now();
       if (fault.needsNewTask) await create("fresh", "--replicas 2 --restart-condition none");
-      const look = async () => ({ finding: await truth(fault) });
-      const { finding } = await until("Skep reports the truth", look, fault.within * 1_000);
+      const found = await until("Skep reports the truth", () => truth(fault), fault.within * 1_000);
       process.stdout.write(`      ${((performance.now() - begunAt) / 1_000).toFixed(0)} s\n`);
-      assert.match(finding ? await follow(finding) : "", fault.shows ?? /^/);
+      const outputs = await Promise.all(found.map(follow));
+      assert.match(outputs.join(""), fault.shows ?? /^/);
       await act(fault.remove);
       await until("the repair has left no finding", isWhole, REPAIRED_MS);
       await act(fault.cleanUp);
