@@ -1,7 +1,7 @@
 import type Docker from "dockerode";
 import type { ContainerCreateOptions } from "dockerode";
 import { abortable } from "../../../lib/abort.ts";
-import { isSwarmError } from "../../../lib/errors.ts";
+import { isRetryable, isSwarmError } from "../../../lib/errors.ts";
 import type { Logger } from "../../../lib/log.ts";
 import { NODE_ID_LABEL } from "./container-config.ts";
 import { engineCall } from "./engine-client.ts";
@@ -79,7 +79,7 @@ export class LogLimit {
       return await abortable(probe, signal);
     } catch (error) {
       if (this.#defaults === probe) this.#defaults = undefined;
-      if (signal.aborted || !isSwarmError(error) || error.code === "unavailable") throw error;
+      if (signal.aborted || !isSwarmError(error) || isRetryable(error)) throw error;
       log.warn({ err: error }, "the engine's log options are unknown: a task's log is not limited");
       return null;
     }

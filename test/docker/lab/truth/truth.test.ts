@@ -10,6 +10,8 @@ import { answers, PORT, program, servers, serversOn } from "./observer.ts";
 const ROWS = FAULTS.filter(({ isInGate }) => isInGate || process.env["SKEP_FAULTS"] === "all");
 /** The time from a repair until no finding remains. */
 const REPAIRED_MS = 60_000;
+/** For how long the truth must hold. Some faults take a moment to show. */
+const LASTS_MS = 6_000;
 const WEB_REPLICAS = 2;
 
 describe("what Skep reports after a fault of a machine", function () {
@@ -103,8 +105,20 @@ describe("what Skep reports after a fault of a machine", function () {
       await act(fault.cause);
       const begunAt = performance.now();
       if (fault.needsNewTask) await create("fresh", "--replicas 2 --restart-condition none");
-      const found = await until("Skep reports the truth", () => truth(fault), fault.within * 1_000);
-      process.stdout.write(`      ${((performance.now() - begunAt) / 1_000).toFixed(0)} s\n`);
+      const lasting = async () => {
+        const seconds = (performance.now() - begunAt) / 1_000;
+        let found = await truth(fault);
+        for (const endsAt = performance.now() + LASTS_MS; performance.now() < endsAt;)
+          found = await truth(fault);
+        return { found, seconds };
+      };
+      const { found, seconds } = await until(
+        "Skep reports the truth",
+        lasting,
+        fault.within * 1_000 + LASTS_MS,
+      );
+      process.stdout.write(`      ${seconds.toFixed(0)} s\n`);
+      assert.ok(seconds <= fault.within);
       const outputs = await Promise.all(found.map(follow));
       assert.match(outputs.join(""), fault.shows ?? /^/);
       await act(fault.remove);
