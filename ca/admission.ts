@@ -26,11 +26,18 @@ interface Asker {
   readonly now: number;
 }
 
+/** The clocks of two managers may differ by this much without making a short-lived token invalid. */
+const AHEAD_MS_MAX = 60_000;
+
 /** Why a token admits no more nodes; undefined while it still does. */
-export function spentBy({ spec, uses }: JoinToken, now: number): string | undefined {
+export function spentBy({ spec, uses, meta }: JoinToken, now: number): string | undefined {
   const { expiresAtMs = 0, usesMax = 0 } = spec ?? {};
   if (expiresAtMs !== 0 && now >= expiresAtMs)
     return `expired at ${new Date(expiresAtMs).toISOString()}`;
+  // Otherwise a token for an hour, made while a clock was a year ahead, would be valid for a year.
+  const createdAtMs = meta?.createdAtMs ?? 0;
+  if (expiresAtMs !== 0 && createdAtMs - now > Math.max(expiresAtMs - createdAtMs, AHEAD_MS_MAX))
+    return `was created at ${new Date(createdAtMs).toISOString()}, which is in the future by the leader's clock`;
   return usesMax !== 0 && uses >= usesMax
     ? `has admitted ${uses} of ${usesMax} nodes already`
     : undefined;

@@ -1,4 +1,5 @@
 import { setTimeout as nodeSetTimeout } from "node:timers";
+import type { Reading } from "./timeline.ts";
 
 /** Cancels a timer. Does nothing if it has fired or was cancelled before. */
 export type Cancel = () => void;
@@ -53,6 +54,11 @@ const turns: (() => void)[] = [];
 function nextTurn(): void {
   turns.shift()?.();
   if (turns.length > 0) setImmediate(nextTurn);
+}
+
+/** Reads both clocks. */
+export function readClocks(clock: Pick<Clock, "now" | "monotonic">): Reading {
+  return { nowMs: clock.now(), monotonicMs: clock.monotonic() };
 }
 
 /** Maximum wait for a point in time before the clock is checked again. */

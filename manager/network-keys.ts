@@ -3,7 +3,7 @@ import type { Random } from "../lib/random.ts";
 import { KEY_PERIOD_MS, untilNextKey, withKey } from "../model/network-keys.ts";
 import { isEncrypted, isOverlay } from "../model/overlay.ts";
 import { make } from "../proto/codec.ts";
-import type { Cluster } from "../proto/generated.ts";
+import type { Cluster, EncryptionKey } from "../proto/generated.ts";
 import { decidedBy } from "./store/asker.ts";
 import { runController, type Controller } from "./store/controller.ts";
 import type { Store } from "./store/store.ts";
@@ -23,6 +23,8 @@ class NetworkKeys implements Controller {
   readonly name = "network keys";
   readonly kinds = ["cluster", "network"] as const;
   readonly #modules: NetworkKeysModules;
+  /** The newest key, and the monotonic time at which the next is due. Its own time is ahead if a clock ever was. */
+  #newest: { readonly lamportTime: number; readonly untilMs: number } | undefined;
 
   constructor(modules: NetworkKeysModules) {
     this.#modules = modules;
@@ -33,13 +35,13 @@ class NetworkKeys implements Controller {
   mark(): void {}
 
   async act(signal: AbortSignal): Promise<number | undefined> {
-    const { store, clock } = this.#modules;
+    const { store } = this.#modules;
     const [cluster] = store.view.cluster.all();
     if (!cluster) return undefined;
     const isNeeded = hasEncrypted(store.view);
     const { networkBootstrapKeys: keys } = cluster;
     if (!isNeeded && keys.length === 0) return undefined;
-    const waitMs = isNeeded ? untilNextKey(keys, clock.now()) : 0;
+    const waitMs = isNeeded ? this.#waitFor(keys) : 0;
     if (waitMs > 0) return waitMs;
     await store.update(
       (tx) => {
@@ -52,6 +54,18 @@ class NetworkKeys implements Controller {
       decidedBy("network keys", signal),
     );
     return isNeeded ? KEY_PERIOD_MS : undefined;
+  }
+
+  /** A key that was added in this term gets its full period, so that all nodes know it before it is used. */
+  #waitFor(keys: readonly EncryptionKey[]): number {
+    const { clock } = this.#modules;
+    const lamportTime = keys.at(-1)?.lamportTime ?? 0;
+    if (this.#newest?.lamportTime !== lamportTime) {
+      const waitMs =
+        this.#newest && keys.length > 0 ? KEY_PERIOD_MS : untilNextKey(keys, clock.now());
+      this.#newest = { lamportTime, untilMs: clock.monotonic() + waitMs };
+    }
+    return this.#newest.untilMs - clock.monotonic();
   }
 
   #withNext(cluster: Cluster): Cluster {

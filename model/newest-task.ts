@@ -1,5 +1,10 @@
 import type { Task } from "../proto/generated.ts";
 
+/** Sorts the tasks of a slot in the order of their creation, also if the clock was set back in between. */
+export function orderOf({ meta, orderMs }: Task): number {
+  return meta ? Math.max(meta.createdAtMs, orderMs) : Infinity;
+}
+
 /** The task created last among those of `tasks` that `accepts` returns true for. */
 export function newestOf(
   tasks: readonly Task[],
@@ -11,7 +16,7 @@ export function newestOf(
 }
 
 function isNewer(a: Task, b: Task): boolean {
-  const [madeA, madeB] = [a.meta?.createdAtMs ?? Infinity, b.meta?.createdAtMs ?? Infinity];
+  const [madeA, madeB] = [orderOf(a), orderOf(b)];
   if (madeA !== madeB) return madeA > madeB;
   const [restartsA, restartsB] = [a.origin?.restarts ?? 0, b.origin?.restarts ?? 0];
   return restartsA === restartsB ? a.id > b.id : restartsA > restartsB;

@@ -108,8 +108,10 @@ export class BackupSchedule {
         log.error({ dir: this.#options.dir, err: error }, "backup failed");
         nextMs = clock.now() + Math.min(RETRY_MS, this.#options.everyMs);
       }
+      // A clock that is set back does not prolong the wait.
+      const untilMs = clock.monotonic() + nextMs - clock.now();
       do await sleep(clock, lookIn(clock, nextMs), signal).catch(() => {});
-      while (!signal.aborted && clock.now() < nextMs);
+      while (!signal.aborted && clock.now() < nextMs && clock.monotonic() < untilMs);
     }
   }
 

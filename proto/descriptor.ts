@@ -3831,6 +3831,10 @@ export const descriptor = JSON.parse(`{
         "volumeWait": {
          "type": "VolumeWait",
          "id": 241
+        },
+        "orderMs": {
+         "type": "int64",
+         "id": 340
         }
        }
       },

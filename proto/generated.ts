@@ -1925,6 +1925,8 @@ export interface Task {
   readonly volumeUse: VolumeUse;
   /** Why no node may take it. Written only by the orchestrator, when it creates the task. */
   readonly volumeWait: VolumeWait;
+  /** Takes the place of its time of creation in the order of its slot. Only set if an earlier task there has a later time, because a clock was ahead. Written only by the orchestrator, when it creates the task. */
+  readonly orderMs: number;
 }
 
 /** A replica whose data is in a copy of a volume. */

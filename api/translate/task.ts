@@ -41,6 +41,7 @@ export function taskJson(task: Task, networks: ReadonlyMap<string, Network>): Js
   return {
     ID: task.id,
     ...metaJson(task.meta),
+    OrderedAt: task.orderMs === 0 ? undefined : timeText(task.orderMs),
     ...annotationsJson(task.annotations),
     Labels: { ...task.annotations?.labels, ...taskExtensionLabels(task) },
     Spec: task.spec ? taskSpecJson(task.spec) : {},

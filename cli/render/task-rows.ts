@@ -54,7 +54,11 @@ export interface TaskView {
 export function taskRows(tasks: readonly Task[], view: TaskView): readonly Row[] {
   const named = tasks
     .map((task) => ({ task, name: taskName(task, view) }))
-    .toSorted((a, b) => byName(a.name, b.name) || byTime(b.task.CreatedAt, a.task.CreatedAt));
+    .toSorted(
+      (a, b) =>
+        byName(a.name, b.name) ||
+        byTime(b.task.OrderedAt ?? b.task.CreatedAt, a.task.OrderedAt ?? a.task.CreatedAt),
+    );
   return named.map(({ task, name }, index) => ({
     [OBJECT]: task,
     ID: view.noTrunc ? task.ID : shortId(task.ID),

@@ -36,7 +36,7 @@ async function newestAt(api: Api, name: string): Promise<Task | undefined> {
     const { ID } = await api.request<Service>({ method: "GET", path });
     return (await tasksOf(api, ID))
       .filter((task) => placeOf(task) === place)
-      .toSorted((a, b) => byTime(b.CreatedAt, a.CreatedAt))[0];
+      .toSorted((a, b) => byTime(b.OrderedAt ?? b.CreatedAt, a.OrderedAt ?? a.CreatedAt))[0];
   } catch (error) {
     if (isSwarmError(error, "not-found")) return undefined;
     throw error;

@@ -14,7 +14,7 @@ export type Failures = ReadonlyMap<string, Failure>;
 
 /** Milliseconds since the epoch. */
 export function createdAt(task: Task): number {
-  return Date.parse(task.CreatedAt);
+  return Date.parse(task.OrderedAt ?? task.CreatedAt);
 }
 
 function hasFailed({ Status: { State } }: Task): boolean {

@@ -76,7 +76,7 @@ export function reasonOf({ Status }: Task): string {
   return (Status.Err || "").trim();
 }
 
-const created = ({ CreatedAt }: Task): number => Date.parse(CreatedAt);
+const created = ({ CreatedAt, OrderedAt }: Task): number => Date.parse(OrderedAt ?? CreatedAt);
 
 function tasksBy(
   tasks: readonly Task[],

@@ -147,6 +147,8 @@ export interface Task {
     readonly ContainerStatus?: { readonly ContainerID?: string; readonly ExitCode?: number };
     readonly PortStatus?: { readonly Ports?: readonly Port[] | null };
   };
+  /** Replaces `CreatedAt` in the order of its slot, if an earlier task was created by a clock that was ahead. */
+  readonly OrderedAt?: string;
   /** Why it cannot start yet (docs/monitoring.md lists the reasons). */
   readonly Waiting?: string;
   readonly DesiredState: string;

@@ -77,7 +77,7 @@ class Allocator implements Controller {
     for (const service of view.service.all()) this.#markService(service);
     for (const task of view.task.all())
       if (this.#isUnallocated(task, view)) this.#tasks.add(task.id);
-    this.#reclaimAtMs = this.#modules.clock.now() + RECLAIM_PERIOD_MS;
+    this.#reclaimAtMs = this.#modules.clock.monotonic() + RECLAIM_PERIOD_MS;
   }
 
   mark(event: StoreEvent): void {
@@ -98,7 +98,7 @@ class Allocator implements Controller {
 
   async act(signal: AbortSignal): Promise<number | undefined> {
     const { clock, store, log } = this.#modules;
-    if (clock.now() >= this.#reclaimAtMs) this.#reclaim(store.view);
+    if (clock.monotonic() >= this.#reclaimAtMs) this.#reclaim(store.view);
     await this.#subnets.allocate((id) => this.#markWaiting(id), signal);
     const freed = this.#takeFreed();
     await this.#allocateServices(signal);
@@ -108,7 +108,7 @@ class Allocator implements Controller {
     await this.#allocateTasks(tasks, signal);
     const waitMs = await this.#nodes.allocate(signal);
     this.#scarcity.warn(this.#ledger.book, store.view, log);
-    return Math.min(this.#reclaimAtMs - clock.now(), waitMs);
+    return Math.min(this.#reclaimAtMs - clock.monotonic(), waitMs);
   }
 
   #markNetwork(network: Network): void {
@@ -285,7 +285,7 @@ class Allocator implements Controller {
   /** Frees addresses that the store no longer shows as held, and examines all services and nodes again. */
   #reclaim(view: StoreView): void {
     const { clock, log } = this.#modules;
-    this.#reclaimAtMs = clock.now() + RECLAIM_PERIOD_MS;
+    this.#reclaimAtMs = clock.monotonic() + RECLAIM_PERIOD_MS;
     for (const { owner, addresses } of this.#ledger.book.reclaim(view))
       log.warn(
         { owner, addresses: addresses.map(({ cidr }) => cidr) },

@@ -73,7 +73,7 @@ export class NodeAllocator {
     this.#allNodesMarked = false;
     for (const id of this.#ledger.book.moved) this.#nodes.add(id);
     this.#ledger.book.moved.clear();
-    for (const id of this.#attachments.expired(clock.now())) this.#nodes.add(id);
+    for (const id of this.#attachments.expired(clock.monotonic())) this.#nodes.add(id);
     const ids = [...this.#nodes];
     this.#nodes.clear();
     let isDone = true;
@@ -89,7 +89,7 @@ export class NodeAllocator {
         isDone = false;
       }
     }
-    const waitMs = this.#attachments.waitMs(clock.now()) ?? Infinity;
+    const waitMs = this.#attachments.waitMs(clock.monotonic()) ?? Infinity;
     return Math.min(waitMs, isDone ? Infinity : RACE_WAIT_MS);
   }
 
@@ -105,7 +105,7 @@ export class NodeAllocator {
     }
     const attachments = this.#attachments.plan(node, wanted, {
       book: this.#ledger.book,
-      nowMs: clock.now(),
+      nowMs: clock.monotonic(),
       onLack: (network, reason) =>
         log.warn({ node: id, network, reason }, "a node has no address on a network"),
     });

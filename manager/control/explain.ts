@@ -112,7 +112,7 @@ async function explainTask(
 }
 
 function options({ store, clock, random }: ControlModules): PlaceOptions {
-  return { defaultStrategy: defaultStrategyOf(store.view), nowMs: clock.now(), random };
+  return { defaultStrategy: defaultStrategyOf(store.view), nowMs: clock.monotonic(), random };
 }
 
 function sharesOf(nodes: NodeSet, { placed }: Forecast) {

@@ -1,4 +1,4 @@
-import { NS_PER_MS } from "../../lib/units.ts";
+import { timeAsId } from "../../lib/timeline.ts";
 import { SwarmError } from "../../lib/errors.ts";
 import { isWaiting, progressText } from "../../model/release.ts";
 import { make } from "../../proto/codec.ts";
@@ -71,8 +71,8 @@ function continued({ service, status, nowMs }: Steering): UpdateStatus {
     const step = release && steps[release.step];
     if (step?.action !== "pauseNs" || release?.gatesSinceMs !== 0)
       throw refusal(service, "is being updated and does not wait");
-    const stepSinceMs = Math.min(release?.stepSinceMs ?? 0, nowMs - step.pauseNs / NS_PER_MS);
-    return { ...status, release: release && { ...release, stepSinceMs } };
+    // A pause that began at the epoch is over by any clock.
+    return { ...status, release: release && { ...release, stepSinceMs: 0 } };
   }
   if (status.state === ROLLBACK_STARTED) throw refusal(service, "is being rolled back already");
   const isRollback = status.state === ROLLBACK_PAUSED;
@@ -84,7 +84,7 @@ function continued({ service, status, nowMs }: Steering): UpdateStatus {
     ...goesOn(status, message, next),
     state: isRollback ? ROLLBACK_STARTED : UPDATING,
     // Tasks refer to their update by its start time: those of the attempt before no longer count.
-    startedAtMs: Math.max(nowMs, status.startedAtMs + 1),
+    startedAtMs: timeAsId(status.startedAtMs, nowMs),
   };
 }
 
@@ -120,7 +120,7 @@ function aborted({ service, status, nowMs }: Steering): Service {
     previousSpecVersion: null,
     updateStatus: make("UpdateStatus", {
       state: ROLLBACK_STARTED,
-      startedAtMs: Math.max(nowMs, status.startedAtMs + 1),
+      startedAtMs: timeAsId(status.startedAtMs, nowMs),
       message: "update aborted by a user",
     }),
   };

@@ -14,15 +14,15 @@ const INHERITED_WATCH_MS = 15 * 60_000;
 
 /**
  * Orphans the tasks of nodes that have been down for long, and removes nodes that never connected. Since
- * `status.since_ms` is stored, that works across changes of leader. The monotonic clock must agree, because a wall clock
- * that is ahead would end the tasks of a node that has only just gone down.
+ * `status.since_ms` is stored, that works across changes of leader. Within a term only the monotonic clock counts, because a wall
+ * clock that is set forward would end the tasks of a node that has only just gone down.
  */
 export class Orphans implements Controller {
   readonly name = "orphans";
   readonly kinds = ["node"] as const;
   readonly #modules: DispatcherModules;
   readonly #times: DispatcherTimes;
-  /** The nodes that are down, each with the monotonic time before which it is left alone. */
+  /** The nodes that are down, each with the monotonic time until which it is left alone. */
   readonly #down = new Map<string, number>();
 
   constructor(times: DispatcherTimes, modules: DispatcherModules) {
@@ -32,9 +32,12 @@ export class Orphans implements Controller {
 
   init(view: StoreView): void {
     this.#down.clear();
-    const watchMs = Math.min(this.#times.orphanAfterMs, INHERITED_WATCH_MS);
-    for (const { id, status } of view.node.all())
-      if (status?.state === NodeState.DOWN) this.#watch(id, watchMs);
+    const { orphanAfterMs } = this.#times;
+    for (const { id, status } of view.node.all()) {
+      if (status?.state !== NodeState.DOWN) continue;
+      const leftMs = status.sinceMs + orphanAfterMs - this.#modules.clock.now();
+      this.#watch(id, Math.min(orphanAfterMs, Math.max(leftMs, INHERITED_WATCH_MS)));
+    }
   }
 
   mark({ kind, change, object }: StoreEvent): void {
@@ -51,8 +54,7 @@ export class Orphans implements Controller {
     for (const [nodeId, notBeforeMs] of this.#down) {
       const node = this.#modules.store.view.node.get(nodeId);
       if (!node) continue;
-      const byWallClock = (node.status?.sinceMs ?? now) + this.#times.orphanAfterMs - now;
-      const due = Math.max(byWallClock, notBeforeMs - clock.monotonic());
+      const due = notBeforeMs - clock.monotonic();
       if (due > 0) next = Math.min(next ?? due, due);
       else if (this.#neverJoined(node)) await this.#retire(nodeId, now, signal);
       else await this.#orphanTasks(nodeId, now, signal);

@@ -9,6 +9,7 @@ import {
 } from "../../proto/generated.ts";
 import { slotKey } from "../store/schema.ts";
 import type { StoreView } from "../store/tables.ts";
+import { orderOf } from "../../model/newest-task.ts";
 import { stateOf } from "../../model/task-state.ts";
 
 /** The nodes and tasks whose logs a selector asks for. */
@@ -88,14 +89,12 @@ export function endsOfReplaced(
       if (!hasRun(task)) continue;
       const key = slotKey(task);
       const other = newest.get(key);
-      const isNewer = !other || createdAt(task) > createdAt(other);
+      const isNewer = !other || orderOf(task) > orderOf(other);
       if (isNewer) newest.set(key, task);
       if (other) replaced.push(isNewer ? other : task);
     }
   return replaced.map(({ id: taskId }) => make("LogPosition", { taskId, sinceMs: nowMs }));
 }
-
-const createdAt = ({ meta }: Task): number => meta?.createdAtMs ?? 0;
 
 /** Whether the node can answer: it is known, and not away. */
 export function mayAnswer(view: StoreView, nodeId: string): boolean {

@@ -1,10 +1,12 @@
 import type { Clock } from "../../lib/clock.ts";
 import { newId } from "../../lib/ids.ts";
 import type { Random } from "../../lib/random.ts";
+import { orderOf } from "../../model/newest-task.ts";
 import { stateOf } from "../../model/task-state.ts";
 import { workloadOf } from "../../model/workload.ts";
 import { make } from "../../proto/codec.ts";
 import { TaskState, type Task } from "../../proto/generated.ts";
+import { slotKey } from "../store/schema.ts";
 import type { StoreView } from "../store/tables.ts";
 import type { Transaction } from "../store/transaction.ts";
 import type { Draft } from "./plan/draft.ts";
@@ -35,6 +37,14 @@ function withGrace(task: Task, view: StoreView): Task {
   return { ...task, stopGracePeriodNs: given };
 }
 
+/** The `orderMs` that makes a new task the newest of its slot; 0 if its time of creation does that. */
+function orderAfterOthers(task: Task, view: StoreView, nowMs: number): number {
+  let latestMs = 0;
+  for (const other of view.task.by("slot", slotKey(task)))
+    latestMs = Math.max(latestMs, orderOf(other));
+  return latestMs > nowMs ? latestMs + 1 : 0;
+}
+
 /** Puts the changes of `draft` into `tx`. New tasks get their ids here. */
 export function applyDraft(
   draft: Draft,
@@ -44,7 +54,12 @@ export function applyDraft(
   const nowMs = clock.now();
   for (const service of draft.services) tx.update("service", service);
   for (const task of draft.updates) tx.update("task", settled(withGrace(task, tx.view), nowMs));
-  for (const task of draft.creates) tx.create("task", { ...task, id: newId(random) });
+  for (const task of draft.creates)
+    tx.create("task", {
+      ...task,
+      id: newId(random),
+      orderMs: orderAfterOthers(task, tx.view, nowMs),
+    });
   for (const task of draft.removals) tx.remove("task", task);
   for (const service of draft.goneServices) tx.remove("service", service);
 }

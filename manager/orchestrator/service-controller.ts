@@ -1,4 +1,5 @@
-import { lookIn } from "../../lib/clock.ts";
+import { CLOCK_LOOK_MS, readClocks } from "../../lib/clock.ts";
+import { Timeline } from "../../lib/timeline.ts";
 import type { NodeLookup } from "../../model/task-state.ts";
 import { ChangeKind, type Service, type Task, type VolumeCopy } from "../../proto/generated.ts";
 import type { Controller } from "../store/controller.ts";
@@ -53,6 +54,7 @@ export interface ServiceMode {
 
 /** The events that one service waits for after its last plan. */
 interface Triggers {
+  /** On the monotonic clock. */
   readonly wakeAt: number;
   readonly awaitsRunning: boolean;
 }
@@ -70,11 +72,13 @@ export class ServiceController implements Controller {
   #looksForStrays = false;
   readonly #tables = new Map<string, SlotTable>();
   readonly #node: NodeLookup;
+  readonly #timeline: Timeline;
 
   constructor(mode: ServiceMode, modules: Modules) {
     this.#mode = mode;
     this.#modules = modules;
     this.#node = (id) => modules.store.view.node.get(id);
+    this.#timeline = new Timeline(readClocks(modules.clock));
   }
 
   get name(): string {
@@ -103,18 +107,18 @@ export class ServiceController implements Controller {
 
   async act(signal: AbortSignal): Promise<number | undefined> {
     await this.#findStrays(signal);
-    const now = this.#modules.clock.now();
+    const { clock } = this.#modules;
+    this.#timeline.observe(readClocks(clock));
+    const now = clock.monotonic();
     for (const [id, { wakeAt }] of this.#triggers) if (wakeAt <= now) this.#dirty.add(id, true);
     this.#endRests();
     const retryMs = await this.#dirty.process(this.#modules, (tx) => this.#plan(tx), signal);
     if (retryMs !== undefined) return retryMs;
     let next = Infinity;
     for (const { wakeAt } of this.#triggers.values()) next = Math.min(next, wakeAt);
-    const { clock } = this.#modules;
-    let waitMs = next === Infinity ? next : lookIn(clock, next);
-    for (const { untilMs } of this.#rests.values())
-      waitMs = Math.min(waitMs, untilMs - clock.monotonic());
-    return waitMs === Infinity ? undefined : waitMs;
+    for (const { untilMs } of this.#rests.values()) next = Math.min(next, untilMs);
+    // While something waits, the timeline notices a step of the clock soon.
+    return next === Infinity ? undefined : Math.min(next - clock.monotonic(), CLOCK_LOOK_MS);
   }
 
   /** Marks the services that had events while they rested. */
@@ -165,20 +169,23 @@ export class ServiceController implements Controller {
   #planOne(id: string, view: StoreView, draft: Draft): number {
     const service = view.service.get(id);
     const tasks = view.task.by("service", id);
+    const time = readClocks(this.#modules.clock);
+    this.#timeline.observe(time);
     draft.clearTriggers();
     draft.widenFor(tasks.size);
     if (!service || service.pendingDelete) {
       planRemoval(tasks, draft);
       if (service && tasks.size === 0) draft.removeService(service);
     } else {
-      const ctx = contextOf(service, view, this.#modules.clock.now());
+      const ctx = contextOf(service, view, time.nowMs, this.#timeline);
       this.#mode.plan(ctx, this.#table(id, tasks), draft, view);
     }
     if (tasks.size >= REST_TASKS_MIN && !draft.full) {
       const untilMs = this.#modules.clock.monotonic() + tasks.size / TASKS_PER_REST_MS;
       this.#rests.set(id, { untilMs, isDue: false });
     }
-    const { wakeAt, awaitsRunning } = draft;
+    const { awaitsRunning } = draft;
+    const wakeAt = draft.wakeAt - time.nowMs + time.monotonicMs;
     if (wakeAt === Infinity && !awaitsRunning) this.#triggers.delete(id);
     else this.#triggers.set(id, { wakeAt, awaitsRunning });
     return tasks.size + (this.#mode.perNode ? view.node.size : 0);

@@ -71,7 +71,7 @@ class TaskReaper implements Controller {
     const { clock } = this.#modules;
     await this.#sweep(signal);
     if (this.#dirty.size === 0) return undefined;
-    const due = this.#dirtySince + REAP_BATCH_MS - clock.now();
+    const due = this.#dirtySince + REAP_BATCH_MS - clock.monotonic();
     if (due > 0 && this.#dirty.size < REAP_BATCH_SLOTS_MAX) return due;
     return this.#dirty.process(this.#modules, (tx) => this.#plan(tx), signal);
   }
@@ -114,7 +114,7 @@ class TaskReaper implements Controller {
   }
 
   #add(task: Task): void {
-    if (this.#dirty.size === 0) this.#dirtySince = this.#modules.clock.now();
+    if (this.#dirty.size === 0) this.#dirtySince = this.#modules.clock.monotonic();
     this.#dirty.add(task.serviceId === "" ? task.id : slotKey(task), task.id);
   }
 }

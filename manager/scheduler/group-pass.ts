@@ -17,6 +17,7 @@ import { type Placement } from "./node-set.ts";
 export interface PlaceOptions {
   /** Strategy of services that do not name one. */
   readonly defaultStrategy: PlacementStrategy;
+  /** On the monotonic clock. */
   readonly nowMs: number;
   readonly random: Random;
 }

@@ -92,7 +92,7 @@ class Scheduler implements Controller {
     await Promise.all(writes);
     if (failures.length > 0) throw failures[0];
     const explainAtMs = this.#placer.explainAtMs;
-    return explainAtMs === undefined ? undefined : explainAtMs - clock.now();
+    return explainAtMs === undefined ? undefined : explainAtMs - clock.monotonic();
   }
 
   *#round(): Iterable<Decision | null> {
@@ -120,7 +120,7 @@ class Scheduler implements Controller {
 
   #options(): PlaceOptions {
     const { store, clock, random } = this.#modules;
-    return { defaultStrategy: defaultStrategyOf(store.view), nowMs: clock.now(), random };
+    return { defaultStrategy: defaultStrategyOf(store.view), nowMs: clock.monotonic(), random };
   }
 
   #tasksOf(nodeId: string): Iterable<Task> {
@@ -132,7 +132,7 @@ class Scheduler implements Controller {
     const state = stateOf(task);
     const hadEnded = (old?.status?.state ?? TaskState.NEW) > TaskState.RUNNING;
     if (!hadEnded && (state === TaskState.FAILED || state === TaskState.REJECTED))
-      this.#placer.nodes.noteFailure(task, this.#modules.clock.now());
+      this.#placer.nodes.noteFailure(task, this.#modules.clock.monotonic());
   }
 
   async #write(decisions: readonly Decision[], signal: AbortSignal): Promise<void> {

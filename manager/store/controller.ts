@@ -58,7 +58,8 @@ export async function runController(
       const wait = await controller.act(signal);
       if (wait === undefined) continue;
       cancelTimer();
-      cancelTimer = clock.after(Math.max(0, wait), () => wakeup.set());
+      // A fraction that is too small to move the clock would repeat the call without end.
+      cancelTimer = clock.after(Math.max(0, Math.ceil(wait)), () => wakeup.set());
     }
   } finally {
     release();

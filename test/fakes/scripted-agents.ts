@@ -44,6 +44,8 @@ export class ScriptedAgents implements Controller {
   readonly #dirty = new Set<string>();
   readonly #cut = new Set<string>();
   readonly #load = new Map<string, number>();
+  /** When each status was written, by the monotonic clock: programs do not notice steps of the other. */
+  readonly #movedAt = new Map<string, number>();
   /** False if the real scheduler runs too. */
   assigns = true;
 
@@ -98,6 +100,7 @@ export class ScriptedAgents implements Controller {
     const err = state === TaskState.FAILED || state === TaskState.REJECTED ? "scripted" : "";
     const container =
       state === TaskState.RUNNING ? make("ContainerStatus") : (task.status?.container ?? null);
+    this.#movedAt.set(`${task.id}/${state}/${now}`, this.#clock.monotonic());
     const times = { timestampMs: now, appliedAtMs: now };
     const status = make("TaskStatus", { state, message, err, container, ...times });
     return { ...task, status };
@@ -108,7 +111,10 @@ export class ScriptedAgents implements Controller {
     view: StoreView,
   ): { readonly task: Task; readonly to: TaskState; readonly at: number } | undefined {
     const state = stateOf(task);
-    const since = task.status?.timestampMs ?? 0;
+    const stamp = task.status?.timestampMs ?? 0;
+    const movedAt = this.#movedAt.get(`${task.id}/${state}/${stamp}`);
+    const since =
+      movedAt === undefined ? stamp : movedAt + this.#clock.now() - this.#clock.monotonic();
     const fate = this.#fate(task);
     if (state > TaskState.RUNNING || fate.stuckAt === state) return undefined;
     if (state === TaskState.NEW) return { task, to: TaskState.PENDING, at: 0 };

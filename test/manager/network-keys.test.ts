@@ -69,4 +69,18 @@ describe("the managers' keys for encrypted overlays", () => {
     assert.ok(!keys().some(({ lamportTime }) => lamportTime === first?.lamportTime));
     assert.equal(new Set(keys().map(({ key }) => Buffer.from(key).toString("hex"))).size, 3);
   });
+
+  for (const days of [-365, 365])
+    it(`keep their period when the clock is set by ${days} days`, async () => {
+      await network("secret", { encrypted: "" });
+      await until(1);
+      clock.set(days * 86_400_000);
+      await network("another", {});
+      await clock.advance(KEY_PERIOD_MS - 1);
+      assert.equal(keys().length, 1);
+      await clock.advance(1);
+      assert.equal(keys().length, 2);
+      await clock.advance(KEY_PERIOD_MS);
+      assert.equal(keys().length, 3);
+    });
 });

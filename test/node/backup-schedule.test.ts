@@ -101,6 +101,17 @@ describe("scheduled backups", () => {
     assert.equal(schedule.counts.failed, 0);
   });
 
+  it("go on when the clock is set back by a year, and none is deleted for that", async () => {
+    node.activate();
+    const schedule = start();
+    await eventually("one was made", () => schedule.counts.made === 1);
+    await eventually("it waits for the next", () => clock.pending > 0);
+    clock.set(-365 * 24 * HOUR);
+    await clock.advance(HOUR);
+    await later("another was made", () => schedule.counts.made === 2);
+    assert.equal((await files()).length, 2);
+  });
+
   it("are counted when they fail, and tried again", async () => {
     node.activate();
     node.failure = new SwarmError("unavailable", "the manager is busy");

@@ -44,7 +44,8 @@ async function portsOf(pid: number): Promise<ReadonlySet<number> | null> {
 
 /** Whether the program of a task with published ports has had enough time to listen. */
 function isDue(task: Task, { state, timestampMs }: TaskStatus, nowMs: number): boolean {
-  const isUp = state === TaskState.RUNNING && nowMs - timestampMs >= START_MS;
+  // A start in the future was before the clock was set back.
+  const isUp = state === TaskState.RUNNING && Math.abs(nowMs - timestampMs) >= START_MS;
   return isUp && publishedPorts(task).length > 0;
 }
 

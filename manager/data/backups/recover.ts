@@ -22,7 +22,7 @@ import {
 } from "./recover-plan.ts";
 import { Switch, type Refilled } from "./recover-switch.ts";
 import { commitIncoming, fillIncoming, refreshRecords } from "./restore.ts";
-import { backupsOf, hasUnknownOrigin, madeAtMs } from "./retention.ts";
+import { backupsOf, hasUnknownOrigin, latestPlausibleMs, madeAtMs } from "./retention.ts";
 
 /** Most nodes that are tried for one group, if their disks are too small. */
 const TARGETS_MAX = 3;
@@ -98,7 +98,9 @@ class Recovery {
   }
 
   #filesOf(copy: VolumeCopy): readonly StoredBackup[] {
-    return backupsOf(copy, this.#backups, this.#modules.clock.now());
+    const { store, clock } = this.#modules;
+    const claimants = copy.claims.flatMap(({ service }) => [...store.view.service.named(service)]);
+    return backupsOf(copy, this.#backups, latestPlausibleMs(claimants, clock.now()));
   }
 
   async #recoverTo(group: Group, target: Node): Promise<void> {

@@ -3,6 +3,7 @@ import { parseBackupId } from "../../../lib/backup-id.ts";
 import {
   NodeAvailability,
   NodeRole,
+  type Service,
   type StoredBackup,
   type VolumeCopy,
 } from "../../../proto/generated.ts";
@@ -17,6 +18,17 @@ export function madeAtMs({ id }: StoredBackup): number {
 function newestFirst(backups: readonly StoredBackup[], nowMs: number): readonly StoredBackup[] {
   const isAhead = (backup: StoredBackup): number => Number(madeAtMs(backup) > nowMs);
   return backups.toSorted((a, b) => isAhead(a) - isAhead(b) || madeAtMs(b) - madeAtMs(a));
+}
+
+/**
+ * The time beyond which a backup of these services is taken for an old one with a wrong date. There is none if the last
+ * scheduled backup is itself dated in the future: this clock is behind the one that made it, and none was made since.
+ */
+export function latestPlausibleMs(services: readonly Service[], nowMs: number): number {
+  const isBehind = services.some(
+    ({ spec, backupStatus }) => spec?.volumeBackup && (backupStatus?.madeAtMs ?? 0) > nowMs,
+  );
+  return isBehind ? Infinity : nowMs;
 }
 
 /** Skep 0.3.0 did not note which copy it had backed up. */

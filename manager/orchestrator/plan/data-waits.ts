@@ -1,5 +1,4 @@
 import { refusingConditions } from "../../../model/conditions.ts";
-import { endOfWait } from "../../../model/end-of-wait.ts";
 import { graceOf, gracesOf } from "../../../model/graces.ts";
 import { createdAt, stateOf, stateSince } from "../../../model/task-state.ts";
 import { staysWithData, waitsFor } from "../../../model/volume-binding.ts";
@@ -57,10 +56,10 @@ function refusedUntil(ctx: ServiceContext, slot: Slot, task: Task, host: Node): 
   const mayOpen = task.blockedByPredecessor || isOccupied(ctx, slot);
   if (status?.state !== NodeState.READY || !isRefused || mayOpen)
     return ctx.now + DATA_NODE_WAIT_MS;
-  const since = Math.max(createdAt(task, ctx.now), status.sinceMs, ...slot.past.map(stateSince));
+  const changes = [createdAt(task, ctx.now), status.sinceMs, ...slot.past.map(stateSince)];
   const isUnhealthy = refusingConditions(host, task.spec).length > 0;
   const graceMs = isUnhealthy ? graceOf({ ...ctx, spec: task.spec }, gracesOf(ctx.cluster)) : 0;
   const waitMs = Math.max(DATA_NODE_WAIT_MS, graceMs, ctx.engineHolds().get(host.id) ?? 0);
-  const until = waitMs === Infinity ? waitMs : endOfWait(since, waitMs, ctx.now);
+  const until = Math.max(...changes.map((atMs) => ctx.timeline.deadline(atMs, waitMs)));
   return Math.min(until, ctx.now + DATA_NODE_WAIT_MS);
 }

@@ -9,7 +9,7 @@ import { TaskState, UpdateConfigOrder, type Service, type Task } from "../../../
 import type { Draft } from "./draft.ts";
 import { mayRestart, originAfterMove } from "./restart-policy.ts";
 import { isLeaving, placeTask, type ServiceContext } from "./service-context.ts";
-import { newestOf } from "../../../model/newest-task.ts";
+import { newestOf, orderOf } from "../../../model/newest-task.ts";
 import { type Slot } from "./slot.ts";
 import type { SortedSlots } from "./steady.ts";
 
@@ -78,7 +78,7 @@ function moveStartFirst(ctx: ServiceContext, slot: Slot, task: Task, draft: Draf
       draft.end(slot, task, TaskState.SHUTDOWN);
     return;
   }
-  const isLater = (other: Task): boolean => createdAt(other, ctx.now) > createdAt(task, ctx.now);
+  const isLater = (other: Task): boolean => orderOf(other) > orderOf(task);
   const tried = newestOf(slot.past, (other) => endedByItself(other) && isLater(other));
   if (!mayRestart(tried ?? task, ctx.service)) {
     draft.end(slot, task, TaskState.SHUTDOWN);
@@ -124,7 +124,7 @@ function waitMs({ node }: ServiceContext, leaving: Task, isPlaced: boolean): num
 /** Whether `leaving` has waited long enough for `coming`. */
 function isWaitOver(ctx: ServiceContext, leaving: Task, coming: Task, draft: Draft): boolean {
   const placed = stateOf(coming) >= TaskState.ASSIGNED;
-  const until = createdAt(coming, ctx.now) + waitMs(ctx, leaving, placed);
+  const until = ctx.timeline.deadline(createdAt(coming, ctx.now), waitMs(ctx, leaving, placed));
   if (ctx.now >= until) return true;
   draft.wake(until);
   draft.awaitRunning();

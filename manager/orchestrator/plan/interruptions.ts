@@ -1,7 +1,6 @@
 /** When a task is replaced that its node has ended. */
 import { BRAKE_STEP_MS } from "../../../lib/brake.ts";
 import { hasEngineFailed } from "../../../model/conditions.ts";
-import { endOfWait } from "../../../model/end-of-wait.ts";
 import { graceOf, gracesOf } from "../../../model/graces.ts";
 import { isVacated, stateSince } from "../../../model/task-state.ts";
 import { Interruption, type Task } from "../../../proto/generated.ts";
@@ -18,7 +17,7 @@ export function replaceableAt(ctx: ServiceContext, task: Task): number {
   if ((task.status?.interruption ?? Interruption.NONE) === Interruption.NONE) return 0;
   const host = ctx.node(task.nodeId);
   if (isVacated(host) || isAbandoned(ctx, task)) return 0;
-  const after = (ms: number): number => endOfWait(stateSince(task), ms, ctx.now);
+  const after = (ms: number): number => ctx.timeline.deadline(stateSince(task), ms);
   if (!hasEngineFailed(host)) return after(INTERRUPTION_WAIT_MS);
   const graceMs = graceOf({ service: ctx.service, spec: task.spec }, gracesOf(ctx.cluster));
   const waitMs = Math.max(graceMs, ctx.engineHolds().get(task.nodeId) ?? 0);

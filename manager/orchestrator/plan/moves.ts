@@ -18,7 +18,6 @@ import { goalOf, isOccupied, placeTask, type ServiceContext } from "./service-co
 import type { Slot } from "./slot.ts";
 import type { SortedSlots } from "./steady.ts";
 import { isUpdating, updateOptions, type UpdateOptions } from "../../../model/update-options.ts";
-import { endOfWait } from "../../../model/end-of-wait.ts";
 
 /** How long a move waits until the successor has a node. */
 export const MOVE_PLACE_WAIT_MS = 60_000;
@@ -82,7 +81,10 @@ function follow(
   if (!task || !successor) return slot.wanted.length > 1;
   if (stateOf(successor) >= TaskState.RUNNING) return true;
   const isPlaced = stateOf(successor) >= TaskState.ASSIGNED;
-  const until = createdAt(successor, ctx.now) + (isPlaced ? deadlineMs : MOVE_PLACE_WAIT_MS);
+  const until = ctx.timeline.deadline(
+    createdAt(successor, ctx.now),
+    isPlaced ? deadlineMs : MOVE_PLACE_WAIT_MS,
+  );
   draft.awaitRunning();
   if (ctx.now < until) {
     draft.wake(until);
@@ -105,7 +107,7 @@ function underWay(
     for (const task of wanted) {
       if (!task.origin?.movedTaskId || hasEnded(task)) continue;
       const isRunning = stateOf(task) === TaskState.RUNNING;
-      const doneAt = isRunning ? endOfWait(stateSince(task), delayMs, ctx.now) : Infinity;
+      const doneAt = isRunning ? ctx.timeline.at(stateSince(task)) + delayMs : Infinity;
       if (doneAt <= ctx.now) continue;
       count++;
       draft.wake(doneAt);
@@ -136,7 +138,7 @@ function refusalOf(ctx: ServiceContext, slot: Slot, task: Task, draft: Draft): s
  */
 function unmetDependency(ctx: ServiceContext, task: Task, draft: Draft): string {
   if (ctx.held === "") return "";
-  const until = (task.move?.requestedAtMs ?? 0) + MOVE_HELD_WAIT_MS;
+  const until = ctx.timeline.deadline(task.move?.requestedAtMs ?? 0, MOVE_HELD_WAIT_MS);
   if (ctx.now >= until) return ctx.held;
   draft.wake(until);
   return "";

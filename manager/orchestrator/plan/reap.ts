@@ -1,3 +1,4 @@
+import { orderOf } from "../../../model/newest-task.ts";
 import { DEFAULTS } from "../../../lib/defaults.ts";
 import { hasEnded, isWanted, stateOf } from "../../../model/task-state.ts";
 import { isSticky } from "../../../model/volume-binding.ts";
@@ -28,9 +29,9 @@ export function planReap(view: StoreView, tasks: Iterable<Task>, draft: Draft): 
   const [cluster] = view.cluster.all();
   const limit = retentionLimit(cluster);
   if (limit < 0 || rest.length <= limit) return;
-  const old = rest.filter(isOver).sort((a, b) => madeAt(a) - madeAt(b) || (a.id < b.id ? -1 : 1));
+  const old = rest.filter(isOver).sort((a, b) => orderOf(a) - orderOf(b) || (a.id < b.id ? -1 : 1));
   const last = old.at(-1);
-  const isFollowed = (task: Task): boolean => madeAt(task) >= (last ? madeAt(last) : 0);
+  const isFollowed = (task: Task): boolean => orderOf(task) >= (last ? orderOf(last) : 0);
   if (!rest.some((task) => isWanted(task) && !hasEnded(task) && isFollowed(task))) old.pop();
   for (const task of old.slice(0, rest.length - limit)) {
     if (draft.full) return;
@@ -73,10 +74,6 @@ function isOver(task: Task): boolean {
 /** The cluster's history limit; negative = keep all. */
 export function retentionLimit(cluster: Cluster | undefined): number {
   return cluster?.spec?.orchestration?.taskHistoryRetentionLimit ?? DEFAULTS.taskHistoryLimit;
-}
-
-function madeAt(task: Task): number {
-  return task.meta?.createdAtMs ?? 0;
 }
 
 /** Ends all tasks of a service that is removed or about to be. */

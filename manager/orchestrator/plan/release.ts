@@ -1,4 +1,4 @@
-import { endOfWait } from "../../../model/end-of-wait.ts";
+import { timeAsId, type Timeline } from "../../../lib/timeline.ts";
 import {
   hasGates,
   progressText,
@@ -58,10 +58,10 @@ export function lastGood(service: Service): Service | undefined {
 }
 
 /** When the release has to be complete; Infinity = any time. */
-export function releaseDeadline(service: Service, now: number): number {
+export function releaseDeadline(service: Service, timeline: Timeline): number {
   const deadlineNs = releaseOf(service)?.release.deadlineNs ?? 0;
   if (deadlineNs === 0) return Infinity;
-  return endOfWait(service.updateStatus?.startedAtMs ?? 0, deadlineNs / NS_PER_MS, now);
+  return timeline.deadline(service.updateStatus?.startedAtMs ?? 0, deadlineNs / NS_PER_MS);
 }
 
 /** Why the update of `service` has failed at {@link releaseDeadline}; follows "update paused …". */
@@ -74,15 +74,15 @@ export function overdueText(service: Service): string {
  * The next turn of a release, once the tasks of its current share have run for the monitor period: its pause, its
  * gates, then the next step.
  */
-export function nextTurn(running: Releasing, now: number): ReleaseTurn {
+export function nextTurn(running: Releasing, now: number, timeline: Timeline): ReleaseTurn {
   const { release, progress } = running;
   const step = release.steps[progress.step];
   if (step?.action === "wait")
     return progress.waits ? { kind: "stays", until: Infinity } : beginWait(running);
-  const until = endOfPause(step, progress, now);
+  const until = endOfPause(step, progress, timeline);
   if (until > now) return { kind: "stays", until };
   if (hasGates(release) && mustAsk(release.steps, progress.step)) {
-    const turn = askGates(running, now);
+    const turn = askGates(running, now, timeline);
     if (turn) return turn;
   }
   if (!step) return { kind: "is complete" };
@@ -109,9 +109,9 @@ function beginWait({ service, release, progress }: Releasing): ReleaseTurn {
 function endOfPause(
   step: ReleaseStep | undefined,
   { stepSinceMs }: ReleaseProgress,
-  now: number,
+  timeline: Timeline,
 ): number {
-  return step?.action === "pauseNs" ? endOfWait(stepSinceMs, step.pauseNs / NS_PER_MS, now) : now;
+  return step?.action === "pauseNs" ? timeline.at(stepSinceMs) + step.pauseNs / NS_PER_MS : 0;
 }
 
 /**
@@ -124,18 +124,22 @@ function mustAsk(steps: readonly ReleaseStep[], at: number): boolean {
 }
 
 /** Asks the gates, or reads their answer. Undefined if they are open. */
-function askGates({ service, release, progress }: Releasing, now: number): ReleaseTurn | undefined {
+function askGates(
+  { service, release, progress }: Releasing,
+  now: number,
+  timeline: Timeline,
+): ReleaseTurn | undefined {
   const { gatesSinceMs } = progress;
   const asks = `${progressText(release.steps, progress.step)}, checks its gates`;
   if (gatesSinceMs === 0) {
     // An answer names its question by this time, so no two questions may share one.
-    const asked = Math.max(now, (service.gateReport?.gatesSinceMs ?? 0) + 1);
+    const asked = timeAsId(service.gateReport?.gatesSinceMs ?? 0, now);
     return goesOn(asks, { ...progress, gatesSinceMs: asked });
   }
   const { verdict, reason } = answerOf(service.gateReport, gatesSinceMs);
   if (verdict === GateReportVerdict.OPEN) return undefined;
   if (verdict === GateReportVerdict.CLOSED) return { kind: "fails", text: `because ${reason}` };
-  const until = endOfWait(gatesSinceMs, GATES_WAIT_MAX_MS, now);
+  const until = timeline.deadline(gatesSinceMs, GATES_WAIT_MAX_MS);
   const why = reason || "no manager has checked them";
   if (until <= now) {
     const limit = briefDuration(GATES_WAIT_MAX_MS * NS_PER_MS);

@@ -1,4 +1,5 @@
 import { DEFAULTS } from "../../../lib/defaults.ts";
+import type { Timeline } from "../../../lib/timeline.ts";
 import { formatDuration, NS_PER_MS } from "../../../lib/units.ts";
 import {
   createdAt,
@@ -19,7 +20,6 @@ import {
   type Task,
   type TaskOrigin,
 } from "../../../proto/generated.ts";
-import { endOfWait } from "../../../model/end-of-wait.ts";
 
 /** A task that ends within this time of its start counts as crashed. */
 export const CRASH_LIFETIME_MS = 10_000;
@@ -84,23 +84,30 @@ function windowAfter(
 ): Pick<TaskOrigin, "windowRestarts" | "windowUsedMs"> {
   const { windowRestarts = 0, windowUsedMs = 0 } = task.origin ?? {};
   if (windowRestarts === 0) return { windowRestarts, windowUsedMs };
-  const used = windowUsedMs + Math.max(0, stateSince(task) - startOf(task)) + delayMs;
+  const used = windowUsedMs + lifetimeOf(task) + delayMs;
   return used > windowMs
     ? { windowRestarts: 0, windowUsedMs: 0 }
     : { windowRestarts, windowUsedMs: used };
 }
 
 /** When a task with this origin may start: now, or after the delay of the restart policy. */
-export function mayStartAt(origin: TaskOrigin | null, service: Service, nowMs: number): number {
+export function mayStartAt(
+  origin: TaskOrigin | null,
+  service: Service,
+  timeline: Timeline,
+): number {
   if (!origin?.notBeforeMs) return 0;
   const { delayMs } = resolvePolicy(service.spec?.task?.restart ?? null);
   const waitMs = backoff(delayMs, origin.quickFailures);
-  return endOfWait(origin.notBeforeMs - waitMs, waitMs, nowMs);
+  return timeline.at(origin.notBeforeMs - waitMs) + waitMs;
 }
 
-/** The time from which the task was allowed to start. */
-function startOf(task: Task): number {
-  return Math.max(createdAt(task, stateSince(task)), task.origin?.notBeforeMs ?? 0);
+/** The time from when the task was allowed to start to its end. Infinity if the clock was set back by more than that. */
+function lifetimeOf(task: Task): number {
+  const endMs = stateSince(task);
+  const madeMs = createdAt(task, endMs);
+  if (endMs < madeMs - CRASH_LIFETIME_MS) return Infinity;
+  return Math.max(0, endMs - Math.max(madeMs, task.origin?.notBeforeMs ?? 0));
 }
 
 /**
@@ -113,7 +120,7 @@ export function originAfterFailure(task: Task, service: Service, now: number): T
   const sameVersion = indexOf(task.specVersion) === indexOf(service.specVersion);
   const restarts = (sameVersion ? (task.origin?.restarts ?? 0) : 0) + 1;
   const before = sameVersion ? (task.origin?.quickFailures ?? 0) : 0;
-  const quickFailures = stateSince(task) - startOf(task) < CRASH_LIFETIME_MS ? before + 1 : 0;
+  const quickFailures = lifetimeOf(task) < CRASH_LIFETIME_MS ? before + 1 : 0;
   const window = sameVersion && policy.windowMs > 0 ? windowAfter(task, policy) : null;
   const windowRestarts = policy.windowMs > 0 ? (window?.windowRestarts ?? 0) + 1 : 0;
   const windowUsedMs = window?.windowUsedMs ?? 0;

@@ -83,8 +83,8 @@ function mustBeReplaced(ctx: ServiceContext, slot: Slot, task: Task): boolean {
  * otherwise a bad image would be retried without any delay.
  */
 function isDue(ctx: ServiceContext, task: Task, draft: Draft): boolean {
-  const { now, service } = ctx;
-  const notBefore = Math.max(mayStartAt(task.origin, service, now), replaceableAt(ctx, task));
+  const { now, service, timeline } = ctx;
+  const notBefore = Math.max(mayStartAt(task.origin, service, timeline), replaceableAt(ctx, task));
   if (notBefore <= now || !hasEnded(task)) return true;
   draft.wake(notBefore);
   return false;
@@ -96,7 +96,7 @@ function originAfter(ctx: ServiceContext, task: Task): TaskOrigin {
   const origin = endedByItself(task)
     ? originAfterFailure(task, ctx.service, ctx.now)
     : originAfterMove(task, ctx.service, reasonToMove(ctx, task));
-  return inheritUpdate(ctx.service, task, origin);
+  return inheritUpdate(ctx.service, task, origin, ctx.timeline);
 }
 
 function reasonToMove({ node }: ServiceContext, task: Task): string {

@@ -1,3 +1,4 @@
+import type { Timeline } from "../../../lib/timeline.ts";
 import { engineHolds } from "../../../model/conditions.ts";
 import { gracesOf, isGivenUp } from "../../../model/graces.ts";
 import { hasData } from "../../../model/task-data.ts";
@@ -48,7 +49,12 @@ export interface ServiceContext extends TaskSource, VolumeContext {
 }
 
 /** The context of a plan for `service` on `view`. */
-export function contextOf(service: Service, view: StoreView, now: number): ServiceContext {
+export function contextOf(
+  service: Service,
+  view: StoreView,
+  now: number,
+  timeline: Timeline,
+): ServiceContext {
   const node = (id: string) => view.node.get(id);
   const [cluster] = view.cluster.all();
   const graces = gracesOf(cluster);
@@ -60,6 +66,7 @@ export function contextOf(service: Service, view: StoreView, now: number): Servi
     service: one,
     cluster,
     now,
+    timeline,
     node,
     isGivenUp: (nodeId, spec) => isGivenUp(node(nodeId), { service: one, spec }, graces),
     volumes,

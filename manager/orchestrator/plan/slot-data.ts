@@ -1,5 +1,5 @@
 /** Where the data of a slot is, and whether its next task has to run there. */
-import { endOfWait } from "../../../model/end-of-wait.ts";
+import type { Timeline } from "../../../lib/timeline.ts";
 import { hasLocalVolume } from "../../../model/task-data.ts";
 import { isWanted } from "../../../model/task-state.ts";
 import {
@@ -26,6 +26,8 @@ const SHARED_WAIT_MS = 5_000;
 /** A {@link DataContext} with the records of volumes. */
 export interface VolumeContext extends DataContext {
   readonly now: number;
+  /** Stored times are compared with `now` only through it. */
+  readonly timeline: Timeline;
   readonly volumes: VolumeLookup;
   readonly locator: Locator;
 }
@@ -36,8 +38,8 @@ export function goesByRecords({ service }: VolumeContext, tasks: readonly Task[]
 }
 
 /** When the service no longer waits for others to place the volumes that it shares with them. */
-export function sharedWaitEnd({ service, now }: VolumeContext): number {
-  return endOfWait(service.meta?.createdAtMs ?? 0, SHARED_WAIT_MS, now);
+export function sharedWaitEnd({ service, timeline }: VolumeContext): number {
+  return timeline.at(service.meta?.createdAtMs ?? 0) + SHARED_WAIT_MS;
 }
 
 function startsOneTask(service: Service): boolean {

@@ -1,16 +1,10 @@
-import {
-  createdAt,
-  endedByItself,
-  isCompleted,
-  isStandIn,
-  stateOf,
-} from "../../../model/task-state.ts";
+import { endedByItself, isCompleted, isStandIn, stateOf } from "../../../model/task-state.ts";
 import { isJob } from "../../../model/workload.ts";
 import { TaskState, type Task, type TaskOrigin } from "../../../proto/generated.ts";
 import type { Draft } from "./draft.ts";
 import { mayRestart } from "./restart-policy.ts";
 import { isAbandoned, originalIn, placeTask, type ServiceContext } from "./service-context.ts";
-import { newestOf } from "../../../model/newest-task.ts";
+import { newestOf, orderOf } from "../../../model/newest-task.ts";
 import { type Slot } from "./slot.ts";
 
 /**
@@ -39,7 +33,7 @@ export function beginStandIn(
 ): void {
   const original = slot.wanted.length === 1 ? originalIn(ctx, slot) : undefined;
   if (!original) return;
-  const isLater = (task: Task): boolean => createdAt(task, ctx.now) > createdAt(original, ctx.now);
+  const isLater = (task: Task): boolean => orderOf(task) > orderOf(original);
   const tried = newestOf(slot.past, (task) => endedByItself(task) && isLater(task));
   if (mayRestart(tried ?? original, ctx.service))
     placeTask(ctx, slot, draft, originAfter(ctx, original));

@@ -12,7 +12,6 @@ import {
 import type { Slot } from "./slot.ts";
 import { updateOptions } from "../../../model/update-options.ts";
 import { mayStartAt } from "./restart-policy.ts";
-import { endOfWait } from "../../../model/end-of-wait.ts";
 
 /**
  * How long a prepared task waits for its predecessor to stop without any news of it. Then it starts next to it if
@@ -48,10 +47,10 @@ export function planStarts(ctx: ServiceContext, slots: Iterable<Slot>, draft: Dr
 
 /** When the task may start, or has to report why it cannot. */
 function startTime(ctx: ServiceContext, slot: Slot, task: Task): number {
-  const notBefore = mayStartAt(task.origin, ctx.service, ctx.now);
+  const notBefore = mayStartAt(task.origin, ctx.service, ctx.timeline);
   if (!isOccupied(ctx, slot)) return notBefore;
   const made = createdAt(task, ctx.now);
-  return Math.max(notBefore, endOfWait(made, OLD_TASK_WAIT_MS, ctx.now));
+  return Math.max(notBefore, ctx.timeline.at(made) + OLD_TASK_WAIT_MS);
 }
 
 /** Writes down which task blocks the start. No wake-up is needed: the end of that task is an event. */

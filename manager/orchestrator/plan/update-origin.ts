@@ -1,3 +1,4 @@
+import type { Timeline } from "../../../lib/timeline.ts";
 import { endedByItself, stateSince } from "../../../model/task-state.ts";
 import { isWaiting } from "../../../model/release.ts";
 import { make } from "../../../proto/codec.ts";
@@ -26,10 +27,10 @@ export function runningUpdate(service: Service): number {
 }
 
 /** Whether `task`, created by an update, ended before it ran or within `windowMs` of running. */
-export function failedEarly(task: Task, windowMs: number): boolean {
+export function failedEarly(task: Task, windowMs: number, timeline: Timeline): boolean {
   if (!endedByItself(task)) return false;
   const ranSince = task.origin?.settledAtMs ?? 0;
-  return ranSince === 0 || stateSince(task) - ranSince <= windowMs;
+  return ranSince === 0 || timeline.between(ranSince, stateSince(task)) <= windowMs;
 }
 
 /**
@@ -49,13 +50,21 @@ export function isForSpec(origin: TaskOrigin | null): boolean {
  * Adds to `origin`, that of the successor of `task`, what the running update knows about the slot. An update judges
  * only the first task of a slot; the restart policy handles the restarts after it.
  */
-export function inheritUpdate(service: Service, task: Task, origin: TaskOrigin): TaskOrigin {
+export function inheritUpdate(
+  service: Service,
+  task: Task,
+  origin: TaskOrigin,
+  timeline: Timeline,
+): TaskOrigin {
   const update = runningUpdate(service);
   const before = task.origin;
   if (update === 0 || before?.updateStartedAtMs !== update) return origin;
   const { updateFailedTask, settledAtMs } = before;
   const judged = { ...origin, updateStartedAtMs: update, updateFailedTask, settledAtMs };
-  if (updateFailedTask !== "" || !failedEarly(task, updateOptions(service).failureWindowMs))
+  if (
+    updateFailedTask !== "" ||
+    !failedEarly(task, updateOptions(service).failureWindowMs, timeline)
+  )
     return judged;
   return { ...judged, updateFailedTask: task.id, settledAtMs: stateSince(task) };
 }

@@ -119,7 +119,8 @@ class Tally implements UpdateProgress {
     const { update, settledAtMs, hasPast, slots } = group;
     this.slots += slots.size;
     const isMade = update === this.#update;
-    if (isMade && settledAtMs !== 0) return this.#count({ doneAt: settledAtMs }, slots.size);
+    if (isMade && settledAtMs !== 0)
+      return this.#count({ doneAt: this.#ctx.timeline.at(settledAtMs) }, slots.size);
     const isWaiting = isMade || hasPast ? undefined : isGroupOutOfDate(this.#ctx, group);
     if (isWaiting) this.waiting.addGroup(group);
     if (isWaiting === undefined) for (const slot of slots) this.#readSlot(slot);

@@ -71,8 +71,8 @@ export function handoverOf(
   if (!successor || ctx.isDirty(successor)) return undefined;
   // If the successor runs, the next step ends the others.
   if (stateOf(successor) === TaskState.RUNNING) return {};
-  const since = Math.max(createdAt(successor, ctx.now), runningUpdate(ctx.service));
-  return awaitDeadline(ctx, successor, since, plan);
+  const [made, begun] = [createdAt(successor, ctx.now), runningUpdate(ctx.service)];
+  return awaitDeadline(ctx, successor, ctx.timeline.between(made, begun) > 0 ? begun : made, plan);
 }
 
 /** The result of the update's task in `slot`; undefined if there is none. */
@@ -83,7 +83,8 @@ export function verdictOn(
   plan: PlanOfUpdate,
 ): Verdict | undefined {
   const { steady } = slot;
-  if (steady?.update === update && steady.settledAtMs !== 0) return { doneAt: steady.settledAtMs };
+  if (steady?.update === update && steady.settledAtMs !== 0)
+    return { doneAt: ctx.timeline.at(steady.settledAtMs) };
   if (steady && steady.update !== update && !steady.hasPast) return undefined;
   const member = memberOf(slot, update);
   return member && judge(ctx, slot, member, plan);
@@ -111,17 +112,15 @@ function judge(
   plan: PlanOfUpdate,
 ): Verdict | undefined {
   const { options, draft } = plan;
+  const { timeline } = ctx;
   const made = createdAt(task, ctx.now);
   const { settledAtMs, updateFailedTask } = task.origin ?? { settledAtMs: 0, updateFailedTask: "" };
-  if (updateFailedTask !== "")
-    return { doneAt: settledAtMs, failure: earlyEnd(updateFailedTask, settledAtMs) };
-  if (failedEarly(task, options.failureWindowMs)) {
-    const doneAt = stateSince(task);
-    return { doneAt, failure: earlyEnd(task.id, doneAt) };
-  }
-  if (settledAtMs !== 0) return { doneAt: settledAtMs };
+  if (updateFailedTask !== "") return earlyEnd(updateFailedTask, timeline.at(settledAtMs));
+  if (failedEarly(task, options.failureWindowMs, timeline))
+    return earlyEnd(task.id, timeline.at(stateSince(task)));
+  if (settledAtMs !== 0) return { doneAt: timeline.at(settledAtMs) };
   // The task was on a lost node and has no successor. If the slot is outdated, the update starts it again.
-  if (!isWanted(task)) return isOutOfDate(ctx, slot) ? undefined : { doneAt: made };
+  if (!isWanted(task)) return isOutOfDate(ctx, slot) ? undefined : { doneAt: timeline.at(made) };
   if (stateOf(task) === TaskState.RUNNING) return { doneAt: noteRunning(ctx, slot, task, draft) };
   return awaitDeadline(ctx, task, made, plan);
 }
@@ -133,7 +132,7 @@ function awaitDeadline(
   since: number,
   { options, draft }: PlanOfUpdate,
 ): Verdict {
-  const deadline = since + options.deadlineMs;
+  const deadline = ctx.timeline.deadline(since, options.deadlineMs);
   if (ctx.now >= deadline) return { doneAt: deadline, failure: overdue(task, options, deadline) };
   draft.wake(deadline);
   draft.awaitRunning();
@@ -150,8 +149,9 @@ function noteRunning({ now }: ServiceContext, slot: Slot, task: Task, draft: Dra
   return now;
 }
 
-function earlyEnd(taskId: string, at: number): UpdateFailure {
-  return { at, overdue: false, text: `due to failure or early termination of task ${taskId}` };
+function earlyEnd(taskId: string, at: number): Verdict {
+  const text = `due to failure or early termination of task ${taskId}`;
+  return { doneAt: at, failure: { at, overdue: false, text } };
 }
 
 function overdue(task: Task, options: UpdateOptions, at: number): UpdateFailure {

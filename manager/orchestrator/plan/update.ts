@@ -1,3 +1,4 @@
+import { timeAsId } from "../../../lib/timeline.ts";
 import {
   currentShare,
   isWaiting,
@@ -25,7 +26,6 @@ import { isRollback, updateOptions, type UpdateOptions } from "../../../model/up
 import { runningUpdate, updateOrigin } from "./update-origin.ts";
 import { isAnyOutOfDate, readProgress, type UpdateProgress } from "./update-progress.ts";
 import { isOutOfDate, type UpdateFailure } from "./update-verdict.ts";
-import { endOfWait } from "../../../model/end-of-wait.ts";
 
 /** Added to a delay that is longer than the monitor period, so that the last task is monitored too. */
 const MONITOR_MARGIN_MS = 1_000;
@@ -127,8 +127,11 @@ function giveUp(ctx: ServiceContext, text: string, options: UpdateOptions, draft
 }
 
 /** Why the release fails now because of its deadline; undefined if it has time. */
-function missedDeadline({ service, now }: ServiceContext, draft: Draft): string | undefined {
-  const deadline = releaseDeadline(service, now);
+function missedDeadline(
+  { service, now, timeline }: ServiceContext,
+  draft: Draft,
+): string | undefined {
+  const deadline = releaseDeadline(service, timeline);
   if (deadline <= now) return overdueText(service);
   draft.wake(deadline);
   return undefined;
@@ -142,7 +145,7 @@ function isWatched(
   draft: Draft,
 ): boolean {
   const watchMs = delayMs >= monitorMs ? delayMs + MONITOR_MARGIN_MS : monitorMs;
-  const watchedAt = endOfWait(lastDoneAt, watchMs, now);
+  const watchedAt = lastDoneAt + watchMs;
   if (total === 0 || watchedAt <= now) return true;
   draft.wake(watchedAt);
   return false;
@@ -157,7 +160,7 @@ function goOn(
 ): void {
   const running = releaseOf(ctx.service);
   if (!running || progress.slots === 0) return complete(ctx, progress, draft);
-  const turn = nextTurn(running, ctx.now);
+  const turn = nextTurn(running, ctx.now, ctx.timeline);
   if (turn.kind === "is complete") complete(ctx, progress, draft);
   else if (turn.kind === "fails") giveUp(ctx, turn.text, options, draft);
   else if (turn.kind === "stays") draft.wake(turn.until);
@@ -226,7 +229,7 @@ function withStatus(
     state,
     message,
     // Tasks refer to their update by its start time, so no two updates may share one.
-    startedAtMs: starts ? Math.max(now, before + 1) : before,
+    startedAtMs: starts ? timeAsId(before, now) : before,
     completedAtMs: ends ? now : 0,
     release,
   };

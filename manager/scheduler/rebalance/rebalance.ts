@@ -1,3 +1,4 @@
+import { timeAsId } from "../../../lib/timeline.ts";
 import type { Clock } from "../../../lib/clock.ts";
 import { upToDate } from "../../../model/up-to-date.ts";
 import { make } from "../../../proto/codec.ts";
@@ -77,5 +78,5 @@ function requestTime(
   { move }: { readonly move: { readonly requestedAtMs: number } | null },
   nowMs: number,
 ): number {
-  return Math.max(nowMs, (move?.requestedAtMs ?? 0) + 1);
+  return timeAsId(move?.requestedAtMs ?? 0, nowMs);
 }

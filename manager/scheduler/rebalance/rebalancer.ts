@@ -1,7 +1,8 @@
 import { NS_PER_MS } from "../../../lib/units.ts";
-import type { Clock } from "../../../lib/clock.ts";
+import { readClocks, type Clock } from "../../../lib/clock.ts";
+import { Timeline } from "../../../lib/timeline.ts";
 import { DEFAULTS } from "../../../lib/defaults.ts";
-import { NodeState, type Node, type RebalanceConfig, type Task } from "../../../proto/generated.ts";
+import { NodeState, type Node, type RebalanceConfig } from "../../../proto/generated.ts";
 import { runController, type Controller } from "../../store/controller.ts";
 import type { Store } from "../../store/store.ts";
 import type { StoreEvent } from "../../store/tables.ts";
@@ -44,10 +45,13 @@ class Rebalancer implements Controller {
   readonly name = "rebalancer";
   readonly kinds = ["node", "cluster"] as const;
   readonly #modules: { readonly store: Store; readonly clock: Clock };
+  readonly #timeline: Timeline;
+  /** On the monotonic clock. */
   #lookAtMs = -Infinity;
 
   constructor(modules: { readonly store: Store; readonly clock: Clock }) {
     this.#modules = modules;
+    this.#timeline = new Timeline(readClocks(modules.clock));
   }
 
   init(): void {}
@@ -64,11 +68,11 @@ class Rebalancer implements Controller {
     const { clock } = this.#modules;
     const settings = this.#settings();
     if (!settings) return undefined;
-    if (clock.now() >= this.#lookAtMs) {
+    if (clock.monotonic() >= this.#lookAtMs) {
       this.#lookAtMs = this.#nextLook(settings);
       await this.#rebalance(settings, signal);
     }
-    return this.#lookAtMs - clock.now();
+    return this.#lookAtMs - clock.monotonic();
   }
 
   #settings(): Settings | undefined {
@@ -80,63 +84,64 @@ class Rebalancer implements Controller {
   #expect(node: Node): void {
     const settings = this.#settings();
     if (!settings) return;
-    const at = warmAt(node, settings.warmUpMs);
-    if (at > this.#modules.clock.now()) this.#lookAtMs = Math.min(this.#lookAtMs, at);
+    const leftMs = this.#warmUpLeft(node, settings.warmUpMs);
+    if (leftMs > 0)
+      this.#lookAtMs = Math.min(this.#lookAtMs, this.#modules.clock.monotonic() + leftMs);
   }
 
   /** The end of the interval, or of a node's warm-up if that is earlier. */
   #nextLook({ intervalMs, warmUpMs }: Settings): number {
-    const now = this.#modules.clock.now();
-    let next = now + intervalMs;
+    let waitMs = intervalMs;
     for (const node of this.#modules.store.view.node.all()) {
-      const warmAtMs = warmAt(node, warmUpMs);
-      if (warmAtMs > now) next = Math.min(next, warmAtMs);
+      const leftMs = this.#warmUpLeft(node, warmUpMs);
+      if (leftMs > 0) waitMs = Math.min(waitMs, leftMs);
     }
-    return next;
+    return this.#modules.clock.monotonic() + waitMs;
+  }
+
+  /** The time until the node's warm-up ends; Infinity while it is not ready. */
+  #warmUpLeft({ status }: Node, warmUpMs: number): number {
+    return status?.state === NodeState.READY ? warmUpMs - this.#ageOf(status.sinceMs) : Infinity;
+  }
+
+  #ageOf(storedMs: number): number {
+    const time = readClocks(this.#modules.clock);
+    this.#timeline.observe(time);
+    return time.nowMs - this.#timeline.at(storedMs);
   }
 
   async #rebalance(
     { movesMax, intervalMs, warmUpMs }: Settings,
     signal: AbortSignal,
   ): Promise<void> {
-    const { store, clock } = this.#modules;
-    const now = clock.now();
-    const { used, resting } = await this.#history(now - intervalMs, now - REFUSAL_REST_MS);
+    const { store } = this.#modules;
+    const { used, resting } = await this.#history(intervalMs);
     if (used >= movesMax) return;
     const services = [...store.view.service.all()].filter(({ id }) => !resting.has(id));
     const options = {
       movesMax: movesMax - used,
-      mayTake: ({ node }: { readonly node: Node }) => warmAt(node, warmUpMs) <= now,
+      mayTake: ({ node }: { readonly node: Node }) => this.#warmUpLeft(node, warmUpMs) <= 0,
     };
     const moves = await proposeMoves(this.#modules, services, options, signal);
     await writeMoves(this.#modules, moves, signal);
   }
 
-  async #history(sinceMs: number, refusedSinceMs: number): Promise<History> {
+  async #history(intervalMs: number): Promise<History> {
     const pace = new Pace(this.#modules.clock);
     const moved = new Set<string>();
     const resting = new Set<string>();
     for (const task of this.#modules.store.scan("task")) {
-      for (const key of movesNoted(task, sinceMs)) moved.add(key);
-      if ((task.moveRefusal?.requestedAtMs ?? -Infinity) > refusedSinceMs)
+      const { id, move, origin, moveRefusal } = task;
+      // A moved task and its successor both record the same move.
+      if (move && this.#ageOf(move.requestedAtMs) < intervalMs) moved.add(id);
+      if (origin?.movedTaskId && this.#ageOf(origin.moveRequestedAtMs) < intervalMs)
+        moved.add(origin.movedTaskId);
+      if (moveRefusal && this.#ageOf(moveRefusal.requestedAtMs) < REFUSAL_REST_MS)
         resting.add(task.serviceId);
       if (pace.isOver(false)) await pace.pause();
     }
     return { used: moved.size, resting };
   }
-}
-
-/** When the node's warm-up ends; Infinity while it is not ready. */
-function warmAt({ status }: Node, warmUpMs: number): number {
-  return status?.state === NodeState.READY ? status.sinceMs + warmUpMs : Infinity;
-}
-
-/** Identifies the moves that a task records. A moved task and its successor both record the same move. */
-function movesNoted({ id, move, origin }: Task, sinceMs: number): readonly string[] {
-  const keys: string[] = [];
-  if (move && move.requestedAtMs > sinceMs) keys.push(id);
-  if (origin?.movedTaskId && origin.moveRequestedAtMs > sinceMs) keys.push(origin.movedTaskId);
-  return keys;
 }
 
 /** Runs the automatic rebalancing, which is off by default, until `signal` aborts. */

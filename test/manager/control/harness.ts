@@ -15,8 +15,8 @@ import { LocalRaft } from "../../fakes/local-raft.ts";
 /** A control API on its own store. The test controls the Raft membership. */
 export class ControlHarness {
   readonly random = new SeededRandom("control");
-  readonly store = new Store({ clock: systemClock, random: this.random });
-  readonly raft = new LocalRaft(this.store);
+  readonly store: Store;
+  readonly raft: LocalRaft;
   readonly abort = new AbortController();
   readonly call: Call = {
     signal: this.abort.signal,
@@ -28,6 +28,8 @@ export class ControlHarness {
   barriers = 0;
 
   constructor(modules: Partial<Omit<ControlModules, "store">> = {}) {
+    this.store = new Store({ clock: modules.clock ?? systemClock, random: this.random });
+    this.raft = new LocalRaft(this.store);
     this.store.attach(this.raft);
     this.api = openControl({
       store: this.store,

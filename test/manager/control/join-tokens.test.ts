@@ -116,6 +116,14 @@ describe("join tokens that users make", () => {
     await refused(join(token), "failed-precondition", text);
   });
 
+  it("do not last longer because the clock was ahead when they were made", async () => {
+    const token = await create({ name: "ci" }, HOUR_NS);
+    now -= 120_000;
+    await join(token);
+    now -= 86_400_000;
+    await refused(join(token), "failed-precondition", /ci was created at .* in the future/);
+  });
+
   it("admit from the addresses that they name, as the connection has them", async () => {
     const token = await create({ from: ["10.1.2.3/16", "2001:db8::/32", "192.0.2.9"] });
     assert.deepEqual((await list())[0]?.spec?.from, [

@@ -280,11 +280,13 @@ describe("node health across leaders", () => {
     assert.equal(state(), TaskState.ORPHANED);
   });
 
-  for (const [leader, watchMs] of [
-    ["the leader that saw its node go down", 24 * HOUR_MS],
-    ["the next leader", HOUR_MS / 4],
+  for (const [leader, aheadHours, watchMs] of [
+    ["the leader that saw its node go down", 48, 24 * HOUR_MS],
+    ["the leader that saw its node go down", -9_000, 24 * HOUR_MS],
+    ["the next leader", 48, HOUR_MS / 4],
+    ["the next leader", -9_000, 24 * HOUR_MS],
   ] as const)
-    it(`does not orphan a task early because the clock of ${leader} is ahead`, async () => {
+    it(`orphans a task in time although the clock of ${leader} is off by ${aheadHours} hours`, async () => {
       const service = aService("web");
       const status = make("TaskStatus", { state: TaskState.RUNNING });
       await cluster.store.update((tx) => {
@@ -295,7 +297,7 @@ describe("node health across leaders", () => {
       const state = () => cluster.store.view.task.get("t1")?.status?.state;
       await cluster.nextLeader();
       await cluster.clock.until(() => cluster.status("n1")?.state === NodeState.DOWN, 60_000);
-      cluster.clock.set(48 * HOUR_MS);
+      cluster.clock.set(aheadHours * HOUR_MS);
       if (leader === "the next leader") await cluster.nextLeader();
       await cluster.clock.advance(watchMs - 60_000);
       assert.equal(state(), TaskState.RUNNING);

@@ -68,6 +68,23 @@ describe("the automatic rebalance", () => {
     await cluster.converged("web", 8);
   });
 
+  for (const days of [-365, 365])
+    it(`keeps its warm-up and its budget when the clock is set by ${days} days`, async () => {
+      await turnOn({ movesMax: 2 });
+      await join();
+      await minutes(1);
+      cluster.clock.set(days * 1_440 * MINUTE_MS);
+      await minutes(3.9);
+      assert.equal(on("node2"), 0);
+      await minutes(0.2);
+      assert.equal(on("node2"), 2);
+      cluster.clock.set(days * 1_440 * MINUTE_MS);
+      await minutes(9.7);
+      assert.equal(on("node2"), 2);
+      await minutes(0.4);
+      assert.equal(on("node2"), 4);
+    });
+
   it("grants no more under the next leader", async () => {
     await turnOn({ movesMax: 2, intervalNs: 10 * MINUTE_MS * 1e6, warmUpNs: { value: 0 } });
     await join();

@@ -9,7 +9,7 @@ const MOVE: readonly Mutant[] = [
     ["moved-to-the-cold", "tasks are moved to nodes that have just come up"],
     [
       "scheduler/rebalance/rebalancer.ts",
-      "=> warmAt(node, warmUpMs) <= now,",
+      "=> this.#warmUpLeft(node, warmUpMs) <= 0,",
       "=> warmAt(node, 0) <= now,",
     ],
   ),

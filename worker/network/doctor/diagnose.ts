@@ -20,6 +20,7 @@ const RECENT_TIMES = 3;
 
 /** What is known of a node's networks. */
 export interface NetworkFacts {
+  /** On the monotonic clock. */
   readonly nowMs: number;
   /** Name or id of the node in commands. */
   readonly node: string;

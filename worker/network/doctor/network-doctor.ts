@@ -132,7 +132,7 @@ export class NetworkDoctor {
     const mute = await this.#muteAddresses(overlays, signal);
     const measured = await measurePaths(this.#selection(overlays), this.#send, signal);
     const report = diagnoseNetworks({
-      nowMs: clock.now(),
+      nowMs: clock.monotonic(),
       node: this.#options.nodeId,
       overlays,
       inspection,

@@ -318,7 +318,7 @@ export class KernelPlane implements DataPlane {
     ];
     failures.push(...(await attempt([...repairs, ...last])));
     if (this.#wasApplied && names.length > 0) {
-      this.#repairs.add(names, clock.now());
+      this.#repairs.add(names, clock.monotonic());
       const fields = { entries: names.slice(0, NAMED_MAX), count: names.length };
       log.warn(fields, "another program changed this node's networks; repaired");
     }

@@ -1,6 +1,11 @@
 import assert from "node:assert/strict";
 import { backupId } from "../../../../lib/backup-id.ts";
-import { backupsOf, expired, madeAtMs } from "../../../../manager/data/backups/retention.ts";
+import {
+  backupsOf,
+  expired,
+  latestPlausibleMs,
+  madeAtMs,
+} from "../../../../manager/data/backups/retention.ts";
 import { isDue } from "../../../../manager/data/backups/schedule.ts";
 import { make, type Fields } from "../../../../proto/codec.ts";
 import type { StoredBackup } from "../../../../proto/generated.ts";
@@ -61,6 +66,17 @@ describe("the retention of backups", () => {
     const copy = make("VolumeCopy", { name: "data", dataId: "own" });
     assert.deepEqual(dropped(on(10), [on(9), on(17)], 2), [17]);
     assert.deepEqual(days(backupsOf(copy, [on(17), on(8), on(9)], NOW_MS)), [9, 8, 17]);
+  });
+
+  it("takes it for the latest if the schedule has made none since", () => {
+    const copy = make("VolumeCopy", { name: "data", dataId: "own" });
+    const bestAfter = (day: number): number | undefined => {
+      const spec = make("ServiceSpec", { volumeBackup: make("VolumeBackup") });
+      const backupStatus = make("BackupStatus", { madeAtMs: day * DAY_MS });
+      const limitMs = latestPlausibleMs([make("Service", { spec, backupStatus })], NOW_MS);
+      return days(backupsOf(copy, [on(11), on(9)], limitMs))[0];
+    };
+    assert.deepEqual([11, 9].map(bestAfter), [11, 9]);
   });
 });
 

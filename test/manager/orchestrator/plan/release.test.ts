@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import fc from "fast-check";
+import { timelineAt } from "../../../fakes/timeline.ts";
 import {
   GATES_WAIT_MAX_MS,
   lastGood,
@@ -65,7 +66,7 @@ describe("plan of a release", () => {
         for (let turns = 0; ; turns++) {
           assert.ok(turns < 200, "it ends");
           const running = releaseOf(service)!;
-          const turn = nextTurn(running, now);
+          const turn = nextTurn(running, now, timelineAt(now));
           if (turn.kind === "is complete" || turn.kind === "fails") break;
           if (turn.kind === "goes on") {
             assert.ok(turn.release.step >= running.progress.step, "no step is repeated");

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { timelineAt } from "../../../fakes/timeline.ts";
 import { isLost } from "../../../../model/task-state.ts";
 import fc from "fast-check";
 import { dirtyTest } from "../../../../model/up-to-date.ts";
@@ -37,6 +38,7 @@ const contextOf = (service: Service, now = NOW): ServiceContext => {
     service,
     cluster: undefined,
     now,
+    timeline: timelineAt(now),
     node,
     isDirty: dirtyTest(service, node),
     held: "",

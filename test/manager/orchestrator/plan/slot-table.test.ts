@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { timelineAt } from "../../../fakes/timeline.ts";
 import { isLost } from "../../../../model/task-state.ts";
 import fc from "fast-check";
 import { dirtyTest } from "../../../../model/up-to-date.ts";
@@ -165,6 +166,7 @@ describe("slot table", () => {
             heldBack: undefined,
             isGivenUp: (id: string) => isLost(node(id)),
             storedIn: () => [],
+            timeline: timelineAt(NOW),
             engineHolds: () => new Map(),
             ...noVolumes(service),
           };
