@@ -9,6 +9,7 @@ import { clocks, lag, ports, quorum, versions } from "./manager-checks.ts";
 import { addresses, overlays } from "./network-checks.ts";
 import { certificates, nodesUp } from "./node-checks.ts";
 import { receivers } from "./receiver-checks.ts";
+import { pauses } from "./pause-checks.ts";
 import { services } from "./service-checks.ts";
 import { volumes } from "./volume-checks.ts";
 import { volumeOptions } from "./volume-option-checks.ts";
@@ -31,6 +32,7 @@ const CHECKS: readonly Check[] = [
   conditions,
   overlays,
   services,
+  pauses,
   addresses,
   volumes,
   backups,

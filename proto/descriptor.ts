@@ -479,6 +479,10 @@ export const descriptor = JSON.parse(`{
          "rule": "repeated",
          "type": "string",
          "id": 260
+        },
+        "paused": {
+         "type": "bool",
+         "id": 290
         }
        }
       },

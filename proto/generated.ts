@@ -592,6 +592,8 @@ export interface ContainerStatus {
   readonly stopped: boolean;
   /** Volumes of the task that were created with another driver or other options than its spec has. */
   readonly outdatedVolumes: readonly string[];
+  /** Somebody has frozen it with `docker pause`. */
+  readonly paused: boolean;
 }
 
 export interface TaskStatus {

@@ -1,4 +1,6 @@
 import { waitReason } from "../../model/wait-reason.ts";
+import { stateOf } from "../../model/task-state.ts";
+import { TaskState } from "../../proto/generated.ts";
 import type { Network, NetworkAttachment, Task, TaskStatus } from "../../proto/generated.ts";
 import { annotationsJson, metaJson, some, timeText, type Json } from "./common.ts";
 import { portJson } from "./endpoint.ts";
@@ -50,6 +52,7 @@ export function taskJson(task: Task, networks: ReadonlyMap<string, Network>): Js
     NodeID: some(task.nodeId),
     Status: statusJson(task.status),
     Waiting: waitReason(task),
+    Paused: some(stateOf(task) === TaskState.RUNNING && task.status?.container?.paused === true),
     DesiredState: TASK_STATES.word(task.desiredState),
     NetworksAttachments: some(
       task.networks.map((attachment) =>

@@ -151,6 +151,8 @@ export interface Task {
   readonly OrderedAt?: string;
   /** Why it cannot start yet (docs/monitoring.md lists the reasons). */
   readonly Waiting?: string;
+  /** Whether its container is frozen. */
+  readonly Paused?: boolean;
   readonly DesiredState: string;
   readonly JobIteration?: Version;
   readonly NetworksAttachments?: readonly Attachment[] | null;

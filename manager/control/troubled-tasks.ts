@@ -5,7 +5,7 @@ import { TaskState, type Task } from "../../proto/generated.ts";
 import { slotKey } from "../store/schema.ts";
 import type { StoreView } from "../store/tables.ts";
 
-type Cause = "failed" | "waits" | "lost" | "volumes" | "options" | "restarted";
+type Cause = "failed" | "waits" | "lost" | "paused" | "volumes" | "options" | "restarted";
 
 function hasFailed(task: Task): boolean {
   return stateOf(task) === TaskState.FAILED || stateOf(task) === TaskState.REJECTED;
@@ -18,6 +18,7 @@ function causeOf(tasks: readonly Task[], view: StoreView): Cause | undefined {
   if (!runs && tasks.some(hasFailed)) return "failed";
   if (!runs) return open.length > 0 ? "waits" : undefined;
   if (open.some(({ nodeId }) => isLost(view.node.get(nodeId)))) return "lost";
+  if (open.some(({ status }) => status?.container?.paused)) return "paused";
   if (open.some((task) => leftVolumesOf(task) !== null)) return "volumes";
   if (open.some(({ status }) => status?.container?.outdatedVolumes.length)) return "options";
   return tasks.some(hasFailed) ? "restarted" : undefined;

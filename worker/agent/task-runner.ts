@@ -336,6 +336,7 @@ export class TaskRunner {
           pid: facts.pid,
           exitCode: facts.exitCode,
           outdatedVolumes: facts.outdatedVolumes ?? [],
+          paused: facts.isPaused ?? false,
           ...facts.attached,
         })
       : containerAfter(before, interruption);

@@ -128,6 +128,8 @@ export interface TaskFacts {
   readonly networkNamespace: string;
   /** Its volumes that were created with another driver or other options than its spec has. @default none */
   readonly outdatedVolumes?: readonly string[];
+  /** Whether its processes are frozen. @default false */
+  readonly isPaused?: boolean;
   /** Of a container that is not a task: see `ContainerStatus`. */
   readonly attached?: { readonly names: readonly string[]; readonly stopped: boolean };
 }

@@ -145,7 +145,8 @@ function carriesIpv6(network: OverlayNetwork, node: Node | undefined): boolean {
  * Whether the task accepts traffic. A running task with an error is unhealthy and about to be stopped by its node.
  */
 export function isServing({ status, desiredState }: Task): boolean {
-  if (status?.state !== TaskState.RUNNING || status.err !== "") return false;
+  if (status?.state !== TaskState.RUNNING || status.err !== "" || status.container?.paused)
+    return false;
   return desiredState <= TaskState.COMPLETE;
 }
 

@@ -2,7 +2,7 @@ import { existsSync } from "node:fs";
 import type Docker from "dockerode";
 import type { ContainerInspectInfo } from "dockerode";
 import { abortable } from "../../../lib/abort.ts";
-import type { Cancel } from "../../../lib/clock.ts";
+import { sleep, type Cancel } from "../../../lib/clock.ts";
 import { isSwarmError, SwarmError } from "../../../lib/errors.ts";
 import type { Limit } from "../../../lib/limit.ts";
 import type { Tracer } from "../../../lib/tracer.ts";
@@ -19,6 +19,7 @@ import type {
   BeforeStop,
   LogLine,
   LogRead,
+  OnFacts,
   TaskController,
   TaskExit,
   TaskFacts,
@@ -72,6 +73,9 @@ import { TaskVolumes } from "./task-volumes.ts";
 
 /** Errors of an engine that has done everything up to starting the program. */
 const PROGRAM_FAULT = /unable to start container process: .*exec: /;
+
+/** A shorter pause, as for `docker commit`, only delays the task's clients. */
+const PAUSE_WAIT_MS = 5_000;
 
 /** The modules that all containers of a node share. */
 export interface DockerModules extends DockerTaskAccessModules {
@@ -132,6 +136,8 @@ export class DockerController implements TaskController {
   #ended = false;
   /** The engine has deleted the container, even if the caller gave up waiting for that. */
   #deleted = false;
+  /** What was reported last. */
+  #isPaused: boolean;
   /** Nothing of the task is left. */
   #removed = false;
 
@@ -149,6 +155,7 @@ export class DockerController implements TaskController {
     const membership = task.networks.length > 0 ? modules.membership : undefined;
     this.#view = new ContainerView(task.id, containerName(task), { ...modules, membership });
     this.#end = new ContainerEnd(task.status?.container ?? null, modules);
+    this.#isPaused = task.status?.container?.paused ?? false;
     this.#scope = scope;
     this.#files = files;
     this.#volumes = new TaskVolumes(task, scope, modules.docker);
@@ -164,8 +171,8 @@ export class DockerController implements TaskController {
     return this.#guarded((inner) => this.#start(inner), signal);
   }
 
-  wait(signal: AbortSignal, beforeStop?: BeforeStop): Promise<TaskExit> {
-    return this.#guarded((inner) => this.#wait(inner, beforeStop), signal);
+  wait(signal: AbortSignal, beforeStop?: BeforeStop, onFacts?: OnFacts): Promise<TaskExit> {
+    return this.#guarded((inner) => this.#wait(inner, beforeStop, onFacts), signal);
   }
 
   shutdown(signal: AbortSignal, graceNs?: number): Promise<void> {
@@ -251,7 +258,7 @@ export class DockerController implements TaskController {
     await this.#network?.untilListening?.((ports) => containerListensOn(found, ports), signal);
   }
 
-  async #wait(signal: AbortSignal, beforeStop?: BeforeStop): Promise<TaskExit> {
+  async #wait(signal: AbortSignal, beforeStop?: BeforeStop, onFacts?: OnFacts): Promise<TaskExit> {
     let earlier: Endpoints | undefined;
     let unwatch: Cancel | undefined;
     const ending = async (): Promise<TaskExit | null> => {
@@ -261,6 +268,7 @@ export class DockerController implements TaskController {
       const unhealthy = unhealthyReason(found);
       this.#ended = exit !== null;
       if (exit) return unhealthy ? { ...exit, error: unhealthy } : exit;
+      if (found.State.Paused !== this.#isPaused) await this.#reportPause(onFacts, signal);
       unwatch ??= this.#watchStop(found, this.#network && beforeStop, signal);
       const error =
         disconnectedReason(this.#task, found, earlier) ||
@@ -279,6 +287,15 @@ export class DockerController implements TaskController {
     } finally {
       unwatch?.();
     }
+  }
+
+  /** Reports that the container is paused if it stays so, or that it no longer is. */
+  async #reportPause(onFacts: OnFacts | undefined, signal: AbortSignal): Promise<void> {
+    if (!this.#isPaused) await sleep(this.#modules.clock, PAUSE_WAIT_MS, signal);
+    const found = await this.#existing(signal);
+    if (!found.State.Running) return;
+    await onFacts?.(await this.#factsOf(found, signal));
+    this.#isPaused = found.State.Paused;
   }
 
   /** The exit of the task's program; null while it runs. Throws an interruption if the engine has stopped it. */
@@ -307,7 +324,12 @@ export class DockerController implements TaskController {
   async facts(signal: AbortSignal): Promise<TaskFacts | null> {
     const found = await this.#view.look(signal);
     if (!found || found.State.Status === "created") return null;
+    return this.#factsOf(found, signal);
+  }
+
+  async #factsOf(found: ContainerInspectInfo, signal: AbortSignal): Promise<TaskFacts> {
     return {
+      ...(found.State.Paused && { isPaused: true }),
       containerId: found.Id,
       pid: found.State.Pid,
       exitCode: found.State.ExitCode,

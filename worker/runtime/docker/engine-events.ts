@@ -46,7 +46,7 @@ export function taskEvents(nodeId: string): EventTopic {
   return {
     filters: {
       type: ["container"],
-      event: ["start", "kill", "die", "destroy", "health_status"],
+      event: ["start", "kill", "die", "destroy", "health_status", "pause", "unpause"],
       label: [`${NODE_ID_LABEL}=${nodeId}`],
     },
     subjectOf: ({ Attributes: attributes }) => attributes?.[TASK_ID_LABEL] ?? "",

@@ -170,6 +170,12 @@ export const FAULTS: readonly Fault[] = [
   { name: "someone stops the containers", cause: "docker stop $(docker ps -q)", within: 30 },
   { name: "someone removes the containers", cause: "docker rm -f $(docker ps -q)", within: 30 },
   {
+    name: "a backup tool pauses a container, and crashes",
+    cause: "docker pause $(docker ps -q --filter name=web)",
+    within: 15,
+    finding: "task-paused",
+  },
+  {
     name: "a backup tool stops a container, and starts it again later",
     cause: `id=${SOLO}; docker stop $id; sleep 15; docker start $id`,
     within: 20,
