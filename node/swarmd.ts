@@ -169,6 +169,7 @@ export class Swarmd {
     const awaitedListeners = (): readonly AwaitedListener[] => late.awaited;
     let schedule: RunningSchedule | undefined;
     let dashboard: NodeDashboard | undefined;
+    let made: LocalNode | undefined;
     try {
       const saved = await state.load();
       const disk = new Disk(state.path, modules.clock);
@@ -177,6 +178,7 @@ export class Swarmd {
         saved,
         onFailure,
       );
+      made = node;
       if (options.backups) schedule = await openSchedule(options.backups, { ...modules, node });
       const backups = schedule?.schedule;
       const passthrough = await localEngine(options, modules);
@@ -240,6 +242,7 @@ export class Swarmd {
       dashboard?.close();
       await opened?.close();
       await schedule?.stop();
+      await made?.stop();
       await metrics.close();
       await state.close();
       throw error;

@@ -41,7 +41,10 @@ tests:
     interval: 1m
     input_series:
       - { series: 'swarm_manager_node_conditions{instance="m1",reason="disk-full"}', values: 0 1 1 }
-      - { series: 'swarm_manager_node_conditions{instance="m1",reason="disk-unknown"}', values: 1 1 1 }
+      - {
+          series: 'swarm_manager_node_conditions{instance="m1",reason="disk-unknown"}',
+          values: 1 1 1,
+        }
     alert_rule_test:
       - { eval_time: 1m, alertname: SwarmNodeUnhealthy, exp_alerts: [] }
       - eval_time: 2m

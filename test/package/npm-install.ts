@@ -125,7 +125,8 @@ export class Installation {
       assert.equal(await swarm("service", "logs", "--raw", "hello"), "hello");
       await this.#checkExample(`unix://${socket}`);
       const version = await this.version();
-      assert.equal((await swarm("node", "ls", "-o", "wide")).split(" ").at(-1), version);
+      const row = (await swarm("node", "ls", "-o", "wide")).split(/ +/);
+      assert.deepEqual(row.slice(-2), [version, "ok"]);
       assert.ok((await swarm("version")).includes(`\nServer: Skep ${version}\n`));
       await swarm("leave", "--force");
     } finally {

@@ -90,16 +90,11 @@ function windowAfter(
     : { windowRestarts, windowUsedMs: used };
 }
 
-/** When a task with this origin may start: now, or after the delay of the restart policy. */
-export function mayStartAt(
-  origin: TaskOrigin | null,
-  service: Service,
-  timeline: Timeline,
-): number {
-  if (!origin?.notBeforeMs) return 0;
-  const { delayMs } = resolvePolicy(service.spec?.task?.restart ?? null);
-  const waitMs = backoff(delayMs, origin.quickFailures);
-  return timeline.at(origin.notBeforeMs - waitMs) + waitMs;
+/** When the task may start: at once, or after the delay that it was created with. */
+export function mayStartAt(task: Task, nowMs: number, timeline: Timeline): number {
+  if (!task.origin?.notBeforeMs) return 0;
+  const madeMs = createdAt(task, nowMs);
+  return timeline.at(madeMs) + task.origin.notBeforeMs - madeMs;
 }
 
 /** The time from when the task was allowed to start to its end. Infinity if the clock was set back by more than that. */
