@@ -139,7 +139,7 @@ export interface MoveRequest {
 /** The result of a {@link MoveRequest}. */
 export interface Moved {
   /** False for a manager that has found no leader yet. */
-  readonly isRegistered: boolean;
+  readonly isConnected: boolean;
   /** The new `host:port` of the swarm's only manager, which no other can tell the workers; otherwise empty. */
   readonly soleManagerAddr: string;
   /** The named addresses that the machine does not have. */

@@ -143,9 +143,13 @@ export class ControlServer {
   async close(after: (ms: number, fire: () => void) => () => void): Promise<void> {
     const stopping = new SwarmError("unavailable", "this manager is stopping");
     this.#life.abort(stopping);
-    const cancel = after(STOP_GRACE_MS, () => this.#server.forceShutdown());
-    await new Promise<void>((resolve) => this.#server.tryShutdown(() => resolve()));
-    cancel();
+    let cancel: (() => void) | undefined;
+    // Even a forced shutdown waits for peers that cannot be reached any more, so its end is not awaited.
+    await new Promise<void>((resolve) => {
+      cancel = after(STOP_GRACE_MS, resolve);
+      this.#server.tryShutdown(() => resolve());
+    });
+    cancel?.();
     this.#server.forceShutdown();
   }
 

@@ -22,7 +22,7 @@ import type { SavedMembership } from "./state-dir.ts";
 /** Time between two looks at the machine's addresses, milliseconds. */
 export const ADDRESS_LOOK_MS = 2_000;
 /** How long a moved manager waits for a leader. There is none until most managers have moved. */
-const LEADER_WAIT_MS = 8_000;
+const LEADER_WAIT_MS = 6_000;
 /** How long the other nodes have to find a sole manager that has moved, before their tasks are replaced. */
 const MOVED_GRACE_MS = 300_000;
 
@@ -91,12 +91,12 @@ export class AddressKeeper {
       : request.managers;
     if (managers.length > 0) member.findManagers(managers);
     const { advertise, raftPort } = member.saved;
-    const isRegistered = await this.#isRegistered(member, signal);
+    const isConnected = await this.#isConnected(member, signal);
     const isElsewhere = raftPort !== 0 && !isDeepStrictEqual(before.advertise, advertise);
     const isAlone = member.managers.length === 1;
     const named = [request.advertise?.host, request.dataPathAddr].flatMap((one) => one || []);
     return {
-      isRegistered,
+      isConnected,
       soleManagerAddr: isElsewhere && isAlone ? hostPortText(advertise) : "",
       foreign: named.filter((address) => !isOfHost(address, hostAddresses())),
     };
@@ -118,8 +118,10 @@ export class AddressKeeper {
     // A full disk refuses the move here, while the node still runs.
     await this.#modules.state.save(before);
     const material = member?.tls.material ?? awaited?.material;
-    const peerHosts =
-      isManager && material ? await this.#locate(request.managers, material, signal) : {};
+    const [peerHosts] = await Promise.all([
+      isManager && material ? this.#locate(request.managers, material, signal) : {},
+      member?.depart(Departure.RESTART, signal),
+    ]);
     const isElsewhere = isManager && !isDeepStrictEqual(before.advertise, advertise);
     const isAlone = (member?.managers ?? this.#lastManagers()).length <= 1;
     const move = { from: hostPortText(before.advertise), atMs: this.#modules.clock.now() };
@@ -128,7 +130,6 @@ export class AddressKeeper {
       ...(isElsewhere && { move }),
     });
     const nodeGraceMs = isElsewhere && isAlone ? MOVED_GRACE_MS : undefined;
-    await member?.depart(Departure.RESTART, signal);
     try {
       await this.#restart(change, { peerHosts, nodeGraceMs }, signal);
     } catch (error) {
@@ -149,15 +150,18 @@ export class AddressKeeper {
     return loadManagers(this.#modules.state.join("worker"), this.#modules.log);
   }
 
-  async #isRegistered(member: Member, signal: AbortSignal): Promise<boolean> {
+  async #isConnected(member: Member, signal: AbortSignal): Promise<boolean> {
+    const { manager } = member;
+    if (!manager) return abortable(member.registered(), signal).then(() => true);
     using limit = deadline(this.#modules.clock, LEADER_WAIT_MS, signal);
     try {
-      await abortable(member.registered(), member.manager ? limit.signal : signal);
-      return true;
-    } catch {
-      signal.throwIfAborted();
-      return false;
+      for await (const { leaderId } of manager.raft.watchStatus(limit.signal))
+        if (leaderId !== 0) return true;
+    } catch (error) {
+      if (!limit.signal.aborted) throw error;
     }
+    signal.throwIfAborted();
+    return false;
   }
 
   /** Starts the member again if an address has appeared or changed. `addrs` are managers that a user has named. */

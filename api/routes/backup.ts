@@ -112,7 +112,7 @@ async function move(request: ApiRequest): Promise<Reply> {
   try {
     const moved = await request.modules.node.move(asked, request.call.signal);
     return json({
-      Registered: moved.isRegistered,
+      Connected: moved.isConnected,
       SoleManagerAddr: moved.soleManagerAddr || undefined,
       ForeignAddresses: moved.foreign,
     });

@@ -5,7 +5,7 @@ import { addPlaceFlags, placeBody, type PlaceFlags } from "../daemon/membership.
 
 /** The answer to `POST /skep/v1/addresses`. */
 interface Moved {
-  readonly Registered: boolean;
+  readonly Connected: boolean;
   readonly SoleManagerAddr?: string;
   readonly ForeignAddresses: readonly string[];
 }
@@ -14,12 +14,12 @@ const NO_LEADER =
   "This manager has moved, but the swarm has no leader yet. Move the other managers too, and name the new " +
   "addresses of all:\n\n    swarm rejoin --advertise-addr ADDRESS MANAGER...\n";
 
-function report({ Registered, SoleManagerAddr, ForeignAddresses }: Moved, context: Context): void {
+function report({ Connected, SoleManagerAddr, ForeignAddresses }: Moved, context: Context): void {
   for (const address of ForeignAddresses)
     context.err.write(
       `WARNING: ${address} is not an address of this machine: other nodes can connect only if it is forwarded here.\n`,
     );
-  context.out.write(Registered ? "This node has moved. Its tasks kept running.\n" : NO_LEADER);
+  context.out.write(Connected ? "This node has moved. Its tasks kept running.\n" : NO_LEADER);
   if (SoleManagerAddr)
     context.out.write(
       `On each worker that does not become Ready, run:\n\n    swarm rejoin ${SoleManagerAddr}\n`,

@@ -61,7 +61,7 @@ describe("swarm restore", () => {
   it("moves a node, warns of an address that it lacks, and says what its workers need", async () => {
     rig.node.activate();
     rig.node.moved = {
-      isRegistered: true,
+      isConnected: true,
       soleManagerAddr: "10.0.0.9:2377",
       foreign: ["10.0.0.9"],
     };

@@ -80,7 +80,7 @@ export class FakeSwarmNode implements SwarmNode {
     objects: { cluster: 1, node: 2 },
   };
   moves: MoveRequest[] = [];
-  moved: Moved = { isRegistered: true, soleManagerAddr: "", foreign: [] };
+  moved: Moved = { isConnected: true, soleManagerAddr: "", foreign: [] };
   rejoins: (readonly string[])[] = [];
   /** The key that unlocks a locked node. */
   readonly unlockKey = new Uint8Array(32).fill(7);

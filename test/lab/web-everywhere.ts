@@ -25,7 +25,7 @@ export async function bootNodes(site: Site, count: number): Promise<void> {
 
 /** Creates the global service `web`, which answers with the name of its node. */
 export async function createWeb(manager: Machine, flags = ""): Promise<void> {
-  await manager.run(`swarm service create --detach --name web --mode global --init ${flags} \
+  await manager.run(`swarm service create --detach --no-resolve-image --name web --mode global --init ${flags} \
     --publish ${WEB_PORT}:80 --env NODE={{.Node.Hostname}} web sh -c '${SERVE}'`);
 }
 

@@ -61,7 +61,7 @@ describe("a manager whose address changes", () => {
     ]);
     const moved = await move({ AdvertiseAddr: OTHER_ADDRESS });
     const SoleManagerAddr = swarmd.node.member?.manager?.controlAddr;
-    assert.deepEqual(moved, { Registered: true, SoleManagerAddr, ForeignAddresses: [] });
+    assert.deepEqual(moved, { Connected: true, SoleManagerAddr, ForeignAddresses: [] });
     await leadsAt(OTHER_ADDRESS);
     await ask("GET", "/configs/kept");
     assert.equal(JSON.parse(await readFile(file, "utf8")).listen.host, OTHER_ADDRESS);

@@ -89,7 +89,10 @@ describe("docs/tunnels.md, with wireguard-go, ufw and two machines behind NAT", 
       swarm network create --ipv6 --opt encrypted secret`);
     await createWeb(machine(1), "--network plain --network secret");
     await whole();
-    assert.match((await follow()).join(), /machine2 +machine3 +ingress .* 1230$/m);
+    assert.match(
+      (await follow()).join(),
+      /^(machine\d\n +ok .* paths to other nodes \(6,.*\n?){3}$/,
+    );
     await machine(1).run("swarm doctor");
     assert.deepEqual(blocks, []);
   });
@@ -117,6 +120,7 @@ describe("docs/tunnels.md, with wireguard-go, ufw and two machines behind NAT", 
     await hide(2, 202);
     await machine(2).run("ip address del 203.0.113.102/24 dev eth0");
     await whole();
+    assert.match(await machine(1).run("wg show wg0 endpoints"), /\s203\.0\.113\.202:/);
     assert.deepEqual(await webContainers(site()), before);
   });
 

@@ -1,5 +1,9 @@
 import assert from "node:assert/strict";
-import { unreachableNodes, unreachableText } from "../../../manager/control/unreachable-nodes.ts";
+import {
+  translationText,
+  unreachableNodes,
+  unreachableText,
+} from "../../../manager/control/unreachable-nodes.ts";
 import { make } from "../../../proto/codec.ts";
 import { NodeState, type Node } from "../../../proto/generated.ts";
 
@@ -37,6 +41,20 @@ describe("the nodes that others do not reach", () => {
   it("are of two nodes the one that receives nothing, or both if that is not known", () => {
     assert.deepEqual(named(node("a", "b"), node("b", "a+")), { a: ["b"] });
     assert.deepEqual(named(node("a", "b"), node("b", "a")), { a: ["b"], b: ["a"] });
+  });
+
+  it("are none if a lost address explains the reports, and NAT is suggested for another source", () => {
+    const { description, ...b } = node("b", "a");
+    const lostAddresses = [make("LostAddress", { address: "192.0.2.2" })];
+    const networking = { ...description!.networking!, address: "192.0.2.2", lostAddresses };
+    const from = (addr: string): Node => ({
+      ...b,
+      description: { ...description!, networking },
+      status: { ...b.status!, addr },
+    });
+    assert.deepEqual(named(node("a", "b"), from("192.0.2.12")), {});
+    assert.equal(translationText(from("192.0.2.2")), "");
+    assert.match(translationText(from("203.0.113.2")), /connects from 203\.0\.113\.2: .* NAT/);
   });
 
   it("are described with a limited number of names", () => {

@@ -138,6 +138,7 @@ class PlanWriter implements DevicePlan {
   }
 }
 
-function textOf({ made, settings }: Device): string {
+/** The parameters and settings of an interface. */
+export function textOf({ made, settings }: Device): string {
   return `${made} ${settings}`;
 }

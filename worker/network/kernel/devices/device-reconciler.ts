@@ -3,7 +3,7 @@ import type { Difference } from "../difference.ts";
 import type { LocalOverlay } from "../local-overlay.ts";
 import type { ChangedOverlays, ComparingReconciler, OverlaysInUse } from "../reconciler.ts";
 import type { Tools } from "../tools.ts";
-import { planDevices, type DevicePlan } from "./device-plan.ts";
+import { planDevices, textOf, type DevicePlan } from "./device-plan.ts";
 import { mtuOf, wantedVxlan, type Devices, type Underlay } from "./devices.ts";
 import { readDevices } from "./kernel-state.ts";
 import { NO_HOST_STATE, readHostState, underlayOf } from "./underlay.ts";
@@ -13,7 +13,7 @@ export class DeviceReconciler implements ComparingReconciler {
   readonly #host: Tools;
   readonly #fabric: Tools;
   readonly #fabricFile: string;
-  /** The settings that interfaces were last given, by name. */
+  /** The parameters and settings that interfaces were last given, by name. */
   readonly #settings = new Map<string, string>();
   /** The host's interfaces when they were last read. */
   #hostState = NO_HOST_STATE;
@@ -39,7 +39,7 @@ export class DeviceReconciler implements ComparingReconciler {
     const [before, after] = (["before", "after"] as const).map((side) =>
       this.#wanted([...changed.values()].flatMap((overlay) => overlay[side] ?? [])),
     ) as [Devices, Devices];
-    for (const [name, { settings }] of after) this.#settings.set(name, settings);
+    for (const [name, device] of after) this.#settings.set(name, textOf(device));
     await this.#apply(planDevices(after, before));
   }
 
@@ -53,8 +53,8 @@ export class DeviceReconciler implements ComparingReconciler {
     const plan = planDevices(wanted, await readDevices(this.#fabric));
     const before = new Map(this.#settings);
     this.#settings.clear();
-    for (const [name, { settings }] of wanted) this.#settings.set(name, settings);
-    // Interfaces that follow a new MTU of the underlay were not changed by others.
+    for (const [name, device] of wanted) this.#settings.set(name, textOf(device));
+    // Interfaces that follow a new MTU of the underlay, or the loss of its address, were not changed by others.
     const isFollowing = ({ name }: Difference): boolean =>
       (before.get(name) ?? this.#settings.get(name)) !== this.#settings.get(name);
     await this.#apply(plan);
