@@ -1,5 +1,4 @@
 import { DEFAULTS } from "../../../lib/defaults.ts";
-import type { Timeline } from "../../../lib/timeline.ts";
 import { formatDuration, NS_PER_MS } from "../../../lib/units.ts";
 import {
   createdAt,
@@ -20,6 +19,7 @@ import {
   type Task,
   type TaskOrigin,
 } from "../../../proto/generated.ts";
+import type { ServiceContext } from "./service-context.ts";
 
 /** A task that ends within this time of its start counts as crashed. */
 export const CRASH_LIFETIME_MS = 10_000;
@@ -91,10 +91,14 @@ function windowAfter(
 }
 
 /** When the task may start: at once, or after the delay that it was created with. */
-export function mayStartAt(task: Task, nowMs: number, timeline: Timeline): number {
+export function mayStartAt(task: Task, { service, now, timeline }: ServiceContext): number {
   if (!task.origin?.notBeforeMs) return 0;
-  const madeMs = createdAt(task, nowMs);
-  return timeline.at(madeMs) + task.origin.notBeforeMs - madeMs;
+  const madeMs = createdAt(task, now);
+  const waitMs = task.origin.notBeforeMs - madeMs;
+  const { delayMs } = resolvePolicy(service.spec?.task?.restart ?? null);
+  // A longer one comes from an earlier policy, or from a clock that was set while the task was written.
+  const isPossible = waitMs <= Math.max(delayMs, BACKOFF_DELAY_MAX_MS);
+  return isPossible ? timeline.at(madeMs) + waitMs : 0;
 }
 
 /** The time from when the task was allowed to start to its end. Infinity if the clock was set back by more than that. */

@@ -83,8 +83,8 @@ function mustBeReplaced(ctx: ServiceContext, slot: Slot, task: Task): boolean {
  * otherwise a bad image would be retried without any delay.
  */
 function isDue(ctx: ServiceContext, task: Task, draft: Draft): boolean {
-  const { now, timeline } = ctx;
-  const notBefore = Math.max(mayStartAt(task, now, timeline), replaceableAt(ctx, task));
+  const { now } = ctx;
+  const notBefore = Math.max(mayStartAt(task, ctx), replaceableAt(ctx, task));
   if (notBefore <= now || !hasEnded(task)) return true;
   draft.wake(notBefore);
   return false;

@@ -47,7 +47,7 @@ export function planStarts(ctx: ServiceContext, slots: Iterable<Slot>, draft: Dr
 
 /** When the task may start, or has to report why it cannot. */
 function startTime(ctx: ServiceContext, slot: Slot, task: Task): number {
-  const notBefore = mayStartAt(task, ctx.now, ctx.timeline);
+  const notBefore = mayStartAt(task, ctx);
   if (!isOccupied(ctx, slot)) return notBefore;
   const made = createdAt(task, ctx.now);
   return Math.max(notBefore, ctx.timeline.at(made) + OLD_TASK_WAIT_MS);
