@@ -18,6 +18,9 @@ export const CLUSTER: Subject = { Kind: "cluster", ID: "", Name: "" };
 /** The command that shows why a swarmd misbehaves. */
 export const SHOW_LOG = "journalctl --unit swarmd --lines 50";
 
+/** The command that corrects a clock. */
+export const SET_CLOCK = "timedatectl set-ntp true";
+
 /** A node as the subject of a finding. Without a known name, its id stands for that. */
 export function aboutNode({ nodes }: Facts, nodeId: string): Subject {
   const name = nodes?.find(({ ID }) => ID === nodeId)?.Description.Hostname;

@@ -7,13 +7,13 @@ import type { Node, NodeCondition } from "../lib/docker-api/types.ts";
 import { conditionText, ruleOf } from "../lib/node-conditions.ts";
 import type { ConditionEffect, ConditionReason } from "../lib/node-conditions.ts";
 import { shellWord } from "../lib/words.ts";
-import { aboutNode, CLUSTER, on, SHOW_LOG, type Check } from "./check.ts";
+import { aboutNode, CLUSTER, on, SET_CLOCK, SHOW_LOG, type Check } from "./check.ts";
 import type { Facts } from "./facts.ts";
 
 interface Advice {
   readonly level: Finding["Level"];
-  /** The command to run on the node. `subject` is that of the condition, quoted for a shell. */
-  readonly command: (subject: string) => string;
+  /** The command to run on the node. `subject` is that of the condition, quoted for a shell; `raw` is not quoted. */
+  readonly command: (subject: string, raw: string) => string;
 }
 
 const START_ENGINE = "systemctl reset-failed docker; systemctl restart docker";
@@ -23,6 +23,15 @@ const RESTART_ENGINE =
 const SHOW_ENGINE_LOG = "journalctl --unit docker --lines 20";
 const largest = (path: string): string => `du -xh --max-depth=2 ${path} | sort -h | tail`;
 const mostFiles = (path: string): string => `du -x --inodes --max-depth=2 ${path} | sort -n | tail`;
+const NETWORK_DOCTOR = "swarm network doctor";
+const CONNTRACK_MAX = "net.netfilter.nf_conntrack_max";
+const DOUBLE_CONNTRACK = `sysctl -w ${CONNTRACK_MAX}=$((2 * $(sysctl -n ${CONNTRACK_MAX})))`;
+
+/** `subject` is an interface and the MTU that passes, as in `eth0/1400`. */
+function lowerMtu(subject: string): string {
+  const [device = "", mtu = ""] = subject.split("/");
+  return `ip link set dev ${shellWord(device)} mtu ${shellWord(mtu)}`;
+}
 
 /** address-checks.ts makes its finding, also while the node waits for the address and has no conditions. */
 const ADDRESS_LOST = "address-lost";
@@ -38,6 +47,17 @@ const ADVICE: Readonly<Record<AdvisedReason, Advice>> = {
   "disk-pressure": { level: "warning", command: largest },
   "inode-pressure": { level: "warning", command: mostFiles },
   "disk-unknown": { level: "note", command: (path) => `df -h ${path}` },
+  "firewall-rules-lost": { level: "broken", command: () => START_ENGINE },
+  "network-misconfigured": { level: "broken", command: () => `${NETWORK_DOCTOR} --fix` },
+  "dns-down": {
+    level: "broken",
+    command: () => "journalctl --unit skep-fabric --unit swarmd --lines 50",
+  },
+  "mtu-too-large": { level: "broken", command: (_, raw) => lowerMtu(raw) },
+  "conntrack-full": { level: "broken", command: () => DOUBLE_CONNTRACK },
+  "conntrack-pressure": { level: "warning", command: () => DOUBLE_CONNTRACK },
+  "network-unknown": { level: "note", command: () => NETWORK_DOCTOR },
+  "clock-skew": { level: "warning", command: () => SET_CLOCK },
   "memory-pressure": { level: "warning", command: () => "ps -eo rss,comm --sort=-rss | head" },
 };
 
@@ -61,7 +81,7 @@ function findingOf(facts: Facts, about: Subject, condition: NodeCondition): Find
     Subject: about,
     Cause: `on node ${about.Name}, ${conditionText(Reason, subject)}`,
     Evidence: [Detail, EFFECTS[rule?.effect ?? "none"]].filter(Boolean).join("; "),
-    Next: on(facts, about, command(shellWord(subject || "/"))),
+    Next: on(facts, about, command(shellWord(subject || "/"), subject)),
   };
 }
 

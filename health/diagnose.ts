@@ -11,6 +11,7 @@ import { certificates, nodesUp } from "./node-checks.ts";
 import { receivers } from "./receiver-checks.ts";
 import { pauses } from "./pause-checks.ts";
 import { services } from "./service-checks.ts";
+import { unchecked, whileLed, withoutCondition } from "./unchecked.ts";
 import { volumes } from "./volume-checks.ts";
 import { volumeOptions } from "./volume-option-checks.ts";
 
@@ -21,19 +22,19 @@ const CHECKS: readonly Check[] = [
   ports,
   knownManagers,
   lag,
-  clocks,
-  disks,
+  withoutCondition("Clock", clocks),
+  withoutCondition("Disk", disks),
   versions,
-  dockerEngine,
+  withoutCondition("Runtime", dockerEngine),
   dockerSwarm,
   dataTools,
-  certificates,
-  nodesUp,
-  conditions,
-  overlays,
-  services,
-  pauses,
-  addresses,
+  whileLed(certificates),
+  whileLed(nodesUp),
+  whileLed(conditions),
+  whileLed(withoutCondition("Network", overlays)),
+  whileLed(services),
+  whileLed(pauses),
+  whileLed(addresses),
   volumes,
   backups,
   volumeOptions,
@@ -56,5 +57,6 @@ export function diagnose(facts: Facts): Health {
       .flatMap(({ findings }) => findings)
       .toSorted((a, b) => RANKS[a.Level] - RANKS[b.Level]),
     Well: results.flatMap(({ well, findings }) => (findings.length === 0 && well) || []),
+    Unknown: unchecked(facts),
   };
 }

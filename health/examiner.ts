@@ -15,6 +15,7 @@ import type {
 } from "../lib/docker-api/skep-types.ts";
 import type { Info, Node, Task } from "../lib/docker-api/types.ts";
 import { isSwarmError, messageOf } from "../lib/errors.ts";
+import { NS_PER_MS } from "../lib/units.ts";
 import { diagnose } from "./diagnose.ts";
 import type { Facts } from "./facts.ts";
 
@@ -83,6 +84,13 @@ async function readVolumes(reader: Reader, nodes: readonly Node[] = []): Promise
   return found?.HasRecords ? found.Volumes : undefined;
 }
 
+/** How far the leader's clock is ahead of this one, if that is more than the error of the measurement. */
+function leaderAheadMs(managers: readonly Manager[] = []): number {
+  const leader = managers.find(({ NodeID, Report }) => NodeID === Report?.LeaderID);
+  const { ClockAhead: ahead = 0, ClockError: error = 0 } = leader?.Report ?? {};
+  return Math.abs(ahead) > error ? ahead / NS_PER_MS : 0;
+}
+
 /** Gathers the facts of a node through its own API, so that each caller sees only what their role may read. */
 export class Examiner {
   readonly #clock: Clock;
@@ -117,7 +125,7 @@ export class Examiner {
     return {
       ...probed,
       ...cluster,
-      nowMs: this.#clock.now(),
+      nowMs: this.#clock.now() + leaderAheadMs(probed.managers),
       swarm,
       nodes,
       volumes,

@@ -6,6 +6,7 @@ import type { Node, SwarmInfo, Task } from "../lib/docker-api/types.ts";
 
 /** What one node knows of itself and its swarm. What it does not know, or failed to read, is undefined. */
 export interface Facts {
+  /** By the leader's clock, as far as that is known: stored times come from it. */
   readonly nowMs: number;
   readonly swarm: SwarmInfo;
   readonly host?: Host | undefined;

@@ -1,5 +1,5 @@
 /** Which failures of tasks are worth reporting. */
-import { hasFailed, inStateSince, isWanted, restartsOf, type Slot } from "../client/views/swarm.ts";
+import { hasFailed, isWanted, restartsOf, type Slot } from "../client/views/swarm.ts";
 import type { Service } from "../lib/docker-api/service-types.ts";
 import type { Task } from "../lib/docker-api/types.ts";
 
@@ -11,6 +11,19 @@ const RECOVERED_MS = 60_000;
 
 /** A failed task without a successor for so long gets none. */
 const GIVEN_UP_MS = 30_000;
+
+/** A time may be this far in the future because clocks differ a little, or because it was read later. */
+const AHEAD_MS_MAX = 30_000;
+
+/** How long ago something happened. What is dated in the future was before the clock was set back, and counts as old. */
+export function ageOf(atMs: number, now: number): number {
+  return atMs > now + AHEAD_MS_MAX ? Infinity : now - atMs;
+}
+
+/** When the task changed last, by the leader's clock. The time in its status comes from the clock of its node. */
+export function changedAt({ UpdatedAt }: Task): number {
+  return Date.parse(UpdatedAt);
+}
 
 /** The failures of a slot, as many as are known. */
 export interface Failures {
@@ -25,11 +38,11 @@ function failuresIn({ tasks }: Slot, now: number): Failures | undefined {
   if (!newest || !last) return undefined;
   const found = { times: Math.max(failed.length, restartsOf(newest)), last };
   if (newest === last) {
-    const isOver = now - inStateSince(last) > GIVEN_UP_MS;
+    const isOver = ageOf(changedAt(last), now) > GIVEN_UP_MS;
     return found.times > 1 || isOver ? found : undefined;
   }
-  const isWell = newest.Status.State === "running" && now - inStateSince(newest) > RECOVERED_MS;
-  const isRecent = now - inStateSince(last) < FAILURE_RECENT_MS;
+  const isWell = newest.Status.State === "running" && ageOf(changedAt(newest), now) > RECOVERED_MS;
+  const isRecent = ageOf(changedAt(last), now) < FAILURE_RECENT_MS;
   return found.times > 1 && isRecent && !isWell && isWanted(newest) ? found : undefined;
 }
 

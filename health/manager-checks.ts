@@ -1,19 +1,24 @@
+import { reportsConditions } from "../client/views/conditions.ts";
 import { nodesByVersion, someNames } from "../client/views/node-versions.ts";
 import type { Finding, Manager } from "../lib/docker-api/skep-types.ts";
 import { splitHostPort } from "../lib/host-port.ts";
+import { CLOCK_SKEW_MS_MAX, skewText } from "../lib/node-conditions.ts";
 import { quorumOf } from "../lib/quorum.ts";
 import { NS_PER_MS } from "../lib/units.ts";
-import { aboutNode, CLUSTER, on, SHOW_LOG, type Check, type Checked } from "./check.ts";
+import { aboutNode, CLUSTER, on, SET_CLOCK, SHOW_LOG, type Check, type Checked } from "./check.ts";
 
 /** Number of log entries that a manager may lag behind: about a second's worth under load. */
 const LAG_ENTRIES_MAX = 1_000;
 
-/** A larger difference between two clocks makes timestamps misleading and breaks what depends on the time. */
-const CLOCK_MS_MAX = 1_000;
-
 /** Whether a manager answers and can be reached over Raft. */
 function isUp({ Report, RaftReachable }: Manager): boolean {
   return Report !== undefined && RaftReachable;
+}
+
+/** What has passed a check, and for how many managers if some did not answer. */
+function ofAnswering(what: string, managers: readonly Manager[]): string {
+  const count = managers.filter(({ Report }) => Report).length;
+  return count === managers.length ? what : `${what} (${count} of ${managers.length} managers)`;
 }
 
 /** Checks that a majority of the managers is up, and how many more may fail. */
@@ -93,30 +98,48 @@ export const lag: Check = (facts) => {
       Next: on(facts, Subject, SHOW_LOG),
     };
   });
-  return { well: "logs", findings };
+  return { well: ofAnswering("logs", facts.managers ?? []), findings };
 };
 
-/** Checks that the managers' clocks agree. */
+/** How far the clock of one manager is ahead of another's; 0 if the errors of the measurements can explain a skew. */
+function skewMs({ Report: one }: Manager, { Report: other }: Manager): number {
+  const aheadMs = ((one?.ClockAhead ?? 0) - (other?.ClockAhead ?? 0)) / NS_PER_MS;
+  const errorMs = ((one?.ClockError ?? 0) + (other?.ClockError ?? 0)) / NS_PER_MS;
+  return Math.abs(aheadMs) - errorMs > CLOCK_SKEW_MS_MAX ? aheadMs : 0;
+}
+
+/**
+ * Checks that the managers' clocks agree. It names only managers that cannot report a wrong clock as their condition,
+ * for which all nodes are compared: there is no leader, or one of the two is too old.
+ */
 export const clocks: Check = (facts) => {
-  const reports = (facts.managers ?? []).filter(({ Report }) => Report);
-  if (reports.length < 2) return undefined;
-  const findings = reports.flatMap(({ NodeID, Report }): Finding[] => {
-    const { ClockAhead: ahead = 0, ClockError: error = 0 } = Report ?? {};
-    if (Math.abs(ahead) - error <= CLOCK_MS_MAX * NS_PER_MS) return [];
-    const seconds = (ns: number): string => `${(Math.abs(ns) / 1e9).toFixed(1)} s`;
-    const Subject = aboutNode(facts, NodeID);
-    return [
-      {
+  const { managers = [], nodes = [] } = facts;
+  const reports = managers.filter(({ Report }) => Report);
+  // The leader decides between equally large groups.
+  const support = (one: Manager): number =>
+    2 * reports.filter((other) => skewMs(other, one) === 0).length +
+    Number(one.NodeID === one.Report?.LeaderID);
+  const [reference] = reports.toSorted((a, b) => support(b) - support(a));
+  if (!reference || reports.length < 2) return undefined;
+  const skewed = reports.filter((one) => skewMs(one, reference) !== 0);
+  const reporting = new Set(nodes.filter(reportsConditions).map(({ ID }) => ID));
+  const isMeasured = nodes.some(
+    ({ ID, ManagerStatus }) => ManagerStatus?.Leader && reporting.has(ID),
+  );
+  const findings = skewed
+    .filter(({ NodeID, Report }) => !(isMeasured && Report?.LeaderID && reporting.has(NodeID)))
+    .map((manager): Finding => {
+      const Subject = aboutNode(facts, manager.NodeID);
+      return {
         Code: "clock-skew",
         Level: "warning",
         Subject,
-        Cause: `the clock of manager ${Subject.Name} is ${seconds(ahead)} ${ahead > 0 ? "ahead" : "behind"}`,
-        Evidence: `measured from this node, accurate to ${seconds(error)}`,
-        Next: on(facts, Subject, "timedatectl set-ntp true"),
-      },
-    ];
-  });
-  return { well: "clocks", findings };
+        Cause: `the clock of manager ${Subject.Name} is ${skewText(skewMs(manager, reference))}`,
+        Evidence: `compared with ${reports.length - skewed.length} of ${reports.length} managers`,
+        Next: on(facts, Subject, SET_CLOCK),
+      };
+    });
+  return { well: skewed.length > 0 ? "" : ofAnswering("clocks", managers), findings };
 };
 
 /** Checks that all nodes run the same build as this manager. */
@@ -150,5 +173,5 @@ export const versions: Check = (facts) => {
       Evidence: `it is ${version}, this node runs ${own}`,
       Next: "swarm node ls -o wide",
     }));
-  return { well: `versions (${own})`, findings: [...managers, ...others] };
+  return { well: facts.nodes ? `versions (${own})` : "", findings: [...managers, ...others] };
 };

@@ -5,7 +5,7 @@ import { shellWord } from "../lib/words.ts";
 import type { Check } from "./check.ts";
 
 /** Finds nodes that other nodes do not reach, although the managers do. */
-export const overlays: Check = ({ nodes = [] }) => {
+export const overlays: Check = ({ nodes = [], services = [] }) => {
   const ready = nodes.filter(({ Status }) => Status.State === "ready");
   if (ready.length < 2) return undefined;
   const findings = ready
@@ -18,7 +18,9 @@ export const overlays: Check = ({ nodes = [] }) => {
       Evidence: node.Status.Message ?? "",
       Next: `swarm network doctor ${shellWord(nodeName(node))}`,
     }));
-  return { well: "overlays", findings };
+  // Nodes probe each other only on overlays that are in use.
+  const isInUse = services.some(({ Endpoint }) => Endpoint?.VirtualIPs?.length);
+  return { well: isInUse ? "overlays" : "", findings };
 };
 
 /** Checks that networks have addresses left, and the pools subnets for new ones. */

@@ -1,7 +1,6 @@
 import { waitsForUser } from "../client/views/rollout.ts";
 import { dependencyText } from "../client/views/stacks.ts";
 import {
-  inStateSince,
   isJob,
   isUnplaced,
   isWanted,
@@ -20,7 +19,7 @@ import type { Finding } from "../lib/docker-api/skep-types.ts";
 import type { Task } from "../lib/docker-api/types.ts";
 import { shellWord } from "../lib/words.ts";
 import { aboutService, type Check } from "./check.ts";
-import { failedInRun, failingSlots } from "./failures.ts";
+import { ageOf, changedAt, failedInRun, failingSlots } from "./failures.ts";
 
 /** How long a completed rollback is reported. */
 const ROLLBACK_NEWS_MS = 3_600_000;
@@ -43,7 +42,7 @@ type Found = Omit<Finding, "Subject" | "Level"> & Partial<Pick<Finding, "Level">
 const counted = (count: number): string => (count >= SLOTS_SHOWN_MAX ? "many" : String(count));
 
 function since(task: Task, now: number): string {
-  return `${humanDuration(Math.max(0, now - inStateSince(task))).toLowerCase()} ago`;
+  return `${humanDuration(Math.max(0, now - changedAt(task))).toLowerCase()} ago`;
 }
 
 function failedRun({ service, name, word, slots, now }: Examined): Found | undefined {
@@ -147,7 +146,7 @@ function update({ service, name, word, now }: Examined): Found | undefined {
     const Cause = `the rollback of service ${name} is paused`;
     return { Code: "update-paused", Cause, Evidence, Next: goOn };
   }
-  if (State !== "rollback_completed" || !(now - Date.parse(CompletedAt) < ROLLBACK_NEWS_MS))
+  if (State !== "rollback_completed" || !(ageOf(Date.parse(CompletedAt), now) < ROLLBACK_NEWS_MS))
     return undefined;
   const Cause = `the update of service ${name} was rolled back`;
   const Next = `swarm service history ${word}`;
@@ -174,9 +173,9 @@ function findingsOf(examined: Examined): readonly Finding[] {
 }
 
 /** Finds services whose tasks fail, wait or are missing, and updates that need a user. */
-export const services: Check = ({ services: all, tasks = [], nodes = [], nowMs: now }) => {
+export const services: Check = ({ services: all, tasks, nodes = [], nowMs: now }) => {
   if (!all) return undefined;
-  const byService = tasksByService(tasks);
+  const byService = tasksByService(tasks ?? []);
   const down = new Map(
     nodes.filter(({ Status }) => Status.State === "down").map((node) => [node.ID, nodeName(node)]),
   );
@@ -185,5 +184,5 @@ export const services: Check = ({ services: all, tasks = [], nodes = [], nowMs: 
     const slots = slotsOf(byService.get(service.ID) ?? []);
     return findingsOf({ service, name, word: shellWord(name), slots, down, now });
   });
-  return { well: `services (${all.length})`, findings };
+  return { well: tasks ? `services (${all.length})` : "", findings };
 };

@@ -32,6 +32,14 @@ export interface ConditionRule {
   readonly isUnknown?: boolean;
 }
 
+/** A larger difference between two clocks makes timestamps misleading. */
+export const CLOCK_SKEW_MS_MAX = 1_000;
+
+/** How a clock differs from another: `90.0 s behind`. */
+export function skewText(aheadMs: number): string {
+  return `${(Math.abs(aheadMs) / 1_000).toFixed(1)} s ${aheadMs > 0 ? "ahead" : "behind"}`;
+}
+
 const AT_ONCE = { raiseMs: 0, clearMs: 0 } as const;
 
 /** Every reason of a condition. It is also the code of its finding. */
@@ -91,6 +99,64 @@ export const CONDITIONS = {
     effect: "last-choice",
     text: "an address of the node is gone",
     raiseMs: 5_000,
+    clearMs: 0,
+  },
+  // The network doctor has found each of these twice already.
+  "firewall-rules-lost": {
+    type: "Network",
+    effect: "last-choice",
+    text: "the Docker Engine's firewall rules are gone",
+    raiseMs: 0,
+    clearMs: 0,
+  },
+  "network-misconfigured": {
+    type: "Network",
+    effect: "last-choice",
+    text: "overlays are not set up as they should be",
+    raiseMs: 15_000,
+    clearMs: 0,
+  },
+  "dns-down": {
+    type: "Network",
+    effect: "last-choice",
+    text: "tasks cannot resolve names",
+    raiseMs: 15_000,
+    clearMs: 0,
+  },
+  "mtu-too-large": {
+    type: "Network",
+    effect: "none",
+    text: "large packets to other nodes are lost",
+    raiseMs: 15_000,
+    clearMs: 0,
+  },
+  "conntrack-full": {
+    type: "Network",
+    effect: "last-choice",
+    text: "the conntrack table is full",
+    raiseMs: 0,
+    clearMs: 15_000,
+  },
+  "conntrack-pressure": {
+    type: "Network",
+    effect: "none",
+    text: "the conntrack table is nearly full",
+    raiseMs: 15_000,
+    clearMs: 15_000,
+  },
+  "network-unknown": {
+    type: "Network",
+    effect: "none",
+    text: "the networks cannot be checked",
+    raiseMs: 60_000,
+    clearMs: 0,
+    isUnknown: true,
+  },
+  "clock-skew": {
+    type: "Clock",
+    effect: "none",
+    text: "the clock is wrong",
+    raiseMs: 10_000,
     clearMs: 0,
   },
   "memory-pressure": {

@@ -7242,6 +7242,38 @@ export const descriptor = JSON.parse(`{
         }
        }
       },
+      "ClockOffset": {
+       "fields": {
+        "aheadMs": {
+         "type": "sint64",
+         "id": 1
+        },
+        "errorMs": {
+         "type": "int64",
+         "id": 2
+        }
+       }
+      },
+      "SwarmTime": {
+       "fields": {
+        "leaderMs": {
+         "type": "int64",
+         "id": 1
+        },
+        "majorityAheadMs": {
+         "type": "sint64",
+         "id": 2
+        },
+        "agreeing": {
+         "type": "uint32",
+         "id": 3
+        },
+        "clocks": {
+         "type": "uint32",
+         "id": 4
+        }
+       }
+      },
       "HeartbeatRequest": {
        "fields": {
         "sessionId": {
@@ -7265,6 +7297,10 @@ export const descriptor = JSON.parse(`{
         "volumesDigest": {
          "type": "string",
          "id": 240
+        },
+        "clockOffset": {
+         "type": "ClockOffset",
+         "id": 340
         }
        }
       },
@@ -7286,6 +7322,10 @@ export const descriptor = JSON.parse(`{
         "reconnectSpreadMs": {
          "type": "uint32",
          "id": 210
+        },
+        "time": {
+         "type": "SwarmTime",
+         "id": 340
         }
        }
       },
@@ -8274,6 +8314,14 @@ export const descriptor = JSON.parse(`{
         "next": {
          "type": "string",
          "id": 4
+        },
+        "reason": {
+         "type": "string",
+         "id": 340
+        },
+        "subject": {
+         "type": "string",
+         "id": 341
         }
        }
       },

@@ -3146,6 +3146,23 @@ export interface ConnectionCounts {
   readonly unknownServiceIds: readonly string[];
 }
 
+/** How a node's clock differs from the leader's. */
+export interface ClockOffset {
+  readonly aheadMs: number;
+  /** In either direction: half of the round trip. */
+  readonly errorMs: number;
+}
+
+export interface SwarmTime {
+  /** The leader's clock. */
+  readonly leaderMs: number;
+  /** How far the clocks of most nodes are ahead of it. */
+  readonly majorityAheadMs: number;
+  /** The nodes that have this time, and all whose clocks are known. */
+  readonly agreeing: number;
+  readonly clocks: number;
+}
+
 export interface HeartbeatRequest {
   readonly sessionId: string;
   /** What the tasks use that the last response named. */
@@ -3156,6 +3173,8 @@ export interface HeartbeatRequest {
   readonly awaitedServiceIds: readonly string[];
   /** Changes with the node's volumes (`volumesDigest`); empty = they have not been listed. */
   readonly volumesDigest: string;
+  /** Measured at the previous heartbeat; null at the first. */
+  readonly clockOffset: ClockOffset | null;
 }
 
 export interface HeartbeatResponse {
@@ -3167,6 +3186,7 @@ export interface HeartbeatResponse {
   readonly countsConnections: boolean;
   /** Over how much time the nodes are to spread their connections to the next leader. */
   readonly reconnectSpreadMs: number;
+  readonly time: SwarmTime | null;
 }
 
 export interface TaskStatusUpdate {
@@ -3539,6 +3559,9 @@ export interface NetworkFinding {
   readonly evidence: string;
   /** The next command to run on the node; empty when there is nothing to do. */
   readonly next: string;
+  /** Those of the node's condition that it becomes if it lasts; empty if it becomes none. */
+  readonly reason: string;
+  readonly subject: string;
 }
 
 /** How another node answers over an overlay. */
@@ -4435,6 +4458,8 @@ export interface Messages {
   LoadSample: LoadSample;
   ServiceConnections: ServiceConnections;
   ConnectionCounts: ConnectionCounts;
+  ClockOffset: ClockOffset;
+  SwarmTime: SwarmTime;
   HeartbeatRequest: HeartbeatRequest;
   HeartbeatResponse: HeartbeatResponse;
   TaskStatusUpdate: TaskStatusUpdate;

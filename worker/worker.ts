@@ -35,6 +35,7 @@ import type { AgentConnection } from "./agent/session.ts";
 import { TaskSet } from "./agent/task-set.ts";
 import { openTaskStore, type TaskStore } from "./agent/task-store.ts";
 import { WatchedTaskStore } from "./agent/watched-task-store.ts";
+import type { Observation } from "./conditions/damper.ts";
 import { NodeConditions } from "./conditions/node-conditions.ts";
 import { watchMachine, type Machine } from "./conditions/watch-machine.ts";
 import type { DataPlane } from "./network/data-plane.ts";
@@ -210,6 +211,7 @@ export class Worker {
         announcement.sessionEnded();
         this.#modules.onSessionEnd?.();
       },
+      onClock: (found: readonly Observation[]): void => this.conditions.observe("clock", found),
       isDeparting: (): boolean => announcement.departure !== Departure.NONE,
     };
     const onManagers = (addrs: readonly string[]): void => {
@@ -333,7 +335,13 @@ export class Worker {
   #network(signal: AbortSignal): NodeNetwork {
     const { dataPlane: plane, ...modules } = this.#modules;
     const savedMaps = new MapsFile(join(this.#options.dir, NETWORKS_FILE), modules.log);
-    return new NodeNetwork(this.#options.caller.nodeId, { ...modules, plane, savedMaps }, signal);
+    const onFaults = (found: readonly Observation[]): void =>
+      this.conditions.observe("network", found);
+    return new NodeNetwork(
+      this.#options.caller.nodeId,
+      { ...modules, plane, savedMaps, onFaults },
+      signal,
+    );
   }
 
   #volumes(assignments: Assignments, signal: AbortSignal): NodeVolumes {

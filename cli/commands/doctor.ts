@@ -5,7 +5,7 @@ import type { Finding, Health } from "../../lib/docker-api/skep-types.ts";
 import { isSwarmError, messageOf } from "../../lib/errors.ts";
 import { apiOf, type SwarmCommand } from "../command.ts";
 import type { Context } from "../context.ts";
-import { exitBy, findingsText } from "../doctor/findings-output.ts";
+import { exitBy, findingsText, unknownText } from "../doctor/findings-output.ts";
 import { systemSwarmdAdvice } from "../system-swarmd.ts";
 import { addAnswerFlags, printAnswer, type AnswerFlags } from "../verbs/answer.ts";
 
@@ -16,8 +16,10 @@ const ANSWER_LIMIT_MS = 20_000;
 export function addDoctor(command: SwarmCommand, context: Context): void {
   addAnswerFlags(command).action(async (flags: AnswerFlags) => {
     const health = await examine(command, context);
-    const { Findings, Well } = health;
-    printAnswer(health, flags, () => findingsText(Findings, Well, flags.isColoured), context);
+    const { Findings, Well, Unknown = [] } = health;
+    const text = (): string =>
+      findingsText(Findings, Well, flags.isColoured) + unknownText(Unknown);
+    printAnswer(health, flags, text, context);
     exitBy(Findings);
   });
 }

@@ -30,6 +30,11 @@ export function findingsText(
   return lines.join("") + (well.length === 0 ? "" : `${shown("ok")}  ${well.join(", ")}\n`);
 }
 
+/** One line for each thing that was not checked. */
+export function unknownText(unknown: readonly string[]): string {
+  return unknown.map((what) => `unknown  ${printable(what)}\n`).join("");
+}
+
 /** Ends the command with the status of the most severe finding, if there is one. */
 export function exitBy(findings: readonly Problem[]): void {
   const status = Math.max(0, ...findings.map(({ Level }) => EXIT[Level]));

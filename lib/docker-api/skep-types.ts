@@ -347,6 +347,8 @@ export interface Health {
   readonly Findings: readonly Finding[];
   /** What was checked and is fine. */
   readonly Well: readonly string[];
+  /** What was not checked, each with the reason. Missing before 0.4.0. */
+  readonly Unknown?: readonly string[];
 }
 
 /** An element of `GET /skep/v1/nodes/load`: the tasks that are to run on a node, and their reservations. */

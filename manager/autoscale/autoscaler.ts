@@ -36,8 +36,8 @@ export interface AutoscalerModules {
 }
 
 /** What nodes report of the load, and what they are asked for. */
-type Measured = Omit<HeartbeatRequest, "sessionId" | "volumesDigest">;
-type Asked = Omit<HeartbeatResponse, "periodNs" | "reconnectSpreadMs">;
+type Measured = Omit<HeartbeatRequest, "sessionId" | "volumesDigest" | "clockOffset">;
+type Asked = Omit<HeartbeatResponse, "periodNs" | "reconnectSpreadMs" | "time">;
 
 const NOTHING: Asked = { measuredTaskIds: [], countsConnections: false };
 

@@ -25,6 +25,7 @@ import type { StoreEvent, StoreView } from "../store/tables.ts";
 import { NetworkMaps } from "./networks/network-maps.ts";
 import { Admission, reconnectSpreadMs } from "./admission.ts";
 import { AssignmentSet, concernsNode } from "./assignment-set.ts";
+import { ClockVotes } from "./clock-votes.ts";
 import { NodeHealth } from "./node-health.ts";
 import { DISPATCHER_TIMES, type DispatcherModules, type DispatcherTimes } from "./options.ts";
 import { Orphans } from "./orphans.ts";
@@ -61,6 +62,7 @@ export class Dispatcher implements DispatcherApi {
   readonly #sessions: Sessions;
   readonly #health: NodeHealth;
   readonly #statuses: StatusWriter;
+  readonly #clocks: ClockVotes;
   /** Signals a node's stream when its tasks, volumes, secrets or configs may have changed. */
   readonly #assignments = new Signals();
   /** Signals a node's stream when its session message may have changed. */
@@ -84,6 +86,7 @@ export class Dispatcher implements DispatcherApi {
       modules,
     );
     this.#statuses = new StatusWriter(options.nodeId, modules);
+    this.#clocks = new ClockVotes(options.nodeId, modules.clock, (id) => this.#sessions.has(id));
     this.#assignmentTurns = new Turns(modules.clock);
     this.#reportTurns = new Turns(modules.clock);
     this.networkMaps = new NetworkMaps({ ...modules, sessions: this.#sessions });
@@ -139,9 +142,10 @@ export class Dispatcher implements DispatcherApi {
     const next = this.#sessions.beat(nodeId, request.sessionId, periodMs, expiryMs);
     this.#modules.onVolumes?.(nodeId, request.volumesDigest);
     const asked = this.#modules.meter?.exchange(nodeId, request) ?? {};
+    const time = this.#clocks.exchange(nodeId, request.clockOffset);
     const spread = { reconnectSpreadMs: reconnectSpreadMs(this.#modules.store.view.node.size) };
     return Promise.resolve(
-      make("HeartbeatResponse", { periodNs: next * 1e6, ...spread, ...asked }),
+      make("HeartbeatResponse", { periodNs: next * 1e6, time, ...spread, ...asked }),
     );
   }
 

@@ -13,8 +13,8 @@ export interface LoadMeter {
   /** Takes what a node has measured. Returns what it is to measure before its next heartbeat. */
   exchange(
     nodeId: string,
-    measured: Omit<HeartbeatRequest, "sessionId" | "volumesDigest">,
-  ): Omit<HeartbeatResponse, "periodNs" | "reconnectSpreadMs">;
+    measured: Omit<HeartbeatRequest, "sessionId" | "volumesDigest" | "clockOffset">,
+  ): Omit<HeartbeatResponse, "periodNs" | "reconnectSpreadMs" | "time">;
 }
 
 /** Dependencies of the dispatcher and its parts. */

@@ -38,6 +38,13 @@ describe("swarm doctor", () => {
     assert.deepEqual((JSON.parse(out) as Health).Findings[0], finding("broken"));
   });
 
+  it("says what was not checked, which does not change its status", async () => {
+    const json: Health = { Findings: [], Well: ["disk"], Unknown: ["services (no leader)"] };
+    api.script(() => ({ json }));
+    const out = "ok       disk\nunknown  services (no leader)\n";
+    assert.deepEqual(await runSwarm(["doctor"], api), { status: 0, out, err: "" });
+  });
+
   it("writes out the control characters in a finding", async () => {
     const { out } = await doctor([finding("broken", "a\u001b[2J\nb")]);
     assert.equal(

@@ -179,6 +179,7 @@ export class FakeDispatcher implements DispatcherApi, LogBrokerApi, ReachBrokerA
       measuredTaskIds,
       countsConnections: false,
       reconnectSpreadMs: 0,
+      time: null,
     });
   }
 

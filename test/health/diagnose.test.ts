@@ -38,6 +38,11 @@ function node(name: string, State = "ready"): Node {
   return { ID: name, Version: { Index: 1 }, CreatedAt: "", Spec, Description, Status: { State } };
 }
 
+function ailing(name: string, Type: string, Reason: string, Subject = ""): Node {
+  const Conditions = [{ Type, Reason, Subject, Status: "failing" as const }];
+  return { ...node(name), Status: { State: "ready", Conditions } };
+}
+
 function times(ID: string, leftDays: number): NonNullable<Facts["times"]>[number] {
   const at = (days: number): string => new Date(NOW + days * DAY_MS).toISOString();
   return {
@@ -176,6 +181,58 @@ describe("the checks of nodes and managers", () => {
     const { steps, text } = found({ managers: [manager("m1"), wrong, manager("m3")] });
     assert.deepEqual(steps, ["warning: on host-m2: timedatectl set-ntp true"]);
     assert.match(text, /host-m2 is 90.0 s behind/);
+  });
+
+  it("name the manager whose clock differs from most, also if it leads or is asked", () => {
+    const others = ["m2", "m3"].map((name) => manager(name, { ClockAhead: -90e9 }));
+    const { text } = found({ managers: [manager("m1"), ...others] });
+    assert.equal(
+      text,
+      "the clock of manager host-m1 is 90.0 s ahead: compared with 2 of 3 managers",
+    );
+  });
+
+  it("leave a wrong clock to the node's condition where there is one, and do not call it well", () => {
+    const managers = [manager("m1"), manager("m2", { ClockAhead: -90e9 }), manager("m3")];
+    const leader = { ...node("m1"), ManagerStatus: { Leader: true } } as Node;
+    const before = diagnose({ ...WELL, managers, nodes: [leader, node("m2"), node("m3")] });
+    assert.deepEqual(before.Findings, []);
+    assert.doesNotMatch(before.Well.join(), /clocks/);
+    const nodes = [leader, ailing("m2", "Clock", "clock-skew"), node("m3")];
+    assert.deepEqual(found({ managers, nodes }).steps, [
+      "warning: on host-m2: timedatectl set-ntp true",
+    ]);
+  });
+
+  it("give the command for a fault of a node's networks", () => {
+    const nodes = [node("m1"), ailing("m2", "Network", "mtu-too-large", "eth0/1400")];
+    assert.deepEqual(found({ nodes }).steps, ["broken: on host-m2: ip link set dev eth0 mtu 1400"]);
+  });
+
+  it("call nothing well that they have not checked, and say why", () => {
+    const seen = (facts: Partial<Facts>) => {
+      const addressUsage = { Networks: [], Pools: [] };
+      const { Well, Unknown } = diagnose({ ...WELL, tasks: [], addressUsage, ...facts });
+      return { well: Well.map((text) => text.split(" ")[0]).join(" "), unknown: Unknown };
+    };
+    const local = "membership quorum ports logs clocks disk";
+    assert.deepEqual(seen({}), {
+      well: `${local} versions certificates nodes conditions services networks`,
+      unknown: [],
+    });
+    assert.deepEqual(seen({ managers: [manager("m1", { LeaderID: undefined })] }), {
+      well: "membership ports disk versions",
+      unknown: ["the present state of nodes and services (no leader)"],
+    });
+    assert.deepEqual(seen({ nodes: undefined, tasks: undefined }), {
+      well: `${local} networks`,
+      unknown: ["nodes, tasks (not allowed for your role)"],
+    });
+    const worker = { ...WELL.swarm, ControlAvailable: false };
+    assert.match(seen({ swarm: worker }).unknown?.join() ?? "", /other nodes .* on a manager/);
+    assert.doesNotMatch(seen({ nodes: [ailing("m2", "Disk", "disk-full")] }).well, /disk/);
+    const { Well } = diagnose({ ...WELL, managers: [manager("m1"), manager("m2"), silent("m3")] });
+    assert.match(Well.join(), /logs \(2 of 3 managers\),clocks \(2 of 3 managers\)/);
   });
 
   it("tell disks that are full, slow or refuse writes, and an engine that is missing", () => {

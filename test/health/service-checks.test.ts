@@ -20,6 +20,22 @@ describe("what is wrong in a swarm", () => {
     assert.deepEqual(told({ tasks: [...past, task("running", 2 * MINUTE)] }), []);
   });
 
+  it("does not depend on the clock of a task's node, or on one that was set back", () => {
+    const stamped = (State: string, agoMs: number, nodeAheadMs: number) =>
+      task(State, agoMs, { Status: { State, Timestamp: at(agoMs - nodeAheadMs) } });
+    const count = (agoMs: number, nodeAheadMs: number): number => {
+      const deaths = [20, 10].map((s) => stamped("failed", agoMs + s * SECOND, nodeAheadMs));
+      return told({ tasks: [...deaths, stamped("running", agoMs, nodeAheadMs)] }).length;
+    };
+    const hours = 180 * MINUTE;
+    assert.deepEqual(
+      [count(SECOND, -hours), count(2 * MINUTE, hours), count(-hours, 0)],
+      [1, 0, 0],
+    );
+    const UpdateStatus = { State: "rollback_completed", CompletedAt: at(-hours) };
+    assert.deepEqual(told({ services: [service("web", { UpdateStatus })] }), []);
+  });
+
   it("is a failed task that nothing replaces, but not one of a slot that was scaled away", () => {
     const tasks = [task("failed", MINUTE, {}, "gone")];
     assert.match(told({ tasks })[0]?.[1] ?? "", /^gone \(once/);

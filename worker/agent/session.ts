@@ -1,7 +1,9 @@
+import { ClockWatch } from "../conditions/clock-watch.ts";
+import type { Observation } from "../conditions/damper.ts";
 import { NS_PER_MS } from "../../lib/units.ts";
 import { linked, onAbort } from "../../lib/abort.ts";
 import { AutoResetEvent } from "../../lib/auto-reset-event.ts";
-import { sleep, type Clock } from "../../lib/clock.ts";
+import { readClocks, sleep, type Clock } from "../../lib/clock.ts";
 import { deadline } from "../../lib/deadline.ts";
 import { isSwarmError, SwarmError } from "../../lib/errors.ts";
 import type { Logger } from "../../lib/log.ts";
@@ -70,6 +72,8 @@ export interface SessionModules {
   readonly onMessage: (message: SessionMessage) => void;
   /** Called with the time over which the nodes are to spread their connections to the next leader. */
   readonly onSpread: (ms: number) => void;
+  /** Called with what is wrong with the node's clock, whenever a heartbeat tells. @default nothing */
+  readonly onClock?: (observations: readonly Observation[]) => void;
 }
 
 /**
@@ -146,15 +150,20 @@ export class Session {
   async #heartbeats(scope: Scope, signal: AbortSignal): Promise<void> {
     const load = new LoadSamples(this.#modules);
     const { clock, network, onSpread } = this.#modules;
+    const clocks = new ClockWatch();
     for (;;) {
       const { awaitedServiceIds } = network;
       const volumesDigest = this.#volumesDigest;
       const request = { sessionId: this.#id, awaitedServiceIds, volumesDigest, ...load.take() };
-      const { periodNs, reconnectSpreadMs, ...asked } = await this.#within(
+      const sent = readClocks(clock);
+      const { periodNs, reconnectSpreadMs, time, ...asked } = await this.#within(
         RPC_TIMEOUT_MS,
         signal,
-        (call) => this.#dispatcher.heartbeat(request, call),
+        (call) => this.#dispatcher.heartbeat({ ...request, clockOffset: clocks.offset }, call),
       );
+      const tookMs = clock.monotonic() - sent.monotonicMs;
+      const skew = clocks.measure(time, { sentAtMs: sent.nowMs, tookMs });
+      if (skew) this.#modules.onClock?.(skew);
       onSpread(reconnectSpreadMs);
       scope.run((inner) => load.measure(asked, inner));
       using pause = deadline(clock, periodNs / NS_PER_MS, signal);

@@ -18,7 +18,11 @@ import { NO_NETWORK, type ListeningProbe, type TaskNetwork } from "../runtime/ru
 import { awaitListening, heldPorts } from "./await-listening.ts";
 import type { DataPlane, NetworkCounts } from "./data-plane.ts";
 import { Detours } from "./detours.ts";
-import { NetworkDoctor, type DoctorCounts } from "./doctor/network-doctor.ts";
+import {
+  NetworkDoctor,
+  type DoctorCounts,
+  type NetworkDoctorModules,
+} from "./doctor/network-doctor.ts";
 import type { SavedMaps } from "./maps-file.ts";
 import { Overlays, type OverlayDelta, type OverlayMaps } from "./overlays.ts";
 import { Settling, type AskLeader } from "./settling.ts";
@@ -32,7 +36,7 @@ const SAVING_SHARE_MAX = 0.02;
 /** Messages that may wait while the data plane applies the previous one. */
 const WAITING_MAX = 16;
 
-export interface NodeNetworkModules {
+export interface NodeNetworkModules extends Pick<NetworkDoctorModules, "onFaults"> {
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Logger;

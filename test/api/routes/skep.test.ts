@@ -32,6 +32,7 @@ describe("/skep/v1", () => {
       State: "pending",
       Message: "",
       Err: "",
+      WaitsFor: "a node that suits it",
       SmallestChange: change,
       PortTroubles: [],
       Nodes: [{ NodeID: "n1", Hostname: "n1", ServiceTasks: 0, Tasks: 1, Lacks: [lack] }],

@@ -1,3 +1,4 @@
+import type { ConditionReason } from "../../../lib/node-conditions.ts";
 import { make } from "../../../proto/codec.ts";
 import {
   FindingLevel,
@@ -82,6 +83,14 @@ function finding(
   return make("NetworkFinding", { level, cause, evidence, next });
 }
 
+/** Findings that become a condition of the node if they last. */
+function asCondition(
+  reason: ConditionReason,
+  findings: readonly NetworkFinding[],
+): readonly NetworkFinding[] {
+  return findings.map((one) => ({ ...one, reason }));
+}
+
 /** A finding for each of the first ones, and one that counts the rest. */
 function listed<T>(all: readonly T[], each: (one: T) => NetworkFinding): readonly NetworkFinding[] {
   const first = all.slice(0, LISTED_MAX).map(each);
@@ -98,8 +107,11 @@ function drift({ inspection, node }: NetworkFacts): Checked {
   const next = failure === "" ? `swarm network doctor ${node} --fix` : "journalctl -u swarmd";
   const reason = failure === "" ? "" : `, and repairing it fails: ${failure}`;
   const findings = [
-    ...listed(left, (one) =>
-      finding(FindingLevel.BROKEN, causeOf(one), `${evidenceOf(one)}${reason}`, next),
+    ...asCondition(
+      "network-misconfigured",
+      listed(left, (one) =>
+        finding(FindingLevel.BROKEN, causeOf(one), `${evidenceOf(one)}${reason}`, next),
+      ),
     ),
     ...listed(mended, (one) => finding(FindingLevel.MENDED, causeOf(one), evidenceOf(one))),
   ];
@@ -137,7 +149,7 @@ function names({ overlays, mute }: NetworkFacts): Checked {
       "journalctl -u skep-fabric -u swarmd",
     ),
   );
-  return { well: "names", findings };
+  return { well: "names", findings: asCondition("dns-down", findings) };
 }
 
 function tasks({ inspection }: NetworkFacts): Checked {
@@ -186,12 +198,14 @@ function paths({ measured, overlays, isHeard }: NetworkFacts): Checked {
     }),
     ...listed(byNode(narrow), ([first, ...others]) => {
       const { path, mtu } = first;
-      return finding(
+      const found = finding(
         FindingLevel.BROKEN,
         `large packets to node ${path.nodeId} are lost: a link has a smaller MTU than this node's`,
         `over ${networksOf([first, ...others])} ${mtu} bytes pass, and tasks send ${path.mtu}`,
         `ip link set dev ${path.device} mtu ${mtu + path.overhead}`,
       );
+      const reason: ConditionReason = "mtu-too-large";
+      return { ...found, reason, subject: `${path.device}/${mtu + path.overhead}` };
     }),
     ...listed(byNode(lossy), ([first, ...others]) =>
       finding(

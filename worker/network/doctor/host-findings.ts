@@ -1,3 +1,4 @@
+import type { ConditionReason } from "../../../lib/node-conditions.ts";
 import { make } from "../../../proto/codec.ts";
 import { FindingLevel, type NetworkFinding } from "../../../proto/generated.ts";
 import type { HostFacts } from "./host-facts.ts";
@@ -24,6 +25,7 @@ function engineChains({ lostEngineTables: lost }: HostFacts): readonly NetworkFi
       cause: `the Docker Engine's firewall rules are gone: ${effect}`,
       evidence: `there is no chain DOCKER in the ${tables}, as after a restart of the firewall`,
       next: "systemctl restart docker",
+      reason: "firewall-rules-lost" satisfies ConditionReason,
     }),
   ];
 }
@@ -40,6 +42,7 @@ function conntrackTable({ conntrack }: HostFacts, place: string): readonly Netwo
       cause: `the conntrack table of ${place} is ${state}`,
       evidence: `${count} of ${max} entries are in use`,
       next: `sysctl -w net.netfilter.nf_conntrack_max=${2 * max}`,
+      reason: (isFull ? "conntrack-full" : "conntrack-pressure") satisfies ConditionReason,
     }),
   ];
 }

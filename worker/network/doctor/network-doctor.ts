@@ -9,8 +9,10 @@ import {
   type NetworkReport,
   type SilentPeer,
 } from "../../../proto/generated.ts";
+import type { Observation } from "../../conditions/damper.ts";
 import type { DataPlane, OverlayPaths } from "../data-plane.ts";
 import { diagnoseNetworks } from "./diagnose.ts";
+import { LastingFaults } from "./lasting-faults.ts";
 import { measurePaths, WAIT_MS } from "./measure-paths.ts";
 import { keyOf, pathTo, PathWatch, type Path } from "./path-watch.ts";
 import { PROBE_BYTES_MIN, type SendProbes } from "./probe.ts";
@@ -47,6 +49,8 @@ export interface NetworkDoctorModules {
   readonly log: Logger;
   /** Called after each round of probes. @default nothing */
   readonly onRound?: () => Promise<void>;
+  /** Called after each examination with the faults that have lasted. @default nothing */
+  readonly onFaults?: (faults: readonly Observation[]) => void;
 }
 
 /**
@@ -62,6 +66,11 @@ export class NetworkDoctor {
   #findings: readonly NetworkFinding[] = [];
   /** Causes that were logged last. */
   #told = "";
+  readonly #lasting = new LastingFaults();
+  #faults: readonly Observation[] = [];
+  #hasFailed = false;
+  /** The data plane's count of repairs at the last examination. */
+  #mended = 0;
 
   constructor(options: NetworkDoctorOptions, modules: NetworkDoctorModules) {
     this.#options = { roundMs: ROUND_MS, ...options };
@@ -98,11 +107,15 @@ export class NetworkDoctor {
       try {
         await this.#round(Math.floor(clock.now() / roundMs), signal);
         await this.#modules.onRound?.();
-        if (count % ROUNDS_PER_EXAMINATION === 0) await this.#examineQuietly(signal);
+        if (count % ROUNDS_PER_EXAMINATION === 0 || this.#isInDoubt())
+          await this.#examineQuietly(signal);
       } catch (error) {
         signal.throwIfAborted();
         if (!isSwarmError(error)) throw error;
         log.debug({ reason: messageOf(error) }, "the node's networks could not be examined");
+        this.#hasFailed = true;
+        const unknown = { reason: "network-unknown", detail: messageOf(error) } as const;
+        this.#modules.onFaults?.([...this.#faults, unknown]);
       }
     }
   }
@@ -112,9 +125,24 @@ export class NetworkDoctor {
     return this.#turns.run(() => this.#examine(isRepair, signal));
   }
 
+  /** Whether to examine in every round. A program that has changed Skep's rules may have changed the engine's too. */
+  #isInDoubt(): boolean {
+    const isChanged = this.#modules.plane.counts.mended !== this.#mended;
+    return isChanged || this.#lasting.isSuspect || this.#hasFailed;
+  }
+
+  #note(findings: readonly NetworkFinding[]): void {
+    const { plane, clock, onFaults } = this.#modules;
+    this.#findings = findings.filter(({ level }) => level !== FindingLevel.MENDED);
+    this.#faults = this.#lasting.take(this.#findings, clock.monotonic());
+    this.#hasFailed = false;
+    this.#mended = plane.counts.mended;
+    onFaults?.(this.#faults);
+  }
+
   async #examineQuietly(signal: AbortSignal): Promise<void> {
     if (this.#modules.plane.paths().length === 0) {
-      this.#findings = [];
+      this.#note([]);
       return;
     }
     const { findings } = await this.examine(false, signal);
@@ -141,7 +169,7 @@ export class NetworkDoctor {
       isHeard: (address) => this.#isHeard(address),
       portTroubles: plane.portTroubles.list(),
     });
-    this.#findings = report.findings.filter(({ level }) => level !== FindingLevel.MENDED);
+    this.#note(report.findings);
     return report;
   }
 

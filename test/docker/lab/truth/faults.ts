@@ -188,6 +188,13 @@ export const FAULTS: readonly Fault[] = [
     replica: "stays",
   },
   {
+    name: "the firewall's rules are flushed",
+    cause: "nft flush ruleset",
+    within: 45,
+    replica: "stays",
+    finding: "firewall-rules-lost",
+  },
+  {
     name: "IP forwarding is turned off",
     cause: "echo 0 >/proc/sys/net/ipv4/ip_forward",
     within: 60,

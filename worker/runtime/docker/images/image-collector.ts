@@ -1,12 +1,13 @@
 import { statfs } from "node:fs/promises";
 import type Docker from "dockerode";
-import { sleep, type Clock } from "../../../../lib/clock.ts";
+import { readClocks, sleep, type Clock } from "../../../../lib/clock.ts";
 import { deadline } from "../../../../lib/deadline.ts";
 import { isCopyTag } from "../../../../lib/docker-api/image.ts";
 import { isSwarmError } from "../../../../lib/errors.ts";
 import type { Logger } from "../../../../lib/log.ts";
 import { make } from "../../../../proto/codec.ts";
 import type { FindUnneeded } from "../../node-data.ts";
+import { Timeline } from "../../../../lib/timeline.ts";
 import { engineCall } from "../engine-client.ts";
 import { candidates, type Candidate, type CollectionRules } from "./collection.ts";
 import type { ImageRecords } from "./image-records.ts";
@@ -51,8 +52,14 @@ export async function runImageCollector(
   modules: CollectorModules,
   signal: AbortSignal,
 ): Promise<void> {
+  let time = readClocks(modules.clock);
   for (;;) {
+    const timeline = new Timeline(time);
     await sleep(modules.clock, PERIOD_MS, signal);
+    time = readClocks(modules.clock);
+    timeline.observe(time);
+    // A step of the clock makes no image older or younger.
+    modules.records.retime((usedAtMs) => timeline.at(usedAtMs));
     try {
       await collectImages(rules, modules, signal);
     } catch (error) {

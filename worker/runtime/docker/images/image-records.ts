@@ -77,6 +77,12 @@ export class ImageRecords {
     if (known) this.#images.set(id, { ...known, usedAtMs: Math.max(known.usedAtMs, nowMs) });
   }
 
+  /** Corrects all times of use, after a step of the clock. */
+  retime(correct: (usedAtMs: number) => number): void {
+    for (const image of this.all())
+      this.#images.set(image.id, { ...image, usedAtMs: correct(image.usedAtMs) });
+  }
+
   /** Forgets an image that is gone or now has another owner. */
   forget(id: string): void {
     this.#images.delete(id);

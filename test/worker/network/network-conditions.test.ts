@@ -1,0 +1,82 @@
+import assert from "node:assert/strict";
+import { SwarmError } from "../../../lib/errors.ts";
+import { silentLog } from "../../../lib/log.ts";
+import { SeededRandom } from "../../../lib/random.ts";
+import { NodeConditions } from "../../../worker/conditions/node-conditions.ts";
+import { NOTHING_FOUND, type DataPlane } from "../../../worker/network/data-plane.ts";
+import { NetworkDoctor } from "../../../worker/network/doctor/network-doctor.ts";
+import { SimClock } from "../../fakes/sim-clock.ts";
+
+const OVERLAY = { networkId: "n", network: "red", address: "10.0.1.1", peers: new Map() };
+
+describe("the conditions of a node's networks", () => {
+  let clock: SimClock;
+  let conditions: NodeConditions;
+  let host: { lost: readonly string[]; mended: number; examinations: number; hangs: boolean };
+  let stop: () => Promise<unknown>;
+  const reasons = () => conditions.list.map(({ reason }) => reason);
+
+  beforeEach(() => {
+    clock = new SimClock();
+    conditions = new NodeConditions({ clock, log: silentLog });
+    host = { lost: [], mended: 0, examinations: 0, hangs: false };
+    const plane = {
+      counts: host,
+      portTroubles: { list: () => [] },
+      paths: () => [OVERLAY],
+      probe: (probes: readonly unknown[]) => Promise.resolve(probes.map(() => 1)),
+      inspect() {
+        host.examinations++;
+        if (host.hangs) return Promise.reject(new SwarmError("deadline", "nft hangs"));
+        const facts = { lostEngineTables: host.lost, conntrack: null };
+        return Promise.resolve({ ...NOTHING_FOUND, hosts: [{ place: "the host", facts }] });
+      },
+    } as unknown as DataPlane;
+    const doctor = new NetworkDoctor(
+      { nodeId: "n0" },
+      {
+        plane,
+        clock,
+        random: new SeededRandom("doctor"),
+        log: silentLog,
+        onFaults: (faults) => conditions.observe("network", faults),
+      },
+    );
+    const abort = new AbortController();
+    const run = doctor.run(abort.signal).catch(() => {});
+    stop = () => (abort.abort(), run);
+  });
+  afterEach(() => stop());
+
+  it("cost one examination a minute while all is well", async () => {
+    await clock.advance(600_000);
+    assert.deepEqual([host.examinations, reasons()], [10, []]);
+  });
+
+  it("begin within 20 s after a flush that swarmd has noticed, and end within 10 s of the repair", async () => {
+    Object.assign(host, { lost: ["nat", "filter"], mended: 3 });
+    await clock.advance(20_000);
+    assert.deepEqual(reasons(), ["firewall-rules-lost"]);
+    host.lost = [];
+    await clock.advance(10_000);
+    assert.deepEqual(reasons(), []);
+  });
+
+  it("leave out what only one examination finds", async () => {
+    conditions.onNews(() => assert.fail("a condition was raised"));
+    host.lost = ["nat"];
+    await clock.advance(60_000);
+    host.lost = [];
+    await clock.advance(60_000);
+    assert.deepEqual([host.examinations, reasons()], [3, []]);
+  });
+
+  it("are unknown while the node cannot be examined", async () => {
+    host.hangs = true;
+    await clock.advance(120_000);
+    assert.deepEqual(reasons(), ["network-unknown"]);
+    host.hangs = false;
+    await clock.advance(10_000);
+    assert.deepEqual(reasons(), []);
+  });
+});
