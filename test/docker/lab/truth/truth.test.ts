@@ -104,7 +104,7 @@ describe("what Skep reports after a fault of a machine", function () {
       await deploy();
       await act(fault.cause);
       const begunAt = performance.now();
-      if (fault.needsNewTask) await create("fresh", "--replicas 2 --restart-condition none");
+      if (fault.needsNewTask) await create("fresh", "--replicas 2 --restart-condition on-failure --restart-max-attempts 1");
       const lasting = async () => {
         const seconds = (performance.now() - begunAt) / 1_000;
         let found = await truth(fault);
