@@ -37,7 +37,15 @@ const signal = (name: string, unit: string): string =>
 /** Leaves so many KiB on the disk. */
 const fill = (leftKiB: number): string =>
   `mkdir -p /var/lib/docker/hog; fallocate -l $(($(df --output=avail /var/lib/docker | tail -1) - ${leftKiB}))K /var/lib/docker/hog/file`;
+const CLOCK_SETTING = "/run/systemd/system/swarmd.service.d/clock.conf";
+const RELOAD = "systemctl daemon-reload; systemctl restart swarmd";
 const w1 = (lab: Lab) => lab.member("w1");
+
+/** Replaces w1's address with `address`, as a DHCP client does. */
+const readdress = (lab: Lab, address: string) =>
+  w1(lab).host
+    .run(`systemctl stop 'systemd-networkd*'; route=$(ip -4 route show default | cut -d' ' -f1-3)
+    ip -4 address flush eth0; ip address add ${address}/24 dev eth0; ip route replace $route`);
 
 export const FAULTS: readonly Fault[] = [
   {
@@ -199,6 +207,35 @@ export const FAULTS: readonly Fault[] = [
     cause: "echo 0 >/proc/sys/net/ipv4/ip_forward",
     within: 60,
     replica: "stays",
+  },
+  {
+    name: "DHCP gives the machine a new address",
+    cause: (lab) => readdress(lab, lab.site.lan.address(100)),
+    within: 45,
+    replica: "stays",
+    // The observer looks for the machine at its usual address.
+    remove: (lab) => readdress(lab, w1(lab).host.address),
+  },
+  {
+    name: "the interface has an MTU of 1280",
+    prepare: "ip link set eth0 mtu 1280; systemctl restart swarmd",
+    cause: "true",
+    needsNewTask: true,
+    within: 15,
+    replica: "stays",
+    cleanUp: "ip link set eth0 mtu 1500; systemctl restart swarmd",
+  },
+  {
+    // The machines share the clock of their host, so only the time that swarmd reads is changed.
+    name: "the clock is five minutes ahead",
+    cause: `echo 'const { now } = Date; Date.now = () => now() + 300000;' >/run/clock.cjs
+      mkdir -p $(dirname ${CLOCK_SETTING})
+      printf '[Service]\\nEnvironment=NODE_OPTIONS=--require=/run/clock.cjs\\n' >${CLOCK_SETTING}; ${RELOAD}`,
+    needsNewTask: true,
+    within: 60,
+    replica: "stays",
+    finding: "clock-skew",
+    remove: `rm ${CLOCK_SETTING}; ${RELOAD}`,
   },
   {
     name: "the power fails",

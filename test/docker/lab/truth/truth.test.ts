@@ -90,7 +90,8 @@ describe("what Skep reports after a fault of a machine", function () {
   /** Runs the command of a finding where it says; returns its output. Advice in words is left to the row. */
   async function follow({ Next }: Finding): Promise<string> {
     const [, node = "m1", command = ""] = /^(?:on (\w+): )?(.*)$/.exec(Next) ?? [];
-    if (command.startsWith("start the machine")) return "";
+    // The machines have no clock of their own to set.
+    if (/^(start the machine|timedatectl)/.test(command)) return "";
     const { out, err } = await lab.member(node).host.try(command);
     return out + err;
   }
@@ -104,7 +105,11 @@ describe("what Skep reports after a fault of a machine", function () {
       await deploy();
       await act(fault.cause);
       const begunAt = performance.now();
-      if (fault.needsNewTask) await create("fresh", "--replicas 2 --restart-condition on-failure --restart-max-attempts 1");
+      if (fault.needsNewTask)
+        await create(
+          "fresh",
+          "--replicas 2 --restart-condition on-failure --restart-max-attempts 1",
+        );
       const lasting = async () => {
         const seconds = (performance.now() - begunAt) / 1_000;
         let found = await truth(fault);
