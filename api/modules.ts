@@ -6,6 +6,7 @@ import type { Random } from "../lib/random.ts";
 import type { RequestTracer } from "../lib/tracer.ts";
 import type { ControlApi, LogsApi, ReachApi } from "../proto/generated.ts";
 import type { Person } from "./access/person.ts";
+import type { ExecStreams } from "./local/exec-streams.ts";
 import type { Passthrough } from "./local/passthrough.ts";
 import type { SwarmNode } from "./swarm-node.ts";
 
@@ -42,6 +43,10 @@ export interface ApiModules {
   readonly node: SwarmNode;
   /** The local container engine; undefined when this node uses none. */
   readonly passthrough?: Passthrough | undefined;
+  /** @default execs that are cut go unnoticed */
+  readonly execs?: ExecStreams | undefined;
+  /** Waits briefly if swarmd has just started and is resuming its membership. @default does not wait */
+  readonly resumed?: ((signal: AbortSignal) => Promise<void>) | undefined;
   /** @default none */
   readonly dashboard?: Dashboard | undefined;
   readonly clock: Clock;

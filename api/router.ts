@@ -4,6 +4,7 @@ import { backupRoutes, backupUpgrades } from "./routes/backup.ts";
 import { changeRoutes } from "./routes/changes.ts";
 import { configRoutes } from "./routes/configs.ts";
 import { containerReadRoutes } from "./routes/container-reads.ts";
+import { containerStartRoutes } from "./routes/container-starts.ts";
 import { containerRoutes } from "./routes/containers.ts";
 import { dashboardRoutes } from "./routes/dashboard.ts";
 import { dataRoutes, dataUpgrades } from "./routes/data.ts";
@@ -46,6 +47,7 @@ export const ROUTES: readonly Route[] = [
   ...pruneNetworkRoutes,
   ...containerRoutes,
   ...containerReadRoutes,
+  ...containerStartRoutes,
   ...secretRoutes,
   ...configRoutes,
   ...volumeRoutes,

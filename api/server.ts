@@ -23,6 +23,7 @@ import {
 import { EventLog } from "./event-log.ts";
 import { JsonObject } from "./json-object.ts";
 import { HEADER_BYTES_MAX, openListener, type Listener, type TlsOptions } from "./listener.ts";
+import { SilentEngineError } from "./local/engine-watch.ts";
 import { isLocalPath, NO_ENGINE, noEngine } from "./local/local-paths.ts";
 import { Loopback } from "./loopback.ts";
 import type { Dashboard, ApiModules } from "./modules.ts";
@@ -148,6 +149,7 @@ export class ApiServer {
     const cancel = this.#modules.clock.after(CLOSE_GRACE_MS, () => {
       for (const { abort } of this.#running) abort.abort(reason);
       for (const server of servers) server.closeAllConnections();
+      this.#modules.execs?.cutAll();
       for (const socket of this.#upgraded) socket.destroy();
     });
     await Promise.all(servers.map(closed));
@@ -224,6 +226,7 @@ export class ApiServer {
       return running.responder.reply({ kind: "empty", status: 200 }, () => {});
     if (!found) return this.#pass(path, request, response, running.abort.signal);
     const { params, route } = found;
+    if (path !== "/_ping") await this.#modules.resumed?.(running.abort.signal);
     const readsBody = (method === "POST" || method === "PUT") && !route.ignoresBody;
     const body = readsBody ? await readJsonBody(request, this.#modules.clock) : new JsonObject({});
     const isNarrow = right.about === "list" && person.label !== "";
@@ -253,6 +256,13 @@ export class ApiServer {
     const { passthrough } = this.#modules;
     if (!isLocalPath(path)) throw pageNotFound();
     if (!passthrough) throw noEngine(path, NO_ENGINE);
+    this.#modules.execs?.refuseCut(request.url ?? "");
+    // Clients ask for a digest before they create or update a service, and go on without one.
+    if (
+      path.startsWith("/distribution/") &&
+      (await passthrough.glance("/_ping", signal)) === "silent"
+    )
+      throw new SilentEngineError("it cannot ask the registry");
     await passthrough.request(request, response, signal, body);
   }
 

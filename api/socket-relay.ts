@@ -2,9 +2,11 @@
 import http, { type IncomingMessage, type ServerResponse } from "node:http";
 import net from "node:net";
 import { cancelled } from "../lib/abort.ts";
+import { BoundedMap } from "../lib/bounded-map.ts";
 import { sleep, type Clock } from "../lib/clock.ts";
 import { messageOf } from "../lib/errors.ts";
 import type { Logger } from "../lib/log.ts";
+import { cutExecError, execOf } from "./local/exec-streams.ts";
 import { LocalEngine } from "./local/local-engine.ts";
 import { isLocalPath } from "./local/local-paths.ts";
 import { toHttpError } from "./request-error.ts";
@@ -13,6 +15,9 @@ import { toHttpError } from "./request-error.ts";
 export const SWARMD_WAIT_MS = 5_000;
 
 const RETRY_MS = 100;
+
+/** How many execs that were started without swarmd are remembered. */
+const OWN_EXECS_MAX = 4_096;
 
 /** What an engine answers too, and swarmd only adds to. */
 const SHARED_PATHS = new Set(["/_ping", "/version", "/info", "/events"]);
@@ -54,7 +59,7 @@ function refuse(response: ServerResponse, status: number, message: string): void
       .end(`${JSON.stringify({ message })}\n`);
 }
 
-/** Passes connections on. It keeps no state, and holds no secrets. */
+/** Passes connections on. It stores nothing, and holds no secrets. */
 export class SocketRelay {
   /** The caller makes it listen. */
   readonly server: net.Server;
@@ -63,6 +68,8 @@ export class SocketRelay {
   readonly #engine: LocalEngine;
   /** Serves the connections that swarmd does not take; it listens nowhere. */
   readonly #fallback: http.Server;
+  /** The execs that were started without swarmd. Of any other, the end of swarmd may have cut the output. */
+  readonly #ownExecs = new BoundedMap<string, true>(OWN_EXECS_MAX);
   /** When swarmd first failed to answer; undefined while it answers. */
   #awaySince: number | undefined;
 
@@ -72,7 +79,10 @@ export class SocketRelay {
     this.#engine = new LocalEngine(`unix://${options.engine}`, modules);
     this.#fallback = http
       .createServer({ requestTimeout: 0 }, (...args) => void this.#askEngine(...args))
-      .on("upgrade", (...args) => this.#engine.upgrade(...args));
+      .on("upgrade", (request, socket, head) => {
+        this.#noteExec(request);
+        this.#engine.upgrade(request, socket, head);
+      });
     this.server = net.createServer({ allowHalfOpen: true }, (client) => void this.#take(client));
   }
 
@@ -102,6 +112,11 @@ export class SocketRelay {
     }
   }
 
+  #noteExec({ url = "" }: IncomingMessage): void {
+    const id = execOf(url, "start");
+    if (id !== undefined) this.#ownExecs.set(id, true);
+  }
+
   /** The engine would advise `docker swarm init`, and carry it out, so it gets no request about a swarm. */
   async #askEngine(request: IncomingMessage, response: ServerResponse): Promise<void> {
     // The client's next request tries swarmd again.
@@ -116,6 +131,9 @@ export class SocketRelay {
     const abort = new AbortController();
     response.once("close", () => abort.abort(cancelled("the client went away")));
     try {
+      this.#noteExec(request);
+      const inspected = execOf(request.url ?? "", "json");
+      if (inspected !== undefined && !this.#ownExecs.get(inspected)) throw cutExecError();
       await this.#engine.request(request, response, abort.signal);
     } catch (error) {
       const { status, message } = toHttpError(error);

@@ -8,6 +8,7 @@ import type { ApiRequest, Received } from "./api-request.ts";
 import { pageNotFound, splitVersion } from "./api-version.ts";
 import { JsonObject } from "./json-object.ts";
 import type { Passthrough } from "./local/passthrough.ts";
+import type { ApiModules } from "./modules.ts";
 import { splitTarget } from "./query.ts";
 import { badRequest, RequestError, toHttpError } from "./request-error.ts";
 
@@ -107,7 +108,7 @@ function refuse(socket: Duplex, error: unknown, headers: Headers): void {
 }
 
 /** The parts of the server that upgrades need. */
-export interface UpgradesModules {
+export interface UpgradesModules extends Pick<ApiModules, "execs" | "resumed"> {
   readonly clock: Pick<Clock, "after">;
   /** Takes over requests without a route; undefined when there is no local engine. */
   readonly passthrough?: Pick<Passthrough, "upgrade" | "versions"> | undefined;
@@ -136,7 +137,7 @@ export class Upgrades {
   /** Answers one request; never rejects. */
   async take(upgrade: Upgrade): Promise<void> {
     const { request, socket, head } = upgrade;
-    const { find, authorizer, passthrough, headers, report } = this.#modules;
+    const { find, authorizer, passthrough, execs, resumed, headers, report } = this.#modules;
     const abort = new AbortController();
     try {
       const { path, query } = splitTarget(request.url ?? "/");
@@ -149,8 +150,12 @@ export class Upgrades {
       const person = await authorizer.personOf(request);
       await authorizer.check(person, right, verb);
       authorizer.guard(person, socket);
-      if (!found && passthrough) return passthrough.upgrade(request, socket, head);
+      if (!found && passthrough) {
+        if (execs && !socket.destroyed) socket.once("close", execs.opened(request.url ?? ""));
+        return passthrough.upgrade(request, socket, head);
+      }
       if (!found) throw pageNotFound();
+      await resumed?.(abort.signal);
       const target = { version: split.version, query, verb, person };
       await this.#serve(upgrade, found, target, abort);
     } catch (error) {

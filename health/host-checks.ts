@@ -100,7 +100,8 @@ export const dockerEngine: Check = (facts) => {
     Level: "broken",
     Subject: aboutSelf(facts),
     Cause: "the Docker Engine of this node does not answer",
-    Evidence: "swarmd runs tasks with --runtime docker",
+    Evidence:
+      "it is down or hangs, so the containers of this node cannot be started, stopped or listed",
     Next: "systemctl status docker",
   };
   return { well: "", findings: [finding] };

@@ -3,6 +3,7 @@ import { joinCluster } from "../ca/join.ts";
 import { certificateTrouble } from "../ca/key-store.ts";
 import { abortable } from "../lib/abort.ts";
 import { sleep } from "../lib/clock.ts";
+import { deadline } from "../lib/deadline.ts";
 import { messageOf, SwarmError } from "../lib/errors.ts";
 import { hostPortText } from "../lib/host-port.ts";
 import type { BackupSummary } from "../lib/prove-backup.ts";
@@ -54,6 +55,9 @@ const ALONE_GRACE_MS = 60_000;
 const STEP_DOWN_MS = 5_000;
 const ASK_AGAIN_MS = 500;
 
+/** For how long after a start requests wait until the node is a member again, instead of being refused. */
+export const RESUME_WAIT_MS = 15_000;
+
 /**
  * Whether the node's own certificate or Raft state is unusable. swarmd keeps running in that case: the node can be
  * told to leave its swarm, or to force a new cluster from what is left.
@@ -69,6 +73,10 @@ export class LocalNode implements SwarmNode {
   readonly #awaitedListeners: () => readonly AwaitedListener[];
   /** Settles when the membership of an earlier run has been resumed. */
   #resuming: Promise<unknown> = Promise.resolve();
+  #endResume: (resuming?: unknown) => void = () => {};
+  /** Like {@link #resuming}, but also pending before {@link resume} is called, when the API already answers. */
+  readonly #resumeEnded = new Promise<unknown>((resolve) => (this.#endResume = resolve));
+  readonly #createdAtMs: number;
 
   /**
    * @param saved the membership to resume; no new swarm may be created in its place
@@ -86,6 +94,8 @@ export class LocalNode implements SwarmNode {
     this.#awaitedListeners = modules.awaitedListeners ?? (() => []);
     this.#keeper = new AddressKeeper(this.#membership, this.#modules);
     this.#keeper.run().catch(onFailure);
+    this.#createdAtMs = modules.clock.monotonic();
+    if (!saved) this.#endResume();
   }
 
   get member(): Member | undefined {
@@ -96,6 +106,7 @@ export class LocalNode implements SwarmNode {
   async resume(signal: AbortSignal): Promise<void> {
     const resumed = this.#resume(null, signal);
     this.#resuming = resumed.catch(() => {}); // later changes only wait for its end
+    this.#endResume(this.#resuming);
     try {
       await resumed;
     } catch (error) {
@@ -108,6 +119,15 @@ export class LocalNode implements SwarmNode {
         );
       } else if (!isLocked(error)) throw error;
     }
+  }
+
+  /** Waits until {@link resume} is done, but only in the first {@link RESUME_WAIT_MS} of this process. */
+  async resumed(signal: AbortSignal): Promise<void> {
+    const { clock } = this.#modules;
+    const leftMs = this.#createdAtMs + RESUME_WAIT_MS - clock.monotonic();
+    if (this.#membership.state !== "pending" || leftMs <= 0) return;
+    using limit = deadline(clock, leftMs, signal);
+    await abortable(this.#resumeEnded, limit.signal).catch(() => signal.throwIfAborted());
   }
 
   async #resume(unlockKey: Uint8Array | null, signal: AbortSignal): Promise<void> {

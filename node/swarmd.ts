@@ -1,5 +1,6 @@
 import { existsSync } from "node:fs";
 import {
+  ExecStreams,
   LocalEngine,
   openApiServer,
   type ApiServer,
@@ -58,7 +59,7 @@ async function localEngine(
   { clock, log }: SwarmdModules,
 ): Promise<Passthrough | undefined> {
   if (runtime === "process") return undefined;
-  const docker = new LocalEngine(dockerHost, { log });
+  const docker = new LocalEngine(dockerHost, { clock, log });
   const limit = new AbortController();
   const cancel = clock.after(GREETING_TIME_MS, () => limit.abort());
   await docker.greet(limit.signal);
@@ -202,6 +203,8 @@ export class Swarmd {
           ...modules,
           node,
           passthrough,
+          execs: new ExecStreams(state.join("execs"), modules.log),
+          resumed: (signal) => node.resumed(signal),
           dashboard,
           control: () => node.member?.manager?.control,
           logs: () => node.member?.manager?.logs,

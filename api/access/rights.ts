@@ -137,6 +137,8 @@ const TABLE: Readonly<Record<string, Right>> = {
   // It moves a tag on the nodes, which a privileged service or a container outside the swarm may use.
   "POST /skep/v1/images/push": ADMIN,
   "POST /containers/create": ADMIN,
+  "POST /containers/:id/start": ADMIN,
+  "POST /containers/:id/restart": ADMIN,
   "GET /containers/json": view("everything"),
   "GET /containers/:id/json": view("everything"),
 

@@ -1,6 +1,8 @@
 import type { ApiRequest } from "../api-request.ts";
 import { API_VERSION_MAX, formatVersion } from "../api-version.ts";
 import { json, type Reply } from "../route.ts";
+import type { Json } from "../translate/common.ts";
+import { SilentEngineError } from "./engine-watch.ts";
 import { refusalOf } from "./local-engine.ts";
 import { NO_ENGINE, noEngine, NoEngineError } from "./local-paths.ts";
 import type { LocalCall, LocalReply } from "./passthrough.ts";
@@ -37,6 +39,35 @@ export async function askLocal(
   }
 }
 
+/** Reads from the local engine for a reply that must not wait for it. See `Passthrough.glance`. */
+export async function glanceLocal(
+  request: ApiRequest,
+  path: string,
+  query?: URLSearchParams,
+): Promise<LocalReply | "silent" | "none"> {
+  const target = targetOf(request, path, query);
+  return (await request.modules.passthrough?.glance(target, request.call.signal)) ?? "none";
+}
+
+/** The body of a successful {@link glanceLocal}; otherwise undefined. */
+export function bodyOf(glance: LocalReply | "silent" | "none"): Json | undefined {
+  return typeof glance !== "string" && glance.status === 200 ? (glance.body as Json) : undefined;
+}
+
+/**
+ * Like {@link glanceLocal}, for a reply that would be wrong without the engine's part: throws 503 with `effect` if the
+ * engine is silent. Undefined when the node has no engine.
+ */
+export async function glanceOrRefuse(
+  request: ApiRequest,
+  path: string,
+  effect: string,
+): Promise<LocalReply | undefined> {
+  const reply = await glanceLocal(request, path);
+  if (reply === "silent") throw new SilentEngineError(effect);
+  return reply === "none" ? undefined : reply;
+}
+
 /**
  * The local engine's list; empty when no engine answers, or when a proxy in front of it forbids the list. Throws
  * the engine's refusals.
@@ -46,7 +77,11 @@ export async function listLocal(
   path: string,
   query?: URLSearchParams,
 ): Promise<readonly unknown[]> {
-  const reply = await askLocal(request, { method: "GET", path }, query);
+  return listOf(await askLocal(request, { method: "GET", path }, query));
+}
+
+/** The list in a reply, as {@link listLocal} returns it. */
+export function listOf(reply: LocalReply | undefined): readonly unknown[] {
   if (reply === undefined || reply.status === 403) return [];
   refuseLocal(reply);
   return Array.isArray(reply.body) ? reply.body : [];

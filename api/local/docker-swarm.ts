@@ -2,20 +2,19 @@
 import { IN_DOCKER_SWARM } from "../../lib/advice.ts";
 import type { ApiRequest } from "../api-request.ts";
 import { RequestError, toHttpError } from "../request-error.ts";
-import { askLocal } from "./ask-local.ts";
-import type { LocalReply } from "./passthrough.ts";
+import type { Json } from "../translate/common.ts";
+import { bodyOf, glanceLocal } from "./ask-local.ts";
 
 /** Whether the engine that has sent this answer to `GET /info` is in a swarm. */
-export function isInDockerSwarm(info: LocalReply | undefined): boolean {
-  if (info?.status !== 200) return false;
-  const { Swarm } = info.body as { readonly Swarm?: { readonly LocalNodeState?: string } };
+export function isInDockerSwarm(info: Json | undefined): boolean {
+  const { Swarm } = (info ?? {}) as { readonly Swarm?: { readonly LocalNodeState?: string } };
   return Boolean(Swarm?.LocalNodeState) && Swarm?.LocalNodeState !== "inactive";
 }
 
 /** Asks the engine whether it is in a swarm. */
 export async function askInDockerSwarm(request: ApiRequest): Promise<boolean> {
   const noQuery = new URLSearchParams();
-  return isInDockerSwarm(await askLocal(request, { method: "GET", path: "/info" }, noQuery));
+  return isInDockerSwarm(bodyOf(await glanceLocal(request, "/info", noQuery)));
 }
 
 /** Adds to the failure of `init` or `join` that the engine is in a swarm, which is a likely cause. */

@@ -3,6 +3,9 @@ import type { IncomingMessage, ServerResponse } from "node:http";
 import { connect } from "node:net";
 import type { Duplex } from "node:stream";
 import { pipeline } from "node:stream/promises";
+import { abortable, onAbort } from "../../lib/abort.ts";
+import type { Clock } from "../../lib/clock.ts";
+import { deadline } from "../../lib/deadline.ts";
 import { isErrnoException } from "../../lib/errno.ts";
 import type { Logger } from "../../lib/log.ts";
 import {
@@ -13,11 +16,21 @@ import {
   type VersionRange,
 } from "../api-version.ts";
 import { RequestError, toHttpError } from "../request-error.ts";
-import { noEngine } from "./local-paths.ts";
+import { EngineWatch, SilentEngineError } from "./engine-watch.ts";
+import { noEngine, NoEngineError } from "./local-paths.ts";
 import type { LocalCall, LocalReply, Passthrough } from "./passthrough.ts";
 
 /** Maximum size of a reply that is read whole; lists of containers and networks are far smaller. */
 const REPLY_BYTES_MAX = 32 * 1024 * 1024;
+
+/** How long a reply about the swarm waits for what the engine adds to it. */
+export const GLANCE_MS = 3_000;
+/** How long it waits after the last such wait was in vain. */
+export const GLANCE_AGAIN_MS = 250;
+/** Limit for a call of swarmd's own to an engine that answers pings. Measuring or pruning volumes takes minutes. */
+const CALL_MS = 30 * 60_000;
+
+const NEVER = new AbortController().signal;
 
 /** Headers that apply to a single connection (RFC 9110 §7.6.1), or that Node has already handled. */
 const HOP_HEADERS = new Set(["connection", "keep-alive", "transfer-encoding", "expect"]);
@@ -40,6 +53,10 @@ export class LocalEngine implements Passthrough {
   readonly #host: string;
   readonly #path: string;
   readonly #log: Logger;
+  readonly #clock: Clock;
+  readonly #watch: EngineWatch;
+  /** Whether the last {@link glance} got no answer in time. */
+  #wasLate = false;
   #version: ApiVersion | undefined;
   #oldestVersion: ApiVersion = API_VERSION_MIN;
   #builderVersion: string | undefined;
@@ -47,10 +64,14 @@ export class LocalEngine implements Passthrough {
   #greeted: ApiVersion | undefined;
 
   /** @param host `unix:///path` */
-  constructor(host: string, { log }: { readonly log: Logger }) {
+  constructor(host: string, { clock, log }: { readonly clock: Clock; readonly log: Logger }) {
     this.#host = host;
     this.#path = host.replace(/^unix:\/\//, "");
     this.#log = log;
+    this.#clock = clock;
+    const ping = async (signal: AbortSignal): Promise<unknown> =>
+      (await this.#response(this.#open({ method: "HEAD", path: "/_ping" }), "", signal)).resume();
+    this.#watch = new EngineWatch(ping, clock);
   }
 
   get versions(): VersionRange | undefined {
@@ -78,7 +99,33 @@ export class LocalEngine implements Passthrough {
   }
 
   async call(request: LocalCall, signal: AbortSignal): Promise<LocalReply> {
-    return readReply(await this.#exchange(request, signal));
+    const late = new SilentEngineError("the result of the request is unknown");
+    using limit = deadline(this.#clock, CALL_MS, signal, late);
+    using guard = this.#watch.guard(limit.signal);
+    return await abortable(readReply(await this.#exchange(request, guard.signal)), guard.signal);
+  }
+
+  async glance(path: string, signal: AbortSignal): Promise<LocalReply | "silent" | "none"> {
+    const waitMs = this.#wasLate ? GLANCE_AGAIN_MS : GLANCE_MS;
+    using limit = deadline(this.#clock, waitMs, signal);
+    try {
+      return await abortable(this.#read(path), limit.signal);
+    } catch (error) {
+      signal.throwIfAborted();
+      this.#log.debug({ err: error, path }, "a reply lacks the container engine's part");
+      return error instanceof NoEngineError && this.#version === undefined ? "none" : "silent";
+    }
+  }
+
+  /** Outlasts a short {@link glance}, so that an engine that is merely slow gets the whole time again. */
+  async #read(path: string): Promise<LocalReply> {
+    using limit = deadline(this.#clock, GLANCE_MS, NEVER);
+    try {
+      const upstream = this.#open({ method: "GET", path });
+      return await readReply(await this.#response(upstream, path, limit.signal));
+    } finally {
+      this.#wasLate = limit.signal.aborted;
+    }
   }
 
   async *stream(request: LocalCall, signal: AbortSignal): AsyncGenerator<Buffer> {
@@ -94,15 +141,15 @@ export class LocalEngine implements Passthrough {
     body?: string,
   ): Promise<void> {
     await this.greet(signal);
+    await this.#watch.refuseHung(signal);
     const upstream = http.request({
       socketPath: this.#path,
       method: request.method ?? "GET",
       path: this.#target(request.url ?? "/"),
       headers: [...forwardable(request.rawHeaders), "Connection", KEEP_ALIVE],
       agent: false,
-      signal,
     });
-    const answered = this.#response(upstream, request.url ?? "/");
+    const answered = this.#watched(upstream, request.url ?? "/", signal);
     if (body === undefined) request.pipe(upstream);
     else upstream.end(body);
     const reply = await answered;
@@ -126,14 +173,18 @@ export class LocalEngine implements Passthrough {
       socket.destroy();
       upstream.destroy();
     };
-    upstream.once("error", (error) => {
+    upstream.on("error", (error) => {
       if (upstream.connecting || upstream.bytesRead === 0)
         refuse(socket, this.#refusal(error, request.url ?? "/"));
       else end();
     });
     socket.once("error", end);
     socket.once("close", () => upstream.destroy());
-    upstream.once("close", () => socket.destroy());
+    // A slow client has not read everything yet.
+    upstream.once("close", () => socket.end(() => socket.destroy()));
+    const guard = this.#watch.guard(NEVER);
+    onAbort(guard.signal, () => upstream.destroy(guard.signal.reason as Error));
+    for (const event of ["data", "close"]) upstream.once(event, () => guard[Symbol.dispose]());
     upstream.once("connect", () => {
       const { method = "GET", url = "/", rawHeaders } = request;
       const lines = [`${method} ${this.#target(url)} HTTP/1.1`];
@@ -154,7 +205,12 @@ export class LocalEngine implements Passthrough {
     return this.versions ? withVersion(url, this.versions) : url.replace(/^\/v[\d.]+(?=\/)/, "");
   }
 
-  #exchange({ method, path, body }: LocalCall, signal: AbortSignal): Promise<IncomingMessage> {
+  async #exchange(call: LocalCall, signal: AbortSignal): Promise<IncomingMessage> {
+    await this.#watch.refuseHung(signal);
+    return this.#watched(this.#open(call), call.path, signal);
+  }
+
+  #open({ method, path, body }: LocalCall): http.ClientRequest {
     const text = typeof body === "string" ? body : body && JSON.stringify(body);
     const type: http.OutgoingHttpHeaders = text ? { "Content-Type": "application/json" } : {};
     const upstream = http.request({
@@ -163,13 +219,27 @@ export class LocalEngine implements Passthrough {
       path: this.#target(path),
       headers: { Host: "docker", Connection: KEEP_ALIVE, ...type },
       agent: false,
-      signal,
     });
-    upstream.end(text);
-    return this.#response(upstream, path);
+    return upstream.end(text);
   }
 
-  #response(upstream: http.ClientRequest, url: string): Promise<IncomingMessage> {
+  /** Like {@link #response}, but gives up if the engine hangs before the response begins. */
+  async #watched(
+    upstream: http.ClientRequest,
+    url: string,
+    signal: AbortSignal,
+  ): Promise<IncomingMessage> {
+    using guard = this.#watch.guard(NEVER);
+    onAbort(guard.signal, () => upstream.destroy(guard.signal.reason as Error));
+    return await this.#response(upstream, url, signal);
+  }
+
+  /** The beginning of the response. `signal` ends the request, and the response's body too. */
+  #response(
+    upstream: http.ClientRequest,
+    url: string,
+    signal: AbortSignal,
+  ): Promise<IncomingMessage> {
     return new Promise((resolve, reject) => {
       upstream.once("response", (response) => {
         // Every reply contains the version, and the engine may have been upgraded.
@@ -177,7 +247,9 @@ export class LocalEngine implements Passthrough {
         this.#version = said ?? this.#version;
         resolve(response);
       });
-      upstream.once("error", (error) => reject(this.#refusal(error, url)));
+      upstream.on("error", (error) => reject(this.#refusal(error, url)));
+      const release = onAbort(signal, () => upstream.destroy(signal.reason as Error));
+      upstream.once("close", release);
     });
   }
 

@@ -1,6 +1,6 @@
 import { OVERLAY_LABEL } from "../../model/overlay.ts";
 import type { ApiRequest } from "../api-request.ts";
-import { askLocal, listLocal, refuseLocal } from "./ask-local.ts";
+import { askLocal, glanceLocal, listLocal, listOf, refuseLocal } from "./ask-local.ts";
 
 /** A container on a network, as Docker prints it. */
 export interface NetworkContainer {
@@ -30,7 +30,10 @@ interface LocalSubnet {
   readonly Gateway?: string;
 }
 
+type Bridges = ReadonlyMap<string, readonly [LocalNetwork, ...LocalNetwork[]]>;
+
 const NO_QUERY = new URLSearchParams();
+const OF_OVERLAYS = new URLSearchParams({ filters: JSON.stringify({ label: [OVERLAY_LABEL] }) });
 
 /** The id of the overlay that a network of the local engine implements; undefined for the engine's own networks. */
 export function overlayOf({ Labels: labels }: LocalNetwork): string | undefined {
@@ -53,11 +56,18 @@ export async function localNetwork(
  * The networks of the local engine that implement overlays, by the overlay's id. An overlay with several subnets has
  * one for each; the first has the overlay's name.
  */
-export async function overlayBridges(
-  request: ApiRequest,
-): Promise<ReadonlyMap<string, readonly [LocalNetwork, ...LocalNetwork[]]>> {
-  const query = new URLSearchParams({ filters: JSON.stringify({ label: [OVERLAY_LABEL] }) });
-  const all = (await listLocal(request, "/networks", query)) as readonly LocalNetwork[];
+export async function overlayBridges(request: ApiRequest): Promise<Bridges> {
+  return byOverlay(await listLocal(request, "/networks", OF_OVERLAYS));
+}
+
+/** Like {@link overlayBridges}, but empty if the engine does not answer soon. */
+export async function overlayBridgesInTime(request: ApiRequest): Promise<Bridges> {
+  const reply = await glanceLocal(request, "/networks", OF_OVERLAYS);
+  return byOverlay(typeof reply === "string" ? [] : listOf(reply));
+}
+
+function byOverlay(listed: readonly unknown[]): Bridges {
+  const all = listed as readonly LocalNetwork[];
   const found = new Map<string, [LocalNetwork, ...LocalNetwork[]]>();
   for (const one of all.toSorted((a, b) => a.Name.length - b.Name.length)) {
     const id = overlayOf(one) ?? "";

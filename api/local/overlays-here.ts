@@ -2,7 +2,12 @@ import { NATIVE_LABEL } from "../../model/native-network.ts";
 import { make } from "../../proto/codec.ts";
 import type { Network, OverlayNetwork } from "../../proto/generated.ts";
 import type { ApiRequest } from "../api-request.ts";
-import { joinedParts, overlayBridges, type LocalNetwork } from "./overlay-bridges.ts";
+import {
+  joinedParts,
+  overlayBridges,
+  overlayBridgesInTime,
+  type LocalNetwork,
+} from "./overlay-bridges.ts";
 
 /** An overlay with what the node's map and the local engine's network for it tell; one of them may be missing. */
 function overlayFrom(
@@ -31,7 +36,7 @@ function overlayFrom(
  * network. Empty outside a cluster.
  */
 export async function overlaysHere(request: ApiRequest): Promise<readonly Network[]> {
-  const bridges = await overlayBridges(request);
+  const bridges = await overlayBridgesInTime(request);
   const mapped = new Map(request.modules.node.overlays().map((one) => [one.id, one]));
   return [...new Set([...mapped.keys(), ...bridges.keys()])].map((id) =>
     overlayFrom(id, mapped.get(id), joinedParts(bridges.get(id) ?? [])),

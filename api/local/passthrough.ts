@@ -23,7 +23,7 @@ export interface LocalReply {
 /**
  * The local container engine. Requests that do not concern the swarm are passed to it unchanged; responses about
  * both are composed from its replies. Every call throws a `RequestError` with the next step while no engine
- * answers.
+ * answers, or when it hangs.
  */
 export interface Passthrough {
   /** The API versions that the engine supports; undefined until they are known. */
@@ -43,6 +43,11 @@ export interface Passthrough {
   upgrade(request: IncomingMessage, socket: Duplex, head: Buffer): void;
   /** Calls the engine and reads the whole reply, JSON or nothing. */
   call(request: LocalCall, signal: AbortSignal): Promise<LocalReply>;
+  /**
+   * Reads what the engine adds to a reply about the swarm, and waits only briefly. Returns `none` if this swarmd has never
+   * found an engine, and `silent` for any other failure.
+   */
+  glance(path: string, signal: AbortSignal): Promise<LocalReply | "silent" | "none">;
   /** Requests a stream from the engine. It ends when `signal` aborts. */
   stream(request: LocalCall, signal: AbortSignal): AsyncIterable<Buffer>;
 }

@@ -1,11 +1,13 @@
 import { linked } from "../../lib/abort.ts";
 import { ByteReader } from "../../lib/byte-reader.ts";
+import { sleep } from "../../lib/clock.ts";
 import { make } from "../../proto/codec.ts";
 import { preferredType } from "../accept.ts";
 import type { ApiRequest } from "../api-request.ts";
 import type { TimedEvent } from "../event-log.ts";
 import { filterValues, parseFilters, withFilter, type Filters } from "../filters.ts";
-import { streamLocal } from "../local/ask-local.ts";
+import { glanceLocal, streamLocal } from "../local/ask-local.ts";
+import { PING_AFTER_MS, SilentEngineError } from "../local/engine-watch.ts";
 import { merged, type Source } from "../local/merged.ts";
 import { OverlayEvents } from "../local/overlay-events.ts";
 import { badRequest, RequestError } from "../request-error.ts";
@@ -153,6 +155,43 @@ async function* printLocal(request: ApiRequest, signal: AbortSignal): AsyncGener
   }
 }
 
+/** Filters with which a client expects events of the swarm, and does not mistake that of a silent engine for its own. */
+const SWARM_KEYS: ReadonlySet<string> = new Set(["node", "service", "secret", "config"]);
+
+const SILENT_ENGINE: SwarmEvent = {
+  type: "daemon",
+  action: "update",
+  id: "engine",
+  attributes: { error: "the Docker Engine of this node does not answer: its events are missing" },
+};
+
+/** Says that the engine is silent. If the stream has no end, yields the engine's events once it answers again. */
+async function* printSilent(
+  request: ApiRequest,
+  { untilMs }: Wanted,
+  signal: AbortSignal,
+): AsyncGenerator<string> {
+  const { clock } = request.modules;
+  yield eventText(SILENT_ENGINE, clock.now());
+  if (untilMs !== undefined) return;
+  while (await isEngineSilent(request)) await sleep(clock, PING_AFTER_MS, signal);
+  yield* printLocal(request, signal);
+}
+
+async function isEngineSilent(request: ApiRequest): Promise<boolean> {
+  return (await glanceLocal(request, "/_ping", new URLSearchParams())) === "silent";
+}
+
+/** The source of the local engine's events. Throws 503 if it is silent, and the stream cannot say so. */
+async function localSource(request: ApiRequest, wanted: Wanted): Promise<Source<string>> {
+  if (!(await isEngineSilent(request))) return (signal) => printLocal(request, signal);
+  if ([...wanted.filters.keys()].every((key) => SWARM_KEYS.has(key)))
+    return (signal) => printSilent(request, wanted, signal);
+  throw new SilentEngineError(
+    "its events cannot be read (--filter scope=swarm shows those of the swarm)",
+  );
+}
+
 const SEQUENCE = "application/json-seq";
 
 /** The content type that the client asks for, among those that its version has. */
@@ -170,7 +209,7 @@ async function* framed(events: AsyncIterable<string>, type: string): AsyncGenera
   for await (const event of events) yield `${start}${event}\n`;
 }
 
-function stream(request: ApiRequest): Reply {
+async function stream(request: ApiRequest): Promise<Reply> {
   const filters = parseFilters(request.query, FILTER_KEYS);
   const sinceMs = readTime(request.query, "since");
   const untilMs = readTime(request.query, "until");
@@ -183,7 +222,7 @@ function stream(request: ApiRequest): Reply {
   const sources: Source<string>[] = [(signal) => print(request, wanted, signal)];
   if (untilMs === undefined && filters.get("type")?.includes("task"))
     sources.push((signal) => printTasks(request, filters, signal));
-  if (!isSwarmOnly(filters)) sources.push((signal) => printLocal(request, signal));
+  if (!isSwarmOnly(filters)) sources.push(await localSource(request, wanted));
   const type = contentType(request);
   const chunks = framed(merged(sources, request.call.signal), type);
   return { kind: "stream", headers: { "Content-Type": type }, chunks };

@@ -1,11 +1,19 @@
 import { abortable } from "../../lib/abort.ts";
 import { assert } from "../../lib/assert.ts";
+import { STACK_LABEL } from "../../lib/docker-api/labels.ts";
 import { isSwarmError, SwarmError } from "../../lib/errors.ts";
 import type { GetNetworkResponse, Network, NetworkSpec } from "../../proto/generated.ts";
 import type { ApiRequest } from "../api-request.ts";
-import { labelFilters, matchesLabels, parseFilters, type Filters } from "../filters.ts";
+import {
+  labelFilters,
+  matchesLabels,
+  parseFilters,
+  readFilters,
+  type Filters,
+} from "../filters.ts";
 import { badRequest, nodeError, RequestError } from "../request-error.ts";
-import { askLocal, listLocal, passOn } from "../local/ask-local.ts";
+import { askLocal, glanceLocal, listOf, passOn } from "../local/ask-local.ts";
+import { SilentEngineError } from "../local/engine-watch.ts";
 import { bridgeOf, overlayOf, type LocalNetwork } from "../local/overlay-bridges.ts";
 import { overlayHere, overlaysHere } from "../local/overlays-here.ts";
 import { strictFlag } from "../query.ts";
@@ -81,15 +89,35 @@ export function isPredefined(network: Network): boolean {
   return network.spec?.annotations?.labels[PREDEFINED_LABEL] === "true";
 }
 
+/** The matching networks of the local engine. Throws 503 if it is silent: a list has no place for a warning. */
+async function ownNetworks(
+  request: ApiRequest,
+  filters: Filters,
+): Promise<readonly LocalNetwork[]> {
+  const only = (key: string, word: string): boolean =>
+    filters.get(key)?.every((value) => value === word) ?? false;
+  const isSwarms = only("scope", SWARM_SCOPE);
+  // The engine also checks the other filters, including those without values.
+  if (isSwarms && Object.keys(readFilters(request.query)).length === 1) return [];
+  const reply = await glanceLocal(request, "/networks");
+  if (reply === "none") return [];
+  if (reply !== "silent") return listOf(reply) as readonly LocalNetwork[];
+  const isStack = labelFilters(filters, "label").some((one) => one.split("=")[0] === STACK_LABEL);
+  if (isSwarms || isStack || only("driver", "overlay")) return [];
+  throw new SilentEngineError(
+    "its networks cannot be listed (--filter scope=swarm lists those of the swarm)",
+  );
+}
+
 async function listAll(request: ApiRequest): Promise<Reply> {
   const filters = parseFilters(request.query, FILTER_KEYS);
   checkWords(filters);
+  const local = await ownNetworks(request, filters);
   // Workers can list networks too.
   const isManager = request.modules.control() !== undefined;
   const networks = await (isManager ? listNetworks(request) : overlaysHere(request));
   const shown = networks.filter((network) => !isPredefined(network) && matches(network, filters));
   const ids = new Set(shown.map(({ id }) => id));
-  const local = (await listLocal(request, "/networks")) as readonly LocalNetwork[];
   // The engine's network for an overlay is not listed separately, nor are those of a swarm that the engine itself is in.
   const own = local.filter(
     (one) => !ids.has(one.Id) && overlayOf(one) === undefined && one.Scope !== SWARM_SCOPE,
@@ -175,7 +203,8 @@ async function inspect(request: ApiRequest): Promise<Reply> {
   if (found && (scope === SWARM_SCOPE || !isPredefined(found.network)))
     return details(request, found);
   const path = `/networks/${encodeURIComponent(ref)}`;
-  const local = await askLocal(request, { method: "GET", path });
+  const reply = await glanceLocal(request, path);
+  const local = typeof reply === "string" ? undefined : reply;
   const id = local?.status === 200 ? overlayOf(local.body as LocalNetwork) : undefined;
   // A worker knows only the networks that it uses.
   const isUnknown = (!local || local.status === 404) && !request.modules.control();
@@ -186,6 +215,8 @@ async function inspect(request: ApiRequest): Promise<Reply> {
   }
   if (local && local.status !== 404 && id === undefined) return passOn(local);
   if (found) return json(networkJson(found.network));
+  if (reply === "silent" && scope !== SWARM_SCOPE)
+    throw new SilentEngineError(`it is unknown whether it has network ${ref}`);
   throw new RequestError(404, `network ${ref} not found`);
 }
 

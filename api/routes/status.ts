@@ -3,7 +3,7 @@ import { versionAfterFirst } from "../../lib/version.ts";
 import { X509Certificate } from "node:crypto";
 import { NodeState, type Certificate, type DiskReport, type Node } from "../../proto/generated.ts";
 import type { ApiRequest } from "../api-request.ts";
-import { askLocal } from "../local/ask-local.ts";
+import { bodyOf, glanceLocal } from "../local/ask-local.ts";
 import { askInDockerSwarm } from "../local/docker-swarm.ts";
 import { nodeError } from "../request-error.ts";
 import { empty, json, list, type Reply, type Route } from "../route.ts";
@@ -21,11 +21,11 @@ function diskJson(disk: DiskReport | null): Json | undefined {
 async function engineJson(request: ApiRequest): Promise<Json | undefined> {
   const { passthrough, node } = request.modules;
   if (!passthrough) return undefined;
-  const reply = await askLocal(request, { method: "GET", path: "/version" });
-  const { Version = "" } = (reply?.status === 200 ? reply.body : {}) as { Version?: string };
+  const reply = await glanceLocal(request, "/version");
+  const { Version = "" } = (bodyOf(reply) ?? {}) as { Version?: string };
   return {
     Version,
-    Required: node.hostFacts().runtimes.includes("docker"),
+    Required: reply === "silent" || node.hostFacts().runtimes.includes("docker"),
     InSwarm: some(Version !== "" && (await askInDockerSwarm(request))),
   };
 }

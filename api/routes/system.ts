@@ -4,7 +4,7 @@ import { unstorable } from "../../proto/storable.ts";
 import { isOfHost } from "../addresses.ts";
 import type { ApiRequest } from "../api-request.ts";
 import { dockerRelease, formatVersion, toldVersions } from "../api-version.ts";
-import { askLocal } from "../local/ask-local.ts";
+import { bodyOf, glanceLocal } from "../local/ask-local.ts";
 import { isInDockerSwarm } from "../local/docker-swarm.ts";
 import type { ApiModules } from "../modules.ts";
 import { toHttpError } from "../request-error.ts";
@@ -18,6 +18,10 @@ import { withoutDropped } from "../version-changes.ts";
 const TWO_MANAGERS_WARNING =
   "WARNING: Running Swarm in a two-manager configuration. This configuration provides no fault " +
   "tolerance, and poses a high risk to lose control over the cluster.";
+
+const SILENT_ENGINE_WARNING =
+  "WARNING: the Docker Engine of this node does not answer, so its containers, images and settings are " +
+  "not shown. See: systemctl status docker";
 
 /**
  * Such an address is valid if it is forwarded to the node. Otherwise it is probably a typing error, and no other
@@ -69,9 +73,14 @@ function ping(request: ApiRequest): Reply {
 
 /** The local engine and its parts as additional components of the version. */
 async function localComponents(request: ApiRequest): Promise<readonly Json[]> {
-  const reply = await askLocal(request, { method: "GET", path: "/version" });
-  if (reply?.status !== 200) return [];
-  const { Version, ...local } = reply.body as Json;
+  const reply = await glanceLocal(request, "/version");
+  if (reply === "silent")
+    return [
+      { Name: "Docker Engine", Version: "unknown", Details: { Error: "it does not answer" } },
+    ];
+  const body = bodyOf(reply);
+  if (!body) return [];
+  const { Version, ...local } = body;
   const [engine, ...parts] = (local["Components"] ?? []) as readonly Json[];
   return [{ Name: "Docker Engine", Version, Details: engine?.["Details"] ?? {} }, ...parts];
 }
@@ -131,8 +140,10 @@ async function info(request: ApiRequest): Promise<Reply> {
   const asks = state.controlAvailable && state.error === "" && modules.control() !== undefined;
   const remotes = state.remoteManagers.map(({ nodeId, addr }) => ({ NodeID: nodeId, Addr: addr }));
   const { Warnings = [], ...asManager } = asks ? await managerInfo(request) : {};
-  const local = await askLocal(request, { method: "GET", path: "/info" });
+  const reply = await glanceLocal(request, "/info");
+  const local = bodyOf(reply);
   const warnings = [
+    ...(reply === "silent" ? [SILENT_ENGINE_WARNING] : []),
     ...addressWarnings(modules),
     ...(isInDockerSwarm(local) ? [`WARNING: ${IN_DOCKER_SWARM}`] : []),
     ...(Warnings as readonly string[]),
@@ -148,10 +159,9 @@ async function info(request: ApiRequest): Promise<Reply> {
     Warnings: some(warnings),
   };
   const { max } = toldVersions(modules.passthrough?.versions);
-  const host =
-    local?.status === 200
-      ? withoutDropped(request.version, "info", local.body as Json)
-      : infoJson(modules.node.hostFacts(), dockerRelease(max));
+  const host = local
+    ? withoutDropped(request.version, "info", local)
+    : infoJson(modules.node.hostFacts(), dockerRelease(max));
   const id = state.nodeId || host["ID"] || "";
   return json({
     ...host,

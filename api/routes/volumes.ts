@@ -4,7 +4,8 @@ import type { Volume } from "../../proto/generated.ts";
 import type { ApiRequest } from "../api-request.ts";
 import { pageNotFound } from "../api-version.ts";
 import { labelFilters, matchesLabels, parseFilters, type Filters } from "../filters.ts";
-import { askLocal, passOn, refuseLocal } from "../local/ask-local.ts";
+import { askLocal, glanceLocal, glanceOrRefuse, passOn, refuseLocal } from "../local/ask-local.ts";
+import { SilentEngineError } from "../local/engine-watch.ts";
 import { NO_ENGINE, noEngine } from "../local/local-paths.ts";
 import { mustBeUnneeded } from "../local/needed-volumes.ts";
 import { looseFlag, versionOf } from "../query.ts";
@@ -48,7 +49,11 @@ async function find(request: ApiRequest, ref: string): Promise<Volume | undefine
 
 async function listAll(request: ApiRequest): Promise<Reply> {
   const filters = parseFilters(request.query, FILTER_KEYS);
-  const local = await askLocal(request, { method: "GET", path: "/volumes" });
+  const local = await glanceOrRefuse(
+    request,
+    "/volumes",
+    'its volumes cannot be listed ("swarm volume ls" shows what the swarm knows)',
+  );
   if (local) refuseLocal(local);
   const { Volumes, Warnings = null } = (local?.body ?? {}) as Json;
   const { consistency, call } = request;
@@ -75,11 +80,13 @@ function notFound(request: ApiRequest, name: string): RequestError {
 
 async function inspect(request: ApiRequest): Promise<Reply> {
   const name = param(request, "name");
-  const local = await ofLocal(request, "GET", name);
-  if (local) return passOn(local);
+  const local = await glanceLocal(request, `/volumes/${encodeURIComponent(name)}`);
+  if (typeof local !== "string" && local.status !== 404) return passOn(local);
   const volume = await find(request, name);
-  if (!volume) throw notFound(request, name);
-  return json(volumeJson(volume));
+  if (volume) return json(volumeJson(volume));
+  if (local === "silent")
+    throw new SilentEngineError(`it is unknown whether it has volume ${name}`);
+  throw notFound(request, name);
 }
 
 async function create(request: ApiRequest): Promise<Reply> {

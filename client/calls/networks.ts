@@ -1,9 +1,32 @@
 import { isSwarmError } from "../../lib/errors.ts";
 import type { ServiceSpec } from "../../lib/docker-api/service-types.ts";
 import type { Network } from "../../lib/docker-api/types.ts";
-import { segment, type Api } from "../api.ts";
+import { filtersQuery, segment, type Api } from "../api.ts";
 import { scarcities } from "../views/scarcity.ts";
 import type { AddressUsage } from "../../lib/docker-api/skep-types.ts";
+
+/** A list of networks. */
+export interface NetworkList {
+  readonly networks: readonly Network[];
+  /** Why the networks of the node's own engine are missing; empty if they are not. */
+  readonly missing: string;
+}
+
+/** Lists the networks that match `filters`; only those of the swarm if the node's engine does not answer. */
+export async function listNetworks(
+  api: Api,
+  filters: Readonly<Record<string, readonly string[]>> = {},
+): Promise<NetworkList> {
+  const read = (all: typeof filters): Promise<readonly Network[]> =>
+    api.request({ method: "GET", path: "/networks", query: { filters: filtersQuery(all) } });
+  try {
+    return { networks: await read(filters), missing: "" };
+  } catch (error) {
+    const isRefusal = isSwarmError(error, "unavailable") && error.details["errno"] === undefined;
+    if (!isRefusal || filters["scope"]) throw error;
+    return { networks: await read({ ...filters, scope: ["swarm"] }), missing: error.message };
+  }
+}
 
 /** Reads the network that `name` refers to: an ID, a name or a prefix of an ID. */
 export function readNetwork(api: Api, name: string, verbose = false): Promise<Network> {

@@ -1,6 +1,6 @@
 import { NAMESPACE_LABEL } from "../../compose/objects.ts";
 import { filtersQuery, type Api } from "../api.ts";
-import { networkNames } from "../calls/networks.ts";
+import { listNetworks, networkNames } from "../calls/networks.ts";
 import type { Service } from "../../lib/docker-api/service-types.ts";
 import type { SecretOrConfig, Network } from "../../lib/docker-api/types.ts";
 import { notFound } from "../transport/errors.ts";
@@ -27,7 +27,7 @@ export async function readStackObjects(api: Api, name: string): Promise<StackObj
     api.request<readonly T[]>({ method: "GET", path, query });
   const [services, allNetworks, secrets, configs] = await Promise.all([
     read<Service>("/services"),
-    api.request<readonly Network[]>({ method: "GET", path: "/networks" }),
+    listNetworks(api).then((list) => list.networks),
     read<SecretOrConfig>("/secrets"),
     read<SecretOrConfig>("/configs"),
   ]);

@@ -9,6 +9,8 @@ import { cpusText, sizeText } from "../core/text.ts";
 import { Card, Facts } from "../ui/layout.tsx";
 import { useAnswer } from "../use-answer.ts";
 
+const OF_SWARM = { filters: JSON.stringify({ scope: ["swarm"] }) };
+
 function roomText({ NanoCPUs, MemoryBytes, Pids }: Resources["Limits"] = {}): string {
   const parts = [
     NanoCPUs && `${cpusText(NanoCPUs / 1e9)} CPUs`,
@@ -41,7 +43,11 @@ export function ServiceFacts({
     User,
   } = task.ContainerSpec ?? {};
   const [isShown, setShown] = useState(false);
-  const { value: networks } = useAnswer<readonly Network[]>("/networks", {}, service.Version.Index);
+  const { value: networks } = useAnswer<readonly Network[]>(
+    "/networks",
+    OF_SWARM,
+    service.Version.Index,
+  );
   // The list lacks the swarm's own names for the engine's networks, such as `host`.
   const names = new Map([
     ...tasks

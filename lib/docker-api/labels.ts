@@ -15,3 +15,7 @@ export const STACK_FILES_LABEL = "skep.stack-files";
 
 /** On the swarm's spec: `wait` if replicas wait for the node with their local volumes. The default is `start-empty`. */
 export const VOLUME_POLICY_LABEL = "skep.volume-policy";
+
+/** Swarm mode's labels that identify the task of a container. */
+export const TASK_ID_LABEL = "com.docker.swarm.task.id";
+export const NODE_ID_LABEL = "com.docker.swarm.node.id";

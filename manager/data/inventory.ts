@@ -1,6 +1,8 @@
 import { deadline } from "../../lib/deadline.ts";
 import { isSwarmError } from "../../lib/errors.ts";
 import { Limit } from "../../lib/limit.ts";
+import { conditionText } from "../../lib/node-conditions.ts";
+import { conditionsOf } from "../../model/conditions.ts";
 import { make } from "../../proto/codec.ts";
 import {
   NodeRole,
@@ -51,6 +53,8 @@ async function askAll(
     });
     if (node.status?.state !== NodeState.READY)
       return unasked(`node ${hostnameOf(node)} is not ready`);
+    if (conditionsOf(node).some(({ reason }) => reason === "engine-hung"))
+      return unasked(`node ${hostnameOf(node)}: ${conditionText("engine-hung")}`);
     using limit = deadline(clock, waitMs, signal);
     try {
       const answer = await calls.call({ nodeId, work }, limit.signal);

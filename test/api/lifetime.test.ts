@@ -142,6 +142,7 @@ describe("the life of a request", () => {
         builderVersion: undefined,
         greet: () => Promise.resolve(),
         call: () => Promise.resolve({ status: 404, body: { message: "no" } }),
+        glance: () => Promise.resolve({ status: 404, body: { message: "no" } }),
         async *stream() {},
         async request(request, response, _, body) {
           if (body !== undefined) seen.push(body);

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { LocalEngine } from "../../api/local/local-engine.ts";
+import { systemClock } from "../../lib/clock.ts";
 import { silentLog } from "../../lib/log.ts";
 import { OVERLAY_LABEL } from "../../model/overlay.ts";
 import { make } from "../../proto/codec.ts";
@@ -17,7 +18,9 @@ describe("overlays beside the engine's networks for them", () => {
 
   beforeEach(async () => {
     engine = await FakeContainerEngine.open();
-    rig = await Rig.open({ passthrough: new LocalEngine(engine.host, { log: silentLog }) });
+    rig = await Rig.open({
+      passthrough: new LocalEngine(engine.host, { clock: systemClock, log: silentLog }),
+    });
     rig.node.activate();
     id = rig.node.attachable.id;
     const part = { Id: "local1", Name: "open.2", Labels: { [OVERLAY_LABEL]: id } };

@@ -4,6 +4,7 @@ import type { Duplex } from "node:stream";
 import { LocalEngine } from "../../api/local/local-engine.ts";
 import type { LocalReply } from "../../api/local/passthrough.ts";
 import { BRIDGE_WAIT_MS } from "../../api/routes/networks.ts";
+import { systemClock } from "../../lib/clock.ts";
 import { silentLog } from "../../lib/log.ts";
 import { OVERLAY_LABEL } from "../../model/overlay.ts";
 import { FakeContainerEngine } from "../fakes/container-engine.ts";
@@ -32,7 +33,7 @@ describe("a container engine behind the HTTP API", () => {
 
   beforeEach(async () => {
     engine = await FakeContainerEngine.open();
-    const passthrough = new LocalEngine(engine.host, { log: silentLog });
+    const passthrough = new LocalEngine(engine.host, { clock: systemClock, log: silentLog });
     await passthrough.greet(GREETING);
     rig = await Rig.open({ passthrough });
     rig.node.activate();
@@ -60,7 +61,7 @@ describe("a container engine behind the HTTP API", () => {
 
   it("serves old clients in the oldest version that it supports itself", async () => {
     const modern = await FakeContainerEngine.open({ max: "1.52", min: "1.44", builder: "2" });
-    const passthrough = new LocalEngine(modern.host, { log: silentLog });
+    const passthrough = new LocalEngine(modern.host, { clock: systemClock, log: silentLog });
     const other = await Rig.open({ passthrough });
     try {
       assert.equal((await other.get("/v1.41/containers/json")).status, 200);
@@ -185,7 +186,10 @@ describe("with a container engine that fails", () => {
   for (const [name, fail] of Object.entries(failures))
     it(`shows the cluster's networks all the same (it ${name})`, async () => {
       const clock = new SimClock();
-      const passthrough = new LocalEngine("unix:///nowhere/d.sock", { log: silentLog });
+      const passthrough = new LocalEngine("unix:///nowhere/d.sock", {
+        clock: systemClock,
+        log: silentLog,
+      });
       const asked = new Promise<void>((resolve) => {
         passthrough.call = () => {
           resolve();
@@ -214,7 +218,7 @@ describe("without a container engine", () => {
   for (const [name, passthrough, text] of [
     [
       "a dead socket",
-      new LocalEngine("unix:///nowhere/d.sock", { log: silentLog }),
+      new LocalEngine("unix:///nowhere/d.sock", { clock: systemClock, log: silentLog }),
       /Start Docker/,
     ],
     ["none wanted", undefined, /--docker-host/],

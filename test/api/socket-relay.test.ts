@@ -4,6 +4,7 @@ import fs from "node:fs";
 import http from "node:http";
 import os from "node:os";
 import path from "node:path";
+import { PING_AFTER_MS } from "../../api/local/engine-watch.ts";
 import { SocketRelay, SWARMD_WAIT_MS } from "../../api/socket-relay.ts";
 import { parseEndpoint } from "../../client/transport/endpoint.ts";
 import { openApi } from "../../client/transport/open-api.ts";
@@ -37,6 +38,7 @@ describe("the relay at Docker's socket", () => {
       ...systemClock,
       monotonic: () => nowMs,
       after: (ms: number, action: () => void) => {
+        if (ms >= PING_AFTER_MS) return systemClock.after(ms, action);
         onRetry((nowMs += ms));
         return systemClock.after(0, action);
       },
@@ -65,6 +67,12 @@ describe("the relay at Docker's socket", () => {
     assert.equal(await ask("/info"), "engine");
     await once(serve("swarmd"), "listening");
     assert.equal(await ask("/info"), "swarmd");
+  });
+
+  it("does not let the engine tell the exit code of an exec that swarmd has carried", async () => {
+    await assert.rejects(ask("/v1.51/exec/e1/json"), /may be incomplete/);
+    await ask("/v1.51/exec/e2/start");
+    assert.equal(await ask("/v1.51/exec/e2/json"), "engine");
   });
 
   it("never lets the engine answer for the swarm", async () => {

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { LocalEngine } from "../../api/local/local-engine.ts";
+import { systemClock } from "../../lib/clock.ts";
 import { silentLog } from "../../lib/log.ts";
 import { FakeContainerEngine } from "../fakes/container-engine.ts";
 import { Rig } from "./rig.ts";
@@ -64,7 +65,7 @@ describe("versions of Docker's API", () => {
 
   beforeEach(async () => {
     engine = await FakeContainerEngine.open();
-    const passthrough = new LocalEngine(engine.host, { log: silentLog });
+    const passthrough = new LocalEngine(engine.host, { clock: systemClock, log: silentLog });
     await passthrough.greet(new AbortController().signal);
     rig = await Rig.open({ passthrough });
     rig.node.activate();

@@ -28,6 +28,8 @@ export class FakeContainerEngine {
   networks: readonly FakeNetwork[] = [{ Id: "n1", Name: "bridge" }];
   /** Replies by path, before its own; a string is sent unchanged. */
   readonly replies: Record<string, unknown> = {};
+  /** Whether it leaves new requests unanswered. */
+  isHung = false;
   readonly #directory: string;
   readonly #server = http.createServer((request, response) => {
     void this.#answer(request, response);
@@ -43,6 +45,8 @@ export class FakeContainerEngine {
       socket.write("HTTP/1.1 101 UPGRADED\r\nConnection: Upgrade\r\nUpgrade: tcp\r\n\r\n");
       socket.write(`head:${String(head)}\n`);
       socket.on("data", (data) => socket.write(`echo:${String(data)}`));
+      // The client may be gone before the last words.
+      socket.on("error", () => {});
       socket.on("end", () => socket.end("bye"));
     });
   }
@@ -72,6 +76,7 @@ export class FakeContainerEngine {
     let body = "";
     for await (const chunk of request) body += String(chunk);
     this.seen.push([request.method, request.url, body].filter((part) => part !== "").join(" "));
+    if (this.isHung) return;
     const path = (request.url ?? "").replace(/^\/v[\d.]+|\?.*$/g, "");
     response.setHeader("Api-Version", this.#versions.max);
     if (path === "/_ping") response.setHeader("Builder-Version", this.#versions.builder);

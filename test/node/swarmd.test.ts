@@ -8,6 +8,7 @@ import { join } from "node:path";
 import Docker from "dockerode";
 import { systemClock, type Clock } from "../../lib/clock.ts";
 import { messageOf } from "../../lib/errors.ts";
+import { RESUME_WAIT_MS } from "../../node/local-node.ts";
 import type { SwarmdOptions } from "../../node/options.ts";
 import { StateDir, type SavedMembership } from "../../node/state-dir.ts";
 import type { Swarmd } from "../../node/swarmd.ts";
@@ -49,13 +50,32 @@ describe("swarmd, before it has resumed its membership", () => {
     const state = await StateDir.open(dir);
     await state.save(SAVED);
     await state.close();
-    const { swarmd, docker } = await started();
+    let aheadMs = 0;
+    const clock = { ...systemClock, monotonic: () => systemClock.monotonic() + aheadMs };
+    const { swarmd, docker } = await started({}, undefined, clock);
+    aheadMs = RESUME_WAIT_MS;
     try {
       const { Swarm } = (await docker.info()) as { Swarm: { LocalNodeState: string } };
       assert.equal(Swarm.LocalNodeState, "pending");
       const made = docker.swarmInit(AT_OWN_ADDRESS);
       await assert.rejects(made, /already part of a swarm/);
       assert.deepEqual(await state.load(), SAVED);
+    } finally {
+      await swarmd.stop();
+    }
+  });
+
+  it("lets requests wait for it", async () => {
+    const first = await started();
+    await first.docker.swarmInit(AT_OWN_ADDRESS);
+    await first.swarmd.stop();
+    const { swarmd, docker } = await started();
+    try {
+      const nodes = docker.listNodes();
+      await docker.ping();
+      await docker.ping();
+      const [listed] = await Promise.all([nodes, swarmd.node.resume(new AbortController().signal)]);
+      assert.equal(listed.length, 1);
     } finally {
       await swarmd.stop();
     }

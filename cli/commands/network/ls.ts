@@ -1,6 +1,4 @@
-import { filtersQuery } from "../../../client/api.ts";
-import { scarcityWarnings } from "../../../client/calls/networks.ts";
-import type { Network } from "../../../lib/docker-api/types.ts";
+import { listNetworks, scarcityWarnings } from "../../../client/calls/networks.ts";
 import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { groupFilters, addListFlags, type ListFlags } from "../../flags/list.ts";
@@ -15,11 +13,8 @@ export function addNetworkLs(parent: SwarmCommand, context: Context): void {
     .addOption(boolFlag("no-trunc", "Do not truncate the output"))
     .action(async (flags: ListFlags & { readonly trunc?: boolean }) => {
       const api = await apiOf(command, context);
-      const networks = await api.request<Network[]>({
-        method: "GET",
-        path: "/networks",
-        query: { filters: filtersQuery(groupFilters(flags.filter)) },
-      });
+      const { networks, missing } = await listNetworks(api, groupFilters(flags.filter));
+      if (missing !== "") context.err.write(`WARNING: ${missing}\n`);
       const rows = networkRows(networks, flags.trunc === false);
       context.out.write(renderListing(NETWORK_LISTING, rows, flags));
       if (!flags.quiet) context.err.write(await scarcityWarnings(api));

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { LocalEngine } from "../../../api/local/local-engine.ts";
 import { SwarmError } from "../../../lib/errors.ts";
+import { systemClock } from "../../../lib/clock.ts";
 import { silentLog } from "../../../lib/log.ts";
 import { FakeContainerEngine } from "../../fakes/container-engine.ts";
 import { Rig } from "../rig.ts";
@@ -34,7 +35,9 @@ describe("volumes that services need, for Docker's clients", () => {
     engine = await FakeContainerEngine.open({ max: "1.51", min: "1.24", builder: "2" });
     engine.replies["/volumes"] = engine.replies["/system/df"] = { Volumes: VOLUMES };
     for (const volume of VOLUMES) engine.replies[`/volumes/${volume.Name}`] = volume;
-    rig = await Rig.open({ passthrough: new LocalEngine(engine.host, { log: silentLog }) });
+    rig = await Rig.open({
+      passthrough: new LocalEngine(engine.host, { clock: systemClock, log: silentLog }),
+    });
     rig.node.needed = [{ name: "db", neededBy: ["db.1"] }];
   });
   afterEach(async () => {

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { LocalEngine } from "../../../api/local/local-engine.ts";
+import { systemClock } from "../../../lib/clock.ts";
 import { silentLog } from "../../../lib/log.ts";
 import { make } from "../../../proto/codec.ts";
 import { FakeContainerEngine } from "../../fakes/container-engine.ts";
@@ -43,7 +44,7 @@ describe("/volumes", () => {
   beforeEach(async () => {
     harness = new ControlHarness();
     engine = await FakeContainerEngine.open();
-    const passthrough = new LocalEngine(engine.host, { log: silentLog });
+    const passthrough = new LocalEngine(engine.host, { clock: systemClock, log: silentLog });
     rig = await Rig.open({ passthrough, control: () => harness.api });
     rig.node.activate();
   });

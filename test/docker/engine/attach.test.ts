@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { LocalEngine } from "../../../api/local/local-engine.ts";
+import { systemClock } from "../../../lib/clock.ts";
 import { silentLog } from "../../../lib/log.ts";
 import { make } from "../../../proto/codec.ts";
 import { interfaceOn } from "../../../worker/network/fabric/task-interface.ts";
@@ -18,7 +19,9 @@ describe("containers that docker run joins to an overlay", function () {
   let overlayId: string;
 
   beforeEach(async () => {
-    rig = await Rig.open({ passthrough: new LocalEngine(engine().host, { log: silentLog }) });
+    rig = await Rig.open({
+      passthrough: new LocalEngine(engine().host, { clock: systemClock, log: silentLog }),
+    });
     rig.node.activate();
     overlayId = rig.node.attachable.id;
     const subnets = ["10.0.1.0/24"];

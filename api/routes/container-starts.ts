@@ -1,0 +1,40 @@
+import { NODE_ID_LABEL, TASK_ID_LABEL } from "../../lib/docker-api/labels.ts";
+import type { ApiRequest } from "../api-request.ts";
+import { askLocal } from "../local/ask-local.ts";
+import { RequestError } from "../request-error.ts";
+import { param, type Reply, type Route } from "../route.ts";
+
+/** The parts of an inspected container that we use. */
+interface LocalContainer {
+  readonly Name?: string;
+  readonly State?: { readonly Status?: string };
+  readonly Config?: { readonly Labels?: Readonly<Record<string, string>> | null };
+}
+
+/** A task ends with its container, and another takes its place. Both would write to the same volumes. */
+async function start(request: ApiRequest): Promise<Reply> {
+  const { nodeId } = request.modules.node.localState();
+  if (nodeId === "") return { kind: "local" };
+  const path = `/containers/${encodeURIComponent(param(request, "id"))}/json`;
+  const found = await askLocal(request, { method: "GET", path }, new URLSearchParams());
+  const { Name: name = "", State, Config } = (found?.body ?? {}) as LocalContainer;
+  const labels = Config?.Labels ?? {};
+  // A container from a committed image has the labels too, but not the name.
+  const isTask = labels[NODE_ID_LABEL] === nodeId && name.endsWith(`.${labels[TASK_ID_LABEL]}`);
+  if (!isTask || State?.Status !== "exited") return { kind: "local" };
+  const service = labels["com.docker.swarm.service.name"];
+  throw new RequestError(
+    409,
+    `container ${name.slice(1)} belongs to a task of service ${service} that has ended, and would run beside ` +
+      `the task that replaces it. See: docker service ps ${service}. To restart the service: ` +
+      `docker service update --force ${service}`,
+  );
+}
+
+const route = { method: "POST", untimed: true, ignoresBody: true, handle: start } as const;
+
+/** Starts of containers. They are left to the engine, except for those of tasks that have ended. */
+export const containerStartRoutes: readonly Route[] = [
+  { ...route, path: "/containers/:id/start" },
+  { ...route, path: "/containers/:id/restart" },
+];
