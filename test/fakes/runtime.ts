@@ -58,6 +58,8 @@ export class FakeRuntime implements Runtime {
   hook: FakeHook = () => {};
   /** Called when the engine is available again. */
   readonly engineListeners = new Set<() => void>();
+  /** See `Runtime.onRunning`; only tests call them. */
+  readonly runningListeners = new Set<(taskId: string) => void>();
   /** Called for each program that starts. */
   started: (taskId: string) => void = () => {};
   /** The exit status of a task that is stopped. */
@@ -93,6 +95,11 @@ export class FakeRuntime implements Runtime {
   onEngine(listener: () => void): () => void {
     this.engineListeners.add(listener);
     return () => this.engineListeners.delete(listener);
+  }
+
+  onRunning(listener: (taskId: string) => void): () => void {
+    this.runningListeners.add(listener);
+    return () => this.runningListeners.delete(listener);
   }
 
   close(): Promise<void> {

@@ -82,6 +82,8 @@ export class TaskRunner {
   #failing: { readonly state: TaskState; readonly sinceMs: number } | undefined;
   /** Nothing of the task can still start or run, although it was interrupted. */
   #isStopped = false;
+  /** The task was seen running since it was last known to be stopped. Somebody else may have started it again. */
+  #mayBeRevived = false;
 
   constructor({ task, status }: StoredTask, modules: RunnerModules) {
     this.#task = task;
@@ -135,6 +137,13 @@ export class TaskRunner {
     if (this.#current && this.#next().kind !== this.#current.kind) this.#current.link.abort();
   }
 
+  /** Notes that the task's container runs. If the task has ended, or is just ending, it is stopped again. */
+  foundRunning(): void {
+    if (this.#status.state < TaskState.RUNNING) return;
+    this.#mayBeRevived = true;
+    this.#wakeup.set();
+  }
+
   /** Records why the task cannot go on yet; returns its new status. */
   note(err: string): TaskStatus {
     this.#status = { ...this.#status, err, timestampMs: this.#modules.clock.now() };
@@ -167,8 +176,11 @@ export class TaskRunner {
   async #idle(signal: AbortSignal): Promise<void> {
     if (this.#status.interruption !== Interruption.NONE && !this.#isStopped)
       return this.#stopRemains(signal);
-    if (this.#isCleared || !isClearable(this.#status.state, this.#task.desiredState))
-      return this.#wakeup.wait();
+    const { state } = this.#status;
+    const isToClear = isClearable(state, this.#task.desiredState);
+    if (this.#mayBeRevived && state > TaskState.RUNNING && !isToClear)
+      return this.#stopRevived(signal);
+    if (this.#isCleared || !isToClear) return this.#wakeup.wait();
     this.#isCleared = true;
     try {
       await this.controller().remove(signal);
@@ -192,6 +204,18 @@ export class TaskRunner {
       if (error instanceof InvariantError) throw error;
       // Without its runtime, nothing can be done.
       this.#isStopped = this.#controller === null;
+      await sleep(this.#modules.clock, STEP_RETRY_MS, signal);
+    }
+  }
+
+  /** It gets no time to stop: its successor may be writing to the same volumes. */
+  async #stopRevived(signal: AbortSignal): Promise<void> {
+    this.#mayBeRevived = false;
+    try {
+      await this.controller().shutdown(signal, 0);
+    } catch (error) {
+      if (error instanceof InvariantError) throw error;
+      this.#mayBeRevived ||= this.#controller !== null;
       await sleep(this.#modules.clock, STEP_RETRY_MS, signal);
     }
   }

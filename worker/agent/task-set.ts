@@ -182,8 +182,13 @@ export class TaskSet {
 
   /** Runs until the set's signal aborts; throws the error that broke a task's loop. The tasks keep running. */
   async run(): Promise<void> {
+    const release = this.#modules.runtime.onRunning?.((id) => this.get(id)?.foundRunning());
     this.#scope.run(untilAborted);
-    await this.#scope.join();
+    try {
+      await this.#scope.join();
+    } finally {
+      release?.();
+    }
   }
 
   #add(stored: StoredTask, isSaved: boolean): void {

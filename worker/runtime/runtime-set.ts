@@ -23,6 +23,7 @@ export class RuntimeSet implements Runtime {
   readonly #all: readonly Runtime[];
   readonly #log: Logger;
   readonly onEngine: Runtime["onEngine"];
+  readonly onRunning: Runtime["onRunning"];
   readonly data: NodeData;
   readonly health: Runtime["health"];
   /** Why the node's engine offers no containers, so that each reason is logged once; empty if it does. */
@@ -34,6 +35,7 @@ export class RuntimeSet implements Runtime {
     const { container } = kinds;
     this.health = container?.health;
     this.onEngine = container?.onEngine && ((listener) => container.onEngine!(listener));
+    this.onRunning = container?.onRunning?.bind(container);
     this.#all = kinds.container ? [kinds.container, kinds.process] : [kinds.process];
     const volumes = this.#all.flatMap(({ data }) => data?.volumes ?? []);
     this.data = { images: container?.data?.images, volumes };

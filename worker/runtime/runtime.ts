@@ -224,6 +224,11 @@ export interface Runtime {
    * host's firewall. Returns the unsubscriber. @default there is no engine
    */
   onEngine?(listener: () => void): () => void;
+  /**
+   * Calls the listener with the id of each task that was started or is found running, whoever started it. Returns the
+   * unsubscriber. @default only controllers can start tasks
+   */
+  onRunning?(listener: (taskId: string) => void): () => void;
   /** @default it needs nothing that can fail */
   readonly health?: RuntimeHealth | undefined;
   /** Its images and volumes. @default none */

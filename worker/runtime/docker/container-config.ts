@@ -1,5 +1,6 @@
 import { NS_PER_MS } from "../../../lib/units.ts";
 import type { ContainerCreateOptions, HealthConfig as EngineHealth } from "dockerode";
+import { NODE_ID_LABEL, TASK_ID_LABEL } from "../../../lib/docker-api/labels.ts";
 import { SwarmError } from "../../../lib/errors.ts";
 import type { ContainerSpec, HealthConfig, Task } from "../../../proto/generated.ts";
 import { slotOf, taskName } from "../../../model/task-name.ts";
@@ -11,10 +12,6 @@ import { networkMode, UNJOINED, type ContainerNetworks } from "./container-netwo
 import { portBindings, toHostConfig } from "./host-config.ts";
 import { toMounts } from "./mounts.ts";
 import { DEFAULTS } from "../../../lib/defaults.ts";
-
-/** Swarm mode's labels that identify the task of a container. */
-export const TASK_ID_LABEL = "com.docker.swarm.task.id";
-export const NODE_ID_LABEL = "com.docker.swarm.node.id";
 
 /** The container spec of a task. Throws `failed-precondition` if the task is of another kind. */
 export function containerSpec(task: Task): ContainerSpec {

@@ -3,6 +3,7 @@ import type Docker from "dockerode";
 import type { ContainerInspectInfo } from "dockerode";
 import { abortable } from "../../../lib/abort.ts";
 import { sleep, type Cancel } from "../../../lib/clock.ts";
+import { TASK_ID_LABEL } from "../../../lib/docker-api/labels.ts";
 import { isSwarmError, SwarmError } from "../../../lib/errors.ts";
 import type { Limit } from "../../../lib/limit.ts";
 import type { Tracer } from "../../../lib/tracer.ts";
@@ -37,13 +38,7 @@ import {
   type Link,
   type SocketMounts,
 } from "./api-socket.ts";
-import {
-  containerName,
-  containerSpec,
-  graceSeconds,
-  TASK_ID_LABEL,
-  toContainer,
-} from "./container-config.ts";
+import { containerName, containerSpec, graceSeconds, toContainer } from "./container-config.ts";
 import {
   containerNetworks,
   enginesInterfaces,

@@ -2,6 +2,7 @@ import { availableParallelism, networkInterfaces } from "node:os";
 import { cancelled } from "../../../lib/abort.ts";
 import type { Clock } from "../../../lib/clock.ts";
 import { deadline } from "../../../lib/deadline.ts";
+import { NODE_ID_LABEL, TASK_ID_LABEL } from "../../../lib/docker-api/labels.ts";
 import { isSwarmError, SwarmError } from "../../../lib/errors.ts";
 import { Limit } from "../../../lib/limit.ts";
 import type { Logger } from "../../../lib/log.ts";
@@ -25,7 +26,6 @@ import { AddressHolders } from "./address-holders.ts";
 import { Adoption } from "./adoption.ts";
 import type { ApiSocket } from "./api-socket.ts";
 import { AttachmentController } from "./attachment-controller.ts";
-import { NODE_ID_LABEL, TASK_ID_LABEL } from "./container-config.ts";
 import { describeEngine } from "./describe-engine.ts";
 import { DockerController, type DockerModules } from "./docker-controller.ts";
 import { openEngineClient, engineCall } from "./engine-client.ts";
@@ -41,6 +41,7 @@ import { Images, type ImagesOptions } from "./images/images.ts";
 import { LastOutput } from "./last-output.ts";
 import { LogLimit } from "./log-limit.ts";
 import { OverlayNetworks } from "./overlay-networks.ts";
+import { watchRunning } from "./running-containers.ts";
 import { Stops } from "./stops.ts";
 import { EngineVolumeStore } from "./volume-store.ts";
 
@@ -185,6 +186,10 @@ class DockerRuntime implements Runtime {
 
   onEngine(listener: () => void): () => void {
     return this.#modules.events.onConnected(listener);
+  }
+
+  onRunning(listener: (taskId: string) => void): () => void {
+    return watchRunning(this.#node.nodeId, this.#modules, listener, this.#scope.signal);
   }
 
   close(): Promise<void> {

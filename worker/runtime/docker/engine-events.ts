@@ -2,9 +2,9 @@ import type { Readable } from "node:stream";
 import type Docker from "dockerode";
 import { onAbort } from "../../../lib/abort.ts";
 import { every, sleep, type Clock } from "../../../lib/clock.ts";
+import { NODE_ID_LABEL, TASK_ID_LABEL } from "../../../lib/docker-api/labels.ts";
 import { messageOf } from "../../../lib/errors.ts";
 import type { Logger } from "../../../lib/log.ts";
-import { NODE_ID_LABEL, TASK_ID_LABEL } from "./container-config.ts";
 import { engineCall } from "./engine-client.ts";
 
 /** Pause before reconnecting to an engine. */

@@ -1,9 +1,9 @@
 import type Docker from "dockerode";
 import type { ContainerCreateOptions } from "dockerode";
 import { abortable } from "../../../lib/abort.ts";
+import { NODE_ID_LABEL } from "../../../lib/docker-api/labels.ts";
 import { isRetryable, isSwarmError } from "../../../lib/errors.ts";
 import type { Logger } from "../../../lib/log.ts";
-import { NODE_ID_LABEL } from "./container-config.ts";
 import { engineCall } from "./engine-client.ts";
 import type { EngineEvents } from "./engine-events.ts";
 

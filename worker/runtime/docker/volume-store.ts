@@ -1,9 +1,9 @@
 import type Docker from "dockerode";
 import type { ContainerInfo } from "dockerode";
+import { TASK_ID_LABEL } from "../../../lib/docker-api/labels.ts";
 import { isSwarmError } from "../../../lib/errors.ts";
 import { boundDirectory, isAnonymousName, isOnDisk } from "../../../lib/local-volume.ts";
 import type { StoredVolume, VolumeStore } from "../node-data.ts";
-import { TASK_ID_LABEL } from "./container-config.ts";
 import { engineCall } from "./engine-client.ts";
 
 function hasEnded({ State }: ContainerInfo): boolean {
