@@ -14,12 +14,15 @@ interface Advice {
   readonly level: Finding["Level"];
   /** The command to run on the node. `subject` is that of the condition, quoted for a shell; `raw` is not quoted. */
   readonly command: (subject: string, raw: string) => string;
+  /** The subject is the address of another machine, on which the command is to be run. @default false */
+  readonly isElsewhere?: boolean;
 }
 
 const START_ENGINE = "systemctl reset-failed docker; systemctl restart docker";
 /** A daemon that hangs would keep systemd waiting for 90 s. */
 const RESTART_ENGINE =
   "systemctl kill --kill-who=main --signal=KILL containerd docker; systemctl restart containerd docker";
+const LEAVE = "swarm leave --force";
 const SHOW_ENGINE_LOG = "journalctl --unit docker --lines 20";
 const largest = (path: string): string => `du -xh --max-depth=2 ${path} | sort -h | tail`;
 const mostFiles = (path: string): string => `du -x --inodes --max-depth=2 ${path} | sort -n | tail`;
@@ -59,6 +62,8 @@ const ADVICE: Readonly<Record<AdvisedReason, Advice>> = {
   "network-unknown": { level: "note", command: () => NETWORK_DOCTOR },
   "clock-skew": { level: "warning", command: () => SET_CLOCK },
   "memory-pressure": { level: "warning", command: () => "ps -eo rss,comm --sort=-rss | head" },
+  "node-cloned": { level: "broken", command: () => LEAVE, isElsewhere: true },
+  "node-is-clone": { level: "broken", command: () => LEAVE },
 };
 
 /** For the reasons of a newer version. */
@@ -74,14 +79,15 @@ const EFFECTS: Readonly<Record<ConditionEffect, string>> = {
 function findingOf(facts: Facts, about: Subject, condition: NodeCondition): Finding {
   const { Reason, Subject: subject = "", Detail = "" } = condition;
   const rule = ruleOf(Reason);
-  const { level, command } = rule ? ADVICE[Reason as AdvisedReason] : OTHER;
+  const { level, command, isElsewhere } = rule ? ADVICE[Reason as AdvisedReason] : OTHER;
+  const next = command(shellWord(subject || "/"), subject);
   return {
     Code: Reason,
     Level: level,
     Subject: about,
     Cause: `on node ${about.Name}, ${conditionText(Reason, subject)}`,
     Evidence: [Detail, EFFECTS[rule?.effect ?? "none"]].filter(Boolean).join("; "),
-    Next: on(facts, about, command(shellWord(subject || "/"), subject)),
+    Next: isElsewhere ? `on ${subject}: ${next}` : on(facts, about, next),
   };
 }
 

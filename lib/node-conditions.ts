@@ -166,6 +166,21 @@ export const CONDITIONS = {
     raiseMs: 15_000,
     clearMs: 15_000,
   },
+  // A new leader learns of a clone only after some seconds.
+  "node-cloned": {
+    type: "Identity",
+    effect: "none",
+    text: "another machine has a copy of the node's identity",
+    raiseMs: 0,
+    clearMs: 10_000,
+  },
+  // Only the clone itself shows this one.
+  "node-is-clone": {
+    type: "Identity",
+    effect: "no-tasks",
+    text: "this machine is a clone of the node",
+    ...AT_ONCE,
+  },
 } as const satisfies Record<string, ConditionRule>;
 
 export type ConditionReason = keyof typeof CONDITIONS;

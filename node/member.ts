@@ -317,7 +317,8 @@ export class Member {
    * `force`, tasks get no time to stop.
    */
   async leave({ force }: { readonly force: boolean }, signal: AbortSignal): Promise<void> {
-    await this.#role?.leaveGroup(signal);
+    // A clone would remove the original from the group.
+    if (!this.#workerHalf.worker?.isClone) await this.#role?.leaveGroup(signal);
     await this.depart(Departure.LEAVE, signal);
     const graceNs = force ? 0 : undefined;
     await this.#end(() => this.#workerHalf.worker?.clear(signal, graceNs) ?? Promise.resolve());

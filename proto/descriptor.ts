@@ -7151,6 +7151,22 @@ export const descriptor = JSON.parse(`{
         "sessionId": {
          "type": "string",
          "id": 2
+        },
+        "claim": {
+         "type": "SessionClaim",
+         "id": 320
+        }
+       }
+      },
+      "SessionClaim": {
+       "fields": {
+        "lastSessionId": {
+         "type": "string",
+         "id": 1
+        },
+        "isClone": {
+         "type": "bool",
+         "id": 2
         }
        }
       },
@@ -7326,6 +7342,11 @@ export const descriptor = JSON.parse(`{
         "time": {
          "type": "SwarmTime",
          "id": 340
+        },
+        "cloneAddrs": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 320
         }
        }
       },

@@ -3102,6 +3102,16 @@ export interface SessionRequest {
   readonly description: NodeDescription | null;
   /** Empty for a new session; otherwise only the description is updated. */
   readonly sessionId: string;
+  /** Null from versions before 0.4.0, whose new session always replaces the node's present one. */
+  readonly claim: SessionClaim | null;
+}
+
+/** Lets the leader tell a node that reconnects from a second machine with the same identity. */
+export interface SessionClaim {
+  /** The last session of this agent; empty after its start. */
+  readonly lastSessionId: string;
+  /** The machine was refused as a clone before. It asks only so that it is reported. */
+  readonly isClone: boolean;
 }
 
 export interface ManagerPeer {
@@ -3187,6 +3197,8 @@ export interface HeartbeatResponse {
   /** Over how much time the nodes are to spread their connections to the next leader. */
   readonly reconnectSpreadMs: number;
   readonly time: SwarmTime | null;
+  /** The addresses of other machines that claim to be this node. */
+  readonly cloneAddrs: readonly string[];
 }
 
 export interface TaskStatusUpdate {
@@ -4453,6 +4465,7 @@ export interface Messages {
   UnneededImagesResponse: UnneededImagesResponse;
   NeededVolumesResponse: NeededVolumesResponse;
   SessionRequest: SessionRequest;
+  SessionClaim: SessionClaim;
   ManagerPeer: ManagerPeer;
   SessionMessage: SessionMessage;
   LoadSample: LoadSample;

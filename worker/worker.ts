@@ -28,6 +28,7 @@ import type {
 import type { Pings } from "../proto/pings.ts";
 import { runAgent } from "./agent/agent.ts";
 import { Assignments } from "./agent/assignments.ts";
+import { CloneMark } from "./agent/clone-mark.ts";
 import { Announcement } from "./agent/departure.ts";
 import { loadManagers, ManagerList, saveManagers } from "./agent/managers.ts";
 import { Reporter } from "./agent/reporter.ts";
@@ -127,6 +128,7 @@ export class Worker {
   readonly #ownPlane: DataPlane | undefined;
   readonly #csiInfo: CsiInfo;
   readonly #announcement: Announcement;
+  readonly #cloneMark: CloneMark;
   /** The description that was made last. */
   #described: NodeDescription | undefined;
   #tasks: TaskSet | undefined;
@@ -152,8 +154,14 @@ export class Worker {
     });
     this.#ownPlane = ownPlane;
     this.conditions = new NodeConditions(modules);
+    this.#cloneMark = new CloneMark(options.dir, { ...modules, conditions: this.conditions });
     this.#announcement = new Announcement(modules.clock);
     this.#csiInfo = new CsiInfo({ ...modules, drivers: modules.csi ?? NO_DRIVERS });
+  }
+
+  /** Whether the leader has refused this machine because another one is the same node. */
+  get isClone(): boolean {
+    return this.#cloneMark.isSet;
   }
 
   /** Counters of the node's networks; undefined if there are none. */
@@ -212,6 +220,8 @@ export class Worker {
         this.#modules.onSessionEnd?.();
       },
       onClock: (found: readonly Observation[]): void => this.conditions.observe("clock", found),
+      cloneMark: this.#cloneMark,
+      onClones: (addrs: readonly string[]): void => this.#observeClones(addrs),
       isDeparting: (): boolean => announcement.departure !== Departure.NONE,
     };
     const onManagers = (addrs: readonly string[]): void => {
@@ -330,6 +340,13 @@ export class Worker {
       health?.storage ?? [],
     ];
     if (machine) await watchMachine({ machine, conditions, clock, paths }, signal);
+  }
+
+  #observeClones(addrs: readonly string[]): void {
+    const detail =
+      "the copy is refused and gets no tasks; it can join as a new node after it has left";
+    const found = addrs.map((subject) => ({ reason: "node-cloned", subject, detail }) as const);
+    this.conditions.observe("clones", found);
   }
 
   #network(signal: AbortSignal): NodeNetwork {

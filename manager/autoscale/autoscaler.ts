@@ -37,7 +37,7 @@ export interface AutoscalerModules {
 
 /** What nodes report of the load, and what they are asked for. */
 type Measured = Omit<HeartbeatRequest, "sessionId" | "volumesDigest" | "clockOffset">;
-type Asked = Omit<HeartbeatResponse, "periodNs" | "reconnectSpreadMs" | "time">;
+type Asked = Omit<HeartbeatResponse, "periodNs" | "reconnectSpreadMs" | "time" | "cloneAddrs">;
 
 const NOTHING: Asked = { measuredTaskIds: [], countsConnections: false };
 

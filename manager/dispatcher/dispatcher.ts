@@ -1,6 +1,7 @@
 import { trustedRoots } from "../../ca/rotation.ts";
 import { onAbort } from "../../lib/abort.ts";
 import { isSwarmError, SwarmError } from "../../lib/errors.ts";
+import { cloneError } from "../../model/clones.ts";
 import { gracesOf } from "../../model/graces.ts";
 import { isEncrypted } from "../../model/overlay.ts";
 import type { Call } from "../../proto/call.ts";
@@ -26,6 +27,7 @@ import { NetworkMaps } from "./networks/network-maps.ts";
 import { Admission, reconnectSpreadMs } from "./admission.ts";
 import { AssignmentSet, concernsNode } from "./assignment-set.ts";
 import { ClockVotes } from "./clock-votes.ts";
+import { Clones } from "./clones.ts";
 import { NodeHealth } from "./node-health.ts";
 import { DISPATCHER_TIMES, type DispatcherModules, type DispatcherTimes } from "./options.ts";
 import { Orphans } from "./orphans.ts";
@@ -60,6 +62,7 @@ export class Dispatcher implements DispatcherApi {
   readonly #modules: DispatcherModules;
   readonly #times: DispatcherTimes;
   readonly #sessions: Sessions;
+  readonly #clones: Clones;
   readonly #health: NodeHealth;
   readonly #statuses: StatusWriter;
   readonly #clocks: ClockVotes;
@@ -75,6 +78,7 @@ export class Dispatcher implements DispatcherApi {
     this.#modules = modules;
     this.#times = options.times ?? DISPATCHER_TIMES;
     this.#sessions = new Sessions({ onExpired: (nodeId) => this.#health.expired(nodeId) }, modules);
+    this.#clones = new Clones(modules.clock);
     this.admission = new Admission(modules.clock);
     this.#health = new NodeHealth(
       this.#times,
@@ -144,8 +148,9 @@ export class Dispatcher implements DispatcherApi {
     const asked = this.#modules.meter?.exchange(nodeId, request) ?? {};
     const time = this.#clocks.exchange(nodeId, request.clockOffset);
     const spread = { reconnectSpreadMs: reconnectSpreadMs(this.#modules.store.view.node.size) };
+    const cloneAddrs = this.#clones.addrsOf(nodeId);
     return Promise.resolve(
-      make("HeartbeatResponse", { periodNs: next * 1e6, time, ...spread, ...asked }),
+      make("HeartbeatResponse", { periodNs: next * 1e6, time, cloneAddrs, ...spread, ...asked }),
     );
   }
 
@@ -210,10 +215,17 @@ export class Dispatcher implements DispatcherApi {
     if (request.sessionId === "") {
       await this.admission.enter();
       call.signal.throwIfAborted();
+      // The session of a machine that has rebooted or moved ends by itself. Only that of another machine goes on.
+      while (this.#isContested(request, nodeId))
+        if (await this.#sessions.provesAlive(nodeId, call.signal)) throw this.#refusal(call);
     }
     if (this.#stopped) throw new SwarmError("not-leader", "this manager is no longer the leader");
     if (!store.view.node.get(nodeId))
       throw new SwarmError("not-found", `node ${nodeId} is not a member of this swarm`);
+    if (request.claim?.isClone) {
+      this.#clones.note(nodeId, addr);
+      throw this.#refusal(call);
+    }
     const description = request.description ?? make("NodeDescription");
     if (request.sessionId !== "") {
       this.#sessions.require(nodeId, request.sessionId);
@@ -229,6 +241,17 @@ export class Dispatcher implements DispatcherApi {
     }
     log.info({ nodeId, addr }, "node registered");
     return session;
+  }
+
+  /** Whether the node has a session that the agent of this request does not know as its own. */
+  #isContested({ claim }: SessionRequest, nodeId: string): boolean {
+    const present = this.#sessions.idOf(nodeId);
+    return claim?.isClone === false && present !== undefined && present !== claim.lastSessionId;
+  }
+
+  #refusal({ caller: { nodeId, addr } }: Call): SwarmError {
+    const holderAddr = this.#modules.store.view.node.get(nodeId)?.status?.addr ?? "";
+    return cloneError(nodeId, addr, holderAddr);
   }
 
   #close({ nodeId, id }: Session): void {
@@ -336,6 +359,7 @@ export class Dispatcher implements DispatcherApi {
         if (event.change === ChangeKind.REMOVE) {
           const reason = new SwarmError("aborted", "the node was removed from the swarm");
           this.#sessions.end(event.object.id, reason);
+          this.#clones.forget(event.object.id);
         }
         this.#nodes.ring(event.object.id);
         return;

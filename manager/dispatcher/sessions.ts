@@ -1,4 +1,5 @@
 import { setMaxListeners } from "node:events";
+import { Condition } from "../../lib/condition.ts";
 import { SwarmError } from "../../lib/errors.ts";
 import { newId } from "../../lib/ids.ts";
 import type { Cancel, Clock } from "../../lib/clock.ts";
@@ -17,6 +18,11 @@ const HEARTBEAT_JITTER = 0.1;
 /** The time that a node may be silent is waited for in this many parts: a stall of the leader uses up only one. */
 const EXPIRY_PARTS = 3;
 
+/** Heartbeats that prove a node alive. The first may have been under way when it ended; the second follows our answer. */
+const PROOF_BEATS = 2;
+/** The heartbeat period while that proof is awaited. */
+const PROOF_PERIOD_MS = 100;
+
 /** A node's registration with this leader. */
 export interface Session {
   readonly id: string;
@@ -27,7 +33,12 @@ export interface Session {
 
 interface Entry extends Session {
   readonly controller: AbortController;
+  /** Notified at each heartbeat, and at the end. */
+  readonly changed: Condition;
   cancelTimer: Cancel;
+  beats: number;
+  /** The number of heartbeats that {@link Sessions.provesAlive} waits for. */
+  awaitedBeats: number;
 }
 
 export interface SessionHooks {
@@ -53,6 +64,20 @@ export class Sessions {
     return this.#byNode.has(nodeId);
   }
 
+  /** The id of the node's session; undefined if it has none. */
+  idOf(nodeId: string): string | undefined {
+    return this.#byNode.get(nodeId)?.id;
+  }
+
+  /** Waits until the agent of the node's session has shown that it runs (true), or the session has ended (false). */
+  async provesAlive(nodeId: string, signal: AbortSignal): Promise<boolean> {
+    const entry = this.#byNode.get(nodeId);
+    if (!entry) return false;
+    const awaited = (entry.awaitedBeats = entry.beats + PROOF_BEATS);
+    while (entry.beats < awaited && !entry.signal.aborted) await entry.changed.wait(signal);
+    return !entry.signal.aborted;
+  }
+
   /**
    * Starts a session and ends an earlier one of the same node.
    * @param expiryMs how long the node may be silent
@@ -66,7 +91,13 @@ export class Sessions {
     // Every stream of the node listens to this signal.
     setMaxListeners(0, signal);
     const id = newId(this.#random);
-    const entry: Entry = { id, nodeId, signal, controller, cancelTimer: () => {} };
+    const beating = {
+      changed: new Condition(),
+      beats: 0,
+      awaitedBeats: 0,
+      cancelTimer: (): void => {},
+    };
+    const entry: Entry = { id, nodeId, signal, controller, ...beating };
     this.#byNode.set(nodeId, entry);
     this.#arm(entry, expiryMs);
     return entry;
@@ -77,6 +108,10 @@ export class Sessions {
    * @throws SwarmError `invalid` "session invalid", `not-found` "node not registered"
    */
   require(nodeId: string, id: string): Session {
+    return this.#entry(nodeId, id);
+  }
+
+  #entry(nodeId: string, id: string): Entry {
     const entry = this.#byNode.get(nodeId);
     if (!entry) throw new SwarmError("not-found", "node not registered");
     if (entry.id !== id) throw new SwarmError("invalid", "session invalid");
@@ -85,9 +120,11 @@ export class Sessions {
 
   /** Records a heartbeat. Returns the time until the next one is due, milliseconds. */
   beat(nodeId: string, id: string, periodMs: number, expiryMs: number): number {
-    this.require(nodeId, id);
-    const entry = this.#byNode.get(nodeId);
-    if (entry) this.#arm(entry, expiryMs);
+    const entry = this.#entry(nodeId, id);
+    this.#arm(entry, expiryMs);
+    entry.beats++;
+    entry.changed.notifyAll();
+    if (entry.beats < entry.awaitedBeats) return Math.min(periodMs, PROOF_PERIOD_MS);
     return Math.round(periodMs * (1 + (this.#random.float() * 2 - 1) * HEARTBEAT_JITTER));
   }
 
@@ -98,6 +135,7 @@ export class Sessions {
     entry.cancelTimer();
     this.#byNode.delete(nodeId);
     entry.controller.abort(reason);
+    entry.changed.notifyAll();
     return true;
   }
 

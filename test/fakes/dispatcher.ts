@@ -98,6 +98,10 @@ export class FakeDispatcher implements DispatcherApi, LogBrokerApi, ReachBrokerA
   /** The tasks that the next responses ask to measure, and the samples that came. */
   measuredTaskIds: readonly string[] = [];
   readonly samples: LoadSample[] = [];
+  /** The clones that the next responses name. */
+  cloneAddrs: readonly string[] = [];
+  /** What the agent said about itself in each registration. */
+  readonly claims: SessionRequest["claim"][] = [];
   /** Number of sessions opened. */
   sessions = 0;
   /** The error with which the manager at an address refuses connections; null = none. */
@@ -160,6 +164,7 @@ export class FakeDispatcher implements DispatcherApi, LogBrokerApi, ReachBrokerA
   async *session(request: SessionRequest, call: Call): AsyncIterable<SessionMessage> {
     if (request.description) this.descriptions.push(request.description);
     if (request.sessionId !== "") return;
+    this.claims.push(request.claim);
     this.sessions++;
     const feed = new Feed<SessionMessage>();
     this.#session = feed;
@@ -180,6 +185,7 @@ export class FakeDispatcher implements DispatcherApi, LogBrokerApi, ReachBrokerA
       countsConnections: false,
       reconnectSpreadMs: 0,
       time: null,
+      cloneAddrs: this.cloneAddrs,
     });
   }
 

@@ -301,6 +301,15 @@ describe("the checks of nodes and managers", () => {
 });
 
 describe("the check of conditions", () => {
+  it("sends the reader to the clone, and not to the node that it copies", () => {
+    const cloned = ailing("w1", "Identity", "node-cloned", "10.0.0.8");
+    assert.ok(
+      found({ nodes: [...WELL.nodes!, cloned] }).steps.includes(
+        "broken: on 10.0.0.8: swarm leave --force",
+      ),
+    );
+  });
+
   const down = { Type: "Runtime", Status: "failing", Reason: "engine-down" } as const;
   const withConditions = (name: string, Conditions: Node["Status"]["Conditions"]): Node => ({
     ...node(name),

@@ -46,6 +46,11 @@ export class WorkerFixture {
     return fixture;
   }
 
+  /** The reasons and subjects of the worker's conditions. */
+  get conditions(): readonly string[] {
+    return this.#worker?.conditions.list.map((one) => `${one.reason} ${one.subject}`.trim()) ?? [];
+  }
+
   /** Starts the worker with the state of an earlier one. */
   async open(): Promise<void> {
     const worker = await this.#open(

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { SwarmError } from "../../lib/errors.ts";
+import { cloneError } from "../../model/clones.ts";
 import { make } from "../../proto/codec.ts";
 import { LogStream, TaskState, type Task } from "../../proto/generated.ts";
 import { openWorker } from "../../worker/worker.ts";
@@ -46,6 +47,52 @@ describe("worker", () => {
     assert.equal(leader.statuses.get("t1")?.err, "task: non-zero exit (3)");
     assert.equal(leader.statuses.get("t1")?.container?.exitCode, 3);
   });
+
+  it("kills an ended task that somebody starts again, and no task that is to run", async () => {
+    leader.assign(task("t1"), task("t2"));
+    await reaches("t1", TaskState.RUNNING);
+    await reaches("t2", TaskState.RUNNING);
+    machine.finish("t1", 3);
+    await reaches("t1", TaskState.FAILED);
+    machine.of("t1").exit = null;
+    for (const listener of machine.runningListeners) for (const id of ["t2", "t1"]) listener(id);
+    await eventually(() => machine.running().join() === "t2");
+    assert.deepEqual(machine.graces, [0]);
+    assert.equal(leader.statuses.get("t1")?.err, "task: non-zero exit (3)");
+  });
+
+  it("names its last session when it registers again, and reports its clones", async () => {
+    leader.cloneAddrs = ["10.0.0.8"];
+    await eventually(() => leader.descriptions.at(-1)?.conditions[0]?.subject === "10.0.0.8");
+    assert.deepEqual(fixture.conditions, ["node-cloned 10.0.0.8"]);
+    leader.breakSession(new SwarmError("unavailable", "the connection broke"));
+    await eventually(() => leader.sessions === 2);
+    assert.deepEqual(
+      leader.claims.map((claim) => claim?.lastSessionId),
+      ["", "session1"],
+    );
+  });
+
+  for (const [where, addr, left] of [
+    ["another machine, and removes its tasks", "10.0.0.8", []],
+    ["the original's machine, and leaves the tasks alone", "10.0.0.7", ["t1"]],
+  ] as const)
+    it(`stays a clone once it was refused as one on ${where}`, async () => {
+      leader.assign(task("t1"));
+      await reaches("t1", TaskState.RUNNING);
+      const refusal = cloneError("node1", addr, "10.0.0.7");
+      leader.refuse = () => refusal;
+      leader.breakSession(refusal);
+      await eventually(
+        () => leader.dialled.length === 2 && machine.running().length === left.length,
+      );
+      await fixture.stop();
+      assert.deepEqual(machine.running(), left);
+      leader.refuse = () => null;
+      await fixture.open();
+      assert.deepEqual(fixture.conditions, ["node-is-clone"]);
+      await eventually(() => leader.claims.at(-1)?.isClone === true);
+    });
 
   it("prepares a task that is wanted ready and starts it when it is wanted running", async () => {
     leader.assign(task("t1", TaskState.READY));

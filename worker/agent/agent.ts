@@ -4,9 +4,11 @@ import { sleep, type Clock } from "../../lib/clock.ts";
 import { isSwarmError } from "../../lib/errors.ts";
 import type { Logger } from "../../lib/log.ts";
 import type { Random } from "../../lib/random.ts";
+import { CLONE_RETRY_MS, cloneRefusalOf } from "../../model/clones.ts";
 import type { Caller } from "../../proto/call.ts";
 import type { SessionMessage } from "../../proto/generated.ts";
 import { agentPingTimes, Pings } from "../../proto/pings.ts";
+import type { CloneMark } from "./clone-mark.ts";
 import type { ManagerList } from "./managers.ts";
 import { leaderOf, Reconnection } from "./reconnection.ts";
 import { Session, type AgentConnection, type SessionModules } from "./session.ts";
@@ -17,7 +19,7 @@ export interface AgentOptions {
   readonly caller: Caller;
 }
 
-export interface AgentModules extends Omit<SessionModules, "onMessage" | "onSpread"> {
+export interface AgentModules extends Omit<SessionModules, "onMessage" | "onSpread" | "claim"> {
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Logger;
@@ -30,8 +32,21 @@ export interface AgentModules extends Omit<SessionModules, "onMessage" | "onSpre
   readonly onSessionEnd?: () => void;
   /** Registers a listener for a new certificate of the node; returns the unsubscriber. */
   readonly onTlsUpdate: (listener: () => void) => () => void;
+  /** @default a refusal as a clone is not remembered */
+  readonly cloneMark?: Pick<CloneMark, "isSet" | "set">;
   /** Called when the list of managers changed. */
   readonly onManagers: (addrs: readonly string[]) => void;
+}
+
+/** Gives up the node's identity and its tasks for good, if `error` refuses this machine as a clone. Returns whether it does. */
+async function yieldIfClone(error: unknown, { cloneMark, tasks }: AgentModules): Promise<boolean> {
+  const refusal = cloneRefusalOf(error);
+  if (!refusal) return false;
+  cloneMark?.set();
+  // A copy on the same machine has found the original's own processes and containers.
+  if (refusal.addr !== refusal.holderAddr && tasks.runners().length > 0)
+    await tasks.apply({ complete: true, updated: [], removed: [], volumes: [] });
+  return true;
 }
 
 /**
@@ -52,6 +67,7 @@ export async function runAgent(
   let addr = managers.pick(random);
   /** The leader that the last manager has named. */
   let leader = "";
+  let lastSessionId = "";
   for (;;) {
     signal.throwIfAborted();
     // If the user names another manager, the agent connects to it at once.
@@ -72,15 +88,23 @@ export async function runAgent(
         registeredAt = clock.monotonic();
         spare.close();
       }
+      lastSessionId = message.sessionId;
       if (managers.replace(message.managers)) modules.onManagers(managers.addrs);
       modules.onSession(message);
     };
+    const claim = { lastSessionId, isClone: modules.cloneMark?.isSet ?? false };
     try {
-      await new Session(connection, caller, { ...modules, onMessage, onSpread }).run(turn.signal);
+      const parts = { ...modules, claim, onMessage, onSpread };
+      await new Session(connection, caller, parts).run(turn.signal);
     } catch (error) {
       modules.onSessionEnd?.();
       signal.throwIfAborted();
       if (!isSwarmError(error) || isRemovedNodeError(error)) throw error;
+      if (await yieldIfClone(error, modules)) {
+        // The leader reports a clone when it asks as one.
+        if (claim.isClone || !modules.cloneMark) await sleep(clock, CLONE_RETRY_MS, signal);
+        continue;
+      }
       leader = leaderOf(error);
       if (leader === "") managers.observe(addr, false);
       log.info({ addr, leader, err: error }, "session ended");

@@ -16,7 +16,12 @@ import {
   NetworkMapsService,
   ReachBrokerService,
 } from "../../proto/generated.ts";
-import type { DispatcherApi, NodeDescription, SessionMessage } from "../../proto/generated.ts";
+import type {
+  DispatcherApi,
+  NodeDescription,
+  SessionClaim,
+  SessionMessage,
+} from "../../proto/generated.ts";
 import type { RpcConnection } from "../../proto/rpc-client.ts";
 import { watchVolumes } from "../data/volume-list.ts";
 import { runLogPublisher } from "../logs/publisher.ts";
@@ -70,6 +75,10 @@ export interface SessionModules {
   readonly isDeparting?: () => boolean;
   /** Called for every session message; the first one means that the node is registered. */
   readonly onMessage: (message: SessionMessage) => void;
+  /** What the agent says about itself when it registers. */
+  readonly claim: SessionClaim;
+  /** Called after each heartbeat with the addresses of this node's clones. @default none */
+  readonly onClones?: (addrs: readonly string[]) => void;
   /** Called with the time over which the nodes are to spread their connections to the next leader. */
   readonly onSpread: (ms: number) => void;
   /** Called with what is wrong with the node's clock, whenever a heartbeat tells. @default nothing */
@@ -121,7 +130,7 @@ export class Session {
     });
     try {
       const description = await describe(link.signal);
-      const request = { description, sessionId: "" };
+      const request = { description, sessionId: "", claim: this.#modules.claim };
       for await (const message of this.#dispatcher.session(request, this.#call(link.signal))) {
         cancel();
         onMessage(message);
@@ -156,7 +165,7 @@ export class Session {
       const volumesDigest = this.#volumesDigest;
       const request = { sessionId: this.#id, awaitedServiceIds, volumesDigest, ...load.take() };
       const sent = readClocks(clock);
-      const { periodNs, reconnectSpreadMs, time, ...asked } = await this.#within(
+      const { periodNs, reconnectSpreadMs, time, cloneAddrs, ...asked } = await this.#within(
         RPC_TIMEOUT_MS,
         signal,
         (call) => this.#dispatcher.heartbeat({ ...request, clockOffset: clocks.offset }, call),
@@ -165,6 +174,7 @@ export class Session {
       const skew = clocks.measure(time, { sentAtMs: sent.nowMs, tookMs });
       if (skew) this.#modules.onClock?.(skew);
       onSpread(reconnectSpreadMs);
+      this.#modules.onClones?.(cloneAddrs);
       scope.run((inner) => load.measure(asked, inner));
       using pause = deadline(clock, periodNs / NS_PER_MS, signal);
       try {
@@ -248,7 +258,7 @@ export class Session {
   #sendDescription(description: NodeDescription, signal: AbortSignal): Promise<void> {
     return this.#within(RPC_TIMEOUT_MS, signal, async (call) => {
       // With a session id the call only updates the description, and ends without a message.
-      const request = { description, sessionId: this.#id };
+      const request = { description, sessionId: this.#id, claim: null };
       for await (const _ of this.#dispatcher.session(request, call)) return;
     });
   }

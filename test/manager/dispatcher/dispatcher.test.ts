@@ -7,10 +7,12 @@ import { systemClock, type Clock } from "../../../lib/clock.ts";
 import { isSwarmError } from "../../../lib/errors.ts";
 import { silentLog } from "../../../lib/log.ts";
 import { SeededRandom } from "../../../lib/random.ts";
+import { CLONE_MEMORY_MS } from "../../../manager/dispatcher/clones.ts";
 import { Dispatcher } from "../../../manager/dispatcher/dispatcher.ts";
 import { DISPATCHER_TIMES, type DispatcherTimes } from "../../../manager/dispatcher/options.ts";
 import { Store } from "../../../manager/store/store.ts";
 import type { StoreView } from "../../../manager/store/tables.ts";
+import { cloneRefusalOf } from "../../../model/clones.ts";
 import type { Call } from "../../../proto/call.ts";
 import { make } from "../../../proto/codec.ts";
 import {
@@ -404,5 +406,79 @@ describe("dispatcher", () => {
     );
     await stop();
     await end;
+  });
+});
+
+describe("a second registration of a node", () => {
+  let clock: SimClock;
+  let leader: Awaited<ReturnType<typeof open>>;
+  let sessionId: string;
+  /** What has become of the latest registration. */
+  let outcome: string;
+
+  async function register(claim: { lastSessionId?: string; isClone?: boolean }): Promise<void> {
+    const request = make("SessionRequest", { description, claim: make("SessionClaim", claim) });
+    const { signal, caller } = callFrom("n1");
+    const call = { signal, caller: { ...caller, addr: "10.0.0.8" } };
+    outcome = "waits";
+    void leader.dispatcher
+      .session(request, call)
+      [Symbol.asyncIterator]()
+      .next()
+      .then(
+        () => (outcome = "admitted"),
+        (error: unknown) => (outcome = `refused for ${cloneRefusalOf(error)?.holderAddr}`),
+      );
+    await clock.advance(1);
+  }
+
+  async function beat(): Promise<readonly string[]> {
+    const request = make("HeartbeatRequest", { sessionId });
+    const { cloneAddrs } = await leader.dispatcher.heartbeat(request, callFrom("n1"));
+    await clock.advance(1);
+    return cloneAddrs;
+  }
+
+  beforeEach(async () => {
+    clock = new SimClock();
+    leader = await open({}, clock);
+    const connecting = connect(leader.dispatcher, "n1");
+    await clock.advance(1);
+    ({ sessionId } = await connecting);
+  });
+  afterEach(() => leader.stop());
+
+  it("replaces the agent's own session at once", async () => {
+    await register({ lastSessionId: sessionId });
+    assert.equal(outcome, "admitted");
+  });
+
+  it("succeeds after a reboot, even if a last heartbeat arrives late", async () => {
+    await register({});
+    await beat();
+    assert.equal(outcome, "waits");
+    await clock.until(() => outcome !== "waits", 16_000);
+    await clock.advance(1_000);
+    assert.equal(outcome, "admitted");
+    const { state, addr } = leader.store.view.node.get("n1")?.status ?? {};
+    assert.deepEqual([state, addr], [NodeState.READY, "10.0.0.8"]);
+  });
+
+  it("is refused while the first agent runs, which learns of the clone for as long as that asks", async () => {
+    await register({});
+    await beat();
+    assert.deepEqual(await beat(), []);
+    assert.equal(outcome, "refused for 10.0.0.7");
+    await register({ isClone: true });
+    assert.deepEqual(await beat(), ["10.0.0.8"]);
+    await clock.advance(CLONE_MEMORY_MS);
+    assert.deepEqual(await beat(), []);
+  });
+
+  it("is refused to a known clone also while the original is away", async () => {
+    await clock.advance(16_000);
+    await assert.rejects(beat(), /not registered/);
+    await register({ isClone: true });
+    assert.equal(outcome, "refused for 10.0.0.7");
   });
 });
