@@ -1,4 +1,5 @@
 /** The faults of the truth test. Each one hits the worker w1, which has a task of every service. */
+import { installSkep } from "../../../lab/install-skep.ts";
 import type { Lab } from "../../../lab/lab.ts";
 
 /** A shell script for w1, or something that has to be done from outside. */
@@ -46,6 +47,15 @@ const readdress = (lab: Lab, address: string) =>
   w1(lab).host
     .run(`systemctl stop 'systemd-networkd*'; route=$(ip -4 route show default | cut -d' ' -f1-3)
     ip -4 address flush eth0; ip address add ${address}/24 dev eth0; ip route replace $route`);
+
+/** Boots a further machine with a copy of w1's state directory. */
+async function bootClone(lab: Lab): Promise<void> {
+  const clone = await lab.site.boot("clone");
+  await installSkep(clone);
+  await clone.run("systemctl stop swarmd; rm -r /var/lib/skep");
+  await clone.copy([w1(lab).host.file("/var/lib/skep")], "/var/lib");
+  await clone.run("systemctl start swarmd");
+}
 
 export const FAULTS: readonly Fault[] = [
   {
@@ -257,5 +267,18 @@ export const FAULTS: readonly Fault[] = [
     finding: "engine-down",
     shows: /daemon\.json/,
     remove: NO_TYPO,
+  },
+  {
+    name: "someone starts the container of an ended task while swarmd is stopped",
+    cause: `id=${SOLO}; docker stop $id; sleep 8; systemctl stop swarmd; docker start $id; systemctl start swarmd`,
+    within: 15,
+  },
+  {
+    name: "the machine is cloned",
+    cause: bootClone,
+    needsNewTask: true,
+    within: 30,
+    replica: "stays",
+    finding: "node-cloned",
   },
 ];

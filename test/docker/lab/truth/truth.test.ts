@@ -89,10 +89,11 @@ describe("what Skep reports after a fault of a machine", function () {
 
   /** Runs the command of a finding where it says; returns its output. Advice in words is left to the row. */
   async function follow({ Next }: Finding): Promise<string> {
-    const [, node = "m1", command = ""] = /^(?:on (\w+): )?(.*)$/.exec(Next) ?? [];
+    const [, node = "m1", command = ""] = /^(?:on ([\w.]+): )?(.*)$/.exec(Next) ?? [];
     // The machines have no clock of their own to set.
     if (/^(start the machine|timedatectl)/.test(command)) return "";
-    const { out, err } = await lab.member(node).host.try(command);
+    const host = lab.site.machines.find(({ address }) => address === node) ?? lab.member(node).host;
+    const { out, err } = await host.try(command);
     return out + err;
   }
 
