@@ -219,7 +219,21 @@ export const FAULTS: readonly Fault[] = [
     replica: "stays",
   },
   {
-    name: "DHCP gives the machine a new address",
+    name: "the machine loses the address that the node was given",
+    prepare: async (lab) => {
+      const address = lab.site.lan.address(100);
+      await w1(lab).host.run(
+        `ip address add ${address}/24 dev eth0; swarm rejoin --advertise-addr ${address}`,
+      );
+    },
+    cause: (lab) => readdress(lab, w1(lab).host.address),
+    within: 45,
+    replica: "stays",
+    finding: "address-lost",
+  },
+  {
+    name: "DHCP gives the node's interface a new address",
+    prepare: "swarm rejoin --advertise-addr eth0",
     cause: (lab) => readdress(lab, lab.site.lan.address(100)),
     within: 45,
     replica: "stays",
