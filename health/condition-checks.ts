@@ -24,7 +24,8 @@ const RESTART_ENGINE =
   "systemctl kill --kill-who=main --signal=KILL containerd docker; systemctl restart containerd docker";
 const LEAVE = "swarm leave --force";
 const SHOW_ENGINE_LOG = "journalctl --unit docker --lines 20";
-const largest = (path: string): string => `du -xh --max-depth=2 ${path} | sort -h | tail`;
+const largest = (path: string): string =>
+  `du -xh --max-depth=2 ${path} | sort -h | tail; docker system df -v`;
 const mostFiles = (path: string): string => `du -x --inodes --max-depth=2 ${path} | sort -n | tail`;
 const NETWORK_DOCTOR = "swarm network doctor";
 const CONNTRACK_MAX = "net.netfilter.nf_conntrack_max";

@@ -64,7 +64,10 @@ function diskFindings(facts: Facts, Subject: Subject, disk: Disk, stateDir = "")
     const Cause = `the disk of ${stateDir || `manager ${Subject.Name}`} ${what}`;
     return [{ Code, Level, Subject, Cause, Evidence, Next: on(facts, Subject, command) }];
   };
-  if (error !== undefined) return found("disk-failing", "broken", "rejects writes", error);
+  const conditions = facts.nodes?.find(({ ID }) => ID === Subject.ID)?.Status.Conditions ?? [];
+  const isReported = conditions.some(({ Reason }) => Reason === "disk-failing");
+  if (error !== undefined)
+    return isReported ? [] : found("disk-failing", "broken", "rejects writes", error);
   if (FreeBytes < NeededBytes) return found("disk-full", "broken", "is full", free);
   if (FreeBytes < NeededBytes * FREE_FACTOR)
     return found("disk-full", "warning", "is nearly full", free);

@@ -3,7 +3,7 @@ import type { Check } from "./check.ts";
 
 /** Finds receivers of notifications that keep failing. */
 export const receivers: Check = ({ receivers: all = [] }) => ({
-  well: "",
+  well: all.length > 0 ? `receivers (${all.length})` : "",
   findings: all
     .filter(({ Delivery }) => Delivery?.Failing)
     .map(({ ID, Name = ID, Host, Heartbeat, Delivery }): Finding => ({

@@ -44,6 +44,7 @@ export function unchecked(facts: Facts): readonly string[] {
     services: facts.services,
     tasks: facts.tasks,
     "the networks' addresses": facts.addressUsage,
+    receivers: facts.receivers,
   };
   const denied = Object.entries(parts).flatMap(([what, value]) =>
     value === undefined && !(what in failures) ? [what] : [],

@@ -105,7 +105,7 @@ export const CONDITIONS = {
   "firewall-rules-lost": {
     type: "Network",
     effect: "last-choice",
-    text: "the Docker Engine's firewall rules are gone",
+    text: "the firewall has been reset",
     raiseMs: 0,
     clearMs: 0,
   },

@@ -50,7 +50,12 @@ export function engineHolds(nodes: Iterable<Node>): ReadonlyMap<string, number> 
   return new Map(failed.toSorted().map((id, at) => [id, BRAKE_HOLD_MS + at * BRAKE_STEP_MS]));
 }
 
+/** Whether a node with this condition gets only tasks that fit nowhere else. */
+export function makesLastChoice({ reason }: NodeCondition): boolean {
+  return ruleOf(reason)?.effect === "last-choice";
+}
+
 /** Whether the node gets only tasks that fit nowhere else. */
 export function isLastChoice(node: Node): boolean {
-  return conditionsOf(node).some(({ reason }) => ruleOf(reason)?.effect === "last-choice");
+  return conditionsOf(node).some(makesLastChoice);
 }

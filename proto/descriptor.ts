@@ -1598,6 +1598,11 @@ export const descriptor = JSON.parse(`{
         "tasks": {
          "type": "uint64",
          "id": 5
+        },
+        "lastChoice": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 290
         }
        }
       },

@@ -1056,6 +1056,8 @@ export interface NodeVerdict {
   /** Other active tasks on the node: of the same service, and in total. */
   readonly serviceTasks: number;
   readonly tasks: number;
+  /** The reasons of the conditions for which the node gets only tasks that fit nowhere else. */
+  readonly lastChoice: readonly string[];
 }
 
 export interface ExplainTaskResponse {

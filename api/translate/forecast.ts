@@ -23,6 +23,7 @@ export function verdictsJson(answer: ExplainTaskResponse): Json {
       Hostname: node.hostname,
       ServiceTasks: node.serviceTasks,
       Tasks: node.tasks,
+      ...(node.lastChoice.length > 0 && { LastChoice: node.lastChoice }),
       Lacks: node.lacks.map((lack) => ({
         Filter: lack.filter,
         What: lack.what,

@@ -1,4 +1,10 @@
-import type { Lack, NodeLoss, ServicePlan, TaskVerdicts } from "../../lib/docker-api/skep-types.ts";
+import type {
+  Lack,
+  NodeLoss,
+  NodeVerdict,
+  ServicePlan,
+  TaskVerdicts,
+} from "../../lib/docker-api/skep-types.ts";
 import { printable, printableLines } from "./printable.ts";
 import { renderTable } from "./table.ts";
 
@@ -12,11 +18,15 @@ function state({ State, Message, Err, WaitsFor }: TaskVerdicts): string {
   return `${State}${Err || Message ? `: ${printable(Err || Message)}` : ""}\n${waits}`;
 }
 
+function lastChoiceText({ LastChoice }: NodeVerdict): string {
+  return LastChoice ? ` as the last choice (${LastChoice.join(", ")})` : "";
+}
+
 /** `swarm task why`: each node with the requirements it does not meet, and the smallest change that would help. */
 export function whyText(verdicts: TaskVerdicts): string {
   const rows = verdicts.Nodes.flatMap((node) => {
     const here = node.NodeID === verdicts.NodeID ? `${node.Hostname} *` : node.Hostname;
-    if (node.Lacks.length === 0) return [[here, "fits"]];
+    if (node.Lacks.length === 0) return [[here, `fits${lastChoiceText(node)}`]];
     const row = ({ Filter, What, Needed, Available }: Lack, at: number): readonly string[] => [
       at === 0 ? here : "",
       Filter,
@@ -56,7 +66,7 @@ function nodeVerdict(verdicts: TaskVerdicts): string {
   if (node.NodeID === verdicts.NodeID) return `The task is on ${Hostname}.\n`;
   if (Lacks.length === 0)
     return (
-      `The task fits on ${Hostname}, which has ${plural(Tasks, "other task")}, ` +
+      `The task fits on ${Hostname}${lastChoiceText(node)}, which has ${plural(Tasks, "other task")}, ` +
       `${ServiceTasks} of them of the same service; the scheduler preferred another node.\n`
     );
   const lines = Lacks.map(

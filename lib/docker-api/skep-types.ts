@@ -84,6 +84,8 @@ export interface NodeVerdict {
   readonly Hostname: string;
   readonly ServiceTasks: number;
   readonly Tasks: number;
+  /** The reasons of the conditions for which the node gets only tasks that fit nowhere else. */
+  readonly LastChoice?: readonly string[];
   /** Empty when the task fits. */
   readonly Lacks: readonly Lack[];
 }

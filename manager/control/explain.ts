@@ -34,6 +34,7 @@ import { withUserScale } from "./user-scale.ts";
 import { updatedService } from "./service-update.ts";
 import { withMode } from "./services.ts";
 import { currentNodes } from "../scheduler/current-nodes.ts";
+import { conditionsOf, makesLastChoice } from "../../model/conditions.ts";
 import { scaledSpec } from "../../model/scale.ts";
 import { dirtyTest } from "../../model/up-to-date.ts";
 import { checkService } from "./validate/service.ts";
@@ -53,6 +54,9 @@ function verdictOf(task: Task, { info, lacks }: Verdict): NodeVerdict {
     ),
     serviceTasks: info.countOf(task.serviceId),
     tasks: info.total,
+    lastChoice: conditionsOf(info.node)
+      .filter(makesLastChoice)
+      .map(({ reason }) => reason),
   });
 }
 

@@ -90,6 +90,12 @@ describe("forecasts", () => {
     );
   });
 
+  it("show that a node is the last choice", async () => {
+    const Nodes = VERDICTS.Nodes.map((node) => ({ ...node, LastChoice: ["disk-pressure"] }));
+    answering(whyPath("t1"), { ...VERDICTS, Nodes });
+    assert.match(await print("task why t1"), /^n2 +fits as the last choice \(disk-pressure\)$/m);
+  });
+
   it("show which published ports do not work", async () => {
     const PortTroubles = Array.from({ length: 12 }, (_, i) => `808${i}/tcp on node n1: taken`);
     answering(whyPath("t1"), { ...VERDICTS, PortTroubles });

@@ -212,7 +212,13 @@ describe("the checks of nodes and managers", () => {
   it("call nothing well that they have not checked, and say why", () => {
     const seen = (facts: Partial<Facts>) => {
       const addressUsage = { Networks: [], Pools: [] };
-      const { Well, Unknown } = diagnose({ ...WELL, tasks: [], addressUsage, ...facts });
+      const { Well, Unknown } = diagnose({
+        ...WELL,
+        tasks: [],
+        receivers: [],
+        addressUsage,
+        ...facts,
+      });
       return { well: Well.map((text) => text.split(" ")[0]).join(" "), unknown: Unknown };
     };
     const local = "membership quorum ports logs clocks disk";
@@ -224,15 +230,22 @@ describe("the checks of nodes and managers", () => {
       well: "membership ports disk versions",
       unknown: ["the present state of nodes and services (no leader)"],
     });
-    assert.deepEqual(seen({ nodes: undefined, tasks: undefined }), {
+    assert.deepEqual(seen({ nodes: undefined, tasks: undefined, receivers: undefined }), {
       well: `${local} networks`,
-      unknown: ["nodes, tasks (not allowed for your role)"],
+      unknown: ["nodes, tasks, receivers (not allowed for your role)"],
     });
     const worker = { ...WELL.swarm, ControlAvailable: false };
     assert.match(seen({ swarm: worker }).unknown?.join() ?? "", /other nodes .* on a manager/);
     assert.doesNotMatch(seen({ nodes: [ailing("m2", "Disk", "disk-full")] }).well, /disk/);
     const { Well } = diagnose({ ...WELL, managers: [manager("m1"), manager("m2"), silent("m3")] });
     assert.match(Well.join(), /logs \(2 of 3 managers\),clocks \(2 of 3 managers\)/);
+  });
+
+  it("report a manager's failing disk once", () => {
+    const managers = [manager("m1"), manager("m2", { Disk: { ...WELL.host!.Disk, Error: "EIO" } })];
+    const nodes = [node("m1"), ailing("m2", "Disk", "disk-failing")];
+    const codes = diagnose({ ...WELL, managers, nodes }).Findings.map(({ Code }) => Code);
+    assert.equal(codes.filter((code) => code === "disk-failing").length, 1);
   });
 
   it("tell disks that are full, slow or refuse writes, and an engine that is missing", () => {
@@ -326,7 +339,7 @@ describe("the check of conditions", () => {
     } as const;
     const { steps, text } = found({ nodes: [...WELL.nodes!, withConditions("w1", [full])] });
     assert.deepEqual(steps, [
-      "broken: on host-w1: du -xh --max-depth=2 '/my data' | sort -h | tail",
+      "broken: on host-w1: du -xh --max-depth=2 '/my data' | sort -h | tail; docker system df -v",
     ]);
     assert.equal(text, "on node host-w1, a disk is full (/my data): 0B free; it gets no new tasks");
   });

@@ -77,7 +77,7 @@ describe("the volumes of a lost node", function () {
     const { code, err } = await swarm("volume recover w1");
     assert.match(err, /Volume db is recovered on w2 from backup db\.1\/db\/.* The data is .* old/);
     assert.match(err, /The replaced data is kept as volume hasty\.skep-replaced-\w+ on w2/);
-    assert.match(err, /are back: volume bare has no backup\. /);
+    assert.match(err, /are back:\n  volume bare has no backup\n"/);
     assert.notEqual(code, 0);
     assert.equal(await inTask("sidecar", "ls; head -2 rows"), "dump\nrows\nsidecar\ndb\n");
     assert.equal(await inTask("patient", "cat rows"), "patient\n");

@@ -43,6 +43,16 @@ describe("control: why a task waits", () => {
     assert.equal(smallestChange, "reserve no more than 2 of CPUs, for node n1");
   });
 
+  it("says why a node is the last choice", async () => {
+    const node = sizedNode("n1", 2, 8);
+    const conditions = ["memory-pressure", "clock-skew"].map((reason) =>
+      make("NodeCondition", { reason }),
+    );
+    await pending({}, { ...node, description: make("NodeDescription", { conditions }) });
+    const [verdict] = (await explain("t1")).nodes;
+    assert.deepEqual([verdict?.lacks, verdict?.lastChoice], [[], ["memory-pressure"]]);
+  });
+
   it("says what a task waits for before any node is looked for", async () => {
     const err = "no address left in 10.0.1.0/24 (253 of 253 in use): scale down a service";
     const status = make("TaskStatus", { state: TaskState.NEW, err });
