@@ -48,7 +48,7 @@ describe("control: why a task waits", () => {
     const conditions = ["memory-pressure", "clock-skew"].map((reason) =>
       make("NodeCondition", { reason }),
     );
-    await pending({}, { ...node, description: make("NodeDescription", { conditions }) });
+    await pending({}, { ...node, description: { ...node.description!, conditions } });
     const [verdict] = (await explain("t1")).nodes;
     assert.deepEqual([verdict?.lacks, verdict?.lastChoice], [[], ["memory-pressure"]]);
   });
