@@ -1,13 +1,21 @@
 /** How far a task has come with its local volumes, and how much of that their records include. */
 import { TaskState, VolumeUse, type Task } from "../proto/generated.ts";
+import { leftVolumesOf } from "./task-data.ts";
 import { hasEnded, isStandIn, isWanted, stateOf } from "./task-state.ts";
 import { volumeSources } from "./volume-mounts.ts";
 
 /** Whether the task may have written something on its node. */
 export function hasStarted({ status }: Task): boolean {
-  const { state = TaskState.NEW, container } = status ?? {};
+  const { state = TaskState.NEW, container, neverRan } = status ?? {};
+  if (neverRan) return false;
   if (state >= TaskState.STARTING && state <= TaskState.COMPLETE) return true;
   return state === TaskState.FAILED || (state > TaskState.RUNNING && Boolean(container));
+}
+
+/** Whether the task was to go on without its replica's data, and could not be started. */
+export function hasLeftInVain(task: Task): boolean {
+  const isBoundHere = task.volumeNodeId === task.nodeId;
+  return task.status?.neverRan === true && !isBoundHere && leftVolumesOf(task) !== null;
 }
 
 /** What the records should include by now. A stand-in counts only when it has taken over, or never will. */
@@ -24,5 +32,6 @@ export function volumeUseOf(task: Task): VolumeUse {
  * never while some manager cannot store them.
  */
 export function isRecorded(task: Task): boolean {
-  return task.volumeUse >= Math.min(volumeUseOf(task), VolumeUse.STARTED);
+  const telling = hasLeftInVain(task) ? VolumeUse.ENDED : VolumeUse.STARTED;
+  return task.volumeUse >= Math.min(volumeUseOf(task), telling);
 }

@@ -535,6 +535,10 @@ export const descriptor = JSON.parse(`{
         "interruption": {
          "type": "Interruption",
          "id": 290
+        },
+        "neverRan": {
+         "type": "bool",
+         "id": 291
         }
        }
       },

@@ -610,6 +610,8 @@ export interface TaskStatus {
   /** Of a pending task: the scheduler's filter that refuses most nodes. */
   readonly refusingFilter: string;
   readonly interruption: Interruption;
+  /** The runtime has refused to start the task, so its program has not run. */
+  readonly neverRan: boolean;
 }
 
 export interface EngineDescription {

@@ -5,7 +5,7 @@ import {
   TaskState,
   type Task,
 } from "../../proto/generated.ts";
-import { interruptionOf } from "../runtime/interruption.ts";
+import { interruptionOf, saysNeverRan } from "../runtime/interruption.ts";
 import type { TaskExit } from "../runtime/runtime.ts";
 
 /** A task that does not run yet is given up when one step has failed again and again for so long. */
@@ -27,6 +27,8 @@ export interface Progress {
   readonly err: string;
   /** @default the task was not interrupted */
   readonly interruption?: Interruption;
+  /** The runtime has refused to start it. @default false */
+  readonly neverRan?: boolean;
 }
 
 function progress(state: TaskState, message: string, err = ""): Progress {
@@ -92,7 +94,7 @@ function endedByNode(error: unknown): Setback {
 export function asEndOf({ desiredState, spec }: Task, from: TaskState, to: Progress): Progress {
   const runsOnce =
     desiredState === TaskState.COMPLETE && spec?.restart?.condition === RestartPolicyCondition.NONE;
-  const isCut = to.interruption === Interruption.NODE && from >= TaskState.STARTING;
+  const isCut = to.interruption === Interruption.NODE && from >= TaskState.STARTING && !to.neverRan;
   return runsOnce && isCut ? { ...to, state: TaskState.FAILED } : to;
 }
 
@@ -112,12 +114,13 @@ export function stillRuns(current: Progress, error: unknown): Setback {
 export function failed(current: Progress, error: unknown, failingMs: number = 0): Setback {
   if (current.state >= TaskState.COMPLETE) return { ...current, retry: false };
   const kind = interruptionOf(error);
-  if (kind === Interruption.NODE) return endedByNode(error);
+  const unstarted = saysNeverRan(error) && { neverRan: true };
+  if (kind === Interruption.NODE) return { ...endedByNode(error), ...unstarted };
   const err = messageOf(error);
   const isStalled =
     current.state < TaskState.RUNNING && (kind === Interruption.STALLED || failingMs >= STALL_MS);
   if (isRetryable(error) && !isStalled) return { ...current, err, retry: true };
   const state = current.state < TaskState.STARTING ? TaskState.REJECTED : TaskState.FAILED;
-  const ended = { ...progress(state, current.message, err), retry: false };
+  const ended = { ...progress(state, current.message, err), ...unstarted, retry: false };
   return isStalled ? { ...ended, interruption: Interruption.STALLED } : ended;
 }

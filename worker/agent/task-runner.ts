@@ -352,7 +352,7 @@ export class TaskRunner {
   }
 
   async #record(to: Progress, facts: TaskFacts | null): Promise<void> {
-    const { state, message, err, interruption = Interruption.NONE } = to;
+    const { state, message, err, interruption = Interruption.NONE, neverRan = false } = to;
     const before = this.#status;
     const container = facts
       ? make("ContainerStatus", {
@@ -372,6 +372,7 @@ export class TaskRunner {
       message,
       err,
       interruption,
+      neverRan,
       container,
       ports: facts ? facts.ports : before.ports,
       timestampMs: this.#modules.clock.now(),

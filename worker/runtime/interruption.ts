@@ -16,3 +16,11 @@ export function interruptionOf(error: unknown): Interruption {
   const kind = isSwarmError(error) ? error.details["interruption"] : undefined;
   return kind === undefined ? Interruption.NONE : (Number(kind) as Interruption);
 }
+
+/** The details of an error of a start after which the program is known not to have run. */
+export const NEVER_RAN = { neverRan: "true" } as const;
+
+/** Whether the error has the details {@link NEVER_RAN}. */
+export function saysNeverRan(error: unknown): boolean {
+  return isSwarmError(error) && error.details["neverRan"] === NEVER_RAN.neverRan;
+}

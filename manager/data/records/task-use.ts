@@ -14,8 +14,14 @@ import {
   type Replica,
 } from "../../../model/volume-copies.ts";
 import { nodeScopeOf, volumeAt, volumeSources } from "../../../model/volume-mounts.ts";
-import { hasStarted, volumeUseOf } from "../../../model/volume-use.ts";
-import { TaskState, VolumeUse, type Task, type VolumeCopy } from "../../../proto/generated.ts";
+import { hasLeftInVain, hasStarted, volumeUseOf } from "../../../model/volume-use.ts";
+import {
+  TaskState,
+  VolumeCopyState,
+  VolumeUse,
+  type Task,
+  type VolumeCopy,
+} from "../../../proto/generated.ts";
 import { slotKey } from "../../store/schema.ts";
 import type { CopyDraft, PlacedVolume } from "./copy-draft.ts";
 
@@ -68,7 +74,8 @@ class MountUse {
   note(use: VolumeUse): void {
     const task = this.#task;
     if (this.#placed.volume.name === "") return;
-    if (task.volumeUse >= VolumeUse.STARTED || this.#isOneOff) this.#touch();
+    if (task.volumeUse === VolumeUse.STARTED && hasLeftInVain(task)) this.#undoStart();
+    else if (task.volumeUse >= VolumeUse.STARTED || this.#isOneOff) this.#touch();
     else if (hasStarted(task)) this.#noteStart();
     else if (use === VolumeUse.ASSIGNED) this.#noteAssignment();
     // Nobody knows what an orphan has done.
@@ -139,6 +146,30 @@ class MountUse {
       ? { dataId: newId(), isPresent: true, isEmpty: true, instanceId: "" }
       : {};
     draft.put({ ...claimed(copy, replica, false), ...fresh, lastUsedAtMs: nowMs });
+  }
+
+  /** The start that was noted has failed, so the replica's data is still where it was. */
+  #undoStart(): void {
+    const [draft, task, replica] = [this.#draft, this.#task, this.#replica];
+    const copy = draft.get(this.#placed);
+    const left = this.#elsewhere().find(({ nodeId }) => nodeId === leftVolumesOf(task)?.nodeId);
+    // A user's choice or a later task may have decided since.
+    if (!copy || claimOf(copy, replica)?.hasLeft !== false || this.#hasStartedSince()) return;
+    if (!left || left.state === VolumeCopyState.SUPERSEDED) return;
+    draft.put(claimed(left, replica, false));
+    const isNew = (copy.meta?.createdAtMs ?? 0) >= (task.meta?.createdAtMs ?? 0);
+    const rest = unclaimed(copy, replica);
+    if (!isNew && !copy.isEmpty) draft.put(claimed(copy, replica, true));
+    else if (rest.claims.length > 0) draft.put(rest);
+    else if (rest.isPresent) draft.put({ ...rest, lastUsedAtMs: 0 });
+    else draft.remove(rest);
+  }
+
+  /** Whether a later task of the replica has started on any node. */
+  #hasStartedSince(): boolean {
+    const task = this.#task;
+    const started = [...this.#draft.view.task.by("slot", slotKey(task))].filter(hasStarted);
+    return newestOf([task, ...started])?.id !== task.id;
   }
 
   /** Whether the task was given up before it took over, or was stopped before it was seen to start. */

@@ -5,8 +5,15 @@ import { dataOn, dataRulesOf } from "../../../manager/control/volume-forecast.ts
 import { handOver } from "../../../manager/data/records/handover.ts";
 import { withVolumesOf } from "../../../manager/data/run-volumes.ts";
 import { workloadOf } from "../../../model/workload.ts";
+import { hasEnded } from "../../../model/task-state.ts";
 import { make } from "../../../proto/codec.ts";
-import { NodeAvailability, NodeState, TaskState, VolumePolicy } from "../../../proto/generated.ts";
+import {
+  NodeAvailability,
+  NodeState,
+  TaskState,
+  VolumePolicy,
+  type Task,
+} from "../../../proto/generated.ts";
 import { RecordCluster, type Wanted } from "./record-cluster.ts";
 
 describe("the records of local volumes", () => {
@@ -199,6 +206,48 @@ describe("the records of local volumes", () => {
       await cluster.choose("node2");
       assert.deepEqual(cluster.places("db"), ["node2"]);
       assert.deepEqual(findings(), []);
+    });
+  });
+
+  describe("undo a start that the runtime has refused", () => {
+    /** Reports a state of the task of db that has not ended. */
+    const report = async (fields: Partial<TaskStatus>) => {
+      await cluster.harness.store.update((tx) => {
+        const task = [...tx.view.task.by("node", "node2")].find((one) => !hasEnded(one))!;
+        tx.update("task", { ...task, status: make("TaskStatus", fields) });
+      });
+      await cluster.settle(1_000);
+    };
+    const REFUSED = { state: TaskState.FAILED, neverRan: true };
+
+    beforeEach(async () => {
+      await cluster.harness.stop();
+      const fate = ({ nodeId, status }: Task) =>
+        nodeId === "node2" && status!.state >= TaskState.ASSIGNED ? { stuckAt: status!.state } : {};
+      cluster = await RecordCluster.open({ fate });
+      await failOver();
+      cluster.disk("node2").add("data");
+      cluster.details.set("node2/data", { instanceId: "new", isEmpty: true });
+      await report({ state: TaskState.STARTING });
+      assert.deepEqual(cluster.copies(), LEFT);
+    });
+    const LEFT = ["data node2 current db.1", "data node3 left-behind -db.1 !left"];
+
+    it("so that the replica returns to its data, and nothing points to the empty volume", async () => {
+      await report(REFUSED);
+      await cluster.settle();
+      assert.deepEqual(
+        [cluster.copies(), cluster.places("db"), findings()],
+        [["data node2 current", "data node3 current db.1"], ["node3"], []],
+      );
+    });
+
+    it("but not if an earlier task may have written there", async () => {
+      await report({ state: TaskState.FAILED });
+      await cluster.settle();
+      await report({ state: TaskState.STARTING });
+      await report(REFUSED);
+      assert.deepEqual(cluster.copies(), LEFT);
     });
   });
 

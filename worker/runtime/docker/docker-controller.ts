@@ -14,7 +14,7 @@ import { make } from "../../../proto/codec.ts";
 import { Interruption, type Mount, type Task } from "../../../proto/generated.ts";
 import { ADDRESSES_PERIOD_MS, type NodeInterfaces } from "../../network/port-addresses.ts";
 import { expandEnv } from "../env.ts";
-import { interrupted } from "../interruption.ts";
+import { interrupted, NEVER_RAN } from "../interruption.ts";
 import { placeClusterMounts } from "../mounts.ts";
 import type {
   BeforeStop,
@@ -52,6 +52,7 @@ import { exitOf, unhealthyReason, ContainerView } from "./container-view.ts";
 import { disconnectedReason, type Endpoints } from "./disconnection.ts";
 import { Attachment } from "./docker-attach.ts";
 import { DockerTaskAccess, type DockerTaskAccessModules } from "./docker-task-access.ts";
+import { isEngineAnswer } from "./engine-client.ts";
 import type { EngineEvents } from "./engine-events.ts";
 import type { EngineHealth } from "./engine-health.ts";
 import { readEngineLog } from "./engine-log.ts";
@@ -479,15 +480,19 @@ export class DockerController implements TaskController {
 
   /** Starts the container. Errors of the engine are reported in swarm mode's words. */
   async #run(signal: AbortSignal): Promise<void> {
+    let isRefused = false;
+    const start = (container: Docker.Container): Promise<unknown> =>
+      container.start().catch((error: unknown) => {
+        isRefused = isEngineAnswer(error);
+        throw error;
+      });
     try {
-      await this.#unlessFailing(
-        this.#view.change((container) => container.start(), signal),
-        signal,
-      );
+      await this.#unlessFailing(this.#view.change(start, signal), signal);
     } catch (error) {
       if (!isSwarmError(error)) throw error;
       const message = `starting container failed: ${error.message}`;
-      throw new SwarmError(error.code, message, { cause: error, details: error.details });
+      const details = { ...error.details, ...(isRefused ? NEVER_RAN : {}) };
+      throw new SwarmError(error.code, message, { cause: error, details });
     }
   }
 

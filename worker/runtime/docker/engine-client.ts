@@ -81,6 +81,11 @@ export function fromEngine(error: unknown): SwarmError {
   return new SwarmError(code, message, { cause: error });
 }
 
+/** Whether an error of the engine's client is the engine's own answer. After any other, the request may have been carried out. */
+export function isEngineAnswer(error: unknown): boolean {
+  return ((error as EngineFailure).statusCode ?? 0) >= 400;
+}
+
 /** Whether the engine failed because it is short of resources, and may succeed in a moment. */
 export function isShortage(error: unknown): boolean {
   return isSwarmError(error, "internal") && SHORTAGE.test(error.message);
