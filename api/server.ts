@@ -4,6 +4,7 @@ import { cancelled } from "../lib/abort.ts";
 import type { Cancel } from "../lib/clock.ts";
 import { DASHBOARD_PATH } from "../lib/docker-api/extensions.ts";
 import { duplexPair } from "../lib/duplex-pair.ts";
+import { LEADERLESS_HEADER } from "../lib/docker-api/extensions.ts";
 import { SwarmError } from "../lib/errors.ts";
 import { AccessFile } from "./access/access-file.ts";
 import { Authorizer } from "./access/authorizer.ts";
@@ -279,7 +280,11 @@ export class ApiServer {
         "Docker-Experimental": "false",
       };
     }
-    return this.#closing ? { ...this.#headers, Connection: "close" } : this.#headers;
+    return {
+      ...this.#headers,
+      ...(this.#modules.node.localState().isLeaderless && { [LEADERLESS_HEADER]: "true" }),
+      ...(this.#closing && { Connection: "close" }),
+    };
   }
 
   async #run(

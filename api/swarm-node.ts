@@ -71,6 +71,10 @@ export interface LocalState {
   readonly controlAvailable: boolean;
   /** Why the state is `error` or `locked`, or why there is no leader; otherwise empty. */
   readonly error: string;
+  /** Whether this is a manager that knows no leader, so that its copy of the state may be outdated. @default false */
+  readonly isLeaderless?: boolean;
+  /** For how long the node has had no session with a leader. @default 0 */
+  readonly disconnectedMs?: number;
   readonly remoteManagers: readonly RemoteManager[];
   /** The certificates' organisation; empty when inactive or locked. */
   readonly clusterId: string;

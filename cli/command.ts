@@ -197,7 +197,18 @@ export function connectionFlags(command: Command): ConnectionFlags {
   };
 }
 
+/** The commands whose output is the swarm's state. */
+const READING_VERBS: ReadonlySet<string> = new Set(["ls", "ps", "inspect", "services", "why"]);
+
+const LEADERLESS_WARNING =
+  'WARNING: this manager has no leader, so what it shows may be outdated. "swarm doctor" tells more\n';
+
 /** Opens a client for the engine that the command line names. */
 export async function apiOf(command: Command, context: Context): Promise<Api> {
-  return context.connect(endpointOf(connectionFlags(command), context), context.signal);
+  let isDue = READING_VERBS.has(command.name());
+  const warn = (): void => {
+    if (isDue) context.err.write(LEADERLESS_WARNING);
+    isDue = false;
+  };
+  return context.connect(endpointOf(connectionFlags(command), context), context.signal, warn);
 }

@@ -55,8 +55,12 @@ export interface Context {
    * echoed.
    */
   readonly ask: (question: string, signal: AbortSignal, hidden?: boolean) => Promise<string>;
-  /** Opens a client. `signal` aborts its requests. */
-  readonly connect: (endpoint: Endpoint, signal: AbortSignal) => Promise<Api>;
+  /** Opens a client. `signal` aborts its requests. `onLeaderless` is called for each answer of a manager without a leader. */
+  readonly connect: (
+    endpoint: Endpoint,
+    signal: AbortSignal,
+    onLeaderless?: () => void,
+  ) => Promise<Api>;
   readonly daemon: DaemonStarter;
   /** Restores a decrypted backup in memory and returns a summary. Throws `invalid` when it cannot be restored. */
   readonly proveBackup: (

@@ -120,9 +120,9 @@ const context: Context = {
   readFile: (path) => readFile(path, interrupt.signal),
   openFile: openInput,
   ask,
-  connect: async (endpoint, signal) => {
+  connect: async (...args) => {
     const { openApi } = await import("../client/transport/open-api.ts");
-    return openApi(endpoint, signal);
+    return openApi(...args);
   },
   daemon: async (options, isUp, signal) => {
     const { daemonStarter, SWARMD } = await import("./daemon/start.ts");

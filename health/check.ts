@@ -34,5 +34,5 @@ export function aboutService(service: Service): Subject {
 
 /** A command, with the node to run it on. */
 export function on(facts: Facts, { ID, Name }: Subject, command: string): string {
-  return ID === facts.swarm.NodeID ? command : `on ${Name}: ${command}`;
+  return ID === facts.swarm.NodeID && !facts.isReadElsewhere ? command : `on ${Name}: ${command}`;
 }

@@ -22,6 +22,8 @@ export interface Facts {
   readonly volumes?: readonly NodeVolume[] | undefined;
   /** Undefined also for others than admins. */
   readonly receivers?: readonly Receiver[] | undefined;
+  /** Whether the findings are read away from this node, so that commands for it must name it too. @default false */
+  readonly isReadElsewhere?: boolean;
   /** Errors by what could not be read. */
   readonly failures: Readonly<Record<string, string>>;
 }

@@ -37,11 +37,28 @@ const MEMBERSHIPS: Readonly<Record<string, Omit<Finding, "Subject" | "Evidence">
 
 const aboutSelf = (facts: Facts): Subject => aboutNode(facts, facts.swarm.NodeID);
 
+/** A change of leader takes less. */
+const DISCONNECTED_NS_MIN = 10e9;
+
+function disconnected(facts: Facts, forNs: number): Finding {
+  return {
+    Code: "node-disconnected",
+    Level: "broken",
+    Subject: aboutSelf(facts),
+    Cause: "this node has no connection to a leader",
+    Evidence: `for ${Math.round(forNs / 1e9)} s. Its tasks keep running, but are not managed`,
+    Next: "on a manager: swarm doctor",
+  };
+}
+
 /** Checks that this node is a working member of its swarm. */
 export const membership: Check = (facts) => {
   const { LocalNodeState: state, Error: error = "" } = facts.swarm;
   // A manager that waits for its address has that finding.
   if (state === "pending" && facts.host?.LostAddresses?.length) return undefined;
+  const aloneNs = facts.host?.Disconnected ?? 0;
+  if (state === "active" && !facts.swarm.ControlAvailable && aloneNs >= DISCONNECTED_NS_MIN)
+    return { well: "", findings: [disconnected(facts, aloneNs)] };
   const found = MEMBERSHIPS[state];
   const Evidence = error || `its state is "${state}"`;
   return {
@@ -98,6 +115,8 @@ export const dockerEngine: Check = (facts) => {
   if (Version !== "") return { well: `engine ${Version}`, findings: [] };
   // In a swarm, the node's conditions say more.
   if (!Required || facts.host?.Conditions?.some(({ Type }) => Type === "Runtime")) return undefined;
+  // A notification waits for the condition, which tells an engine that is down from one that hangs.
+  if (facts.isReadElsewhere) return undefined;
   const finding: Finding = {
     Code: "engine-down",
     Level: "broken",

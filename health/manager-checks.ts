@@ -10,6 +10,8 @@ import { aboutNode, CLUSTER, on, SET_CLOCK, SHOW_LOG, type Check, type Checked }
 /** Number of log entries that a manager may lag behind: about a second's worth under load. */
 const LAG_ENTRIES_MAX = 1_000;
 
+const LIST_MANAGERS = "swarm node ls --filter role=manager";
+
 /** Whether a manager answers and can be reached over Raft. */
 function isUp({ Report, RaftReachable }: Manager): boolean {
   return Report !== undefined && RaftReachable;
@@ -24,7 +26,8 @@ function ofAnswering(what: string, managers: readonly Manager[]): string {
 /** Checks that a majority of the managers is up, and how many more may fail. */
 export const quorum: Check = ({ managers = [], swarm }) => {
   // A node that gets no report from itself cannot judge the others.
-  if (!managers.some(({ NodeID, Report }) => NodeID === swarm.NodeID && Report)) return undefined;
+  const own = managers.find(({ NodeID }) => NodeID === swarm.NodeID)?.Report;
+  if (!own) return undefined;
   const voters = managers.filter(({ Learner }) => !Learner);
   const total = voters.length;
   const up = voters.filter(isUp).length;
@@ -42,13 +45,21 @@ export const quorum: Check = ({ managers = [], swarm }) => {
     return found("quorum-lost", "broken", cause, "swarm recover --plan");
   }
   if (!isLed) return found("no-leader", "broken", "there is no leader at the moment", SHOW_LOG);
+  if (!own.LeaderID) {
+    const cause = "the other managers have a leader, but it does not reach this one";
+    return found("no-leader", "broken", cause, SHOW_LOG);
+  }
   if (spare < 0) {
     const cause = "there is a leader, but too few managers answer this node";
-    return found("quorum-at-risk", "warning", cause, "swarm node ls --filter role=manager");
+    return found("quorum-at-risk", "warning", cause, LIST_MANAGERS);
   }
   if (spare > 0 || total === 1) return { well, findings: [] };
   const cause = "one more manager failure loses quorum";
-  return found("quorum-at-risk", "warning", cause, "swarm join-token manager");
+  const next =
+    up < total
+      ? `repair or replace the missing managers: ${LIST_MANAGERS}`
+      : "swarm join-token manager";
+  return found("quorum-at-risk", "warning", cause, next);
 };
 
 function probeCommand(addr: string): string {

@@ -154,13 +154,16 @@ export class LocalNode implements SwarmNode {
   localState(): LocalState {
     const member = this.member;
     const saved = this.#saved;
-    const leaderless = member?.manager && member.manager.raft.status().leaderId === 0;
+    const isLeaderless = member?.manager?.raft.status().leaderId === 0;
     return {
       state: this.#membership.state,
       nodeId: saved?.nodeId ?? "",
       nodeAddr: saved?.advertise.host ?? "",
       controlAvailable: member?.manager !== undefined,
-      error: this.#membership.error || member?.trouble || (leaderless ? DOCKER_TEXTS.noLeader : ""),
+      error:
+        this.#membership.error || member?.trouble || (isLeaderless ? DOCKER_TEXTS.noLeader : ""),
+      isLeaderless,
+      disconnectedMs: member?.disconnectedMs ?? 0,
       remoteManagers: member?.managers ?? [],
       clusterId: saved?.clusterId ?? "",
     };

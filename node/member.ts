@@ -152,6 +152,11 @@ export class Member {
     return this.#keys.unlockKey;
   }
 
+  /** For how long the node's worker has had no session with a leader. */
+  get disconnectedMs(): number {
+    return this.#workerHalf.worker?.disconnectedMs ?? 0;
+  }
+
   /** Counters of the node's networks; undefined before the worker runs. */
   get networkCounts(): NodeNetworkCounts | undefined {
     return this.#workerHalf.worker?.networkCounts;

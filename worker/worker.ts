@@ -139,6 +139,8 @@ export class Worker {
   #volumesLeft: readonly VolumeAssignment[] = [];
   /** Errors in CDI specifications that were logged last. */
   #cdiTold = "";
+  /** Since when there has been no session, on the monotonic clock; undefined while there is one, and before the first attempt. */
+  #disconnectedAtMs: number | undefined;
 
   constructor(
     options: WorkerOptions,
@@ -162,6 +164,12 @@ export class Worker {
   /** Whether the leader has refused this machine because another one is the same node. */
   get isClone(): boolean {
     return this.#cloneMark.isSet;
+  }
+
+  /** For how long the worker has had no session with a leader. */
+  get disconnectedMs(): number {
+    const nowMs = this.#modules.clock.monotonic();
+    return nowMs - (this.#disconnectedAtMs ?? nowMs);
   }
 
   /** Counters of the node's networks; undefined if there are none. */
@@ -212,10 +220,12 @@ export class Worker {
     };
     const sessions = {
       onSession: (message: SessionMessage): void => {
+        this.#disconnectedAtMs = undefined;
         announcement.observe(message);
         this.#modules.onSession(message);
       },
       onSessionEnd: (): void => {
+        this.#disconnectedAtMs ??= this.#modules.clock.monotonic();
         announcement.sessionEnded();
         this.#modules.onSessionEnd?.();
       },

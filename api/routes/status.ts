@@ -38,6 +38,7 @@ async function host(request: ApiRequest): Promise<Reply> {
     LostAddresses: lost.map(lostAddressJson),
     AwaitedListeners: some(awaited.map(({ flag, address }) => ({ Flag: flag, Address: address }))),
     Move: move && { From: move.from, To: move.to, At: new Date(move.atMs).toISOString() },
+    Disconnected: some(Math.round(node.localState().disconnectedMs ?? 0) * NS_PER_MS),
     StateDir: node.hostFacts().stateDir,
     ReplacedStates: node.replacedStates(),
     MissingDataTools: await node.missingDataTools(),

@@ -11,7 +11,7 @@ import { adviceOn, portAdvice } from "./advice.ts";
 import { openDisplay } from "./display.ts";
 import { polls } from "../../client/progress/poll.ts";
 import { workOf } from "../work.ts";
-import { hasEnded, newestTasks, type Snapshot } from "../../client/progress/snapshot.ts";
+import { needsOtherSpecs, newestTasks, type Snapshot } from "../../client/progress/snapshot.ts";
 import { PROGRESS_START, stepProgress, type ProgressState } from "../../client/progress/step.ts";
 import { isUnplaced, type Trouble } from "../../client/progress/trouble.ts";
 
@@ -104,8 +104,7 @@ async function readSnapshot(api: Api, id: string): Promise<Snapshot> {
     }),
     api.request<Node[]>({ method: "GET", path: "/nodes" }),
   ]);
-  // Tasks of other specs matter only once a task has ended, which is rare.
-  const all = tasks.some(hasEnded) ? await tasksOf(api, id) : tasks;
+  const all = needsOtherSpecs(service, tasks) ? await tasksOf(api, id) : tasks;
   const active = nodes.filter((node) => node.Status.State !== "down");
   return {
     service,

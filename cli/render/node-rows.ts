@@ -7,6 +7,11 @@ import { byName } from "../../lib/by-name.ts";
 import { labelText } from "./labels.ts";
 import { OBJECT, type Listing, type Row } from "./listing.ts";
 
+/** The reasons of the node's conditions, each once; undefined if it has none. */
+function reasonsOf({ Status: { Conditions } }: Node): string | undefined {
+  return Conditions && [...new Set(Conditions.map(({ Reason }) => Reason))].join(",");
+}
+
 /** `node ls`. */
 export const NODE_LISTING: Listing<Node> = {
   table:
@@ -32,8 +37,7 @@ export const NODE_LISTING: Listing<Node> = {
     LABELS: ({ Spec }) => labelText(Spec.Labels),
     "SKEP VERSION": nodeVersion,
     CONDITIONS: (node) =>
-      node.Status.Conditions?.map(({ Reason }) => Reason).join(",") ??
-      (nodeVersion(node) !== "" && reportsConditions(node) ? "ok" : "unknown"),
+      reasonsOf(node) ?? (nodeVersion(node) !== "" && reportsConditions(node) ? "ok" : "unknown"),
   },
 };
 

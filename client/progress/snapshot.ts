@@ -99,3 +99,8 @@ export function isOfThisRun(task: Task, { service }: Snapshot): boolean {
 export function hasEnded({ Status: { State: state } }: Task): boolean {
   return stateRank(state) > stateRank("running");
 }
+
+/** Whether tasks of other specs matter besides `tasks`, which is rare: one has ended, or all are to end. */
+export function needsOtherSpecs({ Spec }: Service, tasks: readonly Task[]): boolean {
+  return Spec.Mode?.Replicated?.Replicas === 0 || tasks.some(hasEnded);
+}

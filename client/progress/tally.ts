@@ -4,6 +4,7 @@ import type { Task } from "../../lib/docker-api/types.ts";
 import { byName } from "../../lib/by-name.ts";
 import type { Failures } from "./failures.ts";
 import {
+  hasEnded,
   isOfThisRun,
   isOnActiveNode,
   stateRank,
@@ -18,7 +19,18 @@ export function tally(snapshot: Snapshot, failures: Failures): Tally {
   if (mode?.Global) return tallyGlobal(snapshot, failures);
   if (mode?.ReplicatedJob) return tallyJob(snapshot, failures, jobTotal(mode.ReplicatedJob));
   if (mode?.GlobalJob) return tallyJob(snapshot, failures, undefined);
-  return tallyReplicated(snapshot, failures, mode?.Replicated?.Replicas ?? 1);
+  const replicas = mode?.Replicated?.Replicas ?? 1;
+  return replicas === 0 ? tallyStops(snapshot) : tallyReplicated(snapshot, failures, replicas);
+}
+
+/** A service is scaled to 0 when its tasks have ended, because a script may go on to work on their data. */
+function tallyStops(snapshot: Snapshot): Tally {
+  const left = [...snapshot.newest.values(), ...snapshot.tasks].filter(
+    (task) => task.NodeID && !hasEnded(task) && isOnActiveNode(task, snapshot),
+  );
+  const nodes = new Set(left.map(({ NodeID = "" }) => snapshot.activeNodes.get(NodeID) ?? NodeID));
+  const lines = [...nodes].toSorted(byName).map((id) => ({ id, text: "stopping", step: 0 }));
+  return { done: 0, total: 0, isConverged: lines.length === 0, lines };
 }
 
 /** Shows one line per slot: for the task with the lowest desired state, and among equals the least advanced one. */

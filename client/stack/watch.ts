@@ -3,7 +3,7 @@ import type { Node, Task } from "../../lib/docker-api/types.ts";
 import { filtersQuery, type Api } from "../api.ts";
 import { tasksOf } from "../calls/tasks.ts";
 import { polls } from "../progress/poll.ts";
-import { hasEnded, newestTasks, type Snapshot } from "../progress/snapshot.ts";
+import { needsOtherSpecs, newestTasks, type Snapshot } from "../progress/snapshot.ts";
 import { PROGRESS_START, stepProgress, type ProgressState } from "../progress/step.ts";
 import { tally } from "../progress/tally.ts";
 import { isUnplaced, PLACEMENT_PATIENCE_MS, type Trouble } from "../progress/trouble.ts";
@@ -112,7 +112,7 @@ async function readSnapshots(
   const byService = tasksByService(tasks);
   const snapshots = services.map(async (service): Promise<readonly [string, Snapshot]> => {
     const own = byService.get(service.ID) ?? [];
-    const all = own.some(hasEnded) ? await tasksOf(api, service.ID) : own;
+    const all = needsOtherSpecs(service, own) ? await tasksOf(api, service.ID) : own;
     return [service.ID, { service, tasks: own, newest: newestTasks(all), activeNodes }];
   });
   return new Map(await Promise.all(snapshots));

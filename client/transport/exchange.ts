@@ -5,6 +5,7 @@ import { SwarmError } from "../../lib/errors.ts";
 import type { Certificates } from "./certificates.ts";
 import type { Endpoint } from "./endpoint.ts";
 import { refused, unreachable } from "./errors.ts";
+import { LEADERLESS_HEADER } from "../../lib/docker-api/extensions.ts";
 import type { Call, ApiStreams } from "../api.ts";
 
 /** Limit for the part of an error response that is read. */
@@ -21,6 +22,8 @@ export interface Target {
   readonly connect?: () => Duplex;
   /** Keeps the connections of `connect` for further requests. @default each is used once */
   readonly agent?: http.Agent;
+  /** Called when a manager that knows no leader answers a request. */
+  readonly onLeaderless?: (() => void) | undefined;
 }
 
 /** The engine's response: a body to read, or the connection itself when the request was an upgrade. */
@@ -100,7 +103,9 @@ async function exchange(
     request.on("error", (error) => fail(unreachable(endpoint, error)));
     request.once("response", (response) => {
       const status = response.statusCode ?? 0;
-      if (status >= 200 && status < 300) return resolve({ kind: "response", body: response });
+      const isSuccess = status >= 200 && status < 300;
+      if (isSuccess && LEADERLESS_HEADER.toLowerCase() in response.headers) target.onLeaderless?.();
+      if (isSuccess) return resolve({ kind: "response", body: response });
       textOf(response, ERROR_BYTES_MAX).then((text) => fail(refused(status, text)), fail);
     });
     request.once("upgrade", (_response, socket, head) => {

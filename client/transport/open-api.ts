@@ -8,8 +8,12 @@ import { streamsOf, textOf, type Target } from "./exchange.ts";
 import { explained } from "./explain.ts";
 
 /** Opens a client for the engine at `endpoint` without sending anything. `signal` aborts its requests. */
-export async function openApi(endpoint: Endpoint, signal: AbortSignal): Promise<Api> {
-  const target = { endpoint, certificates: await readCertificates(endpoint) };
+export async function openApi(
+  endpoint: Endpoint,
+  signal: AbortSignal,
+  onLeaderless?: () => void,
+): Promise<Api> {
+  const target = { endpoint, certificates: await readCertificates(endpoint), onLeaderless };
   if (endpoint.kind !== "ssh") return apiOver(target, signal);
   // Loaded on demand.
   const [{ dialing }, { sshCommand }] = await Promise.all([

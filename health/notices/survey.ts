@@ -121,7 +121,7 @@ function checkedIn(facts: Facts, findings: readonly Finding[]): Survey["isChecke
 
 /** The survey of the leader. */
 export function leaderSurvey(facts: Facts): Survey {
-  const all = diagnose(facts).Findings;
+  const all = diagnose({ ...facts, isReadElsewhere: true }).Findings;
   return {
     findings: all.filter(isReported),
     patienceMs: patienceIn(facts),

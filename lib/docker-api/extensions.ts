@@ -12,3 +12,6 @@ export const SLOTS_SHOWN_MAX = 100;
 
 /** The engine label in which a node reports its version. Releases before 0.3.0 do not set it. */
 export const VERSION_LABEL = "skep.version";
+
+/** A header of every reply of a manager that knows no leader. Its copy of the state may be outdated. */
+export const LEADERLESS_HEADER = "Skep-Leaderless";

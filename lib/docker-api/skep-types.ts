@@ -227,6 +227,8 @@ export interface Host {
   readonly AwaitedListeners?: readonly { readonly Flag: string; readonly Address: string }[];
   /** The last change of this manager's advertised address, `host:port` each. */
   readonly Move?: { readonly From: string; readonly To: string; readonly At: string };
+  /** For how many nanoseconds the node has had no session with a leader; absent while it has one. */
+  readonly Disconnected?: number;
   readonly Disk: Disk;
   /** Absent outside a swarm, and from 0.3.0. */
   readonly Conditions?: readonly NodeCondition[];

@@ -55,6 +55,16 @@ describe("progress of a service", () => {
     assert.equal(done.view.verify, "verify: Service web converged");
   });
 
+  it("is scaled to 0 only when its last task has ended", () => {
+    const after = (state: string) => {
+      const first = stepProgress(PROGRESS_START, snapshot(0, [state]), 0);
+      const { outcome, view } = stepProgress(first.state, snapshot(0, [state]), 60_000);
+      return [outcome.kind, view.lines.map(({ id, text }) => `${id}: ${text}`)];
+    };
+    assert.deepEqual(after("running"), ["waiting", ["one: stopping"]]);
+    assert.deepEqual(after("shutdown"), ["converged", []]);
+  });
+
   it("starts the period anew when a task leaves running", () => {
     const all = stepProgress(PROGRESS_START, snapshot(1, ["running"]), 0);
     const lost = stepProgress(all.state, snapshot(1, ["failed"]), 100);

@@ -124,7 +124,10 @@ describe("the checks of nodes and managers", () => {
 
   it("count the managers that may still fail", () => {
     const one = found({ managers: [manager("m1"), manager("m2"), silent("m3")] });
-    assert.deepEqual(one.steps, ["warning: swarm join-token manager", "warning: nc -vz m3 2377"]);
+    assert.deepEqual(one.steps, [
+      "warning: repair or replace the missing managers: swarm node ls --filter role=manager",
+      "warning: nc -vz m3 2377",
+    ]);
     const lone = { managers: [manager("m1")] };
     assert.deepEqual(found(lone).steps, []);
     const unled = { LeaderID: undefined };
@@ -133,6 +136,18 @@ describe("the checks of nodes and managers", () => {
     assert.match(lost.steps[0] ?? "", /^broken/);
     const voting = found({ managers: ["m1", "m2", "m3"].map((name) => manager(name, unled)) });
     assert.deepEqual(voting.steps, ["broken: journalctl --unit swarmd --lines 50"]);
+  });
+
+  it("tell a manager and a worker that the leader does not reach", () => {
+    const managers = [manager("m1", { LeaderID: undefined }), manager("m2"), manager("m3")];
+    assert.match(found({ managers }).text, /^the other managers have a leader, but it does not/);
+    const worker = (Disconnected: number) =>
+      diagnose({
+        ...WELL,
+        swarm: { ...WELL.swarm, ControlAvailable: false },
+        host: { ...WELL.host!, Disconnected },
+      }).Findings.map(({ Code }) => Code);
+    assert.deepEqual([worker(3e9), worker(11e9)], [[], ["node-disconnected"]]);
   });
 
   it("tell a manager that lags, has another version, or is reached at one port only", () => {

@@ -94,6 +94,11 @@ describe("notifications of real managers", function () {
     const others = cluster.nodes.filter((node) => node !== leader);
     for (const node of others) await node.stop("SIGTERM");
     await receives("new quorum-lost");
+    const listed = await leader.swarm("service", "ls");
+    assert.match(
+      listed.err,
+      /^WARNING: this manager has no leader, so what it shows may be outdated/,
+    );
     for (const node of others) node.start();
     await receives("resolved quorum-lost");
   });

@@ -8,7 +8,8 @@ export function storageError(what: string, directory: string, cause: unknown): S
     ? new SwarmError(
         "exhausted",
         `${what} ${directory} failed because the disk is full: free some space and start swarmd again. ` +
-          'If a task has filled it, "docker system df -v" names its container, and "docker rm -f CONTAINER" removes it',
+          'If a task has filled it, "docker system df -v" names its container, and "docker rm -f CONTAINER" removes it. ' +
+          'If "df -i" shows that no inodes are left, remove files',
         { cause },
       )
     : new SwarmError(

@@ -13,6 +13,7 @@ import {
   TaskState,
   VolumePolicy,
   type Task,
+  type TaskStatus,
 } from "../../../proto/generated.ts";
 import { RecordCluster, type Wanted } from "./record-cluster.ts";
 

@@ -142,5 +142,9 @@ describe("a task whose program is not at fault", () => {
     assert.equal(end(TaskState.RUNNING, TaskState.RUNNING), TaskState.SHUTDOWN);
     assert.equal(end(TaskState.COMPLETE, TaskState.PREPARING), TaskState.SHUTDOWN);
     assert.equal(end(TaskState.COMPLETE, TaskState.RUNNING), TaskState.FAILED);
+    const job = make("Task", { spec, desiredState: TaskState.COMPLETE });
+    assert.equal(asEndOf(job, TaskState.STARTING, to).state, TaskState.FAILED);
+    const refused = { ...to, neverRan: true };
+    assert.equal(asEndOf(job, TaskState.STARTING, refused).state, TaskState.SHUTDOWN);
   });
 });
