@@ -1,7 +1,13 @@
 import { NS_PER_MS } from "../../lib/units.ts";
 import { versionAfterFirst } from "../../lib/version.ts";
 import { X509Certificate } from "node:crypto";
-import { NodeState, type Certificate, type DiskReport, type Node } from "../../proto/generated.ts";
+import {
+  Departure,
+  NodeState,
+  type Certificate,
+  type DiskReport,
+  type Node,
+} from "../../proto/generated.ts";
 import type { ApiRequest } from "../api-request.ts";
 import { bodyOf, glanceLocal } from "../local/ask-local.ts";
 import { askInDockerSwarm } from "../local/docker-swarm.ts";
@@ -116,7 +122,10 @@ function validityJson(certificate: Certificate | null): Json {
 
 /** For each node, the time of its last change of state and the validity of its certificate. */
 function timesJson({ id, status, certificate, description }: Node): Json {
-  const isAnnounced = status?.state === NodeState.DISCONNECTED && Boolean(description?.departure);
+  // A machine that shuts down counts as down at once, also for a reboot.
+  const isOff = status?.state === NodeState.DOWN && description?.departure === Departure.SHUTDOWN;
+  const isAnnounced =
+    isOff || (status?.state === NodeState.DISCONNECTED && Boolean(description?.departure));
   return {
     ID: id,
     StateSince: timeText(status?.sinceMs ?? 0),

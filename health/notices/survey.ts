@@ -11,7 +11,7 @@ const PATIENCE_MS = 30_000;
 /** For tasks that may just be starting. */
 const STARTING_MS = 3 * 60_000;
 
-/** For a node that has announced its absence. Its grace period usually ends this earlier. */
+/** For a node that has announced its absence. */
 const ANNOUNCED_MS = 5 * 60_000;
 
 /** For a service without a running task during its update. */

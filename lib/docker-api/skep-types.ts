@@ -291,7 +291,7 @@ export interface NodeTimes {
   readonly StateSince: string;
   /** Its tasks are not replaced yet, because many nodes are silent at once. */
   readonly Held?: boolean;
-  /** It has announced a restart of swarmd or a shutdown, and is still expected back. */
+  /** It has announced a shutdown, or a restart of swarmd that is still within its grace period. */
   readonly Announced?: boolean;
   readonly Certificate: { readonly NotBefore?: string; readonly NotAfter?: string };
 }

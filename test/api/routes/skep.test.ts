@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { TaskState } from "../../../proto/generated.ts";
+import { Departure, NodeState, TaskState } from "../../../proto/generated.ts";
 import { make } from "../../../proto/codec.ts";
 import { createTestCa } from "../../fakes/certificates.ts";
 import type { Json } from "../../fakes/docker-api.ts";
@@ -98,6 +98,22 @@ describe("/skep/v1", () => {
     assert.deepEqual((await rig.get("/skep/v1/nodes/times")).json(), [
       { ID: "n1", StateSince: "0001-01-01T00:00:00Z", Certificate: {} },
     ]);
+  });
+
+  it("says that a node which is down has announced its shutdown, but not a restart", async () => {
+    const status = make("NodeStatus", { state: NodeState.DOWN });
+    for (const [id, departure] of [
+      ["off", Departure.SHUTDOWN],
+      ["late", Departure.RESTART],
+    ] as const) {
+      const description = make("NodeDescription", { departure });
+      await harness.put("node", { ...sizedNode(id, 2, 4), status, description });
+    }
+    const times = (await rig.get("/skep/v1/nodes/times")).json() as readonly Json[];
+    assert.deepEqual(
+      times.filter((one) => one["Announced"]).map((one) => one["ID"]),
+      ["off"],
+    );
   });
 
   it("plans a recovery, and begins it with the manager that has the most", async () => {

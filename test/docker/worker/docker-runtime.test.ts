@@ -16,7 +16,7 @@ import {
   type ContainerSpec,
   type Task,
 } from "../../../proto/generated.ts";
-import { interruptionOf } from "../../../worker/runtime/interruption.ts";
+import { interruptionOf, saysNeverRan } from "../../../worker/runtime/interruption.ts";
 import { openRuntime } from "../../../worker/runtime/open-runtime.ts";
 import type {
   LogLine,
@@ -430,6 +430,13 @@ describe("docker runtime", function () {
   it("does not start without the source of a bind", async () => {
     const mounts = [make("Mount", { type: MountType.BIND, source: `${dir}/no`, target: "/x" })];
     await assert.rejects(run("true", { mounts }), /bind source path does not exist/);
+  });
+
+  it("knows that a program has not run if the engine refuses to start it", async () => {
+    await assert.rejects(
+      run("true", { user: "nobody-has-this-name" }),
+      (error) => /starting container failed/.test(String(error)) && saysNeverRan(error),
+    );
   });
 
   it("survives a restart of the engine", async () => {

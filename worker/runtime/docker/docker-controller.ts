@@ -541,7 +541,9 @@ export class DockerController implements TaskController {
     const { mounts } = placeApiSocket(container, this.#scope, this.#modules.apiSocket);
     for (const path of bindSources(toMounts(mounts, [], this.#scope))) {
       if (!existsSync(path))
-        throw new SwarmError("invalid", `bind source path does not exist: ${path}`);
+        throw new SwarmError("invalid", `bind source path does not exist: ${path}`, {
+          details: NEVER_RAN,
+        });
     }
   }
 
