@@ -8,8 +8,10 @@ import { labelText } from "./labels.ts";
 import { OBJECT, type Listing, type Row } from "./listing.ts";
 
 /** The reasons of the node's conditions, each once; undefined if it has none. */
-function reasonsOf({ Status: { Conditions } }: Node): string | undefined {
-  return Conditions && [...new Set(Conditions.map(({ Reason }) => Reason))].join(",");
+function reasonsOf({ Status: { Conditions = [], UnreachableFrom } }: Node): string | undefined {
+  const reasons = new Set(Conditions.map(({ Reason }) => Reason));
+  if (UnreachableFrom) reasons.add("node-unreachable");
+  return [...reasons].join(",") || undefined;
 }
 
 /** `node ls`. */

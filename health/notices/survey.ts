@@ -1,7 +1,7 @@
 /** What one examination means for notifications. */
 import type { Finding } from "../../lib/docker-api/skep-types.ts";
 import { ruleOf } from "../../lib/node-conditions.ts";
-import { CLUSTER, SHOW_LOG } from "../check.ts";
+import { aboutNode, CLUSTER, SHOW_LOG } from "../check.ts";
 import { diagnose } from "../diagnose.ts";
 import type { Facts } from "../facts.ts";
 
@@ -62,7 +62,13 @@ export function failedSurvey(Evidence: string): Survey {
 
 /** The survey of a manager that knows no leader. Its copy of everything else may be outdated. */
 export function leaderlessSurvey(facts: Facts): Survey {
-  const findings = diagnose(facts).Findings.filter(({ Code }) => LEADERLESS.has(Code));
+  const { Name } = aboutNode(facts, facts.swarm.NodeID);
+  const findings = diagnose(facts)
+    .Findings.filter(({ Code }) => LEADERLESS.has(Code))
+    .map((one) => ({
+      ...one,
+      Evidence: `${one.Evidence}, as seen from manager ${Name}, which may only be cut off`,
+    }));
   return { findings, patienceMs: () => PATIENCE_MS, isChecked: () => false };
 }
 

@@ -36,6 +36,7 @@ import { withMode } from "./services.ts";
 import { currentNodes } from "../scheduler/current-nodes.ts";
 import { conditionsOf, makesLastChoice } from "../../model/conditions.ts";
 import { scaledSpec } from "../../model/scale.ts";
+import { unreachableNodes } from "../../model/unreachable-nodes.ts";
 import { dirtyTest } from "../../model/up-to-date.ts";
 import { checkService } from "./validate/service.ts";
 import { stateOf } from "../../model/task-state.ts";
@@ -45,7 +46,10 @@ import { dataOn, dataRulesOf } from "./volume-forecast.ts";
 import { clusterMounts } from "../../model/workload.ts";
 import { checkImported } from "./validate/imported.ts";
 
-function verdictOf(task: Task, { info, lacks }: Verdict): NodeVerdict {
+function verdictOf(task: Task, { info, lacks }: Verdict, isCutOff: boolean): NodeVerdict {
+  const reasons = conditionsOf(info.node)
+    .filter(makesLastChoice)
+    .map(({ reason }) => reason);
   return make("NodeVerdict", {
     nodeId: info.id,
     hostname: nameOf(info),
@@ -54,9 +58,7 @@ function verdictOf(task: Task, { info, lacks }: Verdict): NodeVerdict {
     ),
     serviceTasks: info.countOf(task.serviceId),
     tasks: info.total,
-    lastChoice: conditionsOf(info.node)
-      .filter(makesLastChoice)
-      .map(({ reason }) => reason),
+    lastChoice: isCutOff ? [...reasons, "node-unreachable"] : reasons,
   });
 }
 
@@ -102,6 +104,7 @@ async function explainTask(
     if (pace.isOver(true)) await pace.pause();
     call.signal.throwIfAborted();
   }
+  const cutOff = unreachableNodes(store.view.node.all());
   return make("ExplainTaskResponse", {
     taskId: task.id,
     nodeId: task.nodeId,
@@ -109,7 +112,7 @@ async function explainTask(
     message: task.status?.message ?? "",
     err: task.status?.err ?? "",
     waitsFor: waitText(task, store.view.node.get(task.nodeId)),
-    nodes: verdicts.map((verdict) => verdictOf(task, verdict)),
+    nodes: verdicts.map((verdict) => verdictOf(task, verdict, cutOff.has(verdict.info.id))),
     smallestChange: smallestChange(verdicts) ?? "",
     portTroubles: portTroubles(task, nodes),
   });

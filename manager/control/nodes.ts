@@ -17,7 +17,11 @@ import { checkVersion, readView, type ControlModules } from "./context.ts";
 import { listObjects } from "./list.ts";
 import { keepsQuorum, memberOf, withManagerStatus } from "./manager-status.ts";
 import { removeNode } from "./node-removal.ts";
-import { translationText, unreachableNodes, unreachableText } from "./unreachable-nodes.ts";
+import {
+  translationText,
+  unreachableNodes,
+  unreachableText,
+} from "../../model/unreachable-nodes.ts";
 import { forbidden } from "./validate/check.ts";
 import { checkNode } from "./validate/node.ts";
 

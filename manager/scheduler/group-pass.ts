@@ -1,5 +1,6 @@
 import type { Random } from "../../lib/random.ts";
 import { isLastChoice } from "../../model/conditions.ts";
+import { unreachableNodes } from "../../model/unreachable-nodes.ts";
 import { reservationOf } from "../../model/reservation.ts";
 import { PlacementStrategy, type Task } from "../../proto/generated.ts";
 import { withAffinities } from "./affinities.ts";
@@ -13,6 +14,14 @@ import { strategyOf } from "./strategies/index.ts";
 import type { Picker } from "./strategies/strategy.ts";
 import { clusterMounts } from "../../model/workload.ts";
 import { type Placement } from "./node-set.ts";
+
+/** The nodes that others do not reach over overlays. Usually no node reports any, which is quick to see. */
+function cutOffAmong(nodes: NodeSet): ReadonlyMap<string, unknown> {
+  for (const { node } of nodes.all())
+    if (node.description?.networking?.silentPeers.length)
+      return unreachableNodes(Array.from(nodes.all(), (info) => info.node));
+  return new Map();
+}
 
 export interface PlaceOptions {
   /** Strategy of services that do not name one. */
@@ -91,8 +100,11 @@ export class GroupPass {
   #open(): Picker {
     const fitting: NodeInfo[] = [];
     const spare: NodeInfo[] = [];
-    for (const info of this.#nodes.all())
-      if (this.pipeline.fits(info)) (isLastChoice(info.node) ? spare : fitting).push(info);
+    const cutOff = cutOffAmong(this.#nodes);
+    for (const info of this.#nodes.all()) {
+      const isSpare = isLastChoice(info.node) || cutOff.has(info.id);
+      if (this.pipeline.fits(info)) (isSpare ? spare : fitting).push(info);
+    }
     const first = this.#pickerOf(fitting);
     return spare.length === 0 ? first : inTurn(first, this.#pickerOf(spare));
   }

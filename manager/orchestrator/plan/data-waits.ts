@@ -1,8 +1,9 @@
-import { refusingConditions } from "../../../model/conditions.ts";
+import { conditionsOf, refusingConditions } from "../../../model/conditions.ts";
 import { graceOf, gracesOf } from "../../../model/graces.ts";
-import { createdAt, stateOf, stateSince } from "../../../model/task-state.ts";
+import { createdAt, isStandIn, stateOf, stateSince } from "../../../model/task-state.ts";
 import { staysWithData, waitsFor } from "../../../model/volume-binding.ts";
 import {
+  NodeAvailability,
   NodeState,
   TaskState,
   VolumeWait,
@@ -49,11 +50,35 @@ export function endDataWait(ctx: ServiceContext, slot: Slot, draft: Draft): void
   replace(true);
 }
 
+/**
+ * Replaces a task that was to start without its data, and is still held back, if the node with the data has changed since
+ * and can take it again.
+ */
+export function returnToData(ctx: ServiceContext, slot: Slot, draft: Draft): void {
+  const task = slot.wanted.find(
+    (one) => one.desiredState === TaskState.READY && one.origin?.leftVolumes && !isStandIn(one),
+  );
+  const host = ctx.node(task?.origin?.leftVolumes?.nodeId ?? "");
+  if (!task || !host || task.volumeNodeId !== "" || task.nodeId === host.id) return;
+  if (!isSchedulable(host) || refusingConditions(host, task.spec).length > 0) return;
+  if ((host.meta?.updatedAtMs ?? 0) <= createdAt(task, ctx.now)) return;
+  const successor = { slot: slot.slot, mayLeave: false, isRestart: true };
+  if (bindingOf(ctx, historyOf(ctx, slot), successor).volumeNodeId !== host.id) return;
+  draft.end(slot, task, TaskState.REMOVE);
+  placeTask(ctx, slot, draft, task.origin);
+}
+
+function isSchedulable({ status, spec }: Node): boolean {
+  return status?.state === NodeState.READY && spec?.availability === NodeAvailability.ACTIVE;
+}
+
 /** When the task will have been refused by the node for long enough, or else when to look again. */
 function refusedUntil(ctx: ServiceContext, slot: Slot, task: Task, host: Node): number {
   const { status } = host;
   const isRefused = stateOf(task) === TaskState.PENDING && task.status?.err !== "";
-  const mayOpen = task.blockedByPredecessor || isOccupied(ctx, slot);
+  // The containers of an engine that hangs still run, and one of a removed service may be writing to the data.
+  const isHung = conditionsOf(host).some(({ reason }) => reason === "engine-hung");
+  const mayOpen = task.blockedByPredecessor || isOccupied(ctx, slot) || isHung;
   if (status?.state !== NodeState.READY || !isRefused || mayOpen)
     return ctx.now + DATA_NODE_WAIT_MS;
   const changes = [createdAt(task, ctx.now), status.sinceMs, ...slot.past.map(stateSince)];

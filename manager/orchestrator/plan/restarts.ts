@@ -9,7 +9,7 @@ import {
   stateOf,
 } from "../../../model/task-state.ts";
 import { TaskState, type Task, type TaskOrigin } from "../../../proto/generated.ts";
-import { endDataWait } from "./data-waits.ts";
+import { endDataWait, returnToData } from "./data-waits.ts";
 import type { Draft } from "./draft.ts";
 import { replaceableAt } from "./interruptions.ts";
 import { mayRestart, mayStartAt, originAfterFailure, originAfterMove } from "./restart-policy.ts";
@@ -36,6 +36,7 @@ export function planRestarts(ctx: ServiceContext, slots: Iterable<Slot>, draft: 
     if (slot.wanted.some((task) => mustBeReplaced(ctx, slot, task))) replace(ctx, slot, draft);
     beginStandIn(ctx, slot, draft, originAfter);
     endDataWait(ctx, slot, draft);
+    returnToData(ctx, slot, draft);
   }
 }
 

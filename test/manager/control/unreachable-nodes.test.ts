@@ -3,7 +3,7 @@ import {
   translationText,
   unreachableNodes,
   unreachableText,
-} from "../../../manager/control/unreachable-nodes.ts";
+} from "../../../model/unreachable-nodes.ts";
 import { make } from "../../../proto/codec.ts";
 import { NodeState, type Node } from "../../../proto/generated.ts";
 

@@ -5,7 +5,7 @@ import { dataOn, dataRulesOf } from "../../../manager/control/volume-forecast.ts
 import { handOver } from "../../../manager/data/records/handover.ts";
 import { withVolumesOf } from "../../../manager/data/run-volumes.ts";
 import { workloadOf } from "../../../model/workload.ts";
-import { hasEnded } from "../../../model/task-state.ts";
+import { hasEnded, isWanted } from "../../../model/task-state.ts";
 import { make } from "../../../proto/codec.ts";
 import {
   NodeAvailability,
@@ -207,6 +207,49 @@ describe("the records of local volumes", () => {
       await cluster.choose("node2");
       assert.deepEqual(cluster.places("db"), ["node2"]);
       assert.deepEqual(findings(), []);
+    });
+  });
+
+  describe("keep a replica with its data while the engine there hangs", () => {
+    const hang = (isHung: boolean) =>
+      cluster.harness.changeNode("node3", (node) => {
+        const hung = make("NodeCondition", { type: "Runtime", reason: "engine-hung" });
+        return { ...node, description: { ...node.description!, conditions: isHung ? [hung] : [] } };
+      });
+
+    it("if a drain is undone before the successor has started", async () => {
+      await cluster.harness.stop();
+      cluster = await RecordCluster.open({ fate: () => ({ stopMs: 100_000 }) });
+      await createOn("node3", "db");
+      await hang(true);
+      await cluster.harness.newImage(cluster.service("db").id, "other");
+      await cluster.settle();
+      await cluster.harness.setAvailability("node3", NodeAvailability.DRAIN);
+      await cluster.settle(35_000);
+      const waiting = [...cluster.harness.store.view.task.all()].filter(isWanted);
+      assert.deepEqual(
+        waiting.map(({ origin }) => origin?.leftVolumes?.nodeId),
+        ["node3"],
+      );
+      await only(...NODES);
+      await hang(false);
+      await cluster.settle(120_000);
+      assert.deepEqual(
+        [cluster.places("db"), cluster.copies()],
+        [["node3"], ["data node3 current db.1"]],
+      );
+    });
+
+    it("if its service is removed and created again", async () => {
+      await createOn("node3", "db");
+      await hang(true);
+      await cluster.remove("db");
+      await cluster.create("db");
+      await cluster.settle(600_000);
+      assert.deepEqual(cluster.copies(), ["data node3 current db.1"]);
+      await hang(false);
+      await cluster.settle();
+      assert.deepEqual(cluster.places("db"), ["node3"]);
     });
   });
 

@@ -170,6 +170,23 @@ describe("tasks of unhealthy nodes", () => {
     assert.deepEqual(places(), ["node2"]);
   });
 
+  it("are placed on a node that others cannot reach only if no other node can take them", async () => {
+    await open(0, { task: taskWith({ placement: make("Placement", { maxReplicas: 2 }) }) }, 3);
+    const silentPeers = ["node2", "node3"].map((nodeId) => make("SilentPeer", { nodeId }));
+    const networking = make("NodeNetworking", { silentPeers });
+    await cluster.changeNode("node1", (node) => ({
+      ...node,
+      description: { ...node.description!, networking },
+    }));
+    await cluster.respec("app", (spec) => ({
+      ...spec,
+      mode: "replicated",
+      replicated: { replicas: 5 },
+    }));
+    await pass();
+    assert.deepEqual(places(), ["node1", "node2", "node2", "node3", "node3"]);
+  });
+
   it("are placed on a node under pressure only if no other node can take them", async () => {
     await open(0, { task: taskWith({ placement: make("Placement", { maxReplicas: 2 }) }) }, 3);
     await report("node1", "disk-pressure");

@@ -1,5 +1,5 @@
-import { hasLostUnderlay, underlayOf } from "../../model/overlay.ts";
-import { NodeState, type Node } from "../../proto/generated.ts";
+import { hasLostUnderlay, underlayOf } from "./overlay.ts";
+import { NodeState, type Node } from "../proto/generated.ts";
 
 /** Nodes that a message names; it counts the others. */
 const NAMED_MAX = 3;
