@@ -2009,7 +2009,7 @@ export interface ReceiverSpec {
   readonly heartbeat: boolean;
 }
 
-/** A finding of the doctor, as a receiver is told of it. */
+/** A finding of the doctor, as it is sent to a receiver. */
 export interface ReportedFinding {
   readonly code: string;
   readonly level: string;
