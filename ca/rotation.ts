@@ -1,3 +1,4 @@
+import type { KeyObject } from "node:crypto";
 import { SwarmError } from "../lib/errors.ts";
 import { IssuanceState, NodeState, type Node, type RootCa } from "../proto/generated.ts";
 import { rootCaOf } from "./bootstrap.ts";
@@ -87,6 +88,11 @@ function isSameRoot(left: string, right: string): boolean {
   return left !== "" && right !== "" && rootDigest(left).equals(rootDigest(right));
 }
 
+/** Comparing keys of different types leaves an error in OpenSSL's queue, which makes the next import of a key fail. */
+function isSameKey(left: KeyObject, right: KeyObject): boolean {
+  return left.asymmetricKeyType === right.asymmetricKeyType && left.equals(right);
+}
+
 function checkNext(next: SigningRoot, current: string, now: number): SigningRoot {
   const usable = parseSigningRoot(next);
   const [root] = parseRoots(usable.certificate);
@@ -94,7 +100,7 @@ function checkNext(next: SigningRoot, current: string, now: number): SigningRoot
   if (root && Date.parse(root.validTo) - now < REMAINING_MIN_MS) {
     throw new SwarmError("invalid", `the new CA certificate ends within a year: ${root.validTo}`);
   }
-  if (root && present && root.publicKey.equals(present.publicKey)) {
+  if (root && present && isSameKey(root.publicKey, present.publicKey)) {
     throw new SwarmError("invalid", "the new CA certificate has the same key as the current one");
   }
   return usable;

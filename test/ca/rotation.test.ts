@@ -1,10 +1,12 @@
 import assert from "node:assert/strict";
+import { webcrypto } from "node:crypto";
 import { parseIdentity, tlsInfoOf } from "../../ca/identity.ts";
 import { CertificateRenewal } from "../../ca/renew.ts";
 import { anonymousCall, connectCa } from "../../ca/request.ts";
 import { createRoot } from "../../ca/root.ts";
 import { beginRotation, finishRotation, markForRotation, planRotation } from "../../ca/rotation.ts";
 import { digestOfToken, isPinned } from "../../ca/tokens.ts";
+import { exportKey, x509 } from "../../ca/x509.ts";
 import { systemClock } from "../../lib/clock.ts";
 import { isSwarmError } from "../../lib/errors.ts";
 import { silentLog } from "../../lib/log.ts";
@@ -190,6 +192,22 @@ describe("root rotation", () => {
     }
     const keyless = beginRotation({ ...rootCa, caKey: "" }, good, MODULES);
     await assert.rejects(keyless, (error) => isSwarmError(error, "failed-precondition"));
+  });
+
+  it("begins with an RSA root in place of one with an elliptic curve", async () => {
+    const rsa = { modulusLength: 2048, publicExponent: Uint8Array.of(1, 0, 1) };
+    const signingAlgorithm = { name: "RSASSA-PKCS1-v1_5", hash: "SHA-256", ...rsa };
+    const keys = await webcrypto.subtle.generateKey(signingAlgorithm, true, ["sign", "verify"]);
+    const made = await x509.X509CertificateGenerator.createSelfSigned({
+      name: "CN=own",
+      keys,
+      signingAlgorithm,
+      notAfter: new Date(systemClock.now() + 10 * 31_536_000_000),
+      extensions: [new x509.BasicConstraintsExtension(true)],
+    });
+    const next = { certificate: made.toString(), key: await exportKey(keys.privateKey) };
+    const { rootRotation } = await beginRotation(rootCaOf(cluster), next, MODULES);
+    assert.equal(rootRotation?.caCert.trim(), next.certificate.trim());
   });
 
   it("is cancelled by asking for the present root", async () => {
