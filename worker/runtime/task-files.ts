@@ -1,6 +1,7 @@
 import { createHash } from "node:crypto";
 import {
   accessSync,
+  chmodSync,
   chownSync,
   constants,
   existsSync,
@@ -79,6 +80,9 @@ export function renderTaskFiles(request: TaskFileRequest, files: TaskFiles): rea
   });
 }
 
+/** Of a file's mode. No file of a task becomes setuid on the host. */
+const PERMISSION_BITS = 0o777;
+
 /** A memory-backed file system that every Linux has. */
 const MEMORY_DIR = "/dev/shm";
 
@@ -150,12 +154,15 @@ export class TaskFileDir {
       const root = kind === "secret" ? paths.secrets : paths.configs;
       const path = pathBelow(root, target.name);
       this.#makeDir(root, owner);
-      mkdirSync(dirname(path), { recursive: true, mode: 0o755 });
-      writeFileSync(path, data, { mode: target.mode || 0o444, flag: "wx" });
+      mkdirSync(dirname(path), { recursive: true });
+      // Modes are set afterwards, because the umask applies to those of new files.
+      for (let dir = dirname(path); dir !== root; dir = dirname(dir)) chmodSync(dir, 0o755);
+      writeFileSync(path, data, { mode: 0o600, flag: "wx" });
       if (process.getuid?.() === 0) {
         const { uid, gid } = resolveIdentity(`${target.uid || "0"}:${target.gid || "0"}`);
         chownSync(path, uid, gid);
       }
+      chmodSync(path, (target.mode || 0o444) & PERMISSION_BITS);
       return { file, path };
     });
   }
@@ -177,6 +184,7 @@ export class TaskFileDir {
     mkdirSync(this.#dir, { recursive: true, mode: 0o711 });
     if (statSync(this.#dir).uid !== process.getuid?.())
       throw new SwarmError("denied", `${this.#dir} belongs to another user: remove it`);
+    chmodSync(this.#dir, 0o711);
   }
 
   #makeDir(path: string, owner: Identity | null): void {
