@@ -1,3 +1,4 @@
+import { TASK_ID_LABEL } from "../../lib/docker-api/labels.ts";
 import type { ApiRequest } from "../api-request.ts";
 import { filterValues, withFilter } from "../filters.ts";
 import { passOn, requireLocal } from "../local/ask-local.ts";
@@ -6,8 +7,16 @@ import type { LocalReply } from "../local/passthrough.ts";
 import { rewriteJson } from "../local/rewrite-json.ts";
 import { param, type Reply, type Route } from "../route.ts";
 
+const IS_TASK_VALUES: ReadonlyMap<string, boolean> = new Map([
+  ["true", true],
+  ["1", true],
+  ["false", false],
+  ["0", false],
+]);
+
 /** The fields of a listed or inspected container that name networks. */
 interface LocalContainer {
+  readonly Labels?: Readonly<Record<string, string>> | null;
   readonly HostConfig?: { readonly NetworkMode?: string } | null;
   readonly NetworkSettings?: {
     readonly Networks?: Readonly<Record<string, { readonly NetworkID?: string } | null>> | null;
@@ -45,16 +54,26 @@ function changed<T>(reply: LocalReply, change: (body: T) => unknown): Reply {
   return { kind: "text", text, headers: { "Content-Type": "application/json" } };
 }
 
+/** The filter `is-task`, which the engine cannot apply because it knows no tasks. It refuses other values itself. */
+function readIsTask(query: URLSearchParams): boolean | undefined {
+  const values = filterValues(query, "is-task");
+  if (values.length !== 1) return undefined;
+  return IS_TASK_VALUES.get(values[0] ?? "");
+}
+
 async function list(request: ApiRequest): Promise<Reply> {
   const parts = await partsHere(request);
-  if (parts.length === 0) return { kind: "local" };
+  const isTask = readIsTask(request.query);
+  if (parts.length === 0 && isTask === undefined) return { kind: "local" };
   const asked = filterValues(request.query, "network");
   const names = asked.flatMap((ref) => partsOf(parts, ref)).map(({ localName }) => localName);
-  const query =
-    names.length > 0 ? withFilter(request.query, "network", [...asked, ...names]) : request.query;
+  const known = isTask === undefined ? request.query : withFilter(request.query, "is-task", []);
+  const query = names.length > 0 ? withFilter(known, "network", [...asked, ...names]) : known;
   const reply = await requireLocal(request, { method: "GET", path: "/containers/json" }, query);
   return changed(reply, (all: readonly LocalContainer[] | null) =>
-    (all ?? []).map((one) => onOverlays(one, parts)),
+    (all ?? [])
+      .filter(({ Labels }) => isTask === undefined || isTask === TASK_ID_LABEL in (Labels ?? {}))
+      .map((one) => onOverlays(one, parts)),
   );
 }
 

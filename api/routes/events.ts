@@ -42,7 +42,8 @@ const TIMER_MS_MAX = 2 ** 31 - 1;
 /** Parses seconds since the epoch into milliseconds; undefined when absent. Throws 400. */
 function readTime(query: URLSearchParams, key: string): number | undefined {
   const text = query.get(key) ?? "";
-  if (text === "" || text === "0") return undefined;
+  // As in Docker, `since=0` asks for all events that are kept.
+  if (text === "" || (text === "0" && key !== "since")) return undefined;
   if (!/^\d+(\.\d+)?$/.test(text)) throw badRequest(`invalid value for "${key}": "${text}"`);
   return Number(text) * 1000;
 }

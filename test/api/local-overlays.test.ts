@@ -51,6 +51,26 @@ describe("overlays beside the engine's networks for them", () => {
     assert.ok(lastSeen("/containers/json").endsWith(sent), lastSeen("/containers/json"));
   });
 
+  it("do not keep the filter is-task from telling tasks from other containers", async () => {
+    engine.replies["/containers/json"] = [
+      { Id: "plain", Labels: null },
+      { Id: "task", Labels: { "com.docker.swarm.task.id": "t1" } },
+    ];
+    for (const [value, Id] of [
+      ["true", "task"],
+      ["false", "plain"],
+    ] as const) {
+      const listed = await rig.get(
+        `/containers/json?${filtered({ "is-task": { [value]: true } })}`,
+      );
+      assert.deepEqual(
+        (listed.json() as { Id: string }[]).map((one) => one.Id),
+        [Id],
+      );
+      assert.doesNotMatch(lastSeen("/containers/json"), /is-task/);
+    }
+  });
+
   it("have them in an inspected container, whose large numbers stay as they are", async () => {
     const large = '{"Hard":9223372036854775807,"Env":["A=:12345678901234567890,"],';
     const text = (...args: Parameters<typeof container>): string =>

@@ -184,6 +184,7 @@ describe("/events", () => {
     const early = await seen(`since=${from}&until=${from + 5}`);
     assert.equal(early.length, 255);
     assert.equal(early[0], "n1");
+    assert.deepEqual(await seen(`since=0&until=${from + 5}`), early);
     assert.deepEqual(await seen(`since=${from + 5}&until=${from + 15}.5`), ["late"]);
     assert.deepEqual(await seen(`since=${from + 15}&until=${from + 20}`), []);
     const lines = linesOf(await rig.stream(`/events?since=${from + 5}`));
