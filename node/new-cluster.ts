@@ -33,6 +33,8 @@ export async function createCluster(
   assert(listen && advertise, "a new cluster has addresses");
   const nodeId = newId(random);
   checkCluster(request.spec);
+  if (request.spec.ca?.externalCas.length)
+    throw new SwarmError("unimplemented", "external certificate authorities are not supported");
   const clusterId = newId(random);
   const expiryMs =
     (request.spec.ca?.nodeCertExpiryNs ?? 0) / NS_PER_MS || DEFAULTS.certificateExpiryMs;

@@ -115,3 +115,19 @@ export function readSwarmSpec(json: JsonObject): ClusterSpec {
     volumePolicy,
   });
 }
+
+/** Clients send zeros for settings that the user has not given, except for the one that may be 0. */
+function isGiven([key, value]: readonly [string, unknown]): boolean {
+  if (key.toLowerCase() === "taskhistoryretentionlimit") return value !== null;
+  return Array.isArray(value) ? value.length > 0 : Boolean(value);
+}
+
+/** `current` with the settings that `given` names. Throws 400. */
+export function withGivenSettings(current: ClusterSpec | null, given: JsonObject): ClusterSpec {
+  const sections = Object.entries(swarmSpecJson(current)).map(([name, section]) => {
+    if (typeof section !== "object") return [name, section];
+    const named = Object.entries(given.object(name)?.raw ?? {}).filter(isGiven);
+    return [name, { ...section, ...Object.fromEntries(named) }];
+  });
+  return readSwarmSpec(JsonObject.parse(JSON.stringify(Object.fromEntries(sections))));
+}

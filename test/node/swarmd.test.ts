@@ -243,6 +243,39 @@ describe("swarmd, before it has resumed its membership", () => {
     }
   });
 
+  it("refuses an external CA, and applies the settings that are given with a forced new cluster", async () => {
+    const { swarmd, docker } = await started();
+    try {
+      const CAConfig = { ExternalCAs: [{ Protocol: "cfssl", URL: "https://ca.example" }] };
+      await assert.rejects(
+        docker.swarmInit({ ...AT_OWN_ADDRESS, Spec: { CAConfig } }),
+        /external certificate authorities are not supported/,
+      );
+      const first = { Labels: { a: "1" }, Dispatcher: { HeartbeatPeriod: 7e9 } };
+      await docker.swarmInit({ ...AT_OWN_ADDRESS, Spec: first });
+      const force = async (more: object) => {
+        await docker.swarmInit({ ...AT_OWN_ADDRESS, ForceNewCluster: true, ...more });
+        const { Spec } = await docker.swarmInspect();
+        const { Labels, Dispatcher, Orchestration, EncryptionConfig } = Spec;
+        return { Labels, ...Dispatcher, ...Orchestration, ...EncryptionConfig };
+      };
+      const Spec = {
+        Orchestration: { TaskHistoryRetentionLimit: 0 },
+        Dispatcher: { HeartbeatPeriod: 0 },
+      };
+      const expected = {
+        Labels: { a: "1" },
+        HeartbeatPeriod: 7e9,
+        TaskHistoryRetentionLimit: 0,
+        AutoLockManagers: true,
+      };
+      assert.deepEqual(await force({ AutoLockManagers: true, Spec }), expected);
+      assert.deepEqual(await force({ AutoLockManagers: false }), expected);
+    } finally {
+      await swarmd.stop();
+    }
+  });
+
   it("is inactive when it was never in a swarm", async () => {
     const { swarmd, docker } = await started();
     try {
