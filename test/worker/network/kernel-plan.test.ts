@@ -531,11 +531,15 @@ describe("what a node says of itself and its tasks", () => {
     assert.deepEqual(
       usedSubnets(routes, networks).map(({ subnet, user }) => `${subnet} ${user}`),
       [
-        "172.17.0.0/16 docker network bridge",
-        "192.168.0.0/24 eth0",
         "10.8.0.5/32 wg0",
         "172.16.0.0/12 eth1",
+        "172.17.0.0/16 docker network bridge",
+        "192.168.0.0/24 eth0",
       ],
+    );
+    assert.deepEqual(
+      usedSubnets(routes.toReversed(), networks.toReversed()),
+      usedSubnets(routes, networks),
     );
   });
 

@@ -54,7 +54,10 @@ export function usedSubnets(
     const isOwn = dev === HOST_END.device || isOldDevice(dev);
     if (isRange(subnet) && !isOwn && !users.has(subnet)) users.set(subnet, dev);
   }
-  return [...users].map(([subnet, user]) => make("UsedSubnet", { subnet, user }));
+  // The engine lists its networks in a random order, and each change of the node's description is a Raft write.
+  return [...users]
+    .toSorted(([a], [b]) => (a < b ? -1 : 1))
+    .map(([subnet, user]) => make("UsedSubnet", { subnet, user }));
 }
 
 /** Not a default route, nor the link-local addresses that every interface has. */
