@@ -6,9 +6,10 @@ import { linked } from "../lib/abort.ts";
 import type { Clock } from "../lib/clock.ts";
 import type { Health } from "../lib/docker-api/skep-types.ts";
 import type { Person } from "./access/person.ts";
+import { StackThreads, type StackJob } from "./stacks/stack-thread.ts";
 
 /** What errors call the connections to the node's own API. */
-const OWN_API = { kind: "unix", path: "", url: "this node" } as const;
+export const OWN_API = { kind: "unix", path: "", url: "this node" } as const;
 
 /**
  * This API as its own client, for work that consists of other requests. Each of them is authorized and recorded as one of
@@ -17,11 +18,13 @@ const OWN_API = { kind: "unix", path: "", url: "this node" } as const;
 export class Loopback {
   readonly #connect: (person: Person) => Duplex;
   readonly #clock: Clock;
+  readonly #stacks: StackThreads;
   #examiner: Examiner | undefined;
 
   constructor(connect: (person: Person) => Duplex, clock: Clock) {
     this.#connect = connect;
     this.#clock = clock;
+    this.#stacks = new StackThreads(clock);
   }
 
   /** A client with the rights of `person`. `signal` aborts its requests. */
@@ -29,6 +32,11 @@ export class Loopback {
     const { apiOver } = await import("../client/transport/open-api.ts");
     const connect = (): Duplex => this.#connect(person);
     return apiOver({ endpoint: OWN_API, certificates: undefined, connect }, signal);
+  }
+
+  /** Plans or deploys a stack with the rights of `person`, and returns the JSON of the reply. */
+  stack(job: StackJob, person: Person, signal: AbortSignal): Promise<Uint8Array> {
+    return this.#stacks.run(job, () => this.#connect(person), signal);
   }
 
   /** The findings that `person` may see. */

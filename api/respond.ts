@@ -67,7 +67,7 @@ export class Responder {
     }
   }
 
-  #text(status: number, text: string, headers?: Headers): void {
+  #text(status: number, text: string | Uint8Array, headers?: Headers): void {
     const all: Record<string, string | number> = { ...this.#headers(), ...headers };
     if (status !== 204) all["Content-Length"] = Buffer.byteLength(text);
     this.#response.writeHead(status, all);

@@ -16,7 +16,7 @@ export type Reply =
   | { readonly kind: "json"; readonly status: number; readonly value: unknown }
   | {
       readonly kind: "text";
-      readonly text: string;
+      readonly text: string | Uint8Array;
       readonly headers: Readonly<Record<string, string>>;
     }
   | { readonly kind: "empty"; readonly status: number }

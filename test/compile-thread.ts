@@ -1,10 +1,16 @@
-// Runs once before all tests: compiles the Raft thread. Loading it with tsx takes most of the time of starting a manager.
+// Runs once before all tests: compiles the threads of swarmd. Loading them with tsx would take most of the time of a test.
 import { mkdtemp, rm, symlink } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 
 const ROOT = join(import.meta.dirname, "..");
+
+/** The entry points, by the variables that tell their loaders where the compiled ones are. */
+const THREADS = {
+  SKEP_TEST_RAFT_THREAD: "raft/shell/thread/worker.ts",
+  SKEP_TEST_STACK_THREAD: "api/stacks/stack-entry.ts",
+};
 
 let dir = "";
 
@@ -13,10 +19,11 @@ export async function mochaGlobalSetup(): Promise<void> {
   const { build } = await import("esbuild");
   dir = await mkdtemp(join(tmpdir(), "skep-thread-"));
   await symlink(join(ROOT, "node_modules"), join(dir, "node_modules"));
-  const outfile = join(dir, "worker.mjs");
   await build({
-    entryPoints: [join(ROOT, "raft/shell/thread/worker.ts")],
-    outfile,
+    entryPoints: THREADS,
+    absWorkingDir: ROOT,
+    outdir: dir,
+    outExtension: { ".js": ".mjs" },
     bundle: true,
     packages: "external",
     platform: "node",
@@ -24,7 +31,8 @@ export async function mochaGlobalSetup(): Promise<void> {
     target: "node20",
     logLevel: "error",
   });
-  process.env["SKEP_TEST_RAFT_THREAD"] = pathToFileURL(outfile).href;
+  for (const name of Object.keys(THREADS))
+    process.env[name] = pathToFileURL(join(dir, `${name}.mjs`)).href;
 }
 
 /** Mocha's global teardown. */

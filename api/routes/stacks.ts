@@ -1,7 +1,7 @@
 import type { ApiRequest } from "../api-request.ts";
 import type { Reply, Route } from "../route.ts";
 
-/** Loaded on demand: the reader of Compose files would slow down every start. */
+/** Loaded on demand: the client library would slow down every start. */
 const later =
   (name: "files" | "plan" | "deploy" | "remove") =>
   async (request: ApiRequest): Promise<Reply> =>

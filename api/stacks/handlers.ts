@@ -1,67 +1,44 @@
-import { deployStack } from "../../client/stack/deploy.ts";
 import { readKeptFiles } from "../../client/stack/kept-files.ts";
-import { planStack } from "../../client/stack/plan.ts";
 import { removeStack } from "../../client/stack/remove.ts";
-import type { StackStep, StackWork } from "../../client/stack/steps.ts";
-import type { Stack } from "../../compose/load.ts";
-import { ProblemsError, problemText, type Problem } from "../../compose/problems.ts";
+import type { StackWork } from "../../client/stack/steps.ts";
 import { linked } from "../../lib/abort.ts";
-import type { FileProblem } from "../../lib/docker-api/skep-types.ts";
 import type { ApiRequest } from "../api-request.ts";
 import { looseFlag } from "../query.ts";
-import { nodeError } from "../request-error.ts";
 import { json, param, type Reply } from "../route.ts";
-import { readOptions, readStack } from "./read-stack.ts";
+import type { StackJob } from "./stack-thread.ts";
+import { withSteps } from "./with-steps.ts";
 
-/** Does work on a stack as the caller. The reply has its result, its steps and its warnings. */
+/** Does work on a stack as the caller. */
 async function run(request: ApiRequest, act: (work: StackWork) => Promise<object>): Promise<Reply> {
   request.control();
   // Node warns of many listeners on an ordinary signal.
   using link = linked(request.call.signal);
   const { signal } = link;
-  const Steps: StackStep[] = [];
-  const Warnings: string[] = [];
-  try {
-    const result = await act({
-      api: await request.loopback.apiAs(request.person, signal),
-      clock: request.modules.clock,
-      signal,
-      onStep: (step) => Steps.push(step),
-      onWarning: (text) => Warnings.push(text),
-    });
-    return json({ ...result, ...(Steps.length > 0 && { Steps }), Warnings });
-  } catch (error) {
-    throw nodeError(error);
-  }
+  const api = await request.loopback.apiAs(request.person, signal);
+  return json(await withSteps({ api, clock: request.modules.clock, signal }, act));
 }
 
-function stackOf(request: ApiRequest, { onWarning }: StackWork): Stack {
-  const stack = readStack(param(request, "name"), request.body);
-  for (const warning of stack.warnings) onWarning(problemText(warning));
-  return stack;
-}
-
-function problemJson({ at, message }: Problem): FileProblem {
-  return { File: at.file, Line: at.line, Column: at.column, Message: message };
+/** The same for work on the Compose files in the body, which is done in another thread. */
+async function runJob(request: ApiRequest, action: StackJob["action"]): Promise<Reply> {
+  request.control();
+  const job: StackJob = {
+    action,
+    name: param(request, "name"),
+    body: request.body.source,
+    wantsProblems: action === "plan" && looseFlag(request.query, "problems"),
+  };
+  const text = await request.loopback.stack(job, request.person, request.call.signal);
+  return { kind: "text", text, headers: { "Content-Type": "application/json" } };
 }
 
 /** What deploying the stack in the body would change. With `?problems=true`, errors in its files are the answer instead. */
 export function plan(request: ApiRequest): Promise<Reply> {
-  return run(request, async (work) => {
-    try {
-      return await planStack(work, stackOf(request, work), readOptions(request.body));
-    } catch (error) {
-      if (!(error instanceof ProblemsError) || !looseFlag(request.query, "problems")) throw error;
-      return { Problems: error.problems.map(problemJson) };
-    }
-  });
+  return runJob(request, "plan");
 }
 
 /** Deploys the stack in the body, and does not wait for its tasks. */
 export function deploy(request: ApiRequest): Promise<Reply> {
-  return run(request, async (work) => ({
-    Services: await deployStack(work, stackOf(request, work), readOptions(request.body)),
-  }));
+  return runJob(request, "deploy");
 }
 
 /** The Compose files that a stack was deployed from. */

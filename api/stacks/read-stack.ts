@@ -6,7 +6,7 @@ import { registryAt } from "../../lib/docker-api/image.ts";
 import type { JsonObject } from "../json-object.ts";
 import { badRequest } from "../request-error.ts";
 
-/** Size of the files that one request makes a manager read. It parses them without a pause. */
+/** Size of the files that one request makes a manager read. */
 const FILES_BYTES_MAX = 1 << 20;
 
 const RESOLVE_IMAGE = ["always", "changed", "never"] as const;

@@ -1,0 +1,22 @@
+import type { StackStep, StackWork } from "../../client/stack/steps.ts";
+import type { Work } from "../../client/work.ts";
+import { nodeError } from "../request-error.ts";
+
+/** Does work on a stack, and returns the reply: its result, its steps and its warnings. */
+export async function withSteps(
+  work: Pick<Work, "api" | "clock" | "signal">,
+  act: (work: StackWork) => Promise<object>,
+): Promise<object> {
+  const Steps: StackStep[] = [];
+  const Warnings: string[] = [];
+  try {
+    const result = await act({
+      ...work,
+      onStep: (step) => Steps.push(step),
+      onWarning: (text) => Warnings.push(text),
+    });
+    return { ...result, ...(Steps.length > 0 && { Steps }), Warnings };
+  } catch (error) {
+    throw nodeError(error);
+  }
+}
