@@ -539,6 +539,10 @@ export const descriptor = JSON.parse(`{
         "neverRan": {
          "type": "bool",
          "id": 291
+        },
+        "createdContainerId": {
+         "type": "string",
+         "id": 400
         }
        }
       },

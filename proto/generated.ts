@@ -612,6 +612,8 @@ export interface TaskStatus {
   readonly interruption: Interruption;
   /** The runtime has refused to start the task, so its program has not run. */
   readonly neverRan: boolean;
+  /** Of a starting task without `container`. That one counts as proof that the task may have written to its volumes. */
+  readonly createdContainerId: string;
 }
 
 export interface EngineDescription {

@@ -136,7 +136,7 @@ export function toLeftVolumesEvent({ object, oldObject }: WatchEvent): SwarmEven
   const left = leftVolumesOf(task);
   if (!left || stateOf(task) < TaskState.RUNNING || stateOf(oldObject.task) >= TaskState.RUNNING)
     return undefined;
-  if (!task.status?.container) return undefined;
+  if (!task.status?.container || task.status.neverRan) return undefined;
   const attributes = {
     name: task.serviceAnnotations?.name ?? "",
     task: taskName(task),

@@ -10,17 +10,22 @@ import { genericsJson } from "./resources.ts";
 import { taskSpecJson } from "./task-spec.ts";
 import { TASK_STATES } from "./task-states.ts";
 
+/** Docker has the container's id from the state `starting` on. */
+function containerJson({ state, container, createdContainerId }: TaskStatus): Json | undefined {
+  if (container)
+    return { ContainerID: container.containerId, PID: container.pid, ExitCode: container.exitCode };
+  if (state !== TaskState.STARTING || createdContainerId === "") return undefined;
+  return { ContainerID: createdContainerId, PID: 0, ExitCode: 0 };
+}
+
 function statusJson(status: TaskStatus | null): Json {
   if (!status) return { Timestamp: timeText(0), State: "new", PortStatus: {} };
-  const { container } = status;
   return {
     Timestamp: timeText(status.timestampMs),
     State: TASK_STATES.word(status.state),
     Message: some(status.message),
     Err: some(status.err),
-    ContainerStatus: container
-      ? { ContainerID: container.containerId, PID: container.pid, ExitCode: container.exitCode }
-      : undefined,
+    ContainerStatus: containerJson(status),
     PortStatus: { Ports: some(status.ports.map(portJson)) },
   };
 }

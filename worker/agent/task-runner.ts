@@ -1,8 +1,10 @@
 import { isDeepStrictEqual } from "node:util";
-import { linked, onAbort, type Linked } from "../../lib/abort.ts";
+import { abortable, linked, onAbort, type Linked } from "../../lib/abort.ts";
 import { InvariantError, unreachable } from "../../lib/assert.ts";
 import { AutoResetEvent } from "../../lib/auto-reset-event.ts";
 import { sleep, type Clock } from "../../lib/clock.ts";
+import { deadline } from "../../lib/deadline.ts";
+import { SwarmError } from "../../lib/errors.ts";
 import type { Logger } from "../../lib/log.ts";
 import type { Tracer } from "../../lib/tracer.ts";
 import { stepSpan } from "../../model/service-trace.ts";
@@ -34,14 +36,22 @@ import type { StoredTask } from "./task-store.ts";
 const STEP_RETRY_MS = 1_000;
 /** Interval between warnings about a step that keeps failing: there may be a thousand such tasks. */
 const STEP_WARN_PERIOD_MS = 60_000;
+/** Longest wait for the exit code of a task that has failed to start. */
+const LAST_FACTS_MS = 2_000;
 
 type Work = Exclude<Step["kind"], "none" | "advance">;
 
-/** The container in a status without new facts. After an interruption, it tells whether the task may have run. */
-function containerAfter(before: TaskStatus, interruption: Interruption): TaskStatus["container"] {
-  if (interruption === Interruption.NONE || before.state < TaskState.STARTING)
-    return before.container;
-  return make("ContainerStatus", { ...before.container, pid: 0 });
+/**
+ * The container in a status without new facts. It tells the managers that a task which was shut down may have run, so
+ * one that was only created is named only after a failure or an interruption.
+ */
+function containerAfter(before: TaskStatus, to: Progress): TaskStatus["container"] {
+  const { state, interruption = Interruption.NONE } = to;
+  const isCut = interruption !== Interruption.NONE && before.state >= TaskState.STARTING;
+  const containerId = before.container?.containerId ?? before.createdContainerId;
+  const hasFailed = state === TaskState.FAILED && containerId !== "";
+  if (!isCut && !hasFailed) return before.container;
+  return make("ContainerStatus", { ...before.container, containerId, pid: 0 });
 }
 
 export interface RunnerModules {
@@ -266,7 +276,7 @@ export class TaskRunner {
         return succeeded(kind);
       case "start":
         await this.settle(signal);
-        await controller.start(signal);
+        await controller.start(signal, (facts) => this.#record(this.#status, facts));
         return succeeded(kind);
       case "wait":
         // Clears an earlier error: the task may have become healthy again before it was stopped.
@@ -334,12 +344,28 @@ export class TaskRunner {
     const { retry, ...to } = lead(this.#status, error, clock.monotonic() - this.#failing.sinceMs);
     this.#warn({ step: kind, retry, err: error });
     // If only the connection to the runtime failed, the status of a running task shows no error.
-    if (!retry || kind !== "wait") await this.#record(asEndOf(this.#task, state, to), null);
+    if (!retry || kind !== "wait") {
+      const hasExit = kind === "start" && !retry && to.interruption === undefined;
+      const facts = hasExit ? await this.#lastFacts(signal) : null;
+      await this.#record(asEndOf(this.#task, state, to), facts);
+    }
     if (!retry) return;
     try {
       await sleep(clock, STEP_RETRY_MS, signal);
     } catch (reason) {
       if (!signal.aborted) throw reason;
+    }
+  }
+
+  /** The facts of a task that has failed; null if the runtime does not tell them soon. */
+  async #lastFacts(signal: AbortSignal): Promise<TaskFacts | null> {
+    const late = new SwarmError("deadline", "the runtime does not answer");
+    using limit = deadline(this.#modules.clock, LAST_FACTS_MS, signal, late);
+    try {
+      return await abortable(this.controller().facts(limit.signal), limit.signal);
+    } catch (error) {
+      if (error instanceof InvariantError) throw error;
+      return null;
     }
   }
 
@@ -363,9 +389,10 @@ export class TaskRunner {
           paused: facts.isPaused ?? false,
           ...facts.attached,
         })
-      : containerAfter(before, interruption);
+      : containerAfter(before, to);
     const isSame = before.state === state && before.message === message && before.err === err;
     if (isSame && isDeepStrictEqual(container, before.container)) return;
+    const isCreated = state === TaskState.STARTING && !container;
     this.#status = {
       ...before,
       state,
@@ -374,6 +401,9 @@ export class TaskRunner {
       interruption,
       neverRan,
       container,
+      createdContainerId: isCreated
+        ? (this.#controller?.createdId ?? before.createdContainerId)
+        : "",
       ports: facts ? facts.ports : before.ports,
       timestampMs: this.#modules.clock.now(),
     };

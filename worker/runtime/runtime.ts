@@ -173,8 +173,13 @@ export const NO_ATTRS: LogLine["attrs"] = Object.freeze({});
 export interface TaskController {
   /** Does everything that can fail before the task's program runs: image, mounts, files, container. */
   prepare(signal: AbortSignal): Promise<void>;
-  /** Returns when the task runs and, if it has a health check, is healthy; see also {@link TaskNetworking.untilListening}. */
-  start(signal: AbortSignal): Promise<void>;
+  /** Id of the container that this controller has prepared; undefined if there is none. */
+  readonly createdId?: string | undefined;
+  /**
+   * Returns when the task runs and, if it has a health check, is healthy; see also {@link TaskNetworking.untilListening}.
+   * `onFacts` is called before it waits for the health check.
+   */
+  start(signal: AbortSignal, onFacts?: OnFacts): Promise<void>;
   /**
    * Returns when the task has ended, at once if it already had. A task that becomes unhealthy or loses one of its
    * networks is stopped after `beforeStop`, as others may still send it work.
@@ -187,7 +192,7 @@ export interface TaskController {
   shutdown(signal: AbortSignal, graceNs?: number): Promise<void>;
   /** Shuts the task down and deletes everything that was kept for it. */
   remove(signal: AbortSignal, graceNs?: number): Promise<void>;
-  /** The current facts; null before the task was started. */
+  /** The current facts; null before the task was started, unless that was tried and has left an exit code. */
   facts(signal: AbortSignal): Promise<TaskFacts | null>;
   /** The lines in the order they were recorded. Ends when no more will come; throws `not-found` if some are gone. */
   logs(read: LogRead, signal: AbortSignal): AsyncIterable<LogLine>;

@@ -136,6 +136,7 @@ export class DockerController implements TaskController {
   #isPaused: boolean;
   /** Nothing of the task is left. */
   #removed = false;
+  #createdId: string | undefined;
 
   constructor(
     task: Task,
@@ -159,12 +160,16 @@ export class DockerController implements TaskController {
     this.#modules = modules;
   }
 
+  get createdId(): string | undefined {
+    return this.#createdId;
+  }
+
   prepare(signal: AbortSignal): Promise<void> {
     return this.#guarded((inner) => this.#prepare(inner), signal);
   }
 
-  start(signal: AbortSignal): Promise<void> {
-    return this.#guarded((inner) => this.#start(inner), signal);
+  start(signal: AbortSignal, onFacts?: OnFacts): Promise<void> {
+    return this.#guarded((inner) => this.#start(inner, onFacts), signal);
   }
 
   wait(signal: AbortSignal, beforeStop?: BeforeStop, onFacts?: OnFacts): Promise<TaskExit> {
@@ -230,7 +235,7 @@ export class DockerController implements TaskController {
     }
   }
 
-  async #start(signal: AbortSignal): Promise<void> {
+  async #start(signal: AbortSignal, onFacts?: OnFacts): Promise<void> {
     const { starts } = this.#modules;
     this.#view.watch();
     // A container that this controller has just created need not be inspected. Any other may have run before.
@@ -246,11 +251,13 @@ export class DockerController implements TaskController {
     const found = await this.#existing(signal);
     if (found.State.Running) this.#end.notEnded(found);
     const [check = "NONE"] = found.Config.Healthcheck?.Test ?? [];
-    if (check !== "NONE")
+    if (check !== "NONE") {
+      await onFacts?.(await this.#factsOf(found, signal));
       await this.#healthy(signal).catch(async (error: unknown) => {
         await this.#keepOutput(signal);
         throw error;
       });
+    }
     await this.#network?.untilListening?.((ports) => containerListensOn(found, ports), signal);
   }
 
@@ -319,7 +326,7 @@ export class DockerController implements TaskController {
 
   async facts(signal: AbortSignal): Promise<TaskFacts | null> {
     const found = await this.#view.look(signal);
-    if (!found || found.State.Status === "created") return null;
+    if (!found || (found.State.Status === "created" && found.State.ExitCode === 0)) return null;
     return this.#factsOf(found, signal);
   }
 
@@ -408,17 +415,20 @@ export class DockerController implements TaskController {
     const limited = (await this.#modules.logLimit?.apply(options, signal)) ?? options;
     const create = async (): Promise<void> => {
       this.#deleted = false;
-      await this.#unlessFailing(
+      const { id } = await this.#unlessFailing(
         this.#view.change(() => docker.createContainer(limited), signal),
         signal,
       );
+      this.#createdId = id;
       this.#created = true;
     };
     try {
       await create();
     } catch (error) {
       if (!isSwarmError(error, "exists")) throw error;
-      if (lacksAddresses(await this.#own(error, signal), networks)) {
+      const earlier = await this.#own(error, signal);
+      this.#createdId = earlier.Id;
+      if (lacksAddresses(earlier, networks)) {
         await this.#delete(signal);
         await create();
       }

@@ -11,6 +11,7 @@ import type {
   BeforeStop,
   LogLine,
   LogRead,
+  OnFacts,
   TaskController,
   TaskExit,
   TaskFacts,
@@ -99,14 +100,14 @@ export class ProcessController implements TaskController {
     }
   }
 
-  async start(signal: AbortSignal): Promise<void> {
+  async start(signal: AbortSignal, onFacts?: OnFacts): Promise<void> {
     const { table, starts, ports, covers } = this.#modules;
     const { id } = this.#task;
     const network = table.has(id) ? NO_NETWORK : await this.#join(signal);
     try {
       if (!table.has(id)) await starts.run(() => this.#launch(network), signal);
       covers.add(id);
-      await this.#healthyStart(signal);
+      await this.#healthyStart(signal, onFacts);
       await this.#networking?.untilListening?.(
         (targets) => Promise.resolve(ports.listensOn(id, table.pid(id), targets)),
         signal,
@@ -201,9 +202,11 @@ export class ProcessController implements TaskController {
   }
 
   /** Returns when the started task is healthy; throws if its start has failed. */
-  async #healthyStart(signal: AbortSignal): Promise<void> {
+  async #healthyStart(signal: AbortSignal, onFacts?: OnFacts): Promise<void> {
     const { table } = this.#modules;
     throwIfNeverRan(table.end(this.#task.id));
+    const facts = toHealthCheck(processSpec(this.#task).healthcheck) && (await this.facts());
+    if (facts) await onFacts?.(facts);
     const verdict = await this.#health("starting", ["healthy", "unhealthy"], signal);
     if (verdict?.status === "unhealthy") {
       await this.shutdown(signal);
