@@ -166,7 +166,7 @@ describe("the source tree", () => {
       /^scripts\//,
       /^docs\/examples\//,
       /-thread\.ts$/,
-      /\/(?:launch|fabric|socket)-entry\.ts$/,
+      /\/(?:launch|fabric|socket|stack)-entry\.ts$/,
       /^demo\/(?:counter|replica)\.ts$/,
       // In-memory versions of what is on disk, for simulations.
       /\/memory-[\w-]+\.ts$/,
