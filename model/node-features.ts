@@ -11,6 +11,7 @@ export const NODE_FEATURES = [
   "backups",
   "volume-reports",
   "keeps-replaced",
+  "container-options",
 ] as const;
 
 export type NodeFeature = (typeof NODE_FEATURES)[number];

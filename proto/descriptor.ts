@@ -4954,6 +4954,16 @@ export const descriptor = JSON.parse(`{
          "type": "bool",
          "id": 32
         },
+        "hostNamespaces": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 33
+        },
+        "deviceCgroupRules": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 34
+        },
         "awaitsAttach": {
          "type": "bool",
          "id": 230

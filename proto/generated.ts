@@ -2314,6 +2314,10 @@ export interface ContainerSpec {
   readonly privileged: boolean;
   /** A bind mount of the node's engine socket leads to the engine itself, not to the swarm's API in front of it. */
   readonly ownEngineSocket: boolean;
+  /** Namespaces that the container shares with its node: cgroup, ipc, pid, user, uts. */
+  readonly hostNamespaces: readonly string[];
+  /** Devices that the container may open, as `c 189:* rwm`. */
+  readonly deviceCgroupRules: readonly string[];
   /** The container starts only when a client has attached to it. For `swarm run`. */
   readonly awaitsAttach: boolean;
 }

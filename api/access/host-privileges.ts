@@ -1,3 +1,5 @@
+import { isHarmlessTmpfsOption } from "../../lib/docker-api/tmpfs.ts";
+import { tmpfsOptionsOf } from "../../model/tmpfs.ts";
 import { codec } from "../../proto/codec.ts";
 import {
   MountType,
@@ -9,7 +11,12 @@ import {
 import { withRegistryAuth, type Workload } from "../../model/workload.ts";
 
 /** Options of a volume driver can mount any path or device of the node. */
-function mountPrivileges({ type, source, volume }: Mount): readonly string[] {
+function mountPrivileges(mount: Mount): readonly string[] {
+  const { type, source, volume } = mount;
+  if (type === MountType.TMPFS)
+    return tmpfsOptionsOf(mount)
+      .filter((option) => !isHarmlessTmpfsOption(option))
+      .map((option) => `the tmpfs option ${option}`);
   if (type === MountType.BIND || type === MountType.NPIPE) return [`the node's ${source}`];
   const options = Object.keys(volume?.driver?.options ?? {});
   return options.length > 0 ? [`options of the volume ${source}`] : [];
@@ -25,12 +32,16 @@ function commonPrivileges({ mounts, capabilityAdd, devices, sysctls }: Workload)
 }
 
 function containerPrivileges(container: ContainerSpec): readonly string[] {
-  const { privileged, privileges } = container;
+  const { privileged, privileges, hostNamespaces, deviceCgroupRules } = container;
   const { seccomp, apparmor, selinuxContext } = privileges ?? {};
-  const isOpen = seccomp || apparmor?.mode === "disabled" || selinuxContext?.disable;
+  // An SELinux type such as spc_t is not confined, and a level opens the files of other containers.
+  const isRelabelled = Object.values(selinuxContext ?? {}).some(Boolean);
+  const isOpen = seccomp || apparmor?.mode === "disabled" || isRelabelled;
   return [
     ...commonPrivileges(container),
     ...(privileged ? ["a privileged container"] : []),
+    ...hostNamespaces.map((name) => `the node's ${name} namespace`),
+    ...deviceCgroupRules.map((rule) => `the devices ${rule}`),
     ...(isOpen ? ["a container with reduced protection"] : []),
   ];
 }

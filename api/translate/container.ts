@@ -37,7 +37,12 @@ function readIsolation(json: JsonObject): string {
 export function readContainer(
   json: JsonObject,
   registryAuth: string,
-  extensions: Fields<Pick<ContainerSpec, "devices" | "privileged" | "ownEngineSocket">> = {},
+  extensions: Fields<
+    Pick<
+      ContainerSpec,
+      "devices" | "privileged" | "ownEngineSocket" | "hostNamespaces" | "deviceCgroupRules"
+    >
+  > = {},
 ): ContainerSpec {
   return make("ContainerSpec", {
     ...readWorkload(json),

@@ -65,6 +65,8 @@ export interface ServiceExtensions {
   readonly devices: readonly string[];
   readonly privileged: boolean;
   readonly ownEngineSocket: boolean;
+  readonly hostNamespaces: readonly string[];
+  readonly deviceCgroupRules: readonly string[];
   /** Null when no label concerns placement. */
   readonly placement: Pick<
     Placement,
@@ -253,6 +255,8 @@ export function readServiceLabels(labels: Labels): {
     devices: reader.takeList("devices"),
     privileged: readFlag(reader, "privileged"),
     ownEngineSocket: readEngineSocket(reader),
+    hostNamespaces: reader.takeList("host-namespaces"),
+    deviceCgroupRules: reader.takeList("device-cgroup-rules"),
     placement: readPlacement(reader),
     schedule: readSchedule(reader),
     dependsOn: reader.takeList("depends-on").map(readDependency),
@@ -275,8 +279,14 @@ export function readServiceLabels(labels: Labels): {
   reader.finish();
   if (extensions.rootFs && extensions.runtime !== "process")
     throw badRequest(`${PREFIX}root-fs is for services with ${PREFIX}runtime=process`);
-  if (extensions.privileged && extensions.runtime === "process")
-    throw badRequest(`${PREFIX}privileged is for containers: a process service cannot have it`);
+  const forContainers = {
+    privileged: extensions.privileged,
+    "host-namespaces": extensions.hostNamespaces.length > 0,
+    "device-cgroup-rules": extensions.deviceCgroupRules.length > 0,
+  };
+  for (const [name, isSet] of Object.entries(forContainers))
+    if (isSet && extensions.runtime === "process")
+      throw badRequest(`${PREFIX}${name} is for containers: a process service cannot have it`);
   if (extensions.ownEngineSocket && extensions.runtime === "process")
     throw badRequest(
       `${PREFIX}engine-socket is for containers: processes see the node's own files`,
@@ -310,12 +320,15 @@ function scheduleLabels(schedule: Schedule | null): Labels {
 export function serviceLabelsJson(spec: ServiceSpec): Labels {
   const { task } = spec;
   const placement = task?.placement;
+  const container = task?.runtime === "container" ? task.container : undefined;
   const values: Labels = {
     runtime: task?.runtime === "process" ? "process" : "",
     "root-fs": task?.runtime === "process" ? task.process.rootFs : "",
     devices: (workloadOf(task)?.devices ?? []).join(","),
-    privileged: task?.runtime === "container" && task.container.privileged ? "true" : "",
-    "engine-socket": task?.runtime === "container" && task.container.ownEngineSocket ? "own" : "",
+    privileged: container?.privileged ? "true" : "",
+    "engine-socket": container?.ownEngineSocket ? "own" : "",
+    "host-namespaces": container?.hostNamespaces.join(",") ?? "",
+    "device-cgroup-rules": container?.deviceCgroupRules.join(",") ?? "",
     strategy: STRATEGIES.word(placement?.strategy ?? PlacementStrategy.DEFAULT),
     affinity: affinityText(placement?.affinities ?? [], false),
     "anti-affinity": affinityText(placement?.affinities ?? [], true),

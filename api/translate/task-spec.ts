@@ -157,10 +157,11 @@ function readRuntime(json: JsonObject, extensions: ServiceExtensions, registryAu
     return { runtime: "process", process: readProcess(container, { rootFs, devices }) } as const;
   }
   if (!container) return {};
-  const { devices, privileged, ownEngineSocket } = extensions;
+  const { devices, privileged, ownEngineSocket, hostNamespaces, deviceCgroupRules } = extensions;
+  const own = { devices, privileged, ownEngineSocket, hostNamespaces, deviceCgroupRules };
   return {
     runtime: "container",
-    container: readContainer(container, registryAuth, { devices, privileged, ownEngineSocket }),
+    container: readContainer(container, registryAuth, own),
   } as const;
 }
 

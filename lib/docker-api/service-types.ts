@@ -106,6 +106,10 @@ export interface Privileges {
     readonly Registry?: string;
   } | null;
   readonly SELinuxContext?: object | null;
+  /** The profile is JSON in base64. */
+  readonly Seccomp?: { readonly Mode?: string; readonly Profile?: string };
+  readonly AppArmor?: { readonly Mode?: string };
+  readonly NoNewPrivileges?: boolean;
 }
 
 export interface Resources {
@@ -175,14 +179,25 @@ export interface Mount {
   readonly Target?: string;
   readonly ReadOnly?: boolean;
   readonly Consistency?: string;
-  readonly BindOptions?: { readonly Propagation?: string; readonly NonRecursive?: boolean };
+  readonly BindOptions?: {
+    readonly Propagation?: string;
+    readonly NonRecursive?: boolean;
+    readonly CreateMountpoint?: boolean;
+    readonly ReadOnlyNonRecursive?: boolean;
+    readonly ReadOnlyForceRecursive?: boolean;
+  };
   readonly VolumeOptions?: {
     readonly NoCopy?: boolean;
     readonly Labels?: Labels;
     readonly Subpath?: string;
     readonly DriverConfig?: LogDriver;
   };
-  readonly TmpfsOptions?: { readonly SizeBytes?: number; readonly Mode?: number };
+  readonly TmpfsOptions?: {
+    readonly SizeBytes?: number;
+    readonly Mode?: number;
+    /** Each a name, or a name and a value. */
+    readonly Options?: readonly (readonly string[])[];
+  };
 }
 
 export interface Healthcheck {

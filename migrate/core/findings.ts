@@ -1,4 +1,5 @@
 /** What blocks a move, and what the user should know before it. */
+import { isDockersTmpfsOption } from "../../lib/docker-api/tmpfs.ts";
 import { STICKY, unpinnedVolumes } from "../../client/views/volumes.ts";
 import type { Obstacle } from "../../hosts/prerequisites.ts";
 import { PORT_LABEL_PREFIX } from "../../lib/docker-api/port-labels.ts";
@@ -26,6 +27,8 @@ const ESSENTIAL_LABELS: readonly (readonly [label: string, what: string])[] = [
   ["skep.runtime", "run processes without a container"],
   ["skep.devices", "give devices to a service"],
   ["skep.privileged", "run a service privileged"],
+  ["skep.host-namespaces", "run a service in namespaces of its node"],
+  ["skep.device-cgroup-rules", "give device cgroup rules to a service"],
   [SCHEDULE_LABEL, "run a job on a schedule"],
   ["skep.scheduler", "use an external scheduler"],
   ["skep.network.proxy-protocol", "send the PROXY protocol"],
@@ -50,6 +53,10 @@ function serviceBlockers(service: MovedService, target: Product): readonly Obsta
   const { name, spec, completions } = service;
   const cli = target === "skep" ? "docker" : "swarm";
   const inexpressible = target === "docker" ? skepLabels(spec.Labels).filter(essential) : [];
+  const tmpfsOptions = (spec.TaskTemplate.ContainerSpec?.Mounts ?? [])
+    .flatMap(({ TmpfsOptions }) => TmpfsOptions?.Options ?? [])
+    .map((words) => words.join("="))
+    .filter((option) => !isDockersTmpfsOption(option));
   return applied(`service ${name}`, [
     [service.isUpdating, "an update is under way", `wait for its end: ${cli} service ps ${name}`],
     [
@@ -67,6 +74,11 @@ function serviceBlockers(service: MovedService, target: Product): readonly Obsta
         constraintsOf(spec).some((text) => /^\s*engine\.labels\.skep\./i.test(text)),
       "it has a constraint on a label that only Skep gives to engines",
       `swarm service update --constraint-rm CONSTRAINT ${name}`,
+    ],
+    [
+      target === "docker" && tmpfsOptions.length > 0,
+      `Docker cannot mount a tmpfs with ${tmpfsOptions.join(",")}`,
+      `remove these options from the Compose file, or the mount: swarm service update --mount-rm TARGET ${name}`,
     ],
     ...inexpressible.map((label): Rule => [
       true,

@@ -1,7 +1,12 @@
 import assert from "node:assert/strict";
 import { hostPrivileges } from "../../api/access/host-privileges.ts";
 import { make, type Fields } from "../../proto/codec.ts";
-import { MountType, type ContainerSpec, type ProcessSpec } from "../../proto/generated.ts";
+import {
+  MountType,
+  type ContainerSpec,
+  type Mount,
+  type ProcessSpec,
+} from "../../proto/generated.ts";
 
 const container = (fields: Fields<ContainerSpec>, ...networks: readonly string[]) =>
   hostPrivileges(
@@ -13,11 +18,17 @@ const process = (fields: Fields<ProcessSpec>) =>
     make("TaskSpec", { runtime: "process", process: make("ProcessSpec", fields) }),
     [],
   );
+const tmpfs = (...words: readonly string[]): Mount =>
+  make("Mount", {
+    type: MountType.TMPFS,
+    tmpfs: make("MountTmpfsOptions", { options: [{ words }] }),
+  });
 
 describe("what a task has of its node", () => {
   it("is nothing for a container with volumes and networks of the swarm", () => {
     const mounts = [make("Mount", { type: MountType.VOLUME, source: "data", target: "/d" })];
     assert.deepEqual(container({ image: "web", mounts, user: "root" }, "back"), []);
+    assert.deepEqual(container({ mounts: [tmpfs("exec"), tmpfs("uid", "1000")] }), []);
   });
 
   it("is reported for everything that leads out of the container", () => {
@@ -25,6 +36,7 @@ describe("what a task has of its node", () => {
     const volume = make("MountVolumeOptions", { driver });
     const disguised = make("Mount", { type: MountType.VOLUME, source: "v", volume });
     const apparmor = { mode: "disabled" };
+    const selinuxContext = make("PrivilegesSeLinuxContext", { type: "spc_t" });
     const cases = [
       container({ mounts: [make("Mount", { type: MountType.BIND, source: "/" })] }),
       container({ mounts: [disguised] }),
@@ -33,6 +45,11 @@ describe("what a task has of its node", () => {
       container({ devices: ["/dev/sda"] }),
       container({ privileges: make("Privileges", { apparmor }) }),
       container({}, "host"),
+      container({ hostNamespaces: ["pid"] }),
+      container({ deviceCgroupRules: ["b *:* rwm"] }),
+      container({ privileges: make("Privileges", { selinuxContext }) }),
+      container({ mounts: [tmpfs("dev")] }),
+      container({ mounts: [tmpfs("uid", "0,suid")] }),
     ];
     for (const [at, found] of cases.entries()) assert.equal(found.length, 1, `case ${at}`);
   });

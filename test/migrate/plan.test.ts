@@ -72,6 +72,15 @@ describe("migrate: the plan", () => {
     });
     for (const label of ["skep.runtime", "skep.schedule", "skep.privileged", "skep.publish.80/tcp"])
       assert.deepEqual(blocked(withLabel(label), "docker"), ["service web"], label);
+    for (const label of ["skep.host-namespaces", "skep.device-cgroup-rules"])
+      assert.deepEqual(blocked(withLabel(label), "docker"), ["service web"], label);
+    const withTmpfs = (...words: readonly string[]) => {
+      const Mounts = [{ Type: "tmpfs", Target: "/t", TmpfsOptions: { Options: [words] } }];
+      const TaskTemplate = { ContainerSpec: { Image: "web", Mounts } };
+      return { services: [aMovedService({ ...aSpec("web"), TaskTemplate })] };
+    };
+    assert.deepEqual(blocked(withTmpfs("uid", "7"), "docker"), ["service web"]);
+    assert.deepEqual(blocked(withTmpfs("exec"), "docker"), []);
     assert.deepEqual(blocked(withLabel("skep.autoscale"), "docker"), []);
     assert.match(
       planText(planOf(aSnapshot(withLabel("skep.autoscale")), "docker", [])),

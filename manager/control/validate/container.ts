@@ -10,6 +10,7 @@ import {
   type FileTarget,
   type SecretReference,
 } from "../../../proto/generated.ts";
+import { HOST_NAMESPACES, wrongDeviceRule } from "../../../lib/docker-api/host-access.ts";
 import { duplicate, invalid, checkEnum } from "./check.ts";
 import { checkTemplate } from "./template.ts";
 import { ULIMIT_NAMES } from "../../../model/ulimits.ts";
@@ -165,6 +166,15 @@ function checkPrivileges(spec: ContainerSpec): void {
   checkCredentialSpec(spec);
 }
 
+function checkHostAccess({ hostNamespaces, deviceCgroupRules, hostname }: ContainerSpec): void {
+  for (const name of hostNamespaces)
+    if (!HOST_NAMESPACES.some((known) => known === name))
+      throw invalid(`unknown host namespace "${name}": use ${HOST_NAMESPACES.join(", ")}`);
+  if (hostname !== "" && hostNamespaces.includes("uts"))
+    throw invalid("a container in the node's uts namespace has the node's name: omit the hostname");
+  for (const why of deviceCgroupRules.map(wrongDeviceRule)) if (why) throw invalid(why);
+}
+
 /** Checks what containers and processes have in common, apart from names and variables. */
 function checkWorkload(spec: Workload): void {
   checkMounts(spec.mounts);
@@ -180,6 +190,7 @@ export function checkContainer(spec: ContainerSpec): void {
   checkImage(spec.image);
   checkWorkload(spec);
   checkPrivileges(spec);
+  checkHostAccess(spec);
   if (!ISOLATIONS.includes(spec.isolation))
     throw invalid(`ContainerSpec: invalid isolation "${spec.isolation}"`);
   checkTemplate(spec.hostname, "ContainerSpec: hostname");

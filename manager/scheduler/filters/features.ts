@@ -2,6 +2,7 @@ import { nativeNetworksOf } from "../../../model/native-network.ts";
 import { hasFeature, type NodeFeature } from "../../../model/node-features.ts";
 import { hasNetworks } from "../../../model/overlay.ts";
 import { hasRestrictedPort } from "../../../model/restricted-ports.ts";
+import { isCustomTmpfs } from "../../../model/tmpfs.ts";
 import type { Task } from "../../../proto/generated.ts";
 import type { NodeInfo } from "../node-info.ts";
 import { nameOf, nodes, type Filter } from "./filter.ts";
@@ -11,16 +12,25 @@ const PURPOSES = {
   "native-networks": "non-overlay networks",
   "port-addresses": "ports on certain addresses",
   data: "one-off tasks",
+  "container-options": "host namespaces, device cgroup rules and tmpfs options",
 } as const satisfies Partial<Record<NodeFeature, string>>;
 
 function awaitsAttach({ spec }: Task): boolean {
   return spec?.runtime === "container" && spec.container.awaitsAttach;
 }
 
+function hasContainerOptions({ spec }: Task): boolean {
+  if (spec?.runtime !== "container") return false;
+  const { hostNamespaces, deviceCgroupRules, mounts } = spec.container;
+  return hostNamespaces.length + deviceCgroupRules.length > 0 || mounts.some(isCustomTmpfs);
+}
+
 function lackOf(task: Task, { node, facts }: NodeInfo): keyof typeof PURPOSES | undefined {
   if (!hasFeature(node, "port-addresses") && hasRestrictedPort(task.endpoint))
     return "port-addresses";
   if (awaitsAttach(task) && !hasFeature(node, "data")) return "data";
+  if (!hasFeature(node, "container-options") && hasContainerOptions(task))
+    return "container-options";
   if (hasFeature(node, "native-networks")) return undefined;
   const native = nativeNetworksOf(task.spec, (id) => facts.network(id));
   return native.length > 0 ? "native-networks" : undefined;
@@ -31,8 +41,8 @@ export const featureFilter: Filter = {
   name: "version",
   about: "node",
   prepare(task) {
-    if (!hasNetworks(task.spec) && !hasRestrictedPort(task.endpoint) && !awaitsAttach(task))
-      return undefined;
+    const isPlain = !awaitsAttach(task) && !hasContainerOptions(task);
+    if (isPlain && !hasNetworks(task.spec) && !hasRestrictedPort(task.endpoint)) return undefined;
     return (info) => !lackOf(task, info);
   },
   shortages(task, info) {

@@ -342,6 +342,7 @@ describe("/services", () => {
         /cannot have ContainerSpec.OpenStdin/,
       ],
       [{ "skep.runtime": "process", "skep.privileged": "true" }, process, /is for containers/],
+      [{ "skep.runtime": "process", "skep.host-namespaces": "pid" }, process, /is for containers/],
       [{ "skep.engine-socket": "theirs" }, { Image: "x" }, /"theirs" is not own/],
       [{ "skep.runtime": "process", "skep.engine-socket": "own" }, process, /is for containers/],
       [{ "skep.privileged": "yes" }, { Image: "x" }, /"yes" is neither true nor false/],

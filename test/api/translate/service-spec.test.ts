@@ -190,6 +190,8 @@ const containerService = fc.record({
         ...placementLabels,
         "skep.privileged": oneOf("true", "false"),
         "skep.engine-socket": oneOf("own"),
+        "skep.host-namespaces": oneOf("pid", "ipc,uts"),
+        "skep.device-cgroup-rules": oneOf("c 1:3 r,b 7:* rwm"),
       }),
       fc.oneof(fc.constant({}), schedule),
     )

@@ -165,6 +165,25 @@ describe("the version filter", () => {
     assert.equal(refusal(old, on("net3", "bridge"), facts), "");
   });
 
+  it("keeps tasks with host namespaces, device rules or an owned tmpfs off nodes that do not know them", () => {
+    const tmpfs = make("MountTmpfsOptions", { options: [{ words: ["uid", "7"] }] });
+    const mounts = [make("Mount", { type: MountType.TMPFS, target: "/t", tmpfs })];
+    for (const fields of [
+      { hostNamespaces: ["pid"] },
+      { deviceCgroupRules: ["c 1:3 r"] },
+      { mounts },
+    ]) {
+      const container = make("ContainerSpec", { image: "x", ...fields });
+      const task = aContainerTask(
+        "t",
+        {},
+        { spec: make("TaskSpec", { runtime: "container", container }) },
+      );
+      assert.equal(refusal(described("n", {}), task, facts), "");
+      assert.equal(refusal(old, task, facts), refused);
+    }
+  });
+
   it("keeps tasks with ports on certain addresses off nodes that would open them on all", () => {
     const ports = [make("PortConfig", { targetPort: 80, hostAddresses: ["lo"] })];
     const task = aContainerTask("t", {}, { endpoint: make("Endpoint", { ports }) });

@@ -10,7 +10,7 @@ import type { PlacedFile } from "../task-files.ts";
 import { expand, type TemplateScope } from "../../../model/template.ts";
 import { networkMode, UNJOINED, type ContainerNetworks } from "./container-networks.ts";
 import { portBindings, toHostConfig } from "./host-config.ts";
-import { toMounts } from "./mounts.ts";
+import { toMounts, toTmpfs } from "./mounts.ts";
 import { DEFAULTS } from "../../../lib/defaults.ts";
 
 /** The container spec of a task. Throws `failed-precondition` if the task is of another kind. */
@@ -94,6 +94,7 @@ export function toContainer(
       ...networkMode(task, networks),
       PortBindings: ports,
       Mounts: toMounts(spec.mounts, files, scope),
+      ...toTmpfs(spec.mounts, scope),
     },
     ...(Object.keys(networks.created).length > 0 && {
       NetworkingConfig: { EndpointsConfig: { ...networks.created } },

@@ -27,6 +27,7 @@ import { Adoption } from "./adoption.ts";
 import type { ApiSocket } from "./api-socket.ts";
 import { AttachmentController } from "./attachment-controller.ts";
 import { describeEngine } from "./describe-engine.ts";
+import { withinCpus } from "./host-config.ts";
 import { DockerController, type DockerModules } from "./docker-controller.ts";
 import { openEngineClient, engineCall } from "./engine-client.ts";
 import { limitRequests } from "./engine-deadlines.ts";
@@ -181,7 +182,8 @@ class DockerRuntime implements Runtime {
       return new AttachmentController(task, network, modules);
     }
     const scope = taskScope(task, this.#node);
-    return new DockerController(task, scope, { files, network }, this.#modules);
+    const own = withinCpus(task, this.#described?.resources.nanoCpus ?? 0);
+    return new DockerController(own, scope, { files, network }, this.#modules);
   }
 
   onEngine(listener: () => void): () => void {

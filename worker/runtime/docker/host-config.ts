@@ -1,4 +1,5 @@
 import type { ContainerInspectInfo, DeviceRequest, HostConfig } from "dockerode";
+import type { HostNamespace } from "../../../lib/docker-api/host-access.ts";
 import { isRestricted } from "../../../model/restricted-ports.ts";
 import { PortProtocol, PublishMode } from "../../../proto/generated.ts";
 import type {
@@ -216,6 +217,18 @@ function resources(requirements: ResourceRequirements | null): HostConfig {
   };
 }
 
+/**
+ * The task with a CPU limit of at most `nanoCpus`, those of its node; 0 = unknown. A higher limit means the same, but the
+ * engine refuses it.
+ */
+export function withinCpus(task: Task, nanoCpus: number): Task {
+  const { spec } = task;
+  const limits = spec?.resources?.limits;
+  if (!spec?.resources || !limits || nanoCpus === 0 || limits.nanoCpus <= nanoCpus) return task;
+  const resources = { ...spec.resources, limits: { ...limits, nanoCpus } };
+  return { ...task, spec: { ...spec, resources } };
+}
+
 /** Converts `IP name…` lines to the engine's `name:IP`, one for each name. */
 function extraHosts(lines: readonly string[]): string[] {
   return lines.flatMap((line) => {
@@ -250,6 +263,19 @@ function deviceConfig(task: Task, spec: ContainerSpec): HostConfig {
   };
 }
 
+const NAMESPACE_MODES: Readonly<Record<string, string>> = {
+  cgroup: "CgroupnsMode",
+  ipc: "IpcMode",
+  pid: "PidMode",
+  user: "UsernsMode",
+  uts: "UTSMode",
+} satisfies Record<HostNamespace, string>;
+
+function namespaceModes({ hostNamespaces }: ContainerSpec): HostConfig {
+  const modes = Object.entries(NAMESPACE_MODES).filter(([name]) => hostNamespaces.includes(name));
+  return Object.fromEntries(modes.map(([, mode]) => [mode, "host"]));
+}
+
 /** The engine's host configuration for a task, without its mounts, networks and ports. */
 export function toHostConfig(task: Task, spec: ContainerSpec): HostConfig {
   return {
@@ -265,6 +291,8 @@ export function toHostConfig(task: Task, spec: ContainerSpec): HostConfig {
     DnsOptions: [...(spec.dnsConfig?.options ?? [])],
     Sysctls: { ...spec.sysctls },
     ...(spec.privileged && { Privileged: true }),
+    ...namespaceModes(spec),
+    ...(spec.deviceCgroupRules.length > 0 && { DeviceCgroupRules: [...spec.deviceCgroupRules] }),
     CapAdd: [...spec.capabilityAdd],
     CapDrop: [...spec.capabilityDrop],
     Ulimits: spec.ulimits.map(({ name, soft, hard }) => ({ Name: name, Soft: soft, Hard: hard })),

@@ -1,5 +1,6 @@
 import { posix } from "node:path";
 import type {
+  HostConfig,
   MountConfig,
   MountConsistency,
   MountPropagation,
@@ -13,6 +14,7 @@ import { checkMount } from "../mounts.ts";
 import type { PlacedFile } from "../task-files.ts";
 import { expandAll } from "../volume-options.ts";
 import { expand, type TemplateScope } from "../../../model/template.ts";
+import { isCustomTmpfs, tmpfsOptionsOf } from "../../../model/tmpfs.ts";
 import { askApi } from "./engine-client.ts";
 
 /** Directory for secrets and configs with a relative target. */
@@ -76,6 +78,28 @@ function toMount(mount: Mount, scope: TemplateScope): MountSettings {
   };
 }
 
+function checked(mount: Mount, scope: TemplateScope): Mount {
+  const source = expand(mount.source, scope);
+  const expanded = { ...mount, source, target: expand(mount.target, scope) };
+  checkMount(expanded);
+  return expanded;
+}
+
+/** The mounts that {@link toMounts} leaves out, in the form of `docker run --tmpfs`. */
+export function toTmpfs(mounts: readonly Mount[], scope: TemplateScope): Pick<HostConfig, "Tmpfs"> {
+  const entries = mounts.filter(isCustomTmpfs).map((mount) => {
+    const { target, readOnly, tmpfs } = checked(mount, scope);
+    const options = [
+      ...(tmpfs?.sizeBytes ? [`size=${tmpfs.sizeBytes}`] : []),
+      ...(tmpfs?.mode ? [`mode=${tmpfs.mode.toString(8)}`] : []),
+      ...tmpfsOptionsOf(mount),
+      ...(readOnly ? ["ro"] : []),
+    ];
+    return [target, options.join(",")] as const;
+  });
+  return entries.length > 0 ? { Tmpfs: Object.fromEntries(entries) } : {};
+}
+
 /**
  * The engine's mounts: those of a spec, with the templates in source and target expanded, and read-only binds for
  * `files`. Throws `invalid` for what swarm mode refuses.
@@ -85,13 +109,9 @@ export function toMounts(
   files: readonly PlacedFile[],
   scope: TemplateScope,
 ): MountConfig {
-  const own = mounts.map((mount) => {
-    const source = expand(mount.source, scope);
-    const target = expand(mount.target, scope);
-    const expanded = { ...mount, source, target };
-    checkMount(expanded);
-    return toMount(expanded, scope);
-  });
+  const own = mounts
+    .filter((mount) => !isCustomTmpfs(mount))
+    .map((mount) => toMount(checked(mount, scope), scope));
   const given = files.map(({ file, path }): MountSettings => {
     const base = file.kind === "secret" ? SECRETS_DIR : "/";
     const Target = posix.resolve(base, file.target.name);

@@ -129,7 +129,7 @@ describe("container configuration", () => {
         tmpfs: make("MountTmpfsOptions", {
           sizeBytes: 4096,
           mode: 0o700,
-          options: [{ words: ["exec"] }, { words: ["uid", "7"] }],
+          options: [{ words: ["exec"] }],
         }),
       }),
       make("Mount", {
@@ -158,7 +158,7 @@ describe("container configuration", () => {
         Source: "",
         Target: "/t",
         ReadOnly: false,
-        TmpfsOptions: { SizeBytes: 4096, Mode: 0o700, Options: [["exec"], ["uid", "7"]] },
+        TmpfsOptions: { SizeBytes: 4096, Mode: 0o700, Options: [["exec"]] },
       },
       {
         Type: "bind",

@@ -1,0 +1,22 @@
+/** The forms of settings that open a node to a container, for those who write them and those who check them. */
+
+export const PRIVILEGED_LABEL = "skep.privileged";
+export const DEVICES_LABEL = "skep.devices";
+export const DEVICE_RULES_LABEL = "skep.device-cgroup-rules";
+export const HOST_NAMESPACES_LABEL = "skep.host-namespaces";
+
+/** The namespaces that a container can share with its node. That of the network is the network `host`. */
+export const HOST_NAMESPACES = ["cgroup", "ipc", "pid", "user", "uts"] as const;
+
+export type HostNamespace = (typeof HOST_NAMESPACES)[number];
+
+/** Why `rule` is none for the device controller of control groups; undefined if it is one. */
+export function wrongDeviceRule(rule: string): string | undefined {
+  if (/^[acb] (?:\d+|\*):(?:\d+|\*) [rwm]{1,3}$/.test(rule)) return undefined;
+  return `invalid device cgroup rule "${rule}": use a form like "c 189:* rwm"`;
+}
+
+/** The entries of a label whose value is separated by commas. */
+export function entriesOf(value = ""): readonly string[] {
+  return value.split(",").flatMap((word) => word.trim() || []);
+}
