@@ -93,13 +93,20 @@ function isSameKey(left: KeyObject, right: KeyObject): boolean {
   return left.asymmetricKeyType === right.asymmetricKeyType && left.equals(right);
 }
 
-function checkNext(next: SigningRoot, current: string, now: number): SigningRoot {
-  const usable = parseSigningRoot(next);
+/** A root that a user provides, in its normal form. Throws `invalid` when it cannot sign, or ends soon. */
+export function checkRoot(given: SigningRoot, now: number): SigningRoot {
+  const usable = parseSigningRoot(given);
   const [root] = parseRoots(usable.certificate);
-  const [present] = parseRoots(current);
   if (root && Date.parse(root.validTo) - now < REMAINING_MIN_MS) {
     throw new SwarmError("invalid", `the new CA certificate ends within a year: ${root.validTo}`);
   }
+  return usable;
+}
+
+function checkNext(next: SigningRoot, current: string, now: number): SigningRoot {
+  const usable = checkRoot(next, now);
+  const [root] = parseRoots(usable.certificate);
+  const [present] = parseRoots(current);
   if (root && present && isSameKey(root.publicKey, present.publicKey)) {
     throw new SwarmError("invalid", "the new CA certificate has the same key as the current one");
   }

@@ -1,6 +1,7 @@
 /** Starting a cluster. Loaded on demand, so that workers run without the code of managers. */
 import { NS_PER_MS } from "../lib/units.ts";
 import { bootstrapCluster } from "../ca/bootstrap.ts";
+import { checkRoot } from "../ca/rotation.ts";
 import type { InitRequest } from "../api/swarm-node.ts";
 import { assert } from "../lib/assert.ts";
 import type { Clock } from "../lib/clock.ts";
@@ -11,8 +12,10 @@ import type { Logger } from "../lib/log.ts";
 import type { Random } from "../lib/random.ts";
 import { retry } from "../lib/retry.ts";
 import { bootstrapObjects, type BootstrapObject } from "../manager/control/bootstrap.ts";
+import { withoutSigningKey } from "../manager/control/clusters.ts";
 import { checkCluster } from "../manager/control/validate/cluster.ts";
 import type { Manager } from "../manager/manager.ts";
+import { EXTERNAL_CA_REFUSAL } from "../model/external-ca.ts";
 import { NodeState } from "../proto/generated.ts";
 import type { TlsMaterial } from "../proto/node-tls.ts";
 import type { SavedMembership } from "./state-dir.ts";
@@ -34,15 +37,17 @@ export async function createCluster(
   const nodeId = newId(random);
   checkCluster(request.spec);
   if (request.spec.ca?.externalCas.length)
-    throw new SwarmError("unimplemented", "external certificate authorities are not supported");
+    throw new SwarmError("unimplemented", EXTERNAL_CA_REFUSAL);
   const clusterId = newId(random);
   const expiryMs =
     (request.spec.ca?.nodeCertExpiryNs ?? 0) / NS_PER_MS || DEFAULTS.certificateExpiryMs;
-  const made = await bootstrapCluster({ nodeId, clusterId, expiryMs }, { clock, random });
+  const { signingCaCert: certificate = "", signingCaKey: key = "" } = request.spec.ca ?? {};
+  const own = certificate === "" ? {} : { root: checkRoot({ certificate, key }, clock.now()) };
+  const made = await bootstrapCluster({ nodeId, clusterId, expiryMs, ...own }, { clock, random });
   const bootstrap = bootstrapObjects(
     {
       clusterId,
-      spec: request.spec,
+      spec: withoutSigningKey(request.spec),
       rootCa: made.rootCa,
       defaultAddressPool: request.defaultAddressPool,
       subnetSize: request.subnetSize,

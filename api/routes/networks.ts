@@ -2,7 +2,12 @@ import { abortable } from "../../lib/abort.ts";
 import { assert } from "../../lib/assert.ts";
 import { STACK_LABEL } from "../../lib/docker-api/labels.ts";
 import { isSwarmError, SwarmError } from "../../lib/errors.ts";
-import type { GetNetworkResponse, Network, NetworkSpec } from "../../proto/generated.ts";
+import {
+  TaskState,
+  type GetNetworkResponse,
+  type Network,
+  type NetworkSpec,
+} from "../../proto/generated.ts";
 import type { ApiRequest } from "../api-request.ts";
 import {
   labelFilters,
@@ -109,6 +114,26 @@ async function ownNetworks(
   );
 }
 
+/** Applies the filter `dangling`: no service and no task is on the network. A worker knows only networks in use. */
+async function withDangling(
+  request: ApiRequest,
+  networks: readonly Network[],
+  filters: Filters,
+): Promise<readonly Network[]> {
+  const [word] = filters.get("dangling") ?? [];
+  if (word === undefined) return networks;
+  const wantsUsed = word === "false" || word === "0";
+  const control = request.modules.control();
+  if (!control) return wantsUsed ? networks : [];
+  const all = { filter: null, page: null, consistency: request.consistency };
+  const { services } = await control.listServices(all, request.call);
+  const { tasks } = await control.listTasks(all, request.call);
+  const live = tasks.filter(({ desiredState }) => desiredState <= TaskState.RUNNING);
+  const specs = [...services.map(({ spec }) => spec?.task), ...live.map(({ spec }) => spec)];
+  const used = new Set(specs.flatMap((spec) => spec?.networks.map(({ target }) => target) ?? []));
+  return networks.filter(({ id, spec }) => (used.has(id) || spec?.ingress === true) === wantsUsed);
+}
+
 async function listAll(request: ApiRequest): Promise<Reply> {
   const filters = parseFilters(request.query, FILTER_KEYS);
   checkWords(filters);
@@ -118,11 +143,12 @@ async function listAll(request: ApiRequest): Promise<Reply> {
   const networks = await (isManager ? listNetworks(request) : overlaysHere(request));
   const shown = networks.filter((network) => !isPredefined(network) && matches(network, filters));
   const ids = new Set(shown.map(({ id }) => id));
+  const listed = await withDangling(request, shown, filters);
   // The engine's network for an overlay is not listed separately, nor are those of a swarm that the engine itself is in.
   const own = local.filter(
     (one) => !ids.has(one.Id) && overlayOf(one) === undefined && one.Scope !== SWARM_SCOPE,
   );
-  return json([...own, ...shown.map((network) => networkJson(network))]);
+  return json([...own, ...listed.map((network) => networkJson(network))]);
 }
 
 /** A network with its subnets and peers. */
@@ -229,10 +255,26 @@ async function createSwarmNetwork(request: ApiRequest, spec: NetworkSpec): Promi
   }
 }
 
+/** Such a network belongs to the local engine and has no driver. Outside its own swarm, the engine refuses `overlay`. */
+async function createConfigOnly(request: ApiRequest): Promise<Reply> {
+  const fields = Object.entries(request.body.raw).filter(([key]) => key.toLowerCase() !== "driver");
+  const body = Object.fromEntries(fields);
+  const local = await askLocal(request, { method: "POST", path: "/networks/create", body });
+  if (local) return passOn(local);
+  throw new RequestError(
+    503,
+    "a config-only network belongs to a container engine, and none answers here",
+  );
+}
+
 async function create(request: ApiRequest): Promise<Reply> {
   const spec = readNetworkSpec(request.body);
   const driver = spec.driver?.name ?? "";
-  if (driver !== "overlay" && request.body.text("Scope") !== SWARM_SCOPE) {
+  const scope = request.body.text("Scope");
+  if (request.body.flag("ConfigOnly")) return createConfigOnly(request);
+  if (driver === "overlay" && scope === "local")
+    throw new RequestError(403, "cannot downgrade network scope for overlay networks");
+  if (driver !== "overlay" && scope !== SWARM_SCOPE) {
     const body = request.body.raw;
     const local = await askLocal(request, { method: "POST", path: "/networks/create", body });
     if (local) return passOn(local);

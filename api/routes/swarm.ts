@@ -1,7 +1,6 @@
-import { isDeepStrictEqual } from "node:util";
 import { assert } from "../../lib/assert.ts";
 import { DEFAULTS } from "../../lib/defaults.ts";
-import { isSwarmError, messageOf, SwarmError } from "../../lib/errors.ts";
+import { isSwarmError } from "../../lib/errors.ts";
 import { parseUnlockKey, unlockKeyText } from "../../lib/unlock-key.ts";
 import { NodeAvailability, NodeRole } from "../../proto/generated.ts";
 import type { Cluster } from "../../proto/generated.ts";
@@ -15,6 +14,7 @@ import {
   readListenAddr,
   readRemoteAddr,
 } from "../addresses.ts";
+import { applyForcedSettings, checkForcedSettings } from "../forced-cluster.ts";
 import { JsonObject } from "../json-object.ts";
 import { withDockerSwarm } from "../local/docker-swarm.ts";
 import { looseFlag, strictFlag, versionOf } from "../query.ts";
@@ -22,7 +22,7 @@ import { badRequest, nodeError, RequestError } from "../request-error.ts";
 import { empty, json, type Reply, type Route } from "../route.ts";
 import type { InitRequest, JoinRequest } from "../swarm-node.ts";
 import { AVAILABILITIES } from "../translate/node.ts";
-import { readSwarmSpec, withGivenSettings } from "../translate/swarm-spec.ts";
+import { readSwarmSpec } from "../translate/swarm-spec.ts";
 import { swarmJson } from "../translate/swarm.ts";
 import { notManager } from "../not-manager.ts";
 import { knownBody } from "../version-changes.ts";
@@ -117,26 +117,10 @@ async function init(request: ApiRequest): Promise<Reply> {
   if (!request.body.flag("ForceNewCluster")) refuseMember(request);
   const { node } = request.modules;
   const wanted = readInit(request);
+  if (wanted.forceNewCluster) await checkForcedSettings(request, wanted);
   const nodeId = await enter(request, node.init(wanted, request.call.signal));
-  if (wanted.forceNewCluster) await applySettings(request, wanted);
+  if (wanted.forceNewCluster) await applyForcedSettings(request, wanted, nodeId);
   return json(nodeId);
-}
-
-/** A forced new cluster has the settings of the old one, except for those that the request names. */
-async function applySettings(request: ApiRequest, wanted: InitRequest): Promise<void> {
-  const { spec: current, meta } = await readCluster(request);
-  const given = withGivenSettings(current, request.body.object("Spec") ?? new JsonObject({}));
-  const spec = wanted.spec.encryption?.autoLockManagers
-    ? { ...given, encryption: { autoLockManagers: true } }
-    : given;
-  if (isDeepStrictEqual(spec, withGivenSettings(current, new JsonObject({})))) return;
-  try {
-    const update = { version: meta?.version ?? null, spec, rotation: null };
-    await request.control().updateCluster(update, request.call);
-  } catch (cause) {
-    const text = `the new cluster runs, but with its earlier settings: ${messageOf(cause)}. Change them with "swarm update"`;
-    throw new SwarmError("failed-precondition", text, { cause });
-  }
 }
 
 function readJoin({ body, modules }: ApiRequest): JoinRequest {

@@ -100,6 +100,8 @@ export function readMount(json: JsonObject): Mount {
   const consistency = json.text("Consistency");
   if (!CONSISTENCIES.has(consistency))
     throw badRequest(`invalid MountConsistency: "${consistency}"`);
+  if (json.object("ImageOptions")?.text("Subpath"))
+    throw badRequest("a service cannot mount an image: remove ImageOptions");
   return make("Mount", {
     type: TYPES.parse(json.text("Type"), MountType.BIND),
     source: json.text("Source"),

@@ -139,9 +139,10 @@ function ipamOptionsJson(ipam: IpamOptions): Json {
 
 function readIpam(json: JsonObject | undefined): IpamOptions | null {
   if (!json) return null;
-  const driver = json.text("Driver");
+  const options = json.map("Options");
+  const driver = json.text("Driver") || (some(options) ? "default" : "");
   return make("IpamOptions", {
-    driver: driver ? { name: driver, options: json.map("Options") } : null,
+    driver: driver ? { name: driver, options } : null,
     configs: json.list("Config").map(readIpamConfig),
   });
 }

@@ -9,6 +9,7 @@ import {
   type VolumeSpec,
 } from "../../proto/generated.ts";
 import { JsonObject } from "../json-object.ts";
+import { badRequest } from "../request-error.ts";
 import { metaJson, some, timeText, type Json } from "./common.ts";
 import { Names } from "./names.ts";
 import { AVAILABILITIES } from "./node.ts";
@@ -55,6 +56,8 @@ function readAccessMode(json: JsonObject | undefined): VolumeAccessMode | null {
     sharing: SHARINGS.parse(json.text("Sharing"), VolumeAccessModeSharing.NONE),
   };
   const mount = json.object("MountVolume");
+  if (mount && json.has("BlockVolume"))
+    throw badRequest("AccessMode has either MountVolume or BlockVolume, not both");
   if (mount) {
     const access = { fsType: mount.text("FsType"), mountFlags: mount.texts("MountFlags") };
     return make("VolumeAccessMode", { ...shared, accessType: "mount", mount: access });

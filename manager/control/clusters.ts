@@ -21,10 +21,10 @@ import { checkVersion, readView, type ControlModules } from "./context.ts";
 import { redactCluster } from "./redact.ts";
 import { checkCluster } from "./validate/cluster.ts";
 import { CLUSTER_NAME } from "../../model/cluster-name.ts";
+import { EXTERNAL_CA_REFUSAL } from "../../model/external-ca.ts";
 import { isDeepStrictEqual } from "node:util";
 import { createRoot, type CaModules } from "../../ca/root.ts";
 import { beginRotation } from "../../ca/rotation.ts";
-import { invalid } from "./validate/check.ts";
 
 /**
  * The cluster's CA after an update to `wanted`. A rotation starts when `wanted` brings a new signing certificate,
@@ -38,9 +38,8 @@ async function nextRootCa(
 ): Promise<RootCa | null> {
   if (!wanted || !rootCa) return rootCa;
   if (!isDeepStrictEqual(wanted.externalCas, spec?.ca?.externalCas ?? []))
-    throw new SwarmError("unimplemented", "external certificate authorities are not supported");
+    throw new SwarmError("unimplemented", EXTERNAL_CA_REFUSAL);
   const { signingCaCert: certificate, signingCaKey: key, forceRotate } = wanted;
-  if (certificate !== "" && key === "") throw invalid("a signing CA certificate needs its key");
   if (certificate === "" && forceRotate === (spec?.ca?.forceRotate ?? 0)) return rootCa;
   const next = certificate === "" ? await createRoot(modules) : { certificate, key };
   const started = await beginRotation(rootCa, next, modules);
@@ -95,7 +94,7 @@ function nextUnlockKey(
 }
 
 /** The spec as it is stored. The signing certificate and key are kept only in `rootCa`. */
-function withoutSigningKey(spec: ClusterSpec): ClusterSpec {
+export function withoutSigningKey(spec: ClusterSpec): ClusterSpec {
   return spec.ca ? { ...spec, ca: { ...spec.ca, signingCaCert: "", signingCaKey: "" } } : spec;
 }
 

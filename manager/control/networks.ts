@@ -28,7 +28,13 @@ import { listObjects } from "./list.ts";
 import { addressUsage, networkUsage } from "./network-usage.ts";
 import { usersOf } from "./service-update.ts";
 import { forbidden, invalid } from "./validate/check.ts";
-import { checkConfigFrom, checkIpv6, checkNetwork, PREDEFINED_LABEL } from "./validate/network.ts";
+import {
+  checkConfigFrom,
+  checkDriver,
+  checkIpv6,
+  checkNetwork,
+  PREDEFINED_LABEL,
+} from "./validate/network.ts";
 import { stateOf } from "../../model/task-state.ts";
 
 async function getNetwork(
@@ -76,6 +82,7 @@ async function createNetwork(
   call: Call,
 ): Promise<CreateNetworkResponse> {
   const spec = checkNetwork(request.spec);
+  checkDriver(spec);
   checkConfigFrom(spec);
   const name = spec.annotations?.name ?? "";
   const id = newId(random);

@@ -28,6 +28,8 @@ function checkCa(ca: CaConfig | null): void {
   }
   if (ca.signingCaKey !== "" && ca.signingCaCert === "")
     throw invalid("a signing CA key needs its certificate");
+  if (ca.signingCaCert !== "" && ca.signingCaKey === "")
+    throw invalid("a signing CA certificate needs its key");
 }
 
 /** Raft settings of swarm mode that have no effect here: their only accepted value, and why. */

@@ -133,6 +133,19 @@ export function checkNetwork(spec: NetworkSpec | null): NetworkSpec {
   return spec;
 }
 
+/** Checks that the driver of a new network can do what the spec asks for. */
+export function checkDriver({ driver, ingress, ipam }: NetworkSpec): void {
+  const isOverlay = isOverlayDriver(driver?.name ?? "");
+  if (ingress && !isOverlay)
+    throw invalid("the ingress network is an overlay: use --driver overlay");
+  const ipamDriver = ipam?.driver?.name ?? "default";
+  if (isOverlay && ipamDriver !== "default")
+    throw invalid(
+      `IPAM driver "${ipamDriver}" is not supported: the managers assign the addresses of an overlay. ` +
+        "Replace --ipam-driver by --subnet and --ip-range",
+    );
+}
+
 /** Checks that a new network with `--config-from` has no settings that would be ignored. */
 export function checkConfigFrom({ configFrom, driver, ipam, ipv6Enabled }: NetworkSpec): void {
   if (configFrom === "") return;

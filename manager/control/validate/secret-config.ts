@@ -1,7 +1,12 @@
 import { BYTES_LIMITS } from "../../../lib/docker-api/object-rules.ts";
-import type { ConfigSpec, SecretSpec } from "../../../proto/generated.ts";
+import type { ConfigSpec, Driver, SecretSpec } from "../../../proto/generated.ts";
 import { invalid } from "./check.ts";
 import { checkFileName } from "./names.ts";
+
+function checkTemplating(templating: Driver | null): void {
+  if (templating?.name && templating.name !== "golang")
+    throw invalid(`unknown template driver "${templating.name}": use golang`);
+}
 
 /** Checks the spec of a new secret. Drivers, which would supply the data, are not supported. */
 export function checkSecret(spec: SecretSpec | null): SecretSpec {
@@ -14,6 +19,7 @@ export function checkSecret(spec: SecretSpec | null): SecretSpec {
   if (spec.data.length === 0 || spec.data.length >= BYTES_LIMITS.secrets) {
     throw invalid(`secret data must be larger than 0 and less than ${BYTES_LIMITS.secrets} bytes`);
   }
+  checkTemplating(spec.templating);
   return spec;
 }
 
@@ -23,5 +29,6 @@ export function checkConfig(spec: ConfigSpec | null): ConfigSpec {
   checkFileName(spec.annotations);
   if (spec.data.length === 0 || spec.data.length >= BYTES_LIMITS.configs)
     throw invalid(`config data must be larger than 0 and less than ${BYTES_LIMITS.configs} bytes`);
+  checkTemplating(spec.templating);
   return spec;
 }

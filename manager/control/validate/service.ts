@@ -33,6 +33,7 @@ import { checkGrace } from "./grace.ts";
 import { checkDnsName } from "./names.ts";
 import { checkNumbers } from "./numbers.ts";
 import { checkRelease } from "./release.ts";
+import { checkEffects } from "./without-effect.ts";
 import { checkConstraints } from "../../../model/constraint.ts";
 import { hasLocalVolume } from "../../../model/task-data.ts";
 import { make } from "../../../proto/codec.ts";
@@ -215,6 +216,7 @@ function checkTask(task: TaskSpec, before: TaskSpec | null): void {
   checkRestart(task.restart);
   checkPlacement(task.placement, before?.placement ?? null);
   checkRuntime(task);
+  checkEffects(task, before);
 }
 
 /** A negative number that passed through an unsigned field is too large to be a safe integer. */

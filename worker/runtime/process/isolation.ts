@@ -206,6 +206,12 @@ function plainEnter({ command, env, cwd }: Omit<PlainProgram, "ulimits">): Comma
   return { argv: ["/bin/sh", "-c", script, "skep-enter", cwd, ...command], env };
 }
 
+/** `line` with the bit `no_new_privs`, if the task asks for it. Setting it takes no privileges. */
+function withoutNewPrivileges(task: Task, line: CommandLine): CommandLine {
+  if (!processSpec(task).noNewPrivileges) return line;
+  return { ...line, argv: ["/usr/bin/setpriv", "--no-new-privs", "--", ...line.argv] };
+}
+
 /** Runs tasks as plain child processes, each in its own process group, with the limits that rlimits allow. */
 export class PlainIsolation implements Isolation {
   readonly labels = { [ISOLATION_LABEL]: "none", [LIMITS_LABEL]: "rlimits" };
@@ -244,7 +250,7 @@ export class PlainIsolation implements Isolation {
     const memory = memoryUlimit(task.spec?.resources?.limits?.memoryBytes ?? 0);
     const ulimits = [...memory, ...plan.ulimits];
     const env = { ...plan.env, ...this.#fileEnv(task) };
-    const line = plainStart({ ...plan, env, ulimits }, marks);
+    const line = withoutNewPrivileges(task, plainStart({ ...plan, env, ulimits }, marks));
     if (namespace === undefined) return line;
     return this.#networks.start(task, plan.hostname, { interfaces, namespace }, line);
   }
@@ -256,7 +262,8 @@ export class PlainIsolation implements Isolation {
     command: readonly string[],
   ): Promise<CommandLine> {
     const plan = planProcess(task, scope, this.#cdiDirs);
-    const line = plainEnter({ ...plan, env: { ...plan.env, ...this.#fileEnv(task) }, command });
+    const env = { ...plan.env, ...this.#fileEnv(task) };
+    const line = withoutNewPrivileges(task, plainEnter({ ...plan, env, command }));
     return { ...line, argv: [...(this.enterNetwork(task.id, init) ?? []), ...line.argv] };
   }
 

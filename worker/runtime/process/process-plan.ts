@@ -63,7 +63,7 @@ export function refuseWithoutSandbox(
   isJoinable: boolean = false,
 ): void {
   const spec = processSpec(task);
-  const limits = task.spec?.resources?.limits;
+  const { limits, swapBytes, memorySwappiness } = task.spec?.resources ?? {};
   const isJoined = isJoinable && interfaces.length > 0;
   const asked: readonly (readonly [boolean, string])[] = [
     [spec.rootFs !== "", "a root file system"],
@@ -72,12 +72,16 @@ export function refuseWithoutSandbox(
     [spec.groups.length > 0, "groups"],
     [Object.keys(spec.sysctls).length > 0, "sysctls"],
     [spec.capabilityAdd.length > 0, "capabilities"],
+    // Only root has capabilities to drop.
+    [spec.capabilityDrop.length > 0 && process.getuid?.() === 0, "fewer capabilities"],
     [spec.devices.length > 0, "devices"],
     [interfaces.length > 0 && !isJoined, `an address on the network ${interfaces[0]?.networkName}`],
     [spec.hosts.length > 0 && !isJoined, "hosts of its own"],
     [hasDns(spec.dnsConfig) && !isJoined, "a DNS configuration of its own"],
     [(limits?.nanoCpus ?? 0) > 0, "a CPU limit"],
     [(limits?.pids ?? 0) > 0, "a limit of processes"],
+    [(swapBytes?.value ?? -1) >= 0, "a limit for swap"],
+    [(memorySwappiness?.value ?? -1) >= 0, "a memory swappiness"],
   ];
   for (const [present, what] of asked) {
     if (present)

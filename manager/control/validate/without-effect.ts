@@ -1,0 +1,51 @@
+import { MountType, type Mount, type TaskSpec } from "../../../proto/generated.ts";
+import { invalid } from "./check.ts";
+
+/** Drivers that keep the output on the node for `service logs`, as the process runtime does. */
+const LOCAL_LOG_DRIVERS = ["", "json-file", "local"];
+
+function ofMount(
+  { type, target, volume, bind, tmpfs }: Mount,
+  isProcess: boolean,
+): readonly string[] {
+  // An engine refuses the options of another type itself, but never sees those of a cluster volume.
+  const isUnchecked = isProcess || type === MountType.CLUSTER;
+  const hasVolumeOptions =
+    Boolean(volume?.subpath) || Object.keys(volume?.driver?.options ?? {}).length > 0;
+  const hasTmpfsOptions = Boolean(tmpfs?.sizeBytes || tmpfs?.mode || tmpfs?.options.length);
+  return [
+    isUnchecked &&
+      type !== MountType.VOLUME &&
+      hasVolumeOptions &&
+      `mount ${target} is no local volume and cannot have a subpath or driver options: remove its VolumeOptions`,
+    isUnchecked &&
+      type !== MountType.TMPFS &&
+      hasTmpfsOptions &&
+      `mount ${target} is no tmpfs: remove its TmpfsOptions`,
+    isProcess &&
+      bind?.readOnlyForceRecursive &&
+      `a process cannot have the mounts below ${target} read-only: replace ReadOnlyForceRecursive by NonRecursive, which hides them`,
+  ].filter((refusal) => typeof refusal === "string");
+}
+
+function refusalsOf(task: TaskSpec | null): readonly string[] {
+  if (task?.runtime === "container")
+    return task.container.mounts.flatMap((mount) => ofMount(mount, false));
+  if (task?.runtime !== "process") return [];
+  const { logDriver, resources } = task;
+  return [
+    ...task.process.mounts.flatMap((mount) => ofMount(mount, true)),
+    !LOCAL_LOG_DRIVERS.includes(logDriver?.name ?? "") &&
+      `a process cannot have the log driver ${logDriver?.name}: its output is kept on its node. Remove LogDriver (--log-driver)`,
+    (resources?.swapBytes?.value ?? 0) > 0 &&
+      !resources?.limits?.memoryBytes &&
+      "a limit for swap needs a limit for memory: set Limits.MemoryBytes (--limit-memory) as well",
+  ].filter((refusal) => typeof refusal === "string");
+}
+
+/** Refuses settings that the task's runtime would ignore. Those in `before`, which an earlier version stored, may stay. */
+export function checkEffects(task: TaskSpec, before: TaskSpec | null): void {
+  const stored = new Set(refusalsOf(before));
+  const refusal = refusalsOf(task).find((text) => !stored.has(text));
+  if (refusal) throw invalid(refusal);
+}
