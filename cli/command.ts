@@ -1,4 +1,4 @@
-import { Command, CommanderError, type CommandOptions } from "commander";
+import { Command, CommanderError, type CommandOptions, type Option } from "commander";
 import type { Api } from "../client/api.ts";
 import { endpointOf, type ConnectionFlags } from "./connection.ts";
 import type { Context } from "./context.ts";
@@ -50,7 +50,13 @@ export class SwarmCommand extends Command {
     this.helpCommand(false);
     this.configureHelp({ formatHelp: (command) => formatHelp(command as SwarmCommand) });
     this.exitOverride();
-    this.hook("preSubcommand", (_, command) => (command as SwarmCommand).load());
+    this.hook("preSubcommand", (_, command) => {
+      // The flags of `swarm` itself hold for every command. Those of `backup` do not reach `backup verify`.
+      const [stray] = this.parent ? givenFlags(this) : [];
+      if (stray === undefined) return (command as SwarmCommand).load();
+      const text = `${stray} before "${command.name()}" has no effect: the flags of "${fullName(command)}" follow its name`;
+      throw new UsageError(this, text, EXIT_BAD_FLAG);
+    });
   }
 
   override createCommand(name?: string): SwarmCommand {
@@ -161,6 +167,22 @@ export class SwarmCommand extends Command {
 /** The words that run `command`, such as `swarm service create`. */
 export function fullName(command: Command): string {
   return command.parent ? `${fullName(command.parent)} ${command.name()}` : command.name();
+}
+
+/** The long names of the flags that the command line gives to `command`, except `-H` and `--context`. */
+export function givenFlags(command: Command): readonly string[] {
+  const isGiven = (option: Option): boolean =>
+    command.getOptionValueSource(option.attributeName()) === "cli" &&
+    !(option instanceof HostOption || option instanceof ContextOption);
+  return command.options.filter(isGiven).flatMap(({ long }) => long ?? []);
+}
+
+/** Throws for `-H` and `--context`, on a command that acts on this machine whatever they name. */
+export function refuseOtherHost(command: Command): void {
+  const { swarmHost, swarmContext } = connectionFlags(command);
+  if (swarmHost === undefined && swarmContext === undefined) return;
+  const text = `"${fullName(command)}" changes the machine that it runs on: leave out --host and --context, or run it there`;
+  throw new UsageError(command as SwarmCommand, text, EXIT_BAD_FLAG);
 }
 
 /** Whether `error` only signals that the help or the version was printed. */

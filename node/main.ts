@@ -72,6 +72,8 @@ async function openTraces(modules: ExporterModules): Promise<TraceExporter | und
 
 async function run(options: SwarmdOptions): Promise<void> {
   const log = openLog({ level: options.logLevel, format: options.logFormat });
+  for (const [flag, reason] of Object.entries(options.unusedFlags ?? {}))
+    log.warn({ flag, reason }, "a flag has no effect");
   const starting = new AbortController();
   const stopped = stopSignal(log);
   const modules = { clock: systemClock, random: systemRandom, log, version: VERSION };

@@ -67,6 +67,8 @@ export interface SwarmdOptions {
   readonly backups?: ScheduleOptions | undefined;
   /** Multiplies the timeouts after which a manager takes a node or the leader for dead; a whole number. */
   readonly timeoutFactor: number;
+  /** Flags that were given and have no effect, each with the reason. @default none */
+  readonly unusedFlags?: Readonly<Record<string, string>>;
 }
 
 const LOG_LEVELS = ["trace", "debug", "info", "warn", "error", "silent"];
@@ -246,6 +248,59 @@ function optionsFrom(flags: SwarmdFlags, defaultHost: string): SwarmdOptions {
   };
 }
 
+/** The long names of the flags on the command line. */
+function givenFlags(command: Command): readonly string[] {
+  return command.options
+    .filter((option) => command.getOptionValueSource(option.attributeName()) === "cli")
+    .flatMap(({ long }) => long ?? []);
+}
+
+/** These are reported, not refused: a node that does not start after an upgrade is worse. */
+function unusedFlags(flags: SwarmdFlags, given: readonly string[]): Record<string, string> {
+  const hasTcp =
+    flags.host?.some((url) => url.startsWith("tcp:")) || flags.dashboardAddr !== undefined;
+  const imageGc = ["--image-gc-unused", "--image-gc-disk"];
+  const rules: readonly (readonly [isUnused: boolean, reason: string, names: readonly string[]])[] =
+    [
+      [
+        flags.backupDir === undefined,
+        "no backups are made without --backup-dir",
+        ["--backup-every", "--backup-keep"],
+      ],
+      [!flags.imageGc, "--no-image-gc keeps all images", imageGc],
+      [
+        flags.runtime === "process",
+        "--runtime process uses no images",
+        [...imageGc, "--prefer-local-images"],
+      ],
+      [
+        flags.runtime === "process",
+        "the logs of processes are always limited",
+        ["--no-task-log-limit"],
+      ],
+      [
+        !hasTcp,
+        "there is no tcp:// --host and no --dashboard-addr",
+        ["--access", "--tlsverify", "--tlscacert", "--tlscert", "--tlskey"],
+      ],
+    ];
+  return Object.fromEntries(
+    rules.flatMap(([isUnused, reason, names]) =>
+      names.filter((name) => isUnused && given.includes(name)).map((name) => [name, reason]),
+    ),
+  );
+}
+
+/** A tool such as `swarmd raft` has its own `--state-dir`, and would work on the default directory. */
+function refuseDaemonFlags(swarmd: Command, tool: Command): void {
+  const [stray] = givenFlags(swarmd);
+  if (stray !== undefined)
+    throw new SwarmError(
+      "invalid",
+      `${stray} before "${tool.name()}" has no effect: the flags of a tool come last`,
+    );
+}
+
 /** The command line of swarmd. `run` gets the checked options. */
 export function swarmdCommand(
   defaults: DefaultPaths & { readonly hostname: string; readonly version: string },
@@ -383,5 +438,11 @@ export function swarmdCommand(
     .enablePositionalOptions()
     .showHelpAfterError("(swarmd --help lists the options)")
     .allowExcessArguments(false)
-    .action((flags: SwarmdFlags) => run(optionsFrom(flags, defaultHost)));
+    .hook("preSubcommand", refuseDaemonFlags)
+    .action((flags: SwarmdFlags, command: Command) =>
+      run({
+        ...optionsFrom(flags, defaultHost),
+        unusedFlags: unusedFlags(flags, givenFlags(command)),
+      }),
+    );
 }

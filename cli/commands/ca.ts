@@ -4,7 +4,7 @@ import type { Api } from "../../client/api.ts";
 import { nameOfNode } from "../../client/calls/names.ts";
 import { updateSwarm } from "../../client/calls/swarm.ts";
 import type { Cluster, ExternalCa, Node, SwarmSpec, TlsInfo } from "../../lib/docker-api/types.ts";
-import { apiOf, type SwarmCommand } from "../command.ts";
+import { apiOf, givenFlags, type SwarmCommand } from "../command.ts";
 import { readText, type Context } from "../context.ts";
 import { boolFlag, textFlag } from "../flags/option.ts";
 import { certExpiryFlag, externalCaFlag } from "../flags/swarm.ts";
@@ -40,15 +40,14 @@ export function addCa(command: SwarmCommand, context: Context): void {
     .action(async (flags: CaFlags) => {
       const api = await apiOf(command, context);
       if (flags.rotate) await rotate(flags, api, context);
-      else refuseRotationFlags(flags);
+      else refuseRotationFlags(command);
       const cluster = await readCluster(api);
       if (!flags.detach) context.out.write(`${(cluster.TLSInfo?.TrustRoot ?? "").trimEnd()}\n`);
     });
 }
 
-function refuseRotationFlags(flags: CaFlags): void {
-  const needsRotate = Object.keys(flags).find((flag) => flag !== "quiet" && flag !== "swarmHost");
-  if (needsRotate !== undefined)
+function refuseRotationFlags(command: SwarmCommand): void {
+  if (givenFlags(command).some((flag) => flag !== "--quiet" && flag !== "--rotate"))
     throw new SwarmError("invalid", "the other flags require --rotate");
 }
 

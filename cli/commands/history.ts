@@ -48,7 +48,16 @@ export function addHistory(command: SwarmCommand, context: Context): void {
       ),
     )
     .addOption(listOutputFlag())
-    .addOption(boolFlag("verify", "Check this manager's record instead of showing it"))
+    .addOption(
+      boolFlag("verify", "Check this manager's record instead of showing it").conflicts([
+        "format",
+        "kind",
+        "limit",
+        "name",
+        "output",
+        "since",
+      ]),
+    )
     .action(async (flags: HistoryFlags) => {
       const { kind, name, since, limit = LIMIT, verify } = flags;
       const api = await apiOf(command, context);

@@ -1,4 +1,5 @@
 import { DEFAULTS } from "../../lib/defaults.ts";
+import { SwarmError } from "../../lib/errors.ts";
 import { undoAdvice } from "../../lib/advice.ts";
 import { segment, type Api } from "../../client/api.ts";
 import type { Host } from "../../lib/docker-api/skep-types.ts";
@@ -46,6 +47,12 @@ export function addInit(command: SwarmCommand, context: Context): void {
 }
 
 async function runInit(flags: InitFlags, command: SwarmCommand, context: Context): Promise<void> {
+  // The API cannot tell this from a request that does not name the setting.
+  if (flags.forceNewCluster && flags.autolock === false)
+    throw new SwarmError(
+      "invalid",
+      '--force-new-cluster keeps autolock on: turn it off afterwards with "swarm update --autolock=false"',
+    );
   const { api, nodeId, isNew } = await withDaemon(command, flags, context, async (found) => {
     const { Swarm } = await found.request<Info>({ method: "GET", path: "/info" });
     const call = { method: "POST", path: "/swarm/init", body: initBody(flags) } as const;

@@ -3,7 +3,7 @@ import path from "node:path";
 import { SwarmError } from "../../lib/errors.ts";
 import { packageRoot } from "../../lib/package-root.ts";
 import { readIfThere } from "../../lib/read-if-there.ts";
-import type { SwarmCommand } from "../command.ts";
+import { refuseOtherHost, type SwarmCommand } from "../command.ts";
 import type { Context } from "../context.ts";
 import { boolFlag, textFlag } from "../flags/option.ts";
 import { BUNDLE_BIN, BUNDLE_NODE, DEB_BUNDLE, isBundle, LOCAL_BUNDLE } from "../install/bundle.ts";
@@ -48,6 +48,7 @@ interface InstallFlags extends MachineFlags {
 /** Adds {@link MachineFlags}. */
 export function addMachineFlags(command: SwarmCommand): SwarmCommand {
   return command
+    .hook("preAction", refuseOtherHost)
     .addOption(boolFlag("dry-run", "Print the steps, and do nothing"))
     .addOption(
       textFlag(

@@ -12,8 +12,8 @@ export function addUnlockKey(command: SwarmCommand, context: Context): void {
     .addOption(boolFlag("rotate", "Rotate unlock key"))
     .action(async (flags: { readonly quiet?: boolean; readonly rotate?: boolean }) => {
       const api = await apiOf(command, context);
-      if (flags.rotate) {
-        const old = await readUnlockKey(api);
+      const old = flags.rotate ? await readUnlockKey(api) : "";
+      if (old !== "") {
         await updateSwarm(api, (spec) => spec, context, { rotateManagerUnlockKey: true });
         context.err.write(await oldKeyAdvice(api, old));
         if (!flags.quiet) context.out.write("Successfully rotated manager unlock key.\n\n");

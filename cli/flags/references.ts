@@ -76,7 +76,7 @@ export function parseGenericResource(text: string): GenericResource {
 export function parsePlacementPreference(text: string): string {
   const [strategy, descriptor] = splitPair(text);
   if (strategy !== "spread" || descriptor === "")
-    throw new Error("use spread=node.labels.NAME or another attribute of nodes");
+    throw new Error("use spread=node.labels.NAME or spread=engine.labels.NAME");
   return descriptor;
 }
 

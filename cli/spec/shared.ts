@@ -79,11 +79,18 @@ function applyTask(task: TaskTemplate, flags: SharedFlags): TaskTemplate {
       ...task.Placement,
       ...given({ MaxReplicas: flags.replicasMaxPerNode }),
     }),
-    // Options without a driver have no effect; docker drops them too.
-    ...(flags.logDriver
-      ? { LogDriver: present({ Name: flags.logDriver, Options: toMap(flags.logOpt ?? []) }) }
-      : {}),
+    ...given({ LogDriver: logDriver(task.LogDriver, flags) }),
   };
+}
+
+/** A new driver starts without options. Options alone are for the current driver, or else for the engine's default. */
+function logDriver(
+  current: TaskTemplate["LogDriver"],
+  flags: SharedFlags,
+): TaskTemplate["LogDriver"] {
+  const options = toMap(flags.logOpt ?? []);
+  if (flags.logDriver) return present({ Name: flags.logDriver, Options: options });
+  return flags.logOpt ? { ...current, Options: { ...current?.Options, ...options } } : current;
 }
 
 function restartPolicy(

@@ -44,13 +44,20 @@ export function updateServiceSpec(
   flags: UpdateFlags,
   lookups: UpdateLookups,
 ): ServiceSpec {
-  const shared = applyShared(updatePorts(spec, flags), flags);
+  const shared = applyShared(updatePorts(withNetworksInTask(spec, flags), flags), flags);
   return {
     ...shared,
     Labels: editMap(shared.Labels, flags.labelAdd, flags.labelRm),
     TaskTemplate: updateTask(shared.TaskTemplate, flags, lookups),
     ...(shared.Mode ? { Mode: updateMode(shared.Mode, flags) } : {}),
   };
+}
+
+/** Older clients put the networks beside the template. They move into it when they are edited. */
+function withNetworksInTask(spec: ServiceSpec, flags: UpdateFlags): ServiceSpec {
+  const { Networks, ...rest } = spec;
+  if (!Networks || !(flags.networkAdd ?? flags.networkRm)) return spec;
+  return { ...rest, TaskTemplate: { Networks, ...spec.TaskTemplate } };
 }
 
 function updateTask(task: TaskTemplate, flags: UpdateFlags, lookups: UpdateLookups): TaskTemplate {

@@ -54,7 +54,11 @@ export async function findTarget(
 /** Finds the task that `name`, a service or a task, and the flags refer to. */
 export async function findTask(api: Api, name: string, flags: ChoiceFlags): Promise<Task> {
   const target = await findTarget(api, name);
-  if ("task" in target) return target.task;
+  if ("task" in target) {
+    if ((flags.task ?? flags.slot ?? flags.node) === undefined) return target.task;
+    const text = `${name} is a task: --task, --slot and --node choose among those of a service`;
+    throw new SwarmError("invalid", text);
+  }
   const { service } = target;
   const nodeId = flags.node === undefined ? undefined : (await readNode(api, flags.node)).ID;
   const [tasks, nodes] = await Promise.all([

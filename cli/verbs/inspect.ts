@@ -17,7 +17,9 @@ export function addInspectFlags(command: SwarmCommand, hasPretty: boolean): Swar
   command.addOption(textFlag("f,format", "'json', or a Go template for each object"));
   command.addOption(objectOutputFlag());
   if (hasPretty)
-    command.addOption(boolFlag("pretty", "Print the information in a human friendly format"));
+    command.addOption(
+      boolFlag("pretty", "Print the information in a human friendly format").conflicts("format"),
+    );
   return command;
 }
 

@@ -54,6 +54,22 @@ export async function printTasks(
   }
 }
 
+/** The tasks that pass `--filter`, among those of the given services and nodes (ids). */
+export async function findTasks(
+  api: Api,
+  { filter }: TaskListFlags,
+  among: { readonly service?: readonly string[]; readonly node?: readonly string[] },
+): Promise<readonly Task[]> {
+  // The values of one filter are alternatives, so the API cannot take both the user's and these.
+  const filters = { ...among, ...(await resolveSelf(api, groupFilters(filter))) };
+  const query = { filters: filtersQuery(filters) };
+  const tasks = await api.request<Task[]>({ method: "GET", path: "/tasks", query });
+  return tasks.filter(
+    ({ ServiceID = "", NodeID = "" }) =>
+      (among.service?.includes(ServiceID) ?? true) && (among.node?.includes(NodeID) ?? true),
+  );
+}
+
 /** Prints the tasks of the named services, or of the whole swarm without names. */
 export async function listTasks(
   names: readonly string[],
@@ -64,11 +80,7 @@ export async function listTasks(
   const { services, missing } = await findServices(api, names);
   const ids = services.map(({ ID }) => ID);
   if (ids.length > 0 || names.length === 0) {
-    const filters = await resolveSelf(api, groupFilters(flags.filter));
-    const query = {
-      filters: filtersQuery(names.length === 0 ? filters : { ...filters, service: ids }),
-    };
-    const tasks = await api.request<Task[]>({ method: "GET", path: "/tasks", query });
+    const tasks = await findTasks(api, flags, names.length === 0 ? {} : { service: ids });
     await printTasks(api, tasks, flags, context);
     if (!flags.quiet && !flags.format) printReleases(services, context);
   }

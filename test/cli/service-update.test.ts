@@ -13,8 +13,8 @@ function golden<T>(name: string): T {
 const GOLDEN = golden<{ args: string; query: Json; body: Json }[]>("service-update.json");
 const BASE = golden<Json>("service-update-base.json");
 
-/** Docker ignores this flag on a service that is not a job; Skep refuses it. */
-const REFUSED_HERE = new Set(["--max-concurrent 3"]);
+/** Docker ignores these flags here. Skep refuses the first and applies the second. */
+const IGNORED_BY_DOCKER = new Set(["--max-concurrent 3", "--log-opt a=b"]);
 
 /** Docker sorts these lists. Their order has no meaning. */
 function sorted(body: Json): unknown {
@@ -43,7 +43,7 @@ describe("swarm service update", () => {
   });
   afterEach(() => api.close());
 
-  for (const { args, query, body } of GOLDEN.filter((c) => !REFUSED_HERE.has(c.args)))
+  for (const { args, query, body } of GOLDEN.filter((c) => !IGNORED_BY_DOCKER.has(c.args)))
     it(`asks for what docker's client asks for: ${args}`, async () => {
       const run = await runSwarm(["service", "update", "-d", ...words(args), "web"], api);
       assert.equal(run.status, 0, run.err);

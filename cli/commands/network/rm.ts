@@ -1,4 +1,4 @@
-import { SwarmError } from "../../../lib/errors.ts";
+import { isSwarmError, SwarmError } from "../../../lib/errors.ts";
 import { segment } from "../../../client/api.ts";
 import { readNetwork } from "../../../client/calls/networks.ts";
 import { apiOf, type SwarmCommand } from "../../command.ts";
@@ -25,7 +25,7 @@ export function addNetworkRm(parent: SwarmCommand, context: Context): void {
       const api = await apiOf(command, context);
       await forEachName([first, ...rest], context, async (name) => {
         const network = await readNetwork(api, name).catch((error: unknown) => {
-          if (flags.force) return undefined;
+          if (flags.force && isSwarmError(error, "not-found")) return undefined;
           throw error;
         });
         if (!network) return;

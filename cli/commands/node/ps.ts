@@ -1,11 +1,14 @@
-import { filtersQuery } from "../../../client/api.ts";
 import { readNode } from "../../../client/calls/nodes.ts";
 import type { Task } from "../../../lib/docker-api/types.ts";
 import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
-import { groupFilters } from "../../flags/list.ts";
 import { forEachName } from "../../verbs/each.ts";
-import { addTaskListFlags, printTasks, type TaskListFlags } from "../../verbs/list-tasks.ts";
+import {
+  addTaskListFlags,
+  findTasks,
+  printTasks,
+  type TaskListFlags,
+} from "../../verbs/list-tasks.ts";
 
 /** `swarm node ps`. */
 export function addNodePs(parent: SwarmCommand, context: Context): void {
@@ -19,14 +22,7 @@ export function addNodePs(parent: SwarmCommand, context: Context): void {
     try {
       await forEachName(names.length === 0 ? ["self"] : names, context, async (name) => {
         const node = await readNode(api, name);
-        const filters = { ...groupFilters(flags.filter), node: [node.ID] };
-        tasks.push(
-          ...(await api.request<Task[]>({
-            method: "GET",
-            path: "/tasks",
-            query: { filters: filtersQuery(filters) },
-          })),
-        );
+        tasks.push(...(await findTasks(api, flags, { node: [node.ID] })));
       });
     } finally {
       if (tasks.length > 0 || !context.signal.aborted) await printTasks(api, tasks, flags, context);

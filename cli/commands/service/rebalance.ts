@@ -34,6 +34,9 @@ export function addServiceRebalance(parent: SwarmCommand, context: Context): voi
     .addOption(listOutputFlag())
     .addOption(boolFlag("q,quiet", "Only display task IDs; no progress")) as SwarmCommand;
   command.action(async (names: readonly string[], flags: RebalanceFlags) => {
+    // To the API, 0 means no limit.
+    if (flags.maxMoves === 0)
+      throw new SwarmError("invalid", "--max-moves must be above 0: for no limit, leave it out");
     const api = await apiOf(command, context);
     const services: string[] = [];
     for (const name of names) services.push((await readService(api, name)).ID);

@@ -3,7 +3,7 @@ import { readModifyWrite } from "../../../client/calls/read-modify-write.ts";
 import type { Service } from "../../../lib/docker-api/service-types.ts";
 import { readService, writeService, type WriteOptions } from "../../../client/calls/services.ts";
 import type { SecretOrConfig, Network } from "../../../lib/docker-api/types.ts";
-import { apiOf, type SwarmCommand } from "../../command.ts";
+import { apiOf, givenFlags, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { parseMount } from "../../flags/mount.ts";
 import { boolFlag, listFlag, repeatedFlag, textFlag, valueFlag } from "../../flags/option.ts";
@@ -42,6 +42,7 @@ export function addServiceUpdate(command: SwarmCommand, context: Context): void 
   command.argument("SERVICE");
   addUpdateFlags(addSharedFlags(command)).action(async (name: string, flags: AllFlags) => {
     const action = steeringOf(flags, command);
+    if (flags.rollback) refuseChanges(command);
     const api = await apiOf(command, context);
     if (action) await steer(name, action, flags, api, context);
     else await runUpdate(name, flags, api, context);
@@ -76,14 +77,25 @@ async function runUpdate(name: string, given: AllFlags, api: Api, context: Conte
 type Steering = "abort" | "continue" | "pause";
 
 /** Flags that may be given with `--continue`, `--pause` and `--abort`. */
-const WATCH_FLAGS = ["detach", "quiet"];
+const WATCH_FLAGS = ["--detach", "--quiet"];
+
+/** A rollback restores the previous spec as it was, with its image and its login to the registry. */
+function refuseChanges(command: SwarmCommand): void {
+  const allowed = [...WATCH_FLAGS, "--rollback", "--plan", "--no-resolve-image"];
+  const other = givenFlags(command).find((flag) => !allowed.includes(flag));
+  if (other !== undefined)
+    throw new SwarmError(
+      "invalid",
+      `other flags may not be combined with --rollback: give ${other} in a separate command`,
+    );
+}
 
 /** What the flags ask of the running update; undefined if they change the service instead. */
 function steeringOf(flags: AllFlags, command: SwarmCommand): Steering | undefined {
   const action = (["abort", "continue", "pause"] as const).find((one) => flags[one]);
   if (!action) return undefined;
-  const given = Object.keys(flags).filter((one) => command.getOptionValueSource(one) === "cli");
-  if (given.every((one) => one === action || WATCH_FLAGS.includes(one))) return action;
+  if (givenFlags(command).every((one) => one === `--${action}` || WATCH_FLAGS.includes(one)))
+    return action;
   throw new SwarmError(
     "invalid",
     `--${action} only controls the running update: make other changes in a separate command`,

@@ -27,7 +27,11 @@ export function addApplyFlags(command: SwarmCommand): SwarmCommand {
     .addOption(boolFlag("d,detach", "Exit immediately instead of waiting for the services to run"))
     .addOption(boolFlag("plan", "Show what would change, and change nothing"))
     .addOption(
-      textFlag("planned", "Deploy only if the plan is still the one with this id", "plan id"),
+      textFlag(
+        "planned",
+        "Deploy only if the plan is still the one with this id",
+        "plan id",
+      ).conflicts("plan"),
     )
     .addOption(boolFlag("prune", "Remove services that are no longer in the files"))
     .addOption(

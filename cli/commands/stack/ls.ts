@@ -2,7 +2,8 @@ import { NAMESPACE_LABEL } from "../../../compose/objects.ts";
 import { listServices } from "../../../client/calls/services.ts";
 import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
-import { addListFlags, type ListFlags } from "../../flags/list.ts";
+import { addListFlags, groupFilters, type ListFlags } from "../../flags/list.ts";
+import { SwarmError } from "../../../lib/errors.ts";
 import { byName } from "../../../lib/by-name.ts";
 import { renderListing, type Listing } from "../../render/listing.ts";
 import { stackFilters } from "../../../client/stack/stack-objects.ts";
@@ -13,15 +14,23 @@ const STACK_LISTING: Listing = {
   quiet: "{{.Name}}",
 };
 
-/** `swarm stack ls`. */
+/** `swarm stack ls`. The filter `name` is a prefix; `label` selects the stacks that have a service with it. */
 export function addStackLs(parent: SwarmCommand, context: Context): void {
   const command = parent.command("ls").alias("list").description("List stacks") as SwarmCommand;
   addListFlags(command, "Only display stack names").action(async (flags: ListFlags) => {
+    const { name: prefixes = [""], label = [], ...others } = groupFilters(flags.filter);
+    const [unknown] = Object.keys(others);
+    if (unknown !== undefined)
+      throw new SwarmError("invalid", `invalid filter '${unknown}': use label, name`);
     const api = await apiOf(command, context);
+    const labelled = label.length > 0 ? await listServices(api, { label }, false) : undefined;
+    const isListed = (name: string): boolean =>
+      prefixes.some((prefix) => name.startsWith(prefix)) &&
+      (labelled?.some(({ Spec }) => Spec.Labels?.[NAMESPACE_LABEL] === name) ?? true);
     const counts = new Map<string, number>();
     for (const { Spec } of await listServices(api, stackFilters(""), false)) {
       const name = Spec.Labels?.[NAMESPACE_LABEL] ?? "";
-      counts.set(name, (counts.get(name) ?? 0) + 1);
+      if (isListed(name)) counts.set(name, (counts.get(name) ?? 0) + 1);
     }
     const rows = [...counts]
       .map(([Name, Services]) => ({ Name, Services }))
