@@ -7,7 +7,7 @@ export type ApiVersion = number;
  * Newest and oldest version that the swarm's part speaks. It answers in still older versions beside an engine that
  * speaks them.
  */
-export const API_VERSION_MAX: ApiVersion = 1053;
+export const API_VERSION_MAX: ApiVersion = 1055;
 export const API_VERSION_MIN: ApiVersion = 1024;
 
 /** Highest major and minor number that is distinguished; beyond it, every version is too new. */
@@ -62,6 +62,8 @@ export function withVersion(path: string, { min, max }: VersionRange): string {
 
 /** The Docker release that introduced each version, newest first. */
 const RELEASES: readonly (readonly [ApiVersion, string])[] = [
+  [1055, "29.6.0"],
+  [1054, "29.3.0"],
   [1053, "29.2.0"],
   [1052, "29.0.0"],
   [1051, "28.3.0"],

@@ -7,11 +7,11 @@ const LATEST = { min: 1040, max: 1056 };
 
 describe("API versions", () => {
   it("that clients are told are spoken by both the swarm's part and the engine", () => {
-    assert.deepEqual(toldVersions(undefined), { min: 1024, max: 1053 });
+    assert.deepEqual(toldVersions(undefined), { min: 1024, max: 1055 });
     assert.deepEqual(toldVersions(DEBIAN), DEBIAN);
     assert.deepEqual(toldVersions(MODERN), MODERN);
-    assert.deepEqual(toldVersions(LATEST), { min: 1040, max: 1053 });
-    assert.deepEqual(toldVersions({ min: 1060, max: 1070 }), { min: 1053, max: 1053 });
+    assert.deepEqual(toldVersions(LATEST), { min: 1040, max: 1055 });
+    assert.deepEqual(toldVersions({ min: 1060, max: 1070 }), { min: 1055, max: 1055 });
   });
 
   it("are accepted if either of the two speaks them", () => {
@@ -22,13 +22,13 @@ describe("API versions", () => {
         return false;
       }
     };
-    const all = ["1.11", "1.12", "1.24", "1.53", "1.56", "1.57"];
+    const all = ["1.11", "1.12", "1.24", "1.55", "1.56", "1.57"];
     const accepted = (engine: typeof DEBIAN | undefined) =>
       all.filter((text) => isAccepted(text, engine));
-    assert.deepEqual(accepted(undefined), ["1.24", "1.53"]);
-    assert.deepEqual(accepted(DEBIAN), ["1.12", "1.24", "1.53"]);
-    assert.deepEqual(accepted(MODERN), ["1.24", "1.53"]);
-    assert.deepEqual(accepted(LATEST), ["1.24", "1.53", "1.56"]);
+    assert.deepEqual(accepted(undefined), ["1.24", "1.55"]);
+    assert.deepEqual(accepted(DEBIAN), ["1.12", "1.24", "1.55"]);
+    assert.deepEqual(accepted(MODERN), ["1.24", "1.55"]);
+    assert.deepEqual(accepted(LATEST), ["1.24", "1.55", "1.56"]);
   });
 
   it("are read as Docker reads them, and refused with the range that clients are told", () => {

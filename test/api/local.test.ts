@@ -43,6 +43,33 @@ describe("a container engine behind the HTTP API", () => {
     await engine.close();
   });
 
+  it("passes the features of API 1.55 to an engine that has it, and asks an older one in its own version", async () => {
+    const seen: (readonly unknown[])[] = [];
+    for (const max of ["1.55", "1.51"]) {
+      const own = await FakeContainerEngine.open({ max, min: "1.40", builder: "2" });
+      own.replies["/networks/bridge/connect"] = {};
+      own.replies["/containers/c1/json"] = { Name: "/one" };
+      const passthrough = new LocalEngine(own.host, { clock: systemClock, log: silentLog });
+      const other = await Rig.open({ passthrough });
+      try {
+        await passthrough.greet(new AbortController().signal);
+        other.node.activate();
+        const told = (await other.get("/_ping")).headers["api-version"];
+        const body = { Container: "c1", EndpointConfig: { MacAddress: "02:42:ac:11:00:02" } };
+        const { status } = await other.post("/v1.55/networks/bridge/connect", body);
+        const sent = own.seen.at(-1)?.replace(JSON.stringify(body), "BODY");
+        seen.push([told, status, sent, (await other.get("/v1.55/nodes")).status]);
+      } finally {
+        await other.close();
+        await own.close();
+      }
+    }
+    assert.deepEqual(seen, [
+      ["1.55", 200, "POST /v1.55/networks/bridge/connect BODY", 200],
+      ["1.51", 200, "POST /v1.51/networks/bridge/connect BODY", 200],
+    ]);
+  });
+
   it("answers what is not the swarm's, in no version newer than its own", async () => {
     const list = await rig.get("/v1.47/containers/json?all=1");
     assert.deepEqual(list.json(), [{ Id: "c1" }]);

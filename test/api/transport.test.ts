@@ -13,10 +13,10 @@ describe("HTTP transport", () => {
     const reply = await rig.get("/_ping");
     assert.equal(reply.status, 200);
     assert.equal(reply.text, "OK");
-    assert.equal(reply.headers["api-version"], "1.53");
+    assert.equal(reply.headers["api-version"], "1.55");
     assert.equal(reply.headers["ostype"], "linux");
     assert.equal(reply.headers["docker-experimental"], "false");
-    assert.equal(reply.headers["server"], "Docker/29.2.0 (linux)");
+    assert.equal(reply.headers["server"], "Docker/29.6.0 (linux)");
     assert.equal(reply.headers["swarm"], "inactive");
     assert.equal(reply.headers["cache-control"], "no-cache, no-store, must-revalidate");
     const head = await rig.request("HEAD", "/_ping");
@@ -50,12 +50,12 @@ describe("HTTP transport", () => {
   });
 
   it("refuses API versions out of range", async () => {
-    for (const version of ["1.54", "1.99", "2", "99999999999.1"]) {
+    for (const version of ["1.56", "1.99", "2", "99999999999.1"]) {
       const late = await rig.get(`/v${version}/nodes`);
       assert.equal(late.status, 400);
       assert.equal(
         late.message(),
-        `client version ${version} is too new. Maximum supported API version is 1.53`,
+        `client version ${version} is too new. Maximum supported API version is 1.55`,
       );
     }
     // So old a client expects errors in plain text.

@@ -86,6 +86,8 @@ export const OTHER_VERSIONS: readonly Step[] = [
     "01.41",
   ].map((version) => get(`/v${version}/nodes`, { compare: "fields" })),
   ...["x", "", "1.x", "-1.41"].map((version) => get(`/v${version}/nodes`)),
-  ...["1.52", "1.53"].map((version) => get(`/v${version}/nodes`, { differs: NEWER })),
+  ...["1.52", "1.53", "1.54", "1.55"].map((version) =>
+    get(`/v${version}/nodes`, { differs: NEWER }),
+  ),
   get("/v1.54/nodes"),
 ];
