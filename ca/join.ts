@@ -33,6 +33,7 @@ export interface Joined {
 /** State kept across failed attempts, so that repeated requests use one key and lead to one admission. */
 interface Attempt {
   readonly request: KeyAndCsr;
+  /** Empty without a token. As in Docker, that is refused only when a manager answers. */
   readonly digest: string;
   nodeId: string | null;
 }
@@ -50,11 +51,17 @@ async function fetchRoots(
   using connection = connectCa(addr, unverified, modules);
   const call = anonymousCall(signal);
   const { certificate } = await connection.api.getRootCaCertificate({}, call);
+  if (digest === "")
+    throw new SwarmError(
+      "invalid",
+      "A valid join token is necessary to join this cluster. Ask a manager for one: swarm join-token worker",
+    );
   const [root] = parseRoots(certificate);
   if (root === undefined || !isPinned(certificate, digest)) {
     throw new SwarmError(
       "denied",
-      `the root certificate of the manager at ${addr} does not match the join token. The token ` +
+      "remote CA does not match fingerprint: " +
+        `the root certificate of the manager at ${addr} does not match the join token. The token ` +
         "belongs to another cluster, or is older than the last root rotation, or another machine " +
         "answers at this address. Ask a manager for its token: swarm join-token worker",
     );
@@ -116,7 +123,7 @@ export async function joinCluster(
   modules: WaitModules,
   signal: AbortSignal,
 ): Promise<Joined> {
-  const digest = digestOfToken(options.token);
+  const digest = options.token === "" ? "" : digestOfToken(options.token);
   if (options.remotes.length === 0) {
     throw new SwarmError("invalid", "name at least one manager to join: host:port");
   }

@@ -117,7 +117,9 @@ export class ControlServer {
           resolve(bound);
           return;
         }
-        const why = /EADDRINUSE/.test(error.message) ? "the port is taken" : error.message;
+        const why = /EADDRINUSE/.test(error.message)
+          ? "bind: address already in use"
+          : error.message;
         const text = /EADDRNOTAVAIL/.test(error.message)
           ? `cannot listen on ${address}: this machine does not have that address. ` +
             "Bring up its interface, or name another with --listen-addr (in a swarm: swarm rejoin --listen-addr)"

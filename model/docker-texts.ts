@@ -6,6 +6,8 @@ export const DOCKER_TEXTS = {
   locked:
     "Swarm is encrypted and needs to be unlocked before it can be used. " +
     'Please use "docker swarm unlock" to unlock it.',
+  leavingLocked:
+    "Swarm is encrypted and locked. Please unlock it first or use `--force` to ignore this message.",
   notLocked: "swarm is not locked",
   outOfSequence: "update out of sequence",
   inactive:

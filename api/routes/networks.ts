@@ -286,7 +286,9 @@ async function create(request: ApiRequest): Promise<Reply> {
   }
   const { body } = knownBody(request.version, "network", request.body);
   if (body.flag("EnableIPv4") === false)
-    throw badRequest("a network of the swarm has IPv4 addresses: leave out EnableIPv4");
+    throw badRequest(
+      "IPv4 cannot be disabled in a Swarm scoped network: leave out --ipv4=false (EnableIPv4)",
+    );
   const network = await createSwarmNetwork(request, spec);
   assert(network, "a response to createNetwork has a network");
   return json({ Id: network.id, Warning: "" }, 201);

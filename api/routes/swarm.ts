@@ -174,7 +174,7 @@ async function leave(request: ApiRequest): Promise<Reply> {
   const force = looseFlag(request.query, "force");
   const { state, controlAvailable } = node.localState();
   if (state === "inactive") throw new RequestError(503, "This node is not part of a swarm");
-  if (!force && state === "locked") throw new RequestError(503, DOCKER_TEXTS.locked);
+  if (!force && state === "locked") throw new RequestError(503, DOCKER_TEXTS.leavingLocked);
   if (!force && controlAvailable) throw new RequestError(503, await leaveWarning(request));
   await act(node.leave(force, request.call.signal));
   return empty();

@@ -9,12 +9,13 @@ const FRAME_STREAMS: Readonly<Record<LogStream, number>> = {
 };
 
 const NEWLINE = "\n".charCodeAt(0);
+const RETURN = "\r".charCodeAt(0);
 
 /** The format of a log: the prefix of each line, and framing. */
 export interface LogFormat {
   readonly timestamps: boolean;
   readonly details: boolean;
-  /** Send lines without frames: the task has a terminal, which combines the streams. */
+  /** Send lines without frames: the task has a terminal, which combines the streams and ends lines with CR LF. */
   readonly raw: boolean;
 }
 
@@ -53,21 +54,23 @@ function prefixOf(message: LogMessage, { timestamps, details }: LogFormat): stri
  */
 export function logLines(messages: readonly LogMessage[], format: LogFormat): Buffer {
   const header = format.raw ? 0 : FRAME_HEADER_BYTES;
+  const end = format.raw ? 2 : 1;
   // Without either option, no prefix has to be built for each line.
   const hasPrefix = format.timestamps || format.details;
   const prefixes = hasPrefix ? messages.map((message) => prefixOf(message, format)) : [];
   let bytes = 0;
-  for (const { data } of messages) bytes += header + data.length + 1;
+  for (const { data } of messages) bytes += header + data.length + end;
   for (const prefix of prefixes) bytes += Buffer.byteLength(prefix);
   const lines = Buffer.alloc(bytes);
   let at = 0;
   for (const [i, { stream, data }] of messages.entries()) {
     const prefix = prefixes[i] ?? "";
-    const length = Buffer.byteLength(prefix) + data.length + 1;
+    const length = Buffer.byteLength(prefix) + data.length + end;
     if (!format.raw) at = writeFrameHeader(lines, at, FRAME_STREAMS[stream], length);
     if (prefix !== "") lines.write(prefix, at);
-    lines.set(data, at + length - data.length - 1);
+    lines.set(data, at + length - data.length - end);
     at += length;
+    if (format.raw) lines[at - 2] = RETURN;
     lines[at - 1] = NEWLINE;
   }
   return lines;

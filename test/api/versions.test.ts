@@ -146,7 +146,7 @@ describe("versions of Docker's API", () => {
     const body = { Name: "no4", Driver: "overlay", EnableIPv4: false };
     assert.equal((await rig.post("/v1.47/networks/create", body)).status, 201);
     const refused = await rig.post("/v1.48/networks/create", { ...body, Name: "no4b" });
-    assert.match(refused.message(), /a network of the swarm has IPv4 addresses/);
+    assert.match(refused.message(), /^IPv4 cannot be disabled in a Swarm scoped network/);
   });
 
   it("cluster volumes, and their update, exist from 1.42 on", async () => {

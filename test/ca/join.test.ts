@@ -111,13 +111,20 @@ describe("joining a cluster", () => {
     assert.equal(cluster.store.nodes.size, 1);
   });
 
+  it("is refused without a token, in Docker's words", async () => {
+    await refused(join(""), "invalid", /^A valid join token is necessary .*swarm join-token/);
+    assert.equal(cluster.store.nodes.size, 1);
+  });
+
   it("does not talk to a manager with another root than the token's", async () => {
     const other = await createTestCa();
     const token = newJoinToken(other.root.certificate, systemRandom);
     await refused(
       join(token),
       "denied",
-      new RegExp(`${cluster.addr} does not match the join token`),
+      new RegExp(
+        `^remote CA does not match fingerprint: .*${cluster.addr} does not match the join`,
+      ),
     );
   });
 

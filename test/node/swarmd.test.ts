@@ -174,7 +174,7 @@ describe("swarmd, before it has resumed its membership", () => {
         ListenAddr: `127.0.0.1:${port}`,
         AdvertiseAddr: "127.0.0.1",
       });
-      await assert.rejects(made, /the port is taken/);
+      await assert.rejects(made, /bind: address already in use/);
       assert.equal(hours.size, 0, "its certificate is looked after no more");
     } finally {
       other.close();

@@ -200,7 +200,7 @@ describe("every refusal to start gives advice that works", function () {
         squatter = net.createServer().listen(await port(), OWN_ADDRESS);
         await once(squatter, "listening");
       },
-      says: /cannot listen on .*: the port is taken\. Stop what uses the port/,
+      says: /cannot listen on .*: bind: address already in use\. Stop what uses the port/,
       advice: [
         [
           async () => {

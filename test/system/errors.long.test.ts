@@ -42,7 +42,11 @@ describe("what goes wrong is said", function () {
   it("a port that is taken: init fails, and nothing is half done", async () => {
     const listen = `127.0.0.1:${taken}`;
     const flags = ["--listen-addr", listen, "--advertise-addr", "127.0.0.1"];
-    says(await other.swarm("init", ...flags), 1, /cannot listen on .*: the port is taken/);
+    says(
+      await other.swarm("init", ...flags),
+      1,
+      /cannot listen on .*: bind: address already in use/,
+    );
     assert.equal(await state(other), "inactive");
   });
 

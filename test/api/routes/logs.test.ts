@@ -144,7 +144,7 @@ describe("logs", () => {
     logs.batches = [make("SubscribeLogsMessage", { messages: [line("hi")] })];
     const reply = await rig.get(`/tasks/${task.id}/logs?stdout=1`);
     assert.equal(reply.headers["content-type"], "application/vnd.docker.raw-stream");
-    assert.equal(reply.text, "hi\n");
+    assert.equal(reply.text, "hi\r\n");
     assert.deepEqual(logs.requests[0]?.selector?.taskIds, [task.id]);
   });
 

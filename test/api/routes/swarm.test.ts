@@ -201,7 +201,8 @@ describe("/swarm", () => {
     rig.node.state = { ...INACTIVE, state: "active", nodeId: "w" };
     assert.equal((await rig.post("/swarm/leave")).status, 200);
     rig.node.state = { ...INACTIVE, state: "locked" };
-    assert.match((await rig.post("/swarm/leave")).message(), /^Swarm is encrypted/);
+    const locked = await rig.post("/swarm/leave");
+    assert.match(locked.message(), /^Swarm is encrypted and locked\. .*`--force`/);
     assert.deepEqual(rig.node.leaves, [true, false]);
   });
 

@@ -269,7 +269,7 @@ describe("docker runtime", function () {
     const exit = await controller.wait(signal, async (reason) => {
       told.push([reason, (await controller.facts(signal))?.pid !== 0]);
     });
-    const error = "unhealthy container: is it well? no database";
+    const error = "dockerexec: unhealthy container: is it well? no database";
     assert.deepEqual(exit, { code: 0, error });
     assert.deepEqual(told, [[error, true]], "it still runs when that is told");
   });
@@ -299,9 +299,13 @@ describe("docker runtime", function () {
 
   it("tells why it never got healthy: by what the check printed, its exit code or the time", async () => {
     const cases = [
-      ["echo sick >&2; exit 3", 30e9, /^unhealthy container: sick$/],
-      ["exit 3", 30e9, /^unhealthy container: its health check exited with 3$/],
-      ["sleep 1000", 200e6, /^unhealthy container: Health check exceeded timeout \(200ms\)/],
+      ["echo sick >&2; exit 3", 30e9, /^dockerexec: unhealthy container: sick$/],
+      ["exit 3", 30e9, /^dockerexec: unhealthy container: its health check exited with 3$/],
+      [
+        "sleep 1000",
+        200e6,
+        /^dockerexec: unhealthy container: Health check exceeded timeout \(200ms\)/,
+      ],
     ] as const;
     for (const [check, timeoutNs, message] of cases) {
       const healthcheck = make("HealthConfig", {

@@ -36,7 +36,7 @@ export function unhealthyReason({
   if (health?.Status !== "unhealthy" || health.FailingStreak < retries) return "";
   const last = health.Log?.at(-1);
   const otherwise = `its health check exited with ${last?.ExitCode ?? "an error"}`;
-  return `unhealthy container: ${quoteCheck(last?.Output ?? "", otherwise)}`;
+  return `dockerexec: unhealthy container: ${quoteCheck(last?.Output ?? "", otherwise)}`;
 }
 
 /**
