@@ -1,3 +1,4 @@
+import { depthFirst } from "../lib/depth-first.ts";
 import type { Section } from "./section.ts";
 import type { ServiceContext } from "./service-context.ts";
 
@@ -47,21 +48,9 @@ function neededBy(service: Section): readonly string[] {
 
 /** Services that wait for each other, each for the next one and the last for the first; undefined if none do. */
 export function findCircle(services: ReadonlyMap<string, Section>): readonly string[] | undefined {
-  const free = new Set<string>();
-  const visit = (name: string, above: readonly string[]): readonly string[] | undefined => {
-    if (above.includes(name)) return above.slice(above.indexOf(name));
+  const needed = (name: string): readonly string[] => {
     const service = services.get(name);
-    if (!service || free.has(name)) return undefined;
-    for (const needed of neededBy(service)) {
-      const circle = visit(needed, [...above, name]);
-      if (circle) return circle;
-    }
-    free.add(name);
-    return undefined;
+    return service ? neededBy(service) : [];
   };
-  for (const name of services.keys()) {
-    const circle = visit(name, []);
-    if (circle) return circle;
-  }
-  return undefined;
+  return depthFirst(services.keys(), needed).cycle;
 }

@@ -4,15 +4,14 @@ import {
   isPair,
   isScalar,
   isSeq,
-  LineCounter,
-  parseAllDocuments,
   Scalar as YamlScalar,
-  type Document,
   type Node,
+  type YAMLMap,
 } from "yaml";
 import { SwarmError } from "../lib/errors.ts";
-import type { Place, Problems } from "./problems.ts";
-import { linesOf } from "../lib/text-file.ts";
+import type { Budget, Size } from "./budget.ts";
+import { refusalAt, type Place, type Problems } from "./problems.ts";
+import { DEPTH_MAX, parseYaml, tooDeep, type Parsed } from "./syntax.ts";
 
 /** The value of a plain scalar, as Docker's tools read it. */
 export type Plain = string | number | boolean | null;
@@ -53,9 +52,8 @@ export interface Entry {
 /** A value of a YAML file, with its place. */
 export type Value = Scalar | List | Mapping;
 
-/** Values in one file, aliases counted as often as they are used: a few lines can expand to billions. */
-const VALUES_MAX = 200_000;
-const DEPTH_MAX = 100;
+/** YAML itself allows 1,024, except in brackets and after a `?`. */
+const KEY_CHARS_MAX = 4_096;
 /** Longest file that is read. */
 export const FILE_BYTES_MAX = 4 << 20;
 
@@ -77,73 +75,119 @@ export function plainValue(text: string): Plain {
   return FLOAT.test(text) ? Number(text) : text;
 }
 
+/** What an anchor names. */
+interface Anchored extends Size {
+  readonly value: Value;
+  /** Levels below the value. */
+  readonly height: number;
+}
+
 /** Turns the parser's tree into ours: aliases and merge keys resolved, every value with its place. */
 class Reader {
-  readonly #lines: LineCounter;
-  readonly #file: string;
+  readonly #parsed: Parsed;
   readonly #problems: Problems;
-  #left = VALUES_MAX;
+  readonly #budget: Budget;
+  /** The anchors so far; one has no target while its value is being read. */
+  readonly #anchors = new Map<string, { target?: Anchored }>();
+  /** The deepest level within the innermost anchor that is being read. */
+  #deepest = 0;
 
-  /** The values of the anchors read so far. */
-  readonly #anchors = new Map<string, Node>();
-
-  constructor(lines: LineCounter, file: string, problems: Problems) {
-    this.#lines = lines;
-    this.#file = file;
+  constructor(parsed: Parsed, problems: Problems, budget: Budget) {
+    this.#parsed = parsed;
     this.#problems = problems;
+    this.#budget = budget;
   }
 
-  value(node: unknown, at: Place, depth = 0): Value {
-    if (depth > DEPTH_MAX || --this.#left < 0)
-      throw new SwarmError("invalid", `${this.#file}: nested too deep, or too many values`);
-    if (isAlias(node)) {
-      const target = this.#anchors.get(node.source);
-      if (target) return this.value(target, at, depth + 1);
-      this.#problems.error(this.#placeOf(node, at), `there is no anchor &${node.source}`);
+  value(node: unknown, otherwise: Place, depth = 0): Value {
+    const at = this.#placeOf(node, otherwise);
+    if (isAlias(node)) return this.#alias(node.source, at, depth);
+    const { anchor } = (node ?? {}) as { readonly anchor?: string };
+    if (anchor === undefined) return this.#read(node, at, depth);
+    const slot: { target?: Anchored } = {};
+    this.#anchors.set(anchor, slot);
+    const [before, deepest] = [this.#budget.spent, this.#deepest];
+    this.#deepest = depth;
+    const value = this.#read(node, at, depth);
+    const { values, chars } = this.#budget.spent;
+    const height = this.#deepest - depth;
+    slot.target = { value, height, values: values - before.values, chars: chars - before.chars };
+    this.#deepest = Math.max(deepest, this.#deepest);
+    return value;
+  }
+
+  /** The value is shared, but counts again: later steps visit each use. */
+  #alias(name: string, at: Place, depth: number): Value {
+    const slot = this.#anchors.get(name);
+    if (!slot?.target) {
+      const why = slot ? `*${name} is used within its own anchor` : `there is no anchor &${name}`;
+      this.#problems.error(at, why);
       return { kind: "scalar", text: "", value: null, at };
     }
-    const own = this.#placeOf(node, at);
-    const { anchor } = (node ?? {}) as { readonly anchor?: string };
-    if (anchor !== undefined) this.#anchors.set(anchor, node as Node);
+    const { value, height, values, chars } = slot.target;
+    this.#reach(depth + height, at);
+    this.#budget.spend(values, chars, at);
+    return value;
+  }
+
+  #reach(depth: number, at: Place): void {
+    if (depth > DEPTH_MAX) throw tooDeep(at);
+    this.#deepest = Math.max(this.#deepest, depth);
+  }
+
+  #read(node: unknown, at: Place, depth: number): Value {
+    this.#reach(depth, at);
+    const text = isScalar(node) && typeof node.value === "string" ? node.value : "";
+    this.#budget.spend(1, text.length, at);
     const tag = tagOf(node);
     if (isSeq(node)) {
-      const items = node.items.map((item) => this.value(item, own, depth + 1));
-      return { kind: "list", items, at: own, ...(tag && { tag }) };
+      const items = node.items.map((item) => this.value(item, at, depth + 1));
+      return { kind: "list", items, at, ...(tag && { tag }) };
     }
-    if (isMap(node)) {
-      const entries = new Map<string, Entry>();
-      const merged: Mapping[] = [];
-      for (const pair of node.items) {
-        if (!isPair(pair) || !isScalar(pair.key)) {
-          this.#problems.error(own, "a key must be a text, not a list or a mapping");
-          continue;
-        }
-        const key = typeof pair.key.value === "string" ? pair.key.value : "";
-        const keyAt = this.#placeOf(pair.key, own);
-        if (pair.key.type === YamlScalar.PLAIN && typeof plainValue(key) !== "string")
-          this.#problems.error(
-            keyAt,
-            `${key || "the key"} is not a text in YAML, but a key must be one: put it in quotes`,
-          );
-        const value = this.value(pair.value, keyAt, depth + 1);
-        if (key === "<<" && pair.key.type === "PLAIN") merged.push(...this.#merged(value));
-        else entries.set(key, { at: keyAt, value });
-      }
-      // Own entries take precedence over merged ones, and earlier merged ones over later ones.
-      for (const { entries: others } of merged)
-        for (const [key, entry] of others) if (!entries.has(key)) entries.set(key, entry);
-      return { kind: "mapping", entries, at: own, ...(tag && { tag }) };
-    }
-    if (!isScalar(node)) return { kind: "scalar", text: "", value: null, at: own };
-    const text = typeof node.value === "string" ? node.value : "";
+    if (isMap(node))
+      return { kind: "mapping", entries: this.#entries(node, at, depth), at, ...(tag && { tag }) };
+    if (!isScalar(node)) return { kind: "scalar", text: "", value: null, at };
     const isPlain = node.type === YamlScalar.PLAIN && (node.tag === undefined || tag !== undefined);
     return {
       kind: "scalar",
       text,
       value: isPlain ? plainValue(text) : text,
-      at: own,
+      at,
       ...(tag && { tag }),
     };
+  }
+
+  #entries(node: YAMLMap, own: Place, depth: number): ReadonlyMap<string, Entry> {
+    const entries = new Map<string, Entry>();
+    let merged: readonly Mapping[] | undefined;
+    for (const pair of node.items) {
+      if (!isPair(pair) || !isScalar(pair.key)) {
+        this.#problems.error(own, "a key must be a text, not a list or a mapping");
+        continue;
+      }
+      const key = typeof pair.key.value === "string" ? pair.key.value : "";
+      const at = this.#placeOf(pair.key, own);
+      if (key.length > KEY_CHARS_MAX)
+        throw refusalAt(at, `a key can have at most ${KEY_CHARS_MAX} characters`);
+      this.#budget.spend(0, key.length, at);
+      const isPlain = pair.key.type === YamlScalar.PLAIN;
+      if (isPlain && typeof plainValue(key) !== "string")
+        this.#problems.error(
+          at,
+          `${key || "the key"} is not a text in YAML, but a key must be one: put it in quotes`,
+        );
+      const isMerge = key === "<<" && isPlain;
+      if (isMerge ? merged : entries.has(key))
+        this.#problems.error(at, "duplicate key: remove one of them");
+      const value = this.value(pair.value, at, depth + 1);
+      if (isMerge) merged = this.#merged(value);
+      else entries.set(key, { at, value });
+    }
+    // Own entries take precedence over merged ones, and earlier merged ones over later ones.
+    for (const { entries: others, at } of merged ?? []) {
+      this.#budget.spendOnFields(others.size, at);
+      for (const [key, entry] of others) if (!entries.has(key)) entries.set(key, entry);
+    }
+    return entries;
   }
 
   #merged(value: Value): readonly Mapping[] {
@@ -157,9 +201,7 @@ class Reader {
 
   #placeOf(node: unknown, otherwise: Place): Place {
     const [start] = (node as Node | null)?.range ?? [];
-    if (start === undefined) return otherwise;
-    const { line, col } = this.#lines.linePos(start);
-    return { file: this.#file, line, column: col };
+    return start === undefined ? otherwise : this.#parsed.placeAt(start);
   }
 }
 
@@ -168,75 +210,35 @@ function tagOf(node: unknown): MergeTag | undefined {
   return tag === "!reset" || tag === "!override" ? (tag.slice(1) as MergeTag) : undefined;
 }
 
-const ADVICE: Readonly<Record<string, string>> = {
-  DUPLICATE_KEY: "duplicate key: remove one of them",
-};
-
-/** Indented lines that are looked at for the cause of an error. */
-const SUSPECTS_MAX = 20;
-
-function parse(lines: readonly string[], lineCounter: LineCounter): readonly Document.Parsed[] {
-  const options = {
-    lineCounter,
-    schema: "failsafe",
-    prettyErrors: false,
-    logLevel: "error",
-  } as const;
-  const documents = parseAllDocuments(lines.join("\n"), options);
-  return Array.isArray(documents) ? documents : [];
-}
-
-/**
- * The most likely place and cause of a syntax error. Tabs and Markdown fences cause errors in later
- * lines. `line` is counted from one.
- */
-function causeOf(
-  source: readonly string[],
-  line: number,
-): { readonly line: number; readonly why: string } | undefined {
-  if (/^\s*(?:```|~~~)/.test(source[0] ?? ""))
-    return {
-      line: 1,
-      why: "this is a Markdown fence: keep only the lines between the fences",
-    };
-  // Tabs are allowed in block scalars.
-  const isBrokenAt = (at: number): boolean =>
-    parse(source.slice(0, at + 1), new LineCounter()).some(({ errors }) => errors.length > 0);
-  const tabbed = source
-    .slice(0, line)
-    .flatMap((text, index) => (/^ *\t/.test(text) ? [index] : []))
-    .slice(0, SUSPECTS_MAX)
-    .find(isBrokenAt);
-  if (tabbed !== undefined)
-    return { line: tabbed + 1, why: "YAML must be indented with spaces, not tabs" };
-  return source[line - 1]?.includes("\u00A0")
-    ? { line, why: "this line contains a non-breaking space: replace it with a normal one" }
-    : undefined;
+/** Counts one more use of `value`, and returns it. */
+export function counted<T extends Value>(value: T, budget: Budget, at: Place): T {
+  budget.spend(1, value.kind === "scalar" ? value.text.length : 0, at);
+  if (value.kind === "list") for (const item of value.items) counted(item, budget, at);
+  if (value.kind === "mapping")
+    for (const [key, entry] of value.entries) {
+      budget.spend(0, key.length, at);
+      counted(entry.value, budget, at);
+    }
+  return value;
 }
 
 /**
  * Reads the documents of a YAML text; `---` separates them, and empty ones are left out. Syntax errors go to
  * `problems`; no document is returned then.
+ * @throws SwarmError `invalid` beyond a limit
  */
-export function readDocuments(given: string, file: string, problems: Problems): readonly Value[] {
-  if (given.length > FILE_BYTES_MAX)
+export function readDocuments(
+  text: string,
+  file: string,
+  problems: Problems,
+  budget: Budget,
+): readonly Value[] {
+  if (text.length > FILE_BYTES_MAX)
     throw new SwarmError("invalid", `${file} is larger than ${FILE_BYTES_MAX >> 20} MiB`);
-  const source = linesOf(given);
-  const lines = new LineCounter();
-  const documents = parse(source, lines);
+  const parsed = parseYaml(text, file, problems);
+  if (!parsed) return [];
   const start = { file, line: 1, column: 1 };
-  const errors = documents.flatMap((document) => document.errors);
-  for (const { code, message, pos } of errors) {
-    const { line, col } = lines.linePos(pos[0]);
-    const cause = causeOf(source, line);
-    const column = cause && cause.line !== line ? 1 : col;
-    problems.error(
-      { file, line: cause?.line ?? line, column },
-      cause?.why ?? ADVICE[code] ?? message,
-    );
-  }
-  if (errors.length > 0) return [];
-  return documents
+  return parsed.documents
     .filter(({ contents }) => contents !== null && !(isScalar(contents) && !contents.source))
-    .map(({ contents }) => new Reader(lines, file, problems).value(contents, start));
+    .map(({ contents }) => new Reader(parsed, problems, budget).value(contents, start));
 }

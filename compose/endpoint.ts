@@ -1,6 +1,7 @@
 import type { EndpointSpec, NetworkAttachment } from "../lib/docker-api/service-types.ts";
 import type { Port } from "../lib/docker-api/types.ts";
-import { comparePorts, onAddress, parsePort, type PortJson } from "./ports.ts";
+import { comparePorts, onAddress, readPortRange, type PortJson, type PortRange } from "./ports.ts";
+import type { Place } from "./problems.ts";
 import { filled, pick } from "./present.ts";
 import { Section } from "./section.ts";
 import type { ServiceContext } from "./service-context.ts";
@@ -53,19 +54,23 @@ export function networksOf(
 export function endpointOf(
   service: Section,
   deploy: Section,
-  { problems }: ServiceContext,
+  context: ServiceContext,
 ): EndpointSpec {
+  const { problems } = context;
   const ports = service.list("ports").flatMap((item): readonly PortJson[] => {
     if (item.kind === "list") return [];
     if (item.kind === "mapping")
-      return longPort(new Section(item, `${service.path}.ports`, problems));
+      return longPort(new Section(item, `${service.path}.ports`, problems), context);
+    let range: PortRange;
+    let address: Pick<PortJson, "HostAddresses">;
     try {
-      const { ports: found, address } = parsePort(item.text);
-      return found.map((port) => ({ ...port, ...onAddress(address) }));
+      range = readPortRange(item.text);
+      address = onAddress(range.address);
     } catch (error) {
       problems.error(item.at, (error as Error).message);
       return [];
     }
+    return portsIn(range, item.at, context).map((port) => ({ ...port, ...address }));
   });
   const mode = deploy.word("endpoint_mode", ["vip", "dnsrr"]);
   return {
@@ -74,7 +79,16 @@ export function endpointOf(
   };
 }
 
-function longPort(section: Section): readonly PortJson[] {
+function portsIn(
+  { count, portAt }: PortRange,
+  at: Place,
+  { budget }: ServiceContext,
+): readonly PortJson[] {
+  budget.spend(count, 0, at);
+  return Array.from({ length: count }, (_, index) => portAt(index));
+}
+
+function longPort(section: Section, context: ServiceContext): readonly PortJson[] {
   const target = section.count("target");
   const mode = section.word("mode", ["ingress", "host"]);
   const protocol = section.text("protocol");
@@ -83,13 +97,15 @@ function longPort(section: Section): readonly PortJson[] {
     name: "has no effect in a swarm",
     app_protocol: "has no effect in a swarm",
   });
-  const range = section.parsed("published", (text) => parsePort(`${text}:${target ?? 1}`).ports);
+  const range = section.parsed("published", (text) => readPortRange(`${text}:${target ?? 1}`));
   section.finish();
   if (target === undefined) {
     section.error("target", "the port in the container is missing");
     return [];
   }
-  return (range ?? [{ TargetPort: target } as PortJson]).map(({ PublishedPort }) => ({
+  const ports = range ? portsIn(range, section.at, context) : [{ TargetPort: target }];
+  context.budget.spend(0, ports.length * (protocol?.length ?? 0), section.at);
+  return ports.map(({ PublishedPort }) => ({
     ...pick("Protocol", protocol),
     TargetPort: target,
     ...pick("PublishedPort", PublishedPort),

@@ -1,21 +1,14 @@
-import { SwarmError } from "../lib/errors.ts";
 import type { Entry, Value } from "./document.ts";
-import { Problems, problemText, type Place } from "./problems.ts";
+import { Problems, refusalAt, type Place } from "./problems.ts";
 
 /** The value of a variable; undefined when it is not set. */
 export type Lookup = (name: string) => string | undefined;
 
 const NAME = /[A-Za-z_][A-Za-z0-9_]*/y;
+const LITERAL = /[^${}]+|[{}]/y;
 const DEPTH_MAX = 20;
 /** Characters that variables may add to one file. A few lines that refer to each other can expand to billions. */
 const EXPANSION_CHARS_MAX = 8 << 20;
-
-function tooLarge(at: Place, why: string): SwarmError {
-  return new SwarmError(
-    "invalid",
-    problemText({ level: "error", message: `variables ${why}`, at }),
-  );
-}
 
 /** One text with variables in it; the grammar is that of the Compose specification. */
 class Template {
@@ -41,8 +34,10 @@ class Template {
       if (char === "}" && depth > 0 && braces === 0) break;
       if (char !== "$") {
         if (char === "{" || char === "}") braces += char === "{" ? 1 : -1;
-        out += char;
-        at++;
+        LITERAL.lastIndex = at;
+        const [literal = ""] = LITERAL.exec(this.#text) ?? [];
+        out += literal;
+        at += literal.length;
         continue;
       }
       const next = this.#text[at + 1];
@@ -51,7 +46,8 @@ class Template {
         out += "$";
         at += 2;
       } else if (next === "{") {
-        if (depth >= DEPTH_MAX) throw tooLarge(this.#at, `are nested more than ${DEPTH_MAX} deep`);
+        if (depth >= DEPTH_MAX)
+          throw refusalAt(this.#at, `variables are nested more than ${DEPTH_MAX} deep`);
         const { text, end } = this.#braced(name, at + 2 + name.length, depth);
         out += text;
         at = end;
@@ -133,7 +129,10 @@ export class Expander {
       const value = this.#lookup(name);
       this.#charsLeft -= value?.length ?? 0;
       if (this.#charsLeft >= 0) return value;
-      throw tooLarge(at, `expand to more than ${EXPANSION_CHARS_MAX >> 20} MiB in this file`);
+      throw refusalAt(
+        at,
+        `variables expand to more than ${EXPANSION_CHARS_MAX >> 20} MiB in this file`,
+      );
     };
     return new Template(text, lookup, problems, at).expand().text;
   }

@@ -1,7 +1,8 @@
 import type { ServiceSpec } from "../lib/docker-api/service-types.ts";
 import { wrongDnsName } from "../lib/docker-api/object-rules.ts";
 import { SwarmError } from "../lib/errors.ts";
-import { textOf } from "../lib/text-file.ts";
+import { linesOf, textOf } from "../lib/text-file.ts";
+import { Budget } from "./budget.ts";
 import { buildOf, type Build } from "./build.ts";
 import type { Value } from "./document.ts";
 import { findCircle } from "./dependencies.ts";
@@ -62,7 +63,7 @@ function profilesOf(service: Value): readonly string[] {
  */
 export function loadStack(files: readonly ComposeFile[], options: LoadOptions): Stack {
   const problems = new Problems();
-  const sources = new SourceFiles(options, problems);
+  const sources = new SourceFiles(options, problems, new Budget());
   const merged = sources.read(files, options);
   problems.throwErrors();
   if (!merged) {
@@ -70,14 +71,15 @@ export function loadStack(files: readonly ComposeFile[], options: LoadOptions): 
     throw new SwarmError("invalid", `${names || "the Compose file"} is empty`);
   }
   const entries = new Map(withoutResets(merged).entries);
-  const profiles = [...options.profiles, ...sources.profiles];
+  const profiles = new Set([...options.profiles, ...sources.profiles]);
   const services = entries.get("services");
   const inactive = new Map<string, readonly string[]>();
   if (services?.value.kind === "mapping") {
     const all = services.value;
     const wanted = [...all.entries].filter(([name, { value }]) => {
       const own = profilesOf(value);
-      const isActive = own.length === 0 || profiles.some((one) => one === "*" || own.includes(one));
+      const isActive =
+        own.length === 0 || profiles.has("*") || own.some((one) => profiles.has(one));
       if (!isActive) inactive.set(name, own);
       return isActive;
     });
@@ -106,7 +108,7 @@ function readStack(
     );
   root.text("version");
   root.ignore({ models: "has no effect in a swarm" });
-  const { variable, pathOf, readFile } = sources;
+  const { variable, pathOf, readFile, budget } = sources;
   const context = { stack, variable, pathOf, readFile };
   const volumes = readVolumes(root, context);
   const networks = readNetworks(root, context);
@@ -121,18 +123,28 @@ function readStack(
     if (why !== undefined)
       root.section("services")?.error(key, `it cannot be called "${stack}_${key}": ${why}`);
   }
+  // Each use repeats the name of an object in a spec, and for a volume its labels and options too.
+  const usedObject = <T extends { readonly name: string }>(
+    object: T | undefined,
+  ): T | undefined => {
+    budget.spend(0, object?.name.length ?? 0, root.at);
+    return object;
+  };
   const around: ServiceContext = {
     stack,
     problems,
+    budget,
     variable,
     pathOf,
     readText: (path, place) => {
       const bytes = readFile(path, place);
-      return bytes && textOf(bytes, path);
+      const text = bytes && textOf(bytes, path);
+      budget.spend(linesOf(text ?? "").length, 0, place);
+      return text;
     },
-    volume: (name) => volumes.get(name),
-    network: (name) => networks.get(name),
-    file: (kind, name) => (kind === "secrets" ? secrets : configs).get(name),
+    volume: (name) => budget.spendOnJson(volumes.get(name), root.place("volumes")),
+    network: (name) => usedObject(networks.get(name)),
+    file: (kind, name) => usedObject((kind === "secrets" ? secrets : configs).get(name)),
     hasService: (name) => sections.has(name),
     profilesOf: (name) => inactive.get(name) ?? [],
   };

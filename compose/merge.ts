@@ -1,6 +1,14 @@
-import type { Entry, List, Mapping, Scalar, Value } from "./document.ts";
+import type { Budget } from "./budget.ts";
+import {
+  counted,
+  type Entry,
+  type List,
+  type Mapping,
+  type Scalar,
+  type Value,
+} from "./document.ts";
 import { parseVolume } from "./mounts.ts";
-import { parsePort } from "./ports.ts";
+import { readPortRange } from "./ports.ts";
 
 /** Fields that are `KEY=value` lists or mappings. */
 const PAIRS = new Set(["environment", "labels", "sysctls", "driver_opts"]);
@@ -63,9 +71,9 @@ function portKey(item: Value): string {
     return `${address} ${published ?? ""}:${target ?? ""}/${protocol}`;
   }
   return keyOr(textOf(item), (text) => {
-    const { ports, address } = parsePort(text);
-    const [first] = ports;
-    if (!first || ports.length > 1) return text;
+    const { count, portAt, address } = readPortRange(text);
+    if (count > 1) return text;
+    const first = portAt(0);
     return `${address} ${first.PublishedPort ?? ""}:${first.TargetPort}/${first.Protocol ?? "tcp"}`;
   });
 }
@@ -115,38 +123,44 @@ function mergeLists(key: string, base: List, over: List): List {
 }
 
 /** Merges what a later file says into what earlier ones say, by the rules of the Compose specification. */
-export function merge(base: Value, over: Value, key = ""): Value {
+export function merge(base: Value, over: Value, budget: Budget, key = ""): Value {
   if (over.tag === "override" || base.tag === "reset" || REPLACED.has(key)) return over;
   if (isNull(over) && base.kind !== "scalar") return base;
+  // The entries of a list are read again for their keys.
+  if (base.kind === "list" || key === "extra_hosts") counted(base, budget, over.at);
   const [before, after] = [base, over].map((value) => asList(key, asMapping(key, value)));
   if (before?.kind === "mapping" && after?.kind === "mapping") {
     // Options of one log driver do not apply to another.
     const [old, now] = [fieldOf(before, "driver"), fieldOf(after, "driver")];
     const isOther = key === "logging" && old !== undefined && now !== undefined && old !== now;
-    return isOther ? over : mergeMappings(before, after);
+    return isOther ? over : mergeMappings(before, after, budget);
   }
   if (before?.kind === "list" && after?.kind === "list") return mergeLists(key, before, after);
   return over;
 }
 
-function mergeMappings(base: Mapping, over: Mapping): Mapping {
+function mergeMappings(base: Mapping, over: Mapping, budget: Budget): Mapping {
+  budget.spendOnFields(base.entries.size, over.at);
   const entries = new Map(base.entries);
   for (const [key, entry] of over.entries) {
     const before = entries.get(key);
     // A reset stays until the end: after `extends`, it still applies to earlier files.
     const isMerged = before !== undefined && entry.value.tag !== "reset";
-    entries.set(key, isMerged ? { ...entry, value: merge(before.value, entry.value, key) } : entry);
+    entries.set(
+      key,
+      isMerged ? { ...entry, value: merge(before.value, entry.value, budget, key) } : entry,
+    );
   }
   return { ...over, entries };
 }
 
 /** `value` as it is after all merges: it resets and overrides nothing any more. */
 export function settled(value: Value): Value {
-  const { tag: _, ...plain } = withoutResets(value);
-  if (plain.kind !== "mapping") return plain;
-  const entries = [...plain.entries].map(
-    ([key, entry]) => [key, { ...entry, value: settled(entry.value) }] as const,
-  );
+  const { tag: _, ...plain } = value;
+  if (plain.kind !== "mapping") return withoutResets(plain);
+  const entries = [...plain.entries]
+    .filter(([, entry]) => entry.value.tag !== "reset")
+    .map(([key, entry]) => [key, { ...entry, value: settled(entry.value) }] as const);
   return { ...plain, entries: new Map(entries) };
 }
 

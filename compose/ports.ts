@@ -26,12 +26,16 @@ function rangeOf(first: string, last: string | undefined, text: string): Range {
   return range;
 }
 
-/** The short form of a port, `[ADDRESS:][PUBLISHED:]TARGET[/PROTOCOL]`, each part a port or a range. */
-export function parsePort(text: string): {
-  readonly ports: readonly PortJson[];
+/** The ports of one short form. */
+export interface PortRange {
+  readonly count: number;
+  readonly portAt: (index: number) => PortJson;
   /** The address to listen on; empty = all. */
   readonly address: string;
-} {
+}
+
+/** The short form of a port, `[ADDRESS:][PUBLISHED:]TARGET[/PROTOCOL]`, each part a port or a range. */
+export function readPortRange(text: string): PortRange {
   // In `8080:80` the first part matches the address.
   const shifted =
     /^\d+(?:-\d+)?:\d/.test(text) && !/^\d+(?:-\d+)?:\d+(?:-\d+)?:/.test(text) ? `:${text}` : text;
@@ -51,13 +55,13 @@ export function parsePort(text: string): {
   if (host && targets > 1 && hosts !== targets)
     throw new Error(`"${text}" has ranges of different lengths`);
   const count = Math.max(targets, hosts);
-  const ports = Array.from({ length: count }, (_, index) => ({
+  const portAt = (index: number): PortJson => ({
     Protocol,
     TargetPort: target.first + (targets > 1 ? index : 0),
     ...(host && { PublishedPort: host.first + index }),
     PublishMode: "ingress",
-  }));
-  return { ports, address: address.replace(/^\[|\]$/g, "") };
+  });
+  return { count, portAt, address: address.replace(/^\[|\]$/g, "") };
 }
 
 /** The field for a port's address, subnet or interface; none if `address` is empty. Throws if it is invalid. */

@@ -15,7 +15,9 @@ export interface Problem {
 }
 
 /** More errors than these are not worth reading, and neither are more warnings. */
-const PROBLEMS_MAX = 100;
+export const PROBLEMS_MAX = 100;
+/** A message may quote a value of any length. Of a longer one, the beginning and the end are kept. */
+const MESSAGE_CHARS_MAX = 2_000;
 
 /** The errors of Compose files, each with its place. */
 export class ProblemsError extends SwarmError {
@@ -27,6 +29,16 @@ export class ProblemsError extends SwarmError {
   }
 }
 
+/** The error for a problem that ends the reading, such as an exceeded limit. */
+export function refusalAt(at: Place, message: string): ProblemsError {
+  return new ProblemsError([{ level: "error", message, at }]);
+}
+
+function shortened(message: string): string {
+  if (message.length <= MESSAGE_CHARS_MAX) return message;
+  return `${message.slice(0, MESSAGE_CHARS_MAX / 2)}…${message.slice(-MESSAGE_CHARS_MAX / 2)}`;
+}
+
 /** Collects problems, so that one run names them all. */
 export class Problems {
   readonly #known = new Set<string>();
@@ -36,6 +48,11 @@ export class Problems {
   /** In the order in which they were found; each one once. */
   get all(): readonly Problem[] {
     return this.#all;
+  }
+
+  /** Whether further errors are left out. */
+  get isFull(): boolean {
+    return this.#counts.error >= PROBLEMS_MAX;
   }
 
   error(at: Place, message: string): void {
@@ -52,9 +69,11 @@ export class Problems {
     if (errors.length > 0) throw new ProblemsError(errors);
   }
 
-  #add(problem: Problem): void {
+  #add(given: Problem): void {
+    if (this.#counts[given.level] >= PROBLEMS_MAX) return;
+    const problem = { ...given, message: shortened(given.message) };
     const text = problemText(problem);
-    if (this.#known.has(text) || this.#counts[problem.level] >= PROBLEMS_MAX) return;
+    if (this.#known.has(text)) return;
     this.#counts[problem.level]++;
     this.#known.add(text);
     this.#all.push(problem);

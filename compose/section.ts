@@ -250,6 +250,7 @@ export class Section {
   /** Refuses all fields that have not been read. */
   finish(): void {
     for (const key of this.mapping.entries.keys()) {
+      if (this.#problems.isFull) return;
       if (this.#known.has(key) || key.startsWith("x-")) continue;
       const meant = nearest(key, this.#known);
       this.error(key, `unknown field${meant === undefined ? "" : `; did you mean ${meant}?`}`);

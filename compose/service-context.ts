@@ -1,3 +1,4 @@
+import type { Budget } from "./budget.ts";
 import type { StackFile, StackNetwork, StackVolume } from "./objects.ts";
 import type { Place, Problems } from "./problems.ts";
 
@@ -5,6 +6,7 @@ import type { Place, Problems } from "./problems.ts";
 export interface ServiceContext {
   readonly stack: string;
   readonly problems: Problems;
+  readonly budget: Budget;
   readonly volume: (key: string) => StackVolume | undefined;
   readonly network: (key: string) => StackNetwork | undefined;
   readonly file: (kind: "secrets" | "configs", key: string) => StackFile | undefined;

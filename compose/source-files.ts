@@ -1,7 +1,8 @@
 import { dirname, isAbsolute, join, normalize } from "node:path/posix";
 import { SwarmError } from "../lib/errors.ts";
 import { textOf } from "../lib/text-file.ts";
-import { readDocuments, type Entry, type Mapping, type Value } from "./document.ts";
+import type { Budget } from "./budget.ts";
+import { counted, readDocuments, type Entry, type Mapping, type Value } from "./document.ts";
 import { readDotEnv } from "./dot-env.ts";
 import { Expander } from "./interpolate.ts";
 import { merge, settled } from "./merge.ts";
@@ -29,6 +30,16 @@ interface Scope {
   readonly defaults: ReadonlyMap<string, string>;
 }
 
+/** Finds a service that may be extended. */
+type Services = (name: string) => Value | undefined;
+
+/** A service with all that it extends. */
+interface Extended {
+  readonly value: Value;
+  /** The number of services that it extends in a row. */
+  readonly length: number;
+}
+
 const INCLUDES_MAX = 100;
 /** Gives the name of the stack, as in Compose. */
 const NAME_VARIABLE = "COMPOSE_PROJECT_NAME";
@@ -46,16 +57,23 @@ const listOf = (value: Value | undefined): readonly Value[] =>
 
 /** Reads files with all that they include and extend. Each included file has its own directory and `.env`. */
 export class SourceFiles {
+  readonly budget: Budget;
   readonly #around: Surroundings;
   readonly #problems: Problems;
   readonly #main: Scope;
   readonly #scopes = new Map<string, Scope>();
   /** Trees by file and scope; null while one is being read. */
   readonly #trees = new Map<string, Mapping | null>();
+  /** Each set of default variables by its content, and the short key that stands for it. */
+  readonly #defaultsKeys = new Map<string | Scope["defaults"], number>();
+  /** The services that others have extended, so that a chain is followed once. */
+  readonly #bases = new Map<Services, Map<string, Extended>>();
+  readonly #servicesByTree = new Map<Mapping | undefined, Services>();
   #stack = "";
   #holdsSecrets = false;
 
-  constructor(around: Surroundings, problems: Problems) {
+  constructor(around: Surroundings, problems: Problems, budget: Budget) {
+    this.budget = budget;
     this.#around = around;
     this.#problems = problems;
     const { directory } = around;
@@ -65,19 +83,22 @@ export class SourceFiles {
   /** The value of a variable for the file at `place`. */
   variable = (name: string, place: Place): string | undefined => {
     if (name === NAME_VARIABLE && this.#stack !== "") return this.#stack;
-    return this.#around.variables[name] ?? this.#scopeOf(place.file).defaults.get(name);
+    return this.#counted(this.#given(name) ?? this.#scopeOf(place.file).defaults.get(name), place);
   };
 
   /** The absolute path that `path` means in the file at `place`. */
-  pathOf = (path: string, place: Place): string => {
+  pathOf = (path: string, place: Place): string =>
+    this.#counted(this.#absolute(path, place), place);
+
+  #absolute(path: string, place: Place): string {
     const home = this.#around.variables["HOME"];
     if (/^~(?:\/|$)/.test(path) && home !== undefined) return join(home, path.slice(1));
     if (isAbsolute(path) || /^[A-Za-z]:[\\/]/.test(path)) return path;
     return normalize(join(this.#scopeOf(place.file).directory, path));
-  };
+  }
 
   readFile = (path: string, place: Place): Uint8Array | undefined =>
-    this.#around.readFile(this.pathOf(path, place));
+    this.#counted(this.#around.readFile(this.pathOf(path, place)), place);
 
   /**
    * Merges the given files, later ones into earlier ones. The name of the stack is `stack`, or what the last of them
@@ -105,12 +126,27 @@ export class SourceFiles {
     return (names ?? "").split(",").flatMap((name) => name.trim() || []);
   }
 
+  /** A variable of the caller. A name such as `constructor` is not set. */
+  #given(name: string): string | undefined {
+    const { variables } = this.#around;
+    return Object.hasOwn(variables, name) ? variables[name] : undefined;
+  }
+
+  #counted<T extends string | Uint8Array | undefined>(data: T, at: Place): T {
+    this.budget.spend(0, data?.length ?? 0, at);
+    return data;
+  }
+
+  #merge(base: Mapping, over: Mapping): Mapping {
+    return merge(base, over, this.budget) as Mapping;
+  }
+
   /** Merges later trees into earlier ones, each after its services have got what they extend. */
   #merged(trees: readonly Mapping[]): Mapping | undefined {
     let all: Mapping | undefined;
     for (const tree of trees) {
       const extended = this.#extended(tree, all);
-      all = all ? (merge(all, extended) as Mapping) : extended;
+      all = all ? this.#merge(all, extended) : extended;
     }
     return all;
   }
@@ -119,10 +155,11 @@ export class SourceFiles {
   #extended(tree: Mapping, earlier: Mapping | undefined): Mapping {
     const services = tree.entries.get("services");
     if (services?.value.kind !== "mapping") return tree;
-    const known = new Map([...servicesOf(earlier), ...services.value.entries]);
+    const known: Services = (name) =>
+      (servicesOf(tree).get(name) ?? servicesOf(earlier).get(name))?.value;
     const entries = new Map<string, Entry>();
     for (const [name, entry] of services.value.entries)
-      entries.set(name, { ...entry, value: this.#extend(name, entry.value, known, []) });
+      entries.set(name, { ...entry, value: this.#extend(name, entry.value, known, []).value });
     const value = { ...services.value, entries };
     return { ...tree, entries: new Map(tree.entries).set("services", { ...services, value }) };
   }
@@ -132,11 +169,13 @@ export class SourceFiles {
   }
 
   #documents({ path, bytes }: ComposeFile): readonly Mapping[] {
-    return readDocuments(textOf(bytes, path), path, this.#problems).flatMap((value) => {
-      if (value.kind === "mapping") return [value];
-      this.#problems.error(value.at, "a Compose file begins with fields such as services:");
-      return [];
-    });
+    return readDocuments(textOf(bytes, path), path, this.#problems, this.budget).flatMap(
+      (value) => {
+        if (value.kind === "mapping") return [value];
+        this.#problems.error(value.at, "a Compose file begins with fields such as services:");
+        return [];
+      },
+    );
   }
 
   #nameIn(documents: readonly Mapping[]): string {
@@ -164,7 +203,7 @@ export class SourceFiles {
       return own;
     }
     const included = include.value.items.flatMap((item) => this.#included(item));
-    return included.reduceRight<Mapping>((over, base) => merge(base, over) as Mapping, own);
+    return included.reduceRight<Mapping>((over, base) => this.#merge(base, over), own);
   }
 
   #included(item: Value): readonly Mapping[] {
@@ -185,18 +224,37 @@ export class SourceFiles {
     );
     const own = this.#dotEnv(envFiles.length > 0 ? envFiles : [{ path: join(directory, ".env") }]);
     const defaults = new Map([...own, ...this.#scopeOf(item.at.file).defaults]);
+    this.budget.spendOnFields(defaults.size, item.at);
     const trees = [first, ...others].flatMap(
       (file) =>
         (file.kind === "scalar" && this.#other(file.text, file.at, { directory, defaults })) || [],
     );
-    const merged = this.#merged(trees);
+    const merged = this.#merged(trees.map((tree) => counted(tree, this.budget, item.at)));
     return merged ? [merged] : [];
+  }
+
+  /** A number that is the same for scopes with the same variables. */
+  #keyOf({ defaults }: Scope, at: Place): number {
+    const keys = this.#defaultsKeys;
+    const known = keys.get(defaults);
+    if (known !== undefined) return known;
+    const content = this.#counted(JSON.stringify([...defaults]), at);
+    const key = keys.get(content) ?? keys.size;
+    keys.set(content, key).set(defaults, key);
+    return key;
+  }
+
+  #servicesIn(tree: Mapping | undefined): Services {
+    const services =
+      this.#servicesByTree.get(tree) ?? ((name) => servicesOf(tree).get(name)?.value);
+    this.#servicesByTree.set(tree, services);
+    return services;
   }
 
   /** The tree of a file that another one names. */
   #other(path: string, at: Place, scope: Scope): Mapping | undefined {
     const full = this.pathOf(path, at);
-    const key = JSON.stringify([full, scope.directory, [...scope.defaults]]);
+    const key = JSON.stringify([full, scope.directory, this.#keyOf(scope, at)]);
     const known = this.#trees.get(key);
     if (known) return known;
     if (known === null) {
@@ -205,7 +263,7 @@ export class SourceFiles {
     }
     if (this.#trees.size >= INCLUDES_MAX)
       throw new SwarmError("invalid", `more than ${INCLUDES_MAX} files are included`);
-    const bytes = this.#around.readFile(full);
+    const bytes = this.#counted(this.#around.readFile(full), at);
     if (!bytes) {
       this.#problems.error(at, `there is no file ${full}`);
       return undefined;
@@ -214,19 +272,14 @@ export class SourceFiles {
     this.#trees.set(key, null);
     const documents = this.#documents({ path: full, bytes }).map((one) => this.#complete(one));
     const [first = { kind: "mapping", entries: new Map(), at } as Mapping, ...others] = documents;
-    const tree = others.reduce<Mapping>((base, over) => merge(base, over) as Mapping, first);
+    const tree = others.reduce<Mapping>((base, over) => this.#merge(base, over), first);
     this.#trees.set(key, tree);
     return tree;
   }
 
-  #extend(
-    name: string,
-    service: Value,
-    services: ReadonlyMap<string, Entry>,
-    above: readonly string[],
-  ): Value {
+  #extend(name: string, service: Value, services: Services, above: readonly string[]): Extended {
     const extension = service.kind === "mapping" ? service.entries.get("extends") : undefined;
-    if (service.kind !== "mapping" || !extension) return service;
+    if (service.kind !== "mapping" || !extension) return { value: service, length: 0 };
     const { value, at } = extension;
     const field = (key: string): string | undefined => {
       const found = value.kind === "mapping" ? value.entries.get(key)?.value : undefined;
@@ -239,25 +292,28 @@ export class SourceFiles {
     const entries = new Map(service.entries);
     entries.delete("extends");
     const own: Mapping = { ...service, entries };
-    if (above.includes(place) || above.length >= EXTENDS_MAX) {
-      const what = above.includes(place) ? "itself" : `more than ${EXTENDS_MAX} services in a row`;
-      this.#problems.error(at, `${name} extends ${what}`);
-      return own;
-    }
+    const refused = (why: string): Extended => {
+      this.#problems.error(at, why);
+      return { value: own, length: 0 };
+    };
+    const tooLong = `${name} extends more than ${EXTENDS_MAX} services in a row`;
+    if (above.includes(place)) return refused(`${name} extends itself`);
+    if (above.length >= EXTENDS_MAX) return refused(tooLong);
     const { defaults } = this.#scopeOf(at.file);
     const others =
       file === undefined
         ? services
-        : servicesOf(this.#other(file, at, { directory: dirname(full), defaults }));
-    const found = others.get(base)?.value;
-    if (!found) {
-      this.#problems.error(
-        at,
-        `there is no service ${base}${file === undefined ? "" : ` in ${file}`}`,
-      );
-      return own;
-    }
-    return merge(settled(this.#extend(base, found, others, [...above, place])), own);
+        : this.#servicesIn(this.#other(file, at, { directory: dirname(full), defaults }));
+    const found = others(base);
+    if (!found)
+      return refused(`there is no service ${base}${file === undefined ? "" : ` in ${file}`}`);
+    const bases = this.#bases.get(others) ?? new Map<string, Extended>();
+    this.#bases.set(others, bases);
+    const extended = bases.get(base) ?? this.#extend(base, found, others, [...above, place]);
+    bases.set(base, extended);
+    if (extended.length >= EXTENDS_MAX) return refused(tooLong);
+    const inherited = settled(counted(extended.value, this.budget, at));
+    return { value: merge(inherited, own, this.budget), length: extended.length + 1 };
   }
 
   /** The variables of files; later files take precedence. A file that is named at a place must exist. */
@@ -265,14 +321,18 @@ export class SourceFiles {
     files: readonly { readonly path: string; readonly at?: Place }[],
   ): ReadonlyMap<string, string> {
     const values = new Map<string, string>();
-    const lookup = (name: string): string | undefined =>
-      this.#around.variables[name] ?? values.get(name);
     for (const { path, at } of files) {
-      const bytes = this.#around.readFile(path);
-      if (bytes)
-        for (const [name, value] of readDotEnv(textOf(bytes, path), path, lookup, this.#problems))
-          values.set(name, value);
-      else if (at) this.#problems.error(at, `there is no file ${path}`);
+      const place = at ?? { file: path, line: 1, column: 1 };
+      const bytes = this.#counted(this.#around.readFile(path), place);
+      if (!bytes) {
+        if (at) this.#problems.error(at, `there is no file ${path}`);
+        continue;
+      }
+      const lookup = (name: string): string | undefined => this.#given(name) ?? values.get(name);
+      for (const [name, value] of readDotEnv(textOf(bytes, path), path, lookup, this.#problems)) {
+        this.budget.spend(1, value.length, place);
+        values.set(name, value);
+      }
     }
     return values;
   }

@@ -5,7 +5,7 @@
 export function splitWords(line: string): readonly string[] {
   const words: string[] = [];
   let word: string | undefined;
-  const pattern = /\s+|'([^']*)'|"((?:[^"\\]|\\.)*)"|\\(.)|([^\s'"\\])/gsy;
+  const pattern = /\s+|'([^']*)'|"((?:[^"\\]|\\.)*)"|\\(.)|([^\s'"\\]+)/gsy;
   let end = 0;
   for (const match of line.matchAll(pattern)) {
     end = match.index + match[0].length;

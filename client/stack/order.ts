@@ -1,4 +1,5 @@
 import { DEPENDS_LABEL } from "../../compose/service.ts";
+import { depthFirst } from "../../lib/depth-first.ts";
 import type { ServiceSpec } from "../../lib/docker-api/service-types.ts";
 
 /** The names of the services that a service waits for when it starts. */
@@ -14,17 +15,6 @@ export function inOrder<T>(
   waitsFor: (item: T) => readonly string[] = (item) => neededBy(specOf(item)),
 ): readonly T[] {
   const byName = new Map(items.map((item) => [specOf(item).Name, item]));
-  const ordered = new Set<T>();
-  const seen = new Set<T>();
-  const visit = (item: T): void => {
-    if (seen.has(item)) return;
-    seen.add(item);
-    for (const name of waitsFor(item)) {
-      const needed = byName.get(name);
-      if (needed) visit(needed);
-    }
-    ordered.add(item);
-  };
-  for (const item of items) visit(item);
-  return [...ordered];
+  return depthFirst(items, (item) => waitsFor(item).flatMap((name) => byName.get(name) ?? []))
+    .order;
 }

@@ -58,10 +58,10 @@ function withTag(spec: ServiceSpec): ServiceSpec {
 async function prepareService(
   work: Work,
   wanted: ServiceSpec,
+  service: Service | undefined,
   { present, versions }: Pick<Prepared, "present" | "versions">,
   { resolveImage = "always", logins }: DeployOptions,
 ): Promise<PreparedService> {
-  const service = present.services.find(({ Spec }) => Spec.Name === wanted.Name);
   const isSameTag = service?.Spec.Labels?.[IMAGE_LABEL] === wanted.Labels?.[IMAGE_LABEL];
   const keepsImage = resolveImage !== "always" && isSameTag;
   const merged = service ? specOver(service, wanted, keepsImage) : wanted;
@@ -83,10 +83,14 @@ async function prepareService(
 export async function prepare(work: Work, stack: Stack, options: DeployOptions): Promise<Prepared> {
   const present = await readStackObjects(work.api, stack.name);
   const versions = await findVersions(work.api, stack);
+  const byName = new Map(present.services.map((service) => [service.Spec.Name, service]));
   const limit = new Limit(REQUESTS_MAX);
   const services = await Promise.all(
     inOrder(stack.services, (spec) => spec).map((spec) =>
-      limit.run(() => prepareService(work, spec, { present, versions }, options), work.signal),
+      limit.run(
+        () => prepareService(work, spec, byName.get(spec.Name), { present, versions }, options),
+        work.signal,
+      ),
     ),
   );
   const wanted = new Set(services.map(({ name }) => name));

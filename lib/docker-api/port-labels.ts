@@ -26,11 +26,13 @@ function portKey(port: Port): string {
 /** Joins ports that differ in their addresses only, as `127.0.0.1:8080:80` and `[::1]:8080:80` do. */
 export function joinAddresses(ports: readonly Port[]): readonly Port[] {
   const joined = new Map<string | number, Port>();
+  const addresses = new Map<string | number, string[]>();
   for (const [at, port] of ports.entries()) {
     const key = port.HostAddresses ? portKey(port) : at;
-    const before = joined.get(key)?.HostAddresses;
-    const HostAddresses = [...(before ?? []), ...(port.HostAddresses ?? [])];
-    joined.set(key, before ? { ...port, HostAddresses } : port);
+    const HostAddresses = addresses.get(key) ?? [];
+    for (const address of port.HostAddresses ?? []) HostAddresses.push(address);
+    addresses.set(key, HostAddresses);
+    joined.set(key, port.HostAddresses ? { ...port, HostAddresses } : port);
   }
   return [...joined.values()];
 }

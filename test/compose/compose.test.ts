@@ -152,7 +152,7 @@ describe("files as people save them", () => {
     const lines = Array.from({ length: 12 }, (_, i) =>
       i === 0 ? "x-0: &a0 [1,2,3,4,5,6,7,8,9]" : `x-${i}: &a${i} [${`*a${i - 1},`.repeat(9)}]`,
     );
-    assert.match(refusal(`${lines.join("\n")}\n${text}`), /nested too deep, or too many values/);
+    assert.match(refusal(`${lines.join("\n")}\n${text}`), /expand to more than 500000 values/);
   });
 });
 

@@ -1,0 +1,57 @@
+import { refusalAt, type Place } from "./problems.ts";
+
+/**
+ * What the files of one stack may expand to. Aliases, `extends`, `include`, `env_file`, ranges of ports and references
+ * to volumes repeat what is written once, so that a few lines can stand for billions of values.
+ */
+export const VALUES_MAX = 500_000;
+export const CHARS_MAX = 32 << 20;
+/** Fields that a merge takes over unchanged, for the cost of one value. */
+const KEPT_FIELDS_PER_VALUE = 10;
+
+/** An amount of data. */
+export interface Size {
+  readonly values: number;
+  readonly chars: number;
+}
+
+/**
+ * Counts the work of reading one stack, and so bounds its time and memory. Each method that counts throws a
+ * `ProblemsError` at the given place when a limit is exceeded.
+ */
+export class Budget {
+  #values = 0;
+  #chars = 0;
+
+  get spent(): Size {
+    return { values: this.#values, chars: this.#chars };
+  }
+
+  spend(values: number, chars: number, at: Place): void {
+    this.#values += values;
+    this.#chars += chars;
+    if (this.#values <= VALUES_MAX && this.#chars <= CHARS_MAX) return;
+    const limit = this.#values > VALUES_MAX ? `${VALUES_MAX} values` : `${CHARS_MAX >> 20} MiB`;
+    throw refusalAt(
+      at,
+      `the files expand to more than ${limit}, counting each use of an alias, an extended service, ` +
+        "an env_file and a port in a range: repeat less, or split the stack",
+    );
+  }
+
+  /** Counts the fields of a mapping that is copied. */
+  spendOnFields(count: number, at: Place): void {
+    this.spend(count / KEPT_FIELDS_PER_VALUE, 0, at);
+  }
+
+  /** Counts one more use of a JSON value, and returns it. */
+  spendOnJson<T>(json: T, at: Place): T {
+    this.spend(1, typeof json === "string" ? json.length : 0, at);
+    if (typeof json === "object" && json !== null)
+      for (const [key, value] of Object.entries(json)) {
+        this.spend(0, key.length, at);
+        this.spendOnJson(value, at);
+      }
+    return json;
+  }
+}
