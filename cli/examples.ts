@@ -153,6 +153,7 @@ const EXAMPLES: readonly Example[] = [
   ["swarm stack config -c compose.yaml", "check a Compose file"],
   ["swarm stack deploy -c compose.yaml shop", "create or update the services of a Compose file"],
   ["swarm stack deploy --build shop", "build its images first; no registry is needed"],
+  ["swarm stack deploy --allow-privileged shop", "also honour privileged, devices and GPUs"],
   ["swarm stack diff -c compose.yaml shop", "show what that would change"],
   ["swarm stack logs -f shop", "follow the output of all its services"],
   ["swarm stack ls", "list the stacks"],

@@ -45,6 +45,8 @@ export interface LoadStackOptions {
   /** @default the `name` in the files */
   readonly name?: string;
   readonly profiles?: readonly string[];
+  /** Whether keys that give access to the node, such as `privileged`, take effect. @default false: they give a warning */
+  readonly allowPrivileged?: boolean;
   /** @default the environment of this process */
   readonly variables?: Readonly<Record<string, string | undefined>>;
 }
@@ -141,8 +143,8 @@ export class Client {
 
   /** Reads Compose files of this machine; later ones are merged into earlier ones. The result has the warnings. */
   loadStack(files: readonly string[], options: LoadStackOptions = {}): Promise<Stack> {
-    const { name: stack = "", profiles = [], variables = process.env } = options;
-    return readStackFiles(files, { stack, profiles, variables }, readFile);
+    const { name: stack = "", profiles = [], variables = process.env, allowPrivileged } = options;
+    return readStackFiles(files, { stack, profiles, variables, allowPrivileged }, readFile);
   }
 
   planStack(stack: Stack, options: DeployOptions = {}): Promise<StackPlan> {

@@ -30,7 +30,8 @@ export function resourcesOf(section: Section | undefined): Resources {
       },
     }),
   };
-  reservations?.ignore({ devices: "has no effect in a swarm: use generic_resources" });
+  // It is read in keys/devices.ts.
+  reservations?.value("devices");
   limits?.finish();
   reservations?.finish();
   section?.finish();

@@ -6,6 +6,7 @@ import { Budget } from "./budget.ts";
 import { buildOf, type Build } from "./build.ts";
 import type { Value } from "./document.ts";
 import { findCircle } from "./dependencies.ts";
+import type { KeyFacts } from "./keys/index.ts";
 import { withoutResets } from "./merge.ts";
 import {
   readFiles,
@@ -29,6 +30,8 @@ export interface LoadOptions extends Surroundings {
   readonly profiles: readonly string[];
   /** Whether `build` is read. @default false: it gives a warning */
   readonly build?: boolean;
+  /** Whether keys that give access to the node, such as `privileged`, take effect. @default false: they give a warning */
+  readonly allowPrivileged?: boolean | undefined;
 }
 
 /** An application, ready to be deployed. */
@@ -37,6 +40,8 @@ export interface Stack {
   /** The Compose files that were named, as they are written. None if one of them contains a secret. */
   readonly files: readonly ComposeFile[];
   readonly services: readonly ServiceSpec[];
+  /** About the keys that `docker stack` ignores, by the names of the services. */
+  readonly keys?: ReadonlyMap<string, KeyFacts>;
   /** The images to build, if that was asked for. */
   readonly builds?: readonly Build[];
   /** Those that services use. */
@@ -134,6 +139,7 @@ function readStack(
     stack,
     problems,
     budget,
+    allowPrivileged: options.allowPrivileged === true,
     variable,
     pathOf,
     readText: (path, place) => {
@@ -149,10 +155,13 @@ function readStack(
     profilesOf: (name) => inactive.get(name) ?? [],
   };
   const builds: Build[] = [];
+  const keys = new Map<string, KeyFacts>();
   const specs = [...sections].map(([key, section]) => {
     const build = options.build ? buildOf(key, section, around) : undefined;
     if (build) builds.push(build);
-    return serviceSpec(key, section, around, build);
+    const { spec, facts } = serviceSpec(key, section, around, build);
+    keys.set(spec.Name ?? "", facts);
+    return spec;
   });
   const circle = findCircle(sections);
   if (circle) {
@@ -169,6 +178,7 @@ function readStack(
   return {
     name: stack,
     services: specs,
+    keys,
     ...(options.build && { builds }),
     networks: [...networks.values()].filter(({ name }) => used.has(name)),
     secrets: [...secrets.values()],

@@ -15,7 +15,7 @@ const PAIRS = new Set(["environment", "labels", "sysctls", "driver_opts"]);
 /** Fields that are lists of names, or mappings from names to settings. */
 const NAMES = new Set(["networks", "depends_on"]);
 /** Fields that are one text or a list of them; files add to them. */
-const TEXTS = new Set(["dns", "dns_search", "env_file"]);
+const TEXTS = new Set(["dns", "dns_search", "env_file", "label_file", "tmpfs"]);
 /** Fields that a later file replaces as a whole. */
 const REPLACED = new Set(["command", "entrypoint", "test"]);
 /** Lists in which a later entry takes the place of the one with the same key. */

@@ -19,7 +19,8 @@ interface VolumeUse {
   readonly target: string;
   readonly readOnly?: boolean;
   readonly consistency?: string;
-  readonly propagation?: string;
+  readonly bind?: NonNullable<Mount["BindOptions"]>;
+  readonly labels?: Readonly<Record<string, string>>;
   readonly noCopy?: boolean;
   readonly subpath?: string;
   readonly tmpfsBytes?: number;
@@ -52,9 +53,23 @@ export function parseVolume(text: string): VolumeUse {
     target: second,
     ...(given.includes("ro") && { readOnly: true }),
     ...(given.includes("nocopy") && { noCopy: true }),
-    ...(propagation !== undefined && { propagation }),
+    ...(propagation !== undefined && { bind: { Propagation: propagation } }),
     ignored: given.filter((option) => !OPTIONS.includes(option)),
   };
+}
+
+function bindOptionsOf(bind: Section): Mount["BindOptions"] {
+  const tolerant = bind.tolerant();
+  const recursive = tolerant.word("recursive", ["enabled", "disabled", "writable", "readonly"]);
+  const options = {
+    ...pick("Propagation", bind.text("propagation")),
+    ...(tolerant.flag("create_host_path") && { CreateMountpoint: true }),
+    ...(recursive === "disabled" && { NonRecursive: true }),
+    ...(recursive === "writable" && { ReadOnlyNonRecursive: true }),
+    ...(recursive === "readonly" && { ReadOnlyForceRecursive: true }),
+  };
+  bind.ignore({ selinux: "has no effect in a swarm" });
+  return Object.keys(options).length > 0 ? options : undefined;
 }
 
 function longForm(section: Section): VolumeUse | undefined {
@@ -71,18 +86,13 @@ function longForm(section: Section): VolumeUse | undefined {
     target: section.text("target") ?? "",
     ...(readOnly && { readOnly }),
     ...pick("consistency", section.text("consistency")),
-    ...pick("propagation", bind?.text("propagation")),
+    ...pick("bind", bind && bindOptionsOf(bind)),
+    ...pick("labels", volume?.tolerant().labels("labels")),
     ...pick("noCopy", volume?.flag("nocopy")),
     ...pick("subpath", volume?.text("subpath") ?? image?.text("subpath")),
     ...pick("tmpfsBytes", tmpfs?.bytes("size")),
     ...pick("tmpfsMode", tmpfs?.number("mode")),
   };
-  bind?.ignore({
-    create_host_path: "has no effect in a swarm: the path has to be there on the node",
-    selinux: "has no effect in a swarm",
-    recursive: "has no effect in a swarm",
-  });
-  volume?.value("labels");
   for (const options of [volume, bind, tmpfs, image]) options?.finish();
   section.finish();
   for (const [name, options] of Object.entries({ volume, bind, tmpfs, image }))
@@ -133,7 +143,7 @@ function toMount(
   service: Section,
   context: ServiceContext,
 ): Mount | undefined {
-  const { type, target, readOnly, consistency, propagation, noCopy, subpath } = use;
+  const { type, target, readOnly, consistency, noCopy, subpath } = use;
   const mount = (source: string, options: object = {}): Mount => ({
     Type: type,
     ...(source !== "" && { Source: source }),
@@ -145,10 +155,7 @@ function toMount(
   if (type === "bind" || type === "npipe") {
     if (use.source === "") service.error("volumes", `the mount at ${target} has no source`);
     const source = type === "bind" ? context.pathOf(use.source, at) : use.source;
-    return mount(
-      source,
-      propagation === undefined ? {} : { BindOptions: { Propagation: propagation } },
-    );
+    return mount(source, pick("BindOptions", use.bind));
   }
   if (type === "tmpfs") {
     if (use.source !== "") service.error("volumes", "a tmpfs has no source");
@@ -176,7 +183,7 @@ function toMount(
     VolumeOptions: {
       ...(noCopy && { NoCopy: true }),
       ...(subpath !== undefined && { Subpath: subpath }),
-      ...(!volume.isExternal && { Labels: volume.labels }),
+      ...(!volume.isExternal && { Labels: { ...use.labels, ...volume.labels } }),
       ...(volume.driver && { DriverConfig: volume.driver }),
     },
   });

@@ -52,10 +52,10 @@ export class Section {
   /** The path of the mapping, for messages: `services.web.deploy`. */
   readonly path: string;
   readonly mapping: Mapping;
-  readonly #problems: Problems;
-  readonly #known = new Set<string>();
+  readonly #problems: Pick<Problems, "error" | "warn">;
+  #known = new Set<string>();
 
-  constructor(mapping: Mapping, path: string, problems: Problems) {
+  constructor(mapping: Mapping, path: string, problems: Pick<Problems, "error" | "warn">) {
     this.mapping = mapping;
     this.path = path;
     this.#problems = problems;
@@ -238,6 +238,17 @@ export class Section {
   /** {@link pairs} in which a key without a value has an empty one. */
   labels(key: string): Readonly<Record<string, string>> {
     return Object.fromEntries([...this.pairs(key)].map(([name, value]) => [name, value ?? ""]));
+  }
+
+  /** The same mapping, in which an invalid value is a warning that it has no effect. */
+  tolerant(): Section {
+    const problems = this.#problems;
+    const section = new Section(this.mapping, this.path, {
+      error: (at, message) => problems.warn(at, `${message}; it has no effect`),
+      warn: (at, message) => problems.warn(at, message),
+    });
+    section.#known = this.#known;
+    return section;
   }
 
   /** Warns of fields that have no effect in a swarm. */

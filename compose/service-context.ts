@@ -7,6 +7,8 @@ export interface ServiceContext {
   readonly stack: string;
   readonly problems: Problems;
   readonly budget: Budget;
+  /** Whether keys that give access to the node take effect. */
+  readonly allowPrivileged: boolean;
   readonly volume: (key: string) => StackVolume | undefined;
   readonly network: (key: string) => StackNetwork | undefined;
   readonly file: (kind: "secrets" | "configs", key: string) => StackFile | undefined;

@@ -38,6 +38,7 @@ export function readStack(name: string, body: JsonObject): Stack {
   return loadStack(sources, {
     stack: name,
     profiles: body.texts("Profiles"),
+    allowPrivileged: body.flag("AllowPrivileged"),
     directory,
     variables,
     readFile,

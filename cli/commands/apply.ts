@@ -5,9 +5,9 @@ import { boolFlag, listFlag } from "../flags/option.ts";
 import { applyStack, type ApplyFlags, type Confirm } from "../stack/apply.ts";
 import { isEmpty, planText } from "../stack/plan-text.ts";
 import { readStack, type StackSource } from "../stack/read-stack.ts";
-import { addApplyFlags, addProfileFlag } from "./stack/deploy.ts";
+import { addApplyFlags, addReadingFlags } from "./stack/deploy.ts";
 
-interface Flags extends ApplyFlags, Pick<StackSource, "profile"> {
+interface Flags extends ApplyFlags, Pick<StackSource, "profile" | "allowPrivileged"> {
   readonly file?: readonly string[];
   readonly yes?: boolean;
 }
@@ -18,7 +18,7 @@ export function addApply(command: SwarmCommand, context: Context): void {
     .argument("[STACK]")
     .addOption(listFlag("f,file", 'Path to a Compose file, or "-" to read from stdin', "strings"))
     .addOption(boolFlag("y,yes", "Do not ask for confirmation"));
-  addApplyFlags(addProfileFlag(command)).action(async (name: string | undefined, flags: Flags) => {
+  addApplyFlags(addReadingFlags(command)).action(async (name: string | undefined, flags: Flags) => {
     const source = { ...flags, ...(flags.file && { composeFile: flags.file }) };
     const stack = await readStack(name ?? "", source, context);
     const api = await apiOf(command, context);

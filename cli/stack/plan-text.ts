@@ -1,3 +1,4 @@
+import { hostAccessLines } from "../../client/stack/host-access.ts";
 import type { ObjectChange, ServiceChange, StackPlan } from "../../client/stack/plan.ts";
 import { shortImage } from "../../client/views/service-changes.ts";
 import { changeText } from "../../client/views/spec-changes.ts";
@@ -132,6 +133,7 @@ function serviceLines({
   Name,
   Spec,
   Fields,
+  HostAccess,
   Tasks,
   Running,
 }: ServiceChange): readonly string[] {
@@ -140,14 +142,21 @@ function serviceLines({
   if (Action === "update")
     return [
       `~ service ${Name}`,
-      ...indented([...Fields.map(changeText), ...taskLines(Spec, Tasks, placesOf(Running))]),
+      ...indented([
+        ...Fields.map(changeText),
+        ...hostAccessLines(HostAccess),
+        ...taskLines(Spec, Tasks, placesOf(Running)),
+      ]),
     ];
   const placed = placesOf(Tasks.Placements);
   const total = [...placed.values()].reduce((all, tasks) => all + tasks, 0);
   const needs = needsOf(total + Tasks.Waiting, Spec.TaskTemplate.Resources);
   const where = total === 0 ? "" : `: ${placesText(placed)}`;
   const added = `tasks: ${needs.tasks} added${where}, reserving ${reservesText(needs)}`;
-  return [`+ service ${Name}`, ...indented([whatRuns(Spec), added, ...waitLines(Tasks)])];
+  return [
+    `+ service ${Name}`,
+    ...indented([whatRuns(Spec), added, ...waitLines(Tasks), ...hostAccessLines(HostAccess)]),
+  ];
 }
 
 /** Whether deploying the plan would change nothing. */

@@ -10,6 +10,7 @@ export interface StackSource {
   readonly composeFile?: readonly string[];
   readonly profile?: readonly string[];
   readonly build?: boolean;
+  readonly allowPrivileged?: boolean;
 }
 
 /** Names that are looked for when none is given, in the order of the Compose specification. */
@@ -21,12 +22,19 @@ const FILE_NAMES = ["compose.yaml", "compose.yml", "docker-compose.yaml", "docke
  */
 export async function readStack(
   name: string,
-  { composeFile = [], profile = [], build = false }: StackSource,
+  { composeFile = [], profile = [], build = false, allowPrivileged }: StackSource,
   context: Context,
   unnamed = "",
 ): Promise<Stack> {
   const files = composeFile.length > 0 ? composeFile : [await findComposeFile(context)];
-  const options = { stack: name, unnamed, profiles: profile, build, variables: context.env };
+  const options = {
+    stack: name,
+    unnamed,
+    profiles: profile,
+    build,
+    allowPrivileged,
+    variables: context.env,
+  };
   const stack = await readStackFiles(files, options, context.readFile);
   for (const warning of stack.warnings) context.err.write(`${problemText(warning)}\n`);
   return stack;

@@ -11,7 +11,9 @@ import {
   writeVersions,
   type FileVersions,
 } from "./file-versions.ts";
+import { hostAccessLines } from "./host-access.ts";
 import { keepFiles } from "./kept-files.ts";
+import { newKeyWarnings } from "./keys.ts";
 import { inOrder, neededBy } from "./order.ts";
 import { planIdOf } from "./plan.ts";
 import { prepare, REQUESTS_MAX, type DeployOptions } from "./prepare.ts";
@@ -48,6 +50,9 @@ export async function deployStack(
       `the files or the swarm have changed since plan ${planned} was made, so nothing was deployed: ` +
         "see with --plan what would change now",
     );
+  // Whoever names a plan has been told with it.
+  if (planned === undefined)
+    for (const warning of newKeyWarnings(prepared)) work.onWarning(warning);
   await createNetworks(work, prepared);
   const versions = await writeVersions(work, stack, prepared.versions);
   const pruned = prepared.prune ? prepared.leftOver : [];
@@ -119,7 +124,7 @@ async function writeAll(
 
 async function write(
   { api, onStep, onWarning }: StackWork,
-  { name: Name, service, changes, headers, spec: plain }: PreparedService,
+  { name: Name, service, changes, access, headers, spec: plain }: PreparedService,
   versions: FileVersions,
 ): Promise<Deployed> {
   const spec = withVersions(plain, versions);
@@ -134,6 +139,7 @@ async function write(
   // Writing a job runs it again. Another service may have a new login.
   const isLeft = !Changed && Boolean(spec.Mode?.ReplicatedJob ?? spec.Mode?.GlobalJob);
   onStep({ Action: Changed ? "update" : "keep", Kind: isLeft ? "job" : "service", Name, ID });
+  for (const line of hostAccessLines(access)) onWarning(`Service ${Name} ${line}.`);
   if (isLeft) return { ID, Name, Changed };
   const login =
     Object.keys(headers).length > 0 ? { headers } : { registryAuthFrom: "spec" as const };

@@ -8,6 +8,8 @@ import type { FieldChange } from "../views/spec-changes.ts";
 import { nodeName, serviceName, tasksByService } from "../views/swarm.ts";
 import type { Work } from "../work.ts";
 import { withVersions } from "./file-versions.ts";
+import type { HostAccessChange } from "./host-access.ts";
+import { newKeyWarnings } from "./keys.ts";
 import { prepare, type DeployOptions } from "./prepare.ts";
 import { judgeable, type Prepared } from "./prepared.ts";
 
@@ -28,6 +30,8 @@ export interface ServiceChange {
   readonly Spec: ServiceSpec;
   /** Empty for a new service. */
   readonly Fields: readonly FieldChange[];
+  /** Absent if its access to nodes stays as it is. */
+  readonly HostAccess?: HostAccessChange;
   /** What would happen to its tasks, if no other service changed. */
   readonly Tasks: ServicePlan;
   /** Where its tasks are now. */
@@ -120,9 +124,10 @@ export async function planStack(
 ): Promise<StackPlan> {
   const { api } = work;
   const prepared = await prepare(work, stack, options);
+  for (const warning of newKeyWarnings(prepared)) work.onWarning(warning);
   const places = await readPlaces(api, prepared.present.services);
   const Services: ServiceChange[] = [];
-  for (const { name, spec, service, changes } of prepared.services) {
+  for (const { name, spec, service, changes, access } of prepared.services) {
     if (service && changes.length === 0) continue;
     const Tasks = await api.request<ServicePlan>({
       method: "POST",
@@ -135,6 +140,7 @@ export async function planStack(
       Name: name,
       Spec: withVersions(spec, prepared.versions),
       Fields: changes,
+      ...(access && { HostAccess: access }),
       Tasks,
       Running: places.get(service?.ID ?? "") ?? [],
     });

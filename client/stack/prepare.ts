@@ -8,6 +8,8 @@ import { serviceChanges } from "../views/service-changes.ts";
 import type { FieldChange } from "../views/spec-changes.ts";
 import type { Work } from "../work.ts";
 import { findVersions, withVersions } from "./file-versions.ts";
+import { hostAccessChange } from "./host-access.ts";
+import { withOfferedGpus } from "./keys.ts";
 import { inOrder } from "./order.ts";
 import { readStackObjects } from "./stack-objects.ts";
 import { validate } from "./validate.ts";
@@ -73,7 +75,8 @@ async function prepareService(
   const changes: readonly FieldChange[] = service
     ? serviceChanges(service.Spec, withVersions(spec, versions), present.networkNames)
     : [];
-  return { name: wanted.Name ?? "", spec, service, changes, headers };
+  const access = hostAccessChange(service?.Spec, spec, present.networkNames);
+  return { name: wanted.Name ?? "", spec, service, changes, access, headers };
 }
 
 /**
@@ -86,7 +89,7 @@ export async function prepare(work: Work, stack: Stack, options: DeployOptions):
   const byName = new Map(present.services.map((service) => [service.Spec.Name, service]));
   const limit = new Limit(REQUESTS_MAX);
   const services = await Promise.all(
-    inOrder(stack.services, (spec) => spec).map((spec) =>
+    inOrder(await withOfferedGpus(work.api, stack), (spec) => spec).map((spec) =>
       limit.run(
         () => prepareService(work, spec, byName.get(spec.Name), { present, versions }, options),
         work.signal,

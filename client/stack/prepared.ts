@@ -1,7 +1,9 @@
 import type { Stack } from "../../compose/load.ts";
+import { NODE_NETWORKS } from "../../lib/docker-api/host-access.ts";
 import type { Service, ServiceSpec } from "../../lib/docker-api/service-types.ts";
 import type { FieldChange } from "../views/spec-changes.ts";
 import { withVersions, type FileVersions } from "./file-versions.ts";
+import type { HostAccessChange } from "./host-access.ts";
 import type { StackObjects } from "./stack-objects.ts";
 
 /** A service of a stack, ready to be written. */
@@ -12,6 +14,8 @@ export interface PreparedService {
   /** Undefined if it does not exist yet. */
   readonly service: Service | undefined;
   readonly changes: readonly FieldChange[];
+  /** Undefined if its access to nodes stays as it is. */
+  readonly access: HostAccessChange | undefined;
   /** The login to its registry. */
   readonly headers: Readonly<Record<string, string>>;
 }
@@ -51,10 +55,15 @@ export function holdersOf(spec: ServiceSpec, { services }: StackObjects): readon
 export function judgeable(plain: ServiceSpec, { present, versions }: Prepared): ServiceSpec {
   const { EndpointSpec: endpoint, TaskTemplate, ...spec } = withVersions(plain, versions);
   const { ContainerSpec: container, Networks = [], ...task } = TaskTemplate;
-  const known = new Set(present.networkNames.values());
-  const { Secrets = [], Configs = [], Privileges: _, ...fields } = container ?? {};
+  const known = new Set([...NODE_NETWORKS, ...present.networkNames.values()]);
+  const { Secrets = [], Configs = [], Privileges, ...fields } = container ?? {};
   const ContainerSpec = {
     ...fields,
+    // A credential spec may name a config that is still to be made.
+    Privileges:
+      Privileges?.CredentialSpec?.Config === ""
+        ? { ...Privileges, CredentialSpec: null }
+        : Privileges,
     Secrets: Secrets.filter(({ SecretID }) => SecretID !== ""),
     Configs: Configs.filter(({ ConfigID }) => ConfigID !== ""),
   };

@@ -29,8 +29,10 @@ const DEFAULTS: Readonly<Record<string, unknown>> = {
 const MEANINGFUL = new Set([
   "Init",
   "MaxConcurrent",
+  "MemorySwappiness",
   "Parallelism",
   "Replicas",
+  "SwapBytes",
   "TotalCompletions",
 ]);
 /** What repeats the image, or comes from the registry. */

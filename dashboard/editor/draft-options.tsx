@@ -63,6 +63,15 @@ export function DraftOptions(props: {
         value={draft.prune ? "on" : ""}
         onChange={(value) => onChange({ prune: value !== "" })}
       />
+      <FormField
+        field={{
+          name: "allowPrivileged",
+          label: "Allow privileged, devices and other access to nodes (--allow-privileged)",
+          kind: "check",
+        }}
+        value={draft.allowPrivileged ? "on" : ""}
+        onChange={(value) => onChange({ allowPrivileged: value !== "" })}
+      />
     </details>
   );
 }

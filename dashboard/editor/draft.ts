@@ -21,6 +21,7 @@ export interface Draft {
   /** What relative paths start from. */
   readonly directory: string;
   readonly prune: boolean;
+  readonly allowPrivileged: boolean;
 }
 
 /** The manager's answer to a draft: its errors, or its plan. */
@@ -41,7 +42,14 @@ const EXAMPLE = `services:
 export function draftOf(name: string, kept: readonly KeptFile[] = []): Draft {
   const files = kept.map(({ Path: path, Data }) => ({ path, text: fileText(Data, path) }));
   const example = { path: "compose.yaml", text: name === "" ? EXAMPLE : "" };
-  const rest = { others: [], variables: "", profiles: "", directory: "", prune: false };
+  const rest = {
+    others: [],
+    variables: "",
+    profiles: "",
+    directory: "",
+    prune: false,
+    allowPrivileged: false,
+  };
   return { name, files: files.length > 0 ? files : [example], ...rest };
 }
 
@@ -57,6 +65,7 @@ function bodyOf(draft: Draft): object {
     Profiles: profilesOf(draft),
     Directory: directory,
     Prune: prune,
+    AllowPrivileged: draft.allowPrivileged,
   };
 }
 
@@ -96,6 +105,7 @@ export function deployLine(draft: Draft): string {
     ...draft.files.flatMap(({ path }) => ["-c", path]),
     ...profilesOf(draft).flatMap((profile) => ["--profile", profile]),
     ...(draft.prune ? ["--prune"] : []),
+    ...(draft.allowPrivileged ? ["--allow-privileged"] : []),
   ];
   return variables.join("") + swarmLine("stack deploy", ...flags, draft.name);
 }

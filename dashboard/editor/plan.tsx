@@ -1,4 +1,5 @@
 import type { JSX } from "preact";
+import { hostAccessLines } from "../../client/stack/host-access.ts";
 import type { ServiceChange, StackPlan } from "../../client/stack/plan.ts";
 import { shortImage } from "../../client/views/service-changes.ts";
 import { counted } from "../core/text.ts";
@@ -34,6 +35,7 @@ function serviceLines(change: ServiceChange): readonly Line[] {
   return [
     Action === "create" ? ["+", `service ${Name} (${image})`] : ["~", `service ${Name}`],
     ...fields,
+    ...hostAccessLines(change.HostAccess).map((text): Line => ["~", `  ${text}`]),
     ["", `  ${tasksText(change)}`],
     ...(Tasks.Waiting > 0 ? [waiting] : []),
   ];

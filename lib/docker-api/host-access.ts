@@ -1,4 +1,5 @@
 /** The forms of settings that open a node to a container, for those who write them and those who check them. */
+import type { ServiceSpec } from "./service-types.ts";
 
 export const PRIVILEGED_LABEL = "skep.privileged";
 export const DEVICES_LABEL = "skep.devices";
@@ -19,4 +20,23 @@ export function wrongDeviceRule(rule: string): string | undefined {
 /** The entries of a label whose value is separated by commas. */
 export function entriesOf(value = ""): readonly string[] {
   return value.split(",").flatMap((word) => word.trim() || []);
+}
+
+/** The networks that every node has, and that a service can name. */
+export const NODE_NETWORKS: readonly string[] = ["host", "bridge"];
+
+/** The kind of generic resource under which GPUs are reserved, unless nodes offer them under another. */
+export const GPU_KIND = "gpu";
+
+/** Whether generic resources of this kind are GPUs. */
+export function isGpuKind(kind: string): boolean {
+  return /^(?:nvidia[-_]|nvidia\.com\/)?gpu$/i.test(kind);
+}
+
+/** The number of GPUs that each task of a service reserves. */
+export function reservedGpus({ TaskTemplate }: ServiceSpec): number {
+  return (TaskTemplate.Resources?.Reservations?.GenericResources ?? []).reduce(
+    (sum, { DiscreteResourceSpec: one }) => sum + (one && isGpuKind(one.Kind) ? one.Value : 0),
+    0,
+  );
 }

@@ -28,7 +28,13 @@ export interface Node {
   readonly Description: {
     readonly Hostname?: string;
     readonly Platform?: { readonly Architecture?: string; readonly OS?: string };
-    readonly Resources?: { readonly NanoCPUs?: number; readonly MemoryBytes?: number };
+    readonly Resources?: {
+      readonly NanoCPUs?: number;
+      readonly MemoryBytes?: number;
+      readonly GenericResources?: readonly Readonly<
+        Partial<Record<"NamedResourceSpec" | "DiscreteResourceSpec", { readonly Kind?: string }>>
+      >[];
+    };
     readonly Engine?: {
       readonly EngineVersion?: string;
       readonly Labels?: Labels;

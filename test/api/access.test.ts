@@ -7,6 +7,7 @@ import https from "node:https";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseAccessList } from "../../api/access/access-list.ts";
+import { hostPrivileges } from "../../api/access/host-privileges.ts";
 import { RIGHTS, rightTo, rightToEngine } from "../../api/access/rights.ts";
 import { ROUTES, UPGRADE_ROUTES } from "../../api/router.ts";
 import { openApiServer, type ApiServer } from "../../api/server.ts";
@@ -293,6 +294,65 @@ describe("people over TCP", () => {
     const other = service("proxy", {}, { Mounts, Command: ["sh"] });
     const { index } = control.services.find("proxy").meta!.version!;
     assert.equal(await status("otto", `POST /services/proxy/update?version=${index}`, other), 403);
+  });
+
+  it("get no power over a node by way of labels, on create or update", async () => {
+    assert.equal(await status("otto", "POST /services/create", service("web", {})), 201);
+    const update = `POST /services/web/update?version=${control.services.find("web").meta?.version?.index}`;
+    const labels = {
+      privileged: "true",
+      devices: "/dev/sda",
+      "host-namespaces": "pid",
+      "device-cgroup-rules": "b *:* rwm",
+    };
+    for (const [name, value] of Object.entries(labels))
+      for (const line of ["POST /services/create", update])
+        assert.equal(
+          await status("otto", line, service("web", { [`skep.${name}`]: value })),
+          403,
+          name,
+        );
+  });
+
+  it("get no power over a node by way of a stack, of which nothing is written then", async () => {
+    const own = { Name: "app_default", Labels: { "com.docker.stack.namespace": "app" } };
+    for (const network of [{ Name: "host" }, own])
+      assert.equal(
+        await status("ada", "POST /networks/create", { ...network, Driver: "overlay" }),
+        201,
+      );
+    Object.assign(control, { planService: () => Promise.resolve(make("PlanServiceResponse")) });
+    const deploy = (fields: string, AllowPrivileged: boolean): Promise<Asked> =>
+      ask("otto", "POST /skep/v1/stacks/app", {
+        Files: [
+          {
+            Path: "c.yml",
+            Data: btoa(`services: { first: { image: x }, web: { image: x, ${fields} } }`),
+          },
+        ],
+        ComposeFiles: ["c.yml"],
+        ResolveImage: "never",
+        AllowPrivileged,
+      });
+    const refusals = {
+      "privileged: true, pid: host":
+        /may not have a privileged container, the node's pid namespace/,
+      "security_opt: [seccomp=unconfined], network_mode: host":
+        /may not have the node's own network, a container with reduced protection/,
+    };
+    for (const [fields, message] of Object.entries(refusals)) {
+      const refused = await deploy(fields, true);
+      assert.match(refused.text, message);
+      assert.deepEqual([refused.status, control.services.rows.size], [403, 0]);
+    }
+    assert.match(
+      (await deploy("privileged: true", false)).text,
+      /no effect without .*--allow-privileged/,
+    );
+    assert.deepEqual(
+      [...control.services.rows.values()].map(({ spec }) => hostPrivileges(spec?.task ?? null, [])),
+      [[], []],
+    );
   });
 
   it("get no power by way of a release's gates, nor by aborting one", async () => {

@@ -4,6 +4,7 @@ import { mkdir, mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { call } from "../../demo/api.ts";
+import { make } from "../../proto/codec.ts";
 import { PocketCluster } from "../api/pocket-cluster.ts";
 import { RUN_TYPESCRIPT, runSwarm, type Run } from "./harness.ts";
 
@@ -87,6 +88,80 @@ volumes: { rows: {} }
     assert.match((await swarm(...deploy)).err, /^Note: /);
     await succeeds("node", "rm", "--force", "w".repeat(25));
     assert.equal((await swarm(...deploy)).err, "");
+  });
+
+  it("gives access to nodes only with --allow-privileged, and says when a service gains or loses it", async () => {
+    files["compose.yaml"] =
+      "services: { web: { image: x, privileged: true, pid: host, network_mode: host } }";
+    const deploy = ["stack", "deploy", "--resolve-image", "never", "-d", "app"];
+    const labels = async (): Promise<string> =>
+      succeeds("service", "inspect", "-f", "{{json .Spec.Labels}}", "app_web");
+    const access = "access to its nodes: privileged, network=host, pid=host";
+    const first = await swarm(...deploy);
+    assert.equal(first.status, 0);
+    assert.equal(first.err.match(/has no effect without .* --allow-privileged/g)?.length, 3);
+    assert.doesNotMatch(await labels(), /skep/);
+    assert.match(
+      await succeeds("stack", "diff", "--allow-privileged", "app"),
+      new RegExp(`gains ${access}`),
+    );
+    assert.equal(
+      (await swarm(...deploy, "--allow-privileged")).err,
+      `Service app_web gains ${access}.\n`,
+    );
+    assert.match(await labels(), /"skep.privileged":"true","skep.host-namespaces":"pid"/);
+    assert.equal(
+      await succeeds("stack", "diff", "--allow-privileged", "app"),
+      "Nothing would change.\n",
+    );
+    assert.match(await succeeds(...deploy, "--plan"), new RegExp(`loses ${access}`));
+    assert.match((await swarm(...deploy)).err, new RegExp(`Service app_web loses ${access}`));
+    assert.doesNotMatch(await labels(), /skep/);
+    await succeeds("service", "rollback", "-d", "app_web");
+    assert.match(await labels(), /"skep.privileged":"true"/);
+  });
+
+  it("says once that a service gets settings from keys that were ignored", async () => {
+    const deploy = ["stack", "deploy", "--resolve-image", "never", "-d", "app"];
+    const keys = 'restart: "no", security_opt: [no-new-privileges], mem_swappiness: 0, mem_limit';
+    files["compose.yaml"] = "services: { web: { image: x } }";
+    await succeeds(...deploy);
+    files["compose.yaml"] = `services: { web: { image: y, ${keys}: 8m } }`;
+    const said =
+      /^Service app_web gets settings from keys .* ignore: Privileges.NoNewPrivileges false → true; Resources.Limits.MemoryBytes 8388608; Resources.MemorySwappiness 0; RestartPolicy.Condition none\. /;
+    assert.match((await swarm(...deploy, "--plan")).err, said);
+    assert.match((await swarm(...deploy)).err, said);
+    assert.equal(await succeeds("stack", "diff", "app"), "Nothing would change.\n");
+    files["compose.yaml"] = `services: { web: { image: y, ${keys}: 9m } }`;
+    assert.equal((await swarm(...deploy)).err, "");
+  });
+
+  it("reserves GPUs under the kind that the nodes offer", async () => {
+    const named = { kind: "NVIDIA-GPU", value: "GPU-1" };
+    const resources = make("Resources", {
+      generic: [make("GenericResource", { resource: "named", named })],
+    });
+    await cluster.store.update((tx) => {
+      for (const node of tx.view.node.all())
+        tx.update("node", {
+          ...node,
+          description: make("NodeDescription", { ...node.description, resources }),
+        });
+    });
+    files["compose.yaml"] = "services: { web: { image: x, gpus: [{ count: 1 }] } }";
+    await succeeds(
+      "stack",
+      "deploy",
+      "--resolve-image",
+      "never",
+      "-d",
+      "--allow-privileged",
+      "app",
+    );
+    assert.match(
+      await succeeds("service", "inspect", "app_web"),
+      /"Kind": "NVIDIA-GPU",\s+"Value": 1/,
+    );
   });
 
   it("changes nothing when nothing has changed, and says so before", async () => {

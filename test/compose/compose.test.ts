@@ -264,8 +264,8 @@ configs:
       warnings(service("container_name: x\nprivileged: true\nvolumes: ['/a:/b:ro,z']")),
       [
         "4:5 services.web.container_name: has no effect in a swarm: tasks have names of their own",
-        "5:5 services.web.privileged: has no effect in a swarm: use the label skep.privileged under deploy.labels",
         '6:15 the option "z" of a volume has no effect in a swarm',
+        "5:5 services.web.privileged: has no effect without swarm stack deploy --allow-privileged, because it gives access to the node",
       ],
     );
   });

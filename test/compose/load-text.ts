@@ -8,6 +8,7 @@ interface LoadTextOptions {
   readonly stack?: string;
   readonly profiles?: readonly string[];
   readonly build?: boolean;
+  readonly allowPrivileged?: boolean;
 }
 
 /** Loads Compose files from memory: the first one, and others that are merged into it or lie beside it. */
@@ -20,6 +21,7 @@ export function loadText(
     stack = "app",
     profiles = [],
     build = false,
+    allowPrivileged = false,
   }: LoadTextOptions = {},
 ): Stack {
   const sources = [text, ...merged].map((source, index) => ({
@@ -30,5 +32,13 @@ export function loadText(
     const content = files[path];
     return content === undefined ? undefined : Buffer.from(content);
   };
-  return loadStack(sources, { stack, profiles, build, directory: "/project", variables, readFile });
+  return loadStack(sources, {
+    stack,
+    profiles,
+    build,
+    allowPrivileged,
+    directory: "/project",
+    variables,
+    readFile,
+  });
 }

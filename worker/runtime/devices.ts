@@ -1,4 +1,5 @@
 import { posix } from "node:path";
+import { isGpuKind } from "../../lib/docker-api/host-access.ts";
 import { SwarmError } from "../../lib/errors.ts";
 import type { GenericResource } from "../../proto/generated.ts";
 
@@ -22,7 +23,6 @@ export interface TaskDevices {
 
 /** CDI specification §"Kind": a vendor that looks like a domain, and a class. */
 const CDI_KIND = /^[a-z0-9.-]+\.[a-z0-9.-]+\/[\w-]+$/i;
-const GPU_KIND = /^(nvidia[-_])?gpu$/i;
 const GPU_ID = /^(GPU|MIG)-[\w-]+$/;
 
 function nodeOf(text: string): DeviceNode {
@@ -62,7 +62,7 @@ export function taskDevices(
     const { kind, value } = resource.named;
     if (value.startsWith("/dev/")) nodes.push(nodeOf(value));
     else if (CDI_KIND.test(kind)) cdi.push(`${kind}=${value}`);
-    else if (GPU_KIND.test(kind) && GPU_ID.test(value)) gpus.push(value);
+    else if (isGpuKind(kind) && GPU_ID.test(value)) gpus.push(value);
   }
   return { nodes, cdi, gpus };
 }

@@ -7,18 +7,23 @@ import { readStack, type StackSource } from "../../stack/read-stack.ts";
 
 /** Adds the flags that say where a stack comes from. */
 export function addSourceFlags(command: SwarmCommand): SwarmCommand {
-  return addProfileFlag(
+  return addReadingFlags(
     command.addOption(
       listFlag("c,compose-file", 'Path to a Compose file, or "-" to read from stdin', "strings"),
     ) as SwarmCommand,
   );
 }
 
-/** Adds the flag for services that are wanted only sometimes. */
-export function addProfileFlag(command: SwarmCommand): SwarmCommand {
-  return command.addOption(
-    listFlag("profile", "Include the services of a profile", "strings"),
-  ) as SwarmCommand;
+/** Adds the flags that say which parts of the files take effect. */
+export function addReadingFlags(command: SwarmCommand): SwarmCommand {
+  return command
+    .addOption(
+      boolFlag(
+        "allow-privileged",
+        "Honour keys that give access to the node: privileged, devices, GPUs, host namespaces, security_opt",
+      ),
+    )
+    .addOption(listFlag("profile", "Include the services of a profile", "strings")) as SwarmCommand;
 }
 
 /** Adds the flags of {@link ApplyFlags}. */

@@ -1,0 +1,75 @@
+/** What `--allow-privileged` can give to a service, and how a deployment changes that. */
+import {
+  DEVICE_RULES_LABEL,
+  DEVICES_LABEL,
+  entriesOf,
+  HOST_NAMESPACES_LABEL,
+  NODE_NETWORKS,
+  PRIVILEGED_LABEL,
+  reservedGpus,
+} from "../../lib/docker-api/host-access.ts";
+import type { ServiceSpec } from "../../lib/docker-api/service-types.ts";
+import { isHarmlessTmpfsOption } from "../../lib/docker-api/tmpfs.ts";
+
+/** Access to its nodes that a service gains and loses, each as `privileged`, `pid=host`, `device=/dev/fuse` or the like. */
+export interface HostAccessChange {
+  readonly Gained: readonly string[];
+  readonly Lost: readonly string[];
+}
+
+function accessOf(
+  spec: ServiceSpec | undefined,
+  networkNames: ReadonlyMap<string, string>,
+): ReadonlySet<string> {
+  if (!spec) return new Set();
+  const { Labels: labels, TaskTemplate: task } = spec;
+  const { Privileges: privileges, Mounts = [], Groups = [] } = task.ContainerSpec ?? {};
+  const networks = (task.Networks ?? []).map(
+    ({ Target = "" }) => networkNames.get(Target) ?? Target,
+  );
+  const seccomp = privileges?.Seccomp?.Mode ?? "default";
+  const gpus = reservedGpus(spec);
+  const tmpfs = Mounts.flatMap(({ TmpfsOptions }) => TmpfsOptions?.Options ?? []).map((words) =>
+    words.join("="),
+  );
+  return new Set([
+    ...(labels?.[PRIVILEGED_LABEL] === "true" ? ["privileged"] : []),
+    ...networks.filter((name) => NODE_NETWORKS.includes(name)).map((name) => `network=${name}`),
+    ...entriesOf(labels?.[HOST_NAMESPACES_LABEL]).map(
+      (name) => `${name === "user" ? "userns" : name}=host`,
+    ),
+    ...entriesOf(labels?.[DEVICES_LABEL]).map((device) => `device=${device}`),
+    ...entriesOf(labels?.[DEVICE_RULES_LABEL]).map((rule) => `device-cgroup-rule=${rule}`),
+    ...(gpus > 0 ? [`gpus=${gpus}`] : []),
+    ...(seccomp === "default" ? [] : [`seccomp=${seccomp}`]),
+    ...(privileges?.AppArmor?.Mode === "disabled" ? ["apparmor=unconfined"] : []),
+    ...Object.entries(privileges?.SELinuxContext ?? {}).flatMap(([field, value]) =>
+      value ? `label=${field.toLowerCase()}${value === true ? "" : `:${value}`}` : [],
+    ),
+    ...tmpfs.filter((option) => !isHarmlessTmpfsOption(option)).map((option) => `tmpfs=${option}`),
+    ...(labels?.["skep.runtime"] === "process" ? Groups.map((group) => `group=${group}`) : []),
+  ]);
+}
+
+/** What writing `wanted` over `present` changes; undefined if nothing. */
+export function hostAccessChange(
+  present: ServiceSpec | undefined,
+  wanted: ServiceSpec,
+  networkNames: ReadonlyMap<string, string>,
+): HostAccessChange | undefined {
+  const [before, after] = [accessOf(present, networkNames), accessOf(wanted, networkNames)];
+  const Gained = [...after].filter((one) => !before.has(one));
+  const Lost = [...before].filter((one) => !after.has(one));
+  return Gained.length + Lost.length > 0 ? { Gained, Lost } : undefined;
+}
+
+/** The change in words, each of which continues a sentence about the service. */
+export function hostAccessLines({
+  Gained = [],
+  Lost = [],
+}: Partial<HostAccessChange> = {}): readonly string[] {
+  return [
+    ...(Gained.length > 0 ? [`gains access to its nodes: ${Gained.join(", ")}`] : []),
+    ...(Lost.length > 0 ? [`loses access to its nodes: ${Lost.join(", ")}`] : []),
+  ];
+}

@@ -1,0 +1,57 @@
+/** What the Compose keys that `docker stack` ignores need from a deployment. */
+import type { Stack } from "../../compose/load.ts";
+import { GPU_KIND, isGpuKind } from "../../lib/docker-api/host-access.ts";
+import type { GenericResource, ServiceSpec } from "../../lib/docker-api/service-types.ts";
+import type { Node } from "../../lib/docker-api/types.ts";
+import type { Api } from "../api.ts";
+import { serviceChanges } from "../views/service-changes.ts";
+import { changeText } from "../views/spec-changes.ts";
+import type { Prepared } from "./prepared.ts";
+
+function withGpuKind(spec: ServiceSpec, Kind: string): ServiceSpec {
+  const { Resources: resources } = spec.TaskTemplate;
+  const GenericResources = (resources?.Reservations?.GenericResources ?? []).map(
+    (one): GenericResource =>
+      one.DiscreteResourceSpec?.Kind === GPU_KIND
+        ? { DiscreteResourceSpec: { ...one.DiscreteResourceSpec, Kind } }
+        : one,
+  );
+  const Resources = {
+    ...resources,
+    Reservations: { ...resources?.Reservations, GenericResources },
+  };
+  return { ...spec, TaskTemplate: { ...spec.TaskTemplate, Resources } };
+}
+
+/** The services of the stack, with their GPUs reserved under the kind that nodes offer, such as `NVIDIA-GPU`. */
+export async function withOfferedGpus(
+  api: Api,
+  { services, keys }: Stack,
+): Promise<readonly ServiceSpec[]> {
+  const reserves = ({ Name = "" }: ServiceSpec): boolean => keys?.get(Name)?.reservesGpus === true;
+  if (!services.some(reserves)) return services;
+  const nodes = await api.request<readonly Node[]>({ method: "GET", path: "/nodes" });
+  const kinds = nodes
+    .flatMap(({ Description }) => Description?.Resources?.GenericResources ?? [])
+    .map((one) => (one.NamedResourceSpec ?? one.DiscreteResourceSpec)?.Kind ?? "")
+    .filter(isGpuKind);
+  const [kind = GPU_KIND] = kinds.includes(GPU_KIND) ? [] : kinds.toSorted();
+  return services.map((spec) => (reserves(spec) ? withGpuKind(spec, kind) : spec));
+}
+
+/** A warning for each existing service that was deployed without the effect of such keys, and gets it now. */
+export function newKeyWarnings({ stack, services, present }: Prepared): readonly string[] {
+  const fieldsOf = (a: ServiceSpec, b: ServiceSpec): ReadonlySet<string> =>
+    new Set(serviceChanges(a, b, present.networkNames).map(({ Field }) => Field));
+  const wanted = new Map(stack.services.map((spec) => [spec.Name, spec]));
+  return services.flatMap(({ name, service, changes }) => {
+    const [without, spec] = [stack.keys?.get(name)?.without, wanted.get(name)];
+    if (!service || !without || !spec || changes.length === 0) return [];
+    const [byKeys, byOthers] = [fieldsOf(without, spec), fieldsOf(service.Spec, without)];
+    const fresh = changes.filter(
+      ({ Field }) => Field !== "Image" && byKeys.has(Field) && !byOthers.has(Field),
+    );
+    if (fresh.length === 0) return [];
+    return `Service ${name} gets settings from keys that docker stack and Skep 0.3.0 ignore: ${fresh.map(changeText).join("; ")}. To run it without them, remove those keys from the file.`;
+  });
+}
