@@ -17,6 +17,8 @@ function inHours(duration: string): string {
   );
 }
 
+type Reports = Pick<Problems, "error" | "warn" | "isFull">;
+
 const YES = /^(?:true|yes|on|y)$/i;
 const NO = /^(?:false|no|off|n)$/i;
 
@@ -52,10 +54,10 @@ export class Section {
   /** The path of the mapping, for messages: `services.web.deploy`. */
   readonly path: string;
   readonly mapping: Mapping;
-  readonly #problems: Pick<Problems, "error" | "warn">;
+  readonly #problems: Reports;
   #known = new Set<string>();
 
-  constructor(mapping: Mapping, path: string, problems: Pick<Problems, "error" | "warn">) {
+  constructor(mapping: Mapping, path: string, problems: Reports) {
     this.mapping = mapping;
     this.path = path;
     this.#problems = problems;
@@ -246,6 +248,7 @@ export class Section {
     const section = new Section(this.mapping, this.path, {
       error: (at, message) => problems.warn(at, `${message}; it has no effect`),
       warn: (at, message) => problems.warn(at, message),
+      isFull: problems.isFull,
     });
     section.#known = this.#known;
     return section;
