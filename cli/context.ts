@@ -6,6 +6,7 @@ import type { Random } from "../lib/random.ts";
 import { textOf } from "../lib/text-file.ts";
 import type { Endpoint } from "../client/transport/endpoint.ts";
 import type { Api } from "../client/api.ts";
+import type { OpenHost } from "../hosts/host.ts";
 import type { DaemonStarter } from "./daemon/start.ts";
 
 /** Output stream of a command. */
@@ -72,6 +73,8 @@ export interface Context {
   readonly machineRoot: string;
   /** Runs a program of this machine with the user's terminal. Returns its exit status; 127 if there is none. */
   readonly runTool: (command: readonly string[]) => Promise<number>;
+  /** Opens a machine by its SSH destination. @default with `ssh`, which is loaded only by the commands that need it */
+  readonly openHost?: OpenHost;
   /** The user and machine that run the command, `user@host`, for the audit log. */
   readonly client: string;
 }

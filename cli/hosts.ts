@@ -3,7 +3,7 @@ import { networkInterfaces } from "node:os";
 import type { Api } from "../client/api.ts";
 import { parseSshHost } from "../client/transport/endpoint.ts";
 import type { Logins } from "../hosts/destinations.ts";
-import { openHost, THIS_HOST } from "../hosts/host.ts";
+import { openHost, THIS_HOST, type Host } from "../hosts/host.ts";
 import { packageFile, packageOfBundle, type Package } from "../hosts/package.ts";
 import type { HostWork } from "../hosts/until.ts";
 import { packageRoot } from "../lib/package-root.ts";
@@ -52,6 +52,11 @@ export function addLoginFlags(command: SwarmCommand): SwarmCommand {
     ) as SwarmCommand;
 }
 
+/** The machine at an SSH destination. */
+export function hostOf(destination: string, context: Context): Host {
+  return context.openHost?.(destination) ?? openHost(destination, context.signal);
+}
+
 /** The package that the flags name, or else this program if it includes Node.js. */
 export function packageOf(flags: PackageFlags): Package | undefined {
   if (flags.package !== undefined) return packageFile(flags.package);
@@ -80,7 +85,7 @@ export async function swarmdOf(command: SwarmCommand, context: Context): Promise
     return api;
   } catch (error) {
     if ((await systemSwarmdAdvice(error, context)) === undefined) throw error;
-    return openHost(THIS_HOST, context.signal).swarmd;
+    return hostOf(THIS_HOST, context).swarmd;
   }
 }
 

@@ -1,6 +1,6 @@
 import { join, resolve } from "node:path";
 import { parseSshHost } from "../../client/transport/endpoint.ts";
-import { openHost, THIS_HOST, type Host } from "../../hosts/host.ts";
+import { THIS_HOST, type Host } from "../../hosts/host.ts";
 import { isSwarmError, SwarmError } from "../../lib/errors.ts";
 import { PRODUCT_NAMES, sourceOf, type Product } from "../../migrate/core/snapshot.ts";
 import { Journal, type MoveRecord, type MoveSettings } from "../../migrate/journal.ts";
@@ -16,6 +16,7 @@ import { boolFlag, repeatedFlag, textFlag } from "../flags/option.ts";
 import {
   addLoginFlags,
   addPackageFlag,
+  hostOf,
   hostWorkOf,
   loginsOf,
   packageOf,
@@ -90,7 +91,7 @@ function modulesOf(flags: Flags, context: Context): MoveModules {
   return {
     ...hostWorkOf(context),
     openHost: (destination) => {
-      const host = hosts.get(destination) ?? openHost(destination, context.signal);
+      const host = hosts.get(destination) ?? hostOf(destination, context);
       hosts.set(destination, host);
       return host;
     },

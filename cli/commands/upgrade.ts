@@ -1,4 +1,3 @@
-import { openHost } from "../../hosts/host.ts";
 import { upgradeNodes } from "../../hosts/upgrade.ts";
 import { SwarmError } from "../../lib/errors.ts";
 import type { SwarmCommand } from "../command.ts";
@@ -6,6 +5,7 @@ import type { Context } from "../context.ts";
 import {
   addLoginFlags,
   addPackageFlag,
+  hostOf,
   hostWorkOf,
   loginsOf,
   packageOf,
@@ -29,7 +29,7 @@ export function addUpgrade(command: SwarmCommand, context: Context): void {
     const upgraded = await upgradeNodes(hostWorkOf(context), api, {
       pack,
       logins: loginsOf(flags, endpoint.kind === "ssh" ? endpoint.machine.user : undefined),
-      openHost: (destination) => openHost(destination, context.signal),
+      openHost: (destination) => hostOf(destination, context),
     });
     context.out.write(`Nodes upgraded: ${upgraded}\n`);
   });

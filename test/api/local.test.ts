@@ -43,6 +43,14 @@ describe("a container engine behind the HTTP API", () => {
     await engine.close();
   });
 
+  it("makes a config-only network there, whatever its driver", async () => {
+    await rig.post("/networks/create", { Name: "lan", Driver: "overlay", ConfigOnly: true });
+    assert.match(
+      engine.seen.at(-1) ?? "",
+      /^POST \S*\/networks\/create {"Name":"lan","ConfigOnly":true}$/,
+    );
+  });
+
   it("passes the features of API 1.55 to an engine that has it, and asks an older one in its own version", async () => {
     const seen: (readonly unknown[])[] = [];
     for (const max of ["1.55", "1.51"]) {

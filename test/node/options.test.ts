@@ -29,6 +29,41 @@ describe("the command line of swarmd", () => {
     }
   });
 
+  it("takes the rules for images and for the logs of tasks", async () => {
+    const given = await parse(
+      "--prefer-local-images",
+      "--image-gc-unused",
+      "1h",
+      "--image-gc-disk",
+      "70",
+    );
+    assert.deepEqual(given.images, {
+      preferLocal: true,
+      collect: { unusedMs: 3_600_000, diskPercent: 70 },
+    });
+    const { images, limitTaskLogs } = await parse("--no-image-gc", "--no-task-log-limit");
+    assert.deepEqual([images.collect, limitTaskLogs, given.limitTaskLogs], [null, false, true]);
+    await assert.rejects(parse("--tlsverify"), /TLS needs --tlscacert/);
+  });
+
+  it("names the flags that have no effect", async () => {
+    const unused = async (line: string) =>
+      Object.keys((await parse(...line.split(" "))).unusedFlags ?? {});
+    assert.deepEqual(await unused("--backup-keep 3 --access a"), ["--backup-keep", "--access"]);
+    assert.deepEqual(await unused("--backup-keep 3 --access a --backup-dir b -H tcp://a:1"), []);
+    assert.deepEqual(await unused("--no-image-gc --image-gc-disk 70"), ["--image-gc-disk"]);
+    assert.deepEqual(await unused("--runtime process --prefer-local-images"), [
+      "--prefer-local-images",
+    ]);
+  });
+
+  it("refuses its own flags before a tool", async () => {
+    const command = swarmdCommand(DEFAULTS, () => Promise.resolve());
+    command.command("tool").action(() => {});
+    const run = command.parseAsync(["--state-dir", "/other", "tool"], { from: "user" });
+    await assert.rejects(run, /--state-dir before "tool" has no effect/);
+  });
+
   it("takes CSI plugins by the names that volumes call their drivers", async () => {
     const { csiPlugins } = await parse(
       "--csi-plugin",

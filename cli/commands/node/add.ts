@@ -1,11 +1,17 @@
 import { addNodes } from "../../../hosts/add.ts";
-import { openHost } from "../../../hosts/host.ts";
 import { listNodes } from "../../../hosts/membership.ts";
 import type { SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { toMap } from "../../flags/fields.ts";
 import { boolFlag, choiceFlag, listFlag, textFlag } from "../../flags/option.ts";
-import { addPackageFlag, hostWorkOf, packageOf, swarmdOf, type PackageFlags } from "../../hosts.ts";
+import {
+  addPackageFlag,
+  hostOf,
+  hostWorkOf,
+  packageOf,
+  swarmdOf,
+  type PackageFlags,
+} from "../../hosts.ts";
 
 interface AddFlags extends PackageFlags {
   readonly advertiseAddr?: string;
@@ -24,7 +30,7 @@ export function addNodeAdd(command: SwarmCommand, context: Context): void {
     .addOption(listFlag("l,label", 'Label of the nodes ("key=value")'))
     .addOption(choiceFlag("role", "Role of the nodes (default worker)", ["worker", "manager"]))
     .action(async (destinations: readonly string[], flags: AddFlags) => {
-      const hosts = [...new Set(destinations)].map((one) => openHost(one, context.signal));
+      const hosts = [...new Set(destinations)].map((one) => hostOf(one, context));
       const options = {
         role: flags.role,
         labels: toMap(flags.label ?? []),

@@ -17,7 +17,10 @@ import { eventually } from "../../fakes/eventually.ts";
 
 const { signal } = new AbortController();
 const SECRETS = { token: "s3cret-word" };
-const REQUIREMENTS = { requisite: [{ segments: { zone: "a" } }], preferred: [] };
+const REQUIREMENTS = {
+  requisite: [{ segments: { zone: "a" } }],
+  preferred: [{ segments: { zone: "b" } }],
+};
 const VOLUME = make("Volume", {
   id: "v1",
   spec: make("VolumeSpec", {

@@ -182,6 +182,15 @@ describe("a node without namespaces", () => {
     );
   });
 
+  it("refuses a limit for swap and a swappiness", () => {
+    const { spec, ...task } = processTask("t1", { command: ["true"] });
+    for (const field of ["swapBytes", "memorySwappiness"]) {
+      const resources = make("ResourceRequirements", { [field]: { value: 0 } });
+      const limited = { ...task, spec: spec && { ...spec, resources } };
+      assert.throws(() => refuseWithoutSandbox(limited, "no root"), /a process a .*swap/);
+    }
+  });
+
   it("takes a plain process", () => {
     refuseWithoutSandbox(processTask("t1", { command: ["true"] }), "no reason");
   });

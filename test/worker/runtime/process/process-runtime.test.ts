@@ -75,6 +75,18 @@ for (const sandbox of [true, false])
       return linesOf(controller, { follow: true });
     }
 
+    it("keeps a process from gaining privileges, if the service asks for that", async () => {
+      const command = ["grep", "NoNewPrivs", "/proc/self/status"];
+      const controller = runtime.controller(
+        processTask("t1", { command, noNewPrivileges: true }),
+        noFiles,
+      );
+      started.push(controller);
+      await controller.prepare(signal);
+      await controller.start(signal);
+      assert.match((await output(controller)).join(""), /NoNewPrivs:\s+1/);
+    });
+
     it("gives a task its own environment, directory and arguments", async () => {
       const task = processTask("t1", {
         command: ["sh", "-c", 'echo "$NAME|$1|$(pwd)|$HOME|${PATH:+path}"', "x", "{{.Kept}}"],
