@@ -2,6 +2,7 @@ import { Command, CommanderError, type CommandOptions, type Option } from "comma
 import type { Api } from "../client/api.ts";
 import { endpointOf, type ConnectionFlags } from "./connection.ts";
 import type { Context } from "./context.ts";
+import { DEFAULT_CONTEXT } from "./contexts/saved-context.ts";
 import { ContextOption } from "./flags/context-option.ts";
 import { HostOption } from "./flags/host-option.ts";
 import { formatHelp } from "./help.ts";
@@ -177,10 +178,11 @@ export function givenFlags(command: Command): readonly string[] {
   return command.options.filter(isGiven).flatMap(({ long }) => long ?? []);
 }
 
-/** Throws for `-H` and `--context`, on a command that acts on this machine whatever they name. */
+/** Throws if `-H` or `--context` may name another machine, for a command that acts on this one. */
 export function refuseOtherHost(command: Command): void {
   const { swarmHost, swarmContext } = connectionFlags(command);
-  if (swarmHost === undefined && swarmContext === undefined) return;
+  const isLocal = swarmHost === undefined || swarmHost.startsWith("unix:");
+  if (isLocal && (swarmContext ?? DEFAULT_CONTEXT) === DEFAULT_CONTEXT) return;
   const text = `"${fullName(command)}" changes the machine that it runs on: leave out --host and --context, or run it there`;
   throw new UsageError(command as SwarmCommand, text, EXIT_BAD_FLAG);
 }

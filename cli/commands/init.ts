@@ -1,5 +1,5 @@
 import { DEFAULTS } from "../../lib/defaults.ts";
-import { SwarmError } from "../../lib/errors.ts";
+import { updateSwarm } from "../../client/calls/swarm.ts";
 import { undoAdvice } from "../../lib/advice.ts";
 import { segment, type Api } from "../../client/api.ts";
 import type { Host } from "../../lib/docker-api/skep-types.ts";
@@ -47,12 +47,6 @@ export function addInit(command: SwarmCommand, context: Context): void {
 }
 
 async function runInit(flags: InitFlags, command: SwarmCommand, context: Context): Promise<void> {
-  // The API cannot tell this from a request that does not name the setting.
-  if (flags.forceNewCluster && flags.autolock === false)
-    throw new SwarmError(
-      "invalid",
-      '--force-new-cluster keeps autolock on: turn it off afterwards with "swarm update --autolock=false"',
-    );
   const { api, nodeId, isNew } = await withDaemon(command, flags, context, async (found) => {
     const { Swarm } = await found.request<Info>({ method: "GET", path: "/info" });
     const call = { method: "POST", path: "/swarm/init", body: initBody(flags) } as const;
@@ -69,6 +63,9 @@ async function runInit(flags: InitFlags, command: SwarmCommand, context: Context
     await api.request<Node>({ method: "GET", path: `/nodes/${segment(nodeId)}` }),
     await api.request<Cluster>({ method: "GET", path: "/swarm" }),
   ];
+  // A forced new cluster keeps autolock: the API cannot tell `false` from a request that does not name the setting.
+  if (flags.autolock === false && cluster.Spec.EncryptionConfig?.AutoLockManagers)
+    await updateSwarm(api, (spec) => applySwarmFlags(spec, { autolock: false }), context);
   context.out.write(joinAdvice("worker", tokenOf("worker", cluster), node));
   context.out.write(
     'To add a manager to this swarm, run "swarm join-token manager" and follow the instructions.\n',

@@ -13,7 +13,6 @@ describe("settings: flags that need another, or exclude one", () => {
     ["history --verify --kind node", /exclude each other/],
     ["stack deploy --plan --planned 1 shop", /exclude each other/],
     ["stack ls --filter id=a", /invalid filter 'id'/],
-    ["init --force-new-cluster --autolock=false", /keeps autolock on/],
     ["join-token --rotate create", /--rotate before create has no effect/],
     ["-H tcp://a.test:1 uninstall --dry-run --root DIR", /changes the machine that it runs on/],
     ["install --context prod --dry-run --root DIR", /changes the machine that it runs on/],

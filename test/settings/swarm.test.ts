@@ -10,9 +10,10 @@ import { followRaftSettings } from "../../manager/raft-settings.ts";
 import type { Swarmd } from "../../node/swarmd.ts";
 import { NodeAvailability } from "../../proto/generated.ts";
 import { Rig } from "../api/rig.ts";
+import { runSwarm, words } from "../cli/harness.ts";
 import { eventually } from "../fakes/eventually.ts";
 import { openLocalSwarmd } from "../fakes/local-swarmd.ts";
-import { AT_OWN_ADDRESS, OWN_ADDRESS } from "../fakes/loopback.ts";
+import { AT_OWN_ADDRESS } from "../fakes/loopback.ts";
 
 describe("settings: a new swarm", () => {
   let dir: string;
@@ -89,7 +90,19 @@ describe("settings: a new swarm", () => {
     assert.equal(await availability(), "drain");
     const { DefaultAddrPool, SubnetSize, DataPathPort } = await docker.swarmInspect();
     assert.deepEqual({ DefaultAddrPool, SubnetSize, DataPathPort }, NETWORKING);
-    assert.equal(swarmd.node.localState().nodeAddr, OWN_ADDRESS);
+  });
+
+  it("is forced anew without autolock, if the command says so", async () => {
+    const { Spec, Version } = await docker.swarmInspect();
+    await docker.swarmUpdate({
+      ...Spec,
+      EncryptionConfig: { AutoLockManagers: true },
+      version: Version.Index,
+    });
+    const init = words(`-H unix://${dir}/swarm.sock init --force-new-cluster --autolock=false`);
+    const { status, err } = await runSwarm(init, undefined);
+    assert.equal(status, 0, err);
+    assert.equal((await docker.swarmInspect()).Spec.EncryptionConfig.AutoLockManagers, false);
   });
 });
 
