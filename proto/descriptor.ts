@@ -2206,11 +2206,28 @@ export const descriptor = JSON.parse(`{
         }
        }
       },
+      "RunningContainers": {
+       "fields": {
+        "nodeId": {
+         "type": "string",
+         "id": 1
+        },
+        "containerIds": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 2
+        }
+       }
+      },
       "RemoveNetworkRequest": {
        "fields": {
         "ref": {
          "type": "string",
          "id": 1
+        },
+        "running": {
+         "type": "RunningContainers",
+         "id": 2
         }
        }
       },

@@ -1324,8 +1324,16 @@ export interface UpdateNetworkResponse {
   readonly network: Network | null;
 }
 
+/** The containers outside services that run on a network on one node. */
+export interface RunningContainers {
+  readonly nodeId: string;
+  readonly containerIds: readonly string[];
+}
+
 export interface RemoveNetworkRequest {
   readonly ref: string;
+  /** What the caller has just seen on its node. It counts instead of that node's reports. */
+  readonly running: RunningContainers | null;
 }
 
 export interface RemoveNetworkResponse {}
@@ -4250,6 +4258,7 @@ export interface Messages {
   CreateNetworkResponse: CreateNetworkResponse;
   UpdateNetworkRequest: UpdateNetworkRequest;
   UpdateNetworkResponse: UpdateNetworkResponse;
+  RunningContainers: RunningContainers;
   RemoveNetworkRequest: RemoveNetworkRequest;
   RemoveNetworkResponse: RemoveNetworkResponse;
   GetSecretRequest: GetSecretRequest;

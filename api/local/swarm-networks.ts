@@ -7,7 +7,7 @@ import { overlayOf, type LocalNetwork } from "./overlay-bridges.ts";
 /** The form of a container engine's ids; the swarm's ids are shorter. */
 const LOCAL_ID = /^[0-9a-f]{64}$/;
 /** Networks that exist on every engine, and in the swarm under the same names. */
-const EVERYWHERE = new Set(["host", "bridge"]);
+export const EVERYWHERE: ReadonlySet<string> = new Set(["host", "bridge"]);
 
 async function toSwarm(
   request: ApiRequest,

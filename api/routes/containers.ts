@@ -2,6 +2,7 @@ import { isSwarmError } from "../../lib/errors.ts";
 import { isAddressIn } from "../../lib/subnet.ts";
 import type { AttachResponse } from "../../proto/generated.ts";
 import type { ApiRequest } from "../api-request.ts";
+import { JsonObject } from "../json-object.ts";
 import { holderOf, stillHolds } from "../local/address-holder.ts";
 import { askLocal, passOn, refuseLocal, requireLocal } from "../local/ask-local.ts";
 import { bridgesOf, localNetwork, overlayOf } from "../local/overlay-bridges.ts";
@@ -10,6 +11,7 @@ import type { LocalReply } from "../local/passthrough.ts";
 import { randomName } from "../random-name.ts";
 import { RequestError, toHttpError } from "../request-error.ts";
 import { param, type Reply, type Route } from "../route.ts";
+import type { Json } from "../translate/common.ts";
 import {
   requestedNetworks,
   withAddress,
@@ -179,26 +181,104 @@ async function create(request: ApiRequest): Promise<Reply> {
   }
 }
 
+/** The parts of an inspected container that we use. */
+interface InspectedContainer {
+  readonly Name: string;
+  readonly NetworkSettings?: { readonly Networks?: Readonly<Record<string, Json>> | null };
+}
+
+/** A container's settings on a part of an overlay. */
+interface Held {
+  readonly part: OverlayPart;
+  readonly endpoint: JsonObject;
+}
+
+/** Asks the engine to connect the container of the request to its network `part`, or to disconnect it. */
+function askNetwork(
+  request: ApiRequest,
+  part: string,
+  verb: "connect" | "disconnect",
+  fields: object = {},
+): Promise<LocalReply> {
+  const path = `/networks/${encodeURIComponent(part)}/${verb}`;
+  const body = { Container: request.body.text("Container"), ...fields };
+  return requireLocal(request, { method: "POST", path, body });
+}
+
+/** What the container has on the overlay `ref` already. */
+async function heldOn(
+  request: ApiRequest,
+  { NetworkSettings: settings }: InspectedContainer,
+  ref: string,
+): Promise<Held | undefined> {
+  const own = await localNetwork(request, ref);
+  const id = own ? overlayOf(own) : ref;
+  const parts = id === undefined ? [] : partsOf(await overlayParts(request), id);
+  const part = parts.find(({ localName }) => Object.hasOwn(settings?.Networks ?? {}, localName));
+  return part && { part, endpoint: new JsonObject(settings?.Networks?.[part.localName] ?? {}) };
+}
+
+/** Connects the container of the request, which is called `name`. `before` runs once it has its address. */
+function connectWith(
+  request: ApiRequest,
+  name: string,
+  endpoint: JsonObject | undefined,
+  before?: () => Promise<void>,
+): Promise<LocalReply | undefined> {
+  return withNetworks(request, [requestedNetwork(param(request, "id"), endpoint)], name, {
+    run: async ([joined]) => {
+      await before?.();
+      const EndpointConfig = withAddress(endpoint, joined);
+      return askNetwork(request, joined.name, "connect", { EndpointConfig });
+    },
+    undo: (joined) => askNetwork(request, joined.name, "disconnect"),
+  });
+}
+
+/**
+ * Replaces the settings of a stopped container on an overlay, as Docker does; the engine would keep the old ones and
+ * report success. If the new ones are refused, it gets the old ones back.
+ */
+async function reconnect(
+  request: ApiRequest,
+  name: string,
+  { part, endpoint: old }: Held,
+): Promise<LocalReply | undefined> {
+  const endpoint = request.body.object("EndpointConfig");
+  let hasLeft = false;
+  const leaveOld = async (): Promise<void> => {
+    if (!hasLeft) refuseLocal(await askNetwork(request, part.localName, "disconnect"));
+    hasLeft = true;
+  };
+  let reply: LocalReply | undefined;
+  try {
+    reply = await connectWith(request, name, endpoint, leaveOld);
+    return reply;
+  } finally {
+    // The task with the old address waits a moment for the container to come back.
+    if (hasLeft && (!reply || reply.status >= 400))
+      await askNetwork(request, part.localName, "connect", { EndpointConfig: old.raw });
+  }
+}
+
 async function connect(request: ApiRequest): Promise<Reply> {
   if (!isMember(request)) return LOCAL;
   const { body } = request;
-  const network = param(request, "id");
-  const container = body.text("Container");
-  const path = `/containers/${encodeURIComponent(container)}/json`;
+  const path = `/containers/${encodeURIComponent(body.text("Container"))}/json`;
   const found = await askLocal(request, { method: "GET", path }, NO_QUERY);
   if (found?.status !== 200) return LOCAL;
-  const { Name: name } = found.body as { readonly Name: string };
-  const endpoint = body.object("EndpointConfig");
-  const requested = [requestedNetwork(network, endpoint)];
-  const ask = ({ name: part }: Joined, verb: string, fields: object): Promise<LocalReply> => {
-    const to = `/networks/${encodeURIComponent(part)}/${verb}`;
-    const wanted = { Container: container, ...fields };
-    return requireLocal(request, { method: "POST", path: to, body: wanted });
-  };
-  const reply = await withNetworks(request, requested, name.replace(/^\//, ""), {
-    run: ([joined]) => ask(joined, "connect", { EndpointConfig: withAddress(endpoint, joined) }),
-    undo: (joined) => ask(joined, "disconnect", {}),
-  });
+  const container = found.body as InspectedContainer;
+  const name = container.Name.replace(/^\//, "");
+  const held = await heldOn(request, container, param(request, "id"));
+  if (held?.endpoint.text("EndpointID"))
+    throw new RequestError(
+      409,
+      `${name} is already attached to network ${held.part.name}. To change its settings there, disconnect it ` +
+        `first: docker network disconnect ${held.part.name} ${name}`,
+    );
+  const reply = await (held
+    ? reconnect(request, name, held)
+    : connectWith(request, name, body.object("EndpointConfig")));
   return reply ? passOn(reply) : LOCAL;
 }
 
@@ -223,10 +303,8 @@ async function partWith(
   const path = `/containers/${encodeURIComponent(request.body.text("Container"))}/json`;
   const found = await askLocal(request, { method: "GET", path }, NO_QUERY);
   if (found?.status !== 200) return undefined;
-  const { NetworkSettings: settings } = found.body as {
-    readonly NetworkSettings: { readonly Networks: object };
-  };
-  return parts.find(({ localName }) => localName in settings.Networks);
+  const { NetworkSettings: settings } = found.body as InspectedContainer;
+  return parts.find(({ localName }) => Object.hasOwn(settings?.Networks ?? {}, localName));
 }
 
 /** Operations of the engine on containers have no time limit. */

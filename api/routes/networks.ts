@@ -21,6 +21,8 @@ import { askLocal, glanceLocal, listOf, passOn } from "../local/ask-local.ts";
 import { SilentEngineError } from "../local/engine-watch.ts";
 import { bridgeOf, overlayOf, type LocalNetwork } from "../local/overlay-bridges.ts";
 import { overlayHere, overlaysHere } from "../local/overlays-here.ts";
+import { removeSwarmNetwork } from "../local/remove-network.ts";
+import { EVERYWHERE } from "../local/swarm-networks.ts";
 import { strictFlag } from "../query.ts";
 import { empty, json, param, type Reply, type Route } from "../route.ts";
 import type { Json } from "../translate/common.ts";
@@ -94,6 +96,11 @@ export function isPredefined(network: Network): boolean {
   return network.spec?.annotations?.labels[PREDEFINED_LABEL] === "true";
 }
 
+/** Whether a network of the engine is neither its part of an overlay, nor belongs to a swarm that the engine itself is in. */
+function isEnginesOwn(network: LocalNetwork): boolean {
+  return overlayOf(network) === undefined && network.Scope !== SWARM_SCOPE;
+}
+
 /** The matching networks of the local engine. Throws 503 if it is silent: a list has no place for a warning. */
 async function ownNetworks(
   request: ApiRequest,
@@ -144,10 +151,7 @@ async function listAll(request: ApiRequest): Promise<Reply> {
   const shown = networks.filter((network) => !isPredefined(network) && matches(network, filters));
   const ids = new Set(shown.map(({ id }) => id));
   const listed = await withDangling(request, shown, filters);
-  // The engine's network for an overlay is not listed separately, nor are those of a swarm that the engine itself is in.
-  const own = local.filter(
-    (one) => !ids.has(one.Id) && overlayOf(one) === undefined && one.Scope !== SWARM_SCOPE,
-  );
+  const own = local.filter((one) => !ids.has(one.Id) && isEnginesOwn(one));
   return json([...own, ...listed.map((network) => networkJson(network))]);
 }
 
@@ -267,14 +271,46 @@ async function createConfigOnly(request: ApiRequest): Promise<Reply> {
   );
 }
 
+function nameTaken(name: string, owner: string): RequestError {
+  return new RequestError(
+    409,
+    `network with name ${name} already exists: it is ${owner}. Use that one, or choose another name`,
+  );
+}
+
+/** The names of the swarm's networks. A worker knows those that it uses. The engine works on if they cannot be read. */
+async function swarmNames(request: ApiRequest): Promise<readonly string[]> {
+  const { modules } = request;
+  if (!modules.control()) return modules.node.overlays().map(({ name }) => name);
+  try {
+    const own = (await listNetworks(request)).filter((one) => !isPredefined(one));
+    return own.map(({ spec }) => spec?.annotations?.name ?? "");
+  } catch (error) {
+    if (isSwarmError(error)) return [];
+    throw error;
+  }
+}
+
+/** Refuses the name of a local network for one of the swarm, whose tasks this node would then have to reject. */
+async function refuseLocalName(request: ApiRequest, name: string): Promise<void> {
+  // The managers have their own answer for these.
+  if (EVERYWHERE.has(name)) return;
+  const reply = await glanceLocal(request, "/networks", new URLSearchParams());
+  const all = (typeof reply === "string" ? [] : listOf(reply)) as readonly LocalNetwork[];
+  const other = all.find((one) => one.Name === name && isEnginesOwn(one));
+  if (other) throw nameTaken(name, `a local network of this node (${other.Id.slice(0, 12)})`);
+}
+
 async function create(request: ApiRequest): Promise<Reply> {
   const spec = readNetworkSpec(request.body);
   const driver = spec.driver?.name ?? "";
+  const name = spec.annotations?.name ?? "";
   const scope = request.body.text("Scope");
   if (request.body.flag("ConfigOnly")) return createConfigOnly(request);
   if (driver === "overlay" && scope === "local")
     throw new RequestError(403, "cannot downgrade network scope for overlay networks");
   if (driver !== "overlay" && scope !== SWARM_SCOPE) {
+    if ((await swarmNames(request)).includes(name)) throw nameTaken(name, "a network of the swarm");
     const body = request.body.raw;
     const local = await askLocal(request, { method: "POST", path: "/networks/create", body });
     if (local) return passOn(local);
@@ -289,6 +325,7 @@ async function create(request: ApiRequest): Promise<Reply> {
     throw badRequest(
       "IPv4 cannot be disabled in a Swarm scoped network: leave out --ipv4=false (EnableIPv4)",
     );
+  if (request.modules.control()) await refuseLocalName(request, name);
   const network = await createSwarmNetwork(request, spec);
   assert(network, "a response to createNetwork has a network");
   return json({ Id: network.id, Warning: "" }, 201);
@@ -319,8 +356,9 @@ async function update(request: ApiRequest): Promise<Reply> {
 
 async function remove(request: ApiRequest): Promise<Reply> {
   const ref = param(request, "id");
-  if (await findNetwork(request, ref)) {
-    await request.control().removeNetwork({ ref }, request.call);
+  const found = await findNetwork(request, ref);
+  if (found) {
+    await removeSwarmNetwork(request, found.network.id);
     return empty(204);
   }
   const path = `/networks/${encodeURIComponent(ref)}`;

@@ -5,6 +5,7 @@ import type { ApiRequest } from "../api-request.ts";
 import { labelFilters, matchesLabels, parseFilters } from "../filters.ts";
 import { askLocal, listLocal } from "../local/ask-local.ts";
 import { overlayOf, type LocalNetwork } from "../local/overlay-bridges.ts";
+import { removeSwarmNetwork } from "../local/remove-network.ts";
 import { badRequest, nodeError } from "../request-error.ts";
 import { json, type Reply, type Route } from "../route.ts";
 import { isPredefined, listNetworks } from "./networks.ts";
@@ -46,12 +47,12 @@ function readPruneFilter({
 }
 
 /**
- * Removes the networks that no service and no container uses; removing one in use fails. The engine's networks for
+ * Removes the networks that no service and no running container uses; removing one in use fails. The engine's networks for
  * overlays are skipped, since a task may be about to use them. They are removed automatically. The gateway bridge
  * stays, as in swarm mode: an administrator may have created it with a subnet or MTU of their own.
  */
 async function prune(request: ApiRequest): Promise<Reply> {
-  const { modules, call } = request;
+  const { modules } = request;
   if (modules.node.localState().state !== "active") return { kind: "local" };
   const isSelected = readPruneFilter(request);
   const local = (await listLocal(request, "/networks", CUSTOM)) as readonly LocalNetwork[];
@@ -62,7 +63,7 @@ async function prune(request: ApiRequest): Promise<Reply> {
     const isOwn = ingress || isPredefined(network);
     if (isOwn || !isSelected(annotations?.labels ?? {}, network.meta?.createdAtMs ?? 0)) continue;
     try {
-      await control?.removeNetwork({ ref: network.id }, call);
+      await removeSwarmNetwork(request, network.id);
       names.push(annotations?.name ?? "");
     } catch (error) {
       // The network is in use, or another client has removed it.

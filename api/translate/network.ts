@@ -1,4 +1,5 @@
 import { NATIVE_LABEL } from "../../model/native-network.ts";
+import { isOverlay } from "../../model/overlay.ts";
 import { make } from "../../proto/codec.ts";
 import type {
   GetNetworkResponse,
@@ -23,6 +24,15 @@ function ipamConfigsJson(ipam: IpamOptions | null): readonly Json[] {
   }));
 }
 
+/** Beside a user's options, Docker shows that an overlay's addresses are assigned in turn, as Skep's are. */
+function ipamDriverOptions(
+  network: Network,
+  options: Readonly<Record<string, string>>,
+): Json | null {
+  if (!some(options)) return null;
+  return isOverlay(network) ? { ...options, "com.docker.network.ipam.serial": "true" } : options;
+}
+
 /** A cluster network as an element of `GET /networks`. */
 export function networkJson(network: Network): Json {
   const { spec } = network;
@@ -39,7 +49,7 @@ export function networkJson(network: Network): Json {
     EnableIPv6: network.ipv6 || (spec?.ipv6Enabled ?? false),
     IPAM: {
       Driver: ipamDriver?.name || "default",
-      Options: some(ipamDriver?.options ?? {}) ?? null,
+      Options: ipamDriverOptions(network, ipamDriver?.options ?? {}),
       Config: ipamConfigsJson(ipam),
     },
     Internal: spec?.internal ?? false,
@@ -65,6 +75,8 @@ export interface NetworkDetails extends Pick<GetNetworkResponse, "subnets" | "pe
 function containersJson({ spec }: Network, bridge: LocalNetwork): Json {
   // The node has no address of its own on a native network.
   if (bridge.Labels?.[NATIVE_LABEL]) return { ...bridge.Containers };
+  // As in Docker, it leaves an overlay with the last container.
+  if (!spec?.ingress && Object.keys(bridge.Containers ?? {}).length === 0) return {};
   const addresses = (bridge.IPAM?.Config ?? []).map(
     ({ Subnet: subnet = "", Gateway: gateway = "" }) => `${gateway}/${subnet.split("/")[1] ?? ""}`,
   );

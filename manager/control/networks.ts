@@ -16,6 +16,8 @@ import {
   type Network,
   type RemoveNetworkRequest,
   type RemoveNetworkResponse,
+  type RunningContainers,
+  type Task,
   type TaskSpec,
   type UpdateNetworkRequest,
   type UpdateNetworkResponse,
@@ -142,18 +144,39 @@ function checkIngressUnused(view: StoreView): void {
   }
 }
 
+/** Whether the task holds an address for a container outside services that exists and does not run. */
+function isStoppedContainer(
+  { spec, status, nodeId }: Task,
+  running: RunningContainers | null,
+): boolean {
+  const { containerId = "", stopped = false } = status?.container ?? {};
+  if (spec?.runtime !== "attachment" || containerId === "") return false;
+  return running?.nodeId === nodeId ? !running.containerIds.includes(containerId) : stopped;
+}
+
+/** The container that the task stands for and what to do about it; empty for the task of a service. */
+function containerAdvice(view: StoreView, task: Task): string {
+  if (task.spec?.runtime !== "attachment") return "";
+  const name = task.status?.container?.names[0] ?? task.annotations?.name ?? "";
+  const node = view.node.get(task.nodeId)?.description?.hostname || task.nodeId;
+  return `: container ${name} runs on node ${node}. Stop it there first: docker stop ${name}`;
+}
+
 /**
  * Refuses to remove a network while a service or a live task uses it, or a service may have to roll back to it. A
  * task whose service was removed does not count: it is being stopped, and `stack rm` removes networks right after
- * services.
+ * services. Neither does a stopped container.
  */
-function checkUnused(view: StoreView, network: Network): void {
+function checkUnused(view: StoreView, network: Network, running: RunningContainers | null): void {
   for (const service of view.service.by("network", network.id))
     throw forbidden(`network ${network.id} is in use by service ${service.id}`);
   for (const task of view.task.by("network", network.id)) {
     if (task.serviceId !== "" && !view.service.get(task.serviceId)) continue;
     const live = task.desiredState <= TaskState.RUNNING && stateOf(task) <= TaskState.RUNNING;
-    if (live) throw forbidden(`network ${network.id} is in use by task ${task.id}`);
+    if (live && !isStoppedContainer(task, running))
+      throw forbidden(
+        `network ${network.id} is in use by task ${task.id}${containerAdvice(view, task)}`,
+      );
   }
   const isOn = (task: TaskSpec | null): boolean =>
     task?.networks.some(({ target }) => target === network.id) ?? false;
@@ -175,7 +198,10 @@ async function removeNetwork(
     if (Object.hasOwn(labels, PREDEFINED_LABEL))
       throw forbidden(`network ${name} is a swarm predefined network and cannot be removed`);
     if (network.spec?.ingress) checkIngressUnused(tx.view);
-    else checkUnused(tx.view, network);
+    else checkUnused(tx.view, network, request.running);
+    // Their nodes disconnect the stopped containers.
+    for (const task of Array.from(tx.view.task.by("network", network.id)))
+      if (task.spec?.runtime === "attachment") tx.remove("task", task);
     tx.remove("network", network);
   }, call);
   return {};

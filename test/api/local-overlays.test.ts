@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { LocalEngine } from "../../api/local/local-engine.ts";
+import type { Json } from "../../api/translate/common.ts";
 import { systemClock } from "../../lib/clock.ts";
 import { silentLog } from "../../lib/log.ts";
 import { OVERLAY_LABEL } from "../../model/overlay.ts";
@@ -119,6 +120,51 @@ describe("overlays beside the engine's networks for them", () => {
       assert.deepEqual(flags((await rig.get(`/networks/${ref}`)).json()), open);
     assert.deepEqual(flags((await rig.get("/networks/ingress")).json()), ingress);
     assert.equal((await rig.get("/networks/other")).status, 404);
+  });
+
+  it("share no name with a local network, whichever comes first", async () => {
+    const create = async (Name: string, Driver: string): Promise<string> => {
+      const reply = await rig.post("/networks/create", { Name, Driver });
+      return reply.status === 409 ? (reply.message().split(":")[0] ?? "") : "created";
+    };
+    const ofDockersSwarm = { Id: "old", Name: "moved", Scope: "swarm" };
+    engine.networks = [...engine.networks, { Id: "n5", Name: "proxy" }, ofDockersSwarm];
+    assert.equal(await create("proxy", "overlay"), "network with name proxy already exists");
+    assert.equal(rig.control.networks.rows.size, 0);
+    for (const name of ["prox", "moved", "open.2"])
+      assert.equal(await create(name, "overlay"), "created");
+    assert.equal(await create("prox", "bridge"), "network with name prox already exists");
+    assert.equal(lastSeen("/networks/create"), "");
+    assert.equal(await create("pro", "bridge"), "created");
+    rig.node.state = { ...rig.node.state, controlAvailable: false };
+    assert.equal(await create("open", "bridge"), "network with name open already exists");
+  });
+
+  const putOpen = (): void => {
+    const spec = make("NetworkSpec", { annotations: make("Annotations", { name: "open" }) });
+    rig.control.putNetwork(make("Network", { id, spec }));
+  };
+
+  it("list no endpoint of the node once the last container has left", async () => {
+    putOpen();
+    assert.deepEqual(((await rig.get("/networks/open")).json() as Json)["Containers"], {});
+  });
+
+  it("are removed with the news of which containers outside services run here", async () => {
+    putOpen();
+    const Labels = { "com.docker.swarm.task.id": "t1" };
+    engine.replies["/containers/json"] = [
+      { Id: "task", Names: ["/web.1.t1"], Labels },
+      { Id: "committed", Names: ["/copy"], Labels },
+      { Id: "plain", Names: ["/db"], Labels: null },
+    ];
+    const told: unknown[] = [];
+    rig.control.removeNetwork = ({ running }) => Promise.resolve(told.push(running));
+    await rig.request("DELETE", "/networks/open");
+    await rig.post("/networks/prune");
+    const running = { nodeId: rig.node.state.nodeId, containerIds: ["committed", "plain"] };
+    assert.deepEqual(told, [running, running]);
+    assert.ok(lastSeen("/containers/json").endsWith('?filters={"network":["open.2"]}'));
   });
 
   describe("give a new container the address of another one", () => {

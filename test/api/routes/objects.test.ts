@@ -77,6 +77,13 @@ describe("secrets, configs and networks", () => {
     assert.equal(unknown.message(), "invalid filter 'names': use id, label, name");
   });
 
+  it("says beside the IPAM options of an overlay that addresses are assigned in turn", async () => {
+    const IPAM = { Driver: "default", Options: { a: "b" } };
+    await rig.post("/networks/create", { Name: "ov", Driver: "overlay", IPAM });
+    const shown = (await rig.get("/networks/ov")).json() as { IPAM: typeof IPAM };
+    assert.deepEqual(shown.IPAM.Options, { a: "b", "com.docker.network.ipam.serial": "true" });
+  });
+
   it("prints an overlay network exactly as Docker does", async () => {
     const created = await rig.post("/networks/create", {
       Name: "ov",

@@ -82,10 +82,45 @@ describe("containers that docker run joins to an overlay", function () {
     assert.deepEqual(rig.node.attachments[0]?.names, ["late", "x"]);
     const address = ["inspect", "-f", "{{.NetworkSettings.Networks.open.IPAddress}}", "late"];
     assert.equal(await docker(...address), "10.0.1.9");
-    await assert.rejects(docker("network", "connect", "open", "late"), /already exists/);
-    assert.deepEqual(rig.node.detached, ["task2"]);
+    await assert.rejects(
+      docker("network", "connect", overlayId, "late"),
+      /late is already attached to network open/,
+    );
+    assert.equal(rig.node.attachments.length, 1);
     await docker("network", "disconnect", overlayId, "late");
     assert.match(await docker(...address), /no value/);
+  });
+
+  it("get new settings there while they are stopped, and keep the old ones if those are refused", async () => {
+    await docker("create", "--name", "db", "--network", "open", IMAGE, "sleep", "1000");
+    const format =
+      "{{with .NetworkSettings.Networks.open}}{{.Aliases}} {{.IPAMConfig.IPv4Address}}{{end}}";
+    const settings = (): Promise<string> => docker("inspect", "-f", format, "db");
+    await docker("network", "connect", "--alias", "a", "open", "db");
+    assert.equal(await settings(), "[a] 10.0.1.10");
+    await docker("network", "connect", "--alias", "b", "--ip", "10.0.1.10", "open", "db");
+    assert.equal(await settings(), "[b] 10.0.1.10");
+    await refused("network", "connect", "--alias", "c", "--ip", "10.7.7.7", "open", "db");
+    assert.equal(await settings(), "[b] 10.0.1.10");
+    await docker("start", "db");
+    await docker("exec", "db", "busybox", "ping", "-c1", "-W5", "10.0.1.2");
+  });
+
+  it("have the interface name that they ask for, from their first instruction on", async () => {
+    const named = (name: string): string => `com.docker.network.endpoint.ifname=${name}`;
+    const script = "busybox ip -o addr show back0 && busybox ping -c1 -W5 10.0.1.2";
+    const network = (name: string) => ["--network", `name=open,driver-opt=${named(name)}`];
+    const output = await docker("run", "--rm", ...network("back0"), IMAGE, "sh", "-c", script);
+    assert.match(output, /back0 +inet 10\.0\.1\.9\/24/);
+    assert.match(await refused("run", ...network("a;b"), IMAGE, "true"), /at most 15 letters/);
+    const first = await docker("run", ...network("eth0"), IMAGE, "busybox", "ip", "-o", "addr");
+    assert.match(first, /eth0 +inet 10\.0\.1\./);
+    await docker("run", "-d", "--name", "late", IMAGE, "sleep", "1000");
+    for (let round = 0; round < 2; round++) {
+      await docker("network", "connect", "--driver-opt", named("back0"), "open", "late");
+      await docker("exec", "late", "sh", "-c", script);
+      await docker("network", "disconnect", "open", "late");
+    }
   });
 
   it("are refused in Docker's words, and give back what they got when they are not made", async () => {

@@ -116,6 +116,33 @@ describe("the names of tasks and containers", function () {
     await overlayLab.remove("db");
   });
 
+  it("include an alias that a created container gets on a network that it has already", async () => {
+    await docker(`create --name made --network shop --ip ${FIXED}`, ...SLEEP);
+    await docker(`network connect --alias first --ip ${FIXED} shop made`);
+    await docker("start made");
+    await lead(["made", "first"], FIXED);
+    await docker("stop -t 0 made");
+    await docker("network connect --alias second shop made");
+    await docker("start made");
+    await lead(["made", "second"], await addressOf("made"));
+    await lead(["first"]);
+    await docker("rm -f made");
+  });
+
+  it("go with their network, which only running containers keep", async () => {
+    await docker("network create -d overlay --attachable brief");
+    await docker(`run --name ended --network brief ${IMAGE} true`);
+    await docker("run -d --name busy --network brief", ...SLEEP);
+    await assert.rejects(docker("network rm brief"), /in use by task \w+: container busy runs/);
+    await docker("rm -f busy");
+    await docker("network rm brief");
+    await until("the engine has no network brief", async () => {
+      const networks = await lab.member("m1").host.docker.listNetworks();
+      return !networks.some(({ Name }) => Name === "brief");
+    });
+    await docker("rm ended");
+  });
+
   it("lead to the replacement of a task whose container was disconnected", async () => {
     await serve("--name web --network shop --network back", ...SLEEP);
     const { host } = lab.member("m1");

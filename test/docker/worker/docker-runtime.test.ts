@@ -443,6 +443,30 @@ describe("docker runtime", function () {
     );
   });
 
+  it("names its container before the start and the first health check, and has the exit code of a refused start", async () => {
+    const prepared = async (spec: Fields<ContainerSpec>): Promise<TaskController> => {
+      const task = containerTask(`t${++number}`, { image: IMAGE, ...spec });
+      const controller = runtime.controller(task, noFiles);
+      await controller.prepare(signal);
+      return controller;
+    };
+    const healthcheck = make("HealthConfig", { test: ["CMD-SHELL", "false"], intervalNs: 600e9 });
+    const crash = await prepared({ command: ["sh", "-c", "sleep 1; exit 7"], healthcheck });
+    const { createdId } = crash;
+    const told: unknown[] = [];
+    const started = crash.start(signal, ({ containerId, pid }) =>
+      Promise.resolve(void told.push([containerId, pid > 0])),
+    );
+    await assert.rejects(started, /non-zero exit \(7\)/);
+    assert.deepEqual([told, (await crash.facts(signal))?.exitCode], [[[createdId, true]], 7]);
+    const missing = await prepared({ command: ["no-such-program"] });
+    await assert.rejects(missing.start(signal), saysNeverRan);
+    assert.equal((await missing.facts(signal))?.exitCode, 127);
+    // After a shutdown, facts would count as proof that it has run.
+    await missing.shutdown(signal);
+    assert.equal(await missing.facts(signal), null);
+  });
+
   it("survives a restart of the engine", async () => {
     const controller = await run('trap "exit 9" TERM; while :; do sleep 0.01; done');
     const ended = retry(() => controller.wait(signal), RETRY, { clock, random }, signal);

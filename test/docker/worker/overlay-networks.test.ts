@@ -290,6 +290,25 @@ describe("containers on overlays", function () {
     assert.deepEqual(names.toSorted(), ["large", "large.2"]);
   });
 
+  it("have IPv4 and IPv6 on an interface whose name the service has chosen", async () => {
+    const joined = on(LARGE, "10.9.4.7", "fd09:4::7");
+    const driverOpts = { "com.docker.network.endpoint.ifname": "data" };
+    const networks = attachmentsOf([joined]).map((one) => ({ ...one, driverOpts }));
+    const look = "busybox ip -6 route | busybox grep default";
+    const script = `${ping("10.9.4.2")}; ${ping("fd09:4::2")}; ${soon(look)}; busybox ip route`;
+    const spec = { image: IMAGE, ...AT_ONCE, command: ["sh", "-c", script] };
+    const task = runtime.controller(containerTask("named", spec, { networks }), noFiles, {
+      join: () => Promise.resolve({ interfaces: [joined], nodePorts: [] }),
+    });
+    await task.prepare(signal);
+    await task.start(signal);
+    await task.wait(signal);
+    const output = (await linesOf(task)).join("\n");
+    assert.deepEqual(output.match(/reached .*/g), ["reached 10.9.4.2", "reached fd09:4::2"]);
+    assert.match(output, /default via fd09:4::2 dev data/);
+    assert.match(output, /10\.9\.5\.0\/24 dev data/);
+  });
+
   it("are on the ingress network without a network of the engine, unless they need one for a way out", async () => {
     const script = (host: number): string =>
       `busybox ip -o -4 addr; busybox ip route; busybox ip route get 192.0.2.1 from 10.9.3.${host}

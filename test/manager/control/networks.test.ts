@@ -4,6 +4,7 @@ import {
   PublishMode,
   TaskState,
   UpdateStatusState,
+  type ContainerStatus,
   type IpamConfig,
   type NetworkSpec,
   type Service,
@@ -246,6 +247,45 @@ describe("control: networks", () => {
       tx.update("task", { ...harness.stored("task", "t1"), status });
     });
     await remove("back");
+  });
+
+  describe("with a container outside services", () => {
+    let id: string;
+    const put = async (container: Fields<ContainerStatus>): Promise<void> => {
+      id = await create("back");
+      const status = make("TaskStatus", {
+        state: TaskState.RUNNING,
+        container: make("ContainerStatus", { containerId: "c1", names: ["db"], ...container }),
+      });
+      const spec = make("TaskSpec", { runtime: "attachment", attachment: make("AttachmentSpec") });
+      const networks = [make("NetworkAttachment", { networkId: id })];
+      await harness.put("task", aTask("t1", null, { nodeId: "n1", spec, status, networks }));
+    };
+    const removeSeeing = (nodeId: string, ...containerIds: readonly string[]) =>
+      harness.api.removeNetwork({ ref: "back", running: { nodeId, containerIds } }, harness.call);
+    const inUse = (): string =>
+      `network ${id} is in use by task t1: container db runs on node n1. Stop it there first: docker stop db`;
+    const left = () => [harness.store.view.network.size, harness.store.view.task.size];
+
+    it("stay while it runs, unless its own node has just seen it stop", async () => {
+      await put({});
+      await refused(remove("back"), "failed-precondition", inUse());
+      await refused(removeSeeing("n2"), "failed-precondition", inUse());
+      await removeSeeing("n1");
+      assert.deepEqual(left(), [0, 0]);
+    });
+
+    it("go with its task if it has stopped, unless its own node has just seen it start", async () => {
+      await put({ stopped: true });
+      await refused(removeSeeing("n1", "c1"), "failed-precondition", inUse());
+      await remove("back");
+      assert.deepEqual(left(), [0, 0]);
+    });
+
+    it("stay while it is being created", async () => {
+      await put({ containerId: "", stopped: true });
+      await refused(removeSeeing("n1"), "failed-precondition", inUse());
+    });
   });
 
   it("go right after the services that used them, while tasks still stop", async () => {

@@ -34,7 +34,7 @@ export class Networker extends Person {
     const at = this.random.int(10);
     const name = this.#any(NETWORKS);
     if (at < 3) return (api, call) => api.createNetwork({ spec: this.#network(name) }, call);
-    if (at < 4) return (api, call) => api.removeNetwork({ ref: name }, call);
+    if (at < 4) return (api, call) => api.removeNetwork({ ref: name, running: null }, call);
     return (api, call) => this.#connect(api, call);
   }
 

@@ -52,7 +52,8 @@ export class User extends Person<UserModules> {
     if (at < 90) return (api, call) => api.removeSecret({ ref: `f${random.int(FILES_MAX)}` }, call);
     if (at < 92) return (api, call) => api.removeConfig({ ref: `f${random.int(FILES_MAX)}` }, call);
     if (at < 95) return (api, call) => api.createNetwork({ spec: networkSpec(random) }, call);
-    if (at < 97) return (api, call) => api.removeNetwork({ ref: `net${random.int(2)}` }, call);
+    if (at < 97)
+      return (api, call) => api.removeNetwork({ ref: `net${random.int(2)}`, running: null }, call);
     return (api, call) => this.#changeCluster(api, call);
   }
 

@@ -28,6 +28,10 @@ export interface StaticRoute {
 const VIA_NEXT_HOP = 0;
 const ON_LINK = 1;
 
+/** Docker's options of an endpoint: the name of its interface, and the interface's kernel settings. */
+const NAME_OPTION = "com.docker.network.endpoint.ifname";
+const SYSCTLS_OPTION = "com.docker.network.endpoint.sysctls";
+
 /** The endpoint that `CreateEndpoint` describes. Its values become parts of commands, so all are checked. */
 export function readEndpoint({
   EndpointID: id = "",
@@ -44,7 +48,25 @@ export function readEndpoint({
   const option = options?.[INGRESS_OPTION];
   const ingress =
     option === undefined ? null : readIngress(typeof option === "string" ? option : "");
-  return { id, address, ipv6, mac, ingress, sandbox: "", links: [] };
+  const device = readDevice(options ?? {});
+  return { id, address, ipv6, mac, ingress, sandbox: "", links: [], ...(device && { device }) };
+}
+
+/** The requested name of the interface. Empty for `eth0`, `eth1` …, which the engine assigns and expects to be free. */
+function readDevice(options: Readonly<Record<string, unknown>>): string {
+  const name = options[NAME_OPTION] ?? "";
+  if (typeof name !== "string" || !/^(?:\w[\w.-]{0,14})?$/.test(name))
+    throw new SwarmError(
+      "invalid",
+      `the driver option ${NAME_OPTION} must be at most 15 letters, digits and characters of _.-`,
+    );
+  if (/^(?:eth\d+)?$/.test(name)) return "";
+  if (options[SYSCTLS_OPTION] !== undefined)
+    throw new SwarmError(
+      "invalid",
+      `the driver options ${NAME_OPTION} and ${SYSCTLS_OPTION} cannot be combined on an overlay: leave out one`,
+    );
+  return name;
 }
 
 function areAddresses(ipv4: unknown, ipv6: unknown): boolean {

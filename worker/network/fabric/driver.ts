@@ -13,6 +13,7 @@ import {
   enableIpv6,
   fabricSide,
   ingressSide,
+  ipv4Lines,
   ipv6Lines,
   linkName,
   namesSide,
@@ -152,17 +153,22 @@ export class Driver {
     await fabric.deleteLinks(created.links);
     const { overlay, ingress } = this.#joiningOf(created);
     const links = [overlay, ingress].flatMap((joined) => (joined ? linkOf(id, joined) : []));
-    const endpoint = { ...created, sandbox, links, isPending: true };
+    // Engines before 28 create the namespace only after this call, and have no option for the interface's name.
+    const isOpen = isNamespace(sandbox);
+    const device = (isOpen && created.device) || "";
+    const endpoint = { ...created, sandbox, links, device, isPending: true };
     endpoints.put(endpoint);
     const joining = { endpoint, overlay, ingress };
     const peer = `sc${id.slice(0, ID_CHARS)}`;
     const plugged =
-      overlay && this.#plug(id, overlay, `name ${peer} netns ${process.pid}`, created.mac);
-    // Engines before 28 create the namespace only after this call.
-    const entered = isNamespace(sandbox) ? this.#enter(joining, [4, 6]) : undefined;
+      overlay &&
+      (device
+        ? this.#plugNamed(endpoint, overlay, device)
+        : this.#plug(id, overlay, `name ${peer} netns ${process.pid}`, created.mac));
+    const entered = isOpen ? this.#enter(joining, [4, 6]) : undefined;
     await Promise.all([plugged, entered]);
     this.#complete(endpoint, () => this.#finish(joining, entered !== undefined));
-    if (!overlay) return {};
+    if (!overlay || device) return {};
     return {
       InterfaceName: { SrcName: peer, DstPrefix: "eth" },
       StaticRoutes: staticRoutes(overlay),
@@ -217,6 +223,18 @@ export class Driver {
       this.#modules.fabric.enter,
       withInput("ip -batch -", [add, ...fabricSide(link, joined)]),
     );
+  }
+
+  /** The engine takes only the prefix of a name from a plugin, so the driver sets up a named interface without it. */
+  async #plugNamed(
+    { id, sandbox, mac }: Endpoint,
+    joined: TaskInterface,
+    device: string,
+  ): Promise<void> {
+    await this.#plug(id, joined, `name ${device} netns ${sandbox}`, mac);
+    const lines = [...ipv4Lines(device, joined), ...ipv6Lines(device, joined)];
+    const script = [...(joined.ipv6 ? [enableIpv6(device)] : []), withInput("ip -batch -", lines)];
+    await this.#run(enterNetwork(sandbox), script.join("\n"));
   }
 
   /** Sets up what the container's program needs from its first instruction on. */

@@ -14,6 +14,8 @@ export interface Endpoint {
   readonly ipv6: string;
   /** Empty unless the engine or the user has chosen one. */
   readonly mac: string;
+  /** The name that the user has chosen for its interface in the container. @default the engine names it */
+  readonly device?: string;
   /** The container's place on the ingress network, which comes and goes with this endpoint. */
   readonly ingress: IngressOption | null;
   /** File of the container's network namespace; empty unless it has joined. */

@@ -42,6 +42,18 @@ export function fabricSide(link: string, joined: TaskInterface): readonly string
   ];
 }
 
+/** Lines for `ip -batch` in a task that give `device` its IPv4 address and its routes to the overlay, and bring it up. */
+export function ipv4Lines(
+  device: string,
+  { address, subnet, otherSubnets }: TaskInterface,
+): readonly string[] {
+  return [
+    `address replace ${address}/${subnet.split("/")[1]} dev ${device}`,
+    `link set dev ${device} up`,
+    ...otherSubnets.map((other) => `route replace ${other} dev ${device}`),
+  ];
+}
+
 /** Lines for `ip -batch` in a task that give `device` its IPv6 address, and lead the subnet through the node. */
 export function ipv6Lines(device: string, { ipv6 }: TaskInterface): readonly string[] {
   if (!ipv6) return [];

@@ -1,6 +1,6 @@
 import { onAbort } from "../../../lib/abort.ts";
 import { AutoResetEvent } from "../../../lib/auto-reset-event.ts";
-import type { Clock } from "../../../lib/clock.ts";
+import { sleep, type Clock } from "../../../lib/clock.ts";
 import { isSwarmError } from "../../../lib/errors.ts";
 import type { Task } from "../../../proto/generated.ts";
 import type { TaskAccess } from "../task-access.ts";
@@ -23,6 +23,8 @@ import type { OverlayNetworks } from "./overlay-networks.ts";
 
 /** Longest wait for a container after its address was assigned. */
 export const ARRIVAL_MAX_MS = 60_000;
+/** Longest wait for a stopped container that has left its network. To get new settings, it leaves and joins again. */
+const RETURN_MAX_MS = 2_000;
 
 export interface AttachmentModules extends DockerTaskAccessModules {
   readonly clock: Clock;
@@ -87,7 +89,11 @@ export class AttachmentController implements TaskController {
     const watched = new Map<string, () => void>();
     try {
       for (;;) {
-        const found = await this.#holders(signal);
+        let found = await this.#holders(signal);
+        if (found.length === 0 && (await this.#isAnyStopped(watched.keys(), signal))) {
+          await sleep(clock, RETURN_MAX_MS, signal);
+          found = await this.#holders(signal);
+        }
         if (found.length === 0 && (this.#hasArrived || clock.monotonic() >= lateMs)) break;
         const ids = found.map(({ containerId }) => containerId);
         for (const [id, release] of watched) if (!ids.includes(id) && watched.delete(id)) release();
@@ -135,6 +141,20 @@ export class AttachmentController implements TaskController {
 
   taskAccess(): TaskAccess {
     return new DockerTaskAccess(this.#task.annotations?.name ?? "", this.#modules);
+  }
+
+  /** Whether one of the containers still exists and does not run. */
+  async #isAnyStopped(ids: Iterable<string>, signal: AbortSignal): Promise<boolean> {
+    for (const id of ids) {
+      const container = this.#modules.docker.getContainer(id);
+      try {
+        const { State } = await engineCall(() => container.inspect(), signal);
+        if (["created", "exited"].includes(State.Status)) return true;
+      } catch (error) {
+        if (!isSwarmError(error, "not-found")) throw error;
+      }
+    }
+    return false;
   }
 
   async #holders(signal: AbortSignal): Promise<readonly AddressHolder[]> {

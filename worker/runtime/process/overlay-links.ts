@@ -7,6 +7,7 @@ import {
   enableIpv6,
   fabricSide,
   ingressSide,
+  ipv4Lines,
   ipv6Lines,
   linkName,
   namesSide,
@@ -114,13 +115,10 @@ function newPair(
 }
 
 function taskSide(joined: TaskInterface, device: string): readonly string[] {
-  const { address, subnet, otherSubnets } = joined;
   return [
     // Overlays do not use link-local addresses.
     ...(existsSync(IPV6) ? [`link set ${device} addrgenmode none`] : []),
-    `address replace ${address}/${subnet.split("/")[1]} dev ${device}`,
-    `link set ${device} up`,
-    ...otherSubnets.map((other) => `route replace ${other} dev ${device}`),
+    ...ipv4Lines(device, joined),
     ...ipv6Lines(device, joined),
   ];
 }

@@ -89,5 +89,5 @@ export const OTHER_VERSIONS: readonly Step[] = [
   ...["1.52", "1.53", "1.54", "1.55"].map((version) =>
     get(`/v${version}/nodes`, { differs: NEWER }),
   ),
-  get("/v1.54/nodes"),
+  get("/v1.56/nodes"),
 ];

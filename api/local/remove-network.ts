@@ -1,0 +1,38 @@
+import { TASK_ID_LABEL } from "../../lib/docker-api/labels.ts";
+import type { RunningContainers } from "../../proto/generated.ts";
+import type { ApiRequest } from "../api-request.ts";
+import { bodyOf, glanceLocal } from "./ask-local.ts";
+import { overlayBridgesInTime } from "./overlay-bridges.ts";
+
+interface ListedContainer {
+  readonly Id: string;
+  readonly Names?: readonly string[];
+  readonly Labels?: Readonly<Record<string, string>> | null;
+}
+
+/** A container from a committed image has the label of a task too, but not its name. */
+function isTask({ Names: names = [], Labels: labels }: ListedContainer): boolean {
+  return names.some((name) => name.endsWith(`.${labels?.[TASK_ID_LABEL]}`));
+}
+
+/** The containers outside services that run on the network on this node; null if the engine does not tell. */
+async function runningOn(request: ApiRequest, id: string): Promise<RunningContainers | null> {
+  const parts = (await overlayBridgesInTime(request)).get(id);
+  if (!parts) return null;
+  const filters = JSON.stringify({ network: parts.map(({ Name }) => Name) });
+  const reply = await glanceLocal(request, "/containers/json", new URLSearchParams({ filters }));
+  const listed: unknown = bodyOf(reply);
+  if (!Array.isArray(listed)) return null;
+  const own = (listed as readonly ListedContainer[]).filter((one) => !isTask(one));
+  const { nodeId } = request.modules.node.localState();
+  return { nodeId, containerIds: own.map(({ Id }) => Id) };
+}
+
+/**
+ * Removes a network of the swarm. The request says which containers run on this node: the command before may have
+ * started or stopped one, and the managers hear of that a moment later.
+ */
+export async function removeSwarmNetwork(request: ApiRequest, id: string): Promise<void> {
+  const running = await runningOn(request, id);
+  await request.control().removeNetwork({ ref: id, running }, request.call);
+}
