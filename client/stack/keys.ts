@@ -52,6 +52,7 @@ export function newKeyWarnings({ stack, services, present }: Prepared): readonly
       ({ Field }) => Field !== "Image" && byKeys.has(Field) && !byOthers.has(Field),
     );
     if (fresh.length === 0) return [];
-    return `Service ${name} gets settings from keys that docker stack and Skep 0.3.0 ignore: ${fresh.map(changeText).join("; ")}. To run it without them, remove those keys from the file.`;
+    const isJob = spec.Mode?.ReplicatedJob ?? spec.Mode?.GlobalJob;
+    return `Service ${name} gets settings from keys that docker stack and Skep 0.3.0 ignore: ${fresh.map(changeText).join("; ")}. ${isJob ? "The job runs again. " : ""}To run it without them, remove those keys from the file.`;
   });
 }

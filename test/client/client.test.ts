@@ -142,6 +142,34 @@ secrets: { key: { external: true } }
     assert.deepEqual(await names(), ["app_c"]);
   });
 
+  it("honours privileged only if that is allowed, and plans its gain and its loss", async () => {
+    const text = "services: { web: { image: x, privileged: true } }";
+    const planned = async (more: object) => {
+      const body = {
+        ComposeFiles: ["c"],
+        Files: [{ Path: "c", Data: btoa(text) }],
+        ResolveImage: "never",
+        ...more,
+      };
+      const plan = await client.api.request<StackPlan>({
+        method: "POST",
+        path: "/skep/v1/stacks/app/plan",
+        body,
+      });
+      return plan.Services.map(({ HostAccess }) => HostAccess);
+    };
+    await client.deployStack(await load(text), NEVER);
+    assert.deepEqual(await planned({ AllowPrivileged: true }), [
+      { Gained: ["privileged"], Lost: [] },
+    ]);
+    const options = { name: "app", allowPrivileged: true };
+    await client.deployStack(
+      await client.loadStack([join(directory, "compose.yaml")], options),
+      NEVER,
+    );
+    assert.deepEqual(await planned({}), [{ Gained: [], Lost: ["privileged"] }]);
+  });
+
   it("deploys a stack from the files in a request, and reads none of the server's", async () => {
     const post = <T>(path: string, files: Readonly<Record<string, string>>, more = {}) => {
       const Files = Object.entries(files).map(([Path, text]) => ({ Path, Data: btoa(text) }));

@@ -277,6 +277,17 @@ describe("daily work in the dashboard, without a terminal", function () {
     await button("Review the plan").click();
     await page.locator(".diff .removed", { hasText: "Replicas: 4" }).waitFor();
     await page.locator(".diff .changed", { hasText: "-DATABASE_URL" }).waitFor();
+    const privileged = "services: { api: { image: x, privileged: true } }";
+    await page.getByRole("textbox", { name: "shop.yaml" }).fill(privileged);
+    await button("Review the plan").click();
+    await page.getByText("has no effect without swarm stack deploy --allow-privileged").waitFor();
+    await page.getByText("Variables, other files and options").click();
+    await page.getByLabel("Allow privileged").check();
+    await button("Review the plan").click();
+    await page
+      .locator(".diff .changed", { hasText: "gains access to its nodes: privileged" })
+      .waitFor();
+    await page.getByText("swarm stack deploy -c shop.yaml --allow-privileged shop").waitFor();
   });
 
   it("shows a rollout's steps, and which tasks are old and new", async () => {

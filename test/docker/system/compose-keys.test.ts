@@ -11,9 +11,10 @@ const COMMON = `image: "${IMAGE}", command: sleep 300, stop_grace_period: 0s, de
 
 const FILE = `services:
   plain: { ${COMMON}, networks: [bridge],
+    volumes: [{ type: bind, source: ./made, target: /made, bind: { create_host_path: true } }],
     shm_size: 96m, tmpfs: ["/run:size=2m,exec", "/owned:uid=7,gid=8,mode=0750,size=1m"], group_add: ["44"], dns_opt: [use-vc],
     mem_limit: 32m, memswap_limit: 48m, cpus: 4096, pids_limit: 50, platform: linux, security_opt: ["no-new-privileges:true"] }
-  powerful: { ${COMMON}, networks: [bridge], privileged: true }
+  powerful: { ${COMMON}, network_mode: bridge, privileged: true }
   sharing: { ${COMMON}, network_mode: host, pid: host, ipc: host, uts: host, cgroup: host, userns_mode: host,
     devices: ["/dev/zero:/dev/given"], device_cgroup_rules: ["c 1:11 r"], security_opt: ["seccomp=profile.json"] }
 networks:
@@ -113,9 +114,13 @@ describe("the Compose keys that docker stack ignores, on an engine", function ()
     );
   });
 
+  it("create the source of a bind mount", async () => {
+    assert.equal(await inside("plain", "stat -c %F /made"), "directory");
+  });
+
   it("take that away in a deployment without the flag, which says so and leaves other services alone", async () => {
     const { Id } = await containerOf("plain");
-    const said = await deploy(FILE.replace("network_mode: host", "networks: [bridge]"));
+    const said = await deploy(FILE.replaceAll(/network_mode: \w+/g, "networks: [bridge]"));
     assert.match(said, /Service app_powerful loses access to its nodes: privileged\./);
     assert.equal(await inside("powerful", MOUNT), "refused");
     assert.equal((await containerOf("sharing")).HostConfig.PidMode, "");

@@ -60,7 +60,7 @@ import { boundPorts, outdatedBinding } from "./host-config.ts";
 import type { Images } from "./images/images.ts";
 import type { LastOutput } from "./last-output.ts";
 import type { LogLimit } from "./log-limit.ts";
-import { refuseSubpaths, bindSources, toMounts } from "./mounts.ts";
+import { keepingExec, refuseSubpaths, bindSources, toMounts } from "./mounts.ts";
 import type { OverlayNetworks } from "./overlay-networks.ts";
 import { fatalSignals, watchOutsideStop } from "./outside-stops.ts";
 import type { Logger } from "../../../lib/log.ts";
@@ -406,7 +406,7 @@ export class DockerController implements TaskController {
     const files = this.#modules.fileDir.write(this.#task.id, this.#taskFiles(), null);
     const { mounts, links } = this.#mounts();
     const options = toContainer(
-      this.#with(mounts),
+      this.#with(await keepingExec(mounts, docker, signal)),
       this.#scope,
       files,
       networks,

@@ -151,3 +151,25 @@ export async function refuseSubpaths(
       `${asked.source} needs an engine from 26.0 on`,
   );
 }
+
+/** The first minor version of the engine's API that reads the options of a tmpfs among `Mounts`. */
+const API_MINOR_WITH_TMPFS_OPTIONS = 46;
+
+/**
+ * The mounts in a form whose `exec` the engine does not ignore. For an older one, such a tmpfs also names a default, which
+ * makes it one for {@link toTmpfs}.
+ */
+export async function keepingExec(
+  mounts: readonly Mount[],
+  docker: Docker,
+  signal: AbortSignal,
+): Promise<readonly Mount[]> {
+  const hasExec = (mount: Mount): boolean => tmpfsOptionsOf(mount).includes("exec");
+  if (!mounts.some(hasExec) || (await askApi(docker, signal)).minor >= API_MINOR_WITH_TMPFS_OPTIONS)
+    return mounts;
+  return mounts.map((mount) => {
+    const { tmpfs } = mount;
+    if (!tmpfs || !hasExec(mount)) return mount;
+    return { ...mount, tmpfs: { ...tmpfs, options: [{ words: ["nosuid"] }, ...tmpfs.options] } };
+  });
+}
