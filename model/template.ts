@@ -18,6 +18,9 @@ const LIMITS = {
   characters: 4 << 20,
 };
 
+/** For the names of hosts and volumes, which the leader expands at every change of a task. A valid one needs far less. */
+export const NAME_LIMITS = { steps: 1_000, characters: 1_024 };
+
 function index(map: unknown, ...keys: readonly unknown[]): unknown {
   return keys.reduce((found, key) => {
     if (typeof found !== "object" || found === null) throw templateError("index needs a map");
@@ -40,6 +43,13 @@ function printf(format: unknown, ...args: readonly unknown[]): string {
   return text;
 }
 
+function join(separator: unknown, ...words: readonly unknown[]): string {
+  const between = scalarText(separator);
+  if (between.length * (words.length - 1) > LIMITS.characters)
+    throw templateError(`it comes to more than ${LIMITS.characters} characters`);
+  return words.map(scalarText).join(between);
+}
+
 /** Compares numbers by value and strings by their order. Throws `invalid` for different types. */
 function compare(...[a, b, ...others]: readonly unknown[]): number {
   if (typeof a !== typeof b || typeof a === "object" || a === undefined || others.length > 0)
@@ -53,7 +63,7 @@ const FUNCTIONS: TemplateFunctions = {
   index,
   printf,
   print: (...args) => args.map(scalarText).join(""),
-  join: (separator, ...words) => words.map(scalarText).join(scalarText(separator)),
+  join,
   len: (value) =>
     typeof value === "object" && value !== null
       ? Object.keys(value).length

@@ -4,7 +4,7 @@ import { make } from "../proto/codec.ts";
 import type { Node, Service, Task, TaskSpec, VolumeName } from "../proto/generated.ts";
 import { isLocalMount } from "./task-data.ts";
 import { taskScope, type NodeScope } from "./task-scope.ts";
-import { expand } from "./template.ts";
+import { expand, NAME_LIMITS } from "./template.ts";
 import { workloadOf } from "./workload.ts";
 
 const NONE: readonly string[] = [];
@@ -65,7 +65,8 @@ export function volumeAt(source: string, task: Task, node: NodeScope): VolumeNam
   const runtime = volumeRuntime(task.spec);
   if (!source.includes("{{")) return { runtime, name: source };
   try {
-    return { runtime, name: expand(source, taskScope({ ...task, nodeId: node.nodeId }, node)) };
+    const scope = taskScope({ ...task, nodeId: node.nodeId }, node);
+    return { runtime, name: expand(source, scope, {}, NAME_LIMITS) };
   } catch (error) {
     if (!isSwarmError(error)) throw error;
     return { runtime, name: "" };
@@ -76,9 +77,7 @@ export function volumeAt(source: string, task: Task, node: NodeScope): VolumeNam
 export function volumesOf(task: Task, node: Node): readonly VolumeName[] {
   const scope = nodeScopeOf(node);
   const all = volumeSources(task.spec).map((source) => volumeAt(source, task, scope));
-  return all.filter(
-    ({ name }, at) => name !== "" && all.findIndex((one) => one.name === name) === at,
-  );
+  return [...new Map(all.map((one) => [one.name, one])).values()].filter(({ name }) => name !== "");
 }
 
 /** A task as the service would create it in `slot`, as far as templates and placement can tell. */

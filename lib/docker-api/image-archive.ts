@@ -4,6 +4,7 @@ import { pipeline, Readable } from "node:stream";
 import { buffer } from "node:stream/consumers";
 import tar, { type Headers } from "tar-stream";
 import { SwarmError } from "../errors.ts";
+import { TarReader } from "../volume-archive/tar-blocks.ts";
 
 /** The lists of an archive's images are small. */
 const LIST_BYTES_MAX = 1 << 20;
@@ -15,7 +16,13 @@ const CONTENT =
 /** What becomes of an entry: it stays, is left out, or gets another content. */
 type Fate = "keep" | "drop" | ((content: Buffer) => string);
 
+function damaged(cause: unknown): SwarmError {
+  return new SwarmError("invalid", "the archive of the image is damaged", { cause });
+}
+
 async function pass(header: Headers, body: Readable, fate: Fate, pack: tar.Pack): Promise<void> {
+  if (header.size && header.type !== "file" && header.type !== "directory")
+    throw damaged(undefined);
   if (fate === "drop") return new Promise((resolve) => body.on("end", resolve).resume());
   const changed = fate === "keep" ? undefined : Buffer.from(fate(await buffer(body)));
   const { name, type, linkname, mode, size } = header;
@@ -29,6 +36,16 @@ async function pass(header: Headers, body: Readable, fate: Fate, pack: tar.Pack)
   body.resume();
 }
 
+/**
+ * The members of an archive, after a check of its structure. tar-stream takes any size for a header, accepts an archive
+ * without its end, and overflows the stack on a chunk with many headers.
+ */
+async function* checked(archive: Readable): AsyncIterable<Buffer> {
+  const reader = new TarReader(archive);
+  yield* reader.members();
+  await reader.skipRest();
+}
+
 function repacked(archive: Readable, fateOf: (header: Headers) => Fate): Readable {
   const [extract, pack] = [tar.extract(), tar.pack()];
   extract.on("entry", (header, body, next) => {
@@ -38,8 +55,24 @@ function repacked(archive: Readable, fateOf: (header: Headers) => Fate): Readabl
       (error: Error) => extract.destroy(error),
     );
   });
-  pipeline(archive, extract, (error) => (error ? pack.destroy(error) : pack.finalize()));
-  const result = new Readable({ highWaterMark: LIST_BYTES_MAX }).wrap(pack);
+  const result = new Readable({ highWaterMark: LIST_BYTES_MAX });
+  // The reader starts later, and then finds the error.
+  archive.on("error", () => {});
+  const source = Readable.from(checked(archive), { objectMode: false });
+  let isComplete = false;
+  // An error of the source destroys it first, and is passed on as it is.
+  extract.on("error", (error) =>
+    result.destroy(source.destroyed && !source.readableEnded ? error : damaged(error)),
+  );
+  // It closes without an error if an entry is not as long as its header says.
+  pack.once("close", () => isComplete || result.destroy(damaged(undefined)));
+  pipeline(source, extract, (error) => {
+    isComplete = !error;
+    if (!error) return pack.finalize();
+    result.destroy(error);
+    pack.destroy();
+  });
+  result.wrap(pack);
   return result.once("close", () => archive.destroy());
 }
 
@@ -65,7 +98,7 @@ function withoutNames(content: Buffer): string {
     const kept = ["Config", "Layers", "schemaVersion", "manifests", "mediaType", "digest", "size"];
     return JSON.stringify(JSON.parse(content.toString()), kept);
   } catch (cause) {
-    throw new SwarmError("invalid", "the archive of the image is damaged", { cause });
+    throw damaged(cause);
   }
 }
 

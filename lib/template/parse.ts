@@ -42,6 +42,8 @@ export type Node =
 
 /** Limit for the nesting of blocks, and of parentheses in one action. */
 const DEPTH_MAX = 32;
+/** The arguments of a function are passed on the stack. */
+const OPERANDS_MAX = 1_000;
 
 /**
  * Parses Go's text/template grammar, without `define`, `template`, `block`, `break` and `continue`.
@@ -159,6 +161,8 @@ class CommandReader {
     }
     if (commands.some((command) => command.length === 0))
       throw templateError("missing value for command");
+    if (commands.some((command) => command.length > OPERANDS_MAX))
+      throw templateError(`a command has more than ${OPERANDS_MAX} words`);
     this.#depth--;
     return commands;
   }

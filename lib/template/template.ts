@@ -28,16 +28,20 @@ export interface TemplateOptions {
 
 /** Bounds for one evaluation. */
 export interface TemplateLimits {
-  /** Nodes that are evaluated; those of a loop count each time. */
+  /** Nodes that are evaluated, and rounds of loops. Many or large values in a node count as more. */
   readonly steps: number;
   /** Length of the result. */
   readonly characters: number;
 }
 
-/** What a node sees. Variables are boxes, so that an inner block can assign to an outer one's. */
+/** What counts as one more step. */
+const PER_STEP = { values: 16, characters: 256 };
+
+/** What a node sees. An inner block can assign to the variables of an outer one. */
 interface Frame {
   readonly dot: unknown;
   readonly variables: Map<string, { value: unknown }>;
+  readonly outer?: Frame;
 }
 
 /**
@@ -70,8 +74,7 @@ class Evaluation {
   }
 
   #node(node: Node, frame: Frame): string {
-    const { limits } = this.#options;
-    if (limits && ++this.#steps > limits.steps) throw templateError("it never seems to end");
+    this.#step(1);
     if (node.kind === "text") return this.#counted(node.text);
     if (node.kind !== "print") return this.#block(node, frame);
     const value = this.#value(node.pipeline.commands, frame);
@@ -80,6 +83,21 @@ class Evaluation {
       return "";
     }
     return this.#counted(this.#isStrict ? scalarText(value) : formatValue(value));
+  }
+
+  #step(count: number): void {
+    this.#steps += count;
+    const max = this.#options.limits?.steps ?? Infinity;
+    if (this.#steps > max) throw templateError("it never seems to end");
+  }
+
+  /** Counts the work with a value, which need not be printed: a variable can double in each action. */
+  #used<T>(value: T): T {
+    if (!this.#options.limits) return value;
+    const values = typeof value === "object" && value !== null ? Object.keys(value).length : 0;
+    const characters = typeof value === "string" ? value.length : 0;
+    this.#step((1 + values) / PER_STEP.values + characters / PER_STEP.characters);
+    return value;
   }
 
   #counted(text: string): string {
@@ -96,6 +114,7 @@ class Evaluation {
       if (entries.length === 0) return this.text(otherwise, inner(frame, frame.dot));
       return entries
         .map(([key, item]) => {
+          this.#step(1);
           const each = inner(frame, item);
           setVariables(pipeline, each, pipeline.names.length === 2 ? [key, item] : [item]);
           return this.text(body, each);
@@ -117,7 +136,7 @@ class Evaluation {
 
   #value(commands: Commands, frame: Frame): unknown {
     let piped: readonly unknown[] = [];
-    for (const command of commands) piped = [this.#command(command, piped, frame)];
+    for (const command of commands) piped = [this.#used(this.#command(command, piped, frame))];
     return piped[0];
   }
 
@@ -125,7 +144,7 @@ class Evaluation {
     const [head, ...rest] = command as readonly [Operand, ...Operand[]];
     const called =
       head.kind === "function" ? this.#function(head.name) : this.#operand(head, frame);
-    const args = [...rest.map((operand) => this.#operand(operand, frame)), ...piped];
+    const args = [...rest.map((operand) => this.#used(this.#operand(operand, frame))), ...piped];
     if (typeof called === "function") return (called as TemplateFunction)(...args);
     if (args.length > 0) throw templateError("can't give arguments to a value");
     return called;
@@ -169,12 +188,12 @@ class Evaluation {
   }
 }
 
-function inner({ variables }: Frame, dot: unknown): Frame {
-  return { dot, variables: new Map(variables) };
+function inner(outer: Frame, dot: unknown): Frame {
+  return { dot, variables: new Map(), outer };
 }
 
-function variable(name: string, { variables }: Frame): { value: unknown } {
-  const found = variables.get(name);
+function variable(name: string, { variables, outer }: Frame): { value: unknown } {
+  const found = variables.get(name) ?? (outer && variable(name, outer));
   if (!found) throw templateError(`undefined variable "${name}"`);
   return found;
 }

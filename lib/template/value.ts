@@ -36,5 +36,9 @@ export function readField(value: unknown, key: unknown): unknown {
   if (value === null || value === undefined) return undefined;
   if (typeof value !== "object")
     throw templateError(`can't read field ${formatValue(key)} of ${formatValue(value)}`);
-  return (value as Record<string, unknown>)[formatValue(key)];
+  const name = formatValue(key);
+  // What every JavaScript object inherits is no field.
+  const isInherited =
+    name in (Array.isArray(value) ? Array : Object).prototype && !Object.hasOwn(value, name);
+  return isInherited ? undefined : (value as Record<string, unknown>)[name];
 }

@@ -120,7 +120,7 @@ export class TarReader {
 
   /** The next `count` bytes, which stay unread; fewer at the end of the stream. */
   async peek(count: number): Promise<Buffer> {
-    while (this.#held.length < count && (await this.#more()));
+    if (this.#held.length < count) await this.#fill(count);
     return this.#held.subarray(0, count);
   }
 
@@ -140,7 +140,11 @@ export class TarReader {
     for (let header; (header = await this.#header());) {
       const type = header.toString("latin1", TYPE_AT, TYPE_AT + 1);
       const size = (EXTENSIONS.includes(type) ? undefined : paxSize) ?? numberIn(header, SIZE);
-      if (!Number.isSafeInteger(size) || size < 0 || (type === "x" && size > PAX_BYTES_MAX))
+      if (
+        !Number.isSafeInteger(size) ||
+        size < 0 ||
+        (EXTENSIONS.includes(type) && size > PAX_BYTES_MAX)
+      )
         throw damaged(`the size of a file before byte ${this.#position} is wrong`);
       if (type === "x") {
         const content = await this.take(padded(size));
@@ -159,6 +163,12 @@ export class TarReader {
       paxSize = undefined;
       this.entries++;
     }
+  }
+
+  /** Reads the stream to its end. */
+  async skipRest(): Promise<void> {
+    do this.#cut(this.#held.length);
+    while (await this.#fill(1));
   }
 
   /** Closes the source, whatever its position. */
@@ -190,7 +200,7 @@ export class TarReader {
 
   async *#pass(count: number): AsyncIterable<Buffer> {
     for (let left = count; left > 0;) {
-      if (this.#held.length === 0 && !(await this.#more())) throw this.#cutOff();
+      if (this.#held.length === 0 && !(await this.#fill(1))) throw this.#cutOff();
       const part = this.#cut(Math.min(left, this.#held.length));
       left -= part.length;
       yield part;
@@ -209,12 +219,18 @@ export class TarReader {
     return cut;
   }
 
-  async #more(): Promise<boolean> {
-    const next = await this.#source.next();
-    if (next.done) return false;
-    const { buffer, byteOffset, length } = next.value;
-    const chunk = Buffer.from(buffer, byteOffset, length);
-    this.#held = this.#held.length === 0 ? chunk : Buffer.concat([this.#held, chunk]);
-    return true;
+  /** Reads until `count` bytes are held; false if the stream ends before. Joins the chunks once, as there may be many. */
+  async #fill(count: number): Promise<boolean> {
+    const parts = this.#held.length > 0 ? [this.#held] : [];
+    let bytes = this.#held.length;
+    while (bytes < count) {
+      const next = await this.#source.next();
+      if (next.done) break;
+      const { buffer, byteOffset, length } = next.value;
+      parts.push(Buffer.from(buffer, byteOffset, length));
+      bytes += length;
+    }
+    this.#held = parts.length === 1 && parts[0] ? parts[0] : Buffer.concat(parts);
+    return bytes >= count;
   }
 }

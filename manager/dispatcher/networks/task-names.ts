@@ -1,15 +1,12 @@
 import { isSwarmError } from "../../../lib/errors.ts";
 import { taskName } from "../../../model/task-name.ts";
 import { taskScope } from "../../../model/task-scope.ts";
-import { expand } from "../../../model/template.ts";
+import { expand, NAME_LIMITS } from "../../../model/template.ts";
 import { workloadOf } from "../../../model/workload.ts";
 import type { Node, Task } from "../../../proto/generated.ts";
 
 /** Length of a container's short id, which is also its default host name. */
 const SHORT_ID_LENGTH = 12;
-
-/** The leader expands a host name at every change of its task. Both limits are far above what a valid one needs. */
-const HOST_NAME_LIMITS = { steps: 1_000, characters: 1_024 };
 
 /** The short id of the task's container; empty until its node has reported one. */
 export function shortIdOf({ status }: Task): string {
@@ -24,7 +21,7 @@ function hostNameOf(task: Task, node: Node | undefined): string {
   const { architecture = "", os = "" } = platform ?? {};
   const scope = taskScope(task, { nodeId: task.nodeId, hostname, architecture, os });
   try {
-    return expand(template, scope, {}, HOST_NAME_LIMITS);
+    return expand(template, scope, {}, NAME_LIMITS);
   } catch (error) {
     // The node refuses the task with the reason.
     if (isSwarmError(error)) return "";
