@@ -105,7 +105,8 @@ function capabilitiesOf(service: Section): {
     return names.includes("ALL") ? ["ALL"] : [...new Set(names)].toSorted();
   };
   const add = normal("cap_add");
-  return { add, drop: normal("cap_drop").filter((name) => !add.includes(name)) };
+  const added = new Set(add);
+  return { add, drop: normal("cap_drop").filter((name) => !added.has(name)) };
 }
 
 /** `name:address` or `name=address` becomes `address name`, as in /etc/hosts. */

@@ -27,7 +27,7 @@ export function dependenciesOf(service: Section, context: ServiceContext): strin
       .join(",");
   const dependencies = [...service.sections("depends_on")].flatMap(([name, section]) => {
     const given = section.text("condition") ?? "service_started";
-    const condition = CONDITIONS[given];
+    const condition = Object.hasOwn(CONDITIONS, given) ? CONDITIONS[given] : undefined;
     if (condition === undefined)
       section.error(
         "condition",

@@ -116,7 +116,8 @@ function asList(key: string, value: Value): Value {
 }
 
 function mergeLists(key: string, base: List, over: List): List {
-  const keyOf = KEYED[key] ?? ((item: Value): string => textOf(item) || fieldsText(item));
+  const keyed = Object.hasOwn(KEYED, key) ? KEYED[key] : undefined;
+  const keyOf = keyed ?? ((item: Value): string => textOf(item) || fieldsText(item));
   const items = new Map(base.items.map((item) => [keyOf(item), item]));
   for (const item of over.items) items.set(keyOf(item), item);
   return { ...over, items: [...items.values()] };
