@@ -37,18 +37,22 @@ function replace(value: unknown, steps: readonly string[], source: unknown, lost
     return Object.fromEntries(others === undefined ? kept : [...kept, [name, others]]);
   }
   if (own === undefined) return value;
-  const inner = key
-    ? Array.isArray(own)
-      ? own.map((item) => replace(item, rest, counterpart(item, key, others), lost))
-      : own
-    : replace(own, rest, others, lost);
+  const inner = key ? replaceEach(own, key, rest, others, lost) : replace(own, rest, others, lost);
   return Object.fromEntries([...kept, [name, inner]]);
 }
 
-/** The element of `list` that has the same `key` as `item`. */
-function counterpart(item: unknown, key: string, list: unknown): unknown {
-  const id = field(item, key);
-  return Array.isArray(list) ? list.find((other) => field(other, key) === id) : undefined;
+/** Replaces in each element of `list`, from the first element of `sources` that has the same `key`. */
+function replaceEach(
+  list: unknown,
+  key: string,
+  steps: readonly string[],
+  sources: unknown,
+  lost: Lost,
+): unknown {
+  if (!Array.isArray(list)) return list;
+  const all: readonly unknown[] = Array.isArray(sources) ? sources : [];
+  const byKey = new Map(all.toReversed().map((source) => [field(source, key), source]));
+  return list.map((item) => replace(item, steps, byKey.get(field(item, key)), lost));
 }
 
 /**

@@ -1,4 +1,5 @@
 import { once } from "node:events";
+import { setImmediate } from "node:timers/promises";
 import type { ServerResponse } from "node:http";
 import { unreachable } from "../lib/assert.ts";
 import { GRPC_PREFIX, toHttpError } from "./request-error.ts";
@@ -81,18 +82,18 @@ export class Responder {
   }
 
   async #list(slices: AsyncIterable<readonly unknown[]>, started: () => void): Promise<void> {
-    const iterator = slices[Symbol.asyncIterator]();
+    const iterator = elements(slices);
     const first = await iterator.next();
     const second = first.done ? first : await iterator.next();
     started();
-    const head = elements(first.done ? [] : first.value);
+    const head = first.done ? "" : first.value;
     const type = { "Content-Type": "application/json" };
     if (second.done) return this.#text(200, `[${head}]\n`, type);
     this.#response.writeHead(200, { ...this.#headers(), ...type });
     await this.#write(`[${head}`);
-    let slice: IteratorResult<readonly unknown[]> = second;
+    let slice: IteratorResult<string> = second;
     while (!slice.done) {
-      await this.#write(`,${elements(slice.value)}`);
+      await this.#write(`,${slice.value}`);
       slice = await iterator.next();
     }
     this.#response.end("]\n");
@@ -114,8 +115,23 @@ export class Responder {
   }
 }
 
-function elements(items: readonly unknown[]): string {
-  return items
-    .map((item) => (item instanceof JsonText ? item.text : JSON.stringify(item)))
-    .join(",");
+/** A slice of large objects is written in parts of about this size, so that other requests are answered in between. */
+const PART_CHARS = 1 << 20;
+
+/** The elements of a JSON array in parts, none of which is empty. */
+async function* elements(slices: AsyncIterable<readonly unknown[]>): AsyncGenerator<string> {
+  for await (const slice of slices) {
+    let [texts, chars]: [string[], number] = [[], 0];
+    for (const item of slice) {
+      if (chars >= PART_CHARS) {
+        yield texts.join(",");
+        [texts, chars] = [[], 0];
+        await setImmediate();
+      }
+      const text = item instanceof JsonText ? item.text : JSON.stringify(item);
+      texts.push(text);
+      chars += text.length;
+    }
+    if (texts.length > 0) yield texts.join(",");
+  }
 }

@@ -2,12 +2,19 @@ import { setImmediate } from "node:timers/promises";
 import type { ApiRequest } from "./api-request.ts";
 import { pageNotFound } from "./api-version.ts";
 
-/** A value that has already been converted to JSON. */
+/** A value that is converted to JSON only once, when it is first sent. */
 export class JsonText {
-  readonly text: string;
+  #value: unknown;
+  #text: string | undefined;
 
   constructor(value: unknown) {
-    this.text = JSON.stringify(value);
+    this.#value = value;
+  }
+
+  get text(): string {
+    this.#text ??= JSON.stringify(this.#value);
+    this.#value = undefined;
+    return this.#text;
   }
 }
 

@@ -54,9 +54,14 @@ export function checkConstraints(texts: readonly string[], before: readonly stri
   }
 }
 
+/** The constraints of a placement are asked of every node, and parsed once. */
+const compiled = new WeakMap<readonly string[], readonly ((node: Node) => boolean)[]>();
+
 /** Whether `node` meets all constraints of a placement. No node meets a constraint that cannot be parsed. */
 export function nodeFits(node: Node, texts: readonly string[]): boolean {
-  return texts.every((text) => textCheck(text)(node));
+  let checks = compiled.get(texts);
+  if (!checks) compiled.set(texts, (checks = texts.map(textCheck)));
+  return checks.every((check) => check(node));
 }
 
 /** Compiles a constraint as written in a placement. If it cannot be parsed, the check always fails. */

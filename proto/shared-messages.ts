@@ -18,8 +18,10 @@ export const BROADCAST_MESSAGES: ReadonlySet<string> = new Set(["NetworkMapMessa
 
 /** Maximum number of cached messages per type; the oldest are dropped first. */
 const KEPT_PER_TYPE_MAX = 2048;
-/** Longer messages are not cached: V8 does not hash strings over 16 KiB by their contents. */
+/** Longer messages are cached apart: V8 does not hash strings over 16 KiB by their contents. */
 const KEPT_BYTES_MAX = 16 << 10;
+/** Each of them may have megabytes, so only those of the last few services are kept. */
+const LONG_KEPT_MAX = 4;
 
 /** Makes `type` cache encoded and decoded messages from its first use on. Messages are immutable. */
 export function shareMessages(type: protobuf.Type): void {
@@ -45,11 +47,12 @@ export function encodeOnce<T extends object>(encode: (message: T) => Buffer): ty
 function keepEncoded(type: protobuf.Type): void {
   const encode = type.encode.bind(type);
   const kept = new BoundedMap<object, Uint8Array>(KEPT_PER_TYPE_MAX);
+  const long = new BoundedMap<object, Uint8Array>(LONG_KEPT_MAX);
   type.encode = (message, writer = protobuf.Writer.create()) => {
-    const known = kept.get(message);
+    const known = kept.get(message) ?? long.get(message);
     if (known) return writer.raw(known);
     const bytes = encode(message).finish();
-    if (bytes.length <= KEPT_BYTES_MAX) kept.set(message, bytes);
+    (bytes.length <= KEPT_BYTES_MAX ? kept : long).set(message, bytes);
     return writer.raw(bytes);
   };
 }
@@ -71,21 +74,23 @@ function latin1({ buffer, byteOffset }: Uint8Array, from: number, to: number): s
 function keepDecoded(type: protobuf.Type): void {
   const decode = type.decode.bind(type) as Decode;
   const kept = new BoundedMap<string, protobuf.Message>(KEPT_PER_TYPE_MAX);
+  const long = new BoundedMap<string, protobuf.Message>(LONG_KEPT_MAX);
   const decodeOnce: Decode = (reader, length, group, depth, first) => {
     if (!(reader instanceof protobuf.Reader) || length === undefined)
       return decode(reader, length, group, depth);
     // If a field occurs twice, the second value is merged into the first, which may already be shared.
     if (first) return decode(reader, length, group, depth, decode(type.encode(first).finish()));
     const end = reader.pos + length;
-    if (length > KEPT_BYTES_MAX || end > reader.len) return decode(reader, length, group, depth);
+    if (end > reader.len) return decode(reader, length, group, depth);
     const key = latin1(reader.buf, reader.pos, end);
-    const known = kept.get(key);
+    const cache = length <= KEPT_BYTES_MAX ? kept : long;
+    const known = cache.get(key);
     if (known) {
       reader.pos = end;
       return known;
     }
     const message = decode(reader, length, group, depth);
-    kept.set(key, message);
+    cache.set(key, message);
     return message;
   };
   type.decode = decodeOnce as typeof type.decode;

@@ -35,7 +35,7 @@ export interface AccessList {
 }
 
 function entryOf(line: string, refuse: (why: string) => SwarmError): Entry {
-  const [, role = "", rest = ""] = /^(\S+)\s*(.*)$/.exec(line) ?? [];
+  const [, role = "", rest = ""] = /^(\S+)\s*(.*)$/s.exec(line) ?? [];
   if (!ROLES.includes(role as Role)) throw refuse(`"${role}" is none of ${ROLES.join(", ")}`);
   const fields = new Map<string, string>();
   for (let left = rest; left !== "";) {

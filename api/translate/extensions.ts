@@ -34,6 +34,8 @@ import { workloadOf } from "../../model/workload.ts";
 
 // docs/api.md lists the labels.
 const PREFIX = "skep.";
+/** The values of all such labels of one object. Some are lists, whose entries cost as much as values of JSON. */
+const CHARS_MAX = 512 << 10;
 
 const STRATEGIES = new Names<PlacementStrategy>("skep.strategy", {
   spread: PlacementStrategy.SPREAD,
@@ -97,6 +99,10 @@ class ExtensionLabels {
     const entries = Object.entries(labels);
     this.own = Object.fromEntries(entries.filter(([key]) => !key.startsWith(PREFIX)));
     this.#rest = new Map(entries.filter(([key]) => key.startsWith(PREFIX)));
+    if ([...this.#rest.values()].reduce((sum, { length }) => sum + length, 0) > CHARS_MAX)
+      throw badRequest(
+        `the labels with the prefix ${PREFIX} exceed ${CHARS_MAX >> 10} KiB: shorten them`,
+      );
   }
 
   /** The value of `skep.<name>`; "" when absent. */

@@ -47,7 +47,7 @@ export function readProcess(
   extensions: Pick<ProcessSpec, "rootFs" | "devices">,
 ): ProcessSpec {
   const container = readContainer(json, "");
-  const image = container.image.replace(/[:@].*$/, "");
+  const image = container.image.replace(/[:@].*$/s, "");
   if (image !== PROCESS_IMAGE)
     throw badRequest(
       `a service with the label skep.runtime=process takes the image "${PROCESS_IMAGE}", ` +

@@ -8,6 +8,7 @@ const CODE_BY_STATUS: Readonly<Record<number, ErrorCode>> = {
   403: "denied",
   404: "not-found",
   409: "exists",
+  413: "invalid",
   501: "unimplemented",
   503: "unavailable",
   504: "deadline",

@@ -69,6 +69,10 @@ export class PortSpace {
   }
 }
 
+function useOf({ name, protocol, targetPort, publishMode }: PortConfig): string {
+  return `${protocol} ${targetPort} ${publishMode} ${name}`;
+}
+
 /**
  * Plans the published ports of a service: requested ports as they are, and dynamic ports for the others. A dynamic
  * port is kept if its name, protocol and target port are unchanged.
@@ -77,22 +81,27 @@ export function planPorts(service: Service, space: PortSpace): readonly PortConf
   const wantedPorts = wantedEndpoint(service.spec).ports;
   const ports: PortConfig[] = [];
   const taken = new Set(wantedPorts.map((port) => port.publishedPort));
+  // The present numbers of each use, the first one last.
+  const present = new Map<string, number[]>();
+  for (const old of (service.endpoint?.ports ?? []).toReversed()) {
+    const numbers = present.get(useOf(old)) ?? [];
+    numbers.push(old.publishedPort);
+    present.set(useOf(old), numbers);
+  }
+  const keptPort = (wanted: PortConfig): number | undefined => {
+    const numbers = present.get(useOf(wanted)) ?? [];
+    let number = numbers.pop();
+    while (number !== undefined && taken.has(number)) number = numbers.pop();
+    return number;
+  };
   for (const wanted of wantedPorts) {
     if (wanted.publishMode === PublishMode.HOST) {
       ports.push(wanted);
       continue;
     }
     const { protocol } = wanted;
-    const before = service.endpoint?.ports.find(
-      (old) =>
-        old.name === wanted.name &&
-        old.protocol === protocol &&
-        old.targetPort === wanted.targetPort &&
-        old.publishMode === wanted.publishMode &&
-        !taken.has(old.publishedPort),
-    );
     const publishedPort =
-      wanted.publishedPort || before?.publishedPort || space.pick(service.id, protocol, taken);
+      wanted.publishedPort || keptPort(wanted) || space.pick(service.id, protocol, taken);
     if (publishedPort === 0) return NO_PORT;
     const owner = space.ownerBeside(service.id, protocol, publishedPort);
     if (owner !== undefined)

@@ -172,8 +172,8 @@ export function matcher<K extends Kind>(
   } else {
     tests.push(...identity);
   }
-  const { ids, labels } = filter;
-  const wanted = new Set(ids);
+  const labels = [...new Set(filter.labels)];
+  const wanted = new Set(filter.ids);
   if (wanted.size > 0) tests.push(({ id }) => wanted.has(id));
   if (labels.length > 0) {
     tests.push((object) => {

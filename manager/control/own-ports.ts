@@ -1,31 +1,28 @@
 import { DEFAULTS } from "../../lib/defaults.ts";
 import { splitHostPort } from "../../lib/host-port.ts";
-import { PortProtocol, type PortConfig, type ServiceSpec } from "../../proto/generated.ts";
+import { PortProtocol, type ServiceSpec } from "../../proto/generated.ts";
 import type { RaftStatus } from "../../raft/index.ts";
 import type { StoreView } from "../store/tables.ts";
 import { invalid } from "./validate/check.ts";
 
 type Members = RaftStatus["members"];
 
-/** What the swarm itself uses a port for; empty if nothing. */
-function useOf(
-  { protocol, publishedPort: port }: PortConfig,
-  view: StoreView,
-  members: Members,
-): string {
+const keyOf = (protocol: PortProtocol, port: number | undefined): string => `${protocol}/${port}`;
+
+/** What the swarm itself uses ports for, by their keys. Of several uses, the last one here is named. */
+function usesOf(view: StoreView, members: Members): ReadonlyMap<string, string> {
+  const { TCP, UDP } = PortProtocol;
+  const uses = new Map<string, string>();
+  for (const { description } of [...view.node.all()].toReversed())
+    for (const port of description?.ownPorts ?? [])
+      uses.set(keyOf(TCP, port), `swarmd listens on it on node ${description?.hostname}`);
+  for (const address of members.flatMap(({ addr, controlAddr }) => [addr, controlAddr]))
+    uses.set(keyOf(TCP, splitHostPort(address).port), "nodes reach their managers at it");
   const [cluster] = view.cluster.all();
   const vxlanPort = cluster?.vxlanUdpPort || DEFAULTS.dataPathPort;
-  if (protocol === PortProtocol.UDP && port === vxlanPort) return "overlay networks use it";
-  if (protocol !== PortProtocol.SCTP && port === vxlanPort + 1)
-    return "encrypted overlay networks use it";
-  if (protocol !== PortProtocol.TCP) return "";
-  const addresses = members.flatMap(({ addr, controlAddr }) => [addr, controlAddr]);
-  if (addresses.some((address) => splitHostPort(address).port === port))
-    return "nodes reach their managers at it";
-  for (const { description } of view.node.all())
-    if (description?.ownPorts.includes(port))
-      return `swarmd listens on it on node ${description.hostname}`;
-  return "";
+  for (const protocol of [TCP, UDP])
+    uses.set(keyOf(protocol, vxlanPort + 1), "encrypted overlay networks use it");
+  return uses.set(keyOf(UDP, vxlanPort), "overlay networks use it");
 }
 
 /**
@@ -39,13 +36,16 @@ export function checkOwnPorts(
   spec: ServiceSpec,
   before: ServiceSpec | null,
 ): void {
-  for (const port of spec.endpoint?.ports ?? []) {
-    const { protocol, publishedPort } = port;
-    const isKept = before?.endpoint?.ports.some(
-      (old) => old.protocol === protocol && old.publishedPort === publishedPort,
-    );
-    const use = publishedPort === 0 || isKept ? "" : useOf(port, view, members);
-    if (use !== "")
+  const ports = spec.endpoint?.ports.filter(({ publishedPort }) => publishedPort !== 0) ?? [];
+  if (ports.length === 0) return;
+  const uses = usesOf(view, members);
+  const kept = new Set(
+    before?.endpoint?.ports.map((old) => keyOf(old.protocol, old.publishedPort)),
+  );
+  for (const { protocol, publishedPort } of ports) {
+    const key = keyOf(protocol, publishedPort);
+    const use = uses.get(key);
+    if (use !== undefined && !kept.has(key))
       throw invalid(
         `port ${publishedPort} cannot be published: ${use}. Choose another published port`,
       );

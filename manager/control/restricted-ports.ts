@@ -1,4 +1,3 @@
-import { isDeepStrictEqual } from "node:util";
 import { hasFeature } from "../../model/node-features.ts";
 import { hasNetworks, usesIngress } from "../../model/overlay.ts";
 import { isRestricted } from "../../model/restricted-ports.ts";
@@ -11,6 +10,11 @@ const NAMED_MAX = 5;
 
 function refusalOf({ publishedPort, targetPort, hostAddresses }: PortConfig): string {
   return `port ${publishedPort || targetPort} cannot be published on ${hostAddresses.join(", ")} only`;
+}
+
+function keyOf(port: PortConfig): string {
+  const { name, protocol, targetPort, publishedPort, publishMode, hostAddresses } = port;
+  return JSON.stringify([name, protocol, targetPort, publishedPort, publishMode, hostAddresses]);
 }
 
 /** Whether the tasks run on their node's own network. */
@@ -33,7 +37,8 @@ export function checkRestrictedPorts(view: StoreView, spec: ServiceSpec, selfId:
         "in the program, or give the service an overlay with --network",
     );
   const before = view.service.get(selfId)?.spec?.endpoint?.ports ?? [];
-  const added = ports.find((port) => !before.some((old) => isDeepStrictEqual(old, port)));
+  const kept = new Set(before.map(keyOf));
+  const added = ports.find((port) => !kept.has(keyOf(port)));
   if (!added) return;
   const older = [...view.node.all()]
     // A node that has never connected has no version yet.

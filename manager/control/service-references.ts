@@ -1,3 +1,4 @@
+import { depthFirst } from "../../lib/depth-first.ts";
 import { SwarmError } from "../../lib/errors.ts";
 import {
   PublishMode,
@@ -136,15 +137,24 @@ function dependenciesOf(view: StoreView, name: string): readonly string[] {
 /** Refuses circular dependencies: the services would wait for each other forever. */
 function checkNoCycle(view: StoreView, spec: ServiceSpec): void {
   const self = spec.annotations?.name ?? "";
-  const seen = new Set<string>();
-  const visit = (name: string, path: readonly string[]): void => {
-    if (name.toLowerCase() === self.toLowerCase())
-      throw invalid(`services would wait for each other: ${[...path, self].join(" → ")}`);
-    if (seen.has(name.toLowerCase())) return;
-    seen.add(name.toLowerCase());
-    for (const next of dependenciesOf(view, name)) visit(next, [...path, name]);
-  };
-  for (const { serviceName } of spec.dependsOn) visit(serviceName, [self]);
+  if (spec.dependsOn.length === 0) return;
+  const root = self.toLowerCase();
+  // The names as they are written, by their lower case.
+  const written = new Map([[root, self]]);
+  const needed = (key: string): readonly string[] =>
+    (key === root
+      ? spec.dependsOn.map(({ serviceName }) => serviceName)
+      : dependenciesOf(view, key)
+    ).map((name) => {
+      const lower = name.toLowerCase();
+      if (!written.has(lower)) written.set(lower, name);
+      return lower;
+    });
+  const { cycle } = depthFirst([root], needed);
+  if (cycle?.[0] === root)
+    throw invalid(
+      `services would wait for each other: ${[...cycle, root].map((key) => written.get(key)).join(" → ")}`,
+    );
 }
 
 /**

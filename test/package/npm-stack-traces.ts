@@ -28,7 +28,10 @@ const PROCESSES = [
   ["node/fabric-entry.js", "worker/network/fabric/fabric-entry.ts", "parseArgs({"],
   ["node/relay-entry.js", "worker/network/kernel/encryption/relay-entry.ts", '"disconnect"'],
 ] as const;
-const THREADS = [["node/worker.js", "raft/shell/thread/worker.ts", "function main("]] as const;
+const THREADS = [
+  ["node/worker.js", "raft/shell/thread/worker.ts", "function main("],
+  ["node/stack-entry.js", "api/stacks/stack-entry.ts", "job.body"],
+] as const;
 
 /** Checks that every stack trace names the source file and the line that failed. */
 export async function checkStackTraces(installed: Installation): Promise<void> {

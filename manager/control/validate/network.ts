@@ -50,6 +50,9 @@ function checkPool({ subnet, range, gateway }: IpamConfig): void {
     throw invalid(`ipam configuration: subnet ${subnet} does not contain gateway ${gateway}`);
 }
 
+/** Most subnets of any network. Each is compared with all others. */
+const POOLS_MAX = 256;
+
 function checkDisjoint(pools: readonly IpamConfig[]): void {
   const blocks = pools.map(({ subnet }) => parseBlock(subnet, "subnet"));
   for (const [i, a] of blocks.entries())
@@ -119,6 +122,10 @@ export function checkNetwork(spec: NetworkSpec | null): NetworkSpec {
   if (spec.ipam?.driver && spec.ipam.driver.name === "")
     throw invalid("ipam driver name: if driver is specified name is required");
   const pools = spec.ipam?.configs ?? [];
+  if (pools.length > POOLS_MAX)
+    throw invalid(
+      `ipam configuration: a network has at most ${POOLS_MAX} subnets, not ${pools.length}: use larger ones`,
+    );
   for (const pool of pools) checkPool(pool);
   checkDisjoint(pools);
   if (isOverlayDriver(spec.driver?.name ?? "")) {

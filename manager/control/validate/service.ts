@@ -29,6 +29,7 @@ import { invalid, checkEnum, duplicate } from "./check.ts";
 import { checkAutoscale } from "./autoscale.ts";
 import { checkClientPolicy } from "./client-policy.ts";
 import { checkContainer, checkProcess } from "./container.ts";
+import { checkCounts } from "./counts.ts";
 import { checkGrace } from "./grace.ts";
 import { checkDnsName } from "./names.ts";
 import { checkNumbers } from "./numbers.ts";
@@ -260,6 +261,7 @@ export function checkService(
   if (!spec) throw invalid("a service spec is required");
   const { name } = checkDnsName(spec.annotations);
   if (!spec.task) throw invalid("TaskSpec: missing runtime");
+  checkCounts(spec, before);
   checkTask(spec.task, before?.task ?? null);
   checkEndpoint(spec.endpoint);
   if (spec.clientPolicy) checkClientPolicy(spec.clientPolicy, spec.endpoint);
