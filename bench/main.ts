@@ -15,6 +15,7 @@ import { networksSuite } from "./networks/suite.ts";
 import { nomadSuite } from "./nomad/suite.ts";
 import { orchestratorSuite } from "./orchestrator/suite.ts";
 import { pageSuite } from "./page.ts";
+import { parsersSuite } from "./parsers/suite.ts";
 import { processesSuite } from "./processes/suite.ts";
 import { raftSuite } from "./raft/suite.ts";
 import { movingSuite } from "./moving.ts";
@@ -43,6 +44,7 @@ const SUITES: ReadonlyMap<string, Suite> = new Map([
   ["data", dataSuite],
   ["networks", networksSuite],
   ["stacks", stacksSuite],
+  ["parsers", parsersSuite],
   ["startup", startupSuite],
   ["traces", tracesSuite],
   ["page", pageSuite],

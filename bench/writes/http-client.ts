@@ -11,7 +11,12 @@ export class HttpClient {
   }
 
   /** Returns the JSON of the response; undefined without a body. Rejects for a status of 400 or above. */
-  call(method: "GET" | "POST" | "DELETE", path: string, body?: unknown): Promise<unknown> {
+  call(
+    method: "GET" | "POST" | "DELETE",
+    path: string,
+    body?: unknown,
+    version = "1.41",
+  ): Promise<unknown> {
     const text = body === undefined ? "" : JSON.stringify(body);
     const headers = {
       "content-type": "application/json",
@@ -23,7 +28,7 @@ export class HttpClient {
           socketPath: this.#socketPath,
           agent: this.#agent,
           method,
-          path: `/v1.41${path}`,
+          path: `/v${version}${path}`,
           headers,
         },
         (response) => {
