@@ -1,7 +1,7 @@
 import { parseIdentity } from "../ca/identity.ts";
 import { joinCluster } from "../ca/join.ts";
 import { certificateTrouble } from "../ca/key-store.ts";
-import { abortable } from "../lib/abort.ts";
+import { abortable, linked, type Linked } from "../lib/abort.ts";
 import { sleep } from "../lib/clock.ts";
 import { deadline } from "../lib/deadline.ts";
 import { messageOf, SwarmError } from "../lib/errors.ts";
@@ -77,6 +77,8 @@ export class LocalNode implements SwarmNode {
   /** Like {@link #resuming}, but also pending before {@link resume} is called, when the API already answers. */
   readonly #resumeEnded = new Promise<unknown>((resolve) => (this.#endResume = resolve));
   readonly #createdAtMs: number;
+  /** Aborts a join that still asks the managers, and so has stored nothing. */
+  #asking: Linked | undefined;
 
   /**
    * @param saved the membership to resume; no new swarm may be created in its place
@@ -255,7 +257,12 @@ export class LocalNode implements SwarmNode {
   join(request: JoinRequest, asker: AbortSignal): Promise<void> {
     return this.#membership.beginFirst(asker, async (signal) => {
       const { joinToken: token, remoteAddrs: remotes, availability } = request;
-      const joined = await joinCluster({ token, remotes, availability }, this.#modules, signal);
+      using asking = linked(signal);
+      this.#asking = asking;
+      const wanted = { token, remotes, availability };
+      const joined = await joinCluster(wanted, this.#modules, asking.signal).finally(() => {
+        this.#asking = undefined;
+      });
       const { nodeId, clusterId } = parseIdentity(joined.material.certificate);
       const advertise = request.advertise ?? {
         host: await localAddressTowards(joined.remote),
@@ -283,6 +290,10 @@ export class LocalNode implements SwarmNode {
   }
 
   async leave(force: boolean, asker: AbortSignal): Promise<void> {
+    if (this.#asking) {
+      this.#asking.abort(new SwarmError("aborted", 'the join was ended by "swarm leave"'));
+      await abortable(this.#membership.settled(), asker);
+    }
     await abortable(Promise.all([this.#resuming, this.#membership.evicting]), asker);
     const member = this.member;
     return this.#membership.begin(asker, async (signal) => {

@@ -69,6 +69,11 @@ export class Membership {
     return this.#life.signal;
   }
 
+  /** Resolves when the change in progress has ended. Its caller gets its error. */
+  async settled(): Promise<void> {
+    await this.#change?.catch(() => {});
+  }
+
   /** Lets go of a member that has left or stopped. */
   dropMember(): void {
     this.#member = undefined;
@@ -101,7 +106,7 @@ export class Membership {
   /** Stops the node without leaving the swarm. */
   async stop(): Promise<void> {
     this.#life.abort(cancelled("swarmd stops"));
-    await this.#change?.catch(() => {}); // its caller gets the error
+    await this.settled();
     await this.#member?.stop();
   }
 
@@ -228,7 +233,7 @@ export class Membership {
     this.#modules.log.error({ err: error }, "the node was removed from the swarm");
     this.#state = "error";
     this.#error = messageOf(error);
-    await this.#change?.catch(() => {}); // its caller gets the error
+    await this.settled();
     if (this.#member !== member) return;
     this.#evicting = this.begin(this.#life.signal, async (signal) => {
       await member.evict(signal);

@@ -182,6 +182,25 @@ describe("swarmd, before it has resumed its membership", () => {
     }
   });
 
+  it("ends a join that no manager answers when it is told to leave", async () => {
+    const silent = createServer().listen(0, "127.0.0.1");
+    await once(silent, "listening");
+    const RemoteAddrs = [`127.0.0.1:${(silent.address() as AddressInfo).port}`];
+    const { swarmd, docker } = await started();
+    try {
+      const joining = docker.swarmJoin({ ...AT_OWN_ADDRESS, RemoteAddrs, JoinToken: "" });
+      const ended = assert.rejects(joining, /the join was ended by "swarm leave"/);
+      const [socket] = (await once(silent, "connection")) as [Socket];
+      await docker.swarmLeave({ force: true });
+      await ended;
+      socket.destroy();
+      await docker.swarmInit(AT_OWN_ADDRESS);
+    } finally {
+      silent.close();
+      await swarmd.stop();
+    }
+  });
+
   it("answers at a socket for containers too, beside an engine", async () => {
     const { swarmd } = await started({ runtime: "auto", dockerHost: `unix://${dir}/engine.sock` });
     try {
