@@ -16,6 +16,7 @@ import { nodeLoadRoutes } from "./routes/node-load.ts";
 import { nodeNetworkRoutes } from "./routes/node-networks.ts";
 import { nodeRoutes } from "./routes/nodes.ts";
 import { networkRoutes } from "./routes/networks.ts";
+import { pruneImageRoutes } from "./routes/prune-images.ts";
 import { pruneNetworkRoutes } from "./routes/prune-networks.ts";
 import { taskAccessRoutes, taskAccessUpgrades } from "./routes/task-access.ts";
 import { receiverRoutes } from "./routes/receivers.ts";
@@ -44,6 +45,7 @@ export const ROUTES: readonly Route[] = [
   ...steeringRoutes,
   ...taskRoutes,
   ...networkRoutes,
+  ...pruneImageRoutes,
   ...pruneNetworkRoutes,
   ...containerRoutes,
   ...containerReadRoutes,

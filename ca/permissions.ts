@@ -76,6 +76,7 @@ const TABLE: Readonly<Record<string, Permission>> = {
   "/skep.v1.Control/ListJoinTokens": "manager",
   "/skep.v1.Control/CreateJoinToken": "manager",
   "/skep.v1.Control/RemoveJoinToken": "manager",
+  "/skep.v1.Control/ListKeptImages": "manager",
   "/skep.v1.Control/ListReceivers": "manager",
   "/skep.v1.Control/CreateReceiver": "manager",
   "/skep.v1.Control/RemoveReceiver": "manager",

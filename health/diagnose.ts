@@ -5,6 +5,7 @@ import type { Check } from "./check.ts";
 import { conditions } from "./condition-checks.ts";
 import type { Facts } from "./facts.ts";
 import { answers, dataTools, disks, dockerEngine, dockerSwarm, membership } from "./host-checks.ts";
+import { images } from "./image-checks.ts";
 import { clocks, lag, ports, quorum, versions } from "./manager-checks.ts";
 import { addresses, overlays } from "./network-checks.ts";
 import { certificates, nodesUp } from "./node-checks.ts";
@@ -35,6 +36,7 @@ const CHECKS: readonly Check[] = [
   whileLed(services),
   whileLed(pauses),
   whileLed(addresses),
+  images,
   volumes,
   backups,
   volumeOptions,

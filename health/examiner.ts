@@ -2,7 +2,7 @@ import { filtersQuery, type Api, type Query } from "../client/api.ts";
 import { abortable } from "../lib/abort.ts";
 import type { Clock } from "../lib/clock.ts";
 import { deadline } from "../lib/deadline.ts";
-import type { SwarmVolumes } from "../lib/docker-api/data-types.ts";
+import type { KeptImage, SwarmVolumes } from "../lib/docker-api/data-types.ts";
 import { TROUBLED_FILTER } from "../lib/docker-api/extensions.ts";
 import type { Receiver } from "../lib/docker-api/notify-types.ts";
 import type { Service } from "../lib/docker-api/service-types.ts";
@@ -61,18 +61,17 @@ class Reader {
   }
 }
 
-async function readCluster(
-  reader: Reader,
-): Promise<Pick<Facts, "times" | "services" | "tasks" | "addressUsage" | "receivers">> {
+async function readCluster(reader: Reader): Promise<Partial<Facts>> {
   const filters = filtersQuery({ [TROUBLED_FILTER]: ["true"] });
-  const [times, services, tasks, addressUsage, receivers] = await Promise.all([
+  const [times, services, tasks, addressUsage, receivers, keptImages] = await Promise.all([
     reader.settled<NodeTimes[]>("the nodes' certificates", "/skep/v1/nodes/times", LOCAL),
     reader.settled<Service[]>("services", "/services", { ...LOCAL, status: true }),
     reader.settled<Task[]>("tasks", "/tasks", { ...LOCAL, filters }),
     reader.settled<AddressUsage>("the networks' addresses", "/skep/v1/networks/usage", LOCAL),
     reader.settled<Receiver[]>("receivers", "/skep/v1/receivers", LOCAL),
+    reader.settled<KeptImage[]>("the records of images", "/skep/v1/images/kept", LOCAL),
   ]);
-  return { times, services, tasks, addressUsage, receivers };
+  return { times, services, tasks, addressUsage, receivers, keptImages };
 }
 
 /** Only the leader can measure volumes. Without one, that is the finding. */

@@ -1,4 +1,4 @@
-import type { NodeVolume } from "../lib/docker-api/data-types.ts";
+import type { KeptImage, NodeVolume } from "../lib/docker-api/data-types.ts";
 import type { Receiver } from "../lib/docker-api/notify-types.ts";
 import type { Service } from "../lib/docker-api/service-types.ts";
 import type { AddressUsage, Host, Manager, NodeTimes } from "../lib/docker-api/skep-types.ts";
@@ -20,6 +20,8 @@ export interface Facts {
   readonly addressUsage?: AddressUsage | undefined;
   /** The copies of the volumes that need attention. Undefined also without records, and for a role that may not list volumes. */
   readonly volumes?: readonly NodeVolume[] | undefined;
+  /** Undefined also for a role that may not list images. */
+  readonly keptImages?: readonly KeptImage[] | undefined;
   /** Undefined also for others than admins. */
   readonly receivers?: readonly Receiver[] | undefined;
   /** Whether the findings are read away from this node, so that commands for it must name it too. @default false */

@@ -213,6 +213,7 @@ export class Leader {
       leases: (inner) => runController(data.leases, modules, inner),
       volumeRecords: (inner) => runController(records, modules, inner),
       volumeBackups: (inner) => new VolumeBackups({ ...data, nodeId, taskAccess }).run(inner),
+      keptImages: (inner) => work.keepImages(inner),
       gates: (inner) => runGates({ ...modules, nodeId, taskAccess }, inner),
       roles: (inner) => runRoles(modules, inner),
       volumes: (inner) => runVolumes({ ...modules, drivers: modules.csi }, inner),

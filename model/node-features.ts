@@ -11,6 +11,7 @@ export const NODE_FEATURES = [
   "backups",
   "volume-reports",
   "keeps-replaced",
+  "image-configs",
   "container-options",
 ] as const;
 

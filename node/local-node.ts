@@ -385,6 +385,10 @@ export class LocalNode implements SwarmNode {
       .askNetworks((maps, call) => maps.detach({ taskId }, call), signal);
   }
 
+  neededImages(signal: AbortSignal): Promise<readonly string[]> {
+    return this.#membership.requireMember().neededImages(signal);
+  }
+
   neededVolumes(name: string, signal: AbortSignal): Promise<readonly NeededVolume[]> {
     return this.#membership.requireMember().neededVolumes(name, signal);
   }

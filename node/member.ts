@@ -251,6 +251,11 @@ export class Member {
     return this.#askLeader((leader, call) => ask(leader.api(NetworkMapsService), call), signal);
   }
 
+  /** See `SwarmNode.neededImages`. */
+  async neededImages(signal: AbortSignal): Promise<readonly string[]> {
+    return (await this.#workerHalf.images?.needed(signal)) ?? [];
+  }
+
   /** See `SwarmNode.neededVolumes`. */
   async neededVolumes(name: string, signal: AbortSignal): Promise<readonly NeededVolume[]> {
     const { volumes } = await this.#askLeader(

@@ -22,6 +22,7 @@ import {
 } from "../worker/index.ts";
 import { thisMachine } from "../worker/conditions/watch-machine.ts";
 import { BackupFiles } from "../worker/data/backup-files.ts";
+import type { ImageStore } from "../worker/runtime/node-data.ts";
 import type { SwarmdOptions } from "./options.ts";
 import type { SavedMembership, StateDir } from "./state-dir.ts";
 import { taskSocket } from "./task-socket.ts";
@@ -77,6 +78,11 @@ export class WorkerHalf {
   /** Undefined until {@link openWorker} has opened it. */
   get worker(): Worker | undefined {
     return this.#worker;
+  }
+
+  /** Undefined without a container engine. */
+  get images(): ImageStore | undefined {
+    return this.#runtime.data?.images;
   }
 
   /** Opens the data plane and the worker; the caller runs the worker. */

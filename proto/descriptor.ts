@@ -2925,6 +2925,23 @@ export const descriptor = JSON.parse(`{
         }
        }
       },
+      "ListKeptImagesRequest": {
+       "fields": {
+        "consistency": {
+         "type": "ReadConsistency",
+         "id": 1
+        }
+       }
+      },
+      "ListKeptImagesResponse": {
+       "fields": {
+        "images": {
+         "rule": "repeated",
+         "type": "KeptImage",
+         "id": 1
+        }
+       }
+      },
       "ListReceiversRequest": {
        "fields": {
         "consistency": {
@@ -3286,6 +3303,10 @@ export const descriptor = JSON.parse(`{
         "RemoveJoinToken": {
          "requestType": "RemoveJoinTokenRequest",
          "responseType": "RemoveJoinTokenResponse"
+        },
+        "ListKeptImages": {
+         "requestType": "ListKeptImagesRequest",
+         "responseType": "ListKeptImagesResponse"
         },
         "ListReceivers": {
          "requestType": "ListReceiversRequest",
@@ -3902,6 +3923,31 @@ export const descriptor = JSON.parse(`{
         "hasLeft": {
          "type": "bool",
          "id": 3
+        }
+       }
+      },
+      "KeptImage": {
+       "fields": {
+        "id": {
+         "type": "string",
+         "id": 1
+        },
+        "meta": {
+         "type": "Meta",
+         "id": 2
+        },
+        "imageId": {
+         "type": "string",
+         "id": 3
+        },
+        "nodeIds": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 4
+        },
+        "error": {
+         "type": "string",
+         "id": 5
         }
        }
       },
@@ -6174,7 +6220,8 @@ export const descriptor = JSON.parse(`{
           "resource",
           "joinToken",
           "volumeCopy",
-          "receiver"
+          "receiver",
+          "keptImage"
          ]
         }
        },
@@ -6230,6 +6277,10 @@ export const descriptor = JSON.parse(`{
         "receiver": {
          "type": "Receiver",
          "id": 310
+        },
+        "keptImage": {
+         "type": "KeptImage",
+         "id": 400
         }
        }
       },
@@ -6364,6 +6415,14 @@ export const descriptor = JSON.parse(`{
         "nodeId": {
          "type": "string",
          "id": 10
+        },
+        "configId": {
+         "type": "string",
+         "id": 400
+        },
+        "engineId": {
+         "type": "string",
+         "id": 401
         }
        }
       },

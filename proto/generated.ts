@@ -1648,6 +1648,14 @@ export interface CreateReceiverResponse {
   readonly receiver: Receiver | null;
 }
 
+export interface ListKeptImagesRequest {
+  readonly consistency: ReadConsistency;
+}
+
+export interface ListKeptImagesResponse {
+  readonly images: readonly KeptImage[];
+}
+
 export interface ListReceiversRequest {
   readonly consistency: ReadConsistency;
 }
@@ -1953,6 +1961,19 @@ export interface VolumeClaim {
   readonly slot: number;
   /** Whether the replica has gone on with another copy, and no user has chosen between the two. */
   readonly hasLeft: boolean;
+}
+
+/** An image that a service or its rollback needs, and that exists only on nodes. Written only by manager/data. */
+export interface KeptImage {
+  /** The reference in the service's spec. */
+  readonly id: string;
+  readonly meta: Meta | null;
+  /** What the reference meant when a node last had it. */
+  readonly imageId: string;
+  /** Up to two nodes that have it, or had it when they last answered. Empty = it is lost. */
+  readonly nodeIds: readonly string[];
+  /** Why a second node did not get it. */
+  readonly error: string;
 }
 
 /** The record of a local volume on one node. It outlives tasks, services and the node. Written only by manager/data. */
@@ -2734,7 +2755,7 @@ export interface JoinTokenSpec {
 /** One object of any kind. */
 export type StoreObject = {
 
-} & ({ readonly object: "node"; readonly node: Node } | { readonly object: "service"; readonly service: Service } | { readonly object: "task"; readonly task: Task } | { readonly object: "network"; readonly network: Network } | { readonly object: "cluster"; readonly cluster: Cluster } | { readonly object: "secret"; readonly secret: Secret } | { readonly object: "config"; readonly config: Config } | { readonly object: "volume"; readonly volume: Volume } | { readonly object: "extension"; readonly extension: Extension } | { readonly object: "resource"; readonly resource: Resource } | { readonly object: "joinToken"; readonly joinToken: JoinToken } | { readonly object: "volumeCopy"; readonly volumeCopy: VolumeCopy } | { readonly object: "receiver"; readonly receiver: Receiver } | { readonly object?: undefined });
+} & ({ readonly object: "node"; readonly node: Node } | { readonly object: "service"; readonly service: Service } | { readonly object: "task"; readonly task: Task } | { readonly object: "network"; readonly network: Network } | { readonly object: "cluster"; readonly cluster: Cluster } | { readonly object: "secret"; readonly secret: Secret } | { readonly object: "config"; readonly config: Config } | { readonly object: "volume"; readonly volume: Volume } | { readonly object: "extension"; readonly extension: Extension } | { readonly object: "resource"; readonly resource: Resource } | { readonly object: "joinToken"; readonly joinToken: JoinToken } | { readonly object: "volumeCopy"; readonly volumeCopy: VolumeCopy } | { readonly object: "receiver"; readonly receiver: Receiver } | { readonly object: "keptImage"; readonly keptImage: KeptImage } | { readonly object?: undefined });
 
 /** One change. CREATE contains the whole new object (its meta is filled when it is applied); UPDATE contains the whole object, or only the fields that differ from the stored one; REMOVE contains only the kind and the id. */
 export interface StoreChange {
@@ -2788,6 +2809,9 @@ export interface NodeImage {
   readonly layers: readonly string[];
   /** Added by the leader. */
   readonly nodeId: string;
+  /** With containerd's image store: the digest of its configuration, which is its id in the classic store. A node reports its engine's id as `id`. The leader puts this one there, and the engine's into `engine_id`. */
+  readonly configId: string;
+  readonly engineId: string;
 }
 
 export interface VolumeName {
@@ -4326,6 +4350,8 @@ export interface Messages {
   RemoveJoinTokenResponse: RemoveJoinTokenResponse;
   CreateReceiverRequest: CreateReceiverRequest;
   CreateReceiverResponse: CreateReceiverResponse;
+  ListKeptImagesRequest: ListKeptImagesRequest;
+  ListKeptImagesResponse: ListKeptImagesResponse;
   ListReceiversRequest: ListReceiversRequest;
   ListReceiversResponse: ListReceiversResponse;
   RemoveReceiverRequest: RemoveReceiverRequest;
@@ -4357,6 +4383,7 @@ export interface Messages {
   MoveRefusal: MoveRefusal;
   Task: Task;
   VolumeClaim: VolumeClaim;
+  KeptImage: KeptImage;
   VolumeCopy: VolumeCopy;
   Network: Network;
   JoinTokens: JoinTokens;
@@ -4725,6 +4752,7 @@ export interface ControlApi {
   listJoinTokens(request: ListJoinTokensRequest, call: Call): Promise<ListJoinTokensResponse>;
   createJoinToken(request: CreateJoinTokenRequest, call: Call): Promise<CreateJoinTokenResponse>;
   removeJoinToken(request: RemoveJoinTokenRequest, call: Call): Promise<RemoveJoinTokenResponse>;
+  listKeptImages(request: ListKeptImagesRequest, call: Call): Promise<ListKeptImagesResponse>;
   listReceivers(request: ListReceiversRequest, call: Call): Promise<ListReceiversResponse>;
   createReceiver(request: CreateReceiverRequest, call: Call): Promise<CreateReceiverResponse>;
   removeReceiver(request: RemoveReceiverRequest, call: Call): Promise<RemoveReceiverResponse>;
@@ -4793,6 +4821,7 @@ export const ControlService: RpcService<ControlApi> = {
     listJoinTokens: method("skep.v1.Control/ListJoinTokens", "ListJoinTokensRequest", "ListJoinTokensResponse", false, false),
     createJoinToken: method("skep.v1.Control/CreateJoinToken", "CreateJoinTokenRequest", "CreateJoinTokenResponse", false, false),
     removeJoinToken: method("skep.v1.Control/RemoveJoinToken", "RemoveJoinTokenRequest", "RemoveJoinTokenResponse", false, false),
+    listKeptImages: method("skep.v1.Control/ListKeptImages", "ListKeptImagesRequest", "ListKeptImagesResponse", false, false),
     listReceivers: method("skep.v1.Control/ListReceivers", "ListReceiversRequest", "ListReceiversResponse", false, false),
     createReceiver: method("skep.v1.Control/CreateReceiver", "CreateReceiverRequest", "CreateReceiverResponse", false, false),
     removeReceiver: method("skep.v1.Control/RemoveReceiver", "RemoveReceiverRequest", "RemoveReceiverResponse", false, false),

@@ -124,6 +124,7 @@ const TABLE: Readonly<Record<string, Right>> = {
   "PUT /volumes/:name": ADMIN,
   "DELETE /volumes/:name": ADMIN,
   "POST /volumes/prune": ADMIN,
+  "POST /images/prune": ADMIN,
   "GET /skep/v1/volumes": view("everything"),
   "DELETE /skep/v1/volumes/:name": ADMIN,
   "POST /skep/v1/volumes/:name/choose": ADMIN,
@@ -134,6 +135,7 @@ const TABLE: Readonly<Record<string, Right>> = {
   "POST /skep/v1/volume-backups/read": ADMIN,
   "POST /skep/v1/nodes/:id/recover-volumes": ADMIN,
   "GET /skep/v1/images": view("everything"),
+  "GET /skep/v1/images/kept": view("everything"),
   // It moves a tag on the nodes, which a privileged service or a container outside the swarm may use.
   "POST /skep/v1/images/push": ADMIN,
   "POST /containers/create": ADMIN,

@@ -17,6 +17,7 @@ import { execTakeover } from "../task-access/exec.ts";
 import { openAccess } from "../task-access/open.ts";
 import {
   movesPlanJson,
+  keptImageJson,
   nodeImageJson,
   nodeVolumeJson,
   PRUNE_CLASSES,
@@ -36,6 +37,12 @@ export async function inventoriesOf(
   for await (const output of openAccess(request, { kind: "work", work }).outputs)
     if (output.kind === "inventory") parts.push(output.inventory);
   return parts;
+}
+
+async function listKeptImages(request: ApiRequest): Promise<Reply> {
+  const { consistency, call } = request;
+  const { images } = await request.control().listKeptImages({ consistency }, call);
+  return json(images.map(keptImageJson));
 }
 
 async function listImages(request: ApiRequest): Promise<Reply> {
@@ -181,6 +188,7 @@ export const dataUpgrades: readonly UpgradeRoute[] = [
 ];
 
 export const dataRoutes: readonly Route[] = [
+  { method: "GET", path: "/skep/v1/images/kept", handle: listKeptImages },
   { method: "GET", path: "/skep/v1/images", untimed: true, handle: listImages },
   { method: "GET", path: "/skep/v1/volumes", untimed: true, handle: listVolumes },
   { method: "DELETE", path: "/skep/v1/volumes/:name", untimed: true, handle: removeVolume },

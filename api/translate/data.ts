@@ -5,6 +5,7 @@ import {
   VolumeCopyState,
   VolumeTrouble,
   type MovesPlan,
+  type KeptImage,
   type NodeImage,
   type NodeVolume,
   type UnaskedNode,
@@ -38,6 +39,11 @@ function timeOf(atMs: number): string | undefined {
   return atMs > 0 ? new Date(atMs).toISOString() : undefined;
 }
 
+/** An entry of `GET /skep/v1/images/kept`. */
+export function keptImageJson({ id, imageId, nodeIds, error }: KeptImage): Json.KeptImage {
+  return { Image: id, ID: imageId, NodeIDs: nodeIds, ...(error !== "" && { Error: error }) };
+}
+
 /** An entry of `GET /skep/v1/images`. */
 export function nodeImageJson(image: NodeImage): Json.NodeImage {
   return {
@@ -51,6 +57,8 @@ export function nodeImageJson(image: NodeImage): Json.NodeImage {
     OS: image.os,
     Architecture: image.architecture,
     Layers: image.layers,
+    ...(image.configId !== "" && { ConfigID: image.configId }),
+    ...(image.engineId !== "" && { EngineID: image.engineId }),
   };
 }
 

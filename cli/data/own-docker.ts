@@ -61,7 +61,8 @@ export async function ownImage(name: string, context: Context): Promise<ImagePus
 /** Builds an image, and shows docker's output. */
 export async function buildImage(build: Build, context: Context): Promise<void> {
   const args = ["build", `--tag=${build.image}`, ...build.options, "--", build.context];
-  const env = { ...context.env, ...build.variables };
+  // The default provenance differs in every build, so that an unchanged image would be sent again. Nodes do not get it.
+  const env = { BUILDX_NO_DEFAULT_ATTESTATIONS: "1", ...context.env, ...build.variables };
   const code = await docker(args, { env, signal: context.signal }, false).ended;
   context.signal.throwIfAborted();
   if (code === 0) return;

@@ -1,5 +1,10 @@
 /** The images and local volumes of all nodes. */
-import type { PruneClass, SwarmImages, SwarmVolumes } from "../../lib/docker-api/data-types.ts";
+import type {
+  KeptImage,
+  PruneClass,
+  SwarmImages,
+  SwarmVolumes,
+} from "../../lib/docker-api/data-types.ts";
 import { segment, type Call, type Requests } from "../api.ts";
 import { readService } from "./services.ts";
 
@@ -27,6 +32,11 @@ export function volumeCall(
 /** The images of all nodes, or their copies of the one that `reference` names. */
 export function listImages(api: Requests, reference?: string): Promise<SwarmImages> {
   return api.request<SwarmImages>({ method: "GET", path: "/skep/v1/images", query: { reference } });
+}
+
+/** The images of services that exist only on the nodes. */
+export function listKeptImages(api: Requests): Promise<readonly KeptImage[]> {
+  return api.request<KeptImage[]>({ method: "GET", path: "/skep/v1/images/kept" });
 }
 
 /** Which volumes are listed, and how. */

@@ -4,7 +4,7 @@ import type { Placement, ServiceSpec } from "../../lib/docker-api/service-types.
 import { isSwarmError, type SwarmError } from "../../lib/errors.ts";
 import { segment, type Requests } from "../api.ts";
 import type { Work } from "../work.ts";
-import { listImages } from "./inventory.ts";
+import { listImages, listKeptImages } from "./inventory.ts";
 
 /** A login to a registry, as Docker's header `X-Registry-Auth` has it. */
 export interface RegistryLogin {
@@ -112,18 +112,22 @@ export async function pinImage(
     : spec;
 }
 
+/** The manager may be older, or the user may not list images. */
+function orNothing(error: unknown): undefined {
+  if (!isSwarmError(error)) throw error;
+  return undefined;
+}
+
 /** The nodes' copies of an image; none unless every node could fetch one. */
 async function copiesOf(api: Requests, reference: string): Promise<readonly NodeImage[]> {
-  const found = await listImages(api, reference).catch((error: unknown) => {
-    // The manager may be older, or the user may not list images.
-    if (!isSwarmError(error)) throw error;
-  });
+  const found = await listImages(api, reference).catch(orNothing);
   return !found || found.Unasked.some(({ IsOlder }) => IsOlder) ? [] : found.Images;
 }
 
 /**
  * The image that was given this name last. No node's own image may replace one of a registry that is only down, so there
- * is none if a copy, or the service's image so far, comes from a registry.
+ * is none if a copy, or the service's image so far, comes from a registry. There is none either if the service has that
+ * image already under the digest of its manifest.
  */
 async function findBuilt(
   api: Requests,
@@ -138,7 +142,13 @@ async function findBuilt(
     Architecture === last?.Architecture && Digests.length === 0;
   if (!last || !copies.every(isAlike)) return undefined;
   if (before === undefined) return last;
-  return (await copiesOf(api, before)).some(({ ID }) => ID === pinnedId(before)) ? last : undefined;
+  const [earlier, pinned] = [await copiesOf(api, before), pinnedId(before)];
+  const contentOf = ({ ID, ConfigID }: NodeImage): string => ConfigID ?? ID;
+  const wasBuilt =
+    earlier.some(({ ID, Digests }) => ID === pinned && Digests.length === 0) ||
+    (await listKeptImages(api).catch(orNothing))?.some(({ Image }) => Image === before);
+  const isSame = earlier.some((one) => contentOf(one) === contentOf(last));
+  return wasBuilt && (!isSame || last.ID === pinned) ? last : undefined;
 }
 
 async function readDistribution(

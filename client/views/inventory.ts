@@ -1,7 +1,7 @@
 /** The images and volumes of all nodes, and the services that use objects. */
 import { byName } from "../../lib/by-name.ts";
 import type { NodeImage, NodeVolume } from "../../lib/docker-api/data-types.ts";
-import { copyTag, pinnedId, withDefaultTag } from "../../lib/docker-api/image.ts";
+import { isCopyTag, pinnedId, withDefaultTag } from "../../lib/docker-api/image.ts";
 import { STACK_FILES_LABEL } from "../../lib/docker-api/labels.ts";
 import type { Service } from "../../lib/docker-api/service-types.ts";
 import type { SecretOrConfig } from "../../lib/docker-api/types.ts";
@@ -16,8 +16,8 @@ export interface SwarmImage {
 }
 
 /** The names that users gave the image; failing that, those that it was sent or pulled by. */
-function namesOf({ ID, Tags, Digests }: NodeImage): readonly string[] {
-  const given = Tags.filter((tag) => tag !== copyTag(tag, ID));
+function namesOf({ Tags, Digests }: NodeImage): readonly string[] {
+  const given = Tags.filter((tag) => !isCopyTag(tag));
   const pulled = Digests.map((name) => name.replace(/@.*/, ""));
   return [...new Set([given, Tags, pulled].find((names) => names.length > 0) ?? ["<none>"])];
 }
@@ -41,7 +41,9 @@ export function usesImage({ Spec }: Service, { ID, Name, copies }: SwarmImage): 
   const reference = Spec.TaskTemplate.ContainerSpec?.Image ?? "";
   const pinned = pinnedId(reference);
   if (pinned === undefined) return withDefaultTag(reference) === Name;
-  return pinned === ID || copies.some(({ Digests }) => Digests.some((one) => one.endsWith(pinned)));
+  const isMeant = ({ EngineID, Digests }: NodeImage): boolean =>
+    EngineID === pinned || Digests.some((one) => one.endsWith(pinned));
+  return pinned === ID || copies.some(isMeant);
 }
 
 /** Whether the service has the secret or config with that id. */

@@ -18,6 +18,21 @@ export interface NodeImage extends EngineImage {
   readonly CreatedAt: string;
   /** When it was last given a name. Not in the list of all images. */
   readonly TaggedAt?: string;
+  /** With containerd's image store: the digest of its configuration. */
+  readonly ConfigID?: string;
+  /** The id that `docker image ls` shows on the node, if that is not `ID`. */
+  readonly EngineID?: string;
+}
+
+/** An element of `GET /skep/v1/images/kept`: an image that a service or its rollback needs, and no registry has. */
+export interface KeptImage {
+  /** As the service names it. */
+  readonly Image: string;
+  readonly ID: string;
+  /** Up to two nodes that have it. Empty if it is lost. */
+  readonly NodeIDs: readonly string[];
+  /** Why a second node did not get it. */
+  readonly Error?: string;
 }
 
 /** What a copy of a volume is to its replicas (docs/volumes.md). */

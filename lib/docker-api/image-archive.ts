@@ -2,19 +2,21 @@
 import { posix } from "node:path";
 import { pipeline, Readable } from "node:stream";
 import { buffer } from "node:stream/consumers";
+import { finished } from "node:stream/promises";
 import tar, { type Headers } from "tar-stream";
 import { SwarmError } from "../errors.ts";
 import { TarReader } from "../volume-archive/tar-blocks.ts";
+import { DOCUMENT_BYTES_MAX, Documents } from "./image-config.ts";
 
 /** The lists of an archive's images are small. */
 const LIST_BYTES_MAX = 1 << 20;
 
 /** Files that are named by their content, and those of engines before 25. */
 const CONTENT =
-  /^(?:oci-layout|blobs\/sha256\/[0-9a-f]{64}|[0-9a-f]{64}(?:\.json|\/(?:layer\.tar|json|VERSION)))$/;
+  /^(?:blobs\/sha256\/[0-9a-f]{64}|[0-9a-f]{64}(?:\.json|\/(?:layer\.tar|json|VERSION)))$/;
 
 /** What becomes of an entry: it stays, is left out, or gets another content. */
-type Fate = "keep" | "drop" | ((content: Buffer) => string);
+type Fate = "keep" | "drop" | ((content: Buffer) => string | Buffer);
 
 function damaged(cause: unknown): SwarmError {
   return new SwarmError("invalid", "the archive of the image is damaged", { cause });
@@ -95,20 +97,40 @@ export function withoutLayers(
 function withoutNames(content: Buffer): string {
   try {
     // Go matches the keys of JSON without regard to case, so only known ones may stay.
-    const kept = ["Config", "Layers", "schemaVersion", "manifests", "mediaType", "digest", "size"];
+    const kept = ["Config", "Layers"];
     return JSON.stringify(JSON.parse(content.toString()), kept);
   } catch (cause) {
     throw damaged(cause);
   }
 }
 
-/** Removes everything with which an archive could name an image: its sender must not move the receiver's tags. */
-export function nameless(archive: Readable): Readable {
-  return repacked(archive, ({ name, type, size = 0 }) => {
-    if (name === "manifest.json" || name === "index.json")
+/** Keeps an entry, and adds it to `documents` if it may be one. */
+function keptIn(documents: Documents, { type, size = 0 }: Headers): Fate {
+  if (type !== "file" || size > DOCUMENT_BYTES_MAX) return "keep";
+  return (content) => {
+    documents.add(content);
+    return content;
+  };
+}
+
+/**
+ * Reduces an archive to the one image in its `manifest.json`, which both image stores read, and removes its names: the
+ * sender must not move the receiver's tags. The manifests that pass by are added to `documents`.
+ */
+export function nameless(archive: Readable, documents = new Documents()): Readable {
+  return repacked(archive, (header) => {
+    const { name, type, size = 0 } = header;
+    if (name === "manifest.json")
       return type === "file" && size <= LIST_BYTES_MAX ? withoutNames : "drop";
     // Engines before 25 link to a layer that occurs twice.
     const isFile = type === "file" || (type === "symlink" && name.endsWith("/layer.tar"));
-    return isFile && CONTENT.test(name) ? "keep" : "drop";
+    return isFile && CONTENT.test(name) ? keptIn(documents, header) : "drop";
   });
+}
+
+/** Reads an archive to its end for its manifests and configurations. */
+export async function documentsIn(archive: Readable): Promise<Documents> {
+  const documents = new Documents();
+  await finished(nameless(archive, documents).resume());
+  return documents;
 }

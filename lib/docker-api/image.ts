@@ -43,7 +43,22 @@ export function copyTag(name: string, id: string): string {
   return `${splitTag(name)[0]}:skep-${id.replace("sha256:", "").slice(0, 12)}`;
 }
 
-/** Whether {@link copyTag} has made the name. */
+/** The name by which a node finds a copy again that was sent under the digest of a manifest, which its engine does not keep. */
+export function aliasTag(name: string, digest: string): string {
+  return `${splitTag(name)[0]}:skep-${digest.replace("sha256:", "")}`;
+}
+
+/** Whether {@link copyTag} or {@link aliasTag} has made the name. */
 export function isCopyTag(name: string): boolean {
-  return /:skep-[0-9a-f]{12}$/.test(name);
+  return /:skep-(?:[0-9a-f]{12}|[0-9a-f]{64})$/.test(name);
+}
+
+/** The name and tag in a reference; empty for an id. */
+export function nameIn(reference: string): string {
+  return reference.startsWith("sha256:") ? "" : withDefaultTag(reference.replace(/@.*/, ""));
+}
+
+/** The reference to the image `id` under `name`, which may be empty. */
+export function pinnedTo(name: string, id: string): string {
+  return name === "" ? id : `${name}@${id}`;
 }

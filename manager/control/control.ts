@@ -4,7 +4,7 @@ import { changeApi } from "./changes.ts";
 import { clusterApi } from "./clusters.ts";
 import { configApi } from "./configs.ts";
 import type { Store } from "../store/store.ts";
-import { storeForUsers, type ControlModules } from "./context.ts";
+import { readView, storeForUsers, type ControlModules } from "./context.ts";
 import { explainApi } from "./explain.ts";
 import { explainScaleApi } from "./explain-scale.ts";
 import { extensionApi } from "./extensions.ts";
@@ -49,6 +49,9 @@ export function openControl({
     ...clusterApi(modules),
     ...joinTokenApi(modules),
     ...receiverApi(modules),
+    listKeptImages: async ({ consistency }, call) => ({
+      images: [...(await readView(modules, consistency, call)).keptImage.all()],
+    }),
     ...watchApi(modules),
   };
   return confirmingRefusals(api, modules);

@@ -38,6 +38,7 @@ const KNOWN: { readonly [K in Kind]: readonly FilterKey[] } = {
   joinToken: COMMON,
   volumeCopy: COMMON,
   receiver: COMMON,
+  keptImage: COMMON,
 };
 
 const isSet = (value: ListFilter[FilterKey]): boolean =>

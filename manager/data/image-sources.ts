@@ -1,7 +1,7 @@
 /** Which node's copy of an image another node may get. Pure. */
-import { pinnedId } from "../../lib/docker-api/image.ts";
+import { nameIn, pinnedId, pinnedTo } from "../../lib/docker-api/image.ts";
 import { architectureOf } from "../../model/platform.ts";
-import type { Node, NodeImage } from "../../proto/generated.ts";
+import type { KeptImage, Node, NodeImage } from "../../proto/generated.ts";
 
 /** Whether `node` can run the image without emulation. */
 export function isRunnableOn({ os, architecture }: NodeImage, node: Node): boolean {
@@ -9,6 +9,28 @@ export function isRunnableOn({ os, architecture }: NodeImage, node: Node): boole
   return (
     os === platform?.os && architectureOf(architecture) === architectureOf(platform.architecture)
   );
+}
+
+/**
+ * A node's image under the id that is the same on all nodes. It keeps its engine's id if `reference` pins that, and while
+ * `hasOlderNodes`, which find an image by no other.
+ */
+export function withCommonId(
+  image: NodeImage,
+  reference: string,
+  hasOlderNodes: boolean,
+): NodeImage {
+  const { id, configId } = image;
+  const pinned = pinnedId(reference);
+  const isCommon = configId === pinned || (configId !== "" && id !== pinned && !hasOlderNodes);
+  return isCommon ? { ...image, id: configId, engineId: id } : image;
+}
+
+/** A second copy does not get the tag of its image. Unless the service names the image by its id, this reference finds the copy. */
+export function keptAs(kept: KeptImage | undefined): string | undefined {
+  return kept && pinnedId(kept.id) !== kept.imageId
+    ? pinnedTo(nameIn(kept.id), kept.imageId)
+    : undefined;
 }
 
 /** The copy whose tag was set last. */

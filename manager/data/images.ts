@@ -1,6 +1,6 @@
 import { linked } from "../../lib/abort.ts";
 import { BoundedMap } from "../../lib/bounded-map.ts";
-import { pinnedId, withDefaultTag } from "../../lib/docker-api/image.ts";
+import { nameIn, pinnedId } from "../../lib/docker-api/image.ts";
 import { isSwarmError, messageOf, SwarmError } from "../../lib/errors.ts";
 import { Limit } from "../../lib/limit.ts";
 import { hasEnded } from "../../model/task-state.ts";
@@ -16,8 +16,8 @@ import {
   type PushImageWork,
   type Task,
 } from "../../proto/generated.ts";
-import { isRunnableOn, newestOf, sourcesOf } from "./image-sources.ts";
-import { engineNodes, listImages } from "./inventory.ts";
+import { isRunnableOn, keptAs, newestOf, sourcesOf, withCommonId } from "./image-sources.ts";
+import { engineNodes, hasOlderEngineNodes, listImages } from "./inventory.ts";
 import type { Client, DataModules } from "./modules.ts";
 import { Feed, hostnameOf } from "./node-calls.ts";
 
@@ -38,11 +38,6 @@ type Waiter = Pick<Client, "signal" | "tell">;
 /** The image of a task; empty for a process. */
 export function imageOf(task: Task | undefined): string {
   return task?.spec?.runtime === "container" ? task.spec.container.image : "";
-}
-
-/** The name and tag in a reference; empty for an id. */
-function nameIn(reference: string): string {
-  return reference.startsWith("sha256:") ? "" : withDefaultTag(reference.replace(/@.*/, ""));
 }
 
 /** Copies images between nodes. */
@@ -105,10 +100,22 @@ export class ImageCopies {
     const { node } = this.#modules.store.view;
     const [from, to] = [node.get(task.nodeId), node.get(nodeId)];
     if (reference === "" || !from || !to) return;
-    const { images } = await listImages(this.#modules, reference, [from], waiter.signal);
+    const { images } = await listImages(this.#modules, reference, [from, to], waiter.signal);
+    if (images.some((image) => image.nodeId === nodeId)) return;
     const sources = images.filter((image) => isRunnableOn(image, to));
     const work = { name: nameIn(reference), isPushed: false, isBuilt: false };
     if (sources.length > 0) await this.#copy(sources, nodeId, work, waiter);
+  }
+
+  /** Gives a node a copy that it keeps while the swarm needs it. If it has the image, it only makes sure of a name. */
+  async keepOn(
+    nodeId: string,
+    reference: string,
+    sources: readonly NodeImage[],
+    signal: AbortSignal,
+  ): Promise<void> {
+    const work = { name: nameIn(reference), isPushed: false, isBuilt: false };
+    await this.#copy(sources, nodeId, work, { signal, tell: () => {} });
   }
 
   /** See `PushImageWork`. Returns the image as the nodes have it. */
@@ -159,15 +166,22 @@ export class ImageCopies {
     );
   }
 
-  async #sourcesFor(task: Task, target: Node): Promise<readonly NodeImage[]> {
-    const reference = imageOf(task);
+  #search(reference: string): Promise<readonly NodeImage[]> {
     const search =
       this.#searches.get(reference) ??
       this.list(reference, this.#life)
         .then(({ images }) => images)
         .finally(() => this.#searches.delete(reference));
     this.#searches.set(reference, search);
-    const copies = (await search).filter((image) => isRunnableOn(image, target));
+    return search;
+  }
+
+  async #sourcesFor(task: Task, target: Node): Promise<readonly NodeImage[]> {
+    const reference = imageOf(task);
+    const named = await this.#search(reference);
+    const kept = keptAs(this.#modules.store.view.keptImage.get(reference));
+    const found = named.length === 0 && kept !== undefined ? await this.#search(kept) : named;
+    const copies = found.filter((image) => isRunnableOn(image, target));
     const { view } = this.#modules.store;
     const isTrusted = (nodeId: string): boolean =>
       view.node.get(nodeId)?.role === NodeRole.MANAGER ||
@@ -238,7 +252,10 @@ export class ImageCopies {
     } finally {
       link.abort();
     }
-    const image = make("NodeImage", { ...loaded, nodeId });
+    // A copy is known by the id that it was asked for, if it has that, and an upload by the common one.
+    const asked = work.image?.nodeId ? work.image.id : "";
+    const own = make("NodeImage", { ...loaded, nodeId });
+    const image = withCommonId(own, asked, hasOlderEngineNodes(this.#modules.store.view));
     this.#note(image);
     tell({ ...step, step: "image-done", doneBytes });
     return image;

@@ -3,6 +3,7 @@ import { isSwarmError } from "../../lib/errors.ts";
 import { Limit } from "../../lib/limit.ts";
 import { conditionText } from "../../lib/node-conditions.ts";
 import { conditionsOf } from "../../model/conditions.ts";
+import { hasFeature } from "../../model/node-features.ts";
 import { make } from "../../proto/codec.ts";
 import {
   NodeRole,
@@ -15,6 +16,7 @@ import {
   type NodeWork,
 } from "../../proto/generated.ts";
 import type { StoreView } from "../store/tables.ts";
+import { withCommonId } from "./image-sources.ts";
 import type { DataModules } from "./modules.ts";
 import { hostnameOf } from "./node-calls.ts";
 import { described, troubledCopies, unlisted } from "./records/listing.ts";
@@ -31,6 +33,11 @@ export function engineNodes(view: StoreView): readonly Node[] {
   const all = [...view.node.all()].filter((node) => node.description?.runtimes.includes("docker"));
   const rank = ({ role }: Node): number => (role === NodeRole.MANAGER ? 0 : 1);
   return all.toSorted((a, b) => rank(a) - rank(b));
+}
+
+/** Whether some node knows images only by the ids of its own engine. */
+export function hasOlderEngineNodes(view: StoreView): boolean {
+  return engineNodes(view).some((node) => !hasFeature(node, "image-configs"));
 }
 
 interface Query {
@@ -85,7 +92,7 @@ async function askAll(
 }
 
 /** The images of `nodes`, or on each the one that `reference` means there. */
-export function listImages(
+export async function listImages(
   modules: DataModules,
   reference: string,
   nodes: readonly Node[],
@@ -93,7 +100,10 @@ export function listImages(
 ): Promise<Inventory> {
   const work: NodeWork = { kind: "listImages", listImages: { reference } };
   const asked = reference === "" ? nodes : nodes.slice(0, SEARCHED_NODES_MAX);
-  return askAll(modules, asked, { work, waitMs: LIST_WAIT_MS }, signal);
+  const found = await askAll(modules, asked, { work, waitMs: LIST_WAIT_MS }, signal);
+  const hasOlder =
+    found.images.some(({ configId }) => configId !== "") && hasOlderEngineNodes(modules.store.view);
+  return { ...found, images: found.images.map((one) => withCommonId(one, reference, hasOlder)) };
 }
 
 /** Which volumes are listed. An empty name or node stands for all. */

@@ -1,4 +1,4 @@
-import { splitTag } from "../../lib/docker-api/image.ts";
+import { isCopyTag, splitTag, withDefaultTag } from "../../lib/docker-api/image.ts";
 import { codec } from "../../proto/codec.ts";
 import type { NodeImage, TaskSpec } from "../../proto/generated.ts";
 import type { StoreView } from "../store/tables.ts";
@@ -21,17 +21,23 @@ function referencesIn(view: StoreView): readonly string[] {
   return [...references];
 }
 
-function repositoryOf(name: string): string {
-  return splitTag(name)[0].replace(/^(?:docker\.io\/)?(?:library\/)?/, "");
+function familiar(name: string): string {
+  return name.replace(/^(?:docker\.io\/)?(?:library\/)?/, "");
 }
 
-/** Whether `reference` may mean the image. A name that is not pinned may mean any image of its repository. */
-function mayMean(reference: string, { id, tags }: NodeImage): boolean {
-  const digits = id.replace("sha256:", "");
-  if (reference.includes(digits.slice(0, SHORT_ID_LENGTH))) return true;
-  if (digits.startsWith(reference.replace("sha256:", ""))) return true;
+/** Whether `reference` may mean the image. A name that is not pinned may mean any copy in its repository. */
+function mayMean(reference: string, { id, configId, tags }: NodeImage): boolean {
+  const copies = tags.filter(isCopyTag).map(splitTag);
+  const ids = [id, configId, ...copies.map(([, tag]) => tag)]
+    .filter((one) => one !== "")
+    .map((one) => one.replace(/^(?:sha256:|skep-)/, ""));
+  if (ids.some((digits) => reference.includes(digits.slice(0, SHORT_ID_LENGTH)))) return true;
+  if (ids.some((digits) => digits.startsWith(reference.replace("sha256:", "")))) return true;
+  if (reference.includes("@")) return false;
+  const name = familiar(withDefaultTag(reference));
   return (
-    !reference.includes("@") && tags.some((tag) => repositoryOf(tag) === repositoryOf(reference))
+    tags.some((tag) => familiar(tag) === name) ||
+    copies.some(([repository]) => familiar(repository) === splitTag(name)[0])
   );
 }
 

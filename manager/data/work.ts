@@ -22,6 +22,7 @@ import { recoverNode } from "./backups/recover.ts";
 import { restoreVolume } from "./backups/restore.ts";
 import { ImageCopies } from "./images.ts";
 import { recordedVolumes, shownVolumes } from "./inventory.ts";
+import { ImageKeeper } from "./keep-images.ts";
 import type { Client, DataModules } from "./modules.ts";
 import { planMoves } from "./move-survey.ts";
 import { moveReplica } from "./move.ts";
@@ -80,6 +81,11 @@ export class DataWork {
     } finally {
       release();
     }
+  }
+
+  /** See {@link ImageKeeper}. */
+  keepImages(signal: AbortSignal): Promise<void> {
+    return new ImageKeeper({ ...this.#modules, images: this.#images }).run(signal);
   }
 
   /** See {@link ImageCopies.obtain}. */

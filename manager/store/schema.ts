@@ -12,6 +12,7 @@ import {
   type Network,
   type NetworkAttachment,
   type Node,
+  type KeptImage,
   type Receiver,
   type Resource,
   type Secret,
@@ -36,6 +37,7 @@ export interface Objects {
   joinToken: JoinToken;
   volumeCopy: VolumeCopy;
   receiver: Receiver;
+  keptImage: KeptImage;
 }
 
 export type Kind = keyof Objects;
@@ -219,6 +221,7 @@ export const SCHEMAS = {
     },
   },
   receiver: { ...named, nameOf: (receiver: Receiver) => nameOf(receiver) || receiver.id },
+  keptImage: { nameOf: ({ id }: KeptImage) => id, uniqueName: false, indexes: {} },
   volumeCopy: {
     nameOf: (copy: VolumeCopy) => copy.name,
     uniqueName: false,

@@ -462,6 +462,7 @@ export class FakeControl implements Partial<ControlApi> {
 
   getCluster: ControlApi["getCluster"] = async () => ({ cluster: this.cluster });
 
+  listKeptImages: ControlApi["listKeptImages"] = async () => ({ images: [] });
   listReceivers: ControlApi["listReceivers"] = async () => ({ receivers: [] });
 
   updateCluster: ControlApi["updateCluster"] = async ({ version, spec, rotation }) => {

@@ -220,6 +220,14 @@ export class FakeSwarmNode implements SwarmNode {
   /** What the leader says about this node's volumes, or why it cannot be asked. */
   needed: readonly NeededVolume[] | Error = [];
 
+  /** The same for its images. */
+  images: readonly string[] | Error = [];
+
+  async neededImages(): Promise<readonly string[]> {
+    if (this.images instanceof Error) throw this.images;
+    return this.images;
+  }
+
   async neededVolumes(): Promise<readonly NeededVolume[]> {
     if (this.needed instanceof Error) throw this.needed;
     return this.needed;

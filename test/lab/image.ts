@@ -34,6 +34,14 @@ export type Engine = keyof typeof SUITES;
 /** The engine that the tests run with: the variable SKEP_ENGINE chooses another. */
 export const ENGINE: Engine = engineOf(process.env["SKEP_ENGINE"] ?? "28");
 
+/** The image store of a machine's engine. Every second one has containerd's, unless SKEP_STORE names one for all. */
+export function imageStoreOf(index: number): "classic" | "containerd" {
+  const store = process.env["SKEP_STORE"] ?? (ENGINE === "28" ? "mixed" : "classic");
+  if (store === "mixed") return index % 2 === 0 ? "classic" : "containerd";
+  if (store === "classic" || store === "containerd") return store;
+  throw new Error(`SKEP_STORE is ${store}: use classic, containerd or mixed`);
+}
+
 /** Checks that there is an image for `version`. */
 export function engineOf(version: string): Engine {
   if (version in SUITES) return version as Engine;

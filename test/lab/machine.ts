@@ -9,7 +9,7 @@ import { eventually } from "../fakes/eventually.ts";
 import { run, type Run } from "../system/swarm-process.ts";
 import { Cgroup } from "./cgroup.ts";
 import { LabDisk } from "./disk.ts";
-import { imageRoot } from "./image.ts";
+import { imageStoreOf, imageRoot } from "./image.ts";
 import type { Lan } from "./lan.ts";
 
 /** Longest time until systemd runs, and longest silence of the engine in a request, milliseconds. */
@@ -86,6 +86,9 @@ export class Machine {
     execFileSync("mount", ["-t", "overlay", "-o", layers, "overlay", this.file("/")]);
     this.write("/etc/hostname", `${name}\n`);
     this.write("/etc/hosts", `127.0.0.1 localhost\n::1 localhost\n127.0.1.1 ${name}\n`);
+    // Not in daemon.json, which tests replace.
+    if (imageStoreOf(index) === "containerd")
+      this.write("/etc/default/docker", "DOCKER_OPTS=--feature=containerd-snapshotter\n");
     // An engine that finds no IPv4 name server would give its containers public ones.
     if (isIPv6(lan.gateway))
       this.write("/etc/docker/daemon.json", JSON.stringify({ dns: [lan.gateway] }));

@@ -45,9 +45,8 @@ describe("the archive of an image", () => {
     });
     assert.deepEqual(await filesOf(nameless(archive)), {
       "manifest.json": '[{"Config":"c","Layers":["l"]}]',
-      "index.json": '{"manifests":[{"digest":"d"}]}',
       [blob("a")]: "a",
     });
-    await assert.rejects(filesOf(nameless(archiveOf({ "index.json": "{" }))), /damaged/);
+    await assert.rejects(filesOf(nameless(archiveOf({ "manifest.json": "{" }))), /damaged/);
   });
 });

@@ -2,6 +2,7 @@ import { PassThrough, type Readable } from "node:stream";
 import { onAbort } from "../../lib/abort.ts";
 import { CHUNK_BYTES, chunksOf } from "../../lib/chunks.ts";
 import type { Clock } from "../../lib/clock.ts";
+import { pinnedTo } from "../../lib/docker-api/image.ts";
 import { isErrnoException } from "../../lib/errno.ts";
 import { messageOf, SwarmError } from "../../lib/errors.ts";
 import { write } from "../../lib/stream-write.ts";
@@ -52,7 +53,7 @@ async function* loadImage(
 ): AsyncIterable<AccessOutput> {
   const { id = "", layers = [] } = work.image ?? {};
   if (id === "") throw new SwarmError("invalid", "an image needs an id");
-  const isThere = (await store.list(id, signal)).length > 0;
+  const isThere = (await store.list(pinnedTo(work.name, id), signal)).length > 0;
   if (!isThere) yield { kind: "knownLayers", knownLayers: await store.countKnown(layers, signal) };
   yield inventory({ images: [await store.load(work, isThere ? null : input, signal)] });
 }

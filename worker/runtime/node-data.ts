@@ -19,6 +19,8 @@ export type FindUnneeded = (
 export interface ImageStore {
   /** All images, or the one that `reference` means here. */
   list(reference: string, signal: AbortSignal): Promise<readonly NodeImage[]>;
+  /** The engine's ids of the images that no registry has and that the leader says are needed. */
+  needed(signal: AbortSignal): Promise<readonly string[]>;
   /** The archive of an image. */
   save(id: string, signal: AbortSignal): Promise<Readable>;
   /** How many of an image's lowest layers the archive for {@link load} may lack. */

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import { SeededRandom } from "../../../lib/random.ts";
 import { DATA_LAB, otherWorker, Postgres, POSTGRES_IMAGE, swarm } from "../../lab/data-lab.ts";
+import { imageStoreOf } from "../../lab/image.ts";
 import { useLab } from "../../lab/lab.ts";
 import { until } from "../../system/until.ts";
 
@@ -35,7 +36,10 @@ describe("images and data on machines without a registry", function () {
   const m1 = () => lab.member("m1").host;
 
   describe("an image that is built on one machine", () => {
-    const workers = () => ["w1", "w2"].map((name) => lab.member(name).host);
+    const workers = () =>
+      ["w1", "w2"]
+        .map((name) => lab.member(name).host)
+        .filter(({ index }) => imageStoreOf(index) === "classic");
     const received = (): Promise<number[]> =>
       Promise.all(
         workers().map(async (host) => {
@@ -68,15 +72,12 @@ describe("images and data on machines without a registry", function () {
       assert.match(listed, /^shop-web:skep-\w{12} .* w1, w2$/m);
     });
 
-    it("sends each node less than 10 MB after a change of 1 MB", async () => {
+    it("sends a node with the classic store less than 10 MB after a change of 1 MB", async () => {
       const before = await received();
       await deploy("2");
       assert.deepEqual(await versions("shop_web"), ["2", "2", "2"]);
       const sent = (await received()).map((bytes, at) => (bytes - (before[at] ?? 0)) / MB);
-      assert.ok(
-        sent.every((mb) => mb > 1 && mb < 10),
-        `${sent.join()} MB`,
-      );
+      assert.ok(sent.length > 0 && sent.every((mb) => mb > 1 && mb < 10), `${sent.join()} MB`);
       process.stdout.write(`        ${sent.map((mb) => mb.toFixed(1)).join(" and ")} MB\n`);
     });
 
@@ -129,6 +130,27 @@ describe("images and data on machines without a registry", function () {
       assert.match(await swarm(lab, "image", "ls", "mine"), /^mine:latest .* m1, w1, w2$/m);
       const unknown = await m1().try("swarm image push nowhere");
       assert.match(unknown.err, /neither this machine nor a node has the image nowhere/);
+    });
+
+    it("is a finding when all nodes have lost it, until it is built again", async () => {
+      const build = (version: string) =>
+        m1().run(
+          `printf 'FROM ${POSTGRES_IMAGE.name}\\nLABEL lost=${version}' | docker build -t lost -`,
+        );
+      const isReported = (wanted: boolean) => async () =>
+        (await m1().try("swarm doctor")).out.includes("lost:latest of service lost") === wanted;
+      await build("a");
+      await swarm(lab, "service", "create", "-d", "--replicas=0", "--name=lost", "lost");
+      await until("it has a second copy", async () =>
+        /^lost:skep-/m.test(await swarm(lab, "image", "ls")),
+      );
+      const prune = "docker image prune -af --filter label=lost";
+      await Promise.all(["m1", "w1", "w2"].map((name) => lab.member(name).host.run(prune)));
+      await until("the doctor reports it", isReported(true), 60_000);
+      await build("b");
+      await swarm(lab, "service", "update", "-d", "--image=lost", "lost");
+      await until("the doctor no longer does", isReported(false));
+      await swarm(lab, "service", "rm", "lost");
     });
 
     after(() => swarm(lab, "service", "rm", "shop_web", "own").catch(() => {}));

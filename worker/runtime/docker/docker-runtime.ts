@@ -35,6 +35,7 @@ import { MEMBERSHIP, EngineEvents, taskEvents, type EngineEventsModules } from "
 import { EngineHealth } from "./engine-health.ts";
 import { probeEngine } from "./engine-probe.ts";
 import type { CollectionRules } from "./images/collection.ts";
+import { EngineImages } from "./images/engine-images.ts";
 import { engineDiskUse, runImageCollector } from "./images/image-collector.ts";
 import { ImageRecords } from "./images/image-records.ts";
 import { EngineImageStore } from "./images/image-store.ts";
@@ -257,6 +258,7 @@ export async function openDockerRuntime(
   const scope = new Scope(new AbortController().signal);
   const events = new EngineEvents(taskEvents(node.nodeId), { docker, ...modules });
   const records = new ImageRecords(imageRecords, modules.log);
+  const imageParts = { ...modules, docker, records, engine: new EngineImages({ docker, records }) };
   const probe = (inner: AbortSignal): Promise<string> => probeEngine(docker, node.nodeId, inner);
   const shared = {
     interfaces: networkInterfaces,
@@ -267,7 +269,7 @@ export async function openDockerRuntime(
     apiSocket,
     health: new EngineHealth({ docker, events, probe, ...modules }, scope.signal),
     adoption: new Adoption(modules),
-    images: new Images(images, { docker, records, ...modules }),
+    images: new Images(images, imageParts),
     fileDir: new TaskFileDir(taskFileDir),
     lastOutput: new LastOutput(lastOutputDir, { docker, ...modules }),
     logLimit: limitTaskLogs
@@ -288,7 +290,7 @@ export async function openDockerRuntime(
     scope.run((inner) => runImageCollector(collect, parts, inner));
   }
   const data = {
-    images: new EngineImageStore(shared.images, { docker, records, ...modules }),
+    images: new EngineImageStore(shared.images, imageParts),
     volumes: [new EngineVolumeStore(docker)],
   };
   return new DockerRuntime({ node, data }, shared, scope);

@@ -18,13 +18,27 @@ function containerdRoot(config: string): string {
   return /^\s*root\s*=\s*(["'])(.+?)\1/m.exec(top)?.[2] ?? CONTAINERD_ROOT;
 }
 
-/** The engine's `data-root`, and then the directories that may be on other disks. */
+/** Whether the engine keeps its images in containerd's store. */
+export function usesContainerd({ DriverStatus: status }: StorageInfo): boolean {
+  return status?.some(([, value]) => value === SNAPSHOTTER) ?? false;
+}
+
+/** Where containerd may keep content by its digest: as a service of its own, or started by the engine. */
+export function contentDirs({ DockerRootDir: root = "/" }: StorageInfo): readonly string[] {
+  return [containerdRoot(textOf(CONTAINERD_CONFIG)), join(root, "containerd/daemon")].map((dir) =>
+    join(dir, "io.containerd.content.v1.content/blobs"),
+  );
+}
+
+/** The engine's `data-root`, and then the directories that may be on other disks; that of the images last. */
 export function storagePaths(
-  { DockerRootDir: root, Driver: driver = "", DriverStatus: status }: StorageInfo,
+  info: StorageInfo,
   read: (path: string) => string = textOf,
 ): readonly string[] {
+  const { DockerRootDir: root, Driver: driver = "" } = info;
   if (!root) return [];
-  const usesContainerd = status?.some(([, value]) => value === SNAPSHOTTER);
-  const layers = usesContainerd ? containerdRoot(read(CONTAINERD_CONFIG)) : join(root, driver);
+  const layers = usesContainerd(info)
+    ? containerdRoot(read(CONTAINERD_CONFIG))
+    : join(root, driver);
   return [root, join(root, "volumes"), join(root, "containers"), layers];
 }

@@ -9,6 +9,7 @@ import { make } from "../../../../proto/codec.ts";
 import type { FindUnneeded } from "../../node-data.ts";
 import { Timeline } from "../../../../lib/timeline.ts";
 import { engineCall } from "../engine-client.ts";
+import { storagePaths, type StorageInfo } from "../storage-paths.ts";
 import { candidates, type Candidate, type CollectionRules } from "./collection.ts";
 import type { ImageRecords } from "./image-records.ts";
 
@@ -31,17 +32,16 @@ export interface CollectorModules {
 
 /** The percentage in use of the disk on which a local engine keeps its images, as `df` reports it. */
 export async function engineDiskUse(docker: Docker, signal: AbortSignal): Promise<number | null> {
-  const { DockerRootDir: dir } = (await engineCall(() => docker.info(), signal)) as {
-    readonly DockerRootDir: string;
-  };
-  try {
-    const { blocks, bfree, bavail } = await statfs(dir);
-    const used = blocks - bfree;
-    return used + bavail === 0 ? null : (100 * used) / (used + bavail);
-  } catch {
-    // The engine is on another machine, or its directory is not accessible: only the age counts.
-    return null;
-  }
+  const info = (await engineCall(() => docker.info(), signal)) as StorageInfo;
+  for (const dir of [storagePaths(info).at(-1), info.DockerRootDir])
+    try {
+      const { blocks, bfree, bavail } = await statfs(dir ?? "");
+      const used = blocks - bfree;
+      return used + bavail === 0 ? null : (100 * used) / (used + bavail);
+    } catch {
+      // The engine is on another machine, or its directory is not accessible.
+    }
+  return null;
 }
 
 /**
@@ -137,8 +137,10 @@ async function removeImage(
   signal: AbortSignal,
 ): Promise<boolean> {
   try {
-    const { RepoTags: tags } = await engineCall(() => docker.getImage(id).inspect(), signal);
-    const isOurs = (tags ?? []).every((tag) => references.some((one) => isTag(one, tag)));
+    const { RepoTags } = await engineCall(() => docker.getImage(id).inspect(), signal);
+    // containerd's store lists what was pulled by its digest among the tags.
+    const tags = (RepoTags ?? []).filter((name) => !name.includes("@"));
+    const isOurs = tags.every((tag) => references.some((one) => isTag(one, tag)));
     // It was used or pushed during this round.
     if (records.get(id)?.usedAtMs !== usedAtMs) return false;
     // The newest build has the image's name, until the next one takes it.
@@ -148,7 +150,7 @@ async function removeImage(
       records.forget(id);
       return false;
     }
-    for (const name of tags ?? []) await engineCall(() => docker.getImage(name).remove(), signal);
+    for (const name of tags) await engineCall(() => docker.getImage(name).remove(), signal);
     // Removing the last tag deletes the image, unless it was also pulled by its digest.
     await engineCall(() => docker.getImage(id).remove(), signal);
   } catch (error) {

@@ -1,42 +1,34 @@
 import type { Readable } from "node:stream";
 import { text } from "node:stream/consumers";
-import type Docker from "dockerode";
-import type { ImageInspectInfo } from "dockerode";
-import { onAbort } from "../../../../lib/abort.ts";
 import { BoundedMap } from "../../../../lib/bounded-map.ts";
-import { copyTag, isCopyTag, pinnedId, splitTag } from "../../../../lib/docker-api/image.ts";
+import { configsOf, Documents } from "../../../../lib/docker-api/image-config.ts";
+import {
+  aliasTag,
+  copyTag,
+  isCopyTag,
+  pinnedTo,
+  splitTag,
+} from "../../../../lib/docker-api/image.ts";
 import { isSwarmError, SwarmError } from "../../../../lib/errors.ts";
 import { make } from "../../../../proto/codec.ts";
 import type { LoadImageWork, NodeImage } from "../../../../proto/generated.ts";
 import type { FindUnneeded, ImageStore, ObtainImage } from "../../node-data.ts";
 import { engineCall } from "../engine-client.ts";
+import { usesContainerd } from "../storage-paths.ts";
 import type { Images, ImagesModules } from "./images.ts";
 
 /** Most images whose layers are compared with those of a new one; the newest first. */
 const COMPARED_MAX = 500;
 
-function imageOf(found: ImageInspectInfo): NodeImage {
-  const { Metadata: metadata } = found as { Metadata?: { LastTagTime?: string } };
-  return make("NodeImage", {
-    id: found.Id,
-    tags: found.RepoTags ?? [],
-    digests: found.RepoDigests ?? [],
-    sizeBytes: found.Size,
-    createdAtMs: Math.max(0, Date.parse(found.Created) || 0),
-    taggedAtMs: Math.max(0, Date.parse(metadata?.LastTagTime ?? "") || 0),
-    os: found.Os,
-    architecture: found.Architecture,
-    layers: found.RootFS.Layers ?? [],
-  });
-}
-
-/** The id in the engine's report on a load. Throws the error that it contains. */
-function loadedId(report: string): string {
+/** What the engine says about a load. containerd's store keeps an image that it could not unpack, and only mentions that. */
+export function readLoadReport(report: string): Record<"id" | "error", string> {
   const lines = report.split("\n").filter((line) => line.trim() !== "");
   const parts = lines.map((line) => JSON.parse(line) as { stream?: string; error?: string });
-  const error = parts.find((part) => part.error)?.error;
-  if (error) throw new SwarmError("failed-precondition", `the engine refused the image: ${error}`);
-  return /sha256:[0-9a-f]{64}/.exec(parts.at(-1)?.stream ?? "")?.[0] ?? "";
+  const said = parts.map(({ stream = "" }) => stream).join("");
+  return {
+    id: /^Loaded image ID: (sha256:[0-9a-f]{64})$/m.exec(said)?.[1] ?? "",
+    error: parts.find((part) => part.error)?.error ?? /^Error unpacking .*/m.exec(said)?.[0] ?? "",
+  };
 }
 
 /** The images of the local engine, for other nodes. */
@@ -51,35 +43,39 @@ export class EngineImageStore implements ImageStore {
   }
 
   async list(reference: string, signal: AbortSignal): Promise<readonly NodeImage[]> {
-    if (reference !== "") {
-      const id = pinnedId(reference);
-      const found = (await this.#find(reference, signal)) ?? (id && (await this.#find(id, signal)));
-      return found ? [found] : [];
+    const { engine } = this.#modules;
+    if (reference === "") return engine.list(signal);
+    const found = await engine.find(reference, signal);
+    return found ? [found] : [];
+  }
+
+  async needed(signal: AbortSignal): Promise<readonly string[]> {
+    const all = await this.list("", signal);
+    // One that a registry has is needed only by a service that is pinned to the id of its configuration.
+    const asked = all.map((image) =>
+      image.digests.length === 0 ? image : make("NodeImage", { id: image.configId || image.id }),
+    );
+    try {
+      const free = new Set(await this.#images.unneeded(asked, signal));
+      return all.filter((_, at) => !free.has(asked[at]?.id ?? "")).map(({ id }) => id);
+    } catch (error) {
+      if (isSwarmError(error) && all.every(({ digests }) => digests.length > 0)) return [];
+      throw error;
     }
-    const all = await engineCall(() => this.#modules.docker.listImages(), signal);
-    const named = (names: readonly string[] | null | undefined): readonly string[] =>
-      (names ?? []).filter((name) => !name.startsWith("<none>"));
-    return all.map(({ Id: id, RepoTags, RepoDigests, Size: sizeBytes, Created }) => {
-      const names = { tags: named(RepoTags), digests: named(RepoDigests) };
-      return make("NodeImage", { id, ...names, sizeBytes, createdAtMs: Created * 1000 });
-    });
   }
 
   async save(id: string, signal: AbortSignal): Promise<Readable> {
-    const archive = (await engineCall(() => this.#docker.getImage(id).get(), signal)) as Readable;
-    const release = onAbort(signal, () => archive.destroy());
-    return archive.once("close", release);
+    const { engine } = this.#modules;
+    return engine.save((await engine.find(id, signal))?.id ?? id, signal);
   }
 
   async countKnown(layers: readonly string[], signal: AbortSignal): Promise<number> {
-    const { DriverStatus: status } = (await engineCall(() => this.#docker.info(), signal)) as {
-      readonly DriverStatus?: readonly (readonly string[])[] | null;
-    };
+    const { engine } = this.#modules;
     // With containerd's image store, an archive must be complete.
-    if (status?.some(([, value]) => value?.startsWith("io.containerd.snapshotter"))) return 0;
+    if (usesContainerd(await engine.info(signal))) return 0;
     let most = 0;
-    for (const { id } of (await this.list("", signal)).slice(0, COMPARED_MAX)) {
-      const own = this.#layers.get(id) ?? (await this.#find(id, signal))?.layers ?? [];
+    for (const { id } of (await engine.list(signal)).slice(0, COMPARED_MAX)) {
+      const own = this.#layers.get(id) ?? (await engine.find(id, signal))?.layers ?? [];
       this.#layers.set(id, own);
       const differs = layers.findIndex((layer, at) => layer !== own[at]);
       most = Math.max(most, differs < 0 ? layers.length : differs);
@@ -88,30 +84,18 @@ export class EngineImageStore implements ImageStore {
   }
 
   async load(
-    { image, name, isPushed, isBuilt }: LoadImageWork,
+    work: LoadImageWork,
     archive: Readable | null,
     signal: AbortSignal,
   ): Promise<NodeImage> {
-    const id = archive ? await this.#loadArchive(archive, signal) : (image?.id ?? "");
-    const found = id === "" ? undefined : await this.#find(id, signal);
-    // The engine has checked the layers against the id. One with another kind of image store gives the user's image
-    // another id.
-    const isSame = id === image?.id || (isPushed && found?.layers.join() === image?.layers.join());
-    if (!found || !isSame)
-      throw new SwarmError(
-        "failed-precondition",
-        `image ${image?.id} arrived as ${id || "nothing"}: it is damaged, or the two engines have different image stores`,
-      );
-    if (name === "" || (!archive && !isPushed)) return found;
-    const copy = copyTag(name, id);
-    for (const [repo, tag] of (isPushed ? [copy, name] : [copy]).map(splitTag))
-      await engineCall(() => this.#docker.getImage(id).tag({ repo, tag }), signal);
-    const { records, clock } = this.#modules;
-    // A copy that was here without a record was pushed to stay, and a build does not change that.
-    const isKept = !records.has(id) && found.tags.some(isCopyTag);
-    if (!isPushed) records.pulled(id, copy, clock.now());
-    else if (isBuilt && !isKept) records.built(id, copy, clock.now());
-    else records.forget(id);
+    const { image, name, isPushed } = work;
+    const found = archive
+      ? await this.#receive(work, archive, signal)
+      : await this.#modules.engine.find(pinnedTo(name, image?.id ?? ""), signal);
+    if (!found) throw new SwarmError("not-found", `image ${image?.id} was removed meanwhile`);
+    // A further tag would make an image that was here look like the newest build. One without any name needs it.
+    const isNameless = found.tags.length + found.digests.length === 0;
+    if (name !== "" && (archive || isPushed || isNameless)) await this.#name(found, work, signal);
     return found;
   }
 
@@ -119,25 +103,59 @@ export class EngineImageStore implements ImageStore {
     return this.#images.usePeers(obtain, findUnneeded);
   }
 
-  get #docker(): Docker {
-    return this.#modules.docker;
+  /** The engine checks the layers against the configuration. This checks the configuration against the expected id. */
+  async #receive(
+    { image, isPushed }: LoadImageWork,
+    archive: Readable,
+    signal: AbortSignal,
+  ): Promise<NodeImage> {
+    const documents = new Documents();
+    const id = await this.#loadArchive(archive, documents, signal);
+    const found = id === "" ? undefined : await this.#modules.engine.find(id, signal);
+    const expected = image?.id ?? "";
+    const configs = await configsOf(expected, documents.read);
+    const allowed = [expected, ...configs.map(({ digest }) => digest)];
+    // A user's own engine may have ids of another kind.
+    const isUpload = isPushed && !image?.nodeId && found?.layers.join() === image?.layers.join();
+    if (found && (isUpload || allowed.includes(found.configId || id))) return found;
+    const text = `image ${expected} arrived as ${found?.configId || id || "nothing"}: it is damaged`;
+    throw new SwarmError("failed-precondition", text);
   }
 
-  async #loadArchive(archive: Readable, signal: AbortSignal): Promise<string> {
+  async #name(
+    { id, configId, tags }: NodeImage,
+    { image, name, isPushed, isBuilt }: LoadImageWork,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const { docker, records, clock } = this.#modules;
+    const sentAs = image?.nodeId ? image.id : id;
+    const alias = sentAs === id || sentAs === configId ? [] : [aliasTag(name, sentAs)];
+    const copies = [copyTag(name, configId || id), ...alias];
+    for (const [repo, tag] of (isPushed ? [...copies, name] : copies).map(splitTag))
+      await engineCall(() => docker.getImage(id).tag({ repo, tag }), signal);
+    // A copy that was here without a record was pushed to stay, and only a user undoes that.
+    const isKept = !records.has(id) && tags.some(isCopyTag);
+    if (isKept || (isPushed && !isBuilt)) return records.forget(id);
+    for (const copy of copies)
+      if (isBuilt) records.built(id, copy, clock.now());
+      else records.pulled(id, copy, clock.now());
+  }
+
+  async #loadArchive(
+    archive: Readable,
+    documents: Documents,
+    signal: AbortSignal,
+  ): Promise<string> {
+    const { docker } = this.#modules;
     const { nameless } = await import("../../../../lib/docker-api/image-archive.ts");
-    const body = nameless(archive);
+    const body = nameless(archive, documents);
     const broken = new Promise<never>((_, reject) => body.once("error", reject));
     const options = { quiet: true, abortSignal: signal };
-    const report = async (): Promise<string> => text(await this.#docker.loadImage(body, options));
-    return loadedId(await engineCall(() => Promise.race([report(), broken]), signal));
-  }
-
-  async #find(reference: string, signal: AbortSignal): Promise<NodeImage | undefined> {
-    try {
-      return imageOf(await engineCall(() => this.#docker.getImage(reference).inspect(), signal));
-    } catch (error) {
-      if (isSwarmError(error, "not-found")) return undefined;
-      throw error;
-    }
+    const report = async (): Promise<string> => text(await docker.loadImage(body, options));
+    const said = await engineCall(() => Promise.race([report(), broken]), signal);
+    const { id, error } = readLoadReport(said);
+    if (error === "") return id;
+    if (id !== "") await engineCall(() => docker.getImage(id).remove(), signal);
+    throw new SwarmError("failed-precondition", `the engine refused the image: ${error}`);
   }
 }

@@ -8,6 +8,7 @@ import type { Logger } from "../../../../lib/log.ts";
 import type { NodeImage } from "../../../../proto/generated.ts";
 import type { FindUnneeded, ObtainImage } from "../../node-data.ts";
 import { engineCall, fromEngine } from "../engine-client.ts";
+import type { EngineImages } from "./engine-images.ts";
 import type { ImageRecords } from "./image-records.ts";
 import { isPinned, PullFailures } from "./pull-rules.ts";
 import { pullImage, type PullActivity } from "./pull.ts";
@@ -19,6 +20,7 @@ export interface ImagesOptions {
 
 export interface ImagesModules {
   readonly docker: Docker;
+  readonly engine: EngineImages;
   readonly clock: Clock;
   readonly log: Logger;
   /** Records which images were pulled. */
@@ -89,10 +91,13 @@ export class Images {
     present: string | null,
     signal: AbortSignal,
   ): Promise<string> {
-    const fromPeers = async (search: boolean): Promise<string | undefined> =>
-      (await this.#peers?.({ taskId, search }, signal)) || undefined;
-    const pinned = present ? undefined : pinnedId(image);
-    const byId = pinned && ((await this.#find(pinned, signal)) ?? (await fromPeers(false)));
+    const own = async (reference: string): Promise<string | undefined> =>
+      (await this.#modules.engine.find(reference, signal))?.id;
+    const fromPeers = async (search: boolean): Promise<string | undefined> => {
+      const id = await this.#peers?.({ taskId, search }, signal);
+      return id ? own(id) : undefined;
+    };
+    const byId = !present && pinnedId(image) && ((await own(image)) ?? (await fromPeers(false)));
     if (byId) return byId;
     try {
       await this.#ask(image, auth, present, signal);

@@ -6,6 +6,7 @@ import { join } from "node:path";
 import Docker from "dockerode";
 import { systemClock } from "../../../../../lib/clock.ts";
 import { silentLog } from "../../../../../lib/log.ts";
+import { EngineImages } from "../../../../../worker/runtime/docker/images/engine-images.ts";
 import { ImageRecords } from "../../../../../worker/runtime/docker/images/image-records.ts";
 import { Images } from "../../../../../worker/runtime/docker/images/images.ts";
 
@@ -32,7 +33,13 @@ describe("images that are here", () => {
     const records = new ImageRecords(join(dir, "images.json"), silentLog);
     images = new Images(
       { preferLocal: false },
-      { docker, records, clock: systemClock, log: silentLog },
+      {
+        docker,
+        records,
+        engine: new EngineImages({ docker, records }),
+        clock: systemClock,
+        log: silentLog,
+      },
     );
   });
 

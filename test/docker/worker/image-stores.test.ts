@@ -1,0 +1,185 @@
+import assert from "node:assert/strict";
+import { createHash } from "node:crypto";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { Readable } from "node:stream";
+import { text } from "node:stream/consumers";
+import { gzipSync } from "node:zlib";
+import tar from "tar-stream";
+import { systemClock } from "../../../lib/clock.ts";
+import { silentLog } from "../../../lib/log.ts";
+import { make } from "../../../proto/codec.ts";
+import type { NodeImage } from "../../../proto/generated.ts";
+import { EngineImages } from "../../../worker/runtime/docker/images/engine-images.ts";
+import { collectImages } from "../../../worker/runtime/docker/images/image-collector.ts";
+import { ImageRecords } from "../../../worker/runtime/docker/images/image-records.ts";
+import { EngineImageStore } from "../../../worker/runtime/docker/images/image-store.ts";
+import { Images } from "../../../worker/runtime/docker/images/images.ts";
+import { useEngine, type TestEngine } from "../engine.ts";
+import { TestRegistry } from "../registry.ts";
+
+const { signal } = new AbortController();
+const OCI = "application/vnd.oci.image";
+const sha = (data: Uint8Array) => `sha256:${createHash("sha256").update(data).digest("hex")}`;
+
+/** A node's view of an engine, as after a start of swarmd. */
+function nodeOn({ docker, dir }: TestEngine, more = {}) {
+  const records = new ImageRecords(join(dir, "images.json"), silentLog);
+  const engine = new EngineImages({ docker, records, ...more });
+  const modules = { docker, records, engine, clock: systemClock, log: silentLog };
+  const images = new Images({ preferLocal: true }, modules);
+  const store = new EngineImageStore(images, modules);
+  const find = async (reference: string) => (await store.list(reference, signal))[0];
+  return { ...modules, images, store, find };
+}
+
+type Node = ReturnType<typeof nodeOn>;
+
+/** An archive as BuildKit makes it: an index with the image and an attestation, which differs with `run`. */
+function build(layer: Buffer, release: string, run = 1, diffId = sha(layer)) {
+  const pack = tar.pack();
+  const blob = (mediaType: string, content: object) => {
+    const data = Buffer.isBuffer(content) ? content : Buffer.from(JSON.stringify(content));
+    pack.entry({ name: `blobs/${sha(data).replace(":", "/")}` }, data);
+    return { mediaType, digest: sha(data), size: data.length };
+  };
+  const image = (platform: object, id: string, layers: object[]) => {
+    const rootfs = { type: "layers", diff_ids: [id] };
+    const config = blob(`${OCI}.config.v1+json`, {
+      ...platform,
+      config: { User: release },
+      rootfs,
+    });
+    const mediaType = `${OCI}.manifest.v1+json`;
+    const manifest = blob(mediaType, { schemaVersion: 2, mediaType, config, layers });
+    return { config, manifest: { ...manifest, platform } };
+  };
+  const zipped = blob(`${OCI}.layer.v1.tar+gzip`, gzipSync(layer, { level: 1 }));
+  const own = image({ os: "linux", architecture: "amd64" }, diffId, [zipped]);
+  const statement = blob("application/vnd.in-toto+json", { release, run });
+  const attestation = image({ os: "unknown", architecture: "unknown" }, statement.digest, [
+    statement,
+  ]);
+  const annotations = {
+    "vnd.docker.reference.type": "attestation-manifest",
+    "vnd.docker.reference.digest": own.manifest.digest,
+  };
+  const mediaType = `${OCI}.index.v1+json`;
+  const manifests = [own.manifest, { ...attestation.manifest, annotations }];
+  const index = blob(mediaType, { schemaVersion: 2, mediaType, manifests });
+  const [Config, ...Layers] = [own.config, zipped].map(
+    (one) => `blobs/${one.digest.replace(":", "/")}`,
+  );
+  pack.entry({ name: "manifest.json" }, JSON.stringify([{ Config, Layers }]));
+  pack.entry({ name: "index.json" }, JSON.stringify({ schemaVersion: 2, manifests: [index] }));
+  pack.entry({ name: "oci-layout" }, '{"imageLayoutVersion":"1.0.0"}');
+  pack.finalize();
+  return { archive: new Readable().wrap(pack), indexId: index.digest, configId: own.config.digest };
+}
+
+describe("images on both stores of Docker Engine", function () {
+  this.timeout(60_000);
+  const classic = useEngine({ onHostNetwork: true });
+  const containerd = useEngine({
+    version: "28",
+    onHostNetwork: true,
+    flags: ["--feature=containerd-snapshotter"],
+  });
+  const layer = () => readFileSync(classic().imageTar);
+
+  /** Leaves the image `shop:1` in containerd's store, as a build does. */
+  async function built(release: string, run = 1) {
+    const { docker } = containerd();
+    const made = build(layer(), release, run);
+    await text(await docker.loadImage(made.archive));
+    await docker.getImage(made.indexId).tag({ repo: "shop", tag: "1" });
+    return made;
+  }
+
+  const receive = (to: Node, id: string, archive: Readable): Promise<NodeImage> => {
+    const image = make("NodeImage", { id, nodeId: "sender" });
+    return to.store.load(make("LoadImageWork", { image, name: "shop:1" }), archive, signal);
+  };
+  const send = async (from: Node, to: Node, id: string) =>
+    receive(to, id, await from.store.save(id, signal));
+
+  it("has the id of its configuration on both, in both directions", async () => {
+    const { indexId, configId } = await built("one");
+    const [a, b] = [nodeOn(containerd()), nodeOn(classic())];
+    const own = await a.find("shop:1");
+    assert.deepEqual([own?.id, own?.configId, own?.digests], [indexId, configId, []]);
+    assert.equal((await send(a, b, configId)).id, configId);
+    await a.docker.getImage("shop:1").remove();
+    assert.equal(await a.find(`shop:1@${configId}`), undefined);
+    const back = await send(b, a, configId);
+    assert.equal(back.configId, configId);
+    assert.equal(
+      await nodeOn(containerd()).images.ensure(`shop:1@${configId}`, "", signal),
+      back.id,
+    );
+  });
+
+  it("keeps that id when it is built again unchanged, and is found by it without a name", async () => {
+    const [first, second] = [await built("two", 1), await built("two", 2)];
+    assert.notEqual(first.indexId, second.indexId);
+    assert.equal((await nodeOn(containerd()).find("shop:1"))?.configId, first.configId);
+    await built("three");
+    const unnamed = await nodeOn(containerd()).find(`shop:1@${first.configId}`);
+    assert.deepEqual([unnamed?.configId, unnamed?.tags], [first.configId, []]);
+  });
+
+  it("is identified by its archive where containerd's files cannot be read", async () => {
+    const { configId, indexId } = await built("four");
+    const node = nodeOn(containerd(), { contentDirs: () => [] });
+    assert.equal((await node.find(`shop:1@${configId}`))?.id, indexId);
+  });
+
+  it("is sent and found again by the digest of its index, which 0.3.0 pinned", async () => {
+    const { configId, indexId } = await built("five");
+    await send(nodeOn(containerd()), nodeOn(classic()), indexId);
+    for (const [engine, id] of [
+      [classic, configId],
+      [containerd, indexId],
+    ] as const)
+      assert.equal((await nodeOn(engine()).find(`shop:1@${indexId}`))?.id, id);
+    assert.equal(await nodeOn(classic()).images.ensure(`shop:1@${indexId}`, "", signal), configId);
+  });
+
+  for (const [name, engine] of Object.entries({ classic, containerd }))
+    describe(`the ${name} store`, () => {
+      it("refuses another image than the expected one", async () => {
+        const node = nodeOn(engine());
+        const { configId, indexId } = build(layer(), "expected");
+        for (const id of [configId, indexId]) {
+          await assert.rejects(receive(node, id, build(layer(), "other").archive), /damaged/);
+          assert.equal(await node.find(`shop:1@${id}`), undefined);
+        }
+      });
+
+      it("refuses an image whose layer is not that of its configuration", async () => {
+        const node = nodeOn(engine());
+        const { archive, configId } = build(layer(), "broken", 1, sha(Buffer.from("other")));
+        await assert.rejects(receive(node, configId, archive), /the engine refused the image/);
+        assert.equal(await node.find(configId), undefined);
+      });
+
+      it("knows that a pulled image is from a registry, and collects it", async () => {
+        const registry = await TestRegistry.open(engine().imageTar, null);
+        const node = nodeOn(engine());
+        const repository = `${registry.host}/app`;
+        const { digest } = registry.push("app", "1", "one");
+        registry.push("app", "2", "two");
+        const references = [`${repository}:1@${digest}`, `${repository}:2`];
+        try {
+          for (const one of references) await node.images.ensure(one, "", signal);
+        } finally {
+          registry.close();
+        }
+        for (const one of references) assert.equal((await node.find(one))?.digests.length, 1, one);
+        const clock = { ...systemClock, now: () => systemClock.now() + 86_400_000 };
+        const modules = { ...node, clock, unneeded: async () => [], diskUse: async () => 0 };
+        await collectImages({ unusedMs: 3_600_000, diskPercent: 90 }, modules, signal);
+        for (const one of references) assert.equal(await node.find(one), undefined, one);
+      });
+    });
+});

@@ -1,0 +1,162 @@
+import assert from "node:assert/strict";
+import { pinnedId } from "../../../lib/docker-api/image.ts";
+import { SwarmError } from "../../../lib/errors.ts";
+import { silentLog } from "../../../lib/log.ts";
+import { SeededRandom } from "../../../lib/random.ts";
+import { ImageKeeper } from "../../../manager/data/keep-images.ts";
+import type { DataModules } from "../../../manager/data/modules.ts";
+import { NodeCalls, type OpenSession } from "../../../manager/data/node-calls.ts";
+import { Store } from "../../../manager/store/store.ts";
+import { make, type Fields } from "../../../proto/codec.ts";
+import { NodeState, type NodeImage } from "../../../proto/generated.ts";
+import { LocalRaft } from "../../fakes/local-raft.ts";
+import { aNode, aService } from "../../fakes/objects.ts";
+import { SimClock } from "../../fakes/sim-clock.ts";
+
+const digest = (digit: string) => `sha256:${digit.repeat(64)}`;
+const [ONE, TWO] = [`shop:1@${digest("1")}`, `shop:1@${digest("2")}`];
+const platform = { os: "linux", architecture: "amd64" };
+
+describe("an image that exists only on nodes", () => {
+  let clock: SimClock;
+  let store: Store;
+  let disks: Record<string, NodeImage[]>;
+  let silent: string;
+  let full: string[];
+  let copies: number;
+  let stop: () => Promise<void>;
+
+  const open: OpenSession = async function* (nodeId, ask) {
+    if (nodeId === silent) throw new SwarmError("unavailable", "no answer");
+    assert.ok(ask.kind === "nodeWork" && ask.nodeWork.kind === "listImages");
+    const { reference } = ask.nodeWork.listImages;
+    const images = disks[nodeId]!.filter(
+      ({ id, configId, tags, digests }) =>
+        [id, configId].includes(pinnedId(reference) ?? "-") ||
+        [...tags, ...digests].includes(reference),
+    );
+    yield { kind: "inventory", inventory: make("Inventory", { images }) };
+  };
+
+  async function keepOn(nodeId: string, _: string, [source]: readonly NodeImage[]) {
+    copies++;
+    if (full.includes(nodeId)) throw new SwarmError("exhausted", `${nodeId} is full`);
+    disks[nodeId] = disks[nodeId]!.filter(({ id }) => id !== source!.id);
+    give(nodeId, { id: source!.id, tags: ["shop:skep-copy"] });
+  }
+
+  function give(nodeId: string, fields: Fields<NodeImage>) {
+    disks[nodeId]!.push(make("NodeImage", { ...platform, tags: ["shop:1"], ...fields }));
+  }
+
+  const specOf = (image: string) =>
+    make("ServiceSpec", {
+      ...aService("shop").spec,
+      task: make("TaskSpec", { runtime: "container", container: make("ContainerSpec", { image }) }),
+    });
+  const deploy = (image: string, before?: string) =>
+    store.update((tx) => {
+      const previousSpec = before === undefined ? null : specOf(before);
+      tx.create("service", { ...aService("shop"), spec: specOf(image), previousSpec });
+    });
+  const records = async (afterMs = 30_000) => {
+    await clock.advance(afterMs);
+    return [...store.view.keptImage.all()].map(({ id, nodeIds, error }) =>
+      [id, ...nodeIds, error].join(" ").trim(),
+    );
+  };
+
+  beforeEach(async () => {
+    clock = new SimClock();
+    const base = { clock, random: new SeededRandom("keep"), log: silentLog };
+    store = new Store(base);
+    store.attach(new LocalRaft(store));
+    [disks, silent, full, copies] = [{ a: [], arm: [], b: [], c: [] }, "", [], 0];
+    await store.update((tx) => {
+      for (const hostname of Object.keys(disks)) {
+        const description = make("NodeDescription", {
+          hostname,
+          features: ["data", "image-configs"],
+          runtimes: ["docker"],
+          platform: { os: "linux", architecture: hostname === "arm" ? "aarch64" : "x86_64" },
+        });
+        const status = make("NodeStatus", { state: NodeState.READY });
+        tx.create("node", aNode(hostname, { description, status }));
+      }
+    });
+    const modules = { ...base, store, nodes: new NodeCalls(store, open) } as unknown as DataModules;
+    const abort = new AbortController();
+    const run = new ImageKeeper({ ...modules, images: { keepOn } }).run(abort.signal);
+    stop = () => (abort.abort(), run);
+  });
+  afterEach(() => stop());
+
+  it("is copied to a second node, also for a rollback, and then causes no work", async () => {
+    give("a", { id: digest("1") });
+    give("c", { id: digest("9"), configId: digest("2") });
+    await deploy(TWO, ONE);
+    assert.deepEqual((await records()).toSorted(), [`${ONE} a b`, `${TWO} a c`]);
+    const { version } = store;
+    await clock.advance(900_000);
+    assert.deepEqual([store.version, copies], [version, 2]);
+    await store.update((tx) => tx.remove("service", [...tx.view.service.all()][0]!));
+    assert.deepEqual(await records(), []);
+  });
+
+  it("is copied again when a node loses it or does not answer, and is recorded as lost with its last copy", async () => {
+    give("a", { id: digest("1") });
+    await deploy(ONE);
+    await records();
+    disks["a"] = [];
+    assert.deepEqual([await records(), disks["a"].length], [[`${ONE} a b`], 1]);
+    silent = "a";
+    assert.deepEqual(await records(), [`${ONE} b c`]);
+    [silent, disks["a"], disks["c"]] = ["b", [], []];
+    assert.deepEqual(await records(), [`${ONE} b`]);
+    [silent, disks["b"]] = ["", []];
+    assert.deepEqual(await records(), [ONE]);
+    give("c", { id: digest("1") });
+    assert.deepEqual(await records(), [`${ONE} a c`]);
+  });
+
+  it("is followed when a service names only its tag, which the copy does not get", async () => {
+    give("c", { id: digest("1") });
+    await deploy("shop:1");
+    assert.deepEqual([await records(), copies], [["shop:1 a c"], 1]);
+    disks["c"] = [];
+    give("c", { id: digest("2"), taggedAtMs: 1 });
+    await records(60_000);
+    assert.deepEqual(
+      disks["a"]!.map(({ id }) => id),
+      [digest("1"), digest("2")],
+    );
+  });
+
+  it("has the reason recorded when no node takes it, and is not sent again at once", async () => {
+    give("a", { id: digest("1") });
+    full = ["b", "c"];
+    await deploy(ONE);
+    assert.deepEqual([await records(120_000), copies], [[`${ONE} a c is full`], 2]);
+    full = ["b"];
+    assert.deepEqual(await records(300_000), [`${ONE} a c`]);
+  });
+
+  it("gets a name on a node where it has none", async () => {
+    for (const nodeId of ["a", "b"]) give(nodeId, { id: digest("1"), tags: [] });
+    await deploy(ONE);
+    await records();
+    assert.deepEqual([disks["a"]![0]!.tags, copies], [["shop:skep-copy"], 2]);
+  });
+
+  it("is not one that a registry serves, or that no node ever had", async () => {
+    give("a", { id: digest("1"), configId: digest("3"), digests: [ONE] });
+    await deploy(ONE, TWO);
+    assert.deepEqual([await records(), copies], [[], 0]);
+  });
+
+  it("is one that a registry has only under another digest", async () => {
+    give("a", { id: digest("1"), digests: [TWO] });
+    await deploy(ONE);
+    assert.deepEqual(await records(), [`${ONE} a b`]);
+  });
+});

@@ -1,0 +1,207 @@
+/**
+ * The images of the local engine, by either of their ids. The classic store names an image by the digest of its
+ * configuration. containerd's store names it by that of its manifest or index, which differs between engines and between
+ * equal builds, and its API does not show the configuration's (docs/decisions/0028-image-identity.md).
+ */
+import { readFile, stat } from "node:fs/promises";
+import { join } from "node:path";
+import type { Readable } from "node:stream";
+import type Docker from "dockerode";
+import type { ImageInspectInfo } from "dockerode";
+import { abortable, onAbort } from "../../../../lib/abort.ts";
+import { BoundedMap } from "../../../../lib/bounded-map.ts";
+import {
+  configsOf,
+  DOCUMENT_BYTES_MAX,
+  type ReadBlob,
+} from "../../../../lib/docker-api/image-config.ts";
+import {
+  aliasTag,
+  copyTag,
+  isCopyTag,
+  nameIn,
+  pinnedId,
+} from "../../../../lib/docker-api/image.ts";
+import { isErrnoException } from "../../../../lib/errno.ts";
+import { isSwarmError } from "../../../../lib/errors.ts";
+import { make } from "../../../../proto/codec.ts";
+import type { NodeImage } from "../../../../proto/generated.ts";
+import { engineCall } from "../engine-client.ts";
+import { contentDirs, usesContainerd, type StorageInfo } from "../storage-paths.ts";
+import type { ImageRecords } from "./image-records.ts";
+
+/** Most images whose two ids are remembered. */
+const IDS_MAX = 5_000;
+
+/** What the list of images and the inspection of one have in common. */
+interface Named {
+  readonly Id: string;
+  readonly RepoTags?: readonly string[] | null | undefined;
+  readonly RepoDigests?: readonly string[] | null | undefined;
+  /** Since Engine 29.2. */
+  readonly Identity?: { readonly Pull?: readonly unknown[] | null } | null;
+}
+
+type Inspected = ImageInspectInfo & { readonly Metadata?: { readonly LastTagTime?: string } };
+
+export interface EngineImagesModules {
+  readonly docker: Docker;
+  readonly records: ImageRecords;
+  /** @default containerd's usual directories */
+  readonly contentDirs?: typeof contentDirs;
+}
+
+/** Reads containerd's content from its files. A wrong directory does no harm, because digests are verified. */
+function filesIn(dirs: readonly string[]): ReadBlob {
+  return async (digest) => {
+    for (const file of dirs.map((dir) => join(dir, ...digest.split(":"))))
+      try {
+        if ((await stat(file)).size <= DOCUMENT_BYTES_MAX) return await readFile(file);
+      } catch (error) {
+        if (!isErrnoException(error)) throw error;
+      }
+    return undefined;
+  };
+}
+
+const timeOf = (text = ""): number => Math.max(0, Date.parse(text) || 0);
+
+/** Finds, lists and saves images, and remembers which ids belong together. */
+export class EngineImages {
+  readonly #modules: EngineImagesModules;
+  /** By the engine's id, and the other way round. */
+  readonly #configIds = new BoundedMap<string, string>(IDS_MAX);
+  readonly #engineIds = new BoundedMap<string, string>(IDS_MAX);
+  /** Archives that are being read, by the engine's id. */
+  readonly #scans = new Map<string, Promise<string>>();
+
+  constructor(modules: EngineImagesModules) {
+    this.#modules = modules;
+  }
+
+  info(signal: AbortSignal): Promise<StorageInfo> {
+    return engineCall(() => this.#modules.docker.info() as Promise<StorageInfo>, signal);
+  }
+
+  /** All images, without platforms and layers. `configId` is missing where only the image's archive could tell it. */
+  async list(signal: AbortSignal): Promise<readonly NodeImage[]> {
+    const all = await engineCall(() => this.#modules.docker.listImages(), signal);
+    const info = await this.info(signal);
+    const read = filesIn(this.#contentDirs(info));
+    const images: NodeImage[] = [];
+    for (const one of all) {
+      const configId = usesContainerd(info) ? await this.#configId(one.Id, read, signal) : one.Id;
+      const facts = { sizeBytes: one.Size, createdAtMs: Math.max(0, one.Created * 1000) };
+      images.push({ ...this.#described(one, configId), ...facts });
+    }
+    return images;
+  }
+
+  /** The image that a name, a registry's digest or either id means here. */
+  async find(reference: string, signal: AbortSignal): Promise<NodeImage | undefined> {
+    const [found, pinned] = [await this.#look(reference, signal), pinnedId(reference)];
+    if (found || pinned === undefined) return found;
+    const name = nameIn(reference);
+    const likely = [this.#engineIds.get(pinned), pinned, name && copyTag(name, pinned), name];
+    for (const one of likely) {
+      const image = one && one !== reference ? await this.#look(one, signal) : undefined;
+      if (image?.id === pinned || image?.configId === pinned) return image;
+    }
+    const copy = name === "" ? undefined : await this.#look(aliasTag(name, pinned), signal);
+    if (copy || !usesContainerd(await this.info(signal))) return copy;
+    const unnamed = (await this.list(signal)).find(({ configId }) => configId === pinned);
+    return unnamed && this.#look(unnamed.id, signal);
+  }
+
+  /** The archive of the image with that id of the engine. */
+  async save(id: string, signal: AbortSignal): Promise<Readable> {
+    const image = this.#modules.docker.getImage(id);
+    const archive = (await engineCall(() => image.get(), signal)) as Readable;
+    const release = onAbort(signal, () => archive.destroy());
+    return archive.once("close", release);
+  }
+
+  #contentDirs(info: StorageInfo): readonly string[] {
+    return usesContainerd(info) ? (this.#modules.contentDirs ?? contentDirs)(info) : [];
+  }
+
+  async #inspect(reference: string, signal: AbortSignal): Promise<Inspected | undefined> {
+    try {
+      return await engineCall(() => this.#modules.docker.getImage(reference).inspect(), signal);
+    } catch (error) {
+      if (isSwarmError(error, "not-found")) return undefined;
+      throw error;
+    }
+  }
+
+  /** The image that the engine itself finds by `reference`. */
+  async #look(reference: string, signal: AbortSignal): Promise<NodeImage | undefined> {
+    const found = await this.#inspect(reference, signal);
+    if (!found) return undefined;
+    const configId = this.#configIds.get(found.Id) ?? (await this.#identify(found.Id, signal));
+    return {
+      ...this.#described(found, configId),
+      sizeBytes: found.Size,
+      createdAtMs: timeOf(found.Created),
+      taggedAtMs: timeOf(found.Metadata?.LastTagTime),
+      os: found.Os,
+      architecture: found.Architecture,
+      layers: found.RootFS.Layers ?? [],
+    };
+  }
+
+  async #identify(id: string, signal: AbortSignal): Promise<string> {
+    const info = await this.info(signal);
+    if (!usesContainerd(info)) return this.#remember(id, id);
+    const configId = await this.#configId(id, filesIn(this.#contentDirs(info)), signal);
+    return configId || abortable(this.#scan(id), signal);
+  }
+
+  /** Without access to containerd's files. It outlasts a caller who gives up, so that the next one finds the result. */
+  #scan(id: string): Promise<string> {
+    const read = async ({ signal } = new AbortController()): Promise<string> => {
+      const { documentsIn } = await import("../../../../lib/docker-api/image-archive.ts");
+      const documents = await engineCall(
+        async () => documentsIn(await this.save(id, signal)),
+        signal,
+      );
+      return this.#remember(id, await this.#configId(id, documents.read, signal));
+    };
+    const scan = this.#scans.get(id) ?? read().finally(() => this.#scans.delete(id));
+    this.#scans.set(id, scan);
+    return scan;
+  }
+
+  /** Empty if `read` does not tell. Of several platforms, it is the one that the engine would run. */
+  async #configId(id: string, read: ReadBlob, signal: AbortSignal): Promise<string> {
+    const known = this.#configIds.get(id);
+    if (known !== undefined) return known;
+    const configs = await configsOf(id, read);
+    const own = configs.length > 1 ? await this.#inspect(id, signal) : undefined;
+    const config = configs.find(
+      ({ architecture, layers }) =>
+        !own || (architecture === own.Architecture && layers === (own.RootFS.Layers ?? []).join()),
+    );
+    return config ? this.#remember(id, config.digest) : "";
+  }
+
+  #remember(id: string, configId: string): string {
+    this.#configIds.set(id, configId);
+    this.#engineIds.set(configId, id);
+    return configId;
+  }
+
+  /** containerd's store lists what was pulled by its digest as a tag, and makes up a digest for every tag. */
+  #described({ Id: id, RepoTags, RepoDigests, Identity }: Named, configId: string): NodeImage {
+    const given = (names: Named["RepoTags"]): readonly string[] =>
+      (names ?? []).filter((name) => !name.startsWith("<none>"));
+    const tags = given(RepoTags).filter((name) => !name.includes("@"));
+    const digests = given(RepoDigests);
+    if (configId === id) return make("NodeImage", { id, tags, digests });
+    const isPulled =
+      given(RepoTags).length > tags.length ||
+      Boolean(Identity?.Pull?.length) ||
+      this.#modules.records.get(id)?.references.some((name) => !isCopyTag(name));
+    return make("NodeImage", { id, configId, tags, digests: isPulled ? digests : [] });
+  }
+}
