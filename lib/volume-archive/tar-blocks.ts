@@ -8,6 +8,7 @@ export const END = Buffer.alloc(2 * BLOCK_BYTES);
 const PAX_BYTES_MAX = 16 << 20;
 
 /** Fields of a header, as start and end. */
+const NAME = [0, 100] as const;
 const SIZE = [124, 136] as const;
 const CHECKSUM = [148, 156] as const;
 const TYPE_AT = 156;
@@ -60,8 +61,30 @@ function withContent(model: Buffer, content: Buffer): Buffer {
   model.copy(member);
   content.copy(member, BLOCK_BYTES);
   member.write(`${content.length.toString(8).padStart(11, "0")}\0`, SIZE[0]);
+  return withChecksum(member);
+}
+
+function withChecksum(member: Buffer): Buffer {
   member.write(`${checksumsOf(member)[0].toString(8).padStart(6, "0")}\0 `, CHECKSUM[0]);
   return member;
+}
+
+/**
+ * GNU tar stores a sparse file under a made-up name with its process id, and the real name in a record. With the id 0,
+ * an unchanged file gives the same bytes again.
+ */
+function stableName(name: Buffer): Buffer {
+  const text = name
+    .toString("latin1")
+    .replace(/(GNUSparseFile\.)\d+(?=(?:\/[^/]*)?$)/, (_, start: string) => `${start}0`);
+  return Buffer.from(text, "latin1");
+}
+
+/** The header of a sparse file with its {@link stableName}. `path` is the whole name if the header has no room for it. */
+function stableHeader(header: Buffer, path: Buffer | undefined): Buffer {
+  const stable = Buffer.from(header).fill(0, ...NAME);
+  stableName(path ?? header.subarray(...NAME)).copy(stable, 0, ...NAME);
+  return withChecksum(stable);
 }
 
 /** A ustar member with a short ASCII name. `type` is its type flag, such as `0` for a file. */
@@ -132,11 +155,12 @@ export class TarReader {
 
   /**
    * The bytes of all members. Reads the end of the archive too, without yielding it. `rewrite` may return other records
-   * for an extended header.
+   * for an extended header; with it, sparse files also get a {@link stableName}.
    * @throws SwarmError `invalid`
    */
   async *members(rewrite?: (records: PaxRecords) => PaxRecords): AsyncIterable<Buffer> {
     let paxSize: number | undefined;
+    let sparse: PaxRecords | undefined;
     for (let header; (header = await this.#header());) {
       const type = header.toString("latin1", TYPE_AT, TYPE_AT + 1);
       const size = (EXTENSIONS.includes(type) ? undefined : paxSize) ?? numberIn(header, SIZE);
@@ -150,17 +174,21 @@ export class TarReader {
         const content = await this.take(padded(size));
         const records = decodeRecords(content.subarray(0, size));
         if (records.has("size")) paxSize = Number(records.get("size")?.toString());
-        const wanted = rewrite?.(records) ?? records;
+        let wanted = rewrite?.(records) ?? records;
+        sparse = rewrite && records.has("GNU.sparse.name") ? records : undefined;
+        const path = sparse?.get("path");
+        if (path) wanted = new Map(wanted).set("path", stableName(path));
         yield* wanted === records
           ? [header, content]
           : [withContent(header, encodeRecords(wanted))];
         continue;
       }
-      yield header;
+      yield sparse && type === "0" ? stableHeader(header, sparse.get("path")) : header;
       if (type === "S" && header[MORE_MAP_AT.header] !== 0) yield* this.#sparseMap();
       if (!WITHOUT_CONTENT.includes(type)) yield* this.#pass(padded(size));
       if (EXTENSIONS.includes(type)) continue;
       paxSize = undefined;
+      sparse = undefined;
       this.entries++;
     }
   }

@@ -9,6 +9,7 @@ import { gunzipSync } from "node:zlib";
 import fc from "fast-check";
 import { verified, verifyArchive, withManifest } from "../../lib/volume-archive/archive.ts";
 import { commentMember } from "../../lib/volume-archive/tar-blocks.ts";
+import { pack } from "../../worker/data/tar.ts";
 import { inPieces, tarOf } from "../fakes/tar.ts";
 
 const ORIGIN = { volume: "data", dataId: "lineage" };
@@ -92,6 +93,26 @@ describe("the archive of a volume", () => {
     assert.match(old.toString("latin1"), /user:www-data:r--/);
     for (const archive of [await open(old), await backUp(old)])
       assert.match(gnuTar(archive, "--acls", "-tvv"), /user::rw-,user:33:r--,group::r--,mask::r--/);
+  });
+
+  it("is the same each time for unchanged sparse files, and restores them", async () => {
+    const dir = fs.mkdtempSync(path.join(os.tmpdir(), "archive-"));
+    try {
+      const names = ["short", "x".repeat(150), `${"d".repeat(120)}/GNUSparseFile.12`];
+      fs.mkdirSync(path.join(dir, "d".repeat(120)));
+      for (const name of names) {
+        fs.writeFileSync(path.join(dir, name), "data");
+        fs.truncateSync(path.join(dir, name), 1 << 16);
+      }
+      const made = () => buffer(pack(dir, assert.fail, new AbortController().signal));
+      const [first, second] = [await made(), await made()];
+      assert.ok(first.includes("GNU.sparse.name") && !first.equals(second));
+      assert.ok((await backUp(first)).equals(await backUp(second)));
+      const restored = await open(await backUp(first));
+      for (const args of ["-tv", "-xO"]) assert.equal(gnuTar(restored, args), gnuTar(first, args));
+    } finally {
+      fs.rmSync(dir, { recursive: true });
+    }
   });
 
   it("of another program is restored, with long names and sparse files", async () => {
