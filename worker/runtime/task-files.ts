@@ -141,9 +141,14 @@ export class TaskFileDir {
 
   /**
    * Replaces a task's files and returns their paths. `owner` is the user that the task runs as; null = the current
-   * user.
+   * user. `shift` is added to the owners of the files: the host's IDs for root in the task's user namespace.
    */
-  write(taskId: string, files: readonly TaskFile[], owner: Identity | null): readonly PlacedFile[] {
+  write(
+    taskId: string,
+    files: readonly TaskFile[],
+    owner: Identity | null,
+    shift: Identity | null = null,
+  ): readonly PlacedFile[] {
     this.remove(taskId);
     if (files.length === 0) return [];
     const paths = this.paths(taskId);
@@ -160,7 +165,7 @@ export class TaskFileDir {
       writeFileSync(path, data, { mode: 0o600, flag: "wx" });
       if (process.getuid?.() === 0) {
         const { uid, gid } = resolveIdentity(`${target.uid || "0"}:${target.gid || "0"}`);
-        chownSync(path, uid, gid);
+        chownSync(path, uid + (shift?.uid ?? 0), gid + (shift?.gid ?? 0));
       }
       chmodSync(path, (target.mode || 0o444) & PERMISSION_BITS);
       return { file, path };

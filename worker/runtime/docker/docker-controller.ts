@@ -56,6 +56,7 @@ import { isEngineAnswer } from "./engine-client.ts";
 import type { EngineEvents } from "./engine-events.ts";
 import type { EngineHealth } from "./engine-health.ts";
 import { readEngineLog } from "./engine-log.ts";
+import { fileSecurity, relabel } from "./file-security.ts";
 import { boundPorts, outdatedBinding } from "./host-config.ts";
 import type { Images } from "./images/images.ts";
 import type { LastOutput } from "./last-output.ts";
@@ -403,7 +404,9 @@ export class DockerController implements TaskController {
     const { docker } = this.#modules;
     await refuseSubpaths(containerSpec(this.#task).mounts, docker, signal);
     await this.#volumes.prepare(signal);
-    const files = this.#modules.fileDir.write(this.#task.id, this.#taskFiles(), null);
+    const rendered = this.#taskFiles();
+    const { root, hasSelinux } = await fileSecurity(docker, rendered, signal);
+    const files = this.#modules.fileDir.write(this.#task.id, rendered, root, root);
     const { mounts, links } = this.#mounts();
     const options = toContainer(
       this.#with(await keepingExec(mounts, docker, signal)),
@@ -433,6 +436,8 @@ export class DockerController implements TaskController {
         await create();
       }
     }
+    if (hasSelinux)
+      await relabel(files, await this.#view.inspect(signal), this.#modules.log, signal);
     await this.#link(links, signal);
     await this.#connect(networks, signal);
   }

@@ -1,0 +1,63 @@
+/** What secrets and configs need on an engine with `userns-remap` or `selinux-enabled`, as in moby's `setupSecretDir`. */
+import type Docker from "dockerode";
+import type { ContainerInspectInfo } from "dockerode";
+import { messageOf, SwarmError } from "../../../lib/errors.ts";
+import type { Logger } from "../../../lib/log.ts";
+import { runTool } from "../../data/tool.ts";
+import type { Identity } from "../identity.ts";
+import type { PlacedFile, TaskFile } from "../task-files.ts";
+import { engineCall } from "./engine-client.ts";
+
+/** The fields used of the engine's reply to `info`. */
+interface SecurityInfo {
+  readonly SecurityOptions?: readonly string[] | null;
+  readonly DockerRootDir?: string;
+}
+
+export interface FileSecurity {
+  /** The host's IDs for root in a container; null if they are not remapped, or this process cannot give files away. */
+  readonly root: Identity | null;
+  readonly hasSelinux: boolean;
+}
+
+/** Asks the engine, unless there are no `files`. Throws `failed-precondition` if it hides its remapping. */
+export async function fileSecurity(
+  docker: Pick<Docker, "info">,
+  files: readonly TaskFile[],
+  signal: AbortSignal,
+): Promise<FileSecurity> {
+  if (files.length === 0) return { root: null, hasSelinux: false };
+  const info = await engineCall<SecurityInfo>(() => docker.info(), signal);
+  const has = (name: string): boolean =>
+    (info.SecurityOptions ?? []).some((option) => option.split(",").includes(`name=${name}`));
+  const isRemapped = has("userns") && process.getuid?.() === 0;
+  return { root: isRemapped ? remappedRoot(info) : null, hasSelinux: has("selinux") };
+}
+
+/** The API has the IDs only in the name of the engine's directory, as in /var/lib/docker/165536.165536. */
+function remappedRoot({ DockerRootDir: dir = "" }: SecurityInfo): Identity {
+  const [, uid, gid] = /\/(\d+)\.(\d+)$/.exec(dir) ?? [];
+  if (uid !== undefined) return { uid: Number(uid), gid: Number(gid) };
+  throw new SwarmError(
+    "failed-precondition",
+    `secrets and configs cannot get their owners: the Docker Engine remaps users, but its directory ${dir} ` +
+      "does not name their IDs. Remove userns-remap from /etc/docker/daemon.json",
+  );
+}
+
+/** Gives files the SELinux label of their container. As in Docker, a failure is only logged: the policy may not be enforced. */
+export async function relabel(
+  files: readonly PlacedFile[],
+  { MountLabel: label, Id: containerId }: Pick<ContainerInspectInfo, "MountLabel" | "Id">,
+  log: Logger,
+  signal: AbortSignal,
+): Promise<void> {
+  if (!label) return;
+  try {
+    await runTool(["chcon", "--", label, ...files.map(({ path }) => path)], signal);
+  } catch (error) {
+    signal.throwIfAborted();
+    const fields = { containerId, reason: messageOf(error) };
+    log.warn(fields, "secrets and configs could not get their selinux label");
+  }
+}
