@@ -1,19 +1,24 @@
 import { once } from "node:events";
 import type { Readable } from "node:stream";
 import type { Api } from "../client/api.ts";
-import { dialing, STDERR_KEPT, stderrText } from "../client/transport/dial.ts";
+import { dialing, missingSsh, STDERR_KEPT, stderrText } from "../client/transport/dial.ts";
 import { parseSshHost, type SshHost } from "../client/transport/endpoint.ts";
 import { apiOver } from "../client/transport/open-api.ts";
-import { sshCommand } from "../client/transport/ssh.ts";
+import { scriptLine, sshCommand } from "../client/transport/ssh.ts";
 import { DOCKER_SOCKET, ENGINE_SOCKET, SYSTEM_SOCKET } from "../lib/default-paths.ts";
 import { messageOf, SwarmError } from "../lib/errors.ts";
 import { spawn } from "../lib/spawn.ts";
+import { shellWord } from "../lib/words.ts";
 
 /** The destination that stands for this machine, which needs no ssh. */
 export const THIS_HOST = "localhost";
 
 /** Limit for the output of a script. The largest is a batch of secrets. */
 const OUTPUT_BYTES_MAX = 64 * 1024 * 1024;
+
+/** A script's output is between these. A login shell may print before and after it. */
+const BEGIN = "skep-output-begins:";
+const END = ":skep-output-ends";
 
 /** Runs the script in `$0` as root. */
 const AS_ROOT =
@@ -25,7 +30,7 @@ const AS_ROOT =
  * are. sudo may have removed /usr/local from the path, and an interrupted installation may not have put `swarm` there yet.
  */
 const PRELUDE = [
-  "PATH=$PATH:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin:/usr/local/lib/skep/bin",
+  "PATH=$PATH:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin:/usr/local/lib/skep/bin:/snap/bin",
   `engine=${DOCKER_SOCKET}; [ ! -S ${ENGINE_SOCKET} ] || engine=${ENGINE_SOCKET}`,
   "unset DOCKER_CONTEXT SWARM_CONTEXT",
   `export PATH LC_ALL=C DOCKER_HOST=unix://$engine SWARM_HOST=unix://${SYSTEM_SOCKET}`,
@@ -48,14 +53,14 @@ export type OpenHost = (destination: string) => Host;
 /** The {@link OpenHost} for real machines. `signal` aborts everything on the host. */
 export function openHost(destination: string, signal: AbortSignal): Host {
   const machine: SshHost = parseSshHost(destination);
-  const commandFor = (script: string): readonly string[] => {
-    const command = ["sh", "-c", AS_ROOT, `${PRELUDE}; ${script}`];
-    return destination === THIS_HOST ? command : sshCommand(machine, command);
-  };
+  const asRoot = (script: string): string =>
+    ["sh", "-c", AS_ROOT, `${PRELUDE}; ${script}`].map(shellWord).join(" ");
+  const commandFor = (script: string): readonly string[] =>
+    destination === THIS_HOST ? ["sh", "-c", script] : sshCommand(machine, scriptLine(script));
   const apiAt = (path: string, script: string): Api => {
     const endpoint = { kind: "ssh", machine, path, url: `ssh://${destination}${path}` } as const;
     return apiOver(
-      { endpoint, certificates: undefined, ...dialing(() => commandFor(script)) },
+      { endpoint, certificates: undefined, ...dialing(() => commandFor(`exec ${asRoot(script)}`)) },
       signal,
     );
   };
@@ -63,7 +68,8 @@ export function openHost(destination: string, signal: AbortSignal): Host {
     destination,
     engine: apiAt(DOCKER_SOCKET, "exec docker system dial-stdio"),
     swarmd: apiAt(SYSTEM_SOCKET, `exec swarm -H $SWARM_HOST dial-stdio`),
-    run: (script, input) => runCommand(commandFor(script), input, signal),
+    run: (script, input) =>
+      runCommand(commandFor(`printf ${BEGIN}; ${asRoot(script)} && printf ${END}`), input, signal),
   };
 }
 
@@ -85,11 +91,20 @@ async function runCommand(
   else child.stdin.end();
   try {
     const [code] = (await once(child, "close")) as [number | null];
-    if (code === 0) return out;
-    throw new Error(stderrText(err) || `${file} ended with exit code ${code}`);
+    const [begin, end] = [out.indexOf(BEGIN), out.lastIndexOf(END)];
+    if (code === 0 && begin >= 0 && end > begin) return out.slice(begin + BEGIN.length, end);
+    // What the script itself has printed may be secret.
+    const printed = begin < 0 ? stderrText(out.slice(-STDERR_KEPT)) : "";
+    const ending =
+      code === 0
+        ? "the login shell has not run the command"
+        : `${file} ended with exit code ${code}`;
+    throw new Error(stderrText(err) || printed || ending);
   } catch (cause) {
     signal.throwIfAborted();
-    throw new SwarmError("failed-precondition", messageOf(cause), { cause });
+    throw (
+      missingSsh(file, cause) ?? new SwarmError("failed-precondition", messageOf(cause), { cause })
+    );
   } finally {
     child.kill();
     input?.destroy();

@@ -3,6 +3,8 @@ import type { ChildProcessWithoutNullStreams } from "node:child_process";
 import http from "node:http";
 import type { Socket } from "node:net";
 import { Duplex } from "node:stream";
+import { isErrnoException } from "../../lib/errno.ts";
+import { SwarmError } from "../../lib/errors.ts";
 import { spawn } from "../../lib/spawn.ts";
 import type { Target } from "./exchange.ts";
 
@@ -14,6 +16,17 @@ export function stderrText(said: string): string {
   return said.trim().replaceAll(/\r+\n?/g, "\n");
 }
 
+/** The error for an `ssh` that is not installed; undefined if `error`, from starting `file`, is another. */
+export function missingSsh(file: string, error: unknown): SwarmError | undefined {
+  if (file !== "ssh" || !isErrnoException(error, "ENOENT")) return undefined;
+  const text =
+    "ssh is not installed on this machine, or not in PATH. Next: apt install openssh-client";
+  return new SwarmError("failed-precondition", text, { cause: error, details: { missing: file } });
+}
+
+/** The beginning of a response. A login shell may have printed anything before the first. */
+const STATUS_LINE = /HTTP\/1\.[01] \d{3} /;
+
 /** A connection that is a program. It has those methods of a socket that an {@link http.Agent} calls. */
 class ProgramConnection extends Duplex {
   readonly #child: ChildProcessWithoutNullStreams;
@@ -24,15 +37,25 @@ class ProgramConnection extends Duplex {
     this.#child = child;
     let said = "";
     child.stderr.on("data", (chunk) => (said = (said + String(chunk)).slice(-STDERR_KEPT)));
-    child.stdout.on("data", (chunk) => this.push(chunk) || child.stdout.pause());
+    /** The end of what has come before the first response; undefined once that has begun. */
+    let greeting: Buffer | undefined = Buffer.alloc(0);
+    child.stdout.on("data", (chunk: Buffer) => {
+      const all = greeting ? Buffer.concat([greeting, chunk]) : chunk;
+      const start = greeting ? all.toString("latin1").search(STATUS_LINE) : 0;
+      greeting = start < 0 ? all.subarray(-STDERR_KEPT) : undefined;
+      if (start >= 0 && !this.push(all.subarray(start))) child.stdout.pause();
+    });
     // The exit code and standard error tell why the program has stopped reading.
     child.stdin.on("error", () => {});
-    child.once("error", (error) => this.destroy(new Error(`cannot run ${file}: ${error.message}`)));
+    child.once("error", (error) =>
+      this.destroy(missingSsh(file, error) ?? new Error(`cannot run ${file}: ${error.message}`)),
+    );
     // An agent would hand out a connection that has only ended.
     this.once("end", () => this.destroy());
     child.once("close", (code) => {
-      if (code === 0) this.push(null);
-      else this.destroy(new Error(stderrText(said) || `${file} was ended`));
+      const printed = stderrText(greeting?.toString() ?? "");
+      if (code === 0 && printed === "") this.push(null);
+      else this.destroy(new Error(stderrText(said) || printed || `${file} was ended`));
     });
   }
 

@@ -1,4 +1,4 @@
-import { messageOf, SwarmError, type ErrorCode } from "../../lib/errors.ts";
+import { isSwarmError, messageOf, SwarmError, type ErrorCode } from "../../lib/errors.ts";
 import { sshHostText, type Endpoint } from "./endpoint.ts";
 
 /** HTTP status → error code, for the cases that commands distinguish. */
@@ -111,6 +111,11 @@ export function unreachable(endpoint: Endpoint, cause: unknown): SwarmError {
   const errno = (cause as NodeJS.ErrnoException).code ?? "";
   const reason = REASON_BY_ERRNO[errno] ?? messageOf(cause);
   const details = { errno, endpoint: endpoint.url };
+  if (isSwarmError(cause) && cause.details["missing"] !== undefined)
+    return new SwarmError("unavailable", `cannot reach ${endpoint.url}: ${reason}`, {
+      cause,
+      details,
+    });
   if (endpoint.kind === "ssh")
     return new SwarmError(
       "unavailable",

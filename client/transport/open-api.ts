@@ -16,12 +16,12 @@ export async function openApi(
   const target = { endpoint, certificates: await readCertificates(endpoint), onLeaderless };
   if (endpoint.kind !== "ssh") return apiOver(target, signal);
   // Loaded on demand.
-  const [{ dialing }, { sshCommand }] = await Promise.all([
+  const [{ dialing }, { programLine, sshCommand }] = await Promise.all([
     import("./dial.ts"),
     import("./ssh.ts"),
   ]);
   const socket = endpoint.path === undefined ? [] : ["-H", `unix://${endpoint.path}`];
-  const command = sshCommand(endpoint.machine, ["swarm", ...socket, "dial-stdio"]);
+  const command = sshCommand(endpoint.machine, programLine(["swarm", ...socket, "dial-stdio"]));
   return apiOver({ ...target, ...dialing(() => command) }, signal);
 }
 

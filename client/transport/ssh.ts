@@ -3,7 +3,6 @@ import { mkdirSync } from "node:fs";
 import { homedir } from "node:os";
 import { join } from "node:path";
 import { isErrnoException } from "../../lib/errno.ts";
-import { shellWord } from "../../lib/words.ts";
 import type { SshHost } from "./endpoint.ts";
 
 /** Seconds until a host that does not answer is given up, and between two signs of life. */
@@ -29,11 +28,26 @@ function sharedLogin(): readonly string[] {
   return ["-S", `${prefix}%C`, ...options.flatMap((option) => ["-o", option])];
 }
 
-/** The command line that runs `command` on a host. */
-export function sshCommand(
-  { user, host, port }: SshHost,
-  command: readonly string[],
-): readonly string[] {
+/** Words without line breaks, quoted so that POSIX shells, csh and fish all read the same. */
+function loginWords(words: readonly string[]): string {
+  const quoted = (word: string): string =>
+    /^[\w:,./-]+$/.test(word) ? word : `'${word.replaceAll(/['\\!]/g, "'\\$&'")}'`;
+  return words.map(quoted).join(" ");
+}
+
+/** A line with which any login shell runs a POSIX script. csh cannot quote line breaks, so printf restores them. */
+export function scriptLine(script: string): string {
+  const escaped = script.replaceAll("\\", "\\\\").replaceAll("\n", "\\n");
+  return loginWords(["sh", "-c", 'eval "$(printf %b "$0")"', escaped]);
+}
+
+/** A line with which a program replaces any login shell, so that this prints nothing afterwards. rbash refuses `exec`. */
+export function programLine(command: readonly string[]): string {
+  return `exec ${loginWords(command)} || ${loginWords(command)}`;
+}
+
+/** The command that gives `line` to the login shell on a host. */
+export function sshCommand({ user, host, port }: SshHost, line: string): readonly string[] {
   const options = [`ConnectTimeout=${ANSWER_SECONDS}`, `ServerAliveInterval=${ANSWER_SECONDS}`];
   return [
     "ssh",
@@ -44,6 +58,6 @@ export function sshCommand(
     ...(port === undefined ? [] : ["-p", `${port}`]),
     "--",
     host,
-    command.map(shellWord).join(" "),
+    line,
   ];
 }
