@@ -4,6 +4,7 @@ import { someNames } from "../client/views/node-versions.ts";
 import { isMany } from "../lib/brake.ts";
 import type { Finding, Subject } from "../lib/docker-api/skep-types.ts";
 import type { Node, NodeCondition } from "../lib/docker-api/types.ts";
+import { PRIVATE_MOUNTS_COMMAND } from "../lib/engine-mounts.ts";
 import { conditionText, ruleOf } from "../lib/node-conditions.ts";
 import type { ConditionEffect, ConditionReason } from "../lib/node-conditions.ts";
 import { shellWord } from "../lib/words.ts";
@@ -51,6 +52,7 @@ const ADVICE: Readonly<Record<AdvisedReason, Advice>> = {
   "disk-pressure": { level: "warning", command: largest },
   "inode-pressure": { level: "warning", command: mostFiles },
   "disk-unknown": { level: "note", command: (path) => `df -h ${path}` },
+  "engine-mounts-private": { level: "broken", command: () => PRIVATE_MOUNTS_COMMAND },
   "firewall-rules-lost": { level: "broken", command: () => START_ENGINE },
   "network-misconfigured": { level: "broken", command: () => `${NETWORK_DOCTOR} --fix` },
   "dns-down": {

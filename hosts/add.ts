@@ -23,6 +23,7 @@ import { setUp, type Package } from "./package.ts";
 import {
   hostNotes,
   hostObstacles,
+  mountObstacles,
   portObstacles,
   refuseObstacles,
   unreachableHost,
@@ -64,7 +65,10 @@ async function obstaclesOf(
   options: AddOptions,
 ): Promise<readonly Obstacle[]> {
   const Subject = host.destination;
-  const general = hostObstacles(Subject, facts, options.pack !== undefined);
+  const general = [
+    ...hostObstacles(Subject, facts, options.pack !== undefined),
+    ...mountObstacles(Subject, facts),
+  ];
   if (facts.dockerSwarm !== "" && facts.dockerSwarm !== "inactive")
     return [
       ...general,
@@ -146,7 +150,7 @@ export async function addNodes(
   await forEach(examined, work.signal, async (one) => {
     const { destination } = one.host;
     if (one.facts.installation === "none") work.onStep("installing Skep", destination);
-    await about(destination, setUp(one.host, one.facts.installation, options.pack));
+    await about(destination, setUp(work, one.host, one.facts.installation, options.pack));
     if (options.dockerSocket && !one.facts.hasDockerSocket)
       await about(destination, one.host.run("swarm install --docker-socket"));
   });

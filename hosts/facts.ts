@@ -1,3 +1,4 @@
+import { PRIVATE_MOUNTS_SCRIPT } from "../lib/engine-mounts.ts";
 import { isSwarmError, messageOf } from "../lib/errors.ts";
 import type { Host } from "./host.ts";
 import type { HostFacts, Installation } from "./prerequisites.ts";
@@ -12,6 +13,7 @@ const SCRIPT = `
   echo "data=$(has rsync || printf 'rsync '; tar --version 2>/dev/null | grep -q GNU || printf tar)"
   if [ -e /proc/net/ip_vs ] || modprobe -n ip_vs 2>/dev/null; then echo ipvs=yes; fi
   echo "engine=$(timeout 20 docker info --format '{{.Swarm.LocalNodeState}}' 2>/dev/null)"
+  mounts=$( ${PRIVATE_MOUNTS_SCRIPT} ); echo "mounts=$mounts"
   if [ -x /usr/lib/skep/bin/swarm ]; then echo installation=deb
   elif [ -x /usr/local/lib/skep/bin/swarm ]; then echo installation=tar
   elif has swarm; then echo installation=npm; fi
@@ -27,7 +29,8 @@ export async function readFacts(host: Host, nowMs: () => number): Promise<HostFa
   try {
     text = await host.run(SCRIPT);
   } catch (error) {
-    if (isSwarmError(error, "failed-precondition")) return messageOf(error);
+    if (isSwarmError(error, "failed-precondition") && !error.details["missing"])
+      return messageOf(error);
     throw error;
   }
   const fact = (name: string): string =>
@@ -41,6 +44,7 @@ export async function readFacts(host: Host, nowMs: () => number): Promise<HostFa
     missingDataTools: words("data"),
     hasIpvs: fact("ipvs") !== "",
     dockerSwarm: fact("engine"),
+    hasPrivateMounts: fact("mounts") !== "",
     installation: (fact("installation") || "none") as Installation,
     isMember: fact("member") !== "",
     hasDockerSocket: fact("socket") !== "",

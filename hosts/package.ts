@@ -1,11 +1,13 @@
 /** Installs a self-contained package of Skep on a host. */
 import { createReadStream, statSync } from "node:fs";
 import type { Readable } from "node:stream";
-import { SwarmError } from "../lib/errors.ts";
+import { sleep } from "../lib/clock.ts";
+import { isSwarmError, SwarmError } from "../lib/errors.ts";
 import { spawn } from "../lib/spawn.ts";
 import { shellWord } from "../lib/words.ts";
 import type { Host } from "./host.ts";
 import type { Installation, Obstacle } from "./prerequisites.ts";
+import type { HostWork } from "./until.ts";
 
 /** A package that includes Node.js. */
 export interface Package {
@@ -18,6 +20,17 @@ const INCOMING = "/usr/local/lib/skep.incoming";
 
 /** Waits for an installation that an interrupted command has left running. Programs that stay must not inherit descriptor 9. */
 const LOCK = "exec 9>/run/skep-install.lock; flock 9";
+
+/** Longest wait for dpkg, whose lock automatic updates hold for minutes. */
+const DPKG_WAIT_MS = 10 * 60_000;
+const DPKG_POLL_MS = 2_000;
+const DPKG_PROGRESS_MS = 30_000;
+
+/** dpkg does not wait for its locks. Its words for that differ between versions. */
+const DPKG_LOCKED = /^dpkg: error: (dpkg .* locked by .*)$/m;
+
+/** Prints something while a lock of dpkg is held. Asking dpkg would take the lock, and could make the update fail. */
+const DPKG_LOCKS = "lslocks --notruncate --output PATH 2>/dev/null | grep /dpkg/lock || true";
 
 /** The package in a `.deb` or `.tar.gz`. Throws `invalid` and `not-found`. */
 export function packageFile(path: string): Package {
@@ -62,10 +75,11 @@ export function packageObstacles(
 
 /**
  * Installs or upgrades Skep, unless the host runs that version already. The package's program has to run on the host
- * before anything is replaced. Returns the package's version.
+ * before anything is replaced. Returns the package's version. Throws `deadline` if dpkg stays locked.
  * @param running the version of the host's swarmd; empty if that is not known
  */
 export async function installPackage(
+  work: HostWork,
   host: Host,
   pack: Package,
   installation: Installation,
@@ -84,15 +98,51 @@ export async function installPackage(
     version=$($swarm --version) || { echo "the package does not run on this $(uname -m) machine" >&2; exit 1; }
     echo "$version"
     [ "$version" = ${shellWord(running)} ] || ${usesDpkg ? "dpkg --install skep.deb" : "$swarm install"} >&2 9>&-`;
-  return (await host.run(script, pack.open())).trim();
+  return (await whenDpkgIsFree(work, host, () => host.run(script, pack.open()))).trim();
+}
+
+/** Repeats `install` for as long as it finds dpkg locked. */
+async function whenDpkgIsFree(
+  { clock, signal, onStep }: HostWork,
+  host: Host,
+  install: () => Promise<string>,
+): Promise<string> {
+  const endMs = clock.monotonic() + DPKG_WAIT_MS;
+  let progressMs = -Infinity;
+  const wait = async (holder: string): Promise<void> => {
+    const nowMs = clock.monotonic();
+    if (nowMs >= endMs)
+      throw new SwarmError(
+        "deadline",
+        `dpkg is still busy after ${DPKG_WAIT_MS / 60_000} minutes (${holder}). ` +
+          "Next: find the process there with lslocks, and repeat this command when it has ended",
+      );
+    if (nowMs >= progressMs) {
+      const left = Math.round((endMs - nowMs) / 1_000);
+      onStep(`waiting up to ${left} s for dpkg: ${holder}`, host.destination);
+      progressMs = nowMs + DPKG_PROGRESS_MS;
+    }
+    await sleep(clock, DPKG_POLL_MS, signal);
+  };
+  for (;;) {
+    try {
+      return await install();
+    } catch (error) {
+      const holder = isSwarmError(error) ? DPKG_LOCKED.exec(error.message)?.[1] : undefined;
+      if (holder === undefined) throw error;
+      do await wait(holder);
+      while ((await host.run(DPKG_LOCKS)) !== "");
+    }
+  }
 }
 
 /** Lets systemd run swarmd on a host, and installs `pack` first if Skep is not there. */
 export async function setUp(
+  work: HostWork,
   host: Host,
   installation: Installation,
   pack: Package | undefined,
 ): Promise<void> {
-  if (installation === "none" && pack) await installPackage(host, pack, installation);
+  if (installation === "none" && pack) await installPackage(work, host, pack, installation);
   else await host.run(`${LOCK}; systemctl is-active --quiet swarmd || swarm install >&2 9>&-`);
 }

@@ -1,5 +1,10 @@
 /** What a machine needs before Skep is installed there. */
 import { dataToolsText } from "../lib/data-tools.ts";
+import {
+  PRIVATE_MOUNTS,
+  PRIVATE_MOUNTS_EFFECT,
+  PRIVATE_MOUNTS_REMEDY,
+} from "../lib/engine-mounts.ts";
 import { SwarmError } from "../lib/errors.ts";
 
 /** How Skep was installed. */
@@ -16,6 +21,8 @@ export interface HostFacts {
   readonly hasIpvs: boolean;
   /** The engine's own `LocalNodeState`; empty if no engine answers. */
   readonly dockerSwarm: string;
+  /** Whether the engine's mounts are hidden from the rest of the host. */
+  readonly hasPrivateMounts: boolean;
   readonly installation: Installation;
   /** Whether it is a node of a Skep swarm. */
   readonly isMember: boolean;
@@ -84,6 +91,12 @@ export function hostObstacles(
     ],
   ];
   return checks.flatMap(([isMet, Cause, Remedy]) => (isMet ? [] : { Subject, Cause, Remedy }));
+}
+
+/** What keeps a host from becoming a node of Skep, but not of Docker's swarm mode. */
+export function mountObstacles(Subject: string, facts: HostFacts): readonly Obstacle[] {
+  const Cause = `${PRIVATE_MOUNTS}, so ${PRIVATE_MOUNTS_EFFECT}`;
+  return facts.hasPrivateMounts ? [{ Subject, Cause, Remedy: PRIVATE_MOUNTS_REMEDY }] : [];
 }
 
 /** What a host lacks although Skep can run there. */

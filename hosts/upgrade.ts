@@ -72,7 +72,7 @@ async function upgradeNode(
   const isNew = ({ Code, Subject }: Finding): boolean =>
     !before.some((old) => old.Code === Code && old.Subject.ID === Subject.ID);
   work.onStep("copying and installing the package", nodeName(node));
-  const version = await installPackage(host, pack, installation, nodeVersion(node));
+  const version = await installPackage(work, host, pack, installation, nodeVersion(node));
   const isChanged = version !== nodeVersion(node);
   await until(work, async () => {
     const now = await readNode(manager, node.ID);

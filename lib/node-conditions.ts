@@ -1,4 +1,5 @@
 /** What can be wrong with a node that answers, and what follows from it (docs/conditions.md). */
+import { PRIVATE_MOUNTS } from "./engine-mounts.ts";
 
 export const CONDITION_TYPES = [
   "Runtime",
@@ -99,6 +100,13 @@ export const CONDITIONS = {
     effect: "last-choice",
     text: "an address of the node is gone",
     raiseMs: 5_000,
+    clearMs: 0,
+  },
+  "engine-mounts-private": {
+    type: "Network",
+    effect: "last-choice",
+    text: PRIVATE_MOUNTS,
+    raiseMs: 0,
     clearMs: 0,
   },
   // The network doctor has found each of these twice already.

@@ -7,6 +7,7 @@ import { swarmInfo } from "../hosts/membership.ts";
 import {
   hostNotes,
   hostObstacles,
+  mountObstacles,
   portObstacles,
   unreachableHost,
   type HostFacts,
@@ -99,7 +100,9 @@ async function examineHost(
     obstacles: [
       ...general,
       ...(isInNew ? [member] : portObstacles(Subject, facts, ports)),
-      ...(target === "docker" ? await engineObstacles(Subject, host.engine) : []),
+      ...(target === "docker"
+        ? await engineObstacles(Subject, host.engine)
+        : mountObstacles(Subject, facts)),
     ],
     notes: target === "skep" ? hostNotes(Subject, facts) : ipvsNotes(Subject, facts),
     engine: host.engine,

@@ -2,6 +2,7 @@ import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { abortable, linked, onAbort } from "../lib/abort.ts";
 import type { Clock } from "../lib/clock.ts";
+import { PRIVATE_MOUNTS_EFFECT, PRIVATE_MOUNTS_REMEDY } from "../lib/engine-mounts.ts";
 import { SwarmError } from "../lib/errors.ts";
 import type { Logger } from "../lib/log.ts";
 import { ruleOf } from "../lib/node-conditions.ts";
@@ -267,7 +268,11 @@ export class Worker {
     const { runtime, dataPlane, clock } = this.#modules;
     if (dataPlane)
       scope.run((inner) => watchListening(tasks, dataPlane.portTroubles, clock, inner));
-    const leaveEngine = runtime.onEngine?.(() => dataPlane?.review());
+    void this.#observeMounts(scope.signal);
+    const leaveEngine = runtime.onEngine?.(() => {
+      dataPlane?.review();
+      void this.#observeMounts(scope.signal);
+    });
     try {
       await scope.join();
     } finally {
@@ -350,6 +355,14 @@ export class Worker {
       health?.storage ?? [],
     ];
     if (machine) await watchMachine({ machine, conditions, clock, paths }, signal);
+  }
+
+  async #observeMounts(signal: AbortSignal): Promise<void> {
+    const isPrivate = await this.#modules.dataPlane?.hasPrivateEngine?.();
+    if (isPrivate === undefined || signal.aborted) return;
+    const detail = `${PRIVATE_MOUNTS_EFFECT}: ${PRIVATE_MOUNTS_REMEDY}`;
+    const found = [{ reason: "engine-mounts-private", detail } as const];
+    this.conditions.observe("mounts", isPrivate ? found : []);
   }
 
   #observeClones(addrs: readonly string[]): void {

@@ -50,7 +50,7 @@ export async function install(move: Move): Promise<void> {
   await move.onHosts(move.snapshot.nodes, async (node) => {
     const { installation } = await factsOf(move, node);
     if (installation === "none") move.work.onStep("installing Skep", node.hostname);
-    await setUp(move.host(node), installation, move.work.pack);
+    await setUp(move.work, move.host(node), installation, move.work.pack);
   });
 }
 

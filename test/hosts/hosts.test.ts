@@ -18,6 +18,7 @@ const FIT: HostFacts = {
   missingDataTools: [],
   hasIpvs: true,
   dockerSwarm: "inactive",
+  hasPrivateMounts: false,
   installation: "none",
   isMember: false,
   hasDockerSocket: false,

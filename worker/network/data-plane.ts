@@ -83,6 +83,8 @@ export interface DataPlane {
   readonly heldClients: Pick<HeldClients, "serviceIds" | "begun">;
   /** Tasks that have lost an interface while they ran. @default tasks have none that they could lose */
   readonly lostTasks?: Pick<LostTasks, "all" | "found">;
+  /** Whether the engine hides the mounts that the plane needs; asked anew after `review`. Never rejects. @default false */
+  hasPrivateEngine?(): Promise<boolean>;
   /**
    * What the node supports of the cluster's networks; becomes part of the node's description. `address` is the one at
    * which others reach the node, if that is known.

@@ -1,4 +1,5 @@
 import type { Clock } from "../../lib/clock.ts";
+import { PRIVATE_MOUNTS_SCRIPT } from "../../lib/engine-mounts.ts";
 import { isSwarmError } from "../../lib/errors.ts";
 import { make } from "../../proto/codec.ts";
 import type { DataPlane } from "./data-plane.ts";
@@ -82,10 +83,20 @@ async function openPlane(
     return make("NodeNetworking", { ...abilities, usedSubnets, mtu });
   };
   const hasEngine = dockerHost !== "" && !rootless;
+  const isEnginePrivate = async (): Promise<boolean> =>
+    (await tools.run("sh", ["-c", PRIVATE_MOUNTS_SCRIPT])) !== "";
   const client = new FabricClient({ dir, hasEngine, userNamespace: rootless?.pid ?? 0 }, clock);
   return new KernelPlane(
     { nodeId, encryption },
-    { ...modules, families, dockerHost, client, describe, outside: rootless },
+    {
+      ...modules,
+      families,
+      dockerHost,
+      client,
+      describe,
+      ...(hasEngine && { isEnginePrivate }),
+      outside: rootless,
+    },
   );
 }
 

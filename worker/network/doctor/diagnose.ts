@@ -1,3 +1,9 @@
+import {
+  PRIVATE_MOUNTS,
+  PRIVATE_MOUNTS_COMMAND,
+  PRIVATE_MOUNTS_EFFECT,
+  PRIVATE_MOUNTS_REMEDY,
+} from "../../../lib/engine-mounts.ts";
 import type { ConditionReason } from "../../../lib/node-conditions.ts";
 import { make } from "../../../proto/codec.ts";
 import {
@@ -33,6 +39,8 @@ export interface NetworkFacts {
   /** Whether packets of the node with this address on an overlay arrive. */
   readonly isHeard: (address: string) => boolean;
   readonly portTroubles: readonly PortTrouble[];
+  /** @default false */
+  readonly hasPrivateEngine?: boolean | undefined;
 }
 
 const NOUNS: Readonly<Record<KernelPart, readonly [noun: string, consequence: string]>> = {
@@ -52,7 +60,7 @@ interface Checked {
   readonly findings: readonly NetworkFinding[];
 }
 
-const CHECKS = [drift, host, names, tasks, paths, ports, meddlers];
+const CHECKS = [drift, host, mounts, names, tasks, paths, ports, meddlers];
 
 /** Judges the facts. The most severe findings come first. */
 export function diagnoseNetworks(facts: NetworkFacts): NetworkReport {
@@ -137,6 +145,13 @@ function shortened(text: string): string {
 function host({ inspection }: NetworkFacts): Checked {
   const findings = inspection.hosts.flatMap(({ facts, place }) => hostFindings(facts, place));
   return { well: "the engine's firewall rules, connection tracking", findings };
+}
+
+/** The worker raises the condition itself, also while no overlay is in use. */
+function mounts({ hasPrivateEngine }: NetworkFacts): Checked {
+  const evidence = `${PRIVATE_MOUNTS_EFFECT}: ${PRIVATE_MOUNTS_REMEDY}`;
+  const found = finding(FindingLevel.BROKEN, PRIVATE_MOUNTS, evidence, PRIVATE_MOUNTS_COMMAND);
+  return { well: "", findings: hasPrivateEngine ? [found] : [] };
 }
 
 function names({ overlays, mute }: NetworkFacts): Checked {

@@ -168,6 +168,7 @@ export class NetworkDoctor {
       measured,
       isHeard: (address) => this.#isHeard(address),
       portTroubles: plane.portTroubles.list(),
+      hasPrivateEngine: await plane.hasPrivateEngine?.(),
     });
     this.#note(report.findings);
     return report;

@@ -1,6 +1,11 @@
 import { sleep, type Cancel } from "../../../lib/clock.ts";
 import { Condition } from "../../../lib/condition.ts";
 import { deadline } from "../../../lib/deadline.ts";
+import {
+  PRIVATE_MOUNTS,
+  PRIVATE_MOUNTS_EFFECT,
+  PRIVATE_MOUNTS_REMEDY,
+} from "../../../lib/engine-mounts.ts";
 import { messageOf, SwarmError } from "../../../lib/errors.ts";
 import { SerialQueue } from "../../../lib/serial-queue.ts";
 import { isEncrypted } from "../../../model/overlay.ts";
@@ -73,6 +78,8 @@ export interface KernelPlaneModules extends PartsModules {
   readonly dockerHost: string;
   /** What the node currently supports of the cluster's networks. */
   readonly describe: DataPlane["describe"];
+  /** Whether the engine is in a private mount namespace. @default it is not */
+  readonly isEnginePrivate?: (() => Promise<boolean>) | undefined;
   /** The exclusive claim on this network namespace; released when the data plane is closed. */
   readonly claim: Claim;
 }
@@ -112,6 +119,7 @@ export class KernelPlane implements DataPlane {
   #failures: readonly string[] = [];
   /** When other nodes were last heard, by address. */
   #heard: ReadonlyMap<string, number> = new Map();
+  #isEnginePrivate: Promise<boolean> | undefined;
 
   constructor(options: KernelPlaneOptions, modules: KernelPlaneModules) {
     this.#options = {
@@ -167,7 +175,18 @@ export class KernelPlane implements DataPlane {
     if (this.#host.esp.use(keys)) this.review();
   }
 
+  hasPrivateEngine(): Promise<boolean> {
+    const { isEnginePrivate } = this.#modules;
+    if (!isEnginePrivate || this.#closing.signal.aborted) return Promise.resolve(false);
+    this.#isEnginePrivate ??= this.#turns.run(isEnginePrivate).catch(() => {
+      this.#isEnginePrivate = undefined;
+      return false;
+    });
+    return this.#isEnginePrivate;
+  }
+
   review(): void {
+    this.#isEnginePrivate = undefined;
     this.#restsUntil.clear();
     if (this.#copies.inUse.size > 0) this.#schedule(REVIEW_MS);
   }
@@ -214,6 +233,11 @@ export class KernelPlane implements DataPlane {
   }
 
   async join(task: Task, maps: OverlayMaps): Promise<TaskNetwork> {
+    if (task.spec?.runtime !== "process" && (await this.hasPrivateEngine()))
+      throw new SwarmError(
+        "failed-precondition",
+        `${PRIVATE_MOUNTS}, so ${PRIVATE_MOUNTS_EFFECT}: ${PRIVATE_MOUNTS_REMEDY}`,
+      );
     for (const { networkId } of task.networks) {
       const lacks = this.#lackOf(maps.get(networkId));
       if (lacks !== "") throw new SwarmError("failed-precondition", lacks);
