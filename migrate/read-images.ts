@@ -1,9 +1,10 @@
 /** Asks the engines and the registries for the images of a swarm's services. It changes nothing. */
 import { segment, type Api } from "../client/api.ts";
+import { listImages } from "../client/calls/inventory.ts";
 import { registryHeaders, type RegistryLogins } from "../client/calls/pin-image.ts";
 import { forEach } from "../hosts/each.ts";
 import { about } from "../hosts/until.ts";
-import { pinnedId, PROCESS_IMAGE } from "../lib/docker-api/image.ts";
+import { aliasTag, copyTag, nameIn, pinnedId, PROCESS_IMAGE } from "../lib/docker-api/image.ts";
 import type { ServiceSpec } from "../lib/docker-api/service-types.ts";
 import { isSwarmError } from "../lib/errors.ts";
 import type { ImageFacts, ImageOnHost } from "./core/images.ts";
@@ -35,17 +36,32 @@ export async function inspectImage(
   }
 }
 
+/**
+ * The other names by which an engine may know a pinned image. With containerd's store its id is not the pinned one, and
+ * only Skep can tell it. Without Skep, the tags of its copies are left.
+ */
+async function otherNamesOf(reference: string, skep: Api): Promise<readonly string[]> {
+  const [pinned, name] = [pinnedId(reference), nameIn(reference)];
+  if (pinned === undefined) return [];
+  const found = await listImages(skep, reference).catch((error: unknown) => {
+    if (!isSwarmError(error) || error.code === "cancelled") throw error;
+  });
+  const ids = found?.Images.flatMap(({ EngineID }) => EngineID ?? []) ?? [];
+  const tags = name === "" ? [] : [copyTag(name, pinned), aliasTag(name, pinned)];
+  return [...new Set([pinned, ...ids, ...tags])];
+}
+
 async function readEngine(
   hostname: string,
   engine: Api,
-  references: readonly string[],
+  references: ReadonlyMap<string, readonly string[]>,
 ): Promise<ReadonlyMap<string, ImageOnHost>> {
   const { Arch: architecture } = await get<{ readonly Arch: string }>(engine, "/version");
   const images = new Map<string, ImageOnHost>();
-  for (const reference of references) {
+  for (const [reference, otherNames] of references) {
     const named = await inspectImage(engine, reference);
-    const pinned = pinnedId(reference);
-    const found = named ?? (pinned === undefined ? undefined : await inspectImage(engine, pinned));
+    let found = named;
+    for (const other of otherNames) found ??= await inspectImage(engine, other);
     const [id, digests] = [found?.Id ?? "", found?.RepoDigests ?? []];
     images.set(reference, { hostname, architecture, id, digests, isNamed: named !== undefined });
   }
@@ -70,14 +86,17 @@ async function isServed(
 /** The facts of each image that `services` name. `engines` are by host name. */
 export async function readImages(
   services: readonly MovedService[],
-  engines: ReadonlyMap<string, Api>,
+  { skep, engines }: { readonly skep: Api; readonly engines: ReadonlyMap<string, Api> },
   logins: RegistryLogins | undefined,
   signal: AbortSignal,
 ): Promise<readonly ImageFacts[]> {
   const specs = new Map(services.map(({ spec }) => [imageOf(spec), spec]));
   for (const none of ["", PROCESS_IMAGE]) specs.delete(none);
+  const references = new Map<string, readonly string[]>();
+  for (const reference of specs.keys())
+    references.set(reference, await otherNamesOf(reference, skep));
   const found = await forEach([...engines], signal, ([hostname, engine]) =>
-    about(hostname, readEngine(hostname, engine, [...specs.keys()])),
+    about(hostname, readEngine(hostname, engine, references)),
   );
   return forEach([...specs], signal, async ([reference, spec]): Promise<ImageFacts> => {
     const users = services.filter((service) => imageOf(service.spec) === reference);

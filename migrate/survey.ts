@@ -166,9 +166,9 @@ export async function survey(work: MoveModules, options: SurveyOptions): Promise
   obstacles.push(...blockersOf(snapshot, target, givenSecrets));
   if (target === "docker") {
     const registries = options.withRegistryAuth ? await work.readLogins() : undefined;
-    const images = (await readImages(snapshot.services, engines, registries, work.signal)).map(
-      planImage,
-    );
+    const images = (
+      await readImages(snapshot.services, { skep: manager, engines }, registries, work.signal)
+    ).map(planImage);
     obstacles.push(...images.flatMap((image) => image.blockers));
     notes.push(...images.flatMap((image) => image.notes));
   }

@@ -33,7 +33,12 @@ export async function provideImages(move: Move): Promise<void> {
   const engines = new Map(snapshot.nodes.map((node) => [node.hostname, move.host(node).engine]));
   const logins = record.settings.withRegistryAuth ? await work.readLogins() : undefined;
   const images: Record<string, string> = {};
-  for (const facts of await readImages(snapshot.services, engines, logins, work.signal)) {
+  for (const facts of await readImages(
+    snapshot.services,
+    { skep: move.host(move.last).swarmd, engines },
+    logins,
+    work.signal,
+  )) {
     const { name, copies, blockers } = planImage(facts);
     if (record.phase === "prepare") refuseObstacles(blockers);
     await forEach(copies, work.signal, (copy) =>
