@@ -6,6 +6,18 @@ import { filled, pick } from "./present.ts";
 import { Section } from "./section.ts";
 import type { ServiceContext } from "./service-context.ts";
 
+/** The driver option for `interface_name`. */
+function interfaceOf(network: Section | undefined): Readonly<Record<string, string>> {
+  const name = network?.text("interface_name");
+  if (!name) return {};
+  if (!/^eth\d+$/.test(name)) return { "com.docker.network.endpoint.ifname": name };
+  network?.warn(
+    "interface_name",
+    "has no effect: the engine numbers the names that begin with eth",
+  );
+  return {};
+}
+
 /** `networks`; a service without any joins the default one of the stack. */
 export function networksOf(
   key: string,
@@ -26,7 +38,7 @@ export function networksOf(
         return [];
       }
       const aliases = section?.texts("aliases") ?? [];
-      const options = section?.labels("driver_opts") ?? {};
+      const options = { ...interfaceOf(section), ...section?.labels("driver_opts") };
       section?.ignore({
         ipv4_address: "has no effect in a swarm: tasks get addresses by themselves",
         ipv6_address: "has no effect in a swarm: tasks get addresses by themselves",
@@ -34,7 +46,6 @@ export function networksOf(
         mac_address: "has no effect in a swarm",
         priority: "has no effect in a swarm",
         gw_priority: "has no effect in a swarm",
-        interface_name: "has no effect in a swarm",
       });
       section?.finish();
       const isOfNode = ["host", "bridge", "none"].includes(network.name);

@@ -161,6 +161,15 @@ export function blockersOf(
         ],
       ]),
     ),
+    ...snapshot.networks.flatMap(({ Name, Driver, IPAM }) =>
+      applied(`network ${Name}`, [
+        [
+          target === "skep" && Driver === "overlay" && (IPAM?.Driver || "default") !== "default",
+          `its addresses come from the plugin ${IPAM?.Driver}, and Skep assigns those of an overlay itself`,
+          "create it again with --subnet instead of --ipam-driver",
+        ],
+      ]),
+    ),
     ...snapshot.secrets.flatMap(({ Name, Driver, Templating }) =>
       applied(`secret ${Name}`, [
         [

@@ -22,6 +22,14 @@ const reserving = (device: string): string =>
   `deploy: { resources: { reservations: { devices: [${device}] } } }`;
 
 describe("the Compose keys that docker stack ignores", () => {
+  it("name an interface, unless the engine gives such names itself", () => {
+    const named = (name: string) => load(`networks: { back: { interface_name: ${name} } }`);
+    assert.deepEqual(named("data").spec.TaskTemplate.Networks?.[0]?.DriverOpts, {
+      "com.docker.network.endpoint.ifname": "data",
+    });
+    assert.match(named("eth3").warnings, /interface_name.*has no effect/);
+  });
+
   it("take effect without a flag or a warning if they give no access to the node", () => {
     const effects = {
       "mem_limit: 8m, memswap_limit: 9m":

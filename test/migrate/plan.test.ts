@@ -88,6 +88,17 @@ describe("migrate: the plan", () => {
     );
   });
 
+  it("is blocked by an overlay whose addresses come from a plugin", () => {
+    const withIpam = (Driver: string) =>
+      ({
+        networks: [{ Name: "back", Driver: "overlay", IPAM: { Driver } }],
+      }) as unknown as Snapshot;
+    assert.deepEqual(
+      [blocked(withIpam("infoblox")), blocked(withIpam("default"))],
+      [["network back"], []],
+    );
+  });
+
   describe("of a service with a volume on two hosts", () => {
     const nodes = [aMovedNode("m1", "manager"), aMovedNode("m2", "manager")];
     const copies = [
