@@ -20,6 +20,9 @@ function checkPool(pool: string, subnetSize: number): void {
     throw refused(`invalid CIDR: "${pool}". Subnet size is too small for pool: ${subnetSize}`);
 }
 
+/** Each pool is compared with all others. */
+const POOLS_MAX = 256;
+
 /** `DefaultAddrPool` and `SubnetSize`, each valid and disjoint from the others. Throws 500. */
 export function readAddressPools(
   body: JsonObject,
@@ -27,6 +30,8 @@ export function readAddressPools(
   const pools = body.texts("DefaultAddrPool");
   const subnetSize = body.unsigned("SubnetSize") || DEFAULTS.subnetBits;
   if (subnetSize > SUBNET_SIZE_MAX) throw refused(`subnet size is out of range: ${subnetSize}`);
+  if (pools.length > POOLS_MAX)
+    throw refused(`there can be at most ${POOLS_MAX} pools: use larger ones`);
   for (const pool of pools) checkPool(pool, subnetSize);
   const blocks = pools.map((pool) => ipaddr.IPv4.parseCIDR(pool));
   for (const [i, [net, bits]] of blocks.entries())

@@ -15,7 +15,7 @@ export function parseFilters(query: URLSearchParams, known: readonly string[]): 
   for (const [key, values] of Object.entries(readFilters(query))) {
     if (!known.includes(key)) throw badRequest(`invalid filter '${key}': use ${listed(known)}`);
     const given = valuesOf(key, values);
-    if (given.length > 0) filters.set(key, given);
+    if (given.length > 0) filters.set(key, [...new Set(given)]);
   }
   return filters;
 }

@@ -59,7 +59,7 @@ async function listMoves(request: ApiRequest): Promise<Reply> {
 
 /** Replaces the tasks of the nodes in `Nodes` now; without any, releases the nodes that are held. */
 async function evict(request: ApiRequest): Promise<Reply> {
-  const refs = request.body.texts("Nodes");
+  const refs = [...new Set(request.body.texts("Nodes"))];
   const { nodeIds } = await request.control().evictNodes({ refs }, request.call);
   return json({ Nodes: nodeIds });
 }

@@ -211,6 +211,12 @@ export const REQUESTS: Readonly<Record<string, Requests>> = {
       VolumeOptions: { Labels: Object.fromEntries(many(16, (k) => [`k${i}.${k}`, "v"])) },
     })),
   })),
+  "other/plan-replicas": post("/skep/v1/services/plan", () => ({
+    Name: "big",
+    TaskTemplate: { ContainerSpec: { Image: "process", Command: ["true"] } },
+    Labels: { "skep.runtime": "process" },
+    Mode: { Replicated: { Replicas: 200_000 } },
+  })),
   "other/unknown-fields": post("/services/create", () => pairs(MAP_ENTRIES)),
   "other/config": post("/configs/create", () => ({
     Name: "big",

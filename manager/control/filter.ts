@@ -173,8 +173,8 @@ export function matcher<K extends Kind>(
   } else {
     tests.push(...identity);
   }
-  const labels = [...new Set(filter.labels)];
-  const wanted = new Set(filter.ids);
+  const { ids, labels } = filter;
+  const wanted = new Set(ids);
   if (wanted.size > 0) tests.push(({ id }) => wanted.has(id));
   if (labels.length > 0) {
     tests.push((object) => {

@@ -35,6 +35,7 @@ import {
   checkDriver,
   checkIpv6,
   checkNetwork,
+  checkPoolCount,
   PREDEFINED_LABEL,
 } from "./validate/network.ts";
 import { stateOf } from "../../model/task-state.ts";
@@ -124,6 +125,7 @@ async function updateNetwork(
       const ipam = make("IpamOptions", { ...spec.ipam, configs: [...configs] });
       return { ...network, spec: { ...spec, ipam } };
     };
+    checkPoolCount(addSubnets);
     checkSubnets(tx.view, withSubnets(addSubnets));
     const grown = withSubnets([...(spec.ipam?.configs ?? []), ...addSubnets]);
     checkNetwork(grown.spec);

@@ -23,9 +23,10 @@ import { readView, type ControlModules } from "./context.ts";
 /** Maximum number of moves requested by one call. */
 const MOVES_MAX = 1_000;
 
-/** The services in `refs`, in that order; all services by name when `refs` is empty. */
+/** The services in `refs`, each once, in that order; all services by name when `refs` is empty. */
 function servicesOf(view: StoreView, refs: readonly string[]): readonly Service[] {
-  if (refs.length > 0) return refs.map((ref) => view.service.resolve(ref));
+  if (refs.length > 0)
+    return [...new Set([...new Set(refs)].map((ref) => view.service.resolve(ref)))];
   const nameOf = ({ spec }: Service): string => spec?.annotations?.name ?? "";
   return [...view.service.all()].sort((a, b) => (nameOf(a) < nameOf(b) ? -1 : 1));
 }

@@ -53,6 +53,14 @@ function checkPool({ subnet, range, gateway }: IpamConfig): void {
 /** Most subnets of any network. Each is compared with all others. */
 const POOLS_MAX = 256;
 
+/** Refuses more subnets than any network can have. */
+export function checkPoolCount({ length }: readonly IpamConfig[]): void {
+  if (length > POOLS_MAX)
+    throw invalid(
+      `ipam configuration: a network has at most ${POOLS_MAX} subnets, not ${length}: use larger ones`,
+    );
+}
+
 function checkDisjoint(pools: readonly IpamConfig[]): void {
   const blocks = pools.map(({ subnet }) => parseBlock(subnet, "subnet"));
   for (const [i, a] of blocks.entries())
@@ -122,10 +130,7 @@ export function checkNetwork(spec: NetworkSpec | null): NetworkSpec {
   if (spec.ipam?.driver && spec.ipam.driver.name === "")
     throw invalid("ipam driver name: if driver is specified name is required");
   const pools = spec.ipam?.configs ?? [];
-  if (pools.length > POOLS_MAX)
-    throw invalid(
-      `ipam configuration: a network has at most ${POOLS_MAX} subnets, not ${pools.length}: use larger ones`,
-    );
+  checkPoolCount(pools);
   for (const pool of pools) checkPool(pool);
   checkDisjoint(pools);
   if (isOverlayDriver(spec.driver?.name ?? "")) {
