@@ -217,6 +217,11 @@ export const REQUESTS: Readonly<Record<string, Requests>> = {
     Labels: { "skep.runtime": "process" },
     Mode: { Replicated: { Replicas: 200_000 } },
   })),
+  "other/create-replicas": post("/services/create", () => ({
+    Name: "big",
+    TaskTemplate: { ContainerSpec: { Image: "x" } },
+    Mode: { Replicated: { Replicas: 200_000 } },
+  })),
   "other/unknown-fields": post("/services/create", () => pairs(MAP_ENTRIES)),
   "other/config": post("/configs/create", () => ({
     Name: "big",

@@ -21,8 +21,12 @@ import { portName } from "../../proto/port-name.ts";
 import { factsOf } from "../scheduler/cluster-facts.ts";
 import { defaultStrategyOf } from "../scheduler/strategies/index.ts";
 import { nameOf } from "../scheduler/filters/filter.ts";
-import { forecastLoss, forecastService, type Forecast } from "../scheduler/forecast.ts";
-import type { PlaceOptions } from "../scheduler/group-pass.ts";
+import {
+  forecastLoss,
+  forecastService,
+  type Forecast,
+  type ForecastOptions,
+} from "../scheduler/forecast.ts";
 import { isActive, NodeInfo } from "../scheduler/node-info.ts";
 import type { NodeSet } from "../scheduler/node-set.ts";
 import { Pace } from "../scheduler/pace.ts";
@@ -118,8 +122,13 @@ async function explainTask(
   });
 }
 
-function options({ store, clock, random }: ControlModules): PlaceOptions {
-  return { defaultStrategy: defaultStrategyOf(store.view), nowMs: clock.monotonic(), random };
+function options({ store, clock, random }: ControlModules): ForecastOptions {
+  return {
+    defaultStrategy: defaultStrategyOf(store.view),
+    nowMs: clock.monotonic(),
+    random,
+    pace: new Pace(clock),
+  };
 }
 
 function sharesOf(nodes: NodeSet, { placed }: Forecast) {
@@ -173,9 +182,9 @@ async function planService(
     spec: scaledSpec(planned) ?? spec,
     present,
     isUpToDate,
-    ...dataRulesOf(planned, store.view),
+    ...dataRulesOf(planned, store),
   };
-  const forecast = forecastService(service, nodes, options(modules));
+  const forecast = await forecastService(service, nodes, options(modules));
   const { kept, replaced, removed, waiting, explanation, leaving: withoutData } = forecast;
   const placements = sharesOf(nodes, forecast);
   return { placements, kept, replaced, removed, waiting, explanation, withoutData };
@@ -194,33 +203,37 @@ async function whatIf(
   const nodes = await currentNodes(modules, down, call.signal);
   const lost = [...down].flatMap((id) => [...store.view.task.by("node", id)]).filter(isActive);
   const [cluster] = store.view.cluster.all();
-  const forecasts = forecastLoss(lost, nodes, options(modules), ({ serviceId }) => {
+  const forecasts = await forecastLoss(lost, nodes, options(modules), ({ serviceId }) => {
     const service = store.view.service.get(serviceId);
     return service !== undefined && staysWithData({ service, cluster });
   });
   const data = dataOn(down, store.view);
-  const services = [...new Set([...lost.map((task) => task.serviceId), ...data.keys()])].map(
-    (serviceId) => {
-      const forecast = forecasts.get(serviceId);
-      // Tasks that wait for a node are not affected by the loss.
-      const placed = [...store.view.task.by("service", serviceId)].filter(
-        (task) => isActive(task) && task.nodeId !== "",
-      );
-      const gone = lost.filter((task) => task.serviceId === serviceId);
-      const waiting = forecast?.waiting ?? 0;
-      return make("ServiceFate", {
-        serviceId,
-        name:
-          (gone[0]?.serviceAnnotations ?? store.view.service.get(serviceId)?.spec?.annotations)
-            ?.name ?? "",
-        volumes: [...(data.get(serviceId) ?? [])].toSorted(),
-        untouched: placed.length - gone.length,
-        moved: [...(forecast?.placed.values() ?? [])].reduce((sum, count) => sum + count, 0),
-        lost: waiting,
-        explanation: forecast?.explanation ?? "",
-      });
-    },
-  );
+  const lostOf = new Map<string, Task[]>();
+  for (const task of lost) {
+    const tasks = lostOf.get(task.serviceId) ?? [];
+    tasks.push(task);
+    lostOf.set(task.serviceId, tasks);
+  }
+  const services = [...new Set([...lostOf.keys(), ...data.keys()])].map((serviceId) => {
+    const forecast = forecasts.get(serviceId);
+    // Tasks that wait for a node are not affected by the loss.
+    const placed = [...store.view.task.by("service", serviceId)].filter(
+      (task) => isActive(task) && task.nodeId !== "",
+    );
+    const gone = lostOf.get(serviceId) ?? [];
+    const waiting = forecast?.waiting ?? 0;
+    return make("ServiceFate", {
+      serviceId,
+      name:
+        (gone[0]?.serviceAnnotations ?? store.view.service.get(serviceId)?.spec?.annotations)
+          ?.name ?? "",
+      volumes: [...(data.get(serviceId) ?? [])].toSorted(),
+      untouched: placed.length - gone.length,
+      moved: [...(forecast?.placed.values() ?? [])].reduce((sum, count) => sum + count, 0),
+      lost: waiting,
+      explanation: forecast?.explanation ?? "",
+    });
+  });
   return { services, keepsQuorum: keepsQuorum(raft.status(), down) };
 }
 

@@ -16,9 +16,21 @@ import { volumeLookupOf } from "../store/volume-lookup.ts";
 /** How the orchestrator would bind the tasks of the service to their data. */
 export function dataRulesOf(
   service: Service,
-  view: StoreView,
+  store: { readonly view: StoreView },
 ): Pick<PlannedService, "bindingOf" | "staysWithData"> {
-  const [cluster] = view.cluster.all();
+  // A forecast pauses between slots, and a view is valid only until then.
+  const view = {
+    get service() {
+      return store.view.service;
+    },
+    get volumeCopy() {
+      return store.view.volumeCopy;
+    },
+    get node() {
+      return store.view.node;
+    },
+  };
+  const [cluster] = store.view.cluster.all();
   const graces = gracesOf(cluster);
   const ctx: DataContext = {
     service,

@@ -12,6 +12,7 @@ import { schedulerOf, waitingForScheduler } from "./decision.ts";
 import { assign, GroupPass, type PlaceOptions } from "./group-pass.ts";
 import { groupKey, isActive } from "./node-info.ts";
 import type { NodeSet } from "./node-set.ts";
+import type { Pace } from "./pace.ts";
 import { Pipeline } from "./pipeline.ts";
 
 /** Where tasks would go: how many to each node, and how many would find none. */
@@ -45,6 +46,11 @@ export interface PlannedService {
   readonly staysWithData: boolean;
 }
 
+/** A forecast may place 200,000 tasks, so it pauses. */
+export interface ForecastOptions extends PlaceOptions {
+  readonly pace: Pace;
+}
+
 /** A spec version that no stored task has. */
 const PLANNED_VERSION = Number.MAX_SAFE_INTEGER;
 
@@ -74,7 +80,11 @@ function plannedTask({ id, spec }: PlannedService, number: number): Task {
  * Places similar tasks on `nodes`, which it changes. Makes no forecast for tasks of an external scheduler: they
  * wait.
  */
-function placeAll(tasks: readonly Task[], nodes: NodeSet, options: PlaceOptions): Forecast {
+async function placeAll(
+  tasks: readonly Task[],
+  nodes: NodeSet,
+  options: ForecastOptions,
+): Promise<Forecast> {
   const placed = new Map<string, number>();
   const [first] = tasks;
   if (!first) return { placed, waiting: 0, explanation: "" };
@@ -86,6 +96,7 @@ function placeAll(tasks: readonly Task[], nodes: NodeSet, options: PlaceOptions)
     const placement = pass.place(task);
     if (!placement) waiting++;
     else placed.set(placement.nodeId, (placed.get(placement.nodeId) ?? 0) + 1);
+    if (options.pace.isOver(false)) await options.pace.pause();
   }
   return { placed, waiting, explanation: waiting > 0 ? pass.explain().text : "" };
 }
@@ -94,11 +105,11 @@ function placeAll(tasks: readonly Task[], nodes: NodeSet, options: PlaceOptions)
  * Forecasts the effect of writing the service, if nothing else changes. `nodes` must be the caller's own copy,
  * which this function changes.
  */
-export function forecastService(
+export async function forecastService(
   service: PlannedService,
   nodes: NodeSet,
-  options: PlaceOptions,
-): ServiceForecast {
+  options: ForecastOptions,
+): Promise<ServiceForecast> {
   const { present, isUpToDate, spec } = service;
   const current = present.filter(isUpToDate);
   const old = present.filter((task) => !isUpToDate(task));
@@ -114,11 +125,15 @@ export function forecastService(
     ...old.slice(0, replaced).map(({ slot }) => slot),
     ...freeSlots(present, missing - replaced),
   ];
-  const { free, leaving, atData } = placeAtData(service, slots, old, nodes);
-  const tasks = free.map((slot) => plannedTask(service, slot));
-  const forecast = placeAll(tasks, nodes, options);
+  const { free, leaving, atData } = await placeAtData(service, slots, old, nodes, options.pace);
+  const tasks: Task[] = [];
+  for (const slot of free) {
+    tasks.push(plannedTask(service, slot));
+    if (options.pace.isOver(false)) await options.pace.pause();
+  }
+  const forecast = await placeAll(tasks, nodes, options);
   const isLate = startFirst && forecast.waiting > 0 && old.length > 0;
-  const others = isLate ? placeAfter(old, tasks, forecast, nodes, options) : forecast;
+  const others = isLate ? await placeAfter(old, tasks, forecast, nodes, options) : forecast;
   return { ...sum(atData, others), ...counts, leaving };
 }
 
@@ -134,16 +149,17 @@ function freeSlots(present: readonly Task[], count: number): readonly number[] {
  * Places the new tasks of the slots that have data on the nodes with it. One that does not fit there waits if its service
  * stays with its data. The other slots are left to the caller as `free`.
  */
-function placeAtData(
+async function placeAtData(
   service: PlannedService,
   slots: readonly number[],
   old: readonly Task[],
   nodes: NodeSet,
-): {
+  pace: Pace,
+): Promise<{
   readonly free: readonly number[];
   readonly leaving: readonly number[];
   readonly atData: Forecast;
-} {
+}> {
   const placed = new Map<string, number>();
   const { task: spec } = service.spec;
   const remembers = service.staysWithData || (hasLocalVolume(spec) && !spec?.placement?.scheduler);
@@ -152,6 +168,7 @@ function placeAtData(
   const leaving: number[] = [];
   let [waiting, explanation] = [0, ""];
   for (const slot of slots) {
+    if (pace.isOver(false)) await pace.pause();
     const task = before.get(slot);
     const hasData = remembers && (spec?.placement?.stickyVolumes || hasLocalVolume(task?.spec));
     const binding = service.bindingOf(slot);
@@ -181,15 +198,15 @@ function placeAtData(
 }
 
 /** Places the tasks for which there is no room next to the `old` ones, which then stop first. */
-function placeAfter(
+async function placeAfter(
   old: readonly Task[],
   tasks: readonly Task[],
   beside: Forecast,
   nodes: NodeSet,
-  options: PlaceOptions,
-): Forecast {
+  options: ForecastOptions,
+): Promise<Forecast> {
   for (const task of old) nodes.forget(task);
-  const after = placeAll(tasks.slice(tasks.length - beside.waiting), nodes, options);
+  const after = await placeAll(tasks.slice(tasks.length - beside.waiting), nodes, options);
   const late = beside.waiting - after.waiting;
   const explanation =
     after.explanation ||
@@ -227,12 +244,12 @@ function forecastEach(
  * @param staysWithData whether a task's successor would wait for its node
  * @returns forecasts by service
  */
-export function forecastLoss(
+export async function forecastLoss(
   lost: readonly Task[],
   nodes: NodeSet,
-  options: PlaceOptions,
+  options: ForecastOptions,
   staysWithData: (task: Task) => boolean,
-): ReadonlyMap<string, Forecast> {
+): Promise<ReadonlyMap<string, Forecast>> {
   const groups = new Map<string, Task[]>();
   for (const task of lost) {
     if (!isActive(task) || task.slot === 0) continue;
@@ -246,7 +263,7 @@ export function forecastLoss(
   const forecasts = new Map<string, Forecast>();
   for (const tasks of groups.values()) {
     const { serviceId } = tasks[0] as Task;
-    forecasts.set(serviceId, sum(forecasts.get(serviceId), placeAll(tasks, nodes, options)));
+    forecasts.set(serviceId, sum(forecasts.get(serviceId), await placeAll(tasks, nodes, options)));
   }
   return forecasts;
 }

@@ -4,7 +4,9 @@ import type { Service, VolumeName } from "../../proto/generated.ts";
 import { TEMPLATED_VOLUME } from "./schema.ts";
 import type { StoreView } from "./tables.ts";
 
-function mounting(view: StoreView, { runtime, name }: VolumeName): readonly Service[] {
+type Tables = Pick<StoreView, "service" | "volumeCopy" | "node">;
+
+function mounting(view: Tables, { runtime, name }: VolumeName): readonly Service[] {
   const templated = [...view.service.by("volume", TEMPLATED_VOLUME)].filter(({ spec }) =>
     volumeSources(spec?.task).some((source) => mayExpandTo(source, name)),
   );
@@ -14,7 +16,7 @@ function mounting(view: StoreView, { runtime, name }: VolumeName): readonly Serv
 }
 
 /** Reads the records of local volumes in `view`. */
-export function volumeLookupOf(view: StoreView): VolumeLookup {
+export function volumeLookupOf(view: Tables): VolumeLookup {
   return {
     copies: (key) => view.volumeCopy.by("volume", key),
     claimedBy: (replica) => view.volumeCopy.by("replica", replicaKey(replica)),

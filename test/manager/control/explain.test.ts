@@ -277,6 +277,18 @@ describe("control: what would happen", () => {
     assert.equal(harness.store.version, before);
   });
 
+  it("places thousands of tasks with volumes, with pauses in which the store may change", async () => {
+    const mounts = [
+      make("Mount", { type: MountType.VOLUME, source: "v{{.Task.Slot}}", target: "/v" }),
+    ];
+    const task = make("TaskSpec", {
+      runtime: "container",
+      container: make("ContainerSpec", { image: "x", mounts }),
+    });
+    const { shares } = await plan("", { ...sized(aServiceSpec("new"), 0, 3_000), task });
+    assert.deepEqual(shares, { n1: 1_000, n2: 1_000, n3: 1_000 });
+  });
+
   it("keeps tasks when only their number changes", async () => {
     const spec = await running(2);
     const more = { ...spec, replicated: { replicas: 5 } } as ServiceSpec;

@@ -133,7 +133,10 @@ describe("the records of local volumes", () => {
       await createOn("node3", "db");
       await cluster.scale("db", 0);
       const { view } = cluster.harness.store;
-      assert.equal(dataRulesOf(cluster.service("db"), view).bindingOf(1)?.volumeNodeId, "node3");
+      assert.equal(
+        dataRulesOf(cluster.service("db"), { view }).bindingOf(1)?.volumeNodeId,
+        "node3",
+      );
       assert.deepEqual(
         [...dataOn(["node3"], view)],
         [[cluster.service("db").id, new Set(["data"])]],
@@ -148,7 +151,7 @@ describe("the records of local volumes", () => {
     const planned = { ...cluster.service("db"), meta: null };
     const imported = make("Imported", { slotNodes: ["node2"] });
     const bound = [planned, { ...planned, imported }].map(
-      (service) => dataRulesOf(service, cluster.harness.store.view).bindingOf(1)?.volumeNodeId,
+      (service) => dataRulesOf(service, cluster.harness.store).bindingOf(1)?.volumeNodeId,
     );
     assert.deepEqual(bound, ["", "node2"]);
   });
