@@ -13,7 +13,7 @@ const CALLS: Readonly<Record<Call["method"], readonly RegExp[]>> = {
     /^\/distribution\/.+\/json$/,
     /^\/skep\/v1\/(?:changes|health|images|join-tokens|managers|usage|volumes|whoami)$/,
     /^\/skep\/v1\/nodes\/(?:load|what-if)$/,
-    /^\/skep\/v1\/networks\/usage$/,
+    /^\/skep\/v1\/(?:images\/kept|networks\/usage)$/,
     /^\/skep\/v1\/nodes\/[^/]+\/(?:networks|usage)$/,
     /^\/skep\/v1\/services\/[^/]+\/(?:history|usage)$/,
     /^\/skep\/v1\/stacks\/[^/]+\/files$/,
