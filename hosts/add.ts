@@ -52,8 +52,8 @@ interface Examined {
 /** The obstacle of a host that cannot connect to `address`. Without bash, the join itself finds that out. */
 async function pathObstacles(host: Host, address: string): Promise<readonly Obstacle[]> {
   const { host: ip, port } = splitHostPort(address);
-  const connect = `timeout ${CONNECT_SECONDS} bash -c ${shellWord(`: </dev/tcp/${shellWord(ip)}/${port}`)}`;
-  if ((await host.run(`! command -v bash >/dev/null || ${connect} || echo closed`)) === "")
+  const connect = `timeout ${CONNECT_SECONDS} bash --norc -c ${shellWord(`: </dev/tcp/${shellWord(ip)}/${port}`)}`;
+  if ((await host.run(`! command -v bash >/dev/null || ${connect} >&2 || echo closed`)) === "")
     return [];
   const Remedy = `open port ${port}/tcp in the manager's firewall`;
   return [{ Subject: host.destination, Cause: `it cannot connect to ${address}`, Remedy }];

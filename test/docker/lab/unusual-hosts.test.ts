@@ -39,6 +39,8 @@ describe("a host that is set up in unusual ways", function () {
     await manager().copy([buildServerPackage(site().dir, "deb")]);
     fs.copyFileSync("/usr/bin/tcsh", host().file("/usr/bin/tcsh"));
     host().write("/root/.tcshrc", "echo Welcome; echo -n no newline\n");
+    // Any bash that is started below sshd reads it.
+    host().write("/root/.bashrc", "echo Welcome\n");
     host().write("/etc/docker/daemon.json", '{ "userns-remap": "default" }');
     await Promise.all(site().machines.map((one) => one.boot()));
     await addImage(host(), "nginx:1.26");
