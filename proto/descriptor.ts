@@ -3948,6 +3948,10 @@ export const descriptor = JSON.parse(`{
         "error": {
          "type": "string",
          "id": 5
+        },
+        "taggedAtMs": {
+         "type": "int64",
+         "id": 6
         }
        }
       },

@@ -1974,6 +1974,8 @@ export interface KeptImage {
   readonly nodeIds: readonly string[];
   /** Why a second node did not get it. */
   readonly error: string;
+  /** When it was last given the name in the reference, by the clock of the node where that happened. */
+  readonly taggedAtMs: number;
 }
 
 /** The record of a local volume on one node. It outlives tasks, services and the node. Written only by manager/data. */

@@ -58,6 +58,11 @@ export function nameIn(reference: string): string {
   return reference.startsWith("sha256:") ? "" : withDefaultTag(reference.replace(/@.*/, ""));
 }
 
+/** The name and tag in a reference as an engine lists them, without Docker Hub's prefixes. */
+export function listedName(reference: string): string {
+  return nameIn(reference).replace(/^(?:docker\.io\/)?(?:library\/)?/, "");
+}
+
 /** The reference to the image `id` under `name`, which may be empty. */
 export function pinnedTo(name: string, id: string): string {
   return name === "" ? id : `${name}@${id}`;

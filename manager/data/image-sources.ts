@@ -1,5 +1,5 @@
 /** Which node's copy of an image another node may get. Pure. */
-import { nameIn, pinnedId, pinnedTo } from "../../lib/docker-api/image.ts";
+import { listedName, nameIn, pinnedId, pinnedTo } from "../../lib/docker-api/image.ts";
 import { architectureOf } from "../../model/platform.ts";
 import type { KeptImage, Node, NodeImage } from "../../proto/generated.ts";
 
@@ -26,11 +26,22 @@ export function withCommonId(
   return isCommon ? { ...image, id: configId, engineId: id } : image;
 }
 
-/** A second copy does not get the tag of its image. Unless the service names the image by its id, this reference finds the copy. */
-export function keptAs(kept: KeptImage | undefined): string | undefined {
-  return kept && pinnedId(kept.id) !== kept.imageId
-    ? pinnedTo(nameIn(kept.id), kept.imageId)
-    : undefined;
+/**
+ * The kept image that `reference` means, although its copies do not answer to it: they get neither the tag of their
+ * original nor the digest of its manifest. For a tag it is the one that had it last.
+ */
+export function keptFor(reference: string, all: Iterable<KeptImage>): KeptImage | undefined {
+  const [pinned, name] = [pinnedId(reference), listedName(reference)];
+  const isMeant = ({ id, imageId, nodeIds }: KeptImage): boolean =>
+    pinned === undefined
+      ? listedName(id) === name && (nodeIds.length > 0 || id === reference)
+      : id === reference && imageId !== pinned;
+  return [...all].filter(isMeant).toSorted((a, b) => b.taggedAtMs - a.taggedAtMs)[0];
+}
+
+/** The reference that finds the copies of a kept image. */
+export function copiesOf({ id, imageId }: KeptImage): string {
+  return pinnedTo(nameIn(id), imageId);
 }
 
 /** The copy whose tag was set last. */

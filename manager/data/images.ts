@@ -16,7 +16,14 @@ import {
   type PushImageWork,
   type Task,
 } from "../../proto/generated.ts";
-import { isRunnableOn, keptAs, newestOf, sourcesOf, withCommonId } from "./image-sources.ts";
+import {
+  copiesOf,
+  isRunnableOn,
+  keptFor,
+  newestOf,
+  sourcesOf,
+  withCommonId,
+} from "./image-sources.ts";
 import { engineNodes, hasOlderEngineNodes, listImages } from "./inventory.ts";
 import type { Client, DataModules } from "./modules.ts";
 import { Feed, hostnameOf } from "./node-calls.ts";
@@ -58,12 +65,22 @@ export class ImageCopies {
     this.#life = life;
   }
 
-  /** The images of all nodes, or their copies of one. */
+  /** The images of all nodes, or their copies of one. A name that the newest image has lost still finds its kept copies. */
   async list(reference: string, signal: AbortSignal): Promise<Inventory> {
-    const nodes = engineNodes(this.#modules.store.view);
-    const found = await listImages(this.#modules, reference, nodes, signal);
-    if (reference !== "") for (const image of found.images) this.#note(image);
-    return found;
+    const { store } = this.#modules;
+    const found = await listImages(this.#modules, reference, engineNodes(store.view), signal);
+    if (reference === "") return found;
+    const images = [...found.images];
+    const kept = keptFor(reference, store.view.keptImage.all());
+    const isOlder = ({ id, taggedAtMs }: NodeImage): boolean =>
+      id !== kept?.imageId && taggedAtMs < (kept?.taggedAtMs ?? 0);
+    if (kept && images.every(isOlder)) {
+      const holders = kept.nodeIds.flatMap((id) => store.view.node.get(id) ?? []);
+      const copies = await listImages(this.#modules, copiesOf(kept), holders, signal);
+      images.push(...copies.images.map((image) => ({ ...image, taggedAtMs: kept.taggedAtMs })));
+    }
+    for (const image of images) this.#note(image);
+    return { ...found, images };
   }
 
   /** Gives a node the image of one of its tasks. Returns its id; empty if no node has given it. */
@@ -166,22 +183,15 @@ export class ImageCopies {
     );
   }
 
-  #search(reference: string): Promise<readonly NodeImage[]> {
+  async #sourcesFor(task: Task, target: Node): Promise<readonly NodeImage[]> {
+    const reference = imageOf(task);
     const search =
       this.#searches.get(reference) ??
       this.list(reference, this.#life)
         .then(({ images }) => images)
         .finally(() => this.#searches.delete(reference));
     this.#searches.set(reference, search);
-    return search;
-  }
-
-  async #sourcesFor(task: Task, target: Node): Promise<readonly NodeImage[]> {
-    const reference = imageOf(task);
-    const named = await this.#search(reference);
-    const kept = keptAs(this.#modules.store.view.keptImage.get(reference));
-    const found = named.length === 0 && kept !== undefined ? await this.#search(kept) : named;
-    const copies = found.filter((image) => isRunnableOn(image, target));
+    const copies = (await search).filter((image) => isRunnableOn(image, target));
     const { view } = this.#modules.store;
     const isTrusted = (nodeId: string): boolean =>
       view.node.get(nodeId)?.role === NodeRole.MANAGER ||

@@ -7,10 +7,17 @@ import { Scope } from "../../lib/scope.ts";
 import { make } from "../../proto/codec.ts";
 import { NodeRole, type KeptImage, type Node, type NodeImage } from "../../proto/generated.ts";
 import type { StoreView } from "../store/tables.ts";
-import { keptAs, newestOf, sourcesOf } from "./image-sources.ts";
+import { copiesOf, keptFor, newestOf, sourcesOf } from "./image-sources.ts";
 import type { ImageCopies } from "./images.ts";
 import { engineNodes, listImages } from "./inventory.ts";
-import { COPIES_KEPT, holdersOf, isFromRegistry, targetsFor, type Found } from "./keep-plan.ts";
+import {
+  COPIES_KEPT,
+  holdersOf,
+  isFromRegistry,
+  taggedAtMsOf,
+  targetsFor,
+  type Found,
+} from "./keep-plan.ts";
 import type { DataModules } from "./modules.ts";
 
 /** How soon a new reference is examined, how often a kept image is, and how often any other that may change. */
@@ -125,7 +132,10 @@ export class ImageKeeper {
     const error = this.#failures.get(reference)?.error ?? "";
     const isKnown = images.some(({ id }) => id === kept?.imageId) && images.length >= COPIES_KEPT;
     const imageId = (isKnown ? undefined : newest?.id) ?? kept?.imageId ?? "";
-    await this.#record(reference, { imageId, nodeIds: holdersOf(kept, found), error }, signal);
+    const records = [kept, keptFor(reference, store.view.keptImage.all())];
+    const taggedAtMs = taggedAtMsOf(reference, imageId, found, records);
+    const nodeIds = holdersOf(kept, found);
+    await this.#record(reference, { imageId, nodeIds, error, taggedAtMs }, signal);
     this.#startCopy(reference, images, targets, scope);
     return KEPT_PERIOD_MS;
   }
@@ -133,17 +143,15 @@ export class ImageKeeper {
   /** Asks the `likely` nodes, and all others unless that is enough. */
   async #find(reference: string, likely: readonly string[], signal: AbortSignal): Promise<Found> {
     const { store } = this.#modules;
-    const kept = store.view.keptImage.get(reference);
-    const copy = keptAs(kept);
+    const kept = keptFor(reference, store.view.keptImage.all());
     const ask = async (nodes: readonly Node[]): Promise<Found> => {
       const named = await listImages(this.#modules, reference, nodes, signal);
-      if (copy === undefined || named.images.length >= COPIES_KEPT) return named;
+      if (!kept || named.images.length >= COPIES_KEPT) return named;
       const done = new Set([...named.images, ...named.unasked].map(({ nodeId }) => nodeId));
       const rest = nodes.filter(({ id }) => !done.has(id));
-      const copies = await listImages(this.#modules, copy, rest, signal);
+      const copies = await listImages(this.#modules, copiesOf(kept), rest, signal);
       // After a new build, they are copies of the old one.
-      const isOutdated =
-        named.images.some(({ id }) => id !== kept?.imageId) && !pinnedId(reference);
+      const isOutdated = named.images.some(({ id }) => id !== kept.imageId) && !pinnedId(reference);
       return isOutdated ? named : joined(named, copies);
     };
     const first = await ask(likely.flatMap((id) => store.view.node.get(id) ?? []));
@@ -224,7 +232,8 @@ export class ImageKeeper {
     signal: AbortSignal,
   ): Promise<void> {
     const { store } = this.#modules;
-    const textOf = (one: typeof facts): string => [one?.imageId, one?.nodeIds, one?.error].join();
+    const textOf = (one: typeof facts): string =>
+      [one?.imageId, one?.nodeIds, one?.error, one?.taggedAtMs].join();
     if (textOf(store.view.keptImage.get(id)) === textOf(facts)) return;
     await store.update((tx) => {
       const kept = tx.view.keptImage.get(id);

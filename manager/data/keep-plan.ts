@@ -1,5 +1,5 @@
 /** Where an image that exists only on nodes is kept. Pure. */
-import { pinnedId } from "../../lib/docker-api/image.ts";
+import { listedName, pinnedId } from "../../lib/docker-api/image.ts";
 import { conditionsOf } from "../../model/conditions.ts";
 import { hasFeature } from "../../model/node-features.ts";
 import {
@@ -35,6 +35,22 @@ export function holdersOf(kept: KeptImage | undefined, found: Found): readonly s
     ...recorded.filter((id) => silent.has(id)),
   ]);
   return [...all].slice(0, COPIES_KEPT).toSorted();
+}
+
+/** When the image `imageId` was last given the name in `reference`. Once no node has that name, the records remember it. */
+export function taggedAtMsOf(
+  reference: string,
+  imageId: string,
+  { images }: Found,
+  records: readonly (KeptImage | undefined)[],
+): number {
+  const name = listedName(reference);
+  const own = images.filter(({ id }) => id === imageId);
+  return Math.max(
+    0,
+    ...own.map((image) => (image.tags.includes(name) ? image.taggedAtMs : image.createdAtMs)),
+    ...records.map((kept) => (kept?.imageId === imageId ? kept.taggedAtMs : 0)),
+  );
 }
 
 /** Those of `nodes` that can take a copy of `image`. Healthy and active ones come first; otherwise the order stays. */

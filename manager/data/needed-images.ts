@@ -1,4 +1,4 @@
-import { isCopyTag, splitTag, withDefaultTag } from "../../lib/docker-api/image.ts";
+import { isCopyTag, listedName, splitTag } from "../../lib/docker-api/image.ts";
 import { codec } from "../../proto/codec.ts";
 import type { NodeImage, TaskSpec } from "../../proto/generated.ts";
 import type { StoreView } from "../store/tables.ts";
@@ -21,10 +21,6 @@ function referencesIn(view: StoreView): readonly string[] {
   return [...references];
 }
 
-function familiar(name: string): string {
-  return name.replace(/^(?:docker\.io\/)?(?:library\/)?/, "");
-}
-
 /** Whether `reference` may mean the image. A name that is not pinned may mean any copy in its repository. */
 function mayMean(reference: string, { id, configId, tags }: NodeImage): boolean {
   const copies = tags.filter(isCopyTag).map(splitTag);
@@ -34,10 +30,10 @@ function mayMean(reference: string, { id, configId, tags }: NodeImage): boolean 
   if (ids.some((digits) => reference.includes(digits.slice(0, SHORT_ID_LENGTH)))) return true;
   if (ids.some((digits) => digits.startsWith(reference.replace("sha256:", "")))) return true;
   if (reference.includes("@")) return false;
-  const name = familiar(withDefaultTag(reference));
+  const name = listedName(reference);
   return (
-    tags.some((tag) => familiar(tag) === name) ||
-    copies.some(([repository]) => familiar(repository) === splitTag(name)[0])
+    tags.some((tag) => listedName(tag) === name) ||
+    copies.some(([repository]) => listedName(repository) === listedName(splitTag(name)[0]))
   );
 }
 

@@ -77,6 +77,15 @@ describe("a swarm whose engines have different image stores", function () {
     }
   });
 
+  it("still means the newest build by its name when only an older one has that", async () => {
+    const pinned = "service inspect --format {{.Spec.TaskTemplate.ContainerSpec.Image}}";
+    await docker(1, "tag", NAME, "elsewhere:1");
+    await docker(1, "rmi", NAME);
+    await swarm(`service create -d --replicas 0 --name second ${NAME}`);
+    assert.equal(await swarm(`${pinned} second`), await swarm(`${pinned} shop`));
+    await swarm("service rm second");
+  });
+
   it("rolls back on both", async () => {
     await swarm("service rollback -d shop");
     await swarm("service scale -d shop=2");

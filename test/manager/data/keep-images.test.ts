@@ -132,6 +132,12 @@ describe("an image that exists only on nodes", () => {
     );
   });
 
+  it("is followed when a service drops its pin after the tag was removed", async () => {
+    give("a", { id: digest("1"), tags: ["shop:skep-copy"] });
+    await deploy("shop:1", ONE);
+    assert.deepEqual((await records()).toSorted(), ["shop:1 a b", `${ONE} a b`]);
+  });
+
   it("has the reason recorded when no node takes it, and is not sent again at once", async () => {
     give("a", { id: digest("1") });
     full = ["b", "c"];
