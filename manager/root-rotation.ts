@@ -52,7 +52,11 @@ class RootRotation implements Controller {
 
   async act(signal: AbortSignal): Promise<number | undefined> {
     const { store, clock } = this.#modules;
-    if (!rotatingCa(store)) return undefined;
+    if (!rotatingCa(store)) {
+      // The first round of the next rotation does not wait.
+      this.#nextRoundMs = 0;
+      return undefined;
+    }
     const nowMs = clock.monotonic();
     if (nowMs >= this.#nextRoundMs) {
       this.#nextRoundMs = nowMs + ROUND_MS;

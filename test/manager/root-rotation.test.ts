@@ -86,6 +86,18 @@ describe("root rotation of a cluster", () => {
     assert.equal(store.view.joinToken.size, 0, "it pinned the old root");
   });
 
+  it("starts the next rotation at once", async () => {
+    await clock.until(() => stateOf("n1") === IssuanceState.ROTATE, 10_000);
+    for (const report of await Promise.all(["n1", "n2"].map((id) => renew(id)))) await report();
+    await clock.until(() => !isRunning(), 10_000);
+    const cluster = store.view.cluster.get("c1");
+    assert(cluster?.rootCa);
+    const next = await beginRotation(cluster.rootCa, await createRoot(modules), modules);
+    await store.update((tx) => tx.update("cluster", { ...cluster, rootCa: next }));
+    await clock.advance(500);
+    assert.equal(stateOf("n1"), IssuanceState.ROTATE);
+  });
+
   it("ends without a node that was removed", async () => {
     await clock.until(() => stateOf("n1") === IssuanceState.ROTATE, 10_000);
     const report = await renew("n1");
