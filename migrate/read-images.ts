@@ -4,7 +4,14 @@ import { listImages } from "../client/calls/inventory.ts";
 import { registryHeaders, type RegistryLogins } from "../client/calls/pin-image.ts";
 import { forEach } from "../hosts/each.ts";
 import { about } from "../hosts/until.ts";
-import { aliasTag, copyTag, nameIn, pinnedId, PROCESS_IMAGE } from "../lib/docker-api/image.ts";
+import {
+  aliasTag,
+  copyTag,
+  listedName,
+  nameIn,
+  pinnedId,
+  PROCESS_IMAGE,
+} from "../lib/docker-api/image.ts";
 import type { ServiceSpec } from "../lib/docker-api/service-types.ts";
 import { isSwarmError } from "../lib/errors.ts";
 import type { ImageFacts, ImageOnHost } from "./core/images.ts";
@@ -37,18 +44,19 @@ export async function inspectImage(
 }
 
 /**
- * The other names by which an engine may know a pinned image. With containerd's store its id is not the pinned one, and
+ * The other names by which an engine may know an image. A copy does not have its tag. With containerd's store its id is not the pinned one, and
  * only Skep can tell it. Without Skep, the tags of its copies are left.
  */
 async function otherNamesOf(reference: string, skep: Api): Promise<readonly string[]> {
   const [pinned, name] = [pinnedId(reference), nameIn(reference)];
-  if (pinned === undefined) return [];
   const found = await listImages(skep, reference).catch((error: unknown) => {
     if (!isSwarmError(error) || error.code === "cancelled") throw error;
   });
-  const ids = found?.Images.flatMap(({ EngineID }) => EngineID ?? []) ?? [];
+  const copies = found?.Images ?? [];
+  const unnamed = copies.filter(({ Tags }) => !Tags.includes(listedName(reference)));
+  if (pinned === undefined) return unnamed.map(({ ID, EngineID }) => EngineID ?? ID);
   const tags = name === "" ? [] : [copyTag(name, pinned), aliasTag(name, pinned)];
-  return [...new Set([pinned, ...ids, ...tags])];
+  return [...new Set([pinned, ...copies.flatMap(({ EngineID }) => EngineID ?? []), ...tags])];
 }
 
 async function readEngine(

@@ -2897,7 +2897,7 @@ export interface LoadImageWork {
   readonly name: string;
   /** Whether a user has sent it: the name is moved to the image, and the node keeps it unless `is_built`. */
   readonly isPushed: boolean;
-  /** Whether it was pushed by `stack deploy --build`: the node removes it when the swarm no longer needs it. */
+  /** Whether it comes from a build, on this node or by `stack deploy --build`: the node tags it as a copy, and removes it when the swarm no longer needs it. */
   readonly isBuilt: boolean;
 }
 

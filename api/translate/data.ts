@@ -40,8 +40,14 @@ function timeOf(atMs: number): string | undefined {
 }
 
 /** An entry of `GET /skep/v1/images/kept`. */
-export function keptImageJson({ id, imageId, nodeIds, error }: KeptImage): Json.KeptImage {
-  return { Image: id, ID: imageId, NodeIDs: nodeIds, ...(error !== "" && { Error: error }) };
+export function keptImageJson(kept: KeptImage): Json.KeptImage {
+  return {
+    Image: kept.id,
+    ID: kept.imageId,
+    NodeIDs: kept.nodeIds,
+    ...(kept.taggedAtMs > 0 && { TaggedAt: new Date(kept.taggedAtMs).toISOString() }),
+    ...(kept.error !== "" && { Error: kept.error }),
+  };
 }
 
 /** An entry of `GET /skep/v1/images`. */

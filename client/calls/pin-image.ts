@@ -144,9 +144,10 @@ async function findBuilt(
   if (before === undefined) return last;
   const [earlier, pinned] = [await copiesOf(api, before), pinnedId(before)];
   const contentOf = ({ ID, ConfigID }: NodeImage): string => ConfigID ?? ID;
-  const wasBuilt =
-    earlier.some(({ ID, Digests }) => ID === pinned && Digests.length === 0) ||
-    (await listKeptImages(api).catch(orNothing))?.some(({ Image }) => Image === before);
+  const kept = (await listKeptImages(api).catch(orNothing))?.find(({ Image }) => Image === before);
+  // The service's image is newer, and lost or out of reach.
+  if (earlier.length === 0 && taggedAt(last) < (kept?.TaggedAt ?? "")) return undefined;
+  const wasBuilt = kept || earlier.some(({ ID, Digests }) => ID === pinned && Digests.length === 0);
   const isSame = earlier.some((one) => contentOf(one) === contentOf(last));
   return wasBuilt && (!isSame || last.ID === pinned) ? last : undefined;
 }

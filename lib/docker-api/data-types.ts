@@ -31,6 +31,8 @@ export interface KeptImage {
   readonly ID: string;
   /** Up to two nodes that have it. Empty if it is lost. */
   readonly NodeIDs: readonly string[];
+  /** When it was last given its name. */
+  readonly TaggedAt?: string;
   /** Why a second node did not get it. */
   readonly Error?: string;
 }

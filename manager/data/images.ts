@@ -124,7 +124,7 @@ export class ImageCopies {
     if (sources.length > 0) await this.#copy(sources, nodeId, work, waiter);
   }
 
-  /** Gives a node a copy that it keeps while the swarm needs it. If it has the image, it only makes sure of a name. */
+  /** Gives a node a copy that it keeps while the swarm needs it. */
   async keepOn(
     nodeId: string,
     reference: string,
@@ -133,6 +133,15 @@ export class ImageCopies {
   ): Promise<void> {
     const work = { name: nameIn(reference), isPushed: false, isBuilt: false };
     await this.#copy(sources, nodeId, work, { signal, tell: () => {} });
+  }
+
+  /** Has a node tag an image that it has as a copy, which it keeps while the swarm needs it. */
+  async tagOwn(reference: string, image: NodeImage, signal: AbortSignal): Promise<void> {
+    const work = { image, name: nameIn(reference), isPushed: false, isBuilt: true };
+    const gone = (): never => {
+      throw new SwarmError("not-found", `image ${reference} was removed meanwhile`);
+    };
+    await this.#load(image.nodeId, work, gone, { signal, tell: () => {} });
   }
 
   /** See `PushImageWork`. Returns the image as the nodes have it. */
@@ -146,6 +155,7 @@ export class ImageCopies {
         `neither this machine nor a node has the image ${request.name}: build or pull it first`,
       );
     const targets = this.#targets(request, image);
+    if (request.nodes.length === 0 && !request.toOneNode) this.#warnOfAbsent(image, client);
     if (request.upload) {
       const work = { image, name, isPushed: true, isBuilt: request.toOneNode };
       image = await this.#load(targets.shift()?.id ?? "", work, uploadOf(client), client);
@@ -164,6 +174,15 @@ export class ImageCopies {
     if (failures.length === 0) return image;
     const text = `${failures.length} of the nodes did not get the image: ${failures[0]}`;
     throw new SwarmError("failed-precondition", text);
+  }
+
+  #warnOfAbsent(image: NodeImage, { tell }: Waiter): void {
+    for (const node of engineNodes(this.#modules.store.view))
+      if (node.status?.state !== NodeState.READY && isRunnableOn(image, node))
+        tell({
+          step: "warning",
+          message: `node ${hostnameOf(node)} is not ready, and does not get the image`,
+        });
   }
 
   #targets({ nodes, toOneNode, name }: PushImageWork, image: NodeImage): Node[] {

@@ -1,11 +1,12 @@
 /** Keeps each image that a service or its rollback needs, and that no registry has, on two nodes. */
-import { sleep } from "../../lib/clock.ts";
 import { deadline } from "../../lib/deadline.ts";
-import { pinnedId } from "../../lib/docker-api/image.ts";
+import { isCopyTag, listedName, pinnedId } from "../../lib/docker-api/image.ts";
 import { isSwarmError } from "../../lib/errors.ts";
 import { Scope } from "../../lib/scope.ts";
+import { hasFeature } from "../../model/node-features.ts";
 import { make } from "../../proto/codec.ts";
 import { NodeRole, type KeptImage, type Node, type NodeImage } from "../../proto/generated.ts";
+import { runController, type Controller } from "../store/controller.ts";
 import type { StoreView } from "../store/tables.ts";
 import { copiesOf, keptFor, newestOf, sourcesOf } from "./image-sources.ts";
 import type { ImageCopies } from "./images.ts";
@@ -20,7 +21,7 @@ import {
 } from "./keep-plan.ts";
 import type { DataModules } from "./modules.ts";
 
-/** How soon a new reference is examined, how often a kept image is, and how often any other that may change. */
+/** The time between rounds, how often a kept image is examined, and how often any other that may change. */
 const ROUND_MS = 3_000;
 const KEPT_PERIOD_MS = 15_000;
 const OTHER_PERIOD_MS = 600_000;
@@ -31,11 +32,12 @@ const COPYING_MAX = 2;
 const TARGETS_MAX = 3;
 const COPY_LIMIT_MS = 3_600_000;
 const RETRY_MS = 300_000;
+const TAG_LIMIT_MS = 10_000;
 const ERROR_CHARS_MAX = 500;
 /** See `Store.heldBack`. */
 const RECORD_FIELD = "StoreObject.400";
 
-type KeeperModules = DataModules & { readonly images: Pick<ImageCopies, "keepOn"> };
+type KeeperModules = DataModules & { readonly images: Pick<ImageCopies, "keepOn" | "tagOwn"> };
 
 /** The images of all services and of their rollbacks, each with a service that names it. */
 function referencesIn(view: StoreView): ReadonlyMap<string, string> {
@@ -71,22 +73,28 @@ export class ImageKeeper {
   }
 
   run(signal: AbortSignal): Promise<void> {
+    const { store, clock } = this.#modules;
     const scope = new Scope(signal);
-    scope.run(() => this.#loop(scope));
+    let roundAtMs = clock.monotonic() + ROUND_MS;
+    const controller: Controller = {
+      name: "keptImages",
+      kinds: ["service"],
+      init: () => {},
+      // At once, because the next build may delete an image that has only its own name.
+      mark: (event) => {
+        const task = event.kind === "service" ? event.object.spec?.task : undefined;
+        if (task?.runtime === "container" && !this.#visits.has(task.container.image)) roundAtMs = 0;
+      },
+      act: async () => {
+        if (clock.monotonic() >= roundAtMs) {
+          roundAtMs = clock.monotonic() + ROUND_MS;
+          if (!store.heldBack.has(RECORD_FIELD)) await this.#round(scope);
+        }
+        return roundAtMs - clock.monotonic();
+      },
+    };
+    scope.run((inner) => runController(controller, this.#modules, inner));
     return scope.join();
-  }
-
-  async #loop(scope: Scope): Promise<void> {
-    const { clock, store, log } = this.#modules;
-    for (;;) {
-      await sleep(clock, ROUND_MS, scope.signal);
-      try {
-        if (!store.heldBack.has(RECORD_FIELD)) await this.#round(scope);
-      } catch (error) {
-        if (!isSwarmError(error, "exhausted")) throw error;
-        log.debug({ err: error }, "the holders of images could not be recorded");
-      }
-    }
   }
 
   async #round(scope: Scope): Promise<void> {
@@ -135,6 +143,7 @@ export class ImageKeeper {
     const records = [kept, keptFor(reference, store.view.keptImage.all())];
     const taggedAtMs = taggedAtMsOf(reference, imageId, found, records);
     const nodeIds = holdersOf(kept, found);
+    if (pinnedId(reference) !== undefined) await this.#tag(reference, images, !kept, signal);
     await this.#record(reference, { imageId, nodeIds, error, taggedAtMs }, signal);
     this.#startCopy(reference, images, targets, scope);
     return KEPT_PERIOD_MS;
@@ -162,6 +171,33 @@ export class ImageKeeper {
     );
   }
 
+  /**
+   * Gives the originals of a pinned image the tag of a copy. Without one, a build or a prune at the engine deletes them. A
+   * new tag makes an image look like the newest of its name, so one that has that name gets it only while it is.
+   */
+  async #tag(
+    reference: string,
+    images: readonly NodeImage[],
+    isNew: boolean,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const { store, clock, log } = this.#modules;
+    const name = listedName(reference);
+    for (const image of images.filter(({ tags }) => name !== "" && !tags.some(isCopyTag))) {
+      if (!hasFeature(store.view.node.get(image.nodeId), "image-configs")) continue;
+      if (image.tags.includes(name)) {
+        const nodes = isNew ? engineNodes(store.view) : [];
+        const newest = newestOf((await listImages(this.#modules, name, nodes, signal)).images);
+        if (!newest || newest.taggedAtMs > image.taggedAtMs) continue;
+      }
+      using limit = deadline(clock, TAG_LIMIT_MS, signal);
+      await this.#modules.images.tagOwn(reference, image, limit.signal).catch((error: unknown) => {
+        if (signal.aborted || !isSwarmError(error)) throw error;
+        log.warn({ err: error, image: reference }, "an image could not be tagged");
+      });
+    }
+  }
+
   /** Copies run beside the rounds, which notice their results. */
   #startCopy(
     reference: string,
@@ -171,19 +207,14 @@ export class ImageKeeper {
   ): void {
     const failedAtMs = this.#failures.get(reference)?.atMs ?? -Infinity;
     const isPaused = this.#modules.clock.monotonic() < failedAtMs + RETRY_MS;
-    // `docker image prune` at the engine itself would take these.
-    const nameless = images.filter(({ tags, digests }) => tags.length + digests.length === 0);
     const isBusy = this.#copying.has(reference) || this.#copying.size >= COPYING_MAX;
-    if (isPaused || isBusy || targets.length + nameless.length === 0) return;
+    if (isPaused || isBusy || targets.length === 0) return;
     this.#copying.add(reference);
-    scope.run(async (signal) => {
-      try {
-        for (const image of nameless) await this.#copy(reference, [image], image.nodeId, signal);
-        if (targets.length > 0) await this.#copyToOne(reference, images, targets, signal);
-      } finally {
-        this.#copying.delete(reference);
-      }
-    });
+    scope.run((signal) =>
+      this.#copyToOne(reference, images, targets, signal).finally(() =>
+        this.#copying.delete(reference),
+      ),
+    );
   }
 
   async #copyToOne(
@@ -231,16 +262,22 @@ export class ImageKeeper {
     facts: Omit<KeptImage, "id" | "meta"> | undefined,
     signal: AbortSignal,
   ): Promise<void> {
-    const { store } = this.#modules;
+    const { store, log } = this.#modules;
     const textOf = (one: typeof facts): string =>
       [one?.imageId, one?.nodeIds, one?.error, one?.taggedAtMs].join();
     if (textOf(store.view.keptImage.get(id)) === textOf(facts)) return;
-    await store.update((tx) => {
-      const kept = tx.view.keptImage.get(id);
-      if (facts && kept) tx.update("keptImage", { ...kept, ...facts });
-      else if (facts) tx.create("keptImage", make("KeptImage", { id, ...facts }));
-      else if (kept) tx.remove("keptImage", kept);
-    }, signal);
+    await store
+      .update((tx) => {
+        const kept = tx.view.keptImage.get(id);
+        if (facts && kept) tx.update("keptImage", { ...kept, ...facts });
+        else if (facts) tx.create("keptImage", make("KeptImage", { id, ...facts }));
+        else if (kept) tx.remove("keptImage", kept);
+      }, signal)
+      .catch((error: unknown) => {
+        // Copies are made also while the leader's disk is full.
+        if (!isSwarmError(error, "exhausted")) throw error;
+        log.debug({ err: error }, "the holders of an image could not be recorded");
+      });
   }
 }
 

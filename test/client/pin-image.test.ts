@@ -96,11 +96,13 @@ describe("an image that is in no registry", () => {
     { Images = [] as object[], Unasked = [] as object[] },
     before = "other",
     pinned: object[] = [],
+    kept: object[] = [],
   ) {
     api = await FakeDockerApi.open();
     api.script(({ path, query }) => {
       if (path.endsWith("/update")) return { json: {} };
       if (path.startsWith("/distribution/")) return { status: 500, json: { message: "refused" } };
+      if (path === "/skep/v1/images/kept") return { json: kept };
       if (path !== "/skep/v1/images") return undefined;
       return { json: { Images: query["reference"] === IMAGE ? Images : pinned, Unasked } };
     });
@@ -116,6 +118,23 @@ describe("an image that is in no registry", () => {
     const Images = [copy("2"), copy("3"), copy("1")];
     const image = await updated({ Images }, `${IMAGE}@${digest("1")}`, [copy("1")]);
     assert.equal(image, `${IMAGE}@${digest("3")}`);
+  });
+
+  for (const [built, wanted] of [
+    ["3", "3"],
+    ["1", "2"],
+  ] as const)
+    it(`replaces a lost image only by a newer build: ${built} against 2`, async () => {
+      const before = `${IMAGE}@${digest("2")}`;
+      const kept = [{ Image: before, TaggedAt: copy("2").TaggedAt }];
+      const image = await updated({ Images: [copy(built)] }, before, [], kept);
+      assert.equal(image, `${IMAGE}@${digest(wanted)}`);
+    });
+
+  it("keeps the digest of its manifest while it is unchanged", async () => {
+    const before = `${IMAGE}@${digest("1")}`;
+    const pinned = [copy("1", { ConfigID: digest("2") })];
+    assert.equal(await updated({ Images: [copy("2")] }, before, pinned), before);
   });
 
   it("does not replace the digest of a registry that is down", async () => {

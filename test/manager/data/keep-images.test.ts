@@ -15,6 +15,7 @@ import { SimClock } from "../../fakes/sim-clock.ts";
 
 const digest = (digit: string) => `sha256:${digit.repeat(64)}`;
 const [ONE, TWO] = [`shop:1@${digest("1")}`, `shop:1@${digest("2")}`];
+const COPY = "shop:skep-111111111111";
 const platform = { os: "linux", architecture: "amd64" };
 
 describe("an image that exists only on nodes", () => {
@@ -42,7 +43,13 @@ describe("an image that exists only on nodes", () => {
     copies++;
     if (full.includes(nodeId)) throw new SwarmError("exhausted", `${nodeId} is full`);
     disks[nodeId] = disks[nodeId]!.filter(({ id }) => id !== source!.id);
-    give(nodeId, { id: source!.id, tags: ["shop:skep-copy"] });
+    give(nodeId, { id: source!.id, tags: [COPY] });
+  }
+
+  async function tagOwn(_: string, { nodeId, id }: NodeImage) {
+    disks[nodeId] = disks[nodeId]!.map((one) =>
+      [one.id, one.configId].includes(id) ? { ...one, tags: [...one.tags, COPY] } : one,
+    );
   }
 
   function give(nodeId: string, fields: Fields<NodeImage>) {
@@ -86,7 +93,7 @@ describe("an image that exists only on nodes", () => {
     });
     const modules = { ...base, store, nodes: new NodeCalls(store, open) } as unknown as DataModules;
     const abort = new AbortController();
-    const run = new ImageKeeper({ ...modules, images: { keepOn } }).run(abort.signal);
+    const run = new ImageKeeper({ ...modules, images: { keepOn, tagOwn } }).run(abort.signal);
     stop = () => (abort.abort(), run);
   });
   afterEach(() => stop());
@@ -133,7 +140,7 @@ describe("an image that exists only on nodes", () => {
   });
 
   it("is followed when a service drops its pin after the tag was removed", async () => {
-    give("a", { id: digest("1"), tags: ["shop:skep-copy"] });
+    give("a", { id: digest("1"), tags: [COPY] });
     await deploy("shop:1", ONE);
     assert.deepEqual((await records()).toSorted(), ["shop:1 a b", `${ONE} a b`]);
   });
@@ -147,11 +154,23 @@ describe("an image that exists only on nodes", () => {
     assert.deepEqual(await records(300_000), [`${ONE} a c`]);
   });
 
-  it("gets a name on a node where it has none", async () => {
-    for (const nodeId of ["a", "b"]) give(nodeId, { id: digest("1"), tags: [] });
+  it("is tagged and recorded at once, before the next build can take its name", async () => {
+    give("a", { id: digest("1") });
+    await clock.advance(100);
+    await deploy(ONE);
+    assert.equal((await records(10)).length, 1);
+    assert.deepEqual(disks["a"]![0]!.tags, ["shop:1", COPY]);
+  });
+
+  it("is not tagged while that would make it look newer than another build", async () => {
+    give("a", { id: digest("1") });
+    give("c", { id: digest("2"), taggedAtMs: 1 });
     await deploy(ONE);
     await records();
-    assert.deepEqual([disks["a"]![0]!.tags, copies], [["shop:skep-copy"], 2]);
+    assert.deepEqual(disks["a"]![0]!.tags, ["shop:1"]);
+    disks["a"] = [{ ...disks["a"]![0]!, tags: [] }];
+    await records();
+    assert.deepEqual(disks["a"]![0]!.tags, [COPY]);
   });
 
   it("is not one that a registry serves, or that no node ever had", async () => {

@@ -88,14 +88,13 @@ export class EngineImageStore implements ImageStore {
     archive: Readable | null,
     signal: AbortSignal,
   ): Promise<NodeImage> {
-    const { image, name, isPushed } = work;
+    const { image, name, isPushed, isBuilt } = work;
     const found = archive
       ? await this.#receive(work, archive, signal)
       : await this.#modules.engine.find(pinnedTo(name, image?.id ?? ""), signal);
     if (!found) throw new SwarmError("not-found", `image ${image?.id} was removed meanwhile`);
-    // A further tag would make an image that was here look like the newest build. One without any name needs it.
-    const isNameless = found.tags.length + found.digests.length === 0;
-    if (name !== "" && (archive || isPushed || isNameless)) await this.#name(found, work, signal);
+    // A further tag would make an image that was here look like the newest build.
+    if (name !== "" && (archive || isPushed || isBuilt)) await this.#name(found, work, signal);
     return found;
   }
 
