@@ -6,6 +6,7 @@ import { matchesLabels, readFilters } from "../filters.ts";
 import { param } from "../route.ts";
 import { findService, readSpec } from "../routes/services.ts";
 import { findTask } from "../routes/tasks.ts";
+import { withoutNewEmptySections } from "../../model/empty-sections.ts";
 import { isEquivalent, hostPrivileges } from "./host-privileges.ts";
 import type { Person } from "./person.ts";
 import type { Right } from "./rights.ts";
@@ -178,10 +179,15 @@ class ScopeCheck {
       );
     const before = commandsOf(service?.spec ?? null);
     const isSameCommand = commandsOf(spec).every((one, at) => one === "" || one === before[at]);
-    const task = spec?.task ?? null;
-    if (isSameCommand && isEquivalent(service?.spec?.task ?? null, task)) return;
+    const had = service?.spec?.task ?? null;
+    const task = spec && withoutNewEmptySections(spec, service?.spec ?? null).task;
+    const isSameTask = isEquivalent(had, task);
+    if (isSameCommand && isSameTask) return;
     const privileges = await this.#privilegesOf(task);
     if (privileges.length > 0) throw this.#beyond(privileges);
+    const lost = isSameTask ? [] : await this.#privilegesOf(had);
+    if (lost.length > 0)
+      throw this.#refuse(`may not change the tasks of a service that has ${lost.join(", ")}`);
   }
 }
 

@@ -14,7 +14,7 @@ import {
 import { versionOf } from "../store/table.ts";
 import type { StoreView } from "../store/tables.ts";
 import { asksTheSame, upToDate } from "../../model/up-to-date.ts";
-import { withoutNewEmptySections } from "./empty-sections.ts";
+import { withoutNewEmptySections } from "../../model/empty-sections.ts";
 import { withUserScale } from "./user-scale.ts";
 import { forbidden } from "./validate/check.ts";
 import { isJob } from "../../model/workload.ts";

@@ -294,6 +294,14 @@ describe("people over TCP", () => {
     const other = service("proxy", {}, { Mounts, Command: ["sh"] });
     const { index } = control.services.find("proxy").meta!.version!;
     assert.equal(await status("otto", `POST /services/proxy/update?version=${index}`, other), 403);
+    const update = (body: object) =>
+      ask("otto", `POST /services/proxy/update?version=${index}`, body);
+    assert.match(
+      (await update(service("proxy", {}))).text,
+      /may not change the tasks of a service that has/,
+    );
+    const TaskTemplate = { ...spec.TaskTemplate, Resources: { Limits: {}, Reservations: {} } };
+    assert.equal((await update({ ...spec, TaskTemplate })).status, 200);
   });
 
   it("get no power over a node by way of labels, on create or update", async () => {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
-import { withoutNewEmptySections } from "../../../manager/control/empty-sections.ts";
-import { make } from "../../../proto/codec.ts";
-import type { Resources } from "../../../proto/generated.ts";
+import { withoutNewEmptySections } from "../../model/empty-sections.ts";
+import { make } from "../../proto/codec.ts";
+import type { Resources } from "../../proto/generated.ts";
 
 describe("the empty sections of an update", () => {
   const none = make("Resources", {});

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
-import { make } from "../../proto/codec.ts";
-import type { ServiceSpec } from "../../proto/generated.ts";
+import { make } from "../proto/codec.ts";
+import type { ServiceSpec } from "../proto/generated.ts";
 
 /** Null in place of a section that is empty and was absent before. */
 function unlessNew<T>(section: T | null, before: T | null | undefined, empty: T): T | null {
