@@ -52,10 +52,15 @@ function failedRun({ service, name, word, slots, now }: Examined): Found | undef
       Code: "job-failed",
       Cause: `the last run of job ${name} failed`,
       Evidence: `${reasonOf(task) || "no reason was reported"} (${since(task, now)})`,
-      Next: `swarm logs --tail 20 ${word}`,
+      Next: causeCommand(task, word),
       TaskID: task.ID,
     }
   );
+}
+
+/** A rejected task has never run, so it has no log. */
+function causeCommand({ ID, Status }: Task, word: string): string {
+  return Status.State === "rejected" ? `swarm task why ${ID}` : `swarm logs --tail 20 ${word}`;
 }
 
 function failing({ service, name, word, slots, now }: Examined): Found | undefined {
@@ -67,7 +72,7 @@ function failing({ service, name, word, slots, now }: Examined): Found | undefin
     Code: "tasks-failing",
     Cause: `service ${name} keeps failing${found.length === 1 ? "" : ` in ${counted(found.length)} slots`}`,
     Evidence: `${reasonOf(worst.last) || "no reason was reported"} (${times}, last ${since(worst.last, now)})`,
-    Next: `swarm logs --tail 20 ${word}`,
+    Next: causeCommand(worst.last, word),
     TaskID: worst.last.ID,
   };
 }

@@ -116,6 +116,11 @@ describe("what is wrong in a swarm", () => {
     );
   });
 
+  it("is a service whose tasks are rejected, which leaves no log", () => {
+    const tasks = [30, 20, 10].map((s) => task("rejected", s * SECOND, {}, "No such image"));
+    assert.match(told({ tasks })[0]?.[2] ?? "", /^swarm task why \S+$/);
+  });
+
   it("is the last run of a job that has failed, until the next one", () => {
     const job = (Index: number): Service => {
       const one = service("nightly", { JobStatus: { JobIteration: { Index } } });
