@@ -54,6 +54,9 @@ const ALONE_GRACE_MS = 60_000;
 /** A leader that has lost its quorum steps down within this time. */
 const STEP_DOWN_MS = 5_000;
 const ASK_AGAIN_MS = 500;
+/** How long a join waits for the new manager to become a voter, and how often it looks. */
+const VOTER_WAIT_MS = 10_000;
+const VOTER_LOOK_MS = 20;
 
 /** For how long after a start requests wait until the node is a member again, instead of being refused. */
 export const RESUME_WAIT_MS = 15_000;
@@ -286,7 +289,23 @@ export class LocalNode implements SwarmNode {
         signal,
       );
       await this.member?.registered();
+      await this.#untilVoter(nodeId, signal);
     });
+  }
+
+  /** A new manager counts in the quorum only once it has caught up, and whoever joined it may stop another one next. */
+  async #untilVoter(nodeId: string, signal: AbortSignal): Promise<void> {
+    const { clock, log } = this.#modules;
+    const endMs = clock.monotonic() + VOTER_WAIT_MS;
+    const isLearner = (): boolean => {
+      const members = this.member?.manager?.raft.status().members;
+      return members?.every((one) => one.nodeId !== nodeId || one.learner) ?? false;
+    };
+    while (isLearner()) {
+      if (clock.monotonic() >= endMs)
+        return log.warn("this manager has joined, but has not caught up and does not vote yet");
+      await sleep(clock, VOTER_LOOK_MS, signal);
+    }
   }
 
   async leave(force: boolean, asker: AbortSignal): Promise<void> {
