@@ -1,3 +1,4 @@
+import { sleep } from "../../lib/clock.ts";
 import { SwarmError } from "../../lib/errors.ts";
 import { SerialQueue } from "../../lib/serial-queue.ts";
 import type { Call } from "../../proto/call.ts";
@@ -12,6 +13,7 @@ import {
   type UpdateNodeRequest,
   type UpdateNodeResponse,
 } from "../../proto/generated.ts";
+import type { RaftStatus } from "../../raft/index.ts";
 import type { StoreView } from "../store/tables.ts";
 import { checkVersion, readView, type ControlModules } from "./context.ts";
 import { listObjects } from "./list.ts";
@@ -27,6 +29,9 @@ import { checkNode } from "./validate/node.ts";
 
 /** Demotions that may be queued. A swarm never has more managers than that. */
 const WAITING_DEMOTIONS_MAX = 64;
+/** How long a demotion waits for a new manager to become a voter, and how often it looks. */
+const LEARNER_WAIT_MS = 3_000;
+const LEARNER_LOOK_MS = 20;
 
 /** Adds to ready nodes that others do not reach over overlays what is wrong with them. Never stored. */
 function withUnreachableFrom(view: StoreView): (node: Node) => Node {
@@ -106,6 +111,22 @@ async function updateNode(
   return { node: withManagerStatus(store.view.node.get(written.id) ?? written, raft.status()) };
 }
 
+/** A manager that was just promoted is listed as reachable a moment before it counts in the quorum. */
+async function demote(
+  modules: ControlModules,
+  request: UpdateNodeRequest,
+  call: Call,
+): Promise<UpdateNodeResponse> {
+  const { raft, clock } = modules;
+  const endMs = clock.monotonic() + LEARNER_WAIT_MS;
+  const isEarly = (status: RaftStatus): boolean =>
+    status.members.some(({ learner, reachable }) => learner && reachable) &&
+    !keepsQuorum(status, new Set([request.id]));
+  while (isEarly(raft.status()) && clock.monotonic() < endMs)
+    await sleep(clock, LEARNER_LOOK_MS, call.signal);
+  return updateNode(modules, request, call);
+}
+
 /** Whether the update may demote a manager. */
 function isDemotion({ store }: ControlModules, { id, spec }: UpdateNodeRequest): boolean {
   const now = store.view.node.get(id)?.spec?.desiredRole ?? NodeRole.MANAGER;
@@ -121,7 +142,7 @@ export function nodeApi(modules: ControlModules) {
     listNodes: (request, call) => listNodes(modules, request, call),
     updateNode: (request, call) =>
       isDemotion(modules, request)
-        ? demotions.run(() => updateNode(modules, request, call))
+        ? demotions.run(() => demote(modules, request, call))
         : updateNode(modules, request, call),
     removeNode: async (request, call) => {
       await removeNode(modules, request, call);

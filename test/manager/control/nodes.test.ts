@@ -114,6 +114,14 @@ describe("control: nodes", () => {
       await refused(harness.api.updateNode(stale, harness.call), "failed-precondition", isFirst);
     });
 
+    it("waits for a new manager to become a voter", async () => {
+      await managers(2);
+      const voters = harness.members;
+      harness.members = [aMember(1, "m1"), aMember(2, "m2", { learner: true })];
+      setTimeout(() => (harness.members = voters), 50);
+      assert.equal((await demote("m1")).node?.spec?.desiredRole, NodeRole.WORKER);
+    });
+
     it("is refused when too few of the others answer", async () => {
       await managers(3, [3]);
       await refused(
