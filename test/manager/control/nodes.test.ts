@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { systemClock } from "../../../lib/clock.ts";
 import { X509Certificate } from "node:crypto";
 import { bootstrapCluster } from "../../../ca/bootstrap.ts";
 import { certifySelf } from "../../../ca/certify-self.ts";
@@ -118,7 +119,7 @@ describe("control: nodes", () => {
       await managers(2);
       const voters = harness.members;
       harness.members = [aMember(1, "m1"), aMember(2, "m2", { learner: true })];
-      setTimeout(() => (harness.members = voters), 50);
+      systemClock.after(50, () => (harness.members = voters));
       assert.equal((await demote("m1")).node?.spec?.desiredRole, NodeRole.WORKER);
     });
 
