@@ -1,5 +1,4 @@
 import assert from "node:assert/strict";
-import { systemClock } from "../../../lib/clock.ts";
 import { X509Certificate } from "node:crypto";
 import { bootstrapCluster } from "../../../ca/bootstrap.ts";
 import { certifySelf } from "../../../ca/certify-self.ts";
