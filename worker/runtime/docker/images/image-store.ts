@@ -21,7 +21,7 @@ import type { Images, ImagesModules } from "./images.ts";
 const COMPARED_MAX = 500;
 
 /** What the engine says about a load. containerd's store keeps an image that it could not unpack, and only mentions that. */
-export function readLoadReport(report: string): Record<"id" | "error", string> {
+function readLoadReport(report: string): Record<"id" | "error", string> {
   const lines = report.split("\n").filter((line) => line.trim() !== "");
   const parts = lines.map((line) => JSON.parse(line) as { stream?: string; error?: string });
   const said = parts.map(({ stream = "" }) => stream).join("");
@@ -59,7 +59,10 @@ export class EngineImageStore implements ImageStore {
       const free = new Set(await this.#images.unneeded(asked, signal));
       return all.filter((_, at) => !free.has(asked[at]?.id ?? "")).map(({ id }) => id);
     } catch (error) {
-      if (isSwarmError(error) && all.every(({ digests }) => digests.length > 0)) return [];
+      // Without the leader, only images that were pulled and never pinned by their id are known to be safe.
+      const isPulled = ({ digests, tags }: NodeImage): boolean =>
+        digests.length > 0 && !tags.some(isCopyTag);
+      if (isSwarmError(error) && all.every(isPulled)) return [];
       throw error;
     }
   }
