@@ -44,6 +44,7 @@ export function unchecked(facts: Facts): readonly string[] {
     services: facts.services,
     tasks: facts.tasks,
     "the networks' addresses": facts.addressUsage,
+    "the records of images": facts.keptImages,
     receivers: facts.receivers,
   };
   const denied = Object.entries(parts).flatMap(([what, value]) =>

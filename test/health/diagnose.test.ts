@@ -231,6 +231,7 @@ describe("the checks of nodes and managers", () => {
         ...WELL,
         tasks: [],
         receivers: [],
+        keptImages: [],
         addressUsage,
         ...facts,
       });
