@@ -20,8 +20,7 @@ export const UNSUPPORTED: Readonly<Record<string, string>> = {
   cpu_count: "has no effect in a swarm: cpus sets a limit",
   cpu_percent: "has no effect in a swarm: cpus sets a limit",
   cpu_rt_period: "has no effect in a swarm",
-  cpu_rt_runtime:
-    "has no effect in a swarm: each engine uses its default runtime, and gpus gives a task GPUs",
+  cpu_rt_runtime: "has no effect in a swarm",
   cpuset: "has no effect in a swarm",
   oom_kill_disable: "has no effect in a swarm",
   blkio_config: "has no effect in a swarm",

@@ -213,7 +213,7 @@ describe("settings: requests to a cluster", () => {
       aProcess(mounting({ BindOptions: { ReadOnlyForceRecursive: true } })),
       /mounts below \/m read-only/,
     ],
-    ["services", aProcess(mounting({ TmpfsOptions: { SizeBytes: 1 } })), /is no tmpfs/],
+    ["services", aProcess(mounting({ TmpfsOptions: { SizeBytes: 1 } })), /is not a tmpfs/],
     [
       "services",
       {

@@ -17,11 +17,11 @@ function ofMount(
     isUnchecked &&
       type !== MountType.VOLUME &&
       hasVolumeOptions &&
-      `mount ${target} is no local volume and cannot have a subpath or driver options: remove its VolumeOptions`,
+      `mount ${target} is not a local volume and cannot have a subpath or driver options: remove its VolumeOptions`,
     isUnchecked &&
       type !== MountType.TMPFS &&
       hasTmpfsOptions &&
-      `mount ${target} is no tmpfs: remove its TmpfsOptions`,
+      `mount ${target} is not a tmpfs: remove its TmpfsOptions`,
     isProcess &&
       bind?.readOnlyForceRecursive &&
       `a process cannot have the mounts below ${target} read-only: replace ReadOnlyForceRecursive by NonRecursive, which hides them`,
