@@ -6,7 +6,7 @@ import type { Random } from "../lib/random.ts";
 import { textOf } from "../lib/text-file.ts";
 import type { Endpoint } from "../client/transport/endpoint.ts";
 import type { Api } from "../client/api.ts";
-import type { OpenHost } from "../hosts/host.ts";
+import type { OpenHost } from "../client/hosts/host.ts";
 import type { DaemonStarter } from "./daemon/start.ts";
 
 /** Output stream of a command. */

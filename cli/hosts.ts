@@ -2,10 +2,10 @@
 import { networkInterfaces } from "node:os";
 import type { Api } from "../client/api.ts";
 import { parseSshHost } from "../client/transport/endpoint.ts";
-import type { Logins } from "../hosts/destinations.ts";
-import { openHost, THIS_HOST, type Host } from "../hosts/host.ts";
-import { packageFile, packageOfBundle, type Package } from "../hosts/package.ts";
-import type { HostWork } from "../hosts/until.ts";
+import type { Logins } from "../client/hosts/destinations.ts";
+import { openHost, THIS_HOST, type Host } from "../client/hosts/host.ts";
+import { packageFile, packageOfBundle, type Package } from "../client/hosts/package.ts";
+import type { HostWork } from "../client/hosts/until.ts";
 import { packageRoot } from "../lib/package-root.ts";
 import { apiOf, type SwarmCommand } from "./command.ts";
 import type { Context } from "./context.ts";

@@ -1,4 +1,4 @@
-import type { Stack } from "../compose/load.ts";
+import type { Stack } from "./compose/load.ts";
 import { linked } from "../lib/abort.ts";
 import { systemClock } from "../lib/clock.ts";
 import { currentUser } from "../lib/current-user.ts";

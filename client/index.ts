@@ -1,5 +1,5 @@
 /** What the package exports (docs/client.md). */
-export type { Stack } from "../compose/load.ts";
+export type { Stack } from "./compose/load.ts";
 export type { Service, ServiceSpec } from "../lib/docker-api/service-types.ts";
 export type { Finding, Health } from "../lib/docker-api/skep-types.ts";
 export type { Node, Task } from "../lib/docker-api/types.ts";

@@ -1,6 +1,6 @@
 import { packageVersion } from "./package-root.ts";
 
-/** Defined by scripts/build.ts; undeclared when the sources run. */
+/** Defined by tools/build.ts; undeclared when the sources run. */
 declare const BUILD_METADATA: string | undefined;
 
 /** The first release. Release 0.2.0 reports this version too. */

@@ -11,6 +11,7 @@ const MANAGER_PARTS: Readonly<Record<string, readonly string[]>> = {
   allocator: ["store"],
   autoscale: ["store", "metric"],
   backup: ["store"],
+  changes: ["store"],
   // The scheduler only for forecasts: another test keeps its loop out.
   control: ["store", "scheduler"],
   // The scheduler's filters say where data can go.
@@ -23,6 +24,8 @@ const MANAGER_PARTS: Readonly<Record<string, readonly string[]>> = {
   "task-access": ["store"],
   scheduler: ["store"],
   store: [],
+  // Measurements come from the dispatcher, and are summed as the autoscaler does.
+  usage: ["store", "dispatcher", "autoscale"],
   volumes: ["store"],
 };
 
@@ -42,12 +45,12 @@ const CORES = [
   "manager/scheduler/strategies",
   "client/logs",
   "client/views",
-  "health/diagnose.ts",
-  "health/notices",
-  "migrate/core",
+  "api/health/diagnose.ts",
+  "api/health/notices",
+  "client/migrate/core",
   "cli/spec",
   "cli/top/core",
-  "compose",
+  "client/compose",
   "dashboard/core",
   "lib/template",
   "worker/network/names/core",
@@ -78,12 +81,28 @@ function loadedBy(file: string): readonly string[] {
   return importsOf(file).filter((name) => !onlyTypes.includes(name));
 }
 
-/** What each folder may import apart from itself, from the table in docs/architecture.md. */
+/** What each layer may import apart from itself, from the table in docs/architecture.md. */
 const LAYERS: ReadonlyMap<string, readonly string[]> = new Map(
-  [...read("docs/architecture.md").matchAll(/^\| `(\w+)\/` \| .* \|(.*)\|$/gm)].map(
-    ([, folder = "", allowed = ""]) => [folder, allowed.match(/\w+/g) ?? []],
+  [
+    ...read("docs/architecture.md").matchAll(/^\| ((?:`[\w/]+\/`(?:, )?)+) \| .* \|(.*)\|$/gm),
+  ].flatMap(([, folders = "", allowed = ""]) =>
+    [...folders.matchAll(/`([\w/]+)\/`/g)].map(
+      ([, folder = ""]) => [folder, allowed.match(/[\w/]+/g) ?? []] as const,
+    ),
   ),
 );
+
+function layerOf(file: string): string {
+  const [top = "", part = ""] = file.split("/");
+  return LAYERS.has(`${top}/${part}`) ? `${top}/${part}` : top;
+}
+
+const foldersIn = (parent: string): readonly string[] =>
+  [
+    ...new Set(
+      tracked.flatMap((file) => new RegExp(`^${parent}(\\w[^/]*)/`).exec(file)?.[1] ?? []),
+    ),
+  ].toSorted();
 
 const isLocal = (name: string): boolean => /\.tsx?$/.test(name);
 const partOf = (file: string): string => file.split("/")[1] ?? "";
@@ -91,16 +110,36 @@ const isCore = (file: string): boolean =>
   CORES.some((core) => file === core || file.startsWith(`${core}/`));
 
 describe("the source tree", () => {
+  it("has a layer for every folder, and lists the folder in the README", () => {
+    const folders = foldersIn("");
+    assert.deepEqual(
+      [...LAYERS.keys()].filter((layer) => !layer.includes("/")).toSorted(),
+      folders,
+    );
+    const map = /^## Source tree$[^#]*/m.exec(read("README.md"))?.[0] ?? "";
+    assert.deepEqual(
+      folders.filter((folder) => !map.includes(`\`${folder}/\``)),
+      [],
+    );
+  });
+
+  it("has a rule for every part of the manager", () => {
+    assert.deepEqual(Object.keys(MANAGER_PARTS).toSorted(), foldersIn("manager/"));
+  });
+
   it("imports downwards only", () => {
-    assert.ok(LAYERS.size > 9, "the table of layers was read");
+    const order = [...LAYERS.keys()];
     const wrong = sources.flatMap((file) => {
-      const folder = file.split("/")[0]!;
-      const allowed = LAYERS.get(folder);
-      if (!allowed) return [];
+      const layer = layerOf(file);
+      const allowed = LAYERS.get(layer) ?? [];
+      if (allowed.includes("anything")) return [];
       return importsOf(file)
         .filter(isLocal)
-        .map((target) => target.split("/")[0]!)
-        .filter((target) => target !== folder && !allowed.includes(target))
+        .map(layerOf)
+        .filter((target) => target !== layer)
+        .filter(
+          (target) => !allowed.includes(target) || order.indexOf(target) < order.indexOf(layer),
+        )
         .map((target) => `${file} imports ${target}`);
     });
     assert.deepEqual(wrong, []);
@@ -163,11 +202,11 @@ describe("the source tree", () => {
       /^bench\//,
       /\/index\.ts$/,
       /^proto\/build\.ts$/,
-      /^scripts\//,
+      /^tools\/(?!demo\/)/,
       /^docs\/examples\//,
       /-thread\.ts$/,
       /\/(?:launch|fabric|socket|stack)-entry\.ts$/,
-      /^demo\/(?:counter|replica)\.ts$/,
+      /^tools\/demo\/(?:counter|replica)\.ts$/,
       // In-memory versions of what is on disk, for simulations.
       /\/memory-[\w-]+\.ts$/,
     ];

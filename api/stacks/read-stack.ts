@@ -1,7 +1,7 @@
 import { isAbsolute, resolve } from "node:path/posix";
 import type { RegistryLogin } from "../../client/calls/pin-image.ts";
 import type { PlannedOptions } from "../../client/stack/deploy.ts";
-import { loadStack, type Stack } from "../../compose/load.ts";
+import { loadStack, type Stack } from "../../client/compose/load.ts";
 import { registryAt } from "../../lib/docker-api/image.ts";
 import type { JsonObject } from "../json-object.ts";
 import { badRequest } from "../request-error.ts";

@@ -7,7 +7,7 @@ import { deployStack } from "../../client/stack/deploy.ts";
 import { planStack } from "../../client/stack/plan.ts";
 import type { StackWork } from "../../client/stack/steps.ts";
 import { apiOver } from "../../client/transport/open-api.ts";
-import { ProblemsError, problemText, type Problem } from "../../compose/problems.ts";
+import { ProblemsError, problemText, type Problem } from "../../client/compose/problems.ts";
 import { systemClock } from "../../lib/clock.ts";
 import type { FileProblem } from "../../lib/docker-api/skep-types.ts";
 import { Limit } from "../../lib/limit.ts";

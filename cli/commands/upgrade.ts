@@ -1,4 +1,4 @@
-import { upgradeNodes } from "../../hosts/upgrade.ts";
+import { upgradeNodes } from "../../client/hosts/upgrade.ts";
 import { SwarmError } from "../../lib/errors.ts";
 import type { SwarmCommand } from "../command.ts";
 import type { Context } from "../context.ts";

@@ -7,7 +7,7 @@ import type { Service } from "../../lib/docker-api/service-types.ts";
 import type { JoinToken } from "../../lib/docker-api/skep-types.ts";
 import type { SecretOrConfig, Network, Node, Task } from "../../lib/docker-api/types.ts";
 import type { Candidate, NameKind } from "./target.ts";
-import { NAMESPACE_LABEL } from "../../compose/objects.ts";
+import { NAMESPACE_LABEL } from "../../client/compose/objects.ts";
 import { stackFilters } from "../../client/stack/stack-objects.ts";
 
 /** Reads the names of all objects of `kind` in the cluster. */

@@ -3,7 +3,7 @@ import { spawn } from "node:child_process";
 import type { Readable } from "node:stream";
 import { text } from "node:stream/consumers";
 import type { ImagePush } from "../../client/calls/images.ts";
-import type { Build } from "../../compose/build.ts";
+import type { Build } from "../../client/compose/build.ts";
 import { withoutLayers } from "../../lib/docker-api/image-archive.ts";
 import { SwarmError } from "../../lib/errors.ts";
 import type { Context } from "../context.ts";

@@ -1,6 +1,6 @@
-import { obstaclesText } from "../../hosts/prerequisites.ts";
-import type { Plan } from "../../migrate/core/plan.ts";
-import { PRODUCT_NAMES, sourceOf } from "../../migrate/core/snapshot.ts";
+import { obstaclesText } from "../../client/hosts/prerequisites.ts";
+import type { Plan } from "../../client/migrate/core/plan.ts";
+import { PRODUCT_NAMES, sourceOf } from "../../client/migrate/core/snapshot.ts";
 import { printable } from "./printable.ts";
 import { renderTable } from "./table.ts";
 

@@ -3,7 +3,7 @@ import { deployStack } from "../../client/stack/deploy.ts";
 import { planStack, type StackPlan } from "../../client/stack/plan.ts";
 import type { DeployOptions, ResolveImage } from "../../client/stack/prepare.ts";
 import { STICKY, unpinnedVolumes, waitsForVolumes } from "../../client/views/volumes.ts";
-import type { Stack } from "../../compose/load.ts";
+import type { Stack } from "../../client/compose/load.ts";
 import type { Info } from "../../lib/docker-api/types.ts";
 import type { Context } from "../context.ts";
 import { readLogins } from "../service/registry-logins.ts";

@@ -1,8 +1,8 @@
 import type { Api } from "../../client/api.ts";
 import { pushImage } from "../../client/calls/images.ts";
 import { withImage } from "../../client/calls/pin-image.ts";
-import type { Stack } from "../../compose/load.ts";
-import { IMAGE_LABEL } from "../../compose/service.ts";
+import type { Stack } from "../../client/compose/load.ts";
+import { IMAGE_LABEL } from "../../client/compose/service.ts";
 import type { ServiceSpec } from "../../lib/docker-api/service-types.ts";
 import { SwarmError } from "../../lib/errors.ts";
 import type { Context } from "../context.ts";

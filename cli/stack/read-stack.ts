@@ -1,6 +1,6 @@
 import { readIfThere, readStackFiles } from "../../client/stack/load.ts";
-import type { Stack } from "../../compose/load.ts";
-import { problemText } from "../../compose/problems.ts";
+import type { Stack } from "../../client/compose/load.ts";
+import { problemText } from "../../client/compose/problems.ts";
 import { SwarmError } from "../../lib/errors.ts";
 import type { Context } from "../context.ts";
 

@@ -1,4 +1,4 @@
-import type { Stack } from "../../compose/load.ts";
+import type { Stack } from "../compose/load.ts";
 import type { Service } from "../../lib/docker-api/service-types.ts";
 import { SwarmError } from "../../lib/errors.ts";
 import { Limit } from "../../lib/limit.ts";

@@ -1,5 +1,5 @@
-import type { Stack } from "../../compose/load.ts";
-import { NAMESPACE_LABEL, type StackFile } from "../../compose/objects.ts";
+import type { Stack } from "../compose/load.ts";
+import { NAMESPACE_LABEL, type StackFile } from "../compose/objects.ts";
 import { isSwarmError } from "../../lib/errors.ts";
 import { filtersQuery, segment, type Api } from "../api.ts";
 import { revisionsIfKept } from "../calls/services.ts";

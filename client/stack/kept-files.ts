@@ -1,6 +1,6 @@
 /** The Compose files that a stack was deployed from, kept in a config of the stack so that every client removes them with it. */
-import type { Stack } from "../../compose/load.ts";
-import { NAMESPACE_LABEL } from "../../compose/objects.ts";
+import type { Stack } from "../compose/load.ts";
+import { NAMESPACE_LABEL } from "../compose/objects.ts";
 import { STACK_FILES_LABEL } from "../../lib/docker-api/labels.ts";
 import type { SecretOrConfig } from "../../lib/docker-api/types.ts";
 import { isSwarmError, SwarmError } from "../../lib/errors.ts";

@@ -1,5 +1,5 @@
 /** What the Compose keys that `docker stack` ignores need from a deployment. */
-import type { Stack } from "../../compose/load.ts";
+import type { Stack } from "../compose/load.ts";
 import { GPU_KIND, isGpuKind } from "../../lib/docker-api/host-access.ts";
 import type { GenericResource, ServiceSpec } from "../../lib/docker-api/service-types.ts";
 import type { Node } from "../../lib/docker-api/types.ts";

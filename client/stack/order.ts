@@ -1,4 +1,4 @@
-import { DEPENDS_LABEL } from "../../compose/service.ts";
+import { DEPENDS_LABEL } from "../compose/service.ts";
 import { depthFirst } from "../../lib/depth-first.ts";
 import type { ServiceSpec } from "../../lib/docker-api/service-types.ts";
 

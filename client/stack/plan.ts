@@ -1,5 +1,5 @@
 import { createHash } from "node:crypto";
-import type { Stack } from "../../compose/load.ts";
+import type { Stack } from "../compose/load.ts";
 import type { Service, ServiceSpec } from "../../lib/docker-api/service-types.ts";
 import type { ServicePlan } from "../../lib/docker-api/skep-types.ts";
 import type { Node, Task } from "../../lib/docker-api/types.ts";

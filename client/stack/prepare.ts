@@ -1,5 +1,5 @@
-import type { Stack } from "../../compose/load.ts";
-import { IMAGE_LABEL } from "../../compose/service.ts";
+import type { Stack } from "../compose/load.ts";
+import { IMAGE_LABEL } from "../compose/service.ts";
 import { PROCESS_IMAGE, withDefaultTag } from "../../lib/docker-api/image.ts";
 import type { Service, ServiceSpec } from "../../lib/docker-api/service-types.ts";
 import { Limit } from "../../lib/limit.ts";

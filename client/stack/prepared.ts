@@ -1,4 +1,4 @@
-import type { Stack } from "../../compose/load.ts";
+import type { Stack } from "../compose/load.ts";
 import { NODE_NETWORKS } from "../../lib/docker-api/host-access.ts";
 import type { Service, ServiceSpec } from "../../lib/docker-api/service-types.ts";
 import type { FieldChange } from "../views/spec-changes.ts";

@@ -1,4 +1,4 @@
-import { NAMESPACE_LABEL } from "../../compose/objects.ts";
+import { NAMESPACE_LABEL } from "../compose/objects.ts";
 import { filtersQuery, type Api } from "../api.ts";
 import { listNetworks, networkNames } from "../calls/networks.ts";
 import type { Service } from "../../lib/docker-api/service-types.ts";

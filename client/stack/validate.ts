@@ -1,4 +1,4 @@
-import { Problems } from "../../compose/problems.ts";
+import { Problems } from "../compose/problems.ts";
 import { isSwarmError, type ErrorCode } from "../../lib/errors.ts";
 import type { Limit } from "../../lib/limit.ts";
 import { readNetwork } from "../calls/networks.ts";

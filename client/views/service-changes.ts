@@ -1,4 +1,4 @@
-import { IMAGE_LABEL } from "../../compose/service.ts";
+import { IMAGE_LABEL } from "../compose/service.ts";
 import type {
   ConfigReference,
   Mount,

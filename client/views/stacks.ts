@@ -2,7 +2,7 @@ import { newestTasks } from "../progress/snapshot.ts";
 import { byName } from "../../lib/by-name.ts";
 import { releaseText } from "./rollout.ts";
 import { inOrder } from "../stack/order.ts";
-import { NAMESPACE_LABEL } from "../../compose/objects.ts";
+import { NAMESPACE_LABEL } from "../compose/objects.ts";
 import type { DependencyStatus, Service } from "../../lib/docker-api/service-types.ts";
 import type { Task } from "../../lib/docker-api/types.ts";
 import {

@@ -1,5 +1,5 @@
-import type { Survey } from "../../health/notices/survey.ts";
-import { Tracker, type Ledger } from "../../health/notices/tracker.ts";
+import type { Survey } from "../../api/health/notices/survey.ts";
+import { Tracker, type Ledger } from "../../api/health/notices/tracker.ts";
 import type { Clock } from "../../lib/clock.ts";
 import type { Finding } from "../../lib/docker-api/skep-types.ts";
 import { messageOf } from "../../lib/errors.ts";

@@ -1,4 +1,4 @@
-import type { Ledger } from "../../health/notices/tracker.ts";
+import type { Ledger } from "../../api/health/notices/tracker.ts";
 import type { Clock } from "../../lib/clock.ts";
 import { deadline } from "../../lib/deadline.ts";
 import type { Notice } from "../../lib/docker-api/notify-types.ts";

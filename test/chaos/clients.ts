@@ -1,4 +1,4 @@
-import { ApiError, call } from "../../demo/api.ts";
+import { ApiError, call } from "../../tools/demo/api.ts";
 import { systemClock } from "../../lib/clock.ts";
 import type { SeededRandom } from "../../lib/random.ts";
 import { until } from "../system/cluster.ts";

@@ -3,7 +3,7 @@ import { spawnSync } from "node:child_process";
 import { mkdir, mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
-import { call } from "../../demo/api.ts";
+import { call } from "../../tools/demo/api.ts";
 import { make } from "../../proto/codec.ts";
 import { PocketCluster } from "../api/pocket-cluster.ts";
 import { RUN_TYPESCRIPT, runSwarm, type Run } from "./harness.ts";

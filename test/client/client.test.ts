@@ -3,7 +3,7 @@ import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Client, type Followed, type ServiceSpec, type StackPlan } from "../../client/index.ts";
-import { call } from "../../demo/api.ts";
+import { call } from "../../tools/demo/api.ts";
 import type { SecretOrConfig } from "../../lib/docker-api/types.ts";
 import { PocketCluster } from "../api/pocket-cluster.ts";
 import { eventually } from "../fakes/eventually.ts";

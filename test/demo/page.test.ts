@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
-import { CONTENT_POLICY, page } from "../../demo/page.ts";
+import { CONTENT_POLICY, page } from "../../tools/demo/page.ts";
 
 describe("the demo's page", () => {
   const replica = { task: "web.3.x9j2", node: "worker1", release: "2" };

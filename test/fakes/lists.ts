@@ -1,4 +1,4 @@
-import { diagnose } from "../../health/diagnose.ts";
+import { diagnose } from "../../api/health/diagnose.ts";
 import type { Finding } from "../../lib/docker-api/skep-types.ts";
 import type { Swarm } from "../../client/views/swarm.ts";
 import type { Service, ServiceSpec } from "../../lib/docker-api/service-types.ts";

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { call } from "../../demo/api.ts";
+import { call } from "../../tools/demo/api.ts";
 import type { Swarmd } from "../../node/swarmd.ts";
 import { eventually } from "../fakes/eventually.ts";
 import { openLocalSwarmd } from "../fakes/local-swarmd.ts";

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseIdentity } from "../../ca/identity.ts";
 import { isSealed, isSealedBy, sealKey, unsealKey } from "../../ca/sealed-key.ts";
-import { call } from "../../demo/api.ts";
+import { call } from "../../tools/demo/api.ts";
 import { systemClock } from "../../lib/clock.ts";
 import { openLog } from "../../lib/log.ts";
 import { parseUnlockKey, unlockKeyText } from "../../lib/unlock-key.ts";

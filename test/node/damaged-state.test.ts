@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { cp, mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { call } from "../../demo/api.ts";
+import { call } from "../../tools/demo/api.ts";
 import type { Swarmd } from "../../node/swarmd.ts";
 import { isLocked } from "../../raft/shell/keys/keyring.ts";
 import { eventually } from "../fakes/eventually.ts";

@@ -8,7 +8,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { gunzipSync } from "node:zlib";
 import { WebSocket } from "ws";
-import { call } from "../../demo/api.ts";
+import { call } from "../../tools/demo/api.ts";
 import type { SwarmdOptions } from "../../node/options.ts";
 import type { Swarmd } from "../../node/swarmd.ts";
 import { createTestCa } from "../fakes/certificates.ts";

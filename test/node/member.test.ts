@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { mkdir, mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { call } from "../../demo/api.ts";
+import { call } from "../../tools/demo/api.ts";
 import { CLOCK_LOOK_MS, systemClock, type Clock } from "../../lib/clock.ts";
 import type { Manager } from "../../manager/manager.ts";
 import type { Member } from "../../node/member.ts";

@@ -99,7 +99,7 @@ describe("the npm package, installed without a compiler", function () {
     const imported = Object.values(metafile.outputs)
       .flatMap(({ imports }) => imports.map((one) => one.path))
       .filter((name) => !name.startsWith(".") && !isBuiltin(name));
-    // scripts/prepare.mjs says why one is bundled, and must not be loaded.
+    // tools/prepare.mjs says why one is bundled, and must not be loaded.
     const loaded = Object.keys(manifest.dependencies).filter(
       (name) => !manifest.bundleDependencies.includes(name),
     );

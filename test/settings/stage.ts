@@ -7,7 +7,7 @@ import type { Context } from "../../cli/context.ts";
 import { runProgram } from "../../cli/program.ts";
 import type { Api, Call } from "../../client/api.ts";
 import type { Endpoint } from "../../client/transport/endpoint.ts";
-import type { Host } from "../../hosts/host.ts";
+import type { Host } from "../../client/hosts/host.ts";
 import type { Clock } from "../../lib/clock.ts";
 import { SwarmError } from "../../lib/errors.ts";
 import { contextOf, words, type World } from "../cli/harness.ts";

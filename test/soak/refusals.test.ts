@@ -5,7 +5,7 @@ import { cp, mkdtemp, readdir, readFile, rm, truncate, writeFile } from "node:fs
 import net from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { call } from "../../demo/api.ts";
+import { call } from "../../tools/demo/api.ts";
 import { systemClock, type Clock } from "../../lib/clock.ts";
 import { messageOf } from "../../lib/errors.ts";
 import type { SwarmdOptions } from "../../node/options.ts";

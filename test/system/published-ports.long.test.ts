@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { createServer } from "node:net";
-import { ask, Traffic } from "../../demo/traffic.ts";
+import { ask, Traffic } from "../../tools/demo/traffic.ts";
 import { systemClock } from "../../lib/clock.ts";
 import { SystemCluster, until, type ServiceShape } from "./cluster.ts";
 import type { SwarmProcess } from "./swarm-process.ts";

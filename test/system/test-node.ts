@@ -1,4 +1,4 @@
-import { call } from "../../demo/api.ts";
+import { call } from "../../tools/demo/api.ts";
 
 /** Number of lines of a node's log that a failed test prints. */
 const LOG_LINES = 40;

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { filters, type NodeJson, type ServiceJson, type TaskJson } from "../../demo/api.ts";
+import { filters, type NodeJson, type ServiceJson, type TaskJson } from "../../tools/demo/api.ts";
 import { messageOf } from "../../lib/errors.ts";
 import { hostPortText } from "../../lib/host-port.ts";
 import type { TestNode } from "./test-node.ts";

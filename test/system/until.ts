@@ -1,4 +1,4 @@
-import { waitFor } from "../../demo/wait.ts";
+import { waitFor } from "../../tools/demo/wait.ts";
 import { systemClock } from "../../lib/clock.ts";
 
 /** Longest time until a condition holds, milliseconds; generous for a busy machine. */

@@ -1,5 +1,5 @@
-import { addNodes } from "../../../hosts/add.ts";
-import { listNodes } from "../../../hosts/membership.ts";
+import { addNodes } from "../../../client/hosts/add.ts";
+import { listNodes } from "../../../client/hosts/membership.ts";
 import type { SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { toMap } from "../../flags/fields.ts";

@@ -1,4 +1,4 @@
-import { NAMESPACE_LABEL } from "../../../compose/objects.ts";
+import { NAMESPACE_LABEL } from "../../../client/compose/objects.ts";
 import { listServices } from "../../../client/calls/services.ts";
 import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";

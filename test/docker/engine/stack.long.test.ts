@@ -5,7 +5,7 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { promisify } from "node:util";
-import { call } from "../../../demo/api.ts";
+import { call } from "../../../tools/demo/api.ts";
 import type { Service } from "../../../lib/docker-api/service-types.ts";
 import { PocketCluster } from "../../api/pocket-cluster.ts";
 import { missingForMachines } from "../../lab/image.ts";
@@ -15,7 +15,7 @@ import { runDocker } from "../docker-cli.ts";
 const run = promisify(execFile);
 const ROOT = path.join(import.meta.dirname, "..", "..", "..");
 const SWARM = path.join(ROOT, "dist", "cli", "main.js");
-const STACKS = path.join(ROOT, "test", "compose", "stacks");
+const STACKS = path.join(ROOT, "test", "client", "compose", "stacks");
 const FILES = readdirSync(STACKS).filter((name) => name.endsWith(".yml"));
 /** Files that are merged into one stack. */
 const MERGED = [["shop-base.yml", "shop-production.yml"]];

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import { copyFindings } from "../../../health/copy-findings.ts";
-import type { Facts } from "../../../health/facts.ts";
+import { copyFindings } from "../../../api/health/copy-findings.ts";
+import type { Facts } from "../../../api/health/facts.ts";
 import { dataOn, dataRulesOf } from "../../../manager/control/volume-forecast.ts";
 import { handOver } from "../../../manager/data/records/handover.ts";
 import { withVolumesOf } from "../../../manager/data/run-volumes.ts";

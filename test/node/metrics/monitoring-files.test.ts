@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import { parse } from "yaml";
 import type { Swarmd } from "../../../node/swarmd.ts";
-import { call } from "../../../demo/api.ts";
+import { call } from "../../../tools/demo/api.ts";
 import { openLocalSwarmd } from "../../fakes/local-swarmd.ts";
 import { OWN_ADDRESS } from "../../fakes/loopback.ts";
 import { boardQueries } from "./board-queries.ts";

@@ -1,0 +1,38 @@
+import { serviceName } from "../../client/views/swarm.ts";
+import type { Service } from "../../lib/docker-api/service-types.ts";
+import type { Finding, Subject } from "../../lib/docker-api/skep-types.ts";
+import type { Facts } from "./facts.ts";
+
+/** Result of a check: a description of what is fine, and the problems found. */
+export interface Checked {
+  /** Empty if that is not worth saying. */
+  readonly well: string;
+  readonly findings: readonly Finding[];
+}
+
+/** A check evaluates the facts. Undefined when the facts it needs are missing, or there is nothing to check. */
+export type Check = (facts: Facts) => Checked | undefined;
+
+export const CLUSTER: Subject = { Kind: "cluster", ID: "", Name: "" };
+
+/** The command that shows why a swarmd misbehaves. */
+export const SHOW_LOG = "journalctl --unit swarmd --lines 50";
+
+/** The command that corrects a clock. */
+export const SET_CLOCK = "timedatectl set-ntp true";
+
+/** A node as the subject of a finding. Without a known name, its id stands for that. */
+export function aboutNode({ nodes }: Facts, nodeId: string): Subject {
+  const name = nodes?.find(({ ID }) => ID === nodeId)?.Description.Hostname;
+  return { Kind: "node", ID: nodeId, Name: name || nodeId };
+}
+
+/** A service as the subject of a finding. */
+export function aboutService(service: Service): Subject {
+  return { Kind: "service", ID: service.ID, Name: serviceName(service) };
+}
+
+/** A command, with the node to run it on. */
+export function on(facts: Facts, { ID, Name }: Subject, command: string): string {
+  return ID === facts.swarm.NodeID && !facts.isReadElsewhere ? command : `on ${Name}: ${command}`;
+}

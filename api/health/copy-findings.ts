@@ -1,0 +1,166 @@
+/** The findings that follow from the records of volumes: one for each volume that a user has to look at. */
+import { userName } from "../../client/views/inventory.ts";
+import { serviceName } from "../../client/views/swarm.ts";
+import { localVolumes } from "../../client/views/volumes.ts";
+import { ago } from "../../lib/ago.ts";
+import type { NodeVolume } from "../../lib/docker-api/data-types.ts";
+import type { Finding } from "../../lib/docker-api/skep-types.ts";
+import { formatBytes } from "../../lib/units.ts";
+import { shellWord } from "../../lib/words.ts";
+import { aboutService, CLUSTER } from "./check.ts";
+import type { Facts } from "./facts.ts";
+
+/** More copies of a volume are only counted. */
+const DESCRIBED_MAX = 6;
+
+type User = NodeVolume["Users"][number];
+type Words = Pick<Finding, "Code" | "Cause" | "Evidence" | "Next">;
+
+function nodeOf({ Node, NodeID }: NodeVolume): string {
+  return Node || NodeID;
+}
+
+function describe(copy: NodeVolume, nowMs: number): string {
+  const users = copy.Users.filter(({ HasLeft }) => !HasLeft).map(userName);
+  const facts = [
+    copy.Size >= 0 ? formatBytes(copy.Size) : "size unknown",
+    copy.ChangedAt && `changed ${ago(copy.ChangedAt, nowMs).toLowerCase()}`,
+    users.length > 0
+      ? `used by ${users.join(", ")}`
+      : copy.LastUsedAt && `last used ${ago(copy.LastUsedAt, nowMs).toLowerCase()}`,
+  ];
+  return `node ${nodeOf(copy)} (${facts.filter(Boolean).join(", ")})`;
+}
+
+function describeAll(copies: readonly NodeVolume[], nowMs: number): string {
+  const more = copies.length > DESCRIBED_MAX ? [`${copies.length - DESCRIBED_MAX} more`] : [];
+  return [...copies.slice(0, DESCRIBED_MAX).map((copy) => describe(copy, nowMs)), ...more].join(
+    "; ",
+  );
+}
+
+function choose(copy: NodeVolume): string {
+  return `swarm volume choose ${shellWord(copy.Name)} --node ${shellWord(nodeOf(copy))}`;
+}
+
+/** What to do if the replica is to have the data of `copy` again. */
+function wayBack(copy: NodeVolume, { nodes = [] }: Facts): string {
+  const node = nodes.find(({ ID }) => ID === copy.NodeID);
+  if (node?.Status.State === "ready") return choose(copy);
+  const recover = `swarm volume recover ${shellWord(nodeOf(copy))}`;
+  return node
+    ? `start node ${nodeOf(copy)}, then ${choose(copy)}; if it is lost, ${recover}`
+    : recover;
+}
+
+function left(
+  copies: readonly NodeVolume[],
+  user: User,
+  all: readonly NodeVolume[],
+  facts: Facts,
+): Words | undefined {
+  const [old] = copies;
+  if (!old) return undefined;
+  const isIt = ({ Service, Slot }: User): boolean => Service === user.Service && Slot === user.Slot;
+  const now = all.find(({ Users }) => Users.some((one) => isIt(one) && !one.HasLeft));
+  if (now && copies.every(({ DataID }) => DataID === now.DataID))
+    return {
+      Code: "volumes-left-behind",
+      Cause: `${userName(user)} goes on from a backup of local volume ${old.Name}`,
+      Evidence:
+        `what it wrote after that backup is only on ${describeAll(copies, facts.nowMs)}. ` +
+        `If that node is back, this returns to its data: ${choose(old)}`,
+      Next: choose(now),
+    };
+  const accept = now ? ` To keep the new data instead: ${choose(now)}` : "";
+  return {
+    Code: "volumes-left-behind",
+    Cause: `${userName(user)} left local volume ${old.Name} behind`,
+    Evidence:
+      `it went on without that data${now ? `, on ${describe(now, facts.nowMs)}` : ""}; ` +
+      `the earlier data is on ${describeAll(copies, facts.nowMs)}.${accept}`,
+    Next: wayBack(old, facts),
+  };
+}
+
+/** Names the superseded copies that a replica could go back to; empty if there are none. */
+function olderCopies(all: readonly NodeVolume[], { nowMs, nodes = [] }: Facts): string {
+  const older = all
+    .filter(({ State, NodeID }) => State === "superseded" && nodes.some(({ ID }) => ID === NodeID))
+    .toSorted((a, b) => Date.parse(b.LastUsedAt ?? "") - Date.parse(a.LastUsedAt ?? "") || 0);
+  const [latest] = older;
+  if (!latest) return "";
+  return `Older data is on ${describeAll(older, nowMs)}. To go on with that: ${choose(latest)}. `;
+}
+
+function gone(copy: NodeVolume, user: User, all: readonly NodeVolume[], facts: Facts): Words {
+  const [name, node] = [shellWord(copy.Name), shellWord(nodeOf(copy))];
+  const older = olderCopies(all, facts);
+  if (copy.Trouble === "deleted")
+    return {
+      Code: "volume-deleted",
+      Cause: `volume ${copy.Name} of ${userName(user)} was deleted directly on node ${nodeOf(copy)}`,
+      Evidence: `that was noticed ${ago(copy.DeletedAt, facts.nowMs).toLowerCase()}. ${older}To go on without its data: ${choose(copy)} --empty`,
+      Next: `swarm volume backups ${name}`,
+    };
+  return {
+    Code: "volume-node-removed",
+    Cause: `volume ${copy.Name} of ${userName(user)} is on node ${nodeOf(copy)}, which was removed`,
+    Evidence: `no other node has its latest data. ${older}To go on without it: swarm volume choose ${name} --node NODE --empty`,
+    Next: `swarm volume recover ${node}`,
+  };
+}
+
+/** The findings about the copies of one volume, each with the name of its service; empty if none is known. */
+function findingsOf(
+  all: readonly NodeVolume[],
+  facts: Facts,
+): readonly (readonly [string, Words])[] {
+  const having = (trouble: NodeVolume["Trouble"]): readonly NodeVolume[] =>
+    all.filter(({ Trouble }) => Trouble === trouble);
+  const found: (readonly [string, Words])[] = [];
+  for (const copy of [...having("deleted"), ...having("node-removed")])
+    for (const user of copy.Users.slice(0, 1))
+      found.push([user.Service, gone(copy, user, all, facts)]);
+  const leavers = having("left").flatMap(({ Users }) => Users.filter(({ HasLeft }) => HasLeft));
+  for (const [name, user] of new Map(leavers.map((one) => [userName(one), one]))) {
+    const copies = having("left").filter(({ Users }) =>
+      Users.some((one) => one.HasLeft && userName(one) === name),
+    );
+    const words = left(copies, user, all, facts);
+    if (words) found.push([user.Service, words]);
+  }
+  const unclear = having("unclear");
+  const [first] = unclear;
+  if (first) {
+    const mounting = facts.services?.find(({ Spec }) => localVolumes(Spec).includes(first.Name));
+    const service =
+      unclear.flatMap(({ Users }) => Users)[0]?.Service ?? (mounting && serviceName(mounting));
+    found.push([
+      service ?? "",
+      {
+        Code: "volume-copies-unclear",
+        Cause: `it is not known which copy of volume ${first.Name} is the current one`,
+        Evidence: describeAll(unclear, facts.nowMs),
+        Next: `swarm volume choose ${shellWord(first.Name)} --node NODE`,
+      },
+    ]);
+  }
+  return found;
+}
+
+/** Each lasts until a user has chosen a copy, restored one, or removed the service. */
+export function copyFindings(volumes: readonly NodeVolume[], facts: Facts): readonly Finding[] {
+  const byName = new Map<string, NodeVolume[]>();
+  for (const copy of volumes) {
+    const key = `${copy.Runtime}/${copy.Name}`;
+    if (byName.get(key)?.push(copy) === undefined) byName.set(key, [copy]);
+  }
+  const services = new Map(facts.services?.map((service) => [serviceName(service), service]));
+  return [...byName.values()]
+    .flatMap((copies) => findingsOf(copies, facts))
+    .map(([name, words]) => {
+      const service = services.get(name);
+      return { ...words, Level: "warning", Subject: service ? aboutService(service) : CLUSTER };
+    });
+}

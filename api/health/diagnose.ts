@@ -1,0 +1,64 @@
+import type { Finding, Health } from "../../lib/docker-api/skep-types.ts";
+import { knownManagers, ownAddresses } from "./address-checks.ts";
+import { backups } from "./backup-checks.ts";
+import type { Check } from "./check.ts";
+import { conditions } from "./condition-checks.ts";
+import type { Facts } from "./facts.ts";
+import { answers, dataTools, disks, dockerEngine, dockerSwarm, membership } from "./host-checks.ts";
+import { images } from "./image-checks.ts";
+import { clocks, lag, ports, quorum, versions } from "./manager-checks.ts";
+import { addresses, overlays } from "./network-checks.ts";
+import { certificates, nodesUp } from "./node-checks.ts";
+import { receivers } from "./receiver-checks.ts";
+import { pauses } from "./pause-checks.ts";
+import { services } from "./service-checks.ts";
+import { unchecked, whileLed, withoutCondition } from "./unchecked.ts";
+import { volumes } from "./volume-checks.ts";
+import { volumeOptions } from "./volume-option-checks.ts";
+
+const CHECKS: readonly Check[] = [
+  ownAddresses,
+  membership,
+  quorum,
+  ports,
+  knownManagers,
+  lag,
+  withoutCondition("Clock", clocks),
+  withoutCondition("Disk", disks),
+  versions,
+  withoutCondition("Runtime", dockerEngine),
+  dockerSwarm,
+  dataTools,
+  whileLed(certificates),
+  whileLed(nodesUp),
+  whileLed(conditions),
+  whileLed(withoutCondition("Network", overlays)),
+  whileLed(services),
+  whileLed(pauses),
+  whileLed(addresses),
+  images,
+  volumes,
+  backups,
+  volumeOptions,
+  receivers,
+  answers,
+];
+
+const RANKS: Readonly<Record<Finding["Level"], number>> = {
+  broken: 0,
+  warning: 1,
+  note: 2,
+  mended: 3,
+};
+
+/** Runs all checks on the facts. */
+export function diagnose(facts: Facts): Health {
+  const results = CHECKS.flatMap((check) => check(facts) ?? []);
+  return {
+    Findings: results
+      .flatMap(({ findings }) => findings)
+      .toSorted((a, b) => RANKS[a.Level] - RANKS[b.Level]),
+    Well: results.flatMap(({ well, findings }) => (findings.length === 0 && well) || []),
+    Unknown: unchecked(facts),
+  };
+}

@@ -1,0 +1,147 @@
+import { filtersQuery, type Api, type Query } from "../../client/api.ts";
+import { abortable } from "../../lib/abort.ts";
+import type { Clock } from "../../lib/clock.ts";
+import { deadline } from "../../lib/deadline.ts";
+import type { KeptImage, SwarmVolumes } from "../../lib/docker-api/data-types.ts";
+import { TROUBLED_FILTER } from "../../lib/docker-api/extensions.ts";
+import type { Receiver } from "../../lib/docker-api/notify-types.ts";
+import type { Service } from "../../lib/docker-api/service-types.ts";
+import type {
+  AddressUsage,
+  Health,
+  Host,
+  Manager,
+  NodeTimes,
+} from "../../lib/docker-api/skep-types.ts";
+import type { Info, Node, Task } from "../../lib/docker-api/types.ts";
+import { isSwarmError, messageOf } from "../../lib/errors.ts";
+import { NS_PER_MS } from "../../lib/units.ts";
+import { diagnose } from "./diagnose.ts";
+import type { Facts } from "./facts.ts";
+
+/** Timeout of one request. That for the managers itself waits three seconds for each. */
+const ANSWER_LIMIT_MS = 8_000;
+
+/** How long the probes of the disk and of the managers are reused. */
+const PROBES_KEPT_MS = 15_000;
+
+/** Reads this manager's own copy, because there may be no leader. */
+const LOCAL = { consistency: "local" } as const;
+
+/** The facts that cost a write to the disk, and a call to every manager. They are the same for every role. */
+type Probed = Pick<Facts, "host" | "managers" | "failures">;
+
+/** Sends the requests of one examination, and notes those that fail. */
+class Reader {
+  readonly failures: Record<string, string> = {};
+  readonly #api: Api;
+  readonly #clock: Clock;
+  readonly #signal: AbortSignal;
+
+  constructor(api: Api, clock: Clock, signal: AbortSignal) {
+    this.#api = api;
+    this.#clock = clock;
+    this.#signal = signal;
+  }
+
+  async get<T>(path: string, query: Query = {}): Promise<T> {
+    using limit = deadline(this.#clock, ANSWER_LIMIT_MS, this.#signal);
+    return await abortable(this.#api.request<T>({ method: "GET", path, query }), limit.signal);
+  }
+
+  /** What the caller's role may not read is undefined too, but no failure. */
+  async settled<T>(what: string, path: string, query?: Query): Promise<T | undefined> {
+    try {
+      return await this.get<T>(path, query);
+    } catch (error) {
+      this.#signal.throwIfAborted();
+      if (!isSwarmError(error, "denied")) this.failures[what] = messageOf(error);
+      return undefined;
+    }
+  }
+}
+
+async function readCluster(reader: Reader): Promise<Partial<Facts>> {
+  const filters = filtersQuery({ [TROUBLED_FILTER]: ["true"] });
+  const [times, services, tasks, addressUsage, receivers, keptImages] = await Promise.all([
+    reader.settled<NodeTimes[]>("the nodes' certificates", "/skep/v1/nodes/times", LOCAL),
+    reader.settled<Service[]>("services", "/services", { ...LOCAL, status: true }),
+    reader.settled<Task[]>("tasks", "/tasks", { ...LOCAL, filters }),
+    reader.settled<AddressUsage>("the networks' addresses", "/skep/v1/networks/usage", LOCAL),
+    reader.settled<Receiver[]>("receivers", "/skep/v1/receivers", LOCAL),
+    reader.settled<KeptImage[]>("the records of images", "/skep/v1/images/kept", LOCAL),
+  ]);
+  return { times, services, tasks, addressUsage, receivers, keptImages };
+}
+
+/** Only the leader can measure volumes. Without one, that is the finding. */
+async function readVolumes(reader: Reader, nodes: readonly Node[] = []): Promise<Facts["volumes"]> {
+  if (!nodes.some(({ ManagerStatus }) => ManagerStatus?.Leader)) return undefined;
+  const found = await reader.settled<SwarmVolumes>("the records of volumes", "/skep/v1/volumes", {
+    troubled: true,
+  });
+  return found?.HasRecords ? found.Volumes : undefined;
+}
+
+/** How far the leader's clock is ahead of this one, if that is more than the error of the measurement. */
+function leaderAheadMs(managers: readonly Manager[] = []): number {
+  const leader = managers.find(({ NodeID, Report }) => NodeID === Report?.LeaderID);
+  const { ClockAhead: ahead = 0, ClockError: error = 0 } = leader?.Report ?? {};
+  return Math.abs(ahead) > error ? ahead / NS_PER_MS : 0;
+}
+
+/** Gathers the facts of a node through its own API, so that each caller sees only what their role may read. */
+export class Examiner {
+  readonly #clock: Clock;
+  #probed: (Probed & { readonly atMs: number; readonly members: string }) | undefined;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /** With `isFresh`, no earlier probe is reused. */
+  async examine(api: Api, isFresh: boolean, signal: AbortSignal): Promise<Health> {
+    return diagnose(await this.gather(api, isFresh, signal));
+  }
+
+  /** The facts that {@link examine} judges. */
+  async gather(api: Api, isFresh: boolean, signal: AbortSignal): Promise<Facts> {
+    const reader = new Reader(api, this.#clock, signal);
+    const { Swarm: swarm } = await reader.get<Info>("/info");
+    const isManager = swarm.ControlAvailable;
+    const nodes = isManager ? await reader.settled<Node[]>("nodes", "/nodes", LOCAL) : undefined;
+    const members = JSON.stringify([
+      swarm.LocalNodeState,
+      nodes?.flatMap(({ ManagerStatus }) => ManagerStatus ?? []),
+    ]);
+    if (isFresh) this.#probed = undefined;
+    const [probed, cluster, volumes] = await Promise.all([
+      this.#probe(new Reader(api, this.#clock, signal), members),
+      isManager ? readCluster(reader) : {},
+      readVolumes(reader, nodes),
+    ]);
+    const failures = { ...probed.failures, ...reader.failures };
+    return {
+      ...probed,
+      ...cluster,
+      nowMs: this.#clock.now() + leaderAheadMs(probed.managers),
+      swarm,
+      nodes,
+      volumes,
+      failures,
+    };
+  }
+
+  /** Probes again as soon as the managers' states in Raft, `members`, have changed. */
+  async #probe(reader: Reader, members: string): Promise<Probed> {
+    const atMs = this.#clock.monotonic();
+    const known = this.#probed;
+    if (known?.members === members && atMs - known.atMs < PROBES_KEPT_MS) return known;
+    const [host, managers] = await Promise.all([
+      reader.settled<Host>("the host", "/skep/v1/host"),
+      reader.settled<Manager[]>("managers", "/skep/v1/managers"),
+    ]);
+    this.#probed = { host, managers, failures: reader.failures, atMs, members };
+    return this.#probed;
+  }
+}

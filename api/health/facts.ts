@@ -1,0 +1,31 @@
+import type { KeptImage, NodeVolume } from "../../lib/docker-api/data-types.ts";
+import type { Receiver } from "../../lib/docker-api/notify-types.ts";
+import type { Service } from "../../lib/docker-api/service-types.ts";
+import type { AddressUsage, Host, Manager, NodeTimes } from "../../lib/docker-api/skep-types.ts";
+import type { Node, SwarmInfo, Task } from "../../lib/docker-api/types.ts";
+
+/** What one node knows of itself and its swarm. What it does not know, or failed to read, is undefined. */
+export interface Facts {
+  /** By the leader's clock, as far as that is known: stored times come from it. */
+  readonly nowMs: number;
+  readonly swarm: SwarmInfo;
+  readonly host?: Host | undefined;
+  readonly managers?: readonly Manager[] | undefined;
+  readonly nodes?: readonly Node[] | undefined;
+  readonly times?: readonly NodeTimes[] | undefined;
+  /** With their status. */
+  readonly services?: readonly Service[] | undefined;
+  /** At least the tasks of the slots that need attention. */
+  readonly tasks?: readonly Task[] | undefined;
+  readonly addressUsage?: AddressUsage | undefined;
+  /** The copies of the volumes that need attention. Undefined also without records, and for a role that may not list volumes. */
+  readonly volumes?: readonly NodeVolume[] | undefined;
+  /** Undefined also for a role that may not list images. */
+  readonly keptImages?: readonly KeptImage[] | undefined;
+  /** Undefined also for others than admins. */
+  readonly receivers?: readonly Receiver[] | undefined;
+  /** Whether the findings are read away from this node, so that commands for it must name it too. @default false */
+  readonly isReadElsewhere?: boolean;
+  /** Errors by what could not be read. */
+  readonly failures: Readonly<Record<string, string>>;
+}

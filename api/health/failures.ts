@@ -1,0 +1,68 @@
+/** Which failures of tasks are worth reporting. */
+import { hasFailed, isWanted, restartsOf, type Slot } from "../../client/views/swarm.ts";
+import type { Service } from "../../lib/docker-api/service-types.ts";
+import type { Task } from "../../lib/docker-api/types.ts";
+
+/** A slot whose last failure is older has recovered. */
+const FAILURE_RECENT_MS = 5 * 60_000;
+
+/** A task that runs for so long has recovered, whatever its predecessors did. */
+const RECOVERED_MS = 60_000;
+
+/** A failed task without a successor for so long gets none. */
+const GIVEN_UP_MS = 30_000;
+
+/** A time may be this far in the future because clocks differ a little, or because it was read later. */
+const AHEAD_MS_MAX = 30_000;
+
+/** How long ago something happened. What is dated in the future was before the clock was set back, and counts as old. */
+export function ageOf(atMs: number, now: number): number {
+  return atMs > now + AHEAD_MS_MAX ? Infinity : now - atMs;
+}
+
+/** When the task changed last, by the leader's clock. The time in its status comes from the clock of its node. */
+export function changedAt({ UpdatedAt }: Task): number {
+  return Date.parse(UpdatedAt);
+}
+
+/** The failures of a slot, as many as are known. */
+export interface Failures {
+  readonly times: number;
+  readonly last: Task;
+}
+
+function failuresIn({ tasks }: Slot, now: number): Failures | undefined {
+  const newest = tasks.at(-1);
+  const failed = tasks.filter(hasFailed);
+  const last = failed.at(-1);
+  if (!newest || !last) return undefined;
+  const found = { times: Math.max(failed.length, restartsOf(newest)), last };
+  if (newest === last) {
+    const isOver = ageOf(changedAt(last), now) > GIVEN_UP_MS;
+    return found.times > 1 || isOver ? found : undefined;
+  }
+  const isWell = newest.Status.State === "running" && ageOf(changedAt(newest), now) > RECOVERED_MS;
+  const isRecent = ageOf(changedAt(last), now) < FAILURE_RECENT_MS;
+  return found.times > 1 && isRecent && !isWell && isWanted(newest) ? found : undefined;
+}
+
+/** The slots of a service that keep failing or are not restarted, the worst first. */
+export function failingSlots(
+  { Spec }: Service,
+  slots: readonly Slot[],
+  now: number,
+): readonly Failures[] {
+  const replicas = Spec.Mode?.Replicated?.Replicas ?? Number.POSITIVE_INFINITY;
+  return slots
+    .filter(({ place }) => !(Number(place) > replicas))
+    .flatMap((slot) => failuresIn(slot, now) ?? [])
+    .toSorted((a, b) => b.times - a.times);
+}
+
+/** A task of the job's current run that has failed, and has no successor. */
+export function failedInRun({ JobStatus }: Service, slots: readonly Slot[]): Task | undefined {
+  const run = JobStatus?.JobIteration.Index ?? 0;
+  return slots
+    .flatMap(({ tasks }) => tasks.at(-1) ?? [])
+    .find((task) => hasFailed(task) && (task.JobIteration?.Index ?? 0) === run);
+}

@@ -1,0 +1,66 @@
+import { serviceName } from "../../client/views/swarm.ts";
+import type { KeptImage } from "../../lib/docker-api/data-types.ts";
+import { nameIn } from "../../lib/docker-api/image.ts";
+import type { Service, ServiceSpec } from "../../lib/docker-api/service-types.ts";
+import type { Finding } from "../../lib/docker-api/skep-types.ts";
+import { shellWord } from "../../lib/words.ts";
+import { aboutNode, aboutService, type Check } from "./check.ts";
+import type { Facts } from "./facts.ts";
+
+const imageOf = (spec: ServiceSpec | undefined): string =>
+  spec?.TaskTemplate.ContainerSpec?.Image ?? "";
+
+/** What is wrong with an image; undefined if nothing is. `user` is what needs it. */
+function troubleOf(
+  { Image, NodeIDs, Error: error }: KeptImage,
+  user: string,
+  facts: Facts,
+): Pick<Finding, "Code" | "Cause" | "Evidence" | "Next"> | undefined {
+  const image = `the image ${nameIn(Image) || Image} of ${user}`;
+  const holders = NodeIDs.map((id) => aboutNode(facts, id).Name).join(" and ");
+  const isDown = (id: string): boolean =>
+    facts.nodes?.find(({ ID }) => ID === id)?.Status.State === "down";
+  const Next = `swarm image ls ${shellWord(Image)}`;
+  if (NodeIDs.length === 0) {
+    const Evidence = `${Image} came from no registry, and its last copy was removed`;
+    return { Code: "image-missing", Cause: `no node has ${image}`, Evidence, Next };
+  }
+  if (NodeIDs.every(isDown)) {
+    const Cause = `${image} is only on nodes that are down`;
+    return {
+      Code: "image-unreachable",
+      Cause,
+      Evidence: `it is on ${holders}`,
+      Next: "swarm node ls",
+    };
+  }
+  if (error === undefined) return undefined;
+  return { Code: "image-not-copied", Cause: `${image} has no second copy`, Evidence: error, Next };
+}
+
+function findingsOf(
+  service: Service,
+  kept: ReadonlyMap<string, KeptImage>,
+  facts: Facts,
+): readonly Finding[] {
+  const [name, Subject] = [serviceName(service), aboutService(service)];
+  const [current, previous] = [service.Spec, service.PreviousSpec].map((spec) =>
+    kept.get(imageOf(spec)),
+  );
+  const now = current && troubleOf(current, `service ${name}`, facts);
+  if (now?.Code === "image-missing") {
+    const image = shellWord(nameIn(imageOf(service.Spec)) || "IMAGE");
+    const Next = `build it again, then: swarm image push ${image} && swarm service update --image ${image} ${name}`;
+    return [{ ...now, Level: "warning", Subject, Next }];
+  }
+  if (now) return [{ ...now, Level: "warning", Subject }];
+  const before = previous && troubleOf(previous, `a rollback of service ${name}`, facts);
+  return before ? [{ ...before, Level: "note", Subject }] : [];
+}
+
+/** Finds images that exist only on nodes, and that the next start of a task or a rollback may not get. */
+export const images: Check = (facts) => {
+  const kept = new Map(facts.keptImages?.map((one) => [one.Image, one]));
+  const findings = (facts.services ?? []).flatMap((service) => findingsOf(service, kept, facts));
+  return { well: "", findings };
+};

@@ -1,0 +1,188 @@
+import { reportsConditions } from "../../client/views/conditions.ts";
+import { nodesByVersion, someNames } from "../../client/views/node-versions.ts";
+import type { Finding, Manager } from "../../lib/docker-api/skep-types.ts";
+import { splitHostPort } from "../../lib/host-port.ts";
+import { CLOCK_SKEW_MS_MAX, skewText } from "../../lib/node-conditions.ts";
+import { quorumOf } from "../../lib/quorum.ts";
+import { NS_PER_MS } from "../../lib/units.ts";
+import { aboutNode, CLUSTER, on, SET_CLOCK, SHOW_LOG, type Check, type Checked } from "./check.ts";
+
+/** Number of log entries that a manager may lag behind: about a second's worth under load. */
+const LAG_ENTRIES_MAX = 1_000;
+
+const LIST_MANAGERS = "swarm node ls --filter role=manager";
+
+/** Whether a manager answers and can be reached over Raft. */
+function isUp({ Report, RaftReachable }: Manager): boolean {
+  return Report !== undefined && RaftReachable;
+}
+
+/** What has passed a check, and for how many managers if some did not answer. */
+function ofAnswering(what: string, managers: readonly Manager[]): string {
+  const count = managers.filter(({ Report }) => Report).length;
+  return count === managers.length ? what : `${what} (${count} of ${managers.length} managers)`;
+}
+
+/** Checks that a majority of the managers is up, and how many more may fail. */
+export const quorum: Check = ({ managers = [], swarm }) => {
+  // A node that gets no report from itself cannot judge the others.
+  const own = managers.find(({ NodeID }) => NodeID === swarm.NodeID)?.Report;
+  if (!own) return undefined;
+  const voters = managers.filter(({ Learner }) => !Learner);
+  const total = voters.length;
+  const up = voters.filter(isUp).length;
+  const needed = quorumOf(total);
+  const spare = up - needed;
+  const Evidence = `${up} of ${total} managers ${up === 1 ? "is" : "are"} up, ${needed} needed`;
+  const well = `quorum (${Evidence}: ${spare} more may fail)`;
+  const found = (Code: string, Level: Finding["Level"], Cause: string, Next: string): Checked => ({
+    well,
+    findings: [{ Code, Level, Subject: CLUSTER, Cause, Evidence, Next }],
+  });
+  const isLed = managers.some(({ Report }) => Report?.LeaderID);
+  if (!isLed && spare < 0) {
+    const cause = "the quorum is lost: tasks keep running, but nothing can be changed";
+    return found("quorum-lost", "broken", cause, "swarm recover --plan");
+  }
+  if (!isLed) return found("no-leader", "broken", "there is no leader at the moment", SHOW_LOG);
+  if (!own.LeaderID) {
+    const cause = "the other managers have a leader, but it does not reach this one";
+    return found("no-leader", "broken", cause, SHOW_LOG);
+  }
+  if (spare < 0) {
+    const cause = "there is a leader, but too few managers answer this node";
+    return found("quorum-at-risk", "warning", cause, LIST_MANAGERS);
+  }
+  if (spare > 0 || total === 1) return { well, findings: [] };
+  const cause = "one more manager failure loses quorum";
+  const next =
+    up < total
+      ? `repair or replace the missing managers: ${LIST_MANAGERS}`
+      : "swarm join-token manager";
+  return found("quorum-at-risk", "warning", cause, next);
+};
+
+function probeCommand(addr: string): string {
+  const { host, port } = splitHostPort(addr);
+  return `nc -vz ${host} ${port}`;
+}
+
+/** Checks that the managers can be reached at their addresses. */
+export const ports: Check = (facts) => {
+  const { managers = [] } = facts;
+  if (managers.length === 0) return undefined;
+  const findings = managers.flatMap((manager): Finding[] => {
+    const { NodeID, Addr, RaftAddr = "", RaftReachable, Error: error } = manager;
+    if (error === undefined && RaftReachable) return [];
+    const Subject = { ...aboutNode(facts, NodeID), ...(NodeID === "" && { Name: Addr }) };
+    const seen =
+      error === undefined
+        ? {
+            Cause: `manager ${Subject.Name} cannot be reached at its Raft port`,
+            Evidence: `it answers at ${Addr}, but there is no connection to ${RaftAddr}`,
+            Next: probeCommand(RaftAddr),
+          }
+        : {
+            Cause: `manager ${Subject.Name} does not answer at ${Addr}`,
+            Evidence: error,
+            Next: probeCommand(Addr),
+          };
+    return [{ Code: "manager-unreachable", Level: "warning", Subject, ...seen }];
+  });
+  return { well: "ports", findings };
+};
+
+/** Checks that no manager's log lags behind. */
+export const lag: Check = (facts) => {
+  const reports = (facts.managers ?? []).filter(({ Report }) => Report);
+  if (reports.length < 2) return undefined;
+  const last = Math.max(...reports.map(({ Report }) => Report?.LastIndex ?? 0));
+  const behind = reports.filter(({ Report }) => last - (Report?.LastIndex ?? 0) > LAG_ENTRIES_MAX);
+  const findings = behind.map(({ NodeID, Report }): Finding => {
+    const Subject = aboutNode(facts, NodeID);
+    return {
+      Code: "manager-lags",
+      Level: "warning",
+      Subject,
+      Cause: `manager ${Subject.Name} lags behind`,
+      Evidence: `its log ends at ${Report?.LastIndex}, another one's at ${last}`,
+      Next: on(facts, Subject, SHOW_LOG),
+    };
+  });
+  return { well: ofAnswering("logs", facts.managers ?? []), findings };
+};
+
+/** How far the clock of one manager is ahead of another's; 0 if the errors of the measurements can explain a skew. */
+function skewMs({ Report: one }: Manager, { Report: other }: Manager): number {
+  const aheadMs = ((one?.ClockAhead ?? 0) - (other?.ClockAhead ?? 0)) / NS_PER_MS;
+  const errorMs = ((one?.ClockError ?? 0) + (other?.ClockError ?? 0)) / NS_PER_MS;
+  return Math.abs(aheadMs) - errorMs > CLOCK_SKEW_MS_MAX ? aheadMs : 0;
+}
+
+/**
+ * Checks that the managers' clocks agree. It names only managers that cannot report a wrong clock as their condition,
+ * for which all nodes are compared: there is no leader, or one of the two is too old.
+ */
+export const clocks: Check = (facts) => {
+  const { managers = [], nodes = [] } = facts;
+  const reports = managers.filter(({ Report }) => Report);
+  // The leader decides between equally large groups.
+  const support = (one: Manager): number =>
+    2 * reports.filter((other) => skewMs(other, one) === 0).length +
+    Number(one.NodeID === one.Report?.LeaderID);
+  const [reference] = reports.toSorted((a, b) => support(b) - support(a));
+  if (!reference || reports.length < 2) return undefined;
+  const skewed = reports.filter((one) => skewMs(one, reference) !== 0);
+  const reporting = new Set(nodes.filter(reportsConditions).map(({ ID }) => ID));
+  const isMeasured = nodes.some(
+    ({ ID, ManagerStatus }) => ManagerStatus?.Leader && reporting.has(ID),
+  );
+  const findings = skewed
+    .filter(({ NodeID, Report }) => !(isMeasured && Report?.LeaderID && reporting.has(NodeID)))
+    .map((manager): Finding => {
+      const Subject = aboutNode(facts, manager.NodeID);
+      return {
+        Code: "clock-skew",
+        Level: "warning",
+        Subject,
+        Cause: `the clock of manager ${Subject.Name} is ${skewText(skewMs(manager, reference))}`,
+        Evidence: `compared with ${reports.length - skewed.length} of ${reports.length} managers`,
+        Next: on(facts, Subject, SET_CLOCK),
+      };
+    });
+  return { well: skewed.length > 0 ? "" : ofAnswering("clocks", managers), findings };
+};
+
+/** Checks that all nodes run the same build as this manager. */
+export const versions: Check = (facts) => {
+  const reported = new Map(
+    (facts.managers ?? []).flatMap(({ NodeID, Report }) =>
+      Report ? [[NodeID, Report.Version] as const] : [],
+    ),
+  );
+  const own = reported.get(facts.swarm.NodeID);
+  if (own === undefined) return undefined;
+  const kind = { Code: "version-differs", Level: "warning" } as const;
+  const managers = [...reported]
+    .filter(([, version]) => version !== own)
+    .map(([nodeId, version]): Finding => {
+      const Subject = aboutNode(facts, nodeId);
+      return {
+        ...kind,
+        Subject,
+        Cause: `manager ${Subject.Name} runs another version`,
+        Evidence: `it runs ${version}, this node ${own}`,
+        Next: on(facts, Subject, "swarmd --version"),
+      };
+    });
+  const others = [...nodesByVersion((facts.nodes ?? []).filter(({ ID }) => !reported.has(ID)))]
+    .filter(([version]) => version !== own)
+    .map(([version, nodes]): Finding => ({
+      ...kind,
+      Subject: CLUSTER,
+      Cause: `another version runs on ${someNames(nodes)}`,
+      Evidence: `it is ${version}, this node runs ${own}`,
+      Next: "swarm node ls -o wide",
+    }));
+  return { well: facts.nodes ? `versions (${own})` : "", findings: [...managers, ...others] };
+};

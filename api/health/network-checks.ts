@@ -1,0 +1,31 @@
+import { scarcities } from "../../client/views/scarcity.ts";
+import { nodeName } from "../../client/views/swarm.ts";
+import type { Finding } from "../../lib/docker-api/skep-types.ts";
+import { shellWord } from "../../lib/words.ts";
+import type { Check } from "./check.ts";
+
+/** Finds nodes that other nodes do not reach, although the managers do. */
+export const overlays: Check = ({ nodes = [], services = [] }) => {
+  const ready = nodes.filter(({ Status }) => Status.State === "ready");
+  if (ready.length < 2) return undefined;
+  const findings = ready
+    .filter(({ Status }) => Status.UnreachableFrom !== undefined)
+    .map((node): Finding => ({
+      Code: "node-unreachable",
+      Level: "broken",
+      Subject: { Kind: "node", ID: node.ID, Name: nodeName(node) },
+      Cause: `other nodes cannot reach node ${nodeName(node)}`,
+      Evidence: node.Status.Message ?? "",
+      Next: `swarm network doctor ${shellWord(nodeName(node))}`,
+    }));
+  // Nodes probe each other only on overlays that are in use.
+  const isInUse = services.some(({ Endpoint }) => Endpoint?.VirtualIPs?.length);
+  return { well: isInUse ? "overlays" : "", findings };
+};
+
+/** Checks that networks have addresses left, and the pools subnets for new ones. */
+export const addresses: Check = ({ addressUsage }) =>
+  addressUsage && {
+    well: `networks (${addressUsage.Networks.length})`,
+    findings: scarcities(addressUsage),
+  };

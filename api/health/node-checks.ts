@@ -1,0 +1,90 @@
+import { someNames } from "../../client/views/node-versions.ts";
+import { nodeName } from "../../client/views/swarm.ts";
+import { humanDuration } from "../../lib/ago.ts";
+import type { Finding, Host } from "../../lib/docker-api/skep-types.ts";
+import type { Node } from "../../lib/docker-api/types.ts";
+import { shellWord } from "../../lib/words.ts";
+import { aboutNode, CLUSTER, on, type Check } from "./check.ts";
+
+/** A certificate with less than this fraction of its lifetime left should have been renewed already. */
+const CERTIFICATE_LEFT_MIN = 0.1;
+
+/** A worker that has not found a moved manager is down after this time, milliseconds. */
+const MOVE_NOTICED_MS = 600_000;
+
+/** Checks that certificates are renewed in time. */
+export const certificates: Check = (facts) => {
+  const { nodes, times, nowMs } = facts;
+  if (!nodes || !times) return undefined;
+  // A node that is away renews its certificate when it comes back.
+  const ready = new Set(nodes.filter(({ Status }) => Status.State === "ready").map(({ ID }) => ID));
+  const findings = times.flatMap(({ ID, Certificate }): Finding[] => {
+    const [begins, ends] = [Certificate.NotBefore, Certificate.NotAfter].map((time) =>
+      Date.parse(time ?? ""),
+    );
+    if (!ready.has(ID) || begins === undefined || ends === undefined || Number.isNaN(ends))
+      return [];
+    const leftMs = ends - nowMs;
+    if (leftMs > (ends - begins) * CERTIFICATE_LEFT_MIN) return [];
+    const isOver = leftMs <= 0;
+    const span = humanDuration(Math.abs(leftMs)).toLowerCase();
+    const Subject = aboutNode(facts, ID);
+    return [
+      {
+        Code: "certificate-expires",
+        Level: isOver ? "broken" : "warning",
+        Subject,
+        Cause: `the certificate of node ${Subject.Name} ${isOver ? "has expired" : "is not renewed"}`,
+        Evidence: isOver ? `${span} ago` : `it expires in ${span}`,
+        Next: on(facts, Subject, "systemctl restart swarmd"),
+      },
+    ];
+  });
+  return { well: "certificates", findings };
+};
+
+/** What can be done, on a manager, about a node that is away. */
+function nextFor(node: Node): string {
+  const word = shellWord(nodeName(node));
+  if (node.Status.State !== "down") return `swarm node ps ${word}`;
+  const demote = node.Spec.Role === "manager" ? `swarm node demote ${word} && ` : "";
+  return `start the machine and its swarmd. If it is gone for good: ${demote}swarm node rm ${word}`;
+}
+
+/** For a worker that went silent before this manager moved, or soon after; otherwise empty. */
+function rejoinAdvice(node: Node, sinceMs: number, move: Host["Move"]): string {
+  if (!move || node.Spec.Role === "manager" || sinceMs > Date.parse(move.At) + MOVE_NOTICED_MS)
+    return "";
+  return `on ${nodeName(node)}: swarm rejoin ${move.To} (this manager was at ${move.From}). Otherwise: `;
+}
+
+/** Finds nodes that are away. */
+export const nodesUp: Check = ({ nodes, times = [], nowMs, host }) => {
+  if (!nodes) return undefined;
+  const timesOf = new Map(times.map((one) => [one.ID, one]));
+  const held = nodes.filter(({ ID }) => timesOf.get(ID)?.Held);
+  const away = nodes.filter(({ ID, Status }) => Status.State !== "ready" && !timesOf.get(ID)?.Held);
+  const findings = away.map((node): Finding => {
+    const { ID, Status } = node;
+    const since = Date.parse(timesOf.get(ID)?.StateSince ?? "");
+    const span = since > 0 ? humanDuration(nowMs - since).toLowerCase() : "a long time";
+    return {
+      Code: "node-away",
+      Level: "warning",
+      Subject: { Kind: "node", ID, Name: nodeName(node) },
+      Cause: `node ${nodeName(node)} is ${Status.State}`,
+      Evidence: `for ${span}${Status.Message ? `, "${Status.Message}"` : ""}`,
+      Next: `${rejoinAdvice(node, since, host?.Move)}${nextFor(node)}`,
+    };
+  });
+  if (held.length > 0)
+    findings.unshift({
+      Code: "many-nodes-silent",
+      Level: "broken",
+      Subject: CLUSTER,
+      Cause: `${held.length} of ${nodes.length} nodes went silent together, so their tasks are replaced only slowly`,
+      Evidence: `the network or the leader may be at fault (${someNames(held)})`,
+      Next: "if the nodes are really gone: swarm node evict --held",
+    });
+  return { well: `nodes (${nodes.length})`, findings };
+};

@@ -1,0 +1,136 @@
+/** What one examination means for notifications. */
+import type { Finding } from "../../../lib/docker-api/skep-types.ts";
+import { ruleOf } from "../../../lib/node-conditions.ts";
+import { aboutNode, CLUSTER, SHOW_LOG } from "../check.ts";
+import { diagnose } from "../diagnose.ts";
+import type { Facts } from "../facts.ts";
+
+/** How long a finding must last before it is reported, unless a rule below gives it longer. */
+const PATIENCE_MS = 30_000;
+
+/** For tasks that may just be starting. */
+const STARTING_MS = 3 * 60_000;
+
+/** For a node that has announced its absence. */
+const ANNOUNCED_MS = 5 * 60_000;
+
+/** For a service without a running task during its update. */
+const UPDATING_MS = 10 * 60_000;
+
+/** For the differing versions of a rolling upgrade. */
+const UPGRADING_MS = 60 * 60_000;
+
+/** Each manager reports these itself, because there is no leader. */
+const LEADERLESS = new Set(["quorum-lost", "no-leader"]);
+
+/** Checked only on the node that is asked. */
+const OF_OWN_NODE = new Set(["engine-in-swarm", "listener-waits"]);
+
+/** What a rolling update causes. One that is stuck is paused, which is another finding. */
+const OF_UPDATES = new Set(["tasks-missing", "tasks-unscheduled", "dependency-unmet"]);
+
+/** The doctor shows only the most telling of these for a service, so one can hide another. */
+const OF_TASKS = new Set([...OF_UPDATES, "tasks-failing", "task-on-down-node", "update-paused"]);
+
+/** The findings to report, and how to judge them. */
+export interface Survey {
+  readonly findings: readonly Finding[];
+  /** How long a finding would have to last like this before it is reported. */
+  patienceMs(finding: Finding): number;
+  /** Whether the absence of an earlier finding means that it is over. */
+  isChecked(finding: Finding): boolean;
+}
+
+/** What a manager with a leader knows of the quorum. */
+export const QUORUM_HOLDS: Survey = {
+  findings: [],
+  patienceMs: () => PATIENCE_MS,
+  isChecked: () => true,
+};
+
+/** An examination that has failed as a whole. */
+export function failedSurvey(Evidence: string): Survey {
+  const Cause = "swarmd cannot examine the swarm";
+  return {
+    findings: [
+      { Code: "check-failed", Level: "warning", Subject: CLUSTER, Cause, Evidence, Next: SHOW_LOG },
+    ],
+    patienceMs: () => PATIENCE_MS,
+    isChecked: () => false,
+  };
+}
+
+/** The survey of a manager that knows no leader. Its copy of everything else may be outdated. */
+export function leaderlessSurvey(facts: Facts): Survey {
+  const { Name } = aboutNode(facts, facts.swarm.NodeID);
+  const findings = diagnose(facts)
+    .Findings.filter(({ Code }) => LEADERLESS.has(Code))
+    .map((one) => ({
+      ...one,
+      Evidence: `${one.Evidence}, as seen from manager ${Name}, which may only be cut off`,
+    }));
+  return { findings, patienceMs: () => PATIENCE_MS, isChecked: () => false };
+}
+
+/** Notes may be intended, except that of an update that did not happen. */
+function isReported({ Code, Level }: Finding): boolean {
+  if (LEADERLESS.has(Code)) return false;
+  return Level === "broken" || Level === "warning" || Code === "update-rolled-back";
+}
+
+function patienceIn({ times = [], services = [], managers = [] }: Facts): Survey["patienceMs"] {
+  const announced = new Set(times.filter(({ Announced }) => Announced).map(({ ID }) => ID));
+  const isManagerExpected = managers.some(({ NodeID }) => announced.has(NodeID));
+  const updating = new Set(
+    services
+      .filter(({ UpdateStatus }) =>
+        ["updating", "rollback_started"].includes(UpdateStatus?.State ?? ""),
+      )
+      .map(({ ID }) => ID),
+  );
+  return ({ Code, Level, Subject: { ID } }) => {
+    if (Code === "version-differs") return UPGRADING_MS;
+    if (announced.has(ID) || (Code === "quorum-at-risk" && isManagerExpected)) return ANNOUNCED_MS;
+    if (OF_UPDATES.has(Code) && updating.has(ID))
+      return Level === "broken" ? UPDATING_MS : Infinity;
+    return Code === "tasks-missing" || Code === "dependency-unmet" ? STARTING_MS : PATIENCE_MS;
+  };
+}
+
+/** The node and type of a condition; empty for other findings. */
+function conditionOf({ Code, Subject }: Pick<Finding, "Code" | "Subject">): string {
+  const type = ruleOf(Code)?.type;
+  return type === undefined ? "" : `${Subject.ID} ${type}`;
+}
+
+function checkedIn(facts: Facts, findings: readonly Finding[]): Survey["isChecked"] {
+  const { nodes = [], managers = [], swarm, failures } = facts;
+  const isComplete = Object.keys(failures).length === 0;
+  const others = new Set(nodes.map(({ ID }) => ID).filter((id) => id !== swarm.NodeID));
+  const silent = new Set([
+    ...nodes.filter(({ Status }) => Status.State !== "ready").map(({ ID }) => ID),
+    ...managers.filter(({ Report }) => !Report).map(({ NodeID }) => NodeID),
+  ]);
+  const troubled = new Set(
+    findings.filter(({ Code }) => OF_TASKS.has(Code)).map(({ Subject }) => Subject.ID),
+  );
+  // A condition that has become worse, or unknown, has another code.
+  const hiding = new Set(findings.filter(({ Level }) => Level !== "warning").map(conditionOf));
+  hiding.delete("");
+  return ({ Code, Subject }) => {
+    const { Kind, ID } = Subject;
+    if (!isComplete || hiding.has(conditionOf({ Code, Subject }))) return false;
+    if (Kind === "node") return !silent.has(ID) && !(OF_OWN_NODE.has(Code) && others.has(ID));
+    return !(OF_TASKS.has(Code) && troubled.has(ID));
+  };
+}
+
+/** The survey of the leader. */
+export function leaderSurvey(facts: Facts): Survey {
+  const all = diagnose({ ...facts, isReadElsewhere: true }).Findings;
+  return {
+    findings: all.filter(isReported),
+    patienceMs: patienceIn(facts),
+    isChecked: checkedIn(facts, all),
+  };
+}

@@ -1,0 +1,132 @@
+import type { Notice } from "../../../lib/docker-api/notify-types.ts";
+import type { Finding } from "../../../lib/docker-api/skep-types.ts";
+import type { Survey } from "./survey.ts";
+
+/** How long a finding must be gone before it is resolved. It doubles each time the finding returns, up to the maximum. */
+const QUIET_MS = { first: 30_000, max: 16 * 60_000 };
+
+/** A finding that is gone for so long has to last its whole patience again. */
+const FADE_MS = 60_000;
+
+/** A finding that is gone for so long no longer counts as one that returns. */
+const FORGET_MS = 60 * 60_000;
+
+/** Further findings wait until others are resolved. */
+export const OPEN_MAX = 1_000;
+
+/** Further notices wait until the receiver has accepted some. */
+export const QUEUE_MAX = 100;
+
+/** What has to survive a restart or a change of leader. */
+export interface Ledger {
+  /** The findings that were queued as new, and not yet as resolved. */
+  readonly open: readonly Notice[];
+  /** What the receiver has not accepted yet, the oldest first. */
+  readonly queue: readonly Notice[];
+}
+
+export const EMPTY_LEDGER: Ledger = { open: [], queue: [] };
+
+/** The recent past of one finding. */
+interface Course {
+  /** In the last survey that could tell. */
+  isPresent: boolean;
+  /** The part of its patience that has passed. */
+  lasted: number;
+  /** It was broken at some time while it lasted. The level of a crash loop changes all the time. */
+  wasBroken: boolean;
+  /** For how long it has been broken without a break, as a part of twice its patience. */
+  lastedBroken: number;
+  goneMs: number;
+  quietMs: number;
+}
+
+function keyOf({ Code, Subject: { Kind, ID, Name } }: Finding): string {
+  return `${Code} ${Kind} ${ID || Name}`;
+}
+
+/** Allows for the rounding of sums of fractions. */
+const isWhole = (part: number): boolean => part > 0.999;
+
+/** Decides when findings count as new and as resolved, so that short and flapping ones cause few messages or none. */
+export class Tracker {
+  readonly #courses = new Map<string, Course>();
+
+  /** The ledger after a survey that was made `elapsedMs` after the last one; `ledger` itself if nothing is to be told. */
+  next(ledger: Ledger, survey: Survey, elapsedMs: number): Ledger {
+    const open = new Map(ledger.open.map((notice) => [keyOf(notice), notice]));
+    const present = new Map<string, Finding>();
+    for (const finding of survey.findings)
+      if (!present.has(keyOf(finding))) present.set(keyOf(finding), finding);
+    const queue = [...ledger.queue];
+    let isChanged = false;
+    for (const [key, finding] of present) {
+      const course = this.#seen(key, finding, elapsedMs / survey.patienceMs(finding));
+      const told = open.get(key);
+      const isDue = told
+        ? told.Level !== "broken" && isWhole(course.lastedBroken)
+        : isWhole(course.lasted) && open.size < OPEN_MAX;
+      if (!isDue || queue.length >= QUEUE_MAX) continue;
+      const { Code, Subject, Cause, Evidence, Next } = finding;
+      const Level = course.wasBroken ? "broken" : finding.Level;
+      const notice: Notice = { State: "new", Code, Level, Subject, Cause, Evidence, Next };
+      queue.push(notice);
+      open.set(key, { ...notice, Evidence: "", Next: "" });
+      isChanged = true;
+    }
+    for (const key of new Set([...open.keys(), ...this.#courses.keys()])) {
+      if (present.has(key)) continue;
+      const told = open.get(key);
+      if (told && !survey.isChecked(told)) continue;
+      const course = this.#missed(key, elapsedMs);
+      if (!told && course.goneMs >= FORGET_MS) this.#courses.delete(key);
+      if (!told || course.goneMs < course.quietMs || queue.length >= QUEUE_MAX) continue;
+      // A note reports an event, which is not undone when the doctor stops showing it.
+      if (told.Level !== "note") queue.push({ ...told, State: "resolved" });
+      open.delete(key);
+      Object.assign(course, {
+        lasted: 0,
+        wasBroken: false,
+        quietMs: Math.min(2 * course.quietMs, QUIET_MS.max),
+      });
+      isChanged = true;
+    }
+    return isChanged ? { open: [...open.values()], queue } : ledger;
+  }
+
+  #courseOf(key: string, isPresent: boolean): Course {
+    const course = this.#courses.get(key) ?? {
+      isPresent: !isPresent,
+      lasted: 0,
+      wasBroken: false,
+      lastedBroken: 0,
+      goneMs: 0,
+      quietMs: QUIET_MS.first,
+    };
+    this.#courses.set(key, course);
+    return course;
+  }
+
+  /** Only the time between two surveys that agree is counted. */
+  #seen(key: string, { Level }: Finding, part: number): Course {
+    const course = this.#courseOf(key, true);
+    const counted = course.isPresent ? part : 0;
+    const isBroken = Level === "broken";
+    course.lasted = Math.min(1, course.lasted + counted);
+    course.lastedBroken = isBroken ? course.lastedBroken + counted / 2 : 0;
+    course.wasBroken ||= isBroken;
+    course.goneMs = 0;
+    course.isPresent = true;
+    return course;
+  }
+
+  #missed(key: string, elapsedMs: number): Course {
+    const course = this.#courseOf(key, false);
+    if (!course.isPresent) course.goneMs += elapsedMs;
+    course.lasted = Math.max(0, course.lasted - elapsedMs / FADE_MS);
+    course.lastedBroken = 0;
+    course.wasBroken &&= course.lasted > 0;
+    course.isPresent = false;
+    return course;
+  }
+}

@@ -1,0 +1,26 @@
+import { serviceName } from "../../client/views/swarm.ts";
+import type { Finding } from "../../lib/docker-api/skep-types.ts";
+import { shellWord } from "../../lib/words.ts";
+import { aboutNode, on, type Check } from "./check.ts";
+
+/** Finds tasks that count as running, although somebody has frozen their containers. */
+export const pauses: Check = (facts) => {
+  const { tasks = [], services = [] } = facts;
+  const names = new Map(services.map((service) => [service.ID, serviceName(service)]));
+  const findings = tasks
+    .filter(({ Paused }) => Paused)
+    .map(({ ID, NodeID = "", ServiceID = "", Status }): Finding => {
+      const Subject = aboutNode(facts, NodeID);
+      const container = Status.ContainerStatus?.ContainerID?.slice(0, 12) ?? "";
+      return {
+        Code: "task-paused",
+        Level: "warning",
+        Subject,
+        Cause: `a task of service ${names.get(ServiceID) ?? ServiceID} is paused on node ${Subject.Name}`,
+        Evidence: "it counts as running, but does no work and gets no traffic",
+        Next: on(facts, Subject, `docker unpause ${shellWord(container)}`),
+        TaskID: ID,
+      };
+    });
+  return { well: "", findings };
+};

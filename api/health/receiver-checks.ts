@@ -1,0 +1,17 @@
+import type { Finding } from "../../lib/docker-api/skep-types.ts";
+import type { Check } from "./check.ts";
+
+/** Finds receivers of notifications that keep failing. */
+export const receivers: Check = ({ receivers: all = [] }) => ({
+  well: all.length > 0 ? `receivers (${all.length})` : "",
+  findings: all
+    .filter(({ Delivery }) => Delivery?.Failing)
+    .map(({ ID, Name = ID, Host, Heartbeat, Delivery }): Finding => ({
+      Code: "receiver-failing",
+      Level: "warning",
+      Subject: { Kind: "receiver", ID, Name },
+      Cause: `${Heartbeat ? "heartbeats" : "notifications"} do not reach receiver ${Name} at ${Host}`,
+      Evidence: Delivery?.Error ?? "",
+      Next: `swarm notify test ${Name}`,
+    })),
+});

@@ -1,0 +1,193 @@
+import { waitsForUser } from "../../client/views/rollout.ts";
+import { dependencyText } from "../../client/views/stacks.ts";
+import {
+  isJob,
+  isUnplaced,
+  isWanted,
+  nodeName,
+  reasonOf,
+  serviceName,
+  slotsOf,
+  tasksByService,
+  type Slot,
+} from "../../client/views/swarm.ts";
+import { placeOf } from "../../client/views/task-place.ts";
+import { humanDuration } from "../../lib/ago.ts";
+import { SLOTS_SHOWN_MAX } from "../../lib/docker-api/extensions.ts";
+import type { Service } from "../../lib/docker-api/service-types.ts";
+import type { Finding } from "../../lib/docker-api/skep-types.ts";
+import type { Task } from "../../lib/docker-api/types.ts";
+import { shellWord } from "../../lib/words.ts";
+import { aboutService, type Check } from "./check.ts";
+import { ageOf, changedAt, failedInRun, failingSlots } from "./failures.ts";
+
+/** How long a completed rollback is reported. */
+const ROLLBACK_NEWS_MS = 3_600_000;
+
+/** A service with the slots that need attention. */
+interface Examined {
+  readonly service: Service;
+  readonly name: string;
+  /** The name for a shell. */
+  readonly word: string;
+  readonly slots: readonly Slot[];
+  /** Names of the nodes that are down, by id. */
+  readonly down: ReadonlyMap<string, string>;
+  readonly now: number;
+}
+
+/** A finding on a service. Without a level, it is broken if none of its tasks runs. */
+type Found = Omit<Finding, "Subject" | "Level"> & Partial<Pick<Finding, "Level">>;
+
+const counted = (count: number): string => (count >= SLOTS_SHOWN_MAX ? "many" : String(count));
+
+function since(task: Task, now: number): string {
+  return `${humanDuration(Math.max(0, now - changedAt(task))).toLowerCase()} ago`;
+}
+
+function failedRun({ service, name, word, slots, now }: Examined): Found | undefined {
+  const task = isJob(service) ? failedInRun(service, slots) : undefined;
+  return (
+    task && {
+      Code: "job-failed",
+      Cause: `the last run of job ${name} failed`,
+      Evidence: `${reasonOf(task) || "no reason was reported"} (${since(task, now)})`,
+      Next: causeCommand(task, word),
+      TaskID: task.ID,
+    }
+  );
+}
+
+/** A rejected task has never run, so it has no log. */
+function causeCommand({ ID, Status }: Task, word: string): string {
+  return Status.State === "rejected" ? `swarm task why ${ID}` : `swarm logs --tail 20 ${word}`;
+}
+
+function failing({ service, name, word, slots, now }: Examined): Found | undefined {
+  const found = failingSlots(service, slots, now);
+  const [worst] = found;
+  if (!worst) return undefined;
+  const times = worst.times === 1 ? "once" : `${worst.times} times`;
+  return {
+    Code: "tasks-failing",
+    Cause: `service ${name} keeps failing${found.length === 1 ? "" : ` in ${counted(found.length)} slots`}`,
+    Evidence: `${reasonOf(worst.last) || "no reason was reported"} (${times}, last ${since(worst.last, now)})`,
+    Next: causeCommand(worst.last, word),
+    TaskID: worst.last.ID,
+  };
+}
+
+function unplaced({ name, word, slots }: Examined): Found | undefined {
+  const waiting = slots
+    .flatMap(({ tasks }) => tasks.at(-1) ?? [])
+    .filter((task) => isUnplaced(task) && reasonOf(task) !== "");
+  const [first] = waiting;
+  const count = waiting.length === 1 ? "1 task" : `${counted(waiting.length)} tasks`;
+  return (
+    first && {
+      Code: "tasks-unscheduled",
+      Cause: `${count} of service ${name} cannot be scheduled`,
+      Evidence: reasonOf(first),
+      Next: `swarm task why ${word}`,
+      TaskID: first.ID,
+    }
+  );
+}
+
+function held({ service, name, slots }: Examined): Found | undefined {
+  const unmet = service.ServiceStatus?.Dependencies?.find(({ Met }) => !Met);
+  const isHeld = slots.some(({ tasks }) => tasks.some(({ Waiting }) => Waiting === "dependency"));
+  if (!unmet || !isHeld) return undefined;
+  return {
+    Code: "dependency-unmet",
+    Cause: `service ${name} cannot start`,
+    Evidence: `it ${dependencyText(unmet)}`,
+    Next: `swarm service ps ${shellWord(unmet.Service)}`,
+  };
+}
+
+function stranded({ service, name, slots, down }: Examined): Found | undefined {
+  // Its task could run on no other node.
+  if (service.Spec.Mode?.Global) return undefined;
+  const task = slots
+    .flatMap(({ tasks }) => tasks)
+    .find((one) => isWanted(one) && down.has(one.NodeID ?? ""));
+  if (!task) return undefined;
+  const node = down.get(task.NodeID ?? "") ?? "";
+  return {
+    Code: "task-on-down-node",
+    Cause: `${name}.${placeOf(task)} is on node ${node}, which is down`,
+    Evidence: "it is replaced when its grace period is over",
+    Next: `to replace it now: swarm node evict ${shellWord(node)}`,
+  };
+}
+
+function short({ service, name, word }: Examined): Found | undefined {
+  const { RunningTasks: running = 0, DesiredTasks: wanted = 0 } = service.ServiceStatus ?? {};
+  // Jobs do not run all the time.
+  if (isJob(service) || running >= wanted) return undefined;
+  const { State } = service.UpdateStatus ?? {};
+  return {
+    Code: "tasks-missing",
+    Cause: `service ${name} has too few running tasks`,
+    Evidence: `${running} of ${wanted} run${State ? `, its last update is ${State}` : ""}`,
+    Next: `swarm task why ${word}`,
+  };
+}
+
+/** An update that needs a decision, or was rolled back. */
+function update({ service, name, word, now }: Examined): Found | undefined {
+  const { State, Message: Evidence = "", CompletedAt = "" } = service.UpdateStatus ?? {};
+  const goOn = `swarm service update --continue ${word}`;
+  if (waitsForUser(service)) {
+    const Cause = `the update of service ${name} waits for you`;
+    return { Code: "update-waits", Level: "note", Cause, Evidence, Next: goOn };
+  }
+  if (State === "paused") {
+    const Cause = `the update of service ${name} is paused`;
+    return { Code: "update-paused", Cause, Evidence, Next: `swarm service update --abort ${word}` };
+  }
+  if (State === "rollback_paused") {
+    const Cause = `the rollback of service ${name} is paused`;
+    return { Code: "update-paused", Cause, Evidence, Next: goOn };
+  }
+  if (State !== "rollback_completed" || !(ageOf(Date.parse(CompletedAt), now) < ROLLBACK_NEWS_MS))
+    return undefined;
+  const Cause = `the update of service ${name} was rolled back`;
+  const Next = `swarm service history ${word}`;
+  return { Code: "update-rolled-back", Level: "note", Cause, Evidence, Next };
+}
+
+function findingsOf(examined: Examined): readonly Finding[] {
+  const { service } = examined;
+  const failure = failedRun(examined) ?? failing(examined);
+  const waits = unplaced(examined) ?? held(examined) ?? stranded(examined);
+  const ofUpdate = update(examined);
+  // The update's own message has no more than the id of a task, which may be gone.
+  const explained =
+    failure && ofUpdate?.Code === "update-paused"
+      ? [{ ...failure, ...ofUpdate, Evidence: `its tasks keep failing: ${failure.Evidence}` }]
+      : [failure, ofUpdate];
+  const { RunningTasks = 0, DesiredTasks = 0 } = service.ServiceStatus ?? {};
+  const isDown = !isJob(service) && RunningTasks === 0 && DesiredTasks > 0;
+  return [...explained, waits ?? (failure ? undefined : short(examined))].flatMap((found) =>
+    found
+      ? [{ Level: isDown ? "broken" : "warning", Subject: aboutService(service), ...found }]
+      : [],
+  );
+}
+
+/** Finds services whose tasks fail, wait or are missing, and updates that need a user. */
+export const services: Check = ({ services: all, tasks, nodes = [], nowMs: now }) => {
+  if (!all) return undefined;
+  const byService = tasksByService(tasks ?? []);
+  const down = new Map(
+    nodes.filter(({ Status }) => Status.State === "down").map((node) => [node.ID, nodeName(node)]),
+  );
+  const findings = all.flatMap((service) => {
+    const name = serviceName(service);
+    const slots = slotsOf(byService.get(service.ID) ?? []);
+    return findingsOf({ service, name, word: shellWord(name), slots, down, now });
+  });
+  return { well: tasks ? `services (${all.length})` : "", findings };
+};

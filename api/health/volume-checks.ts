@@ -1,0 +1,69 @@
+import { serviceName, tasksByService } from "../../client/views/swarm.ts";
+import { placeOf } from "../../client/views/task-place.ts";
+import {
+  leftVolumesText,
+  STICKY,
+  unpinnedVolumes,
+  volumesLeftOn,
+  waitsForVolumes,
+} from "../../client/views/volumes.ts";
+import { STACK_LABEL } from "../../lib/docker-api/labels.ts";
+import type { Service } from "../../lib/docker-api/service-types.ts";
+import type { Finding } from "../../lib/docker-api/skep-types.ts";
+import type { Task } from "../../lib/docker-api/types.ts";
+import { shellWord } from "../../lib/words.ts";
+import { aboutService, type Check } from "./check.ts";
+import { copyFindings } from "./copy-findings.ts";
+
+/** Without records, only the label of a running task says so. */
+function leftVolumes(service: Service, tasks: readonly Task[]): Finding | undefined {
+  const away = tasks.filter((task) => volumesLeftOn(task) !== "");
+  const [first] = away;
+  if (!first) return undefined;
+  const name = serviceName(service);
+  const left = volumesLeftOn(first);
+  const constraint = shellWord(`node.hostname==${left}`);
+  return {
+    Code: "volumes-left-behind",
+    Level: "warning",
+    Subject: aboutService(service),
+    Cause: `${name}.${placeOf(first)}${away.length > 1 ? " and others" : ""} left local volumes behind`,
+    Evidence: leftVolumesText(left),
+    Next:
+      service.Spec.Mode?.Replicated?.Replicas === 1
+        ? `swarm service update --constraint-add ${constraint} ${shellWord(name)}`
+        : `swarm service ps ${shellWord(name)}`,
+  };
+}
+
+function unpinned(service: Service): Finding | undefined {
+  const names = unpinnedVolumes(service.Spec);
+  if (names.length === 0) return undefined;
+  const name = serviceName(service);
+  const own = service.Spec.Labels?.[STACK_LABEL]
+    ? `add "${STICKY.key}: ${STICKY.value}" to its deploy.labels`
+    : `run swarm service update --label-add ${STICKY.key}=${STICKY.value} ${shellWord(name)}`;
+  return {
+    Code: "volumes-unpinned",
+    Level: "note",
+    Subject: aboutService(service),
+    Cause: `service ${name} is not pinned to the node with its data`,
+    Evidence: `if that node is lost, it starts elsewhere without the data in ${names.join(", ")}. To pin only this service, ${own}`,
+    Next: "swarm update --volume-policy wait",
+  };
+}
+
+/** Finds volumes whose current data is in doubt, and services that would leave theirs when their node is lost. */
+export const volumes: Check = (facts) => {
+  const { services = [], nodes = [], tasks = [], swarm } = facts;
+  const byService = tasksByService(tasks);
+  const found = facts.volumes
+    ? copyFindings(facts.volumes, facts)
+    : services.flatMap((service) => leftVolumes(service, byService.get(service.ID) ?? []) ?? []);
+  const named = new Set(found.map(({ Subject }) => Subject.ID));
+  const mayLeave = nodes.length > 1 && !waitsForVolumes(swarm.Cluster?.Spec.Labels);
+  const notes = mayLeave
+    ? services.filter(({ ID }) => !named.has(ID)).flatMap((one) => unpinned(one) ?? [])
+    : [];
+  return { well: "", findings: [...found, ...notes] };
+};

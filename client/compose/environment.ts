@@ -1,0 +1,85 @@
+import { linesOf } from "../../lib/text-file.ts";
+import type { Value } from "./document.ts";
+import type { Place } from "./problems.ts";
+import { Section } from "./section.ts";
+import type { ServiceContext } from "./service-context.ts";
+
+/** `KEY=value`, sorted; an entry without a value takes the caller's, or stays a bare name if there is none. */
+export function environmentOf(service: Section, context: ServiceContext): readonly string[] {
+  const values = new Map<string, string | null>();
+  const set = (name: string, value: string | null, at: Place): void => {
+    values.set(name, value ? value : (context.variable(name, at) ?? value));
+  };
+  const files = service.value("env_file");
+  const items = files?.kind === "list" ? files.items : files ? [files] : [];
+  for (const item of items)
+    for (const { name, value } of fileEntries(item, service, context)) {
+      // A bare name in a file takes the caller's value, or is left out.
+      if (value !== null) set(name, value, item.at);
+      else if (context.variable(name, item.at) !== undefined) set(name, null, item.at);
+    }
+  const at = service.place("environment");
+  for (const [name, value] of service.pairs("environment")) set(name, value, at);
+  return [...values]
+    .map(([name, value]) => (value === null ? name : `${name}=${value}`))
+    .toSorted();
+}
+
+interface FileEntry {
+  readonly name: string;
+  readonly value: string | null;
+}
+
+/** The lines of an `env_file` that have entries, counted from one. Everything after `=` is the value, quotes too. */
+function readEnvFile(text: string): readonly { readonly line: number; readonly text: string }[] {
+  return linesOf(text)
+    .map((line, index) => ({ line: index + 1, text: line.trimStart() }))
+    .filter((entry) => entry.text !== "" && !entry.text.startsWith("#"));
+}
+
+/** The entries of a file that `env_file` names. */
+function fileEntries(
+  item: Value,
+  service: Section,
+  { problems, readText }: ServiceContext,
+): readonly FileEntry[] {
+  const section =
+    item.kind === "mapping" ? new Section(item, `${service.path}.env_file`, problems) : undefined;
+  const path = item.kind === "scalar" ? item.text : section?.text("path");
+  const isRequired = section?.flag("required") ?? true;
+  const isRaw = section?.text("format") === "raw";
+  section?.finish();
+  if (path === undefined) {
+    problems.error(item.at, "env_file: each entry must be a path, or have the field path");
+    return [];
+  }
+  const text = readText(path, item.at);
+  if (text === undefined) {
+    if (isRequired) problems.error(item.at, `there is no file ${path}`);
+    return [];
+  }
+  return readEnvFile(text).flatMap((entry): readonly FileEntry[] => {
+    const at = { file: path, line: entry.line, column: 1 };
+    const [, name = "", value] = /^([^=]*)(?:=(.*))?$/s.exec(entry.text) ?? [];
+    if (value === undefined) return [{ name: name.trimEnd(), value: null }];
+    if (name === "") {
+      problems.error(at, "this line has no name before the =");
+      return [];
+    }
+    const kept = isRaw ? undefined : differentInCompose(value);
+    if (kept)
+      problems.warn(at, `${name}: ${kept}, as with "docker stack"; Compose reads it differently`);
+    return [{ name, value }];
+  });
+}
+
+/**
+ * What Docker's stacks keep in a value of an `env_file` and Compose removes. The text does not contain the value, which
+ * may be a password.
+ */
+function differentInCompose(value: string): string | undefined {
+  if (/^(["']).*\1\s*$/.test(value)) return "the quotes are part of the value";
+  if (/\$(?:\{|[A-Za-z_])/.test(value)) return "the variable in the value is not replaced";
+  if (/\s$/.test(value)) return "the blanks at the end are part of the value";
+  return /\s#/.test(value) ? "the # and what follows it are part of the value" : undefined;
+}

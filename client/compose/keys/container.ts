@@ -1,0 +1,48 @@
+import type { ServiceSpec } from "../../../lib/docker-api/service-types.ts";
+import { linesOf } from "../../../lib/text-file.ts";
+import type { Section } from "../section.ts";
+import type { ServiceContext } from "../service-context.ts";
+import { isAllowed, isProcess, withContainer } from "./edit.ts";
+
+/** `group_add`. A process gets what those groups may do on the node. */
+export function withGroups(
+  spec: ServiceSpec,
+  service: Section,
+  context: ServiceContext,
+): ServiceSpec {
+  const Groups = service.texts("group_add").filter((group) => group !== "");
+  if (Groups.length === 0 || (isProcess(spec) && !isAllowed(service, "group_add", context)))
+    return spec;
+  return withContainer(spec, { Groups });
+}
+
+/** `dns_opt`. */
+export function withDnsOptions(spec: ServiceSpec, service: Section): ServiceSpec {
+  const Options = service.texts("dns_opt");
+  if (Options.length === 0) return spec;
+  return withContainer(spec, {
+    DNSConfig: { ...spec.TaskTemplate.ContainerSpec?.DNSConfig, Options },
+  });
+}
+
+/** `label_file`: lines of `KEY=value`, for the keys that `labels` does not have. */
+export function withLabelFiles(
+  spec: ServiceSpec,
+  service: Section,
+  context: ServiceContext,
+): ServiceSpec {
+  const labels = service.texts("label_file").flatMap((path) => {
+    const text = context.readText(path, service.place("label_file"));
+    if (text === undefined) service.error("label_file", `there is no file ${path}`);
+    return linesOf(text ?? "").flatMap((line) => {
+      const [, key, value = ""] = /^([^#=\s][^=]*)(?:=(.*))?$/s.exec(line.trim()) ?? [];
+      return key === undefined
+        ? []
+        : [[key.trim(), value.trim().replace(/^(["'])(.*)\1$/s, "$2")] as const];
+    });
+  });
+  if (labels.length === 0) return spec;
+  return withContainer(spec, {
+    Labels: { ...Object.fromEntries(labels), ...spec.TaskTemplate.ContainerSpec?.Labels },
+  });
+}

@@ -1,0 +1,70 @@
+import { entriesOf } from "../../../lib/docker-api/host-access.ts";
+import type {
+  ContainerSpec,
+  ServiceSpec,
+  TaskTemplate,
+} from "../../../lib/docker-api/service-types.ts";
+import type { Section } from "../section.ts";
+import type { ServiceContext } from "../service-context.ts";
+
+/** Adds what some keys of `service` say to its spec. */
+export type KeyReader = (
+  spec: ServiceSpec,
+  service: Section,
+  context: ServiceContext,
+) => ServiceSpec;
+
+/** The spec with other fields in its task template. */
+export function withTask(spec: ServiceSpec, fields: TaskTemplate): ServiceSpec {
+  return { ...spec, TaskTemplate: { ...spec.TaskTemplate, ...fields } };
+}
+
+/** The spec with other fields in its container. */
+export function withContainer(spec: ServiceSpec, fields: ContainerSpec): ServiceSpec {
+  return withTask(spec, { ContainerSpec: { ...spec.TaskTemplate.ContainerSpec, ...fields } });
+}
+
+/** The spec with more entries in a label whose value is separated by commas. */
+export function withEntries(
+  spec: ServiceSpec,
+  label: string,
+  more: readonly string[],
+): ServiceSpec {
+  if (more.length === 0) return spec;
+  const entries = new Set([...entriesOf(spec.Labels?.[label]), ...more]);
+  return { ...spec, Labels: { ...spec.Labels, [label]: [...entries].join(",") } };
+}
+
+/** Whether the service runs as a process, not in a container. */
+export function isProcess({ Labels }: ServiceSpec): boolean {
+  return Labels?.["skep.runtime"] === "process";
+}
+
+/** Warns that `key` gives way to another setting of the file, as it does for `docker stack`. */
+export function warnOverruled(service: Section, key: string, winner: string): void {
+  service.warn(key, `has no effect, because ${winner} says otherwise: remove one of them`);
+}
+
+/** Whether a key takes effect that gives access to the node. If not, a warning names the flag. */
+export function isAllowed(
+  section: Section,
+  key: string,
+  { allowPrivileged }: ServiceContext,
+  entry = "",
+): boolean {
+  if (!allowPrivileged)
+    section.warn(
+      key,
+      `${entry && `"${entry}" `}has no effect without swarm stack deploy --allow-privileged, because it gives access to the node`,
+    );
+  return allowPrivileged;
+}
+
+/** A path in a container, from `/` and without empty parts, `.` and `..`. */
+export function normalPath(path: string): string {
+  const parts: string[] = [];
+  for (const part of path.split("/"))
+    if (part === "..") parts.pop();
+    else if (part !== "" && part !== ".") parts.push(part);
+  return `/${parts.join("/")}`;
+}

@@ -1,0 +1,207 @@
+import type { ServiceSpec } from "../../lib/docker-api/service-types.ts";
+import { wrongDnsName } from "../../lib/docker-api/object-rules.ts";
+import { SwarmError } from "../../lib/errors.ts";
+import { linesOf, textOf } from "../../lib/text-file.ts";
+import { Budget } from "./budget.ts";
+import { buildOf, type Build } from "./build.ts";
+import type { Value } from "./document.ts";
+import { findCircle } from "./dependencies.ts";
+import type { KeyFacts } from "./keys/index.ts";
+import { withoutResets } from "./merge.ts";
+import {
+  readFiles,
+  readNetworks,
+  readVolumes,
+  type StackFile,
+  type StackNetwork,
+} from "./objects.ts";
+import { Problems, type Place, type Problem } from "./problems.ts";
+import { Section } from "./section.ts";
+import type { ServiceContext } from "./service-context.ts";
+import { serviceSpec } from "./service.ts";
+import { SourceFiles, type ComposeFile, type Surroundings } from "./source-files.ts";
+
+export interface LoadOptions extends Surroundings {
+  /** The name of the stack; empty = the one in the file. */
+  readonly stack: string;
+  /** The name if the files have none either. @default they are refused */
+  readonly unnamed?: string;
+  /** Profiles whose services are included, besides those of `COMPOSE_PROFILES`. */
+  readonly profiles: readonly string[];
+  /** Whether `build` is read. @default false: it gives a warning */
+  readonly build?: boolean;
+  /** Whether keys that give access to the node, such as `privileged`, take effect. @default false: they give a warning */
+  readonly allowPrivileged?: boolean | undefined;
+}
+
+/** An application, ready to be deployed. */
+export interface Stack {
+  readonly name: string;
+  /** The Compose files that were named, as they are written. None if one of them contains a secret. */
+  readonly files: readonly ComposeFile[];
+  readonly services: readonly ServiceSpec[];
+  /** About the keys that `docker stack` ignores, by the names of the services. */
+  readonly keys?: ReadonlyMap<string, KeyFacts>;
+  /** The images to build, if that was asked for. */
+  readonly builds?: readonly Build[];
+  /** Those that services use. */
+  readonly networks: readonly StackNetwork[];
+  readonly secrets: readonly StackFile[];
+  readonly configs: readonly StackFile[];
+  readonly warnings: readonly Problem[];
+  /** Where the objects are defined, by kind and name, as in `service/shop_web`. */
+  readonly places: ReadonlyMap<string, Place>;
+}
+
+const STACK_NAME = /^[a-zA-Z0-9][a-zA-Z0-9_.-]*$/;
+
+/** The profiles of a service; one without profiles is always included. */
+function profilesOf(service: Value): readonly string[] {
+  const own = service.kind === "mapping" ? service.entries.get("profiles")?.value : undefined;
+  const items = own?.kind === "list" ? own.items : [];
+  return items.flatMap((item) => (item.kind === "scalar" ? [item.text] : []));
+}
+
+/**
+ * Reads a stack from Compose files; later ones are merged into earlier ones.
+ * @throws SwarmError `invalid` with every error, each with file, line and column
+ */
+export function loadStack(files: readonly ComposeFile[], options: LoadOptions): Stack {
+  const problems = new Problems();
+  const sources = new SourceFiles(options, problems, new Budget());
+  const merged = sources.read(files, options);
+  problems.throwErrors();
+  if (!merged) {
+    const names = files.map(({ path }) => path).join(", ");
+    throw new SwarmError("invalid", `${names || "the Compose file"} is empty`);
+  }
+  const entries = new Map(withoutResets(merged).entries);
+  const profiles = new Set([...options.profiles, ...sources.profiles]);
+  const services = entries.get("services");
+  const inactive = new Map<string, readonly string[]>();
+  if (services?.value.kind === "mapping") {
+    const all = services.value;
+    const wanted = [...all.entries].filter(([name, { value }]) => {
+      const own = profilesOf(value);
+      const isActive =
+        own.length === 0 || profiles.has("*") || own.some((one) => profiles.has(one));
+      if (!isActive) inactive.set(name, own);
+      return isActive;
+    });
+    entries.set("services", { ...services, value: { ...all, entries: new Map(wanted) } });
+  }
+  const root = new Section({ ...merged, entries }, "", problems);
+  const stack = readStack(root, sources, inactive, options, problems);
+  return { ...stack, files: sources.holdsSecrets ? [] : files };
+}
+
+function readStack(
+  root: Section,
+  sources: SourceFiles,
+  inactive: ReadonlyMap<string, readonly string[]>,
+  options: LoadOptions,
+  problems: Problems,
+): Omit<Stack, "files"> {
+  const named = root.text("name");
+  const stack = options.stack || named || (options.unnamed ?? "");
+  if (!STACK_NAME.test(stack))
+    throw new SwarmError(
+      "invalid",
+      stack === ""
+        ? 'the stack needs a name: give one on the command line, or write "name: NAME" into the file'
+        : `"${stack}" is not a valid name for a stack: use letters, digits, "-", "_" and "."`,
+    );
+  root.text("version");
+  root.ignore({ models: "has no effect in a swarm" });
+  const { variable, pathOf, readFile, budget } = sources;
+  const context = { stack, variable, pathOf, readFile };
+  const volumes = readVolumes(root, context);
+  const networks = readNetworks(root, context);
+  const secrets = readFiles(root, "secrets", context);
+  const configs = readFiles(root, "configs", context);
+  const sections = root.sections("services");
+  const given = root.value("services");
+  if (!given || (given.kind === "mapping" && given.entries.size === 0))
+    root.error("services", "there are no services");
+  for (const key of sections.keys()) {
+    const why = wrongDnsName(`${stack}_${key}`);
+    if (why !== undefined)
+      root.section("services")?.error(key, `it cannot be called "${stack}_${key}": ${why}`);
+  }
+  // Each use repeats the name of an object in a spec, and for a volume its labels and options too.
+  const usedObject = <T extends { readonly name: string }>(
+    object: T | undefined,
+  ): T | undefined => {
+    budget.spend(0, object?.name.length ?? 0, root.at);
+    return object;
+  };
+  const around: ServiceContext = {
+    stack,
+    problems,
+    budget,
+    allowPrivileged: options.allowPrivileged === true,
+    variable,
+    pathOf,
+    readText: (path, place) => {
+      const bytes = readFile(path, place);
+      const text = bytes && textOf(bytes, path);
+      budget.spend(linesOf(text ?? "").length, 0, place);
+      return text;
+    },
+    volume: (name) => budget.spendOnJson(volumes.get(name), root.place("volumes")),
+    network: (name) => usedObject(networks.get(name)),
+    file: (kind, name) => usedObject((kind === "secrets" ? secrets : configs).get(name)),
+    hasService: (name) => sections.has(name),
+    profilesOf: (name) => inactive.get(name) ?? [],
+  };
+  const builds: Build[] = [];
+  const keys = new Map<string, KeyFacts>();
+  const specs = [...sections].map(([key, section]) => {
+    const build = options.build ? buildOf(key, section, around) : undefined;
+    if (build) builds.push(build);
+    const { spec, facts } = serviceSpec(key, section, around, build);
+    keys.set(spec.Name ?? "", facts);
+    return spec;
+  });
+  const circle = findCircle(sections);
+  if (circle) {
+    const [first = ""] = circle;
+    sections
+      .get(first)
+      ?.error("depends_on", `the services wait for each other: ${circle.join(" → ")} → ${first}`);
+  }
+  root.finish();
+  problems.throwErrors();
+  const used = new Set(
+    specs.flatMap(({ TaskTemplate }) => TaskTemplate.Networks?.map(({ Target }) => Target)),
+  );
+  return {
+    name: stack,
+    services: specs,
+    keys,
+    ...(options.build && { builds }),
+    networks: [...networks.values()].filter(({ name }) => used.has(name)),
+    secrets: [...secrets.values()],
+    configs: [...configs.values()],
+    warnings: problems.all,
+    places: new Map([
+      ...placesOf(
+        root,
+        "service",
+        [...sections.keys()].map((key) => ({ key, name: `${stack}_${key}` })),
+      ),
+      ...placesOf(root, "network", networks.values()),
+      ...placesOf(root, "secret", secrets.values()),
+      ...placesOf(root, "config", configs.values()),
+    ]),
+  };
+}
+
+function placesOf(
+  root: Section,
+  kind: string,
+  objects: Iterable<{ readonly key: string; readonly name: string }>,
+): readonly (readonly [string, Place])[] {
+  const section = root.section(`${kind}s`) ?? root;
+  return [...objects].map(({ key, name }) => [`${kind}/${name}`, section.place(key)]);
+}

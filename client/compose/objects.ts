@@ -1,0 +1,227 @@
+import { STACK_LABEL } from "../../lib/docker-api/labels.ts";
+import type { LogDriver } from "../../lib/docker-api/service-types.ts";
+import { BYTES_LIMITS, wrongDnsName, wrongFileName } from "../../lib/docker-api/object-rules.ts";
+import { pick } from "./present.ts";
+import type { Place } from "./problems.ts";
+import type { Section } from "./section.ts";
+
+/** Label by which Docker knows the objects of a stack. */
+export const NAMESPACE_LABEL = STACK_LABEL;
+
+type Labels = Readonly<Record<string, string>>;
+
+/** What networks, volumes, secrets and configs have in common. */
+interface Named {
+  /** The key in the file. */
+  readonly key: string;
+  /** The name in the swarm. */
+  readonly name: string;
+  /** Whether it exists outside the stack, which then neither creates nor removes it. */
+  readonly isExternal: boolean;
+  readonly labels: Labels;
+}
+
+/** A volume that services of the stack mount. */
+export interface StackVolume extends Named {
+  readonly driver?: LogDriver;
+}
+
+/** A network of the stack; `create` is what Docker's `POST /networks/create` takes. */
+export interface StackNetwork extends Named {
+  readonly create: Readonly<Record<string, unknown>>;
+}
+
+/** A secret or a config. */
+export interface StackFile extends Named {
+  /** What it holds; empty for external ones and those that a driver provides. */
+  readonly data: Uint8Array;
+  readonly driver?: LogDriver;
+  readonly templating?: LogDriver;
+}
+
+/** What the functions in this file need of the rest of the stack. */
+export interface ObjectContext {
+  readonly stack: string;
+  /** Reads a file beside the Compose file; undefined when it is not there. */
+  readonly readFile: (path: string, place: Place) => Uint8Array | undefined;
+  readonly pathOf: (path: string, place: Place) => string;
+  readonly variable: (name: string, place: Place) => string | undefined;
+}
+
+function named(section: Section, key: string, { stack }: ObjectContext): Named {
+  const external = section.value("external");
+  const named = external?.kind === "mapping" ? section.section("external") : undefined;
+  const isExternal =
+    named !== undefined || (external !== undefined && section.flag("external") === true);
+  const own = section.text("name");
+  const old = named?.text("name");
+  if (own !== undefined && old !== undefined)
+    section.error("external", "there are two names: use only the field name");
+  const name = own ?? old ?? (isExternal ? key : `${stack}_${key}`);
+  return {
+    key,
+    name,
+    isExternal,
+    labels: { ...section.labels("labels"), [NAMESPACE_LABEL]: stack },
+  };
+}
+
+function driverOf(section: Section): LogDriver | undefined {
+  const name = section.text("driver");
+  const options = section.labels("driver_opts");
+  if (name === undefined && Object.keys(options).length === 0) return undefined;
+  return {
+    ...(name !== undefined && { Name: name }),
+    ...(Object.keys(options).length > 0 && { Options: options }),
+  };
+}
+
+/** A volume that binds a directory beside the Compose file has its absolute path, as in Compose. */
+function withLocalPath(
+  driver: LogDriver | undefined,
+  section: Section,
+  { pathOf }: ObjectContext,
+): LogDriver | undefined {
+  const { device = "", o = "" } = driver?.Options ?? {};
+  if (!/^\.{1,2}(?:\/|$)/.test(device) || !o.split(",").includes("bind")) return driver;
+  return {
+    ...driver,
+    Options: { ...driver?.Options, device: pathOf(device, section.place("driver_opts")) },
+  };
+}
+
+/** The volumes of a file, by their keys. */
+export function readVolumes(
+  root: Section,
+  context: ObjectContext,
+): ReadonlyMap<string, StackVolume> {
+  const volumes = new Map<string, StackVolume>();
+  for (const [key, section] of root.sections("volumes")) {
+    const driver = withLocalPath(driverOf(section), section, context);
+    const base = named(section, key, context);
+    if (base.isExternal && (driver || section.pairs("labels").size > 0))
+      section.error("external", "an external volume cannot have a driver or labels here");
+    section.finish();
+    volumes.set(key, { ...base, ...(driver && { driver }) });
+  }
+  return volumes;
+}
+
+/** The networks of a file, by their keys; `default` is among them even if the file does not name it. */
+export function readNetworks(
+  root: Section,
+  context: ObjectContext,
+): ReadonlyMap<string, StackNetwork> {
+  const networks = new Map<string, StackNetwork>();
+  for (const [key, section] of root.sections("networks"))
+    networks.set(key, readNetwork(section, key, context));
+  if (!networks.has("default")) {
+    const labels = { [NAMESPACE_LABEL]: context.stack };
+    const name = `${context.stack}_default`;
+    const create = { Name: name, Driver: "overlay", Labels: labels };
+    networks.set("default", { key: "default", name, isExternal: false, labels, create });
+  }
+  return networks;
+}
+
+function readSubnet(section: Section): object {
+  const reserved = section.labels("aux_addresses");
+  const subnet = {
+    ...pick("Subnet", section.text("subnet")),
+    ...pick("Gateway", section.text("gateway")),
+    ...pick("IPRange", section.text("ip_range")),
+    ...(Object.keys(reserved).length > 0 && { AuxiliaryAddresses: reserved }),
+  };
+  section.finish();
+  return subnet;
+}
+
+function readNetwork(section: Section, key: string, context: ObjectContext): StackNetwork {
+  const base = named(section, key, context);
+  const driver = driverOf(section);
+  const why = base.isExternal ? undefined : wrongDnsName(base.name);
+  if (why !== undefined) section.error("name", `it cannot be called "${base.name}": ${why}`);
+  const ipam = section.section("ipam");
+  const subnets = (ipam?.items("config") ?? []).map(readSubnet);
+  const ipamDriver = ipam?.text("driver");
+  ipam?.ignore({ options: "has no effect in a swarm" });
+  ipam?.finish();
+  const internal = section.flag("internal");
+  const attachable = section.flag("attachable");
+  const hasIpv6 = section.flag("enable_ipv6");
+  section.ignore({ enable_ipv4: "has no effect in a swarm" });
+  section.finish();
+  const create = {
+    Name: base.name,
+    Driver: driver?.Name ?? "overlay",
+    Labels: base.labels,
+    ...(driver?.Options && { Options: driver.Options }),
+    ...(internal && { Internal: true }),
+    ...(attachable && { Attachable: true }),
+    ...(hasIpv6 && { EnableIPv6: true }),
+    ...((subnets.length > 0 || ipamDriver !== undefined) && {
+      IPAM: { ...(ipamDriver !== undefined && { Driver: ipamDriver }), Config: subnets },
+    }),
+  };
+  return { ...base, create };
+}
+
+/** The secrets or configs of a file, by their keys, with what they hold. */
+export function readFiles(
+  root: Section,
+  kind: "secrets" | "configs",
+  context: ObjectContext,
+): ReadonlyMap<string, StackFile> {
+  const files = new Map<string, StackFile>();
+  for (const [key, section] of root.sections(kind)) {
+    const base = named(section, key, context);
+    const driver = driverOf(section);
+    const templating = section.text("template_driver");
+    const isElsewhere = base.isExternal || driver !== undefined;
+    const data = contentOf(section, context, isElsewhere);
+    const why = base.isExternal ? undefined : wrongFileName(base.name);
+    if (why !== undefined) section.error("name", `it cannot be called "${base.name}": ${why}`);
+    if (!isElsewhere && data.length >= BYTES_LIMITS[kind])
+      section.error("file", `the content has to be less than ${BYTES_LIMITS[kind] >> 10} KiB`);
+    section.finish();
+    files.set(key, {
+      ...base,
+      data,
+      ...(driver && { driver }),
+      ...(templating !== undefined && { templating: { Name: templating } }),
+    });
+  }
+  return files;
+}
+
+/** The content from `file`, `environment` or `content`: one of them, or none where it comes from elsewhere. */
+function contentOf(section: Section, context: ObjectContext, isElsewhere: boolean): Uint8Array {
+  const path = section.text("file");
+  const variable = section.text("environment");
+  const content = section.text("content");
+  const given = [path, variable, content].filter((source) => source !== undefined).length;
+  if (isElsewhere) {
+    const unused = "is not used, because the content comes from elsewhere";
+    section.ignore({ file: unused, environment: unused, content: unused });
+    return new Uint8Array();
+  }
+  if (given !== 1) {
+    section.error("file", "one of file, environment and content must be set");
+    return new Uint8Array();
+  }
+  const filled = (key: string, bytes: Uint8Array | undefined, what: string): Uint8Array => {
+    if (bytes?.length === 0) section.error(key, `${what} is empty, which a swarm does not accept`);
+    return bytes ?? new Uint8Array();
+  };
+  if (content !== undefined) return filled("content", Buffer.from(content), "the content");
+  if (variable !== undefined) {
+    const value = context.variable(variable, section.place("environment"));
+    if (value === undefined) section.error("environment", `the variable ${variable} is not set`);
+    const bytes = value === undefined ? undefined : Buffer.from(value);
+    return filled("environment", bytes, `the variable ${variable}`);
+  }
+  if (path === undefined) return new Uint8Array();
+  const bytes = context.readFile(path, section.place("file"));
+  if (!bytes) section.error("file", `there is no file ${path}`);
+  return filled("file", bytes, path);
+}

@@ -1,0 +1,86 @@
+import { SwarmError } from "../../lib/errors.ts";
+
+/** A place in a file, counted from one. */
+export interface Place {
+  readonly file: string;
+  readonly line: number;
+  readonly column: number;
+}
+
+/** Something about a Compose file that its author should know. */
+export interface Problem {
+  readonly level: "error" | "warning";
+  readonly message: string;
+  readonly at: Place;
+}
+
+/** More errors than these are not worth reading, and neither are more warnings. */
+export const PROBLEMS_MAX = 100;
+/** A message may quote a value of any length. Of a longer one, the beginning and the end are kept. */
+const MESSAGE_CHARS_MAX = 2_000;
+
+/** The errors of Compose files, each with its place. */
+export class ProblemsError extends SwarmError {
+  readonly problems: readonly Problem[];
+
+  constructor(problems: readonly Problem[]) {
+    super("invalid", problems.map(problemText).join("\n"));
+    this.problems = problems;
+  }
+}
+
+/** The error for a problem that ends the reading, such as an exceeded limit. */
+export function refusalAt(at: Place, message: string): ProblemsError {
+  return new ProblemsError([{ level: "error", message, at }]);
+}
+
+function shortened(message: string): string {
+  if (message.length <= MESSAGE_CHARS_MAX) return message;
+  return `${message.slice(0, MESSAGE_CHARS_MAX / 2)}…${message.slice(-MESSAGE_CHARS_MAX / 2)}`;
+}
+
+/** Collects problems, so that one run names them all. */
+export class Problems {
+  readonly #known = new Set<string>();
+  readonly #all: Problem[] = [];
+  readonly #counts = { error: 0, warning: 0 };
+
+  /** In the order in which they were found; each one once. */
+  get all(): readonly Problem[] {
+    return this.#all;
+  }
+
+  /** Whether further errors are left out. */
+  get isFull(): boolean {
+    return this.#counts.error >= PROBLEMS_MAX;
+  }
+
+  error(at: Place, message: string): void {
+    this.#add({ level: "error", message, at });
+  }
+
+  warn(at: Place, message: string): void {
+    this.#add({ level: "warning", message, at });
+  }
+
+  /** Throws `invalid` with every error, when there is one. */
+  throwErrors(): void {
+    const errors = this.#all.filter(({ level }) => level === "error");
+    if (errors.length > 0) throw new ProblemsError(errors);
+  }
+
+  #add(given: Problem): void {
+    if (this.#counts[given.level] >= PROBLEMS_MAX) return;
+    const problem = { ...given, message: shortened(given.message) };
+    const text = problemText(problem);
+    if (this.#known.has(text)) return;
+    this.#counts[problem.level]++;
+    this.#known.add(text);
+    this.#all.push(problem);
+  }
+}
+
+/** `file:line:column: message`, as compilers write it and editors follow it. */
+export function problemText({ message, at }: Problem): string {
+  return `${at.file}:${at.line}:${at.column}: ${message}`;
+}

@@ -1,0 +1,92 @@
+import { withPortLabels } from "../../lib/docker-api/port-labels.ts";
+import { isSwarmError } from "../../lib/errors.ts";
+import type { ServiceSpec } from "../../lib/docker-api/service-types.ts";
+import type { Build } from "./build.ts";
+import { containerSpec } from "./container.ts";
+import { modeOf, placementOf, resourcesOf, restartPolicy, updateConfig } from "./deploy.ts";
+import { endpointOf, networksOf } from "./endpoint.ts";
+import { dependenciesOf } from "./dependencies.ts";
+import { withKeys, type KeyFacts } from "./keys/index.ts";
+import { UNSUPPORTED } from "./keys/unsupported.ts";
+import { NAMESPACE_LABEL } from "./objects.ts";
+import { pick } from "./present.ts";
+import { Section } from "./section.ts";
+import type { ServiceContext } from "./service-context.ts";
+
+/** Label that keeps the image as the file names it; the spec may have it with its digest. */
+export const IMAGE_LABEL = "com.docker.stack.image";
+/** Label with the services that one waits for. */
+export const DEPENDS_LABEL = "skep.depends-on";
+
+/** The spec of a service in Docker's JSON: what `docker stack deploy` sends, the gates of `depends_on`, and the keys of `keys/`. */
+export function serviceSpec(
+  key: string,
+  service: Section,
+  context: ServiceContext,
+  build?: Build,
+): { readonly spec: ServiceSpec; readonly facts: KeyFacts } {
+  const { stack } = context;
+  const deploy = service.section("deploy") ?? emptySection(service, "deploy", context);
+  const image = build?.image ?? service.text("image") ?? "";
+  if (image === "") {
+    const hint =
+      service.value("build") === undefined
+        ? ""
+        : ": name one, or build it with swarm stack deploy --build";
+    service.error("image", `each service needs an image${hint}`);
+  }
+  service.value("profiles");
+  service.ignore(UNSUPPORTED);
+  if (!build) service.ignore({ build: "has no effect without swarm stack deploy --build" });
+  const update = updateConfig(deploy.section("update_config"));
+  const rollback = updateConfig(deploy.section("rollback_config"));
+  const dependencies = dependenciesOf(service, context);
+  const logging = service.section("logging");
+  const logDriver = logging && {
+    ...pick("Name", logging.text("driver")),
+    Options: logging.labels("options"),
+  };
+  logging?.finish();
+  const resources = resourcesOf(deploy.section("resources"));
+  const restart = restartPolicy(service, deploy);
+  const spec: ServiceSpec = {
+    Name: `${stack}_${key}`,
+    Labels: {
+      ...deploy.labels("labels"),
+      ...(dependencies !== "" && { [DEPENDS_LABEL]: dependencies }),
+      [NAMESPACE_LABEL]: stack,
+      [IMAGE_LABEL]: image,
+    },
+    TaskTemplate: {
+      ContainerSpec: containerSpec(service, image, context),
+      ...(logDriver && { LogDriver: logDriver }),
+      Resources: resources,
+      ...(restart && { RestartPolicy: restart }),
+      Placement: placementOf(deploy.section("placement")),
+      Networks: networksOf(key, service, context),
+    },
+    Mode: modeOf(deploy),
+    ...(update && { UpdateConfig: update }),
+    ...(rollback && { RollbackConfig: rollback }),
+    EndpointSpec: endpointOf(service, deploy, context),
+  };
+  const result = withKeys(withAddresses(spec, service), service, context);
+  deploy.finish();
+  service.finish();
+  return result;
+}
+
+function withAddresses(spec: ServiceSpec, service: Section): ServiceSpec {
+  try {
+    return withPortLabels(spec);
+  } catch (error) {
+    if (!isSwarmError(error)) throw error;
+    service.error("ports", error.message);
+    return spec;
+  }
+}
+
+function emptySection(parent: Section, key: string, { problems }: ServiceContext): Section {
+  const mapping = { kind: "mapping", entries: new Map(), at: parent.at } as const;
+  return new Section(mapping, `${parent.path}.${key}`, problems);
+}

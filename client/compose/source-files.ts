@@ -1,0 +1,347 @@
+import { dirname, isAbsolute, join, normalize } from "node:path/posix";
+import { SwarmError } from "../../lib/errors.ts";
+import { textOf } from "../../lib/text-file.ts";
+import type { Budget } from "./budget.ts";
+import { counted, readDocuments, type Entry, type Mapping, type Value } from "./document.ts";
+import { readDotEnv } from "./dot-env.ts";
+import { Expander } from "./interpolate.ts";
+import { merge, settled } from "./merge.ts";
+import { Problems, type Place } from "./problems.ts";
+
+/** A file as it was read; the path is for messages, and what its own paths are relative to. */
+export interface ComposeFile {
+  readonly path: string;
+  readonly bytes: Uint8Array;
+}
+
+/** What surrounds the files. */
+export interface Surroundings {
+  /** Directory that paths in the files are relative to. */
+  readonly directory: string;
+  readonly variables: Readonly<Record<string, string | undefined>>;
+  /** Reads a file by its absolute path; undefined when there is none. */
+  readonly readFile: (path: string) => Uint8Array | undefined;
+}
+
+/** Where the paths and variables of a file are looked up. */
+interface Scope {
+  readonly directory: string;
+  /** What `.env` and `env_file` say; the caller's variables come before them. */
+  readonly defaults: ReadonlyMap<string, string>;
+}
+
+/** Finds a service that may be extended. */
+type Services = (name: string) => Value | undefined;
+
+/** A service with all that it extends. */
+interface Extended {
+  readonly value: Value;
+  /** The number of services that it extends in a row. */
+  readonly length: number;
+}
+
+const INCLUDES_MAX = 100;
+/** Gives the name of the stack, as in Compose. */
+const NAME_VARIABLE = "COMPOSE_PROJECT_NAME";
+const PROFILES_VARIABLE = "COMPOSE_PROFILES";
+/** Longest chain of services that extend each other. */
+const EXTENDS_MAX = 100;
+
+function servicesOf(tree: Mapping | undefined): ReadonlyMap<string, Entry> {
+  const services = tree?.entries.get("services")?.value;
+  return services?.kind === "mapping" ? services.entries : new Map();
+}
+
+const listOf = (value: Value | undefined): readonly Value[] =>
+  value?.kind === "list" ? value.items : value ? [value] : [];
+
+/** Reads files with all that they include and extend. Each included file has its own directory and `.env`. */
+export class SourceFiles {
+  readonly budget: Budget;
+  readonly #around: Surroundings;
+  readonly #problems: Problems;
+  readonly #main: Scope;
+  readonly #scopes = new Map<string, Scope>();
+  /** Trees by file and scope; null while one is being read. */
+  readonly #trees = new Map<string, Mapping | null>();
+  /** Each set of default variables by its content, and the short key that stands for it. */
+  readonly #defaultsKeys = new Map<string | Scope["defaults"], number>();
+  /** The services that others have extended, so that a chain is followed once. */
+  readonly #bases = new Map<Services, Map<string, Extended>>();
+  readonly #servicesByTree = new Map<Mapping | undefined, Services>();
+  #stack = "";
+  #holdsSecrets = false;
+
+  constructor(around: Surroundings, problems: Problems, budget: Budget) {
+    this.budget = budget;
+    this.#around = around;
+    this.#problems = problems;
+    const { directory } = around;
+    this.#main = { directory, defaults: this.#dotEnv([{ path: join(directory, ".env") }]) };
+  }
+
+  /** The value of a variable for the file at `place`. */
+  variable = (name: string, place: Place): string | undefined => {
+    if (name === NAME_VARIABLE && this.#stack !== "") return this.#stack;
+    return this.#counted(this.#given(name) ?? this.#scopeOf(place.file).defaults.get(name), place);
+  };
+
+  /** The absolute path that `path` means in the file at `place`. */
+  pathOf = (path: string, place: Place): string =>
+    this.#counted(this.#absolute(path, place), place);
+
+  #absolute(path: string, place: Place): string {
+    const home = this.#around.variables["HOME"];
+    if (/^~(?:\/|$)/.test(path) && home !== undefined) return join(home, path.slice(1));
+    if (isAbsolute(path) || /^[A-Za-z]:[\\/]/.test(path)) return path;
+    return normalize(join(this.#scopeOf(place.file).directory, path));
+  }
+
+  readFile = (path: string, place: Place): Uint8Array | undefined =>
+    this.#counted(this.#around.readFile(this.pathOf(path, place)), place);
+
+  /**
+   * Merges the given files, later ones into earlier ones. The name of the stack is `stack`, or what the last of them
+   * says that has one, or `unnamed`.
+   */
+  read(
+    files: readonly ComposeFile[],
+    { stack, unnamed = "" }: { readonly stack: string; readonly unnamed?: string },
+  ): Mapping | undefined {
+    const documents = files.flatMap((file) => this.#documents(file));
+    this.#holdsSecrets = documents.some(hasSecretContent);
+    this.#stack = stack || this.#nameIn(documents) || unnamed;
+    return this.#merged(documents.map((document) => this.#complete(document)));
+  }
+
+  /** Whether one of the named files spells out the content of a secret, even one that is not used. */
+  get holdsSecrets(): boolean {
+    return this.#holdsSecrets;
+  }
+
+  /** The profiles that `COMPOSE_PROFILES` names. */
+  get profiles(): readonly string[] {
+    const names =
+      this.#around.variables[PROFILES_VARIABLE] ?? this.#main.defaults.get(PROFILES_VARIABLE);
+    return (names ?? "").split(",").flatMap((name) => name.trim() || []);
+  }
+
+  /** A variable of the caller. A name such as `constructor` is not set. */
+  #given(name: string): string | undefined {
+    const { variables } = this.#around;
+    return Object.hasOwn(variables, name) ? variables[name] : undefined;
+  }
+
+  #counted<T extends string | Uint8Array | undefined>(data: T, at: Place): T {
+    this.budget.spend(0, data?.length ?? 0, at);
+    return data;
+  }
+
+  #merge(base: Mapping, over: Mapping): Mapping {
+    return merge(base, over, this.budget) as Mapping;
+  }
+
+  /** Merges later trees into earlier ones, each after its services have got what they extend. */
+  #merged(trees: readonly Mapping[]): Mapping | undefined {
+    let all: Mapping | undefined;
+    for (const tree of trees) {
+      const extended = this.#extended(tree, all);
+      all = all ? this.#merge(all, extended) : extended;
+    }
+    return all;
+  }
+
+  /** A service that the tree does not have is looked for in the `earlier` ones. */
+  #extended(tree: Mapping, earlier: Mapping | undefined): Mapping {
+    const services = tree.entries.get("services");
+    if (services?.value.kind !== "mapping") return tree;
+    const known: Services = (name) =>
+      (servicesOf(tree).get(name) ?? servicesOf(earlier).get(name))?.value;
+    const entries = new Map<string, Entry>();
+    for (const [name, entry] of services.value.entries)
+      entries.set(name, { ...entry, value: this.#extend(name, entry.value, known, []).value });
+    const value = { ...services.value, entries };
+    return { ...tree, entries: new Map(tree.entries).set("services", { ...services, value }) };
+  }
+
+  #scopeOf(file: string): Scope {
+    return this.#scopes.get(file) ?? this.#main;
+  }
+
+  #documents({ path, bytes }: ComposeFile): readonly Mapping[] {
+    return readDocuments(textOf(bytes, path), path, this.#problems, this.budget).flatMap(
+      (value) => {
+        if (value.kind === "mapping") return [value];
+        this.#problems.error(value.at, "a Compose file begins with fields such as services:");
+        return [];
+      },
+    );
+  }
+
+  #nameIn(documents: readonly Mapping[]): string {
+    const names = documents.flatMap((document) => document.entries.get("name")?.value ?? []);
+    const last = names.at(-1);
+    // Its problems are reported when the whole file is interpolated.
+    const name = last && this.#interpolated(last, new Problems());
+    return name?.kind === "scalar" ? name.text : "";
+  }
+
+  #interpolated<T extends Value>(value: T, problems: Problems): T {
+    return new Expander((name) => this.variable(name, value.at)).expandAll(value, problems) as T;
+  }
+
+  /** A document with its variables replaced and what it includes merged into it. */
+  #complete(document: Mapping): Mapping {
+    const tree = this.#interpolated(document, this.#problems);
+    const include = tree.entries.get("include");
+    if (!include) return tree;
+    const entries = new Map(tree.entries);
+    entries.delete("include");
+    const own: Mapping = { ...tree, entries };
+    if (include.value.kind !== "list") {
+      this.#problems.error(include.at, "include: a list of files is expected here");
+      return own;
+    }
+    const included = include.value.items.flatMap((item) => this.#included(item));
+    return included.reduceRight<Mapping>((over, base) => this.#merge(base, over), own);
+  }
+
+  #included(item: Value): readonly Mapping[] {
+    const field = (key: string): Value | undefined =>
+      item.kind === "mapping" ? item.entries.get(key)?.value : undefined;
+    const [first, ...others] = listOf(item.kind === "scalar" ? item : field("path"));
+    if (first?.kind !== "scalar") {
+      this.#problems.error(item.at, "include: each entry must be a path, or have the field path");
+      return [];
+    }
+    const given = field("project_directory");
+    const directory =
+      given?.kind === "scalar"
+        ? this.pathOf(given.text, given.at)
+        : dirname(this.pathOf(first.text, first.at));
+    const envFiles = listOf(field("env_file")).flatMap((file) =>
+      file.kind === "scalar" ? [{ path: this.pathOf(file.text, file.at), at: file.at }] : [],
+    );
+    const own = this.#dotEnv(envFiles.length > 0 ? envFiles : [{ path: join(directory, ".env") }]);
+    const defaults = new Map([...own, ...this.#scopeOf(item.at.file).defaults]);
+    this.budget.spendOnFields(defaults.size, item.at);
+    const trees = [first, ...others].flatMap(
+      (file) =>
+        (file.kind === "scalar" && this.#other(file.text, file.at, { directory, defaults })) || [],
+    );
+    const merged = this.#merged(trees.map((tree) => counted(tree, this.budget, item.at)));
+    return merged ? [merged] : [];
+  }
+
+  /** A number that is the same for scopes with the same variables. */
+  #keyOf({ defaults }: Scope, at: Place): number {
+    const keys = this.#defaultsKeys;
+    const known = keys.get(defaults);
+    if (known !== undefined) return known;
+    const content = this.#counted(JSON.stringify([...defaults]), at);
+    const key = keys.get(content) ?? keys.size;
+    keys.set(content, key).set(defaults, key);
+    return key;
+  }
+
+  #servicesIn(tree: Mapping | undefined): Services {
+    const services =
+      this.#servicesByTree.get(tree) ?? ((name) => servicesOf(tree).get(name)?.value);
+    this.#servicesByTree.set(tree, services);
+    return services;
+  }
+
+  /** The tree of a file that another one names. */
+  #other(path: string, at: Place, scope: Scope): Mapping | undefined {
+    const full = this.pathOf(path, at);
+    const key = JSON.stringify([full, scope.directory, this.#keyOf(scope, at)]);
+    const known = this.#trees.get(key);
+    if (known) return known;
+    if (known === null) {
+      this.#problems.error(at, `${full} includes itself`);
+      return undefined;
+    }
+    if (this.#trees.size >= INCLUDES_MAX)
+      throw new SwarmError("invalid", `more than ${INCLUDES_MAX} files are included`);
+    const bytes = this.#counted(this.#around.readFile(full), at);
+    if (!bytes) {
+      this.#problems.error(at, `there is no file ${full}`);
+      return undefined;
+    }
+    this.#scopes.set(full, scope);
+    this.#trees.set(key, null);
+    const documents = this.#documents({ path: full, bytes }).map((one) => this.#complete(one));
+    const [first = { kind: "mapping", entries: new Map(), at } as Mapping, ...others] = documents;
+    const tree = others.reduce<Mapping>((base, over) => this.#merge(base, over), first);
+    this.#trees.set(key, tree);
+    return tree;
+  }
+
+  #extend(name: string, service: Value, services: Services, above: readonly string[]): Extended {
+    const extension = service.kind === "mapping" ? service.entries.get("extends") : undefined;
+    if (service.kind !== "mapping" || !extension) return { value: service, length: 0 };
+    const { value, at } = extension;
+    const field = (key: string): string | undefined => {
+      const found = value.kind === "mapping" ? value.entries.get(key)?.value : undefined;
+      return found?.kind === "scalar" ? found.text : undefined;
+    };
+    const base = value.kind === "scalar" ? value.text : (field("service") ?? "");
+    const file = field("file");
+    const full = file === undefined ? at.file : this.pathOf(file, at);
+    const place = `${full} ${base}`;
+    const entries = new Map(service.entries);
+    entries.delete("extends");
+    const own: Mapping = { ...service, entries };
+    const refused = (why: string): Extended => {
+      this.#problems.error(at, why);
+      return { value: own, length: 0 };
+    };
+    const tooLong = `${name} extends more than ${EXTENDS_MAX} services in a row`;
+    if (above.includes(place)) return refused(`${name} extends itself`);
+    if (above.length >= EXTENDS_MAX) return refused(tooLong);
+    const { defaults } = this.#scopeOf(at.file);
+    const others =
+      file === undefined
+        ? services
+        : this.#servicesIn(this.#other(file, at, { directory: dirname(full), defaults }));
+    const found = others(base);
+    if (!found)
+      return refused(`there is no service ${base}${file === undefined ? "" : ` in ${file}`}`);
+    const bases = this.#bases.get(others) ?? new Map<string, Extended>();
+    this.#bases.set(others, bases);
+    const extended = bases.get(base) ?? this.#extend(base, found, others, [...above, place]);
+    bases.set(base, extended);
+    if (extended.length >= EXTENDS_MAX) return refused(tooLong);
+    const inherited = settled(counted(extended.value, this.budget, at));
+    return { value: merge(inherited, own, this.budget), length: extended.length + 1 };
+  }
+
+  /** The variables of files; later files take precedence. A file that is named at a place must exist. */
+  #dotEnv(
+    files: readonly { readonly path: string; readonly at?: Place }[],
+  ): ReadonlyMap<string, string> {
+    const values = new Map<string, string>();
+    for (const { path, at } of files) {
+      const place = at ?? { file: path, line: 1, column: 1 };
+      const bytes = this.#counted(this.#around.readFile(path), place);
+      if (!bytes) {
+        if (at) this.#problems.error(at, `there is no file ${path}`);
+        continue;
+      }
+      const lookup = (name: string): string | undefined => this.#given(name) ?? values.get(name);
+      for (const [name, value] of readDotEnv(textOf(bytes, path), path, lookup, this.#problems)) {
+        this.budget.spend(1, value.length, place);
+        values.set(name, value);
+      }
+    }
+    return values;
+  }
+}
+
+function hasSecretContent(document: Mapping): boolean {
+  const secrets = document.entries.get("secrets")?.value;
+  if (secrets?.kind !== "mapping") return false;
+  return [...secrets.entries.values()].some(
+    ({ value }) => value.kind === "mapping" && value.entries.has("content"),
+  );
+}

@@ -1,0 +1,180 @@
+/** Makes machines nodes of a swarm. */
+import type { Api } from "../api.ts";
+import { DEFAULTS } from "../../lib/defaults.ts";
+import type { Labels } from "../../lib/docker-api/types.ts";
+import { SwarmError } from "../../lib/errors.ts";
+import { splitHostPort } from "../../lib/host-port.ts";
+import { Limit } from "../../lib/limit.ts";
+import { shellWord } from "../../lib/words.ts";
+import { forEach } from "./each.ts";
+import { readFacts } from "./facts.ts";
+import type { Host } from "./host.ts";
+import {
+  changeNode,
+  enter,
+  joinAddress,
+  listNodes,
+  MANAGER_PORT,
+  singleUseToken,
+  swarmInfo,
+} from "./membership.ts";
+import { checkOverlays } from "./overlay-check.ts";
+import { setUp, type Package } from "./package.ts";
+import {
+  hostNotes,
+  hostObstacles,
+  mountObstacles,
+  portObstacles,
+  refuseObstacles,
+  unreachableHost,
+  type HostFacts,
+  type Obstacle,
+} from "./prerequisites.ts";
+import { about, type HostWork } from "./until.ts";
+
+const CONNECT_SECONDS = 5;
+
+export interface AddOptions {
+  /** Undefined keeps the role of a node that has joined before, and makes a new one a worker. */
+  readonly role: "worker" | "manager" | undefined;
+  readonly labels: Labels;
+  /** An address or an interface; empty lets each node choose. */
+  readonly advertiseAddr: string;
+  readonly dockerSocket: boolean;
+  readonly pack: Package | undefined;
+}
+
+interface Examined {
+  readonly host: Host;
+  readonly facts: HostFacts;
+}
+
+/** The obstacle of a host that cannot connect to `address`. Without bash, the join itself finds that out. */
+async function pathObstacles(host: Host, address: string): Promise<readonly Obstacle[]> {
+  const { host: ip, port } = splitHostPort(address);
+  const connect = `timeout ${CONNECT_SECONDS} bash --norc -c ${shellWord(`: </dev/tcp/${shellWord(ip)}/${port}`)}`;
+  if ((await host.run(`! command -v bash >/dev/null || ${connect} >&2 || echo closed`)) === "")
+    return [];
+  const Remedy = `open port ${port}/tcp in the manager's firewall`;
+  return [{ Subject: host.destination, Cause: `it cannot connect to ${address}`, Remedy }];
+}
+
+async function obstaclesOf(
+  { host, facts }: Examined,
+  manager: Api | undefined,
+  options: AddOptions,
+): Promise<readonly Obstacle[]> {
+  const Subject = host.destination;
+  const general = [
+    ...hostObstacles(Subject, facts, options.pack !== undefined),
+    ...mountObstacles(Subject, facts),
+  ];
+  if (facts.dockerSwarm !== "" && facts.dockerSwarm !== "inactive")
+    return [
+      ...general,
+      { Subject, Cause: "it is in Docker's own swarm mode", Remedy: "swarm migrate plan" },
+    ];
+  if (facts.isMember) return general;
+  const cluster = manager && (await swarmInfo(manager)).Cluster;
+  return [
+    ...general,
+    ...portObstacles(Subject, facts, {
+      tcpPorts: options.role === "manager" || !manager ? [MANAGER_PORT] : [],
+      udpPorts: [cluster?.DataPathPort ?? DEFAULTS.dataPathPort],
+    }),
+    ...(manager ? await pathObstacles(host, joinAddress(await listNodes(manager))) : []),
+  ];
+}
+
+/** One host after the other, because ssh may ask the user about each. */
+async function examine(
+  work: HostWork,
+  hosts: readonly Host[],
+  manager: Api | undefined,
+  options: AddOptions,
+): Promise<readonly Examined[]> {
+  const examined: Examined[] = [];
+  const obstacles: Obstacle[] = [];
+  for (const host of hosts) {
+    work.onStep("checking", host.destination);
+    const facts = await readFacts(host, () => work.clock.now());
+    if (typeof facts === "string") obstacles.push(unreachableHost(host.destination, facts));
+    else {
+      examined.push({ host, facts });
+      for (const { Subject, Cause, Remedy } of hostNotes(host.destination, facts))
+        work.onWarning(`${Subject}: ${Cause}. Next: ${Remedy}`);
+      obstacles.push(...(await obstaclesOf({ host, facts }, manager, options)));
+    }
+  }
+  refuseObstacles(obstacles);
+  return examined;
+}
+
+async function join(
+  work: HostWork,
+  host: Host,
+  manager: Api,
+  options: AddOptions,
+): Promise<string> {
+  const { role = "worker", labels, advertiseAddr: AdvertiseAddr } = options;
+  const nodeId = await enter(work, host.swarmd, "join", async () => {
+    work.onStep(`joining as a ${role}`, host.destination);
+    return {
+      ListenAddr: DEFAULTS.listenAddr,
+      AdvertiseAddr,
+      RemoteAddrs: [joinAddress(await listNodes(manager))],
+      JoinToken: await singleUseToken(manager, role, labels),
+    };
+  });
+  if (!(await listNodes(manager)).some(({ ID }) => ID === nodeId))
+    throw new SwarmError("exists", "it is a node of another swarm. To leave that: swarm leave");
+  await changeNode(work, manager, nodeId, (spec) => ({
+    ...spec,
+    Role: options.role ?? spec.Role,
+    Labels: { ...spec.Labels, ...labels },
+  }));
+  return nodeId;
+}
+
+/**
+ * Checks all hosts, and only then installs Skep and joins them. Without a `manager`, the first host creates the swarm.
+ * Hosts that have joined before only get the role and the labels.
+ */
+export async function addNodes(
+  work: HostWork,
+  hosts: readonly Host[],
+  given: Api | undefined,
+  options: AddOptions,
+): Promise<void> {
+  const examined = await examine(work, hosts, given, options);
+  await forEach(examined, work.signal, async (one) => {
+    const { destination } = one.host;
+    if (one.facts.installation === "none") work.onStep("installing Skep", destination);
+    await about(destination, setUp(work, one.host, one.facts.installation, options.pack));
+    if (options.dockerSocket && !one.facts.hasDockerSocket)
+      await about(destination, one.host.run("swarm install --docker-socket"));
+  });
+  const founder = given ? undefined : hosts[0];
+  const manager = given ?? founder?.swarmd;
+  if (!manager) return;
+  if (founder) {
+    const body = (): Promise<object> => {
+      work.onStep("creating the swarm", founder.destination);
+      const AdvertiseAddr = options.advertiseAddr;
+      return Promise.resolve({ ListenAddr: DEFAULTS.listenAddr, AdvertiseAddr });
+    };
+    await about(founder.destination, enter(work, manager, "init", body));
+  }
+  // Raft takes one new member at a time.
+  const turns = new Limit(options.role === "manager" ? 1 : hosts.length);
+  const nodeIds = await forEach(hosts, work.signal, (host) => {
+    const own = host === founder ? ({ ...options, role: "manager" } as const) : options;
+    return about(
+      host.destination,
+      turns.run(() => join(work, host, manager, own), work.signal),
+    );
+  });
+  work.onStep("Testing overlay networks");
+  await checkOverlays(work, manager, nodeIds);
+  for (const { destination } of hosts) work.onStep("ready", destination);
+}

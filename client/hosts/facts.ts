@@ -1,0 +1,54 @@
+import { PRIVATE_MOUNTS_SCRIPT } from "../../lib/engine-mounts.ts";
+import { isSwarmError, messageOf } from "../../lib/errors.ts";
+import type { Host } from "./host.ts";
+import type { HostFacts, Installation } from "./prerequisites.ts";
+
+/** Prints a line `name=value` for each fact. It changes nothing. */
+const SCRIPT = `
+  has() { command -v "$1" >/dev/null; }
+  ports() { ss -Hln "$1" 2>/dev/null | sed -nE 's/^([^ ]+ +){3}[^ ]*:([0-9]+) .*/\\2/p' | tr '\\n' ' '; }
+  echo "time=$(date +%s)"
+  [ ! -d /run/systemd/system ] || echo systemd=yes
+  echo "missing=$(for tool in nft ip conntrack tar gzip flock; do has $tool || printf '%s ' $tool; done)"
+  echo "data=$(has rsync || printf 'rsync '; tar --version 2>/dev/null | grep -q GNU || printf tar)"
+  if [ -e /proc/net/ip_vs ] || modprobe -n ip_vs 2>/dev/null; then echo ipvs=yes; fi
+  echo "engine=$(timeout 20 docker info --format '{{.Swarm.LocalNodeState}}' 2>/dev/null)"
+  mounts=$( ${PRIVATE_MOUNTS_SCRIPT} ); echo "mounts=$mounts"
+  if [ -x /usr/lib/skep/bin/swarm ]; then echo installation=deb
+  elif [ -x /usr/local/lib/skep/bin/swarm ]; then echo installation=tar
+  elif has swarm; then echo installation=npm; fi
+  [ ! -e /var/lib/skep/node.json ] || echo member=yes
+  [ ! -e /etc/systemd/system/skep-docker.socket ] || echo socket=yes
+  echo "tcp=$(ports -t)"
+  echo "udp=$(ports -u)"`;
+
+/** Reads what decides whether Skep can run on a host. Returns the reason if the host cannot be used as root. */
+export async function readFacts(host: Host, nowMs: () => number): Promise<HostFacts | string> {
+  let text: string;
+  const beforeMs = nowMs();
+  try {
+    text = await host.run(SCRIPT);
+  } catch (error) {
+    if (isSwarmError(error, "failed-precondition") && !error.details["missing"])
+      return messageOf(error);
+    throw error;
+  }
+  const fact = (name: string): string =>
+    new RegExp(`^${name}=(.*)$`, "m").exec(text)?.[1]?.trim() ?? "";
+  const words = (name: string): readonly string[] => fact(name).split(" ").filter(Boolean);
+  const timeMs = Number(fact("time")) * 1_000;
+  return {
+    clockOffMs: Math.max(0, beforeMs - timeMs, timeMs - nowMs()),
+    hasSystemd: fact("systemd") !== "",
+    missingTools: words("missing"),
+    missingDataTools: words("data"),
+    hasIpvs: fact("ipvs") !== "",
+    dockerSwarm: fact("engine"),
+    hasPrivateMounts: fact("mounts") !== "",
+    installation: (fact("installation") || "none") as Installation,
+    isMember: fact("member") !== "",
+    hasDockerSocket: fact("socket") !== "",
+    tcpPorts: words("tcp").map(Number),
+    udpPorts: words("udp").map(Number),
+  };
+}

@@ -1,0 +1,112 @@
+import { once } from "node:events";
+import type { Readable } from "node:stream";
+import type { Api } from "../api.ts";
+import { dialing, missingSsh, STDERR_KEPT, stderrText } from "../transport/dial.ts";
+import { parseSshHost, type SshHost } from "../transport/endpoint.ts";
+import { apiOver } from "../transport/open-api.ts";
+import { scriptLine, sshCommand } from "../transport/ssh.ts";
+import { DOCKER_SOCKET, ENGINE_SOCKET, SYSTEM_SOCKET } from "../../lib/default-paths.ts";
+import { messageOf, SwarmError } from "../../lib/errors.ts";
+import { spawn } from "../../lib/spawn.ts";
+import { shellWord } from "../../lib/words.ts";
+
+/** The destination that stands for this machine, which needs no ssh. */
+export const THIS_HOST = "localhost";
+
+/** Limit for the output of a script. The largest is a batch of secrets. */
+const OUTPUT_BYTES_MAX = 64 * 1024 * 1024;
+
+/** A script's output is between these. A login shell may print before and after it. */
+const BEGIN = "skep-output-begins:";
+const END = ":skep-output-ends";
+
+/** Runs the script in `$0` as root. */
+const AS_ROOT =
+  '[ "$(id -u)" != 0 ] || exec sh -ec "$0"; command -v sudo >/dev/null && exec sudo -n sh -ec "$0"; ' +
+  'echo "the user is not root, and sudo is not installed" >&2; exit 1';
+
+/**
+ * What every script can use: `swarm` and `docker` talk to this machine's swarmd and engine, whatever root's contexts
+ * are. sudo may have removed /usr/local from the path, and an interrupted installation may not have put `swarm` there yet.
+ */
+const PRELUDE = [
+  "PATH=$PATH:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin:/usr/local/lib/skep/bin:/snap/bin",
+  `engine=${DOCKER_SOCKET}; [ ! -S ${ENGINE_SOCKET} ] || engine=${ENGINE_SOCKET}`,
+  "unset DOCKER_CONTEXT SWARM_CONTEXT",
+  `export PATH LC_ALL=C DOCKER_HOST=unix://$engine SWARM_HOST=unix://${SYSTEM_SOCKET}`,
+].join("; ");
+
+/** A machine on which commands run as root. */
+export interface Host {
+  /** `[user@]host[:port]`, or {@link THIS_HOST}. */
+  readonly destination: string;
+  /** Its Docker Engine itself, also where Skep has taken Docker's socket. */
+  readonly engine: Api;
+  readonly swarmd: Api;
+  /** Runs a shell script and returns its output. Throws `failed-precondition` with its standard error. */
+  run(script: string, input?: Readable): Promise<string>;
+}
+
+/** Gives the host at a destination, without connecting to it. Throws `invalid`. */
+export type OpenHost = (destination: string) => Host;
+
+/** The {@link OpenHost} for real machines. `signal` aborts everything on the host. */
+export function openHost(destination: string, signal: AbortSignal): Host {
+  const machine: SshHost = parseSshHost(destination);
+  const asRoot = (script: string): string =>
+    ["sh", "-c", AS_ROOT, `${PRELUDE}; ${script}`].map(shellWord).join(" ");
+  const commandFor = (script: string): readonly string[] =>
+    destination === THIS_HOST ? ["sh", "-c", script] : sshCommand(machine, scriptLine(script));
+  const apiAt = (path: string, script: string): Api => {
+    const endpoint = { kind: "ssh", machine, path, url: `ssh://${destination}${path}` } as const;
+    return apiOver(
+      { endpoint, certificates: undefined, ...dialing(() => commandFor(`exec ${asRoot(script)}`)) },
+      signal,
+    );
+  };
+  return {
+    destination,
+    engine: apiAt(DOCKER_SOCKET, "exec docker system dial-stdio"),
+    swarmd: apiAt(SYSTEM_SOCKET, `exec swarm -H $SWARM_HOST dial-stdio`),
+    run: (script, input) =>
+      runCommand(commandFor(`printf ${BEGIN}; ${asRoot(script)} && printf ${END}`), input, signal),
+  };
+}
+
+async function runCommand(
+  [file = "", ...args]: readonly string[],
+  input: Readable | undefined,
+  signal: AbortSignal,
+): Promise<string> {
+  const child = spawn(file, args, { signal });
+  let [out, err] = ["", ""];
+  child.stdout.setEncoding("utf8").on("data", (text: string) => {
+    out += text;
+    if (out.length > OUTPUT_BYTES_MAX) child.emit("error", new Error("its output is too long"));
+  });
+  child.stderr.on("data", (chunk) => (err = (err + String(chunk)).slice(-STDERR_KEPT)));
+  // The exit code and standard error tell why the program has stopped reading.
+  child.stdin.on("error", () => {});
+  if (input) input.on("error", (error) => child.emit("error", error)).pipe(child.stdin);
+  else child.stdin.end();
+  try {
+    const [code] = (await once(child, "close")) as [number | null];
+    const [begin, end] = [out.indexOf(BEGIN), out.lastIndexOf(END)];
+    if (code === 0 && begin >= 0 && end > begin) return out.slice(begin + BEGIN.length, end);
+    // What the script itself has printed may be secret.
+    const printed = begin < 0 ? stderrText(out.slice(-STDERR_KEPT)) : "";
+    const ending =
+      code === 0
+        ? "the login shell has not run the command"
+        : `${file} ended with exit code ${code}`;
+    throw new Error(stderrText(err) || printed || ending);
+  } catch (cause) {
+    signal.throwIfAborted();
+    throw (
+      missingSsh(file, cause) ?? new SwarmError("failed-precondition", messageOf(cause), { cause })
+    );
+  } finally {
+    child.kill();
+    input?.destroy();
+  }
+}

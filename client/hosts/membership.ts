@@ -1,0 +1,87 @@
+/** Changes of a node that Docker and Skep both offer. Each waits for its effect, and can be repeated. */
+import { isDeepStrictEqual } from "node:util";
+import type { Api } from "../api.ts";
+import { readNode, writeNode } from "../calls/nodes.ts";
+import type { Info, Labels, Node, NodeSpec, SwarmInfo } from "../../lib/docker-api/types.ts";
+import { messageOf, SwarmError } from "../../lib/errors.ts";
+import { NS_PER_MS } from "../../lib/units.ts";
+import { until, type HostWork } from "./until.ts";
+
+/** The port of managers. */
+export const MANAGER_PORT = 2377;
+
+/** Lifetime of the token with which one node joins. */
+const TOKEN_MS = 5 * 60_000;
+
+/** The part of a node in its swarm. */
+export async function swarmInfo(api: Api): Promise<SwarmInfo> {
+  return (await api.request<Info>({ method: "GET", path: "/info" })).Swarm;
+}
+
+/** All nodes, as a manager sees them. */
+export function listNodes(manager: Api): Promise<readonly Node[]> {
+  return manager.request({ method: "GET", path: "/nodes" });
+}
+
+/** The address at which nodes join. */
+export function joinAddress(nodes: readonly Node[]): string {
+  return nodes.find(({ ManagerStatus }) => ManagerStatus?.Leader)?.ManagerStatus?.Addr ?? "";
+}
+
+/** A token with which one node can join a Skep swarm. */
+export async function singleUseToken(manager: Api, Role: string, Labels: Labels): Promise<string> {
+  const body = { Role, Labels, UsesMax: 1, Lifetime: TOKEN_MS * NS_PER_MS };
+  const call = { method: "POST", path: "/skep/v1/join-tokens", body } as const;
+  return (await manager.request<{ readonly Token: string }>(call)).Token;
+}
+
+/** Sends `POST /swarm/init` or `/swarm/join` if the node is in no swarm. Returns its id when it is active. */
+export async function enter(
+  work: HostWork,
+  api: Api,
+  verb: "init" | "join",
+  body: () => Promise<object>,
+): Promise<string> {
+  let nodeId = "";
+  let isSent = false;
+  await until(work, async () => {
+    const { LocalNodeState: state, NodeID, Error: error } = await swarmInfo(api);
+    nodeId = NodeID;
+    if (state === "active") return true;
+    if (state !== "inactive" || isSent) return error || `the node is ${state}`;
+    const call = { method: "POST", path: `/swarm/${verb}`, body: await body() } as const;
+    await api.request(call).catch((cause: unknown) => {
+      // A refusal would only be repeated.
+      throw new SwarmError("failed-precondition", messageOf(cause), { cause });
+    });
+    isSent = true;
+    nodeId = (await swarmInfo(api)).NodeID;
+    return nodeId !== "" || "the node has no id";
+  });
+  return nodeId;
+}
+
+/** Changes the spec of a node, and waits until the node is ready in its role. */
+export async function changeNode(
+  work: HostWork,
+  manager: Api,
+  nodeId: string,
+  change: (spec: NodeSpec) => NodeSpec,
+): Promise<void> {
+  await until(work, async () => {
+    const node = await readNode(manager, nodeId);
+    const spec = change(node.Spec);
+    if (!isDeepStrictEqual(spec, node.Spec)) await writeNode(manager, node, spec);
+    return readiness({ ...node, Spec: spec });
+  });
+}
+
+/** True for a node that is ready in the role of its spec; otherwise what is missing. */
+export function readiness({ Spec, Status, ManagerStatus }: Node): true | string {
+  if (Status.State !== "ready") return `the node is ${Status.State}: ${Status.Message ?? ""}`;
+  if (Spec.Role !== "manager") return !ManagerStatus || "the node is still a manager";
+  return (
+    ManagerStatus?.Reachability === "reachable" ||
+    `the other managers do not reach it. Open ports ${MANAGER_PORT} and ${MANAGER_PORT + 1}/tcp between managers`
+  );
+}

@@ -1,0 +1,92 @@
+/** Tests that overlay traffic passes between nodes, which no open port proves. */
+import { segment, type Api } from "../api.ts";
+import { removeIfThere, removeWhenUnused } from "../calls/remove.ts";
+import { tasksOf } from "../calls/tasks.ts";
+import { diagnosisOf } from "../views/network-diagnosis.ts";
+import { nodeName } from "../views/swarm.ts";
+import { PROCESS_IMAGE } from "../../lib/docker-api/image.ts";
+import type { NetworkReport } from "../../lib/docker-api/skep-types.ts";
+import type { Node } from "../../lib/docker-api/types.ts";
+import { shortId } from "../../lib/ids.ts";
+import { forEach } from "./each.ts";
+import { listNodes } from "./membership.ts";
+import { about, until, type HostWork } from "./until.ts";
+
+/** How long a node may report a broken network while it sets it up. */
+const EXAMINE_MS = 15_000;
+
+/** The tasks end by themselves after this time, if the command is killed. */
+const SLEEP_SECONDS = "600";
+
+/**
+ * Runs an idle process on a temporary overlay, on each of the nodes and on one other, and lets the nodes probe each
+ * other. Throws `deadline` with what a node has found.
+ */
+export async function checkOverlays(
+  work: HostWork,
+  manager: Api,
+  nodeIds: readonly string[],
+): Promise<void> {
+  const all = await listNodes(manager);
+  const usable = all.filter(
+    ({ Spec, Status }) => Spec.Availability === "active" && Status.State === "ready",
+  );
+  const checked = usable.filter(({ ID }) => nodeIds.includes(ID));
+  const other = usable.filter((node) => !checked.includes(node)).slice(0, 1);
+  if (checked.length === 0) return;
+  // The same for the same nodes, so that a repeated command removes what a killed one has left.
+  const name = `skep-check-${shortId(nodeIds[0] ?? "")}`;
+  const clear = async (): Promise<void> => {
+    await removeIfThere(manager, "services", name);
+    await until(work, () => removeWhenUnused(manager, "networks", name));
+  };
+  await clear();
+  try {
+    await startProbes(work, manager, name, [...checked, ...other]);
+    await forEach(checked, work.signal, (node) =>
+      about(
+        nodeName(node),
+        until(work, () => examine(manager, node, all), EXAMINE_MS),
+      ),
+    );
+  } finally {
+    if (!work.signal.aborted) await clear();
+  }
+}
+
+async function startProbes(
+  work: HostWork,
+  manager: Api,
+  Name: string,
+  nodes: readonly Node[],
+): Promise<void> {
+  const network = { Name, Driver: "overlay" };
+  await manager.request({ method: "POST", path: "/networks/create", body: network });
+  const body = {
+    Name,
+    Labels: { "skep.runtime": "process" },
+    TaskTemplate: {
+      ContainerSpec: { Image: PROCESS_IMAGE, Command: ["sleep", SLEEP_SECONDS] },
+      RestartPolicy: { Condition: "none" },
+      Networks: [{ Target: Name }],
+    },
+    Mode: { Replicated: { Replicas: nodes.length } },
+    Imported: { SlotNodes: nodes.map(({ ID }) => ID) },
+  };
+  await manager.request({ method: "POST", path: "/services/create", body });
+  await until(work, async () => {
+    const tasks = await tasksOf(manager, Name);
+    const late = tasks.find(({ Status }) => Status.State !== "running");
+    if (!late) return tasks.length === nodes.length || "the test service has no tasks";
+    return `a test task on an overlay is ${late.Status.State}: ${late.Status.Err ?? ""}`;
+  });
+}
+
+async function examine(manager: Api, node: Node, all: readonly Node[]): Promise<true | string> {
+  const path = `/skep/v1/nodes/${segment(node.ID)}/networks`;
+  const report = await manager.request<NetworkReport>({ method: "GET", path });
+  const nameOf = (id: string): string => nodeName(all.find(({ ID }) => ID === id) ?? node);
+  const { findings } = diagnosisOf({ nodeId: node.ID, name: nodeName(node) }, report, nameOf, "");
+  const broken = findings.find(({ Level }) => Level === "broken");
+  return !broken || `${broken.Cause} (${broken.Evidence}). Next: ${broken.Next}`;
+}

@@ -1,0 +1,141 @@
+/** What a machine needs before Skep is installed there. */
+import { dataToolsText } from "../../lib/data-tools.ts";
+import {
+  PRIVATE_MOUNTS,
+  PRIVATE_MOUNTS_EFFECT,
+  PRIVATE_MOUNTS_REMEDY,
+} from "../../lib/engine-mounts.ts";
+import { SwarmError } from "../../lib/errors.ts";
+
+/** How Skep was installed. */
+export type Installation = "none" | "deb" | "tar" | "npm";
+
+export interface HostFacts {
+  /** By how much its clock differs from ours at least. */
+  readonly clockOffMs: number;
+  readonly hasSystemd: boolean;
+  readonly missingTools: readonly string[];
+  /** Of `rsync` and GNU's `tar`, which only moves and backups of volumes need. */
+  readonly missingDataTools: readonly string[];
+  /** Whether its kernel has IPVS, or can load it. */
+  readonly hasIpvs: boolean;
+  /** The engine's own `LocalNodeState`; empty if no engine answers. */
+  readonly dockerSwarm: string;
+  /** Whether the engine's mounts are hidden from the rest of the host. */
+  readonly hasPrivateMounts: boolean;
+  readonly installation: Installation;
+  /** Whether it is a node of a Skep swarm. */
+  readonly isMember: boolean;
+  /** Whether Skep is at Docker's socket. */
+  readonly hasDockerSocket: boolean;
+  /** The ports that are in use. */
+  readonly tcpPorts: readonly number[];
+  readonly udpPorts: readonly number[];
+}
+
+/** Something that the user has to change first. */
+export interface Obstacle {
+  readonly Subject: string;
+  readonly Cause: string;
+  readonly Remedy: string;
+}
+
+/** New certificates are not valid yet on a machine whose clock is far behind. */
+const CLOCK_OFF_MAX_MS = 120_000;
+
+/** The packages that are not named like their programs, in Debian. */
+const PACKAGES: Readonly<Record<string, string>> = {
+  nft: "nftables",
+  ip: "iproute2",
+  flock: "util-linux",
+};
+
+/** The obstacle of a host on which no command can run. */
+export function unreachableHost(Subject: string, reason: string): Obstacle {
+  return {
+    Subject,
+    Cause: `cannot run commands as root: ${reason}`,
+    Remedy:
+      "log in with ssh as root, or as a user who may use sudo without a password. Run swarm itself without sudo if the keys are yours",
+  };
+}
+
+/** What keeps Skep from running on a host. `hasPackage` is whether it can be installed from here. */
+export function hostObstacles(
+  Subject: string,
+  facts: HostFacts,
+  hasPackage: boolean,
+): readonly Obstacle[] {
+  const { missingTools, clockOffMs } = facts;
+  const checks: readonly (readonly [isMet: boolean, cause: string, remedy: string])[] = [
+    [facts.hasSystemd, "systemd does not run there", "start swarmd there yourself: swarm join"],
+    [
+      facts.dockerSwarm !== "",
+      "its Docker Engine does not answer",
+      "install Docker Engine and its CLI, then: systemctl start docker",
+    ],
+    [
+      missingTools.length === 0,
+      `programs are missing: ${missingTools.join(", ")}`,
+      `apt install ${missingTools.map((tool) => PACKAGES[tool] ?? tool).join(" ")}`,
+    ],
+    [
+      clockOffMs <= CLOCK_OFF_MAX_MS,
+      `its clock differs from this machine's by ${Math.round(clockOffMs / 1_000)} s`,
+      "timedatectl set-ntp true",
+    ],
+    [
+      hasPackage || facts.installation !== "none",
+      "Skep is not installed there, and this copy of Skep does not include Node.js",
+      "name a .deb or .tar.gz of Skep with --package",
+    ],
+  ];
+  return checks.flatMap(([isMet, Cause, Remedy]) => (isMet ? [] : { Subject, Cause, Remedy }));
+}
+
+/** What keeps a host from becoming a node of Skep, but not of Docker's swarm mode. */
+export function mountObstacles(Subject: string, facts: HostFacts): readonly Obstacle[] {
+  const Cause = `${PRIVATE_MOUNTS}, so ${PRIVATE_MOUNTS_EFFECT}`;
+  return facts.hasPrivateMounts ? [{ Subject, Cause, Remedy: PRIVATE_MOUNTS_REMEDY }] : [];
+}
+
+/** What a host lacks although Skep can run there. */
+export function hostNotes(Subject: string, { missingDataTools }: HostFacts): readonly Obstacle[] {
+  if (missingDataTools.length === 0) return [];
+  const Cause = `its volumes cannot be ${dataToolsText(missingDataTools)}`;
+  return [{ Subject, Cause, Remedy: `apt install ${missingDataTools.join(" ")}` }];
+}
+
+/** The obstacles for ports that a node needs, and that another program has. */
+export function portObstacles(
+  Subject: string,
+  facts: HostFacts,
+  needed: Pick<HostFacts, "tcpPorts" | "udpPorts">,
+): readonly Obstacle[] {
+  return (["tcp", "udp"] as const).flatMap((protocol) =>
+    needed[`${protocol}Ports`]
+      .filter((port) => facts[`${protocol}Ports`].includes(port))
+      .map((port) => ({
+        Subject,
+        Cause: `port ${port}/${protocol} is in use`,
+        Remedy: `stop the program that has it: ss -lpn --${protocol} sport = ${port}`,
+      })),
+  );
+}
+
+/** The cause of each obstacle, and below it the remedy if there is one. */
+export function obstaclesText(obstacles: readonly Obstacle[]): string {
+  return obstacles
+    .map(
+      ({ Subject, Cause, Remedy }) =>
+        `  ${Subject}: ${Cause}\n${Remedy && `    Next: ${Remedy}\n`}`,
+    )
+    .join("");
+}
+
+/** Throws `failed-precondition` if there are obstacles. */
+export function refuseObstacles(obstacles: readonly Obstacle[]): void {
+  if (obstacles.length === 0) return;
+  const text = `nothing was changed, because of this:\n${obstaclesText(obstacles).trimEnd()}`;
+  throw new SwarmError("failed-precondition", text);
+}

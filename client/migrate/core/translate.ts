@@ -1,0 +1,110 @@
+/** Turns the parts of a snapshot into requests to the new swarm. */
+import { isDeepStrictEqual } from "node:util";
+import { changeText, specChanges } from "../../views/spec-changes.ts";
+import type { ServiceSpec } from "../../../lib/docker-api/service-types.ts";
+import {
+  constraintsOf,
+  isAboutRole,
+  type MovedService,
+  type Product,
+  type Snapshot,
+} from "./snapshot.ts";
+
+/** The ids in the new swarm. */
+export interface NewIds {
+  /** By the old id. */
+  readonly nodes: ReadonlyMap<string, string>;
+  /** By name. */
+  readonly secrets: ReadonlyMap<string, string>;
+  readonly configs: ReadonlyMap<string, string>;
+  /** The images that have another name there, by their old reference. */
+  readonly images: ReadonlyMap<string, string>;
+}
+
+/** The spec with the ids of the new swarm. */
+export function translateSpec(spec: ServiceSpec, ids: NewIds): ServiceSpec {
+  const { ContainerSpec: container, Placement: placement } = spec.TaskTemplate;
+  const Constraints = placement?.Constraints?.map((text) =>
+    text.replace(
+      /^(\s*node\.id\s*[=!]=\s*)(\w+)/i,
+      (_, start: string, id: string) => start + (ids.nodes.get(id.toLowerCase()) ?? id),
+    ),
+  );
+  const Secrets = container?.Secrets?.map((one) => ({
+    ...one,
+    SecretID: ids.secrets.get(one.SecretName) ?? "",
+  }));
+  const Configs = container?.Configs?.map((one) => ({
+    ...one,
+    ConfigID: ids.configs.get(one.ConfigName) ?? "",
+  }));
+  const Image = ids.images.get(container?.Image ?? "");
+  return {
+    ...spec,
+    TaskTemplate: {
+      ...spec.TaskTemplate,
+      ContainerSpec: {
+        ...container,
+        ...(Image && { Image }),
+        ...(Secrets && { Secrets }),
+        ...(Configs && { Configs }),
+      },
+      ...(Constraints && { Placement: { ...placement, Constraints } }),
+    },
+  };
+}
+
+/** The spec without its constraints on roles, for a forecast while the nodes do not have their roles yet. */
+export function withoutRoles(spec: ServiceSpec): ServiceSpec {
+  const { TaskTemplate } = spec;
+  const Constraints = constraintsOf(spec).filter((text) => !isAboutRole(text));
+  return {
+    ...spec,
+    TaskTemplate: { ...TaskTemplate, Placement: { ...TaskTemplate.Placement, Constraints } },
+  };
+}
+
+/** Docker runs every job that it is given. A replicated one is kept with no completions to make, a global one is left out. */
+export function specFor(target: Product, service: MovedService): ServiceSpec | undefined {
+  const { spec, completions } = service;
+  if (target === "skep" || completions === undefined) return spec;
+  const job = spec.Mode?.ReplicatedJob;
+  return job && { ...spec, Mode: { ReplicatedJob: { ...job, TotalCompletions: 0 } } };
+}
+
+/** Without the fields that mean the same as absent ones, and with the others in order. */
+function withoutEmpty(value: unknown): unknown {
+  if (Array.isArray(value)) return value.length === 0 ? undefined : value.map(withoutEmpty);
+  if (typeof value !== "object" || value === null) return value || undefined;
+  const entries = Object.entries(value)
+    .map(([key, inner]) => [key, withoutEmpty(inner)] as const)
+    .filter(([, inner]) => inner !== undefined)
+    .toSorted(([a], [b]) => (a < b ? -1 : 1));
+  return entries.length === 0 ? undefined : Object.fromEntries(entries);
+}
+
+/** Whether two objects of the API mean the same. */
+export function isSame(a: object, b: object): boolean {
+  return isDeepStrictEqual(withoutEmpty(a), withoutEmpty(b));
+}
+
+/** How the spec that a swarm has stored differs from the one that it was sent. */
+export function specDifferences(sent: ServiceSpec, stored: ServiceSpec): readonly string[] {
+  return specChanges(withoutEmpty(sent) ?? {}, withoutEmpty(stored) ?? {}).map(changeText);
+}
+
+/** The names of what users have changed between two snapshots of a swarm. Tasks may have moved. */
+export function changesBetween(before: Snapshot, after: Snapshot): readonly string[] {
+  const objectsOf = (snapshot: Snapshot): ReadonlyMap<string, object> =>
+    new Map<string, object>([
+      ...snapshot.nodes.map(({ hostname, id }) => [`node ${hostname}`, { id }] as const),
+      ...snapshot.networks.map((one) => [`network ${one.Name}`, one] as const),
+      ...snapshot.configs.map((one) => [`config ${one.Name}`, one] as const),
+      ...snapshot.secrets.map((one) => [`secret ${one.Name}`, one] as const),
+      ...snapshot.services.map(({ name, spec }) => [`service ${name}`, spec] as const),
+    ]);
+  const [old, now] = [objectsOf(before), objectsOf(after)];
+  return [...new Set([...old.keys(), ...now.keys()])].filter(
+    (name) => !isSame(old.get(name) ?? {}, now.get(name) ?? {}),
+  );
+}

@@ -1,0 +1,101 @@
+/** The file that lets a move continue after an interruption. It has the specs of services, but no secret or config. */
+import { mkdirSync, rmSync, writeFileSync } from "node:fs";
+import { dirname } from "node:path";
+import { replaceFile } from "../../lib/durable-file.ts";
+import { isErrnoException } from "../../lib/errno.ts";
+import { messageOf, SwarmError } from "../../lib/errors.ts";
+import { readIfThere } from "../../lib/read-if-there.ts";
+import type { Snapshot } from "./core/snapshot.ts";
+
+/** Format 2 has added the route `restore-skep`. The other routes are still written as 1, which 0.3.0 can continue. */
+const FORMAT = 2;
+
+/** `restore` returns to a Docker swarm that still exists, and `restore-skep` to such a swarm of Skep. */
+const ROUTES = ["to-skep", "to-docker", "restore", "restore-skep"] as const;
+
+/** Services still run while a move prepares. The old swarm has everything until the move finishes. */
+export const PHASES = ["prepare", "switch", "finish"] as const;
+
+export type Route = (typeof ROUTES)[number];
+
+export type Phase = (typeof PHASES)[number];
+
+/** The flags that hold for a whole move. */
+export interface MoveSettings {
+  readonly dockerSocket: boolean;
+  readonly dataPathAddr: string;
+  readonly withRegistryAuth: boolean;
+  /** Absolute paths of files with the values of secrets, by name. */
+  readonly secretFiles: Readonly<Record<string, string>>;
+}
+
+export interface MoveRecord {
+  readonly route: Route;
+  /** All steps from this phase on are yet to be done, or to be done again. */
+  readonly phase: Phase;
+  readonly settings: MoveSettings;
+  readonly snapshot: Snapshot;
+  /** The images that have another name in Docker, by their reference in Skep. Absent until the hosts have their images. */
+  readonly images?: Readonly<Record<string, string>>;
+}
+
+function isRunning(pid: number): boolean {
+  try {
+    return pid > 0 && process.kill(pid, 0);
+  } catch (error) {
+    return isErrnoException(error, "EPERM");
+  }
+}
+
+/** The journal of one move, which this process has locked. */
+export class Journal {
+  readonly path: string;
+
+  /** Throws `exists` while another command uses it. */
+  constructor(path: string) {
+    this.path = path;
+    mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
+    const holder = Number(readIfThere(this.#lock)?.toString() ?? 0);
+    if (isRunning(holder))
+      throw new SwarmError(
+        "exists",
+        `another swarm migrate is running (pid ${holder}). If that is another program, remove ${this.#lock}`,
+      );
+    rmSync(this.#lock, { force: true });
+    writeFileSync(this.#lock, `${process.pid}`, { flag: "wx" });
+  }
+
+  get #lock(): string {
+    return `${this.path}.lock`;
+  }
+
+  /** Undefined if no move is under way. Throws `failed-precondition` when the file cannot be used. */
+  read(): MoveRecord | undefined {
+    const text = readIfThere(this.path)?.toString();
+    if (text === undefined) return undefined;
+    try {
+      const { version, ...record } = JSON.parse(text) as MoveRecord & { readonly version: number };
+      if (version > FORMAT) throw new Error("a newer version of Skep has written it");
+      if (!ROUTES.includes(record.route) || !PHASES.includes(record.phase))
+        throw new Error("it is not the journal of a move");
+      return record;
+    } catch (cause) {
+      const message = `cannot use ${this.path}: ${messageOf(cause)}. Keep the file: it may be the only copy of your services`;
+      throw new SwarmError("failed-precondition", message, { cause });
+    }
+  }
+
+  /** The record is durable when this resolves. */
+  write(record: MoveRecord): Promise<void> {
+    const version = record.route === "restore-skep" ? FORMAT : 1;
+    return replaceFile(this.path, `${JSON.stringify({ version, ...record }, null, 2)}\n`);
+  }
+
+  remove(): void {
+    rmSync(this.path, { force: true });
+  }
+
+  [Symbol.dispose](): void {
+    rmSync(this.#lock, { force: true });
+  }
+}

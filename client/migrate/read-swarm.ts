@@ -1,0 +1,277 @@
+/** Reads a running swarm, of Docker or of Skep. It changes nothing. */
+import { filtersQuery, segment, type Api, type Query } from "../api.ts";
+import { listVolumes } from "../calls/inventory.ts";
+import { networkNames } from "../calls/networks.ts";
+import { nodeName } from "../views/swarm.ts";
+import { nodeAddress } from "../hosts/destinations.ts";
+import { forEach } from "../hosts/each.ts";
+import { listNodes, swarmInfo } from "../hosts/membership.ts";
+import type { NodeVolume } from "../../lib/docker-api/data-types.ts";
+import type { Service, ServiceSpec } from "../../lib/docker-api/service-types.ts";
+import type { Cluster, Labels, Node, SecretOrConfig, Task } from "../../lib/docker-api/types.ts";
+import { isSwarmError } from "../../lib/errors.ts";
+import {
+  describeNetwork,
+  describeService,
+  portableSpec,
+  type ListedNetwork,
+  type Surroundings,
+} from "./core/describe.ts";
+import type { AttachedContainer, MovedFile, MovedNode, Snapshot } from "./core/snapshot.ts";
+import type { KnownCopies, KnownCopy } from "./core/volumes.ts";
+
+/** The service that reads secrets. It is no part of the swarm that is moved. */
+export const READER_SERVICE = "skep-migrate-secrets";
+
+/** The label of a task's container with the name of its service. */
+export const SERVICE_NAME = "com.docker.swarm.service.name";
+
+const SERVICE_ID = "com.docker.swarm.service.id";
+
+/** An element of `GET /containers/json`. */
+export interface ListedContainer {
+  readonly Id: string;
+  readonly Names: readonly string[];
+  readonly Labels: Labels | null;
+  readonly Mounts?: readonly { readonly Name?: string; readonly Destination: string }[] | null;
+  readonly NetworkSettings?: { readonly Networks?: Readonly<Record<string, unknown>> | null };
+}
+
+interface InspectedContainer {
+  readonly NetworkSettings: {
+    readonly Networks: Readonly<
+      Record<string, { readonly Aliases?: unknown; readonly IPAMConfig?: unknown }>
+    > | null;
+  };
+}
+
+interface Volumes {
+  readonly Volumes: readonly { readonly Name: string; readonly ClusterVolume?: object }[] | null;
+}
+
+/** What the engine of one host has. */
+interface OnHost {
+  readonly hostname: string;
+  readonly volumes: readonly string[];
+  readonly containers: readonly ListedContainer[];
+  readonly attached: readonly AttachedContainer[];
+}
+
+/** Sends a GET request. */
+export function get<T>(api: Api, path: string, query: Query = {}): Promise<T> {
+  return api.request<T>({ method: "GET", path, query });
+}
+
+/** The networks of the swarm. A manager also lists those of its own engine. */
+export async function swarmNetworks(manager: Api): Promise<readonly ListedNetwork[]> {
+  const all = await get<ListedNetwork[]>(manager, "/networks");
+  return all.filter(({ Scope }) => Scope === "swarm");
+}
+
+/** The networks that a container is connected to, by name. */
+export async function endpointsOf(
+  engine: Api,
+  id: string,
+): Promise<NonNullable<InspectedContainer["NetworkSettings"]["Networks"]>> {
+  const found = await get<InspectedContainer>(engine, `/containers/${segment(id)}/json`);
+  return found.NetworkSettings.Networks ?? {};
+}
+
+async function readHost(
+  hostname: string,
+  engine: Api,
+  networks: readonly string[],
+): Promise<OnHost> {
+  const { Volumes } = await get<Volumes>(engine, "/volumes");
+  const containers = await get<ListedContainer[]>(engine, "/containers/json", { all: true });
+  const attached: AttachedContainer[] = [];
+  for (const { Id: id, Names, Labels, NetworkSettings } of containers) {
+    const own = Object.keys(NetworkSettings?.Networks ?? {}).filter((one) =>
+      networks.includes(one),
+    );
+    if (own.length === 0 || Labels?.[SERVICE_ID]) continue;
+    const endpoints = await endpointsOf(engine, id);
+    for (const network of own) {
+      const { Aliases, IPAMConfig } = endpoints[network] ?? {};
+      const name = Names[0]?.slice(1) ?? id;
+      attached.push({ hostname, id, name, network, endpoint: { Aliases, IPAMConfig } });
+    }
+  }
+  return { hostname, volumes: (Volumes ?? []).map(({ Name }) => Name), containers, attached };
+}
+
+function grouped<V>(pairs: Iterable<readonly [string, V]>): ReadonlyMap<string, readonly V[]> {
+  const groups = new Map<string, V[]>();
+  for (const [key, value] of pairs) {
+    if (!groups.has(key)) groups.set(key, []);
+    groups.get(key)?.push(value);
+  }
+  return groups;
+}
+
+/** The volumes without a name that a container of a service has. */
+export function anonymousMounts({
+  Labels,
+  Mounts,
+}: ListedContainer): readonly { readonly Name: string; readonly Destination: string }[] {
+  if (!Labels?.[SERVICE_ID]) return [];
+  return (Mounts ?? []).flatMap(({ Name = "", Destination }) =>
+    /^[\da-f]{64}$/.test(Name) ? { Name, Destination } : [],
+  );
+}
+
+/** The volumes of the engines, as Skep lists them. Docker, and Skep before 0.3.0, do not have the route. */
+export async function engineVolumes(manager: Api): Promise<readonly NodeVolume[]> {
+  try {
+    const { Volumes } = await listVolumes(manager, { size: false });
+    return Volumes.filter(({ Runtime }) => Runtime === "docker");
+  } catch (error) {
+    if (isSwarmError(error, "not-found")) return [];
+    throw error;
+  }
+}
+
+/** Adds to `copies` what the swarm has recorded of them. `hostnames` are by node id. */
+export async function readCopies(
+  manager: Api,
+  copies: readonly KnownCopy[],
+  hostnames: Surroundings["hostnames"],
+): Promise<KnownCopies> {
+  const key = ({ hostname, volume }: KnownCopy): string => `${hostname}/${volume}`;
+  const all = new Map(copies.map((copy) => [key(copy), copy]));
+  for (const { NodeID, Name: volume, State: state, Users } of await engineVolumes(manager)) {
+    const hostname = hostnames.get(NodeID);
+    if (hostname === undefined || state === undefined) continue;
+    const users = Users.filter(({ HasLeft }) => !HasLeft).map((user) => ({
+      service: user.Service,
+      slot: user.Slot,
+    }));
+    all.set(key({ hostname, volume }), { volume, hostname, state, users });
+  }
+  return grouped([...all.values()].map((copy) => [copy.volume, copy] as const));
+}
+
+function anonymousVolumes(hosts: readonly OnHost[]): Surroundings["anonymousVolumes"] {
+  const mounts = hosts
+    .flatMap(({ containers }) => containers)
+    .flatMap((container) =>
+      anonymousMounts(container).map(
+        ({ Destination }) => [container.Labels?.[SERVICE_ID] ?? "", Destination] as const,
+      ),
+    );
+  return new Map([...grouped(mounts)].map(([id, paths]) => [id, [...new Set(paths)]]));
+}
+
+async function namesOfNetworks(
+  manager: Api,
+  services: readonly Service[],
+): Promise<ReadonlyMap<string, string>> {
+  const listed = new Map((await swarmNetworks(manager)).map(({ Id, Name }) => [Id, Name]));
+  // Those that every engine has, such as `host`, are not listed.
+  const specs = services.map((service) => portableSpec(service, new Map()));
+  return new Map([...listed, ...(await networkNames(manager, specs, listed))]);
+}
+
+/** The specs of all services, by name, as a snapshot has them. */
+export async function readSpecs(manager: Api): Promise<ReadonlyMap<string, ServiceSpec>> {
+  const services = await get<Service[]>(manager, "/services");
+  const names = await namesOfNetworks(manager, services);
+  return new Map(services.map((one) => [one.Spec.Name ?? one.ID, portableSpec(one, names)]));
+}
+
+async function readFiles(manager: Api, kind: "configs" | "secrets"): Promise<readonly MovedFile[]> {
+  type Listed = SecretOrConfig & { readonly Spec: Pick<MovedFile, "Templating"> };
+  return (await get<Listed[]>(manager, `/${kind}`)).map(({ ID, Spec }) => {
+    const { Name, Labels, Templating, Driver } = Spec;
+    return { id: ID, Name, Labels: Labels ?? {}, Templating, Driver };
+  });
+}
+
+/** Skep has no such services, and refuses to list them. */
+async function pluginServices(manager: Api): Promise<readonly string[]> {
+  try {
+    const filters = filtersQuery({ runtime: ["plugin"] });
+    return (await get<Service[]>(manager, "/services", { filters })).map(
+      ({ Spec }) => Spec.Name ?? "",
+    );
+  } catch (error) {
+    if (isSwarmError(error, "invalid")) return [];
+    throw error;
+  }
+}
+
+function describeNode(node: Node, destination: string): MovedNode {
+  return {
+    id: node.ID,
+    hostname: nodeName(node),
+    address: nodeAddress(node),
+    destination,
+    spec: node.Spec,
+    state: node.Status.State,
+    os: node.Description.Platform?.OS ?? "linux",
+  };
+}
+
+/** The nodes, in the order of their names. `destinations` gives the way to each, by id. */
+export async function readNodes(
+  manager: Api,
+  destinations: (nodes: readonly Node[]) => ReadonlyMap<string, string>,
+): Promise<readonly MovedNode[]> {
+  const nodes = await listNodes(manager);
+  const ways = destinations(nodes);
+  return nodes
+    .map((node) => describeNode(node, ways.get(node.ID) ?? ""))
+    .toSorted((a, b) => a.hostname.localeCompare(b.hostname) || b.state.localeCompare(a.state));
+}
+
+/** Reads the rest of a snapshot. `engines` are those that can be asked, by host name. */
+export async function readSwarm(
+  manager: Api,
+  nodes: readonly MovedNode[],
+  engines: ReadonlyMap<string, Api>,
+  signal: AbortSignal,
+): Promise<Snapshot> {
+  const { NodeID } = await swarmInfo(manager);
+  const { Spec, DefaultAddrPool, SubnetSize, DataPathPort } = await get<Cluster>(manager, "/swarm");
+  const networks = (await swarmNetworks(manager)).map(describeNetwork);
+  const names = networks.map(({ Name }) => Name);
+  const hosts = await forEach([...engines], signal, ([name, engine]) =>
+    readHost(name, engine, names),
+  );
+  const listed = await get<Service[]>(manager, "/services", { status: true });
+  const services = listed.filter((service) => service.Spec.Name !== READER_SERVICE);
+  const all = await get<Task[]>(manager, "/tasks");
+  const tasks = grouped(all.map((task) => [task.ServiceID ?? "", task] as const));
+  const hostnames = new Map(nodes.map(({ id, hostname }) => [id, hostname]));
+  const copies = hosts.flatMap(({ hostname, volumes }) =>
+    volumes.map((volume) => ({ volume, hostname })),
+  );
+  const around: Surroundings = {
+    hostnames,
+    networkNames: await namesOfNetworks(manager, services),
+    copies: await readCopies(manager, copies, hostnames),
+    anonymousVolumes: anonymousVolumes(hosts),
+  };
+  const { Volumes } = await get<Volumes>(manager, "/volumes");
+  return {
+    cluster: {
+      Spec,
+      DefaultAddrPool: DefaultAddrPool ?? [],
+      SubnetSize: SubnetSize ?? 0,
+      DataPathPort: DataPathPort ?? 0,
+    },
+    lastManager: around.hostnames.get(NodeID) ?? "",
+    nodes,
+    networks: networks.toSorted((a, b) => a.Name.localeCompare(b.Name)),
+    configs: await readFiles(manager, "configs"),
+    secrets: await readFiles(manager, "secrets"),
+    services: services
+      .map((service) => describeService(service, tasks.get(service.ID) ?? [], around))
+      .toSorted((a, b) => a.name.localeCompare(b.name)),
+    containers: hosts.flatMap(({ attached }) => attached),
+    clusterVolumes: (Volumes ?? []).flatMap(({ Name, ClusterVolume }) =>
+      ClusterVolume ? Name : [],
+    ),
+    pluginServices: await pluginServices(manager),
+  };
+}

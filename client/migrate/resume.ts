@@ -1,0 +1,84 @@
+/** How a move continues from its journal. */
+import { parseSshHost, sshHostText } from "../transport/endpoint.ts";
+import { refuseObstacles } from "../hosts/prerequisites.ts";
+import { SwarmError } from "../../lib/errors.ts";
+import { blockersOf } from "./core/findings.ts";
+import type { MovedNode, Snapshot } from "./core/snapshot.ts";
+import type { MoveRecord } from "./journal.ts";
+import type { Move } from "./move.ts";
+import { readAgain } from "./steps/services.ts";
+
+/** The record that takes an unfinished move to Skep back. Once it finishes, Docker's last manager may be gone. */
+export function reversed(record: MoveRecord): MoveRecord {
+  if (record.route === "restore-skep") return { ...record, route: "to-docker", phase: "switch" };
+  if (record.route !== "to-skep") return record;
+  return record.phase === "finish"
+    ? { ...record, route: "to-docker", phase: "switch", images: {} }
+    : { ...record, route: "restore", phase: "finish" };
+}
+
+/** The record that ends an unfinished move in Skep; undefined once Skep's last manager may be gone. */
+export function towardsSkep(record: MoveRecord): MoveRecord | undefined {
+  if (record.route === "to-skep" || record.route === "restore-skep") return record;
+  const isWhole = record.route === "to-docker" && record.phase === "switch";
+  return isWhole ? { ...record, route: "restore-skep", phase: "finish" } : undefined;
+}
+
+/** What the user says about the hosts when a move is continued. */
+export interface NewLogins {
+  /** Destinations by host name. */
+  readonly named: ReadonlyMap<string, string>;
+  /** For the other nodes that are reached at their addresses, except the last manager. */
+  readonly user: string | undefined;
+}
+
+/**
+ * The nodes with the users that are named now. Throws `failed-precondition` for another host or port: the machines were
+ * identified when the move began, and another way might lead to one of another swarm.
+ */
+export function withLogins(
+  { nodes, lastManager }: Snapshot,
+  { named, user }: NewLogins,
+  path: string,
+): readonly MovedNode[] {
+  const machineOf = (way: string): string => sshHostText({ ...parseSshHost(way), user: undefined });
+  for (const [name, way] of named)
+    if (
+      !nodes.some(
+        (node) => node.hostname === name && machineOf(node.destination) === machineOf(way),
+      )
+    )
+      throw new SwarmError(
+        "failed-precondition",
+        `${path} has an unfinished move that does not reach ${name} at ${way}. ` +
+          "Continue it without --from and --ssh, or name another --journal for another swarm",
+      );
+  return nodes.map((node) => {
+    const { hostname, address, destination } = node;
+    const isOther =
+      user !== undefined &&
+      hostname !== lastManager &&
+      machineOf(destination) === machineOf(address || hostname);
+    const asUser = isOther ? sshHostText({ ...parseSshHost(destination), user }) : destination;
+    return { ...node, destination: named.get(hostname) ?? asUser };
+  });
+}
+
+/**
+ * While a move only prepares, users may go on changing the old swarm. This takes their changes over. With `isChecked`, it
+ * throws `failed-precondition` if they block the move.
+ */
+export async function catchUp(move: Move, isChecked: boolean): Promise<void> {
+  if (move.record.phase !== "prepare") return;
+  const now = await readAgain(move);
+  const known = new Set(move.snapshot.nodes.map(({ id }) => id));
+  const added = now.nodes.find(({ id }) => !known.has(id));
+  if (isChecked && (added || now.nodes.length !== known.size))
+    throw new SwarmError(
+      "failed-precondition",
+      "nodes have joined or left the swarm since the move began: undo it, and begin again",
+    );
+  const given = Object.keys(move.record.settings.secretFiles);
+  if (isChecked) refuseObstacles(blockersOf(now, move.target, given));
+  await move.save({ snapshot: { ...now, nodes: now.nodes.filter(({ id }) => known.has(id)) } });
+}

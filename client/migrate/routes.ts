@@ -1,0 +1,195 @@
+/**
+ * The steps of each route, in order. Every step looks at what is there and does what is missing, so a phase can be run again
+ * from its beginning after an interruption at any point.
+ */
+import { MANAGER_PORT } from "../hosts/membership.ts";
+import { about } from "../hosts/until.ts";
+import { isSwarmError } from "../../lib/errors.ts";
+import { constraintsOf, isAboutRole, type MovedNode } from "./core/snapshot.ts";
+import { PHASES, type Phase, type Route } from "./journal.ts";
+import type { Move } from "./move.ts";
+import { holdAnonymousVolumes, releaseAnonymousVolumes } from "./steps/anonymous-volumes.ts";
+import { connectContainers, disconnectContainers } from "./steps/containers.ts";
+import { removeEmptyImage } from "./steps/empty-image.ts";
+import { provideImages } from "./steps/images.ts";
+import {
+  createSwarm,
+  demote,
+  install,
+  join,
+  leave,
+  leaveSkep,
+  moveManager,
+  networksGone,
+  promoteLast,
+  restoreAvailability,
+  restoreRoles,
+  setDockerSocket,
+  SIDE_PORT,
+} from "./steps/nodes.ts";
+import { copyObjects } from "./steps/objects.ts";
+import { readSecrets, removeReader } from "./steps/secrets.ts";
+import { checkServices, checkUnchanged, startServices, stopServices } from "./steps/services.ts";
+import { awaitTasks, verify } from "./steps/verify.ts";
+import { chooseVolumes, forgetFormerNodes } from "./steps/volume-records.ts";
+
+type Action = (move: Move) => Promise<void>;
+
+/** A title for the user, and what is done under it. */
+type Step = readonly [title: string, ...actions: readonly Action[]];
+
+const all = ({ snapshot }: Move): readonly MovedNode[] => snapshot.nodes;
+
+const others = (move: Move): readonly MovedNode[] => all(move).filter((node) => node !== move.last);
+
+/** An action whose failure is noted, and does not keep the later ones from doing what they can. */
+const attempt =
+  (action: Action): Action =>
+  (move) =>
+    action(move).catch((error: unknown) => {
+      if (!isSwarmError(error) || move.work.signal.aborted) throw error;
+      move.failedSteps.push(error.message);
+    });
+
+/**
+ * Roles are restored last, which shortens the downtime, unless they decide where a service runs. If that fails, only those
+ * services stay down.
+ */
+async function restoreNeededRoles(move: Move): Promise<void> {
+  const waiting = move.snapshot.services.filter(({ spec }) =>
+    constraintsOf(spec).some(isAboutRole),
+  );
+  if (waiting.length === 0) return;
+  const restored = restoreRoles(move);
+  for (const { name } of waiting)
+    await move.tryFor(name, about("it needs the roles of the nodes", restored));
+}
+
+const STOP: readonly Action[] = [holdAnonymousVolumes, stopServices, disconnectContainers];
+
+const START: readonly Action[] = [startServices, connectContainers, awaitTasks].map(attempt);
+
+const RESTORE_NODES: readonly Action[] = [restoreAvailability, restoreRoles].map(attempt);
+
+const VERIFY: Step = ["Verifying", removeReader, releaseAnonymousVolumes, removeEmptyImage, verify];
+
+const serveDockerSocket: Action = (move) =>
+  move.record.settings.dockerSocket ? setDockerSocket(move, true) : Promise.resolve();
+
+/** Skep is formed beside Docker, and has accepted everything before a service stops. */
+const TO_SKEP: Readonly<Record<Phase, readonly Step[]>> = {
+  prepare: [
+    ["Setting up Skep", install],
+    [
+      "Creating the Skep swarm beside Docker's",
+      (move) => demote(move, [move.first]),
+      createSwarm,
+      (move) => join(move, all(move)),
+    ],
+    ["Copying networks, configs and secrets", readSecrets, copyObjects],
+    ["Checking the services", checkServices, (move) => demote(move, others(move)), checkUnchanged],
+  ],
+  switch: [
+    ["Stopping the services in Docker", ...STOP],
+    ["Leaving Docker's swarm", (move) => leave(move, others(move), "docker")],
+  ],
+  finish: [
+    ["Ending Docker's swarm", (move) => leave(move, all(move), "docker")],
+    ["Starting the services in Skep", restoreNeededRoles, ...START, attempt(chooseVolumes)],
+    [
+      "Restoring the roles of the nodes",
+      (move) => moveManager(move, MANAGER_PORT),
+      ...RESTORE_NODES,
+      serveDockerSocket,
+    ],
+    VERIFY,
+  ],
+};
+
+/** Docker sets up its ingress network on each node at once, so its swarm is formed only when Skep's overlays are gone. */
+const TO_DOCKER: Readonly<Record<Phase, readonly Step[]>> = {
+  prepare: [
+    ["Copying images that no registry has", provideImages],
+    ["Checking the services", readSecrets, checkUnchanged],
+  ],
+  switch: [
+    [
+      "Preparing the hosts",
+      // The first two are for what an interrupted move to Skep has left.
+      (move) => leave(move, all(move), "docker", true),
+      promoteLast,
+      (move) => setDockerSocket(move, false),
+      (move) => demote(move, others(move)),
+      (move) => moveManager(move, SIDE_PORT),
+      readSecrets,
+    ],
+    ["Stopping the services in Skep", ...STOP],
+    [
+      "Leaving Skep's swarm",
+      (move) => leave(move, others(move), "skep"),
+      (move) =>
+        move.first === move.last ? networksGone(move, move.last, "skep") : Promise.resolve(),
+    ],
+    ["Creating Docker's swarm", createSwarm, copyObjects],
+  ],
+  finish: [
+    [
+      "Ending Skep's swarm",
+      (move) => leave(move, all(move), "skep"),
+      (move) => join(move, all(move)),
+    ],
+    // A move that 0.3.0 has begun has not provided the images.
+    ["Starting the services in Docker", attempt(provideImages), restoreNeededRoles, ...START],
+    ["Restoring the roles of the nodes", ...RESTORE_NODES],
+    VERIFY,
+  ],
+};
+
+/** Docker's last manager still has everything, and Skep has run no service. */
+const RESTORE: Readonly<Record<Phase, readonly Step[]>> = {
+  prepare: [],
+  switch: [],
+  finish: [
+    ["Joining Docker's swarm again", (move) => join(move, all(move))],
+    ["Starting the services in Docker", ...START],
+    ["Ending Skep's swarm", leaveSkep],
+    ["Restoring the roles of the nodes", ...RESTORE_NODES],
+    VERIFY,
+  ],
+};
+
+/** Skep's last manager still has everything, and Docker has run no service. */
+const RESTORE_SKEP: Readonly<Record<Phase, readonly Step[]>> = {
+  prepare: [],
+  switch: [],
+  finish: [
+    ["Ending Docker's swarm", (move) => leave(move, all(move), "docker")],
+    [
+      "Joining Skep's swarm again",
+      (move) => moveManager(move, MANAGER_PORT),
+      (move) => join(move, all(move)),
+      restoreRoles,
+    ],
+    ["Starting the services in Skep", forgetFormerNodes, ...START, attempt(chooseVolumes)],
+    ["Restoring the roles of the nodes", attempt(restoreAvailability), serveDockerSocket],
+    VERIFY,
+  ],
+};
+
+const ROUTES: Readonly<Record<Route, typeof TO_SKEP>> = {
+  "to-skep": TO_SKEP,
+  "to-docker": TO_DOCKER,
+  restore: RESTORE,
+  "restore-skep": RESTORE_SKEP,
+};
+
+/** Runs the steps that are left. The journal has each phase before its first step is taken. */
+export async function runSteps(move: Move): Promise<void> {
+  for (const phase of PHASES.slice(PHASES.indexOf(move.record.phase))) {
+    await move.save({ phase });
+    for (const [title, ...actions] of ROUTES[move.record.route][phase]) {
+      move.work.onStep(title);
+      for (const action of actions) await action(move);
+    }
+  }
+}

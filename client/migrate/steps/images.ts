@@ -1,0 +1,50 @@
+/** Gives the hosts the images that Docker could not pull, under names that it can run. */
+import { forEach } from "../../hosts/each.ts";
+import { refuseObstacles } from "../../hosts/prerequisites.ts";
+import { about } from "../../hosts/until.ts";
+import { SwarmError } from "../../../lib/errors.ts";
+import { shellWord } from "../../../lib/words.ts";
+import { planImage, type ImageCopy } from "../core/images.ts";
+import type { Move } from "../move.ts";
+import { imagePath, inspectImage, readImages } from "../read-images.ts";
+
+/** The archive has the name, because an engine with another image store gives the image another id. */
+async function copyImage(move: Move, name: string, { id, from, to }: ImageCopy): Promise<void> {
+  const [source, target] = [move.host(move.node(from)), move.host(move.node(to))];
+  if (name !== id) await source.run(`docker tag ${shellWord(id)} ${shellWord(name)}`);
+  if (await inspectImage(target.engine, name)) return;
+  move.work.onStep(`gets the image ${name} from ${from}`, to);
+  const archive = await source.engine.stream({
+    method: "GET",
+    path: `/images/${imagePath(name)}/get`,
+  });
+  await target.run("docker load --quiet", archive);
+  if (!(await inspectImage(target.engine, name)))
+    throw new SwarmError(
+      "failed-precondition",
+      "the engine has not loaded it. Push it to a registry, and update the service",
+    );
+}
+
+/** Does that once for a move, and notes the new names in the journal. */
+export async function provideImages(move: Move): Promise<void> {
+  const { work, snapshot, record } = move;
+  if (record.images) return;
+  const engines = new Map(snapshot.nodes.map((node) => [node.hostname, move.host(node).engine]));
+  const logins = record.settings.withRegistryAuth ? await work.readLogins() : undefined;
+  const images: Record<string, string> = {};
+  for (const facts of await readImages(
+    snapshot.services,
+    { skep: move.host(move.last).swarmd, engines },
+    logins,
+    work.signal,
+  )) {
+    const { name, copies, blockers } = planImage(facts);
+    if (record.phase === "prepare") refuseObstacles(blockers);
+    await forEach(copies, work.signal, (copy) =>
+      about(`${copy.to}: image ${name}`, copyImage(move, name, copy)),
+    );
+    if (name !== facts.reference) images[facts.reference] = name;
+  }
+  await move.save({ images });
+}

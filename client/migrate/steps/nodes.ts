@@ -1,0 +1,241 @@
+/** The steps that change which swarm a host is in, and its role there. */
+import { segment, type Api } from "../../api.ts";
+import { readFacts } from "../../hosts/facts.ts";
+import {
+  changeNode,
+  enter,
+  joinAddress,
+  listNodes,
+  MANAGER_PORT,
+  singleUseToken,
+  swarmInfo,
+} from "../../hosts/membership.ts";
+import { setUp } from "../../hosts/package.ts";
+import type { HostFacts } from "../../hosts/prerequisites.ts";
+import { about, until } from "../../hosts/until.ts";
+import type { Host } from "../../../lib/docker-api/skep-types.ts";
+import type { Cluster, NodeSpec } from "../../../lib/docker-api/types.ts";
+import { SwarmError } from "../../../lib/errors.ts";
+import { hostPortText, splitHostPort } from "../../../lib/host-port.ts";
+import { shellWord } from "../../../lib/words.ts";
+import type { ListedNetwork } from "../core/describe.ts";
+import { leavingOrder } from "../core/plan.ts";
+import { PRODUCT_NAMES, type MovedNode, type Product } from "../core/snapshot.ts";
+import type { Move } from "../move.ts";
+import { get } from "../read-swarm.ts";
+
+/** Where Skep listens on a single host while Docker's manager has the usual port. */
+export const SIDE_PORT = 2477;
+
+const isAlone = ({ snapshot }: Move): boolean => snapshot.nodes.length === 1;
+
+async function factsOf(move: Move, node: MovedNode): Promise<HostFacts> {
+  const facts = await readFacts(move.host(node), () => move.work.clock.now());
+  if (typeof facts === "string") throw new SwarmError("unavailable", facts);
+  return facts;
+}
+
+function addresses(move: Move, { address }: MovedNode, port: number): object {
+  const all = address.includes(":") ? "[::]" : "0.0.0.0";
+  return {
+    // A cluster that starts anew would take 0.0.0.0:2377 for a client's default, and keep its port.
+    ListenAddr: port === MANAGER_PORT ? all : `${all}:${port}`,
+    AdvertiseAddr: hostPortText({ host: address, port }),
+    DataPathAddr: move.record.settings.dataPathAddr,
+  };
+}
+
+/** Installs Skep where it is missing. */
+export async function install(move: Move): Promise<void> {
+  await move.onHosts(move.snapshot.nodes, async (node) => {
+    const { installation } = await factsOf(move, node);
+    if (installation === "none") move.work.onStep("installing Skep", node.hostname);
+    await setUp(move.work, move.host(node), installation, move.work.pack);
+  });
+}
+
+/** Makes `nodes` workers of the old swarm, one at a time, so that it keeps its quorum when they leave. */
+export async function demote(move: Move, nodes: readonly MovedNode[]): Promise<void> {
+  for (const node of nodes.filter((one) => one !== move.last)) {
+    const { ControlAvailable, NodeID } = await swarmInfo(move.api(node, move.source));
+    if (!ControlAvailable) continue;
+    move.work.onStep(`becomes a worker of ${PRODUCT_NAMES[move.source]}`, node.hostname);
+    const worker = (spec: NodeSpec): NodeSpec => ({ ...spec, Role: "worker" });
+    await about(node.hostname, changeNode(move.work, move.oldManager, NodeID, worker));
+  }
+}
+
+/** Makes the last manager one of Skep. After an interrupted move to Skep it may still be a worker there. */
+export async function promoteLast(move: Move): Promise<void> {
+  const { NodeID } = await swarmInfo(move.oldManager);
+  const manager = (spec: NodeSpec): NodeSpec => ({ ...spec, Role: "manager" });
+  const promoted = changeNode(move.work, await move.managerOf("skep"), NodeID, manager);
+  await about(move.last.hostname, promoted);
+  await until(move.work, async () => (await listNodes(move.oldManager)).length > 0 || "no nodes");
+}
+
+/** Moves the only manager of Skep to another port. Its tasks keep running, and no copy of its state is left. */
+export async function moveManager(move: Move, port: number): Promise<void> {
+  if (!isAlone(move)) return;
+  const api = move.api(move.last, "skep");
+  await until(move.work, async () => {
+    if (splitHostPort(joinAddress(await listNodes(api))).port === port) return true;
+    const body = { ...addresses(move, move.last, port), ForceNewCluster: true };
+    await api.request({ method: "POST", path: "/swarm/init", body });
+    return `Skep has not moved to port ${port}`;
+  });
+  await removeReplacedStates(move);
+}
+
+/** A change of the port leaves a copy of the state. It has the secrets, and `--autolock` would not protect it. */
+async function removeReplacedStates(move: Move): Promise<void> {
+  const { ReplacedStates } = await get<Host>(move.api(move.last, "skep"), "/skep/v1/host");
+  const script = `rm -rf -- ${ReplacedStates.map(shellWord).join(" ")}`;
+  await about(move.last.hostname, move.host(move.last).run(script));
+}
+
+function initBody(move: Move, port: number): object {
+  const { Spec, ...settings } = move.snapshot.cluster;
+  const { Labels, Orchestration, Dispatcher, TaskDefaults, CAConfig } = Spec;
+  const { NodeCertExpiry } = CAConfig ?? {};
+  return {
+    ...addresses(move, move.first, port),
+    ...settings,
+    Spec: { Labels, Orchestration, Dispatcher, TaskDefaults, CAConfig: { NodeCertExpiry } },
+  };
+}
+
+async function joinBody(move: Move, manager: Api, node: MovedNode): Promise<object> {
+  const token =
+    move.target === "skep"
+      ? await singleUseToken(manager, "worker", {})
+      : (await get<Cluster>(manager, "/swarm")).JoinTokens?.Worker;
+  return {
+    ...addresses(move, node, MANAGER_PORT),
+    RemoteAddrs: [joinAddress(await listNodes(manager))],
+    JoinToken: token,
+  };
+}
+
+/** Creates the new swarm on its first manager, with the settings of the old one. */
+export async function createSwarm(move: Move): Promise<void> {
+  const { work, first, target } = move;
+  const port = isAlone(move) && target === "skep" ? SIDE_PORT : MANAGER_PORT;
+  const body = async (): Promise<object> => {
+    work.onStep(`becomes the first manager of ${PRODUCT_NAMES[target]}`, first.hostname);
+    await until(work, async () => {
+      const { tcpPorts } = await factsOf(move, first);
+      return !tcpPorts.includes(port) || `port ${port}/tcp is still in use`;
+    });
+    return initBody(move, port);
+  };
+  await about(first.hostname, enter(work, move.api(first, target), "init", body));
+}
+
+/** Joins `nodes` to the new swarm as workers, with their labels. Paused nodes stay active until their tasks are back. */
+export async function join(move: Move, nodes: readonly MovedNode[]): Promise<void> {
+  const { work, target } = move;
+  const manager = await move.newManager();
+  await move.onHosts(nodes, async (node) => {
+    const nodeId = await enter(work, move.api(node, target), "join", () => {
+      work.onStep(`joins ${PRODUCT_NAMES[target]}`, node.hostname);
+      return joinBody(move, manager, node);
+    });
+    const { Name, Labels, Availability } = node.spec;
+    await changeNode(work, manager, nodeId, (spec) => ({
+      ...spec,
+      ...(Name && { Name }),
+      Labels: Labels ?? {},
+      ...(Availability === "drain" && { Availability }),
+    }));
+  });
+}
+
+/** Waits until the engine of a host has no network of the swarm, whose name and VXLAN id the other swarm needs. */
+export async function networksGone(move: Move, node: MovedNode, product: Product): Promise<void> {
+  const isOfSwarm = ({ Scope, Driver }: ListedNetwork): boolean =>
+    product === "skep" ? Driver === "skep" : Scope === "swarm";
+  await until(move.work, async () => {
+    const left = (await get<ListedNetwork[]>(move.host(node).engine, "/networks")).find(isOfSwarm);
+    return (
+      !left || `the engine still has the network ${left.Name}: docker network inspect ${left.Name}`
+    );
+  });
+}
+
+/** Makes `nodes` leave their swarm of `product`: workers first. With `isOldOnly`, a later membership is kept. */
+export async function leave(
+  move: Move,
+  nodes: readonly MovedNode[],
+  product: Product,
+  isOldOnly = false,
+): Promise<void> {
+  const inOrder = leavingOrder(move.snapshot).filter((node) => nodes.includes(node));
+  await move.onHosts(inOrder, async (node) => {
+    const api = move.api(node, product);
+    if (isOldOnly && (await swarmInfo(api)).NodeID !== node.id) return;
+    await until(move.work, async () => {
+      if ((await swarmInfo(api)).LocalNodeState === "inactive") return true;
+      move.work.onStep(`leaves ${PRODUCT_NAMES[product]}`, node.hostname);
+      await api.request({ method: "POST", path: "/swarm/leave", query: { force: 1 } });
+      return true;
+    });
+    await networksGone(move, node, product);
+  });
+}
+
+/** Makes the hosts that have joined Skep leave it. The move may have ended before Skep was installed on all. */
+export async function leaveSkep(move: Move): Promise<void> {
+  const { nodes } = move.snapshot;
+  const facts = await move.onHosts(nodes, (node) => factsOf(move, node));
+  await leave(
+    move,
+    nodes.filter((_, at) => facts[at]?.isMember),
+    "skep",
+  );
+}
+
+/** Gives each node its old availability. */
+export async function restoreAvailability(move: Move): Promise<void> {
+  const [ids, manager] = [await move.newNodeIds(), await move.newManager()];
+  await move.onHosts(move.snapshot.nodes, ({ hostname, spec: { Availability } }) =>
+    changeNode(move.work, manager, ids.get(hostname) ?? "", (spec) => ({ ...spec, Availability })),
+  );
+}
+
+/** Gives each node its old role, and removes the nodes that hosts have been before. */
+export async function restoreRoles(move: Move): Promise<void> {
+  const ids = await move.newNodeIds();
+  const manager = move.api(move.last, move.target);
+  // The last manager comes first, and takes over from a first one that may become a worker again.
+  for (const node of leavingOrder(move.snapshot).toReversed()) {
+    const { Role } = node.spec;
+    const change = (spec: NodeSpec): NodeSpec => ({ ...spec, Role });
+    const through = node === move.last ? await move.newManager() : manager;
+    await about(
+      node.hostname,
+      changeNode(move.work, through, ids.get(node.hostname) ?? "", change),
+    );
+  }
+  const current = new Set(ids.values());
+  for (const { ID, Description } of await listNodes(manager))
+    if (!current.has(ID) && ids.has(Description.Hostname ?? ""))
+      await manager.request({
+        method: "DELETE",
+        path: `/nodes/${segment(ID)}`,
+        query: { force: 1 },
+      });
+}
+
+/** Puts Skep at Docker's socket, or gives that back to the engine. One host at a time, because swarmd restarts. */
+export async function setDockerSocket(move: Move, isOn: boolean): Promise<void> {
+  for (const node of leavingOrder(move.snapshot)) {
+    if (!isOn && !(await about(node.hostname, factsOf(move, node))).hasDockerSocket) continue;
+    move.work.onStep(`Docker's socket leads to ${isOn ? "Skep" : "the engine"}`, node.hostname);
+    await about(node.hostname, move.host(node).run(`swarm install --docker-socket=${isOn}`));
+    await until(move.work, async () => {
+      const { LocalNodeState: state } = await swarmInfo(move.api(node, "skep"));
+      return state !== "pending" || `swarmd on ${node.hostname} has not resumed`;
+    });
+  }
+}

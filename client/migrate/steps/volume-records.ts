@@ -1,0 +1,43 @@
+/** Makes Skep's records of volumes agree with what the move knows. No data is touched. */
+import { chooseVolume } from "../../calls/choose-volume.ts";
+import { removeVolume } from "../../calls/inventory.ts";
+import { listNodes } from "../../hosts/membership.ts";
+import { about } from "../../hosts/until.ts";
+import { choicesOf } from "../core/volumes.ts";
+import type { Move } from "../move.ts";
+import { engineVolumes, readCopies } from "../read-swarm.ts";
+
+/** Who asks, for the audit log. */
+const CLIENT = "swarm migrate";
+
+/** Forgets the copies on the nodes that hosts were before they joined again. Replicas would wait for those nodes. */
+export async function forgetFormerNodes(move: Move): Promise<void> {
+  const manager = await move.newManager();
+  const present = new Set((await listNodes(manager)).map(({ ID }) => ID));
+  const hostnames = new Set(move.snapshot.nodes.map(({ hostname }) => hostname));
+  for (const { Name: name, NodeID: node, Node = "" } of await engineVolumes(manager))
+    if (!present.has(node) && hostnames.has(Node))
+      await about(
+        `volume ${name}`,
+        removeVolume(manager, { name, node, runtime: "docker" }, { force: true }),
+      );
+}
+
+/** Makes the copy that each replica has used the current one. The copies that no replica uses become superseded. */
+export async function chooseVolumes(move: Move): Promise<void> {
+  // A choice would supersede the copy of a service that is still missing. The next attempt makes it.
+  if (move.failedServices.size > 0) return;
+  const { signal, onStep, onWarning } = move.work;
+  const [api, ids] = [await move.newManager(), await move.newNodeIds()];
+  const known = await readCopies(
+    api,
+    [],
+    new Map([...ids].map(([hostname, id]) => [id, hostname])),
+  );
+  const work = { api, signal, onWarning, client: CLIENT, onProgress: (): void => {} };
+  for (const { volume: name, hostname, ...replica } of choicesOf(move.snapshot.services, known)) {
+    onStep(`has the current copy of volume ${name}`, hostname);
+    const volume = { name, node: ids.get(hostname), runtime: "docker" };
+    await about(`volume ${name}`, chooseVolume(work, volume, { replica }));
+  }
+}

@@ -1,0 +1,370 @@
+import assert from "node:assert/strict";
+import type { Manager } from "../../../lib/docker-api/skep-types.ts";
+import type { Node } from "../../../lib/docker-api/types.ts";
+import { diagnose } from "../../../api/health/diagnose.ts";
+import type { Facts } from "../../../api/health/facts.ts";
+import { dataTools } from "../../../api/health/host-checks.ts";
+
+const NOW = Date.parse("2026-12-24T18:00:00Z");
+const DAY_MS = 24 * 3600 * 1000;
+const DISK = { FreeBytes: 50e9, NeededBytes: 64e6, SyncTime: 2e6 };
+const REPORT = {
+  Version: "1.2.3",
+  ClockAhead: 0,
+  ClockError: 1e6,
+  Term: 7,
+  LastTerm: 7,
+  LastIndex: 5_000,
+  Commit: 5_000,
+  LeaderID: "m1",
+  ChangedAt: "2026-12-24T17:59:00Z",
+  Disk: DISK,
+};
+
+function manager(name: string, report: object = {}): Manager {
+  const [Addr, RaftAddr] = [`${name}:2377`, `${name}:2378`];
+  return { NodeID: name, Addr, RaftAddr, RaftReachable: true, Report: { ...REPORT, ...report } };
+}
+
+/** A manager that does not answer. */
+function silent(name: string): Manager {
+  const { Report: _, ...rest } = manager(name);
+  return { ...rest, RaftReachable: false, Error: "no answer within 3 s" };
+}
+
+function node(name: string, State = "ready"): Node {
+  const Spec = { Role: "manager", Availability: "active" };
+  const Description = { Hostname: `host-${name}` };
+  return { ID: name, Version: { Index: 1 }, CreatedAt: "", Spec, Description, Status: { State } };
+}
+
+function ailing(name: string, Type: string, Reason: string, Subject = ""): Node {
+  const Conditions = [{ Type, Reason, Subject, Status: "failing" as const }];
+  return { ...node(name), Status: { State: "ready", Conditions } };
+}
+
+function times(ID: string, leftDays: number): NonNullable<Facts["times"]>[number] {
+  const at = (days: number): string => new Date(NOW + days * DAY_MS).toISOString();
+  return {
+    ID,
+    StateSince: at(-2),
+    Certificate: { NotBefore: at(leftDays - 90), NotAfter: at(leftDays) },
+  };
+}
+
+const WELL: Facts = {
+  nowMs: NOW,
+  swarm: { NodeID: "m1", NodeAddr: "m1", LocalNodeState: "active", ControlAvailable: true },
+  host: { StateDir: "/var/lib/skep", ReplacedStates: [], Disk: DISK },
+  managers: ["m1", "m2", "m3"].map((name) => manager(name)),
+  nodes: ["m1", "m2", "m3"].map((name) => node(name)),
+  times: ["m1", "m2", "m3"].map((name) => times(name, 60)),
+  services: [],
+  failures: {},
+};
+
+/** Findings for a healthy swarm with the given `facts` changed: `level next`, and the full text. */
+function found(facts: Partial<Facts>): {
+  readonly steps: readonly string[];
+  readonly text: string;
+} {
+  const { Findings: findings } = diagnose({ ...WELL, ...facts });
+  const steps = findings.map(({ Level, Next }) => `${Level}: ${Next}`);
+  return { steps, text: findings.map(({ Cause, Evidence }) => `${Cause}: ${Evidence}`).join("\n") };
+}
+
+describe("the checks of nodes and managers", () => {
+  it("notes missing programs for volumes once a service has a local one", () => {
+    const host = { ...WELL.host!, MissingDataTools: ["rsync", "tar"] };
+    const Spec = {
+      Name: "db",
+      Mode: { Global: {} },
+      TaskTemplate: {
+        ContainerSpec: { Mounts: [{ Type: "volume", Source: "data", Target: "/data" }] },
+      },
+    };
+    const services = [{ ID: "s", Version: { Index: 1 }, CreatedAt: "", UpdatedAt: "", Spec }];
+    const next = (facts: Partial<Facts>) =>
+      dataTools({ ...WELL, ...facts })?.findings.map(({ Next }) => Next);
+    assert.equal(next({ host }), undefined);
+    assert.deepEqual(next({ host, services }), ["apt install rsync tar"]);
+    assert.deepEqual(next({ host, services, nodes: [node("m1")] }), ["apt install tar"]);
+  });
+
+  it("warns before the last tenth of a network's addresses, or of a pool's subnets, is in use", () => {
+    const subnet = (Subnet: string, Used: number, Free: number) => ({
+      Subnet,
+      Used,
+      Reserved: 2,
+      Free,
+    });
+    const subnets = [subnet("10.5.0.0/28", 13, 0), subnet("10.6.0.0/25", 100, 12)];
+    const full = { ID: "n1", Name: "back", Subnets: subnets };
+    const roomy = { ID: "n2", Name: "front", Subnets: [subnet("10.7.0.0/24", 226, 26)] };
+    const Pools = [subnet("10.0.0.0/8", 2, 65_534), subnet("172.16.0.0/20", 15, 1)];
+    const addressUsage = { Networks: [full, roomy], Pools };
+    assert.deepEqual(
+      diagnose({ ...WELL, addressUsage }).Findings.map(({ Level, Cause, Evidence, Next }) =>
+        [Level, Cause, Evidence, Next].join("; "),
+      ),
+      [
+        "warning; network back is running out of addresses; 113 addresses are in use, 12 free; " +
+          "swarm network update --subnet-add CIDR back",
+        "warning; the pool 172.16.0.0/20 is running out of subnets for new networks; 15 subnets are in use, 1 free; " +
+          "swarm network ls",
+      ],
+    );
+  });
+
+  it("find nothing where all is well, and say what was looked at", () => {
+    const { Findings: findings, Well: well } = diagnose(WELL);
+    assert.deepEqual(findings, []);
+    assert.match(well.join(), /quorum \(3 of 3 managers are up, 2 needed: 1 more may fail\)/);
+  });
+
+  it("count the managers that may still fail", () => {
+    const one = found({ managers: [manager("m1"), manager("m2"), silent("m3")] });
+    assert.deepEqual(one.steps, [
+      "warning: repair or replace the missing managers: swarm node ls --filter role=manager",
+      "warning: nc -vz m3 2377",
+    ]);
+    const lone = { managers: [manager("m1")] };
+    assert.deepEqual(found(lone).steps, []);
+    const unled = { LeaderID: undefined };
+    const lost = found({ managers: [manager("m1", unled), silent("m2"), silent("m3")] });
+    assert.match(lost.text, /^the quorum is lost.*: 1 of 3 managers is up, 2 needed$/m);
+    assert.match(lost.steps[0] ?? "", /^broken/);
+    const voting = found({ managers: ["m1", "m2", "m3"].map((name) => manager(name, unled)) });
+    assert.deepEqual(voting.steps, ["broken: journalctl --unit swarmd --lines 50"]);
+  });
+
+  it("tell a manager and a worker that the leader does not reach", () => {
+    const managers = [manager("m1", { LeaderID: undefined }), manager("m2"), manager("m3")];
+    assert.match(found({ managers }).text, /^the other managers have a leader, but it does not/);
+    const worker = (Disconnected: number) =>
+      diagnose({
+        ...WELL,
+        swarm: { ...WELL.swarm, ControlAvailable: false },
+        host: { ...WELL.host!, Disconnected },
+      }).Findings.map(({ Code }) => Code);
+    assert.deepEqual([worker(3e9), worker(11e9)], [[], ["node-disconnected"]]);
+  });
+
+  it("tell a manager that lags, has another version, or is reached at one port only", () => {
+    const shut = { ...manager("m3"), RaftReachable: false };
+    const behind = manager("m2", { LastIndex: 100, Version: "1.1.0" });
+    const { steps, text } = found({ managers: [manager("m1"), behind, shut, manager("m4")] });
+    assert.match(
+      text,
+      /^manager host-m2 lags behind: its log ends at 100, another one's at 5000$/m,
+    );
+    assert.match(text, /^manager host-m2 runs another version: it runs 1.1.0, this node 1.2.3$/m);
+    assert.ok(steps.includes("warning: nc -vz m3 2378"), steps.join());
+  });
+
+  it("tell builds of one version apart, on workers too", () => {
+    const worker = (name: string, version: string): Node => ({
+      ...node(name),
+      Description: { Hostname: name, Engine: { Labels: { "skep.version": version } } },
+    });
+    const own = "0.3.0+1a2b3c4d";
+    const { text } = found({
+      managers: [
+        manager("m1", { Version: own }),
+        manager("m2", { Version: "0.2.0" }),
+        manager("m3", { Version: own }),
+      ],
+      nodes: [
+        node("m1"),
+        worker("m2", "0.2.0"),
+        node("m3"),
+        worker("w1", own),
+        worker("w2", "0.3.0+99887766"),
+      ],
+    });
+    assert.deepEqual(text.split("\n"), [
+      `manager m2 runs another version: it runs 0.2.0, this node ${own}`,
+      `another version runs on w2: it is 0.3.0+99887766, this node runs ${own}`,
+      "the engines, disks and memory of some nodes were not checked (m2, w1, w2): their version of Skep does not report conditions",
+    ]);
+  });
+
+  it("take a clock for wrong only where the way there cannot be the reason", () => {
+    const slow = manager("m2", { ClockAhead: 2e9, ClockError: 1.5e9 });
+    assert.deepEqual(found({ managers: [manager("m1"), slow, manager("m3")] }).steps, []);
+    const wrong = manager("m2", { ClockAhead: -90e9 });
+    const { steps, text } = found({ managers: [manager("m1"), wrong, manager("m3")] });
+    assert.deepEqual(steps, ["warning: on host-m2: timedatectl set-ntp true"]);
+    assert.match(text, /host-m2 is 90.0 s behind/);
+  });
+
+  it("name the manager whose clock differs from most, also if it leads or is asked", () => {
+    const others = ["m2", "m3"].map((name) => manager(name, { ClockAhead: -90e9 }));
+    const { text } = found({ managers: [manager("m1"), ...others] });
+    assert.equal(
+      text,
+      "the clock of manager host-m1 is 90.0 s ahead: compared with 2 of 3 managers",
+    );
+  });
+
+  it("leave a wrong clock to the node's condition where there is one, and do not call it well", () => {
+    const managers = [manager("m1"), manager("m2", { ClockAhead: -90e9 }), manager("m3")];
+    const leader = { ...node("m1"), ManagerStatus: { Leader: true } } as Node;
+    const before = diagnose({ ...WELL, managers, nodes: [leader, node("m2"), node("m3")] });
+    assert.deepEqual(before.Findings, []);
+    assert.doesNotMatch(before.Well.join(), /clocks/);
+    const nodes = [leader, ailing("m2", "Clock", "clock-skew"), node("m3")];
+    assert.deepEqual(found({ managers, nodes }).steps, [
+      "warning: on host-m2: timedatectl set-ntp true",
+    ]);
+  });
+
+  it("give the command for a fault of a node's networks", () => {
+    const nodes = [node("m1"), ailing("m2", "Network", "mtu-too-large", "eth0/1400")];
+    assert.deepEqual(found({ nodes }).steps, ["broken: on host-m2: ip link set dev eth0 mtu 1400"]);
+  });
+
+  it("call nothing well that they have not checked, and say why", () => {
+    const seen = (facts: Partial<Facts>) => {
+      const addressUsage = { Networks: [], Pools: [] };
+      const { Well, Unknown } = diagnose({
+        ...WELL,
+        tasks: [],
+        receivers: [],
+        keptImages: [],
+        addressUsage,
+        ...facts,
+      });
+      return { well: Well.map((text) => text.split(" ")[0]).join(" "), unknown: Unknown };
+    };
+    const local = "membership quorum ports logs clocks disk";
+    assert.deepEqual(seen({}), {
+      well: `${local} versions certificates nodes conditions services networks`,
+      unknown: [],
+    });
+    assert.deepEqual(seen({ managers: [manager("m1", { LeaderID: undefined })] }), {
+      well: "membership ports disk versions",
+      unknown: ["the present state of nodes and services (no leader)"],
+    });
+    assert.deepEqual(seen({ nodes: undefined, tasks: undefined, receivers: undefined }), {
+      well: `${local} networks`,
+      unknown: ["nodes, tasks, receivers (not allowed for your role)"],
+    });
+    const worker = { ...WELL.swarm, ControlAvailable: false };
+    assert.match(seen({ swarm: worker }).unknown?.join() ?? "", /other nodes .* on a manager/);
+    assert.doesNotMatch(seen({ nodes: [ailing("m2", "Disk", "disk-full")] }).well, /disk/);
+    const { Well } = diagnose({ ...WELL, managers: [manager("m1"), manager("m2"), silent("m3")] });
+    assert.match(Well.join(), /logs \(2 of 3 managers\),clocks \(2 of 3 managers\)/);
+  });
+
+  it("report a manager's failing disk once", () => {
+    const managers = [manager("m1"), manager("m2", { Disk: { ...WELL.host!.Disk, Error: "EIO" } })];
+    const nodes = [node("m1"), ailing("m2", "Disk", "disk-failing")];
+    const codes = diagnose({ ...WELL, managers, nodes }).Findings.map(({ Code }) => Code);
+    assert.equal(codes.filter((code) => code === "disk-failing").length, 1);
+  });
+
+  it("tell disks that are full, slow or refuse writes, and an engine that is missing", () => {
+    const disks = [
+      { FreeBytes: 1e6 },
+      { FreeBytes: 100e6 },
+      { SyncTime: 300e6 },
+      { SyncTime: 3e9 },
+      { Error: "EROFS" },
+    ];
+    const levels = disks.map((disk) => {
+      const host = { ...(WELL.host as NonNullable<Facts["host"]>), Disk: { ...DISK, ...disk } };
+      return found({ host }).steps.join();
+    });
+    assert.deepEqual(levels, [
+      "broken: df -h /var/lib/skep",
+      "warning: df -h /var/lib/skep",
+      "warning: iostat -x 1 3",
+      "broken: iostat -x 1 3",
+      "broken: df -h /var/lib/skep",
+    ]);
+    const Engine = { Version: "", Required: true };
+    const host = { ...(WELL.host as NonNullable<Facts["host"]>), Engine };
+    assert.deepEqual(found({ host }).steps, ["broken: systemctl status docker"]);
+    assert.deepEqual(
+      found({ host: { ...host, Engine: { ...Engine, Required: false } } }).steps,
+      [],
+    );
+  });
+
+  it("tell certificates that nobody renews, but not those of nodes that are away", () => {
+    const late = [times("m1", 60), times("m2", 3), times("m3", -1)];
+    const { steps, text } = found({ times: late });
+    assert.deepEqual(steps, [
+      "broken: on host-m3: systemctl restart swarmd",
+      "warning: on host-m2: systemctl restart swarmd",
+    ]);
+    assert.match(text, /has expired: 24 hours ago\n.*is not renewed: it expires in 3 days/);
+    const away = found({ times: late.slice(1), nodes: [node("m2", "down")] });
+    assert.deepEqual(away.steps, [
+      "warning: start the machine and its swarmd. If it is gone for good: swarm node demote host-m2 && swarm node rm host-m2",
+    ]);
+    assert.equal(away.text, "node host-m2 is down: for 2 days");
+  });
+
+  it("tell services that are short of tasks, and take no job for one", () => {
+    const service = (Name: string, RunningTasks: number, Mode: object = {}) => ({
+      ID: Name,
+      Version: { Index: 1 },
+      CreatedAt: "",
+      UpdatedAt: "",
+      Spec: { Name, Mode, TaskTemplate: {} },
+      ServiceStatus: { RunningTasks, DesiredTasks: 3 },
+    });
+    const all = [
+      service("a", 3),
+      service("b", 1),
+      service("c", 0),
+      service("d", 0, { GlobalJob: {} }),
+    ];
+    assert.deepEqual(found({ services: all }).steps, [
+      "broken: swarm task why c",
+      "warning: swarm task why b",
+    ]);
+  });
+});
+
+describe("the check of conditions", () => {
+  it("sends the reader to the clone, and not to the node that it copies", () => {
+    const cloned = ailing("w1", "Identity", "node-cloned", "10.0.0.8");
+    assert.ok(
+      found({ nodes: [...WELL.nodes!, cloned] }).steps.includes(
+        "broken: on 10.0.0.8: swarm leave --force",
+      ),
+    );
+  });
+
+  const down = { Type: "Runtime", Status: "failing", Reason: "engine-down" } as const;
+  const withConditions = (name: string, Conditions: Node["Status"]["Conditions"]): Node => ({
+    ...node(name),
+    Status: { State: "ready", Conditions },
+  });
+
+  it("names the node, the path and the command to run there", () => {
+    const full = {
+      Type: "Disk",
+      Status: "failing",
+      Reason: "disk-full",
+      Subject: "/my data",
+      Detail: "0B free",
+    } as const;
+    const { steps, text } = found({ nodes: [...WELL.nodes!, withConditions("w1", [full])] });
+    assert.deepEqual(steps, [
+      "broken: on host-w1: du -xh --max-depth=2 '/my data' | sort -h | tail; docker system df -v",
+    ]);
+    assert.equal(text, "on node host-w1, a disk is full (/my data): 0B free; it gets no new tasks");
+  });
+
+  it("believes this node rather than the managers, and knows of the brake", () => {
+    const codes = (facts: Partial<Facts>) =>
+      diagnose({ ...WELL, ...facts }).Findings.map(({ Code }) => Code);
+    assert.deepEqual(codes({ host: { ...WELL.host!, Conditions: [down] } }), ["engine-down"]);
+    const nodes = ["m1", "m2", "m3"].map((name) => withConditions(name, [down]));
+    assert.equal(codes({ nodes })[0], "many-engines-failed");
+  });
+});

@@ -1,0 +1,150 @@
+import assert from "node:assert/strict";
+import type { Swarm } from "../../../client/views/swarm.ts";
+import type { ReleaseStatus, Service } from "../../../lib/docker-api/service-types.ts";
+import { at, findingsIn, MINUTE, node, SECOND, service, swarm, task } from "../../fakes/lists.ts";
+
+const told = (given: Partial<Swarm>): readonly (readonly string[])[] =>
+  findingsIn(swarm(given)).map(({ Cause, Evidence, Next }) => [Cause, Evidence, Next]);
+
+describe("what is wrong in a swarm", () => {
+  it("is a service whose tasks keep failing, until one has run for a minute", () => {
+    const deaths = [30, 20, 10].map((s) => task("failed", s * SECOND, {}, "exit (1)"));
+    assert.deepEqual(told({ tasks: [...deaths, task("running", 5 * SECOND)] }), [
+      [
+        "service web keeps failing",
+        "exit (1) (3 times, last 10 seconds ago)",
+        "swarm logs --tail 20 web",
+      ],
+    ]);
+    const past = [4, 3].map((minutes) => task("failed", minutes * MINUTE));
+    assert.deepEqual(told({ tasks: [...past, task("running", 2 * MINUTE)] }), []);
+  });
+
+  it("does not depend on the clock of a task's node, or on one that was set back", () => {
+    const stamped = (State: string, agoMs: number, nodeAheadMs: number) =>
+      task(State, agoMs, { Status: { State, Timestamp: at(agoMs - nodeAheadMs) } });
+    const count = (agoMs: number, nodeAheadMs: number): number => {
+      const deaths = [20, 10].map((s) => stamped("failed", agoMs + s * SECOND, nodeAheadMs));
+      return told({ tasks: [...deaths, stamped("running", agoMs, nodeAheadMs)] }).length;
+    };
+    const hours = 180 * MINUTE;
+    assert.deepEqual(
+      [count(SECOND, -hours), count(2 * MINUTE, hours), count(-hours, 0)],
+      [1, 0, 0],
+    );
+    const UpdateStatus = { State: "rollback_completed", CompletedAt: at(-hours) };
+    assert.deepEqual(told({ services: [service("web", { UpdateStatus })] }), []);
+  });
+
+  it("is a failed task that nothing replaces, but not one of a slot that was scaled away", () => {
+    const tasks = [task("failed", MINUTE, {}, "gone")];
+    assert.match(told({ tasks })[0]?.[1] ?? "", /^gone \(once/);
+    assert.deepEqual(told({ tasks: [task("failed", MINUTE, { Slot: 4 })] }), []);
+  });
+
+  it("is a task that waits, with the scheduler's reason and a command that a shell understands", () => {
+    const name = "it's";
+    const tasks = [1, 2].map((Slot) =>
+      task("pending", MINUTE, { Slot, ServiceID: name }, "no suitable node"),
+    );
+    assert.deepEqual(told({ services: [service(name)], tasks }), [
+      [
+        `2 tasks of service ${name} cannot be scheduled`,
+        "no suitable node",
+        `swarm task why 'it'\\''s'`,
+      ],
+    ]);
+  });
+
+  it("is a task whose volume has kept other options than its service asks for", () => {
+    const Labels = { "skep.outdated-volumes": "share" };
+    const [[cause = "", , next = ""] = []] = told({ tasks: [task("running", MINUTE, { Labels })] });
+    assert.match(cause, /^volume share on node \S+ keeps its earlier driver options/);
+    assert.match(next, /^swarm volume rm --node \S+ share$/);
+  });
+
+  it("is a rollout that is paused, waits for its user, or was rolled back", () => {
+    const update = (
+      State: string,
+      Message = "",
+      Release?: ReleaseStatus,
+    ): readonly (readonly string[])[] => {
+      const UpdateStatus = { State, Message, CompletedAt: at(MINUTE), Release };
+      return told({ services: [service("web", { UpdateStatus })] });
+    };
+    assert.deepEqual(update("paused", "task x failed"), [
+      ["the update of service web is paused", "task x failed", "swarm service update --abort web"],
+    ]);
+    const UpdateStatus = { State: "paused", Message: "task x failed" };
+    const tasks = [20, 10].map((s) => task("failed", s * SECOND, {}, "exit (1)"));
+    assert.deepEqual(told({ services: [service("web", { UpdateStatus })], tasks }), [
+      [
+        "the update of service web is paused",
+        "its tasks keep failing: exit (1) (2 times, last 10 seconds ago)",
+        "swarm service update --abort web",
+      ],
+    ]);
+    assert.deepEqual(
+      update("paused", "any words", { Step: 2, Steps: 3, Phase: "wait" })[0]?.slice(0, 2),
+      ["the update of service web waits for you", "any words"],
+    );
+    assert.match(update("rollback_completed")[0]?.[0] ?? "", /rolled back/);
+    assert.deepEqual(update("updating", "update in progress"), []);
+    assert.deepEqual(update("completed"), []);
+  });
+
+  it("is a node that only the managers reach", () => {
+    const Status = {
+      State: "ready",
+      Message: "no packets pass between it and n2",
+      UnreachableFrom: ["n2"],
+    };
+    assert.deepEqual(
+      told({
+        nodes: [
+          { ...node("n1"), Status },
+          { ...node("n2"), Status: { State: "ready", Message: "any" } },
+        ],
+      }),
+      [
+        [
+          "other nodes cannot reach node n1",
+          "no packets pass between it and n2",
+          "swarm network doctor n1",
+        ],
+      ],
+    );
+  });
+
+  it("is a service whose tasks are rejected, which leaves no log", () => {
+    const tasks = [30, 20, 10].map((s) => task("rejected", s * SECOND, {}, "No such image"));
+    assert.match(told({ tasks })[0]?.[2] ?? "", /^swarm task why \S+$/);
+  });
+
+  it("is the last run of a job that has failed, until the next one", () => {
+    const job = (Index: number): Service => {
+      const one = service("nightly", { JobStatus: { JobIteration: { Index } } });
+      return { ...one, Spec: { ...one.Spec, Mode: { ReplicatedJob: {} } } };
+    };
+    const tasks = [
+      task("failed", SECOND, { ServiceID: "nightly", JobIteration: { Index: 4 } }, "exit (1)"),
+    ];
+    assert.deepEqual(told({ services: [job(4)], tasks }), [
+      [
+        "the last run of job nightly failed",
+        "exit (1) (1 second ago)",
+        "swarm logs --tail 20 nightly",
+      ],
+    ]);
+    assert.deepEqual(told({ services: [job(5)], tasks }), []);
+  });
+
+  it("is a task that waits on a node that is down", () => {
+    const nodes = [node("n1", "down")];
+    assert.deepEqual(told({ nodes, tasks: [task("running", MINUTE)] })[1], [
+      "web.1 is on node n1, which is down",
+      "it is replaced when its grace period is over",
+      "to replace it now: swarm node evict n1",
+    ]);
+  });
+});

@@ -1,0 +1,44 @@
+import { loadStack, type Stack } from "../../../client/compose/load.ts";
+
+interface LoadTextOptions {
+  /** Contents by their absolute paths; the Compose files are in `/project`. */
+  readonly files?: Readonly<Record<string, string>>;
+  readonly merged?: readonly string[];
+  readonly variables?: Readonly<Record<string, string>>;
+  readonly stack?: string;
+  readonly profiles?: readonly string[];
+  readonly build?: boolean;
+  readonly allowPrivileged?: boolean;
+}
+
+/** Loads Compose files from memory: the first one, and others that are merged into it or lie beside it. */
+export function loadText(
+  text: string,
+  {
+    files = {},
+    merged = [],
+    variables = {},
+    stack = "app",
+    profiles = [],
+    build = false,
+    allowPrivileged = false,
+  }: LoadTextOptions = {},
+): Stack {
+  const sources = [text, ...merged].map((source, index) => ({
+    path: index === 0 ? "compose.yml" : `compose.${index}.yml`,
+    bytes: Buffer.from(source),
+  }));
+  const readFile = (path: string): Buffer | undefined => {
+    const content = files[path];
+    return content === undefined ? undefined : Buffer.from(content);
+  };
+  return loadStack(sources, {
+    stack,
+    profiles,
+    build,
+    allowPrivileged,
+    directory: "/project",
+    variables,
+    readFile,
+  });
+}

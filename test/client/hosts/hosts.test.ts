@@ -1,0 +1,108 @@
+import assert from "node:assert/strict";
+import { destinationsOf } from "../../../client/hosts/destinations.ts";
+import { forEach } from "../../../client/hosts/each.ts";
+import { packageFile, packageObstacles, packageOfBundle } from "../../../client/hosts/package.ts";
+import {
+  hostNotes,
+  hostObstacles,
+  portObstacles,
+  type HostFacts,
+} from "../../../client/hosts/prerequisites.ts";
+import type { Node } from "../../../lib/docker-api/types.ts";
+import { SwarmError } from "../../../lib/errors.ts";
+
+const FIT: HostFacts = {
+  clockOffMs: 0,
+  hasSystemd: true,
+  missingTools: [],
+  missingDataTools: [],
+  hasIpvs: true,
+  dockerSwarm: "inactive",
+  hasPrivateMounts: false,
+  installation: "none",
+  isMember: false,
+  hasDockerSocket: false,
+  tcpPorts: [22, 4789],
+  udpPorts: [],
+};
+
+describe("hosts", () => {
+  it("are judged by all prerequisites at once", () => {
+    assert.deepEqual(hostObstacles("a", FIT, true), []);
+    const unfit = {
+      ...FIT,
+      clockOffMs: 600_000,
+      hasSystemd: false,
+      missingTools: ["nft", "tar"],
+      dockerSwarm: "",
+    };
+    const found = hostObstacles("a", unfit, false);
+    assert.equal(found.length, 5);
+    assert.ok(found.some(({ Remedy }) => Remedy === "apt install nftables tar"));
+  });
+
+  it("are fit without rsync and GNU tar, but get a note", () => {
+    const bare = { ...FIT, missingDataTools: ["rsync", "tar"] };
+    assert.deepEqual([hostObstacles("a", bare, true), hostNotes("a", FIT)], [[], []]);
+    assert.deepEqual(hostNotes("a", bare), [
+      {
+        Subject: "a",
+        Cause:
+          "its volumes cannot be moved without rsync, nor backed up or restored without GNU tar",
+        Remedy: "apt install rsync tar",
+      },
+    ]);
+  });
+
+  it("need their ports for the right protocol", () => {
+    const needed = { tcpPorts: [2377], udpPorts: [4789] };
+    assert.deepEqual(portObstacles("a", FIT, needed), []);
+    assert.equal(portObstacles("a", { ...FIT, ...needed }, needed).length, 2);
+  });
+
+  it("are upgraded only with a package that can replace their installation", () => {
+    const tar = packageOfBundle("/nowhere");
+    const refused = (pack: typeof tar) =>
+      (["deb", "tar", "npm"] as const).filter(
+        (kind) => packageObstacles("a", pack, kind).length > 0,
+      );
+    assert.deepEqual(refused(tar), ["deb", "npm"]);
+    assert.deepEqual(refused({ ...tar, kind: "deb" }), ["npm"]);
+    assert.throws(() => packageFile("skep-0.3.0.tgz"), /neither a \.deb nor a \.tar\.gz/);
+    assert.throws(() => packageFile("/nowhere/skep.deb"), /no such file/);
+  });
+
+  it("are reached at their addresses, unless the user names another way or is on them", () => {
+    const node = (name: string, Addr: string, manager?: string) =>
+      ({
+        ID: name,
+        Description: { Hostname: name },
+        Status: { Addr },
+        ManagerStatus: manager && { Addr: manager },
+      }) as Node;
+    const nodes = [
+      node("a", "0.0.0.0", "10.0.0.1:2377"),
+      node("b", "10.0.0.2"),
+      node("c", "fd00::3"),
+      node("d", "10.0.0.4"),
+    ];
+    const logins = { named: { d: "me@far:2222" }, user: "admin", ownAddresses: ["10.0.0.2"] };
+    assert.deepEqual(
+      [...destinationsOf(nodes, logins).values()],
+      ["admin@10.0.0.1", "localhost", "admin@fd00::3", "me@far:2222"],
+    );
+    assert.throws(() => destinationsOf(nodes, { ...logins, named: { e: "x" } }), /--ssh names e/);
+  });
+
+  it("are all worked on although some fail, and each failure is reported", async () => {
+    const done: number[] = [];
+    const work = async (n: number): Promise<void> => {
+      if (n % 2 === 1) throw new SwarmError("unavailable", `no ${n}`);
+      done.push(await Promise.resolve(n));
+    };
+    await assert.rejects(forEach([1, 2, 3, 4], new AbortController().signal, work), {
+      message: "no 1\nno 3",
+    });
+    assert.deepEqual(done, [2, 4]);
+  });
+});

@@ -1,0 +1,97 @@
+/** Builds `dist/` (docs/decisions/0008-bundles.md). tsc checks the types, not this script. */
+import { execFile } from "node:child_process";
+import fs from "node:fs";
+import path from "node:path";
+import { promisify } from "node:util";
+import { build, type BuildOptions, type Metafile } from "esbuild";
+import { SWARMD_NODE_FLAGS } from "../lib/node-flags.ts";
+import { buildMetadata } from "./build-metadata.ts";
+import { noticesOf } from "./notices.ts";
+import { commandStarter, starter, type Command } from "./starter.ts";
+
+const ROOT = path.join(import.meta.dirname, "..");
+const DIST = path.join(ROOT, "dist");
+
+/** The threads and processes that `swarmd` or systemd starts. They are found next to `swarmd`, by their file names. */
+const HELPERS = [
+  "api/stacks/stack-entry.ts",
+  "node/socket-entry.ts",
+  "raft/shell/thread/worker.ts",
+  "worker/network/kernel/encryption/relay-entry.ts",
+  "worker/network/fabric/fabric-entry.ts",
+  "worker/runtime/process/launch-entry.ts",
+];
+
+/** Each becomes one file, because the demo copies the replica's into an image. */
+const DEMO = ["tools/demo/main.ts", "tools/demo/counter.ts", "tools/demo/replica.ts"];
+
+/** The page of `swarm dashboard`, which browsers load. What only terminals need is apart from the rest. */
+const PAGE = ["dashboard/main.tsx", "dashboard/main.css", "dashboard/terminal.css"];
+
+const FOR_NODE: BuildOptions = {
+  platform: "node",
+  target: "node20.15",
+  packages: "external",
+  define: { BUILD_METADATA: JSON.stringify(buildMetadata(ROOT)) },
+};
+
+/** Bundles into `dist/<folder>`. */
+async function bundle(folder: string, options: BuildOptions): Promise<Metafile> {
+  const { metafile } = await build({
+    ...options,
+    absWorkingDir: ROOT,
+    outdir: path.join(DIST, folder),
+    bundle: true,
+    format: "esm",
+    metafile: true,
+    logLevel: "warning",
+  });
+  return metafile;
+}
+
+/** Builds `<folder>/main.ts` and its `helpers`. They share their modules, and each loads only those that it needs. */
+async function buildProgram(
+  folder: string,
+  command: Command,
+  helpers: readonly string[] = [],
+): Promise<Metafile> {
+  const metafile = await bundle(folder, {
+    ...FOR_NODE,
+    entryPoints: [`${folder}/main.ts`, ...helpers],
+    entryNames: "[name].bundle",
+    splitting: true,
+    sourcemap: "linked",
+    sourcesContent: false,
+  });
+  const main = commandStarter("./main.bundle.js", command);
+  fs.writeFileSync(path.join(DIST, folder, "main.js"), main, { mode: 0o755 });
+  for (const name of helpers.map((helper) => path.basename(helper, ".ts")))
+    fs.writeFileSync(path.join(DIST, folder, `${name}.js`), starter(`./${name}.bundle.js`));
+  return metafile;
+}
+
+fs.rmSync(DIST, { recursive: true, force: true });
+const declarations = promisify(execFile)(process.execPath, [
+  path.join(ROOT, "node_modules/typescript/bin/tsc"),
+  "--project",
+  path.join(ROOT, "client"),
+]);
+const metafiles = await Promise.all([
+  buildProgram("node", { name: "swarmd", flags: SWARMD_NODE_FLAGS }, HELPERS),
+  buildProgram("cli", { name: "swarm", flags: [] }),
+  bundle("client", { ...FOR_NODE, entryPoints: ["client/index.ts"] }),
+  bundle("demo", { ...FOR_NODE, entryPoints: DEMO }),
+  bundle("dashboard", {
+    entryPoints: PAGE,
+    splitting: true,
+    minify: true,
+    external: ["icon.svg"],
+    target: ["chrome115", "firefox115", "safari17"],
+    tsconfig: path.join(ROOT, "dashboard/tsconfig.json"),
+    legalComments: "linked",
+  }),
+]);
+await declarations;
+for (const file of ["index.html", "icon.svg"])
+  fs.copyFileSync(path.join(ROOT, "dashboard", file), path.join(DIST, "dashboard", file));
+fs.writeFileSync(path.join(DIST, "THIRD-PARTY-NOTICES.txt"), noticesOf(ROOT, metafiles));
