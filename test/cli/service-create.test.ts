@@ -1,14 +1,13 @@
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
 import { FakeDockerApi } from "../fakes/docker-api.ts";
 import { runSwarm, words } from "./harness.ts";
 import { fillSwarm } from "./objects.ts";
+import { readGolden, recordedRequests } from "./recorded-requests.ts";
 import { withoutBlanks } from "./without-blanks.ts";
 
-/** Request bodies of docker 28.2.2 for the same flags against the same API. */
-const GOLDEN = JSON.parse(
-  readFileSync(new URL("golden/service-create.json", import.meta.url), "utf8"),
-) as { readonly args: string; readonly body: unknown }[];
+const GOLDEN = recordedRequests("service-create.json", {
+  body: readGolden("service-create-base.json"),
+});
 
 const FILES = {
   "vars.env": "# note\nA=1\nB=two words\n\nHOME_LIKE\n",

@@ -1,17 +1,16 @@
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
 import { FakeDockerApi, type Json } from "../fakes/docker-api.ts";
 import { runSwarm, words } from "./harness.ts";
 import { fillSwarm } from "./objects.ts";
+import { readGolden, recordedRequests } from "./recorded-requests.ts";
 import { withoutBlanks } from "./without-blanks.ts";
 
-function golden<T>(name: string): T {
-  return JSON.parse(readFileSync(new URL(`golden/${name}`, import.meta.url), "utf8")) as T;
-}
-
-/** Request bodies of docker 28.2.2 for the same flags and the same service. */
-const GOLDEN = golden<{ args: string; query: Json; body: Json }[]>("service-update.json");
-const BASE = golden<Json>("service-update-base.json");
+/** The service that is updated. */
+const BASE = readGolden<Json>("service-update-base.json");
+const GOLDEN = recordedRequests("service-update.json", {
+  query: { registryAuthFrom: "spec", version: "42" },
+  body: BASE["Spec"] as Json,
+});
 
 /** Docker ignores these flags here. Skep refuses the first and applies the second. */
 const IGNORED_BY_DOCKER = new Set(["--max-concurrent 3", "--log-opt a=b"]);
