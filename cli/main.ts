@@ -135,7 +135,7 @@ const context: Context = {
   terminal,
   machineRoot: "/",
   runTool: async ([file = "", ...args]) => {
-    const { spawn } = await import("node:child_process");
+    const { spawn } = await import("../lib/spawn.ts");
     const child = spawn(file, args, { stdio: "inherit" });
     const status = once(child, "exit").then(([code]) => (code as number | null) ?? 1);
     return status.catch(() => 127);

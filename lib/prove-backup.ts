@@ -1,12 +1,9 @@
-import { once } from "node:events";
 import { constants, setPriority } from "node:os";
-import { Readable } from "node:stream";
-import { text } from "node:stream/consumers";
+import { Readable, type Writable } from "node:stream";
 import { pipeline } from "node:stream/promises";
-import { onAbort } from "./abort.ts";
 import { isErrnoException } from "./errno.ts";
 import { SwarmError } from "./errors.ts";
-import { spawn } from "./spawn.ts";
+import { startProgram } from "./run-program.ts";
 
 /** The unencrypted description of a backup. */
 export interface BackupOrigin {
@@ -46,27 +43,22 @@ export async function proveBackup(
   signal: AbortSignal,
 ): Promise<BackupSummary> {
   signal.throwIfAborted();
-  const [program = "", ...args] = swarmd;
-  const child = spawn(program, [...args, "verify-backup"], { stdio: "pipe" });
-  const release = onAbort(signal, () => child.kill());
-  const answer = Promise.all([text(child.stdout), text(child.stderr), once(child, "close")]);
-  answer.catch(() => {}); // awaited after everything is written
+  let out = "";
+  const command = [...swarmd, "verify-backup"];
+  const { child, messages, exit } = startProgram(command, { signal }, (text) => (out += text));
   try {
     if (child.pid !== undefined) setPriority(child.pid, constants.priority.PRIORITY_LOW);
-    await pipeline(Readable.from(backup), child.stdin).catch((error: unknown) => {
+    await pipeline(Readable.from(backup), child.stdin as Writable).catch((error: unknown) => {
       // The process stops reading when it finds an error.
       if (!isErrnoException(error, "EPIPE", "ECONNRESET")) throw error;
     });
-    const [out, err, [status]] = await answer;
-    signal.throwIfAborted();
-    if (status === 0) return JSON.parse(out) as BackupSummary;
-    const reason = err.trim().replace(/^swarmd: /, "");
+    if ((await exit) === 0) return JSON.parse(out) as BackupSummary;
+    const reason = messages().replace(/^swarmd: /, "");
     throw new SwarmError(
       "invalid",
       reason || "the backup could not be verified: swarmd was terminated",
     );
   } finally {
-    release();
     child.kill();
   }
 }

@@ -1,4 +1,6 @@
-import { spawn as nodeSpawn, type ChildProcess, type SpawnOptions } from "node:child_process";
+/** The only module that starts processes; lint enforces that. For a program that is expected to end, use run-program.ts. */
+import { spawn as nodeSpawn, spawnSync } from "node:child_process";
+import type { ChildProcess, SpawnOptions } from "node:child_process";
 import { PassThrough } from "node:stream";
 import { withoutInheritedFiles } from "./inherited-files.ts";
 
@@ -19,3 +21,13 @@ export const spawn = ((
   child.stderr ??= new PassThrough().end();
   return child;
 }) as typeof nodeSpawn;
+
+/** Blocks until a program has ended or `timeoutMs` have passed. Returns why it failed; undefined if it succeeded. */
+export function failureOfSync(
+  [file = "", ...args]: readonly string[],
+  timeoutMs: number,
+): string | undefined {
+  const stdio = withoutInheritedFiles(["ignore", "ignore", "pipe"]);
+  const ran = spawnSync(file, args, { stdio, timeout: timeoutMs, killSignal: "SIGKILL" });
+  return ran.status === 0 ? undefined : (ran.error?.message ?? String(ran.stderr).trim());
+}

@@ -1,8 +1,7 @@
 /** Looks for the programs with which this node moves and backs up volumes. */
 import { existsSync } from "node:fs";
 import path from "node:path";
-import { text } from "node:stream/consumers";
-import { spawn } from "../lib/spawn.ts";
+import { runProgram } from "../lib/run-program.ts";
 
 /** How long `tar --version` may take. */
 const VERSION_MS = 5_000;
@@ -19,10 +18,7 @@ function find(program: string, searchPath: string): string | undefined {
 
 async function isGnuTar(file: string): Promise<boolean> {
   if (gnuTars.has(file)) return true;
-  const child = spawn(file, ["--version"], { timeout: VERSION_MS });
-  // A program that cannot run prints nothing.
-  child.on("error", () => {});
-  const version = await text(child.stdout).catch(() => "");
+  const version = await runProgram([file, "--version"], { timeoutMs: VERSION_MS }).catch(() => "");
   if (version.includes("GNU tar")) gnuTars.add(file);
   return gnuTars.has(file);
 }

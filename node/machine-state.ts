@@ -1,4 +1,4 @@
-import { execFile } from "node:child_process";
+import { tryProgram } from "../lib/run-program.ts";
 
 /** How long systemd may take to answer. */
 const ANSWER_MAX_MS = 3_000;
@@ -9,10 +9,9 @@ const ANSWER_MAX_MS = 3_000;
  */
 export function isMachineStopping(env: NodeJS.ProcessEnv): Promise<boolean> {
   if (!env["INVOCATION_ID"]) return Promise.resolve(false);
-  return new Promise((resolve) => {
-    // The exit code is 0 only for the state "running".
-    execFile("systemctl", ["is-system-running"], { timeout: ANSWER_MAX_MS }, (_, state) =>
-      resolve(state.trim() === "stopping"),
-    );
-  });
+  // The exit code is 0 only for the state "running".
+  return tryProgram(["systemctl", "is-system-running"], { timeoutMs: ANSWER_MAX_MS }).then(
+    ({ out }) => out.trim() === "stopping",
+    () => false,
+  );
 }

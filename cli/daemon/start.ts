@@ -1,10 +1,11 @@
-import { spawn, type ChildProcess } from "node:child_process";
+import type { ChildProcess } from "node:child_process";
 import { mkdir, open, readFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { sleep, type Clock } from "../../lib/clock.ts";
 import { SwarmError, messageOf } from "../../lib/errors.ts";
 import { SWARMD_NODE_FLAGS } from "../../lib/node-flags.ts";
 import { packageRoot } from "../../lib/package-root.ts";
+import { spawn } from "../../lib/spawn.ts";
 import type { Endpoint } from "../../client/transport/endpoint.ts";
 
 /** Deadline for a new swarmd to answer on its socket, long enough for a busy machine. */

@@ -1,4 +1,3 @@
-import { once } from "node:events";
 import type { Readable } from "node:stream";
 import type { Api } from "../api.ts";
 import { dialing, missingSsh, STDERR_KEPT, stderrText } from "../transport/dial.ts";
@@ -7,14 +6,14 @@ import { apiOver } from "../transport/open-api.ts";
 import { scriptLine, sshCommand } from "../transport/ssh.ts";
 import { DOCKER_SOCKET, ENGINE_SOCKET, SYSTEM_SOCKET } from "../../lib/default-paths.ts";
 import { messageOf, SwarmError } from "../../lib/errors.ts";
-import { spawn } from "../../lib/spawn.ts";
+import { tryProgram } from "../../lib/run-program.ts";
 import { shellWord } from "../../lib/words.ts";
 
 /** The destination that stands for this machine, which needs no ssh. */
 export const THIS_HOST = "localhost";
 
 /** Limit for the output of a script. The largest is a batch of secrets. */
-const OUTPUT_BYTES_MAX = 64 * 1024 * 1024;
+const OUTPUT_CHARS_MAX = 64 * 1024 * 1024;
 
 /** A script's output is between these. A login shell may print before and after it. */
 const BEGIN = "skep-output-begins:";
@@ -74,23 +73,15 @@ export function openHost(destination: string, signal: AbortSignal): Host {
 }
 
 async function runCommand(
-  [file = "", ...args]: readonly string[],
+  command: readonly string[],
   input: Readable | undefined,
   signal: AbortSignal,
 ): Promise<string> {
-  const child = spawn(file, args, { signal });
-  let [out, err] = ["", ""];
-  child.stdout.setEncoding("utf8").on("data", (text: string) => {
-    out += text;
-    if (out.length > OUTPUT_BYTES_MAX) child.emit("error", new Error("its output is too long"));
-  });
-  child.stderr.on("data", (chunk) => (err = (err + String(chunk)).slice(-STDERR_KEPT)));
-  // The exit code and standard error tell why the program has stopped reading.
-  child.stdin.on("error", () => {});
-  if (input) input.on("error", (error) => child.emit("error", error)).pipe(child.stdin);
-  else child.stdin.end();
+  const [file = ""] = command;
   try {
-    const [code] = (await once(child, "close")) as [number | null];
+    // With SIGTERM, ssh restores the terminal if it is asking for a password.
+    const limits = { signal, killSignal: "SIGTERM", outputCharsMax: OUTPUT_CHARS_MAX } as const;
+    const { code, out, messages } = await tryProgram(command, { ...limits, input });
     const [begin, end] = [out.indexOf(BEGIN), out.lastIndexOf(END)];
     if (code === 0 && begin >= 0 && end > begin) return out.slice(begin + BEGIN.length, end);
     // What the script itself has printed may be secret.
@@ -99,14 +90,11 @@ async function runCommand(
       code === 0
         ? "the login shell has not run the command"
         : `${file} ended with exit code ${code}`;
-    throw new Error(stderrText(err) || printed || ending);
+    throw new Error(stderrText(messages) || printed || ending);
   } catch (cause) {
     signal.throwIfAborted();
     throw (
       missingSsh(file, cause) ?? new SwarmError("failed-precondition", messageOf(cause), { cause })
     );
-  } finally {
-    child.kill();
-    input?.destroy();
   }
 }

@@ -1,5 +1,4 @@
 /** The two ends of an rsync run, which talk over an access session instead of SSH. */
-import { once } from "node:events";
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -7,7 +6,7 @@ import type { Duplex, Readable, Writable } from "node:stream";
 import { chunksOf } from "../../lib/chunks.ts";
 import { isErrnoException } from "../../lib/errno.ts";
 import { SwarmError } from "../../lib/errors.ts";
-import { outputOf, runTool, startTool } from "./tool.ts";
+import { runTool, startTool } from "./tool.ts";
 
 /** Files have vanished while they were copied, as they do while their task runs. */
 const VANISHED = 24;
@@ -70,11 +69,9 @@ export async function* receive(
 ): AsyncIterable<Uint8Array> {
   const transport = ["--no-motd", "--blocking-io", `--rsh=${TRANSPORT}`];
   const options = [...EXACT.split(" "), ...PASSES[pass], ...transport];
-  const tool = startTool(["rsync", ...options, "source::volume/", `${path}/`], signal, 1);
-  const { stdio, stdout } = tool.child;
-  const differences = outputOf(tool);
-  const isRead = stdout && once(stdout, "close");
-  const link = stdio[3] as Duplex | null | undefined;
+  const command = ["rsync", ...options, "source::volume/", `${path}/`];
+  const tool = startTool(command, signal, { extraPipes: 1, keepsOutput: true });
+  const link = tool.child.stdio[3] as Duplex | null | undefined;
   try {
     if (link) yield* chunksOf(input.pipe(link));
   } catch (error) {
@@ -82,8 +79,7 @@ export async function* receive(
     if (!isErrnoException(error, "ECONNRESET", "EPIPE")) throw error;
   }
   await tool.ended(pass === "copy" ? [0, VANISHED, PARTIAL] : [0]);
-  await isRead;
-  const [first = ""] = differences().split("\n");
+  const [first = ""] = tool.output().split("\n");
   if (first !== "") throw new SwarmError("aborted", `the copy differs from the original: ${first}`);
 }
 

@@ -1,20 +1,14 @@
-import type { ChildProcess } from "node:child_process";
-import { once } from "node:events";
-import { onAbort } from "../../lib/abort.ts";
+/** The programs that work on volumes. They and their children are killed when `signal` aborts. */
 import { isErrnoException } from "../../lib/errno.ts";
 import { SwarmError } from "../../lib/errors.ts";
-import { spawn } from "../../lib/spawn.ts";
-
-/** How much of a program's messages is kept. */
-const MESSAGES_CHARS_MAX = 2_000;
+import { MESSAGES_CHARS_MAX, startProgram, type Program } from "../../lib/run-program.ts";
 
 /** A program of the node that works on a volume. */
-export interface Tool {
-  readonly child: ChildProcess;
-  /** Its last messages on standard error. */
-  messages(): string;
+export interface Tool extends Program {
   /** Resolves with the exit code if it is one of `good`; otherwise rejects with the program's messages. */
   ended(good?: readonly number[]): Promise<number>;
+  /** The beginning of its output, if it was started with `keepsOutput`. */
+  output(): string;
 }
 
 function failure(program: string, messages: string): SwarmError {
@@ -26,58 +20,33 @@ function failure(program: string, messages: string): SwarmError {
   return new SwarmError("failed-precondition", `${program} failed: ${messages || "it was killed"}`);
 }
 
-/** Children that outlive their program would keep its pipes open. */
-function killGroup(pid: number | undefined): void {
-  try {
-    if (pid !== undefined) process.kill(-pid, "SIGKILL");
-  } catch (error) {
-    if (!isErrnoException(error, "ESRCH")) throw error;
-  }
-}
-
-/**
- * Starts a program with pipes, and with `extra` more as descriptors from 3 on. It and its children are killed when
- * `signal` aborts.
- */
+/** Starts a program with pipes, and with `extraPipes` more as descriptors from 3 on. */
 export function startTool(
-  [program = "", ...args]: readonly string[],
+  command: readonly string[],
   signal: AbortSignal,
-  extra = 0,
+  { extraPipes = 0, keepsOutput = false } = {},
 ): Tool {
-  const stdio = Array.from({ length: 3 + extra }, () => "pipe" as const);
-  const env = { PATH: process.env["PATH"], LC_ALL: "C" };
-  const child = spawn(program, args, { stdio, env, detached: true });
-  let messages = "";
-  child.stderr?.on("data", (data) => (messages = (messages + data).slice(-MESSAGES_CHARS_MAX)));
-  // A broken pipe is followed by the exit code, which says more.
-  for (const stream of child.stdio) stream?.on("error", () => {});
-  const release = onAbort(signal, () => child.kill("SIGKILL"));
-  child.once("exit", () => killGroup(child.pid));
-  const exit = Promise.all([once(child, "exit"), child.stderr && once(child.stderr, "close")]);
-  exit.then(release, release);
-  return {
-    child,
-    messages: () => messages.trim(),
-    ended: async (good = [0]) => {
-      await exit.catch((error: unknown) => {
-        if (!isErrnoException(error, "ENOENT")) throw error;
-        throw new SwarmError(
-          "failed-precondition",
-          `${program} is not installed: install it there`,
-        );
-      });
-      signal.throwIfAborted();
-      if (child.exitCode !== null && good.includes(child.exitCode)) return child.exitCode;
-      throw failure(program, messages.trim());
-    },
+  const [name = ""] = command;
+  const stdio = Array.from({ length: 3 + extraPipes }, () => "pipe" as const);
+  const options = {
+    stdio,
+    env: { PATH: process.env["PATH"], LC_ALL: "C" },
+    detached: true,
+    signal,
   };
-}
-
-/** The beginning of a program's output. */
-export function outputOf({ child }: Tool): () => string {
   let output = "";
-  child.stdout?.on("data", (data) => (output = (output + data).slice(0, MESSAGES_CHARS_MAX)));
-  return () => output;
+  const keep = (text: string): string => (output = (output + text).slice(0, MESSAGES_CHARS_MAX));
+  const program = startProgram(command, options, keepsOutput ? keep : undefined);
+  const ended = async (good: readonly number[] = [0]): Promise<number> => {
+    const code = await program.exit.catch((error: unknown) => {
+      if (!isErrnoException(error, "ENOENT")) throw error;
+      throw new SwarmError("failed-precondition", `${name} is not installed: install it there`);
+    });
+    signal.throwIfAborted();
+    if (code !== null && good.includes(code)) return code;
+    throw failure(name, program.messages());
+  };
+  return { ...program, ended, output: () => output };
 }
 
 /** Runs a program to its end, and returns the beginning of its output. */
@@ -86,8 +55,7 @@ export async function runTool(
   signal: AbortSignal,
   good?: readonly number[],
 ): Promise<string> {
-  const tool = startTool(command, signal);
-  const output = outputOf(tool);
-  await Promise.all([tool.ended(good), tool.child.stdout && once(tool.child.stdout, "close")]);
-  return output();
+  const tool = startTool(command, signal, { keepsOutput: true });
+  await tool.ended(good);
+  return tool.output();
 }

@@ -1,18 +1,15 @@
-import { execFile } from "node:child_process";
 import { closeSync, fstatSync, openSync, realpathSync, statSync, watch } from "node:fs";
 import type { BigIntStats, FSWatcher } from "node:fs";
 import { dirname } from "node:path";
-import { promisify } from "node:util";
 import { every, type Cancel, type Clock } from "../../../lib/clock.ts";
 import { isErrnoException } from "../../../lib/errno.ts";
 import { messageOf } from "../../../lib/errors.ts";
 import type { Logger } from "../../../lib/log.ts";
+import { runProgram } from "../../../lib/run-program.ts";
 import { COVERED, type Cover } from "./covers.ts";
 import type { Isolation } from "./isolation.ts";
 import { pathInRoot } from "./mount-plan.ts";
 import type { ProcessTable } from "./process-table.ts";
-
-const run = promisify(execFile);
 
 /** Time between two checks, milliseconds. They find what inotify does not report, and repeat failed mounts. */
 const CHECK_PERIOD_MS = 1_000;
@@ -127,7 +124,9 @@ export class CoverWatch {
         `--mount=/proc/${process.pid}/fd/${namespace}`,
       ];
       const mount = ["/bin/mount", "-n", "--bind", source, target];
-      await run("/usr/bin/nsenter", [...enter, "--", ...mount], { timeout: MOUNT_TIMEOUT_MS });
+      await runProgram(["/usr/bin/nsenter", ...enter, "--", ...mount], {
+        timeoutMs: MOUNT_TIMEOUT_MS,
+      });
     } finally {
       closeSync(namespace);
     }

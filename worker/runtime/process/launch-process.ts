@@ -1,7 +1,7 @@
-import { fork, type ChildProcess } from "node:child_process";
+import type { ChildProcess } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { SwarmError, type ErrorCode } from "../../../lib/errors.ts";
-import { withoutInheritedFiles } from "../../../lib/inherited-files.ts";
+import { spawn } from "../../../lib/spawn.ts";
 import type { Launched, Launcher, LaunchRequest } from "./launch.ts";
 import { WORKER_MARK } from "../proc.ts";
 import type { ProcessRecord } from "./process-record.ts";
@@ -88,8 +88,11 @@ export class LaunchProcess implements Launcher {
   #fork(): ChildProcess {
     const env = { [WORKER_MARK]: this.#worker };
     // In its own session, it does not get the signals sent to swarmd's terminal.
-    const stdio = withoutInheritedFiles(["inherit", "inherit", "inherit", "ipc"]);
-    const child = fork(entryPoint(), [], { execArgv: FLAGS, env, detached: true, stdio });
+    const child = spawn(process.execPath, [...FLAGS, entryPoint()], {
+      env,
+      detached: true,
+      stdio: ["inherit", "inherit", "inherit", "ipc"],
+    });
     child.on("message", (message: FromLaunchProcess) => this.#onMessage(message));
     const gone = deferred<void>();
     this.#gone = gone.promise;

@@ -1,14 +1,11 @@
-import { execFile } from "node:child_process";
 import { closeSync, existsSync, mkdirSync, openSync, readdirSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { promisify } from "node:util";
 import { messageOf, SwarmError } from "../../../lib/errors.ts";
+import { BRIEF, runProgram } from "../../../lib/run-program.ts";
 import { isNamespace } from "../../network/fabric/namespace.ts";
 import { enterNetwork, runScript } from "../../network/fabric/run-script.ts";
 import type { TaskInterface } from "../runtime.ts";
 import { joinScript, LEAVE_SCRIPT } from "./overlay-links.ts";
-
-const run = promisify(execFile);
 
 /**
  * The network namespaces of tasks. Each is mounted on a file, so that it exists, and can be connected, before the
@@ -64,7 +61,7 @@ export class NetworkNamespaces {
   async remove(taskId: string): Promise<void> {
     await this.leave(taskId);
     const path = join(this.#dir, taskId);
-    if (this.path(taskId) !== "") await run("umount", ["--lazy", path]);
+    if (this.path(taskId) !== "") await runProgram(["umount", "--lazy", path], BRIEF);
     rmSync(path, { force: true });
   }
 }

@@ -1,8 +1,9 @@
-import { execFile, type ChildProcess } from "node:child_process";
+import type { ChildProcess } from "node:child_process";
 import { constants } from "node:os";
 import { PassThrough, Readable, type Writable } from "node:stream";
 import { abortable } from "../../../lib/abort.ts";
 import type { Cancel, Clock } from "../../../lib/clock.ts";
+import { BRIEF, runProgram } from "../../../lib/run-program.ts";
 import type { Task } from "../../../proto/generated.ts";
 import { linkOf, processTree, signalGroup, signalProcess } from "../proc.ts";
 import type { ExecRequest, TerminalSize, ExecSession, OutputChunk } from "../task-access.ts";
@@ -104,7 +105,7 @@ export class ProcessExec implements ExecSession {
     if (terminal === null) return;
     const args = ["-F", terminal, "rows", String(rows), "cols", String(columns)];
     // The terminal may be gone by now. A wrong window size does not justify ending the session.
-    await new Promise<void>((resolve) => execFile("stty", args, () => resolve()));
+    await runProgram(["stty", ...args], BRIEF).catch(() => {});
   }
 
   async signal(name: NodeJS.Signals): Promise<void> {

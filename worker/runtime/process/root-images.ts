@@ -1,12 +1,9 @@
-import { execFile } from "node:child_process";
 import { createHash } from "node:crypto";
 import { existsSync, mkdirSync, readdirSync, realpathSync, renameSync, rmSync } from "node:fs";
 import { statSync, type Stats } from "node:fs";
 import { join } from "node:path";
-import { promisify } from "node:util";
 import { SwarmError } from "../../../lib/errors.ts";
-
-const run = promisify(execFile);
+import { LENGTHY, runProgram } from "../../../lib/run-program.ts";
 
 /**
  * The root file systems that specs name by path. A directory is used as it is; a tar file is unpacked once for all
@@ -53,7 +50,8 @@ export class RootImages {
     mkdirSync(fresh, { recursive: true, mode: 0o755 });
     try {
       // Recognises the usual compressions, and preserves owners, as swarmd runs as root.
-      await run("tar", ["--extract", "--numeric-owner", "--file", path, "--directory", fresh]);
+      const tar = ["tar", "--extract", "--numeric-owner", "--file", path, "--directory", fresh];
+      await runProgram(tar, LENGTHY);
     } catch (error) {
       rmSync(fresh, { recursive: true, force: true });
       throw new SwarmError("invalid", `${path} cannot be unpacked as a tar file`, { cause: error });

@@ -1,6 +1,7 @@
-import { execFileSync } from "node:child_process";
 import { existsSync } from "node:fs";
-import { messageOf, SwarmError } from "../../../lib/errors.ts";
+import { SwarmError } from "../../../lib/errors.ts";
+import { BRIEF } from "../../../lib/run-program.ts";
+import { failureOfSync } from "../../../lib/spawn.ts";
 import type { TaskRoot } from "./task-root.ts";
 import { toolCommand, type Tool } from "./toolbox.ts";
 
@@ -254,13 +255,8 @@ export function sandboxRefusal(): string {
   if (process.geteuid?.() !== 0) return "swarmd does not run as root";
   const missing = PROGRAMS.filter((path) => !existsSync(path));
   if (missing.length > 0) return `util-linux is not complete: ${missing.join(", ")} missing`;
-  try {
-    execFileSync(`${BIN}/unshare`, [...NAMESPACES, "--mount-proc", "--", "/bin/true"], {
-      stdio: ["ignore", "ignore", "pipe"],
-    });
-    return "";
-  } catch (error) {
-    // For example a container without the capability.
-    return messageOf(error).split("\n").at(-1) || "the kernel refuses namespaces";
-  }
+  const probe = [`${BIN}/unshare`, ...NAMESPACES, "--mount-proc", "--", "/bin/true"];
+  // It fails, for example, in a container without the capability.
+  const failure = failureOfSync(probe, BRIEF.timeoutMs);
+  return failure === undefined ? "" : failure.split("\n").at(-1) || "the kernel refuses namespaces";
 }

@@ -1,4 +1,3 @@
-import { execFile } from "node:child_process";
 import {
   closeSync,
   openSync,
@@ -14,6 +13,7 @@ import type { Cancel, Clock } from "../../../lib/clock.ts";
 import { replaceFileSync } from "../../../lib/durable-file.ts";
 import { isErrnoException } from "../../../lib/errno.ts";
 import type { Logger } from "../../../lib/log.ts";
+import { BRIEF, runProgram } from "../../../lib/run-program.ts";
 
 /** The two streams of a task; their indexes are stored in marks. */
 export const STREAMS = ["stdout", "stderr"] as const;
@@ -248,7 +248,7 @@ export class TaskLog {
   #punch(stream: StreamName, start: number, done: () => void): void {
     const path = this.path(stream);
     const args = ["--punch-hole", "--offset", "0", "--length", String(start), path];
-    execFile("fallocate", args, (error) => {
+    const onEnd = (error?: unknown): void => {
       this.#starts[stream] = start;
       if (error && statSync(path, { throwIfNoEntry: false })) {
         // The file system does not support holes: the size limit matters more than the newest lines.
@@ -258,7 +258,8 @@ export class TaskLog {
         this.#sizes[stream] = 0;
       }
       done();
-    });
+    };
+    runProgram(["fallocate", ...args], BRIEF).then(() => onEnd(), onEnd);
   }
 
   /** If the disk is full, timestamps are lost, but the worker goes on. */

@@ -1,12 +1,9 @@
-import { execFile } from "node:child_process";
 import { createHash } from "node:crypto";
 import { copyFileSync, existsSync, mkdirSync, realpathSync, renameSync, rmSync } from "node:fs";
 import { statSync } from "node:fs";
 import { basename, join } from "node:path";
-import { promisify } from "node:util";
 import { SwarmError } from "../../../lib/errors.ts";
-
-const run = promisify(execFile);
+import { BRIEF, runProgram } from "../../../lib/run-program.ts";
 
 /** Path of the toolbox inside a task with its own root file system. */
 export const TOOLBOX_DIR = "/dev/.skep";
@@ -22,8 +19,7 @@ export function toolCommand(tool: Tool): readonly string[] {
 
 /** Paths of a program's shared libraries, as its own loader finds them. */
 async function librariesOf(program: string): Promise<readonly string[]> {
-  const env = { LD_TRACE_LOADED_OBJECTS: "1" };
-  const { stdout } = await run(program, [], { env });
+  const stdout = await runProgram([program], { ...BRIEF, env: { LD_TRACE_LOADED_OBJECTS: "1" } });
   return [...stdout.matchAll(/(\/\S+) \(0x/g)].map((match) => match[1] ?? "");
 }
 
@@ -69,7 +65,8 @@ export class Toolbox {
         copyFileSync(library, join(fresh, name));
       }
     }
-    await run(join(fresh, "ld.so"), ["--library-path", fresh, join(fresh, "setpriv"), "--version"]);
+    const loader = [join(fresh, "ld.so"), "--library-path", fresh];
+    await runProgram([...loader, join(fresh, "setpriv"), "--version"], BRIEF);
     renameSync(fresh, dir);
     return dir;
   }

@@ -1,8 +1,6 @@
-import { execFile } from "node:child_process";
 import { existsSync, mkdirSync, readdirSync, readFileSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
-import { promisify } from "node:util";
 import { SwarmError } from "../../../lib/errors.ts";
 import { boundDirectory, isOnDisk } from "../../../lib/local-volume.ts";
 import type { MountVolumeOptions, Task } from "../../../proto/generated.ts";
@@ -18,9 +16,9 @@ import {
 } from "../volume-options.ts";
 import type { TemplateScope } from "../../../model/template.ts";
 import { replaceFileSync } from "../../../lib/durable-file.ts";
+import { LENGTHY, runProgram } from "../../../lib/run-program.ts";
 
 const NAME = /^[a-zA-Z0-9][a-zA-Z0-9_.-]*$/;
-const run = promisify(execFile);
 
 /** The metadata stored with a volume. */
 interface VolumeRecord {
@@ -166,7 +164,7 @@ export class Volumes implements VolumeStore {
     // Tasks of any user pass through this directory; the files in it are protected by their own modes.
     mkdirSync(data, { recursive: true, mode: 0o755 });
     if (content !== null && readdirSync(data).length === 0)
-      await run("cp", ["-a", `${content}/.`, data]);
+      await runProgram(["cp", "-a", `${content}/.`, data], LENGTHY);
     replaceFileSync(this.#recordOf(name), JSON.stringify(record));
   }
 }

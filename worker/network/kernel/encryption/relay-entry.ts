@@ -1,9 +1,9 @@
 /** Entry point of the process that runs the node's relay. It ends with the process that started it. */
-import { spawnSync } from "node:child_process";
 import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { systemClock } from "../../../../lib/clock.ts";
 import { messageOf } from "../../../../lib/errors.ts";
+import { failureOfSync } from "../../../../lib/spawn.ts";
 import type { TlsMaterial } from "../../../../proto/node-tls.ts";
 import { IPV4, IPV6 } from "../family.ts";
 import type { RelayPeer } from "./link.ts";
@@ -75,7 +75,7 @@ async function start({ port, isIpv6 }: RelayPlace, material: TlsMaterial): Promi
 
 /** The port stays open until no packet is led to it any more. */
 function end(): void {
-  if (hasPort) spawnSync("nft", [CLOSE_PORT], { stdio: "ignore", timeout: END_MS });
+  if (hasPort) failureOfSync(["nft", CLOSE_PORT], END_MS);
   process.exit(0);
 }
 
