@@ -65,15 +65,18 @@ function systemAddress(addresses: readonly HostAddress[]): string {
   );
   const v4 = outer.filter(({ address }) => isIP(address) === 4);
   const [first, second] = v4.length > 0 ? v4 : outer;
-  if (!first) throw badRequest("could not find the system's IP address");
+  const details = { reason: "no-advertise-address" } as const;
+  if (!first) throw badRequest("could not find the system's IP address", details);
   if (!second) return first.address;
   const advice = "could not choose an IP address to advertise since this system has multiple";
   if (first.name === second.name)
     throw badRequest(
       `${advice} addresses on interface ${first.name} (${first.address} and ${second.address})`,
+      details,
     );
   throw badRequest(
     `${advice} addresses on different interfaces (${describe(first)} and ${describe(second)})`,
+    details,
   );
 }
 

@@ -119,5 +119,5 @@ export function splitVersion(
 
 /** The response to an unknown path or method. */
 export function pageNotFound(): RequestError {
-  return new RequestError(404, "page not found");
+  return new RequestError(404, "page not found", { reason: "unknown-request" });
 }

@@ -19,5 +19,5 @@ const TEXTS: Readonly<Record<LocalNodeState, string>> = {
 export function notManager({ state, error }: LocalState): RequestError {
   if (state === "pending" && error !== "")
     return new RequestError(503, `This node is not a swarm manager. ${error}`);
-  return new RequestError(503, TEXTS[state]);
+  return new RequestError(503, TEXTS[state], state === "locked" ? { reason: state } : {});
 }

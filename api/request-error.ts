@@ -1,5 +1,6 @@
-import { ERROR_CODES, isSwarmError, messageOf, type ErrorCode } from "../lib/errors.ts";
+import { ERROR_CODES, isSwarmError, type ErrorCode, type ErrorDetails } from "../lib/errors.ts";
 import { DOCKER_TEXTS } from "../model/docker-texts.ts";
+import { ERROR_HEADER } from "../lib/docker-api/extensions.ts";
 
 /**
  * A refusal by the HTTP layer itself. Its message is sent unchanged, while errors of the control API are formatted
@@ -9,16 +10,18 @@ export class RequestError extends Error {
   override readonly name = "RequestError";
   /** HTTP status. */
   readonly status: number;
+  readonly details: ErrorDetails;
 
-  constructor(status: number, message: string) {
+  constructor(status: number, message: string, details: ErrorDetails = {}) {
     super(message);
     this.status = status;
+    this.details = details;
   }
 }
 
 /** The most common refusal: 400. */
-export function badRequest(message: string): RequestError {
-  return new RequestError(400, message);
+export function badRequest(message: string, details?: ErrorDetails): RequestError {
+  return new RequestError(400, message, details);
 }
 
 /** Docker's names for the error codes of its control plane. Codes without a name get no prefix. */
@@ -55,10 +58,28 @@ export function toHttpError(error: unknown): { readonly status: number; readonly
   };
 }
 
+/** A longer value, such as a name from a request's body, is left out of the header. */
+const DETAIL_CHARS_MAX = 256;
+
+/** The details of `error` with its code. */
+export function detailsOf(error: unknown): ErrorDetails {
+  if (isSwarmError(error)) return { ...error.details, code: error.code };
+  return error instanceof RequestError ? error.details : {};
+}
+
+/** The header that tells programs what the message of `error` tells people. Other details stay in swarmd. */
+export function errorHeader(error: unknown): Readonly<Record<string, string>> {
+  const details = detailsOf(error);
+  const sent = new URLSearchParams();
+  for (const key of ["code", "reason", "kind", "name"])
+    if (details[key] && details[key].length <= DETAIL_CHARS_MAX) sent.set(key, details[key]);
+  return sent.size === 0 ? {} : { [ERROR_HEADER]: sent.toString() };
+}
+
 /**
  * Converts an error of the local node rather than the cluster: same status, but not formatted like a gRPC error.
  */
 export function nodeError(error: unknown): unknown {
   if (!isSwarmError(error)) return error;
-  return new RequestError(ERROR_CODES[error.code].http, messageOf(error));
+  return new RequestError(ERROR_CODES[error.code].http, error.message, detailsOf(error));
 }

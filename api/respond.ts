@@ -2,7 +2,7 @@ import { once } from "node:events";
 import { setImmediate } from "node:timers/promises";
 import type { ServerResponse } from "node:http";
 import { unreachable } from "../lib/assert.ts";
-import { GRPC_PREFIX, toHttpError } from "./request-error.ts";
+import { errorHeader, GRPC_PREFIX, toHttpError } from "./request-error.ts";
 import { JsonText, type Reply } from "./route.ts";
 
 type Headers = Readonly<Record<string, string | number>>;
@@ -42,7 +42,7 @@ export class Responder {
       return;
     }
     const { status, message } = toHttpError(error);
-    if (this.#errors === "json") return this.#json(status, { message });
+    if (this.#errors === "json") return this.#json(status, { message }, errorHeader(error));
     const text = message.replace(GRPC_PREFIX, "");
     this.#text(status, `${text}\n`, { "Content-Type": "text/plain; charset=utf-8" });
   }
@@ -76,9 +76,9 @@ export class Responder {
   }
 
   /** JSON with a trailing newline, as Go's encoder writes it. */
-  #json(status: number, value: unknown): void {
+  #json(status: number, value: unknown, headers?: Headers): void {
     const text = `${JSON.stringify(value)}\n`;
-    this.#text(status, text, { "Content-Type": "application/json" });
+    this.#text(status, text, { ...headers, "Content-Type": "application/json" });
   }
 
   async #list(slices: AsyncIterable<readonly unknown[]>, started: () => void): Promise<void> {

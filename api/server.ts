@@ -60,7 +60,7 @@ export interface ApiOptions {
 /** The reason why a request is aborted when its time limit expires. */
 function lateError({ late }: Route): Error {
   if (late === undefined) return new SwarmError("deadline", "context deadline exceeded");
-  return new RequestError(503, late);
+  return new RequestError(503, late, { reason: "work-continues" });
 }
 
 function closed(server: Server): Promise<void> {

@@ -10,7 +10,7 @@ import { JsonObject } from "./json-object.ts";
 import type { Passthrough } from "./local/passthrough.ts";
 import type { ApiModules } from "./modules.ts";
 import { splitTarget } from "./query.ts";
-import { badRequest, RequestError, toHttpError } from "./request-error.ts";
+import { badRequest, errorHeader, RequestError, toHttpError } from "./request-error.ts";
 
 /** Maximum body size of a request that takes over its connection. */
 const BODY_BYTES_MAX = 256 * 1024;
@@ -99,6 +99,7 @@ function refuse(socket: Duplex, error: unknown, headers: Headers): void {
   const body = `${JSON.stringify({ message })}\n`;
   const all = {
     ...headers,
+    ...errorHeader(error),
     "Content-Type": "application/json",
     "Content-Length": String(Buffer.byteLength(body)),
     Connection: "close",

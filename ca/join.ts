@@ -86,8 +86,7 @@ async function joinThrough(
     try {
       attempt.nodeId = (await api.issueNodeCertificate(order, anonymousCall(signal))).nodeId;
     } catch (error) {
-      if (messageOf(error).includes("certificate is not yet valid"))
-        throw clockBehind(null, modules.clock.now());
+      if (isNotYetValid(error)) throw clockBehind(null, modules.clock.now());
       throw error;
     }
   }
@@ -97,6 +96,11 @@ async function joinThrough(
   // The roots that match the token, whatever roots the answer contains.
   const material = toMaterial(request, { nodeId, certificate, roots }, modules.clock.now());
   return { nodeId, material, remote: addr };
+}
+
+/** Whether TLS refused the peer's certificate as too new. grpc-js passes on only OpenSSL's message. */
+function isNotYetValid(error: unknown): boolean {
+  return messageOf(error).includes("certificate is not yet valid");
 }
 
 function unreachable(failures: ReadonlyMap<string, unknown>): SwarmError {

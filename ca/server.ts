@@ -177,7 +177,9 @@ export class CaServer implements NodeCaApi {
     const admit = (made: JoinToken | null): Node => {
       const grant = own ?? (made && grantOf(made, asker));
       if (grant) return newNode(request, grant);
-      throw new SwarmError("invalid", "A valid join token is necessary to join this cluster");
+      throw new SwarmError("invalid", "A valid join token is necessary to join this cluster", {
+        details: { reason: "bad-join-token" },
+      });
     };
     try {
       await store.admitNode(nodeId, tokenDigest(token), admit, signal);

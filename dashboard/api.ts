@@ -3,6 +3,7 @@ import type { FollowModules } from "../client/follow/follow.ts";
 import { refused } from "../client/transport/errors.ts";
 import { SwarmError } from "../lib/errors.ts";
 import { jsonWithoutBidi } from "./core/text.ts";
+import { ERROR_HEADER } from "../lib/docker-api/extensions.ts";
 
 /** What the page says when nobody answers it. */
 export const ENDED =
@@ -23,7 +24,8 @@ export async function send(call: Call, signal: AbortSignal): Promise<Response> {
     throw new SwarmError("unavailable", ENDED);
   }
   if (response.ok) return response;
-  throw refused(response.status, jsonWithoutBidi(await response.text()));
+  const header = response.headers.get(ERROR_HEADER) ?? "";
+  throw refused(response.status, jsonWithoutBidi(await response.text()), header);
 }
 
 /**

@@ -68,8 +68,27 @@ export const ERROR_CODES = {
 
 export type ErrorCode = keyof typeof ERROR_CODES;
 
+/** Tells apart errors with the same code, for callers that treat one of them specially. */
+export type ErrorReason =
+  | "already-member"
+  | "bad-join-token"
+  | "bad-unlock-key"
+  | "locked"
+  /** With `kind`. */
+  | "name-taken"
+  | "no-advertise-address"
+  | "no-previous-spec"
+  /** With `kind` and `name`. */
+  | "no-such-object"
+  | "node-is-manager"
+  | "node-not-down"
+  /** The server, or its leader, does not know the route or the kind of request. */
+  | "unknown-request"
+  /** The request has timed out, and the node keeps working on it, as on a join. */
+  | "work-continues";
+
 /** Additional data of an error; strings only, so that they can be passed between processes unchanged. */
-export type ErrorDetails = Readonly<Record<string, string>>;
+export type ErrorDetails = Readonly<Record<string, string>> & { readonly reason?: ErrorReason };
 
 /**
  * The error for every expected failure. `message` is a sentence for people: the cause, then the next step if there
@@ -94,6 +113,17 @@ export class SwarmError extends Error {
 /** Whether `error` is a {@link SwarmError}, with one of `codes` if any are given. */
 export function isSwarmError(error: unknown, ...codes: ErrorCode[]): error is SwarmError {
   return error instanceof SwarmError && (codes.length === 0 || codes.includes(error.code));
+}
+
+/** Whether `error` is a {@link SwarmError} with one of `reasons`. */
+export function hasReason(error: unknown, ...reasons: ErrorReason[]): error is SwarmError {
+  return isSwarmError(error) && reasons.some((reason) => reason === error.details.reason);
+}
+
+/** The error for an object that does not exist, in Docker's words. */
+export function noSuchObject(kind: string, name: string): SwarmError {
+  const details = { reason: "no-such-object", kind, name } as const;
+  return new SwarmError("not-found", `${kind} ${name} not found`, { details });
 }
 
 /** Whether the same call may succeed later. Unknown errors are not retried. */

@@ -1,5 +1,5 @@
 import type { CaStore } from "../ca/ca-store.ts";
-import { SwarmError } from "../lib/errors.ts";
+import { noSuchObject, SwarmError } from "../lib/errors.ts";
 import { ChangeKind, type Cluster, type JoinToken, type Node } from "../proto/generated.ts";
 import { decidedBy } from "./store/asker.ts";
 import type { Store } from "./store/store.ts";
@@ -39,7 +39,7 @@ export class ReplicatedCaStore implements CaStore {
   updateNode(id: string, change: (node: Node) => Node, signal: AbortSignal): Promise<void> {
     return this.#store.update((tx) => {
       const node = tx.view.node.get(id);
-      if (!node) throw new SwarmError("not-found", `node ${id} not found`);
+      if (!node) throw noSuchObject("node", id);
       const changed = change(node);
       if (changed !== node) tx.update("node", changed);
     }, signal);

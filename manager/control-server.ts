@@ -33,6 +33,7 @@ import { SwarmError } from "../lib/errors.ts";
 import type { Logger } from "../lib/log.ts";
 import { hostPortText } from "../lib/host-port.ts";
 import { managerPingTimes, Pings } from "../proto/pings.ts";
+import { bindErrno } from "../proto/rpc-error.ts";
 
 /** The APIs that a manager serves on its control port. */
 export interface ManagerApis {
@@ -117,14 +118,14 @@ export class ControlServer {
           resolve(bound);
           return;
         }
-        const why = /EADDRINUSE/.test(error.message)
-          ? "bind: address already in use"
-          : error.message;
-        const text = /EADDRNOTAVAIL/.test(error.message)
-          ? `cannot listen on ${address}: this machine does not have that address. ` +
-            "Bring up its interface, or name another with --listen-addr (in a swarm: swarm rejoin --listen-addr)"
-          : `cannot listen on ${address}: ${why}. ` +
-            "Stop what uses the port; a node that is not in a swarm yet can also use another port (--listen-addr)";
+        const why =
+          bindErrno(error) === "EADDRINUSE" ? "bind: address already in use" : error.message;
+        const text =
+          bindErrno(error) === "EADDRNOTAVAIL"
+            ? `cannot listen on ${address}: this machine does not have that address. ` +
+              "Bring up its interface, or name another with --listen-addr (in a swarm: swarm rejoin --listen-addr)"
+            : `cannot listen on ${address}: ${why}. ` +
+              "Stop what uses the port; a node that is not in a swarm yet can also use another port (--listen-addr)";
         reject(new SwarmError("unavailable", text, { cause: error }));
       });
     });

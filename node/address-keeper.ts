@@ -105,7 +105,10 @@ export class AddressKeeper {
   /** Returns the membership as it was before. */
   async #move(request: MoveRequest, signal: AbortSignal): Promise<SavedMembership> {
     const { member, awaited, state } = this.#membership;
-    if (state === "locked") throw new SwarmError("failed-precondition", DOCKER_TEXTS.locked);
+    if (state === "locked")
+      throw new SwarmError("failed-precondition", DOCKER_TEXTS.locked, {
+        details: { reason: "locked" },
+      });
     const { saved: before } = awaited ?? this.#membership.requireMember();
     const { listen, advertise } = movedTo(before, request);
     const isManager = before.raftPort !== 0;

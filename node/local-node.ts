@@ -430,7 +430,9 @@ export class LocalNode implements SwarmNode {
   async #forceNewCluster(asker: AbortSignal, request?: InitRequest): Promise<string> {
     await abortable(this.#resuming, asker);
     if (this.#membership.state === "locked")
-      throw new SwarmError("failed-precondition", DOCKER_TEXTS.locked);
+      throw new SwarmError("failed-precondition", DOCKER_TEXTS.locked, {
+        details: { reason: "locked" },
+      });
     return this.#membership.begin(asker, async (signal) => {
       const { state, log } = this.#modules;
       const before = await state.load();

@@ -72,3 +72,8 @@ export function fromStatus(error: Partial<ServiceError>): SwarmError {
   const message = plainly(error.details || messageOf(error));
   return new SwarmError(code, message, { details, ...cause });
 }
+
+/** Why a server could not bind its address. grpc-js passes on the errno only in its message. */
+export function bindErrno(error: Error): "EADDRINUSE" | "EADDRNOTAVAIL" | undefined {
+  return (["EADDRNOTAVAIL", "EADDRINUSE"] as const).find((errno) => error.message.includes(errno));
+}

@@ -56,6 +56,19 @@ const CORES = [
   "worker/network/names/core",
 ];
 
+/** The functions that turn the message of another program, or of an older release, into data. */
+const MESSAGE_READERS = [
+  "ca/join.ts isNotYetValid",
+  "client/hosts/package.ts dpkgLockHolder",
+  "client/transport/errors.ts detailsInText",
+  "proto/rpc-error.ts bindErrno",
+  "raft/shell/log/storage-error.ts storageError",
+  "worker/agent/task-store.ts openTaskStore",
+  "worker/runtime/docker/docker-controller.ts isProgramFault",
+  "worker/runtime/docker/engine-client.ts isShortage",
+  "worker/runtime/docker/engine-probe.ts probeEngine",
+];
+
 const GENERATED = ["proto/generated.ts", "proto/descriptor.ts"];
 
 const tracked = execFileSync("git", ["ls-files", "-co", "--exclude-standard"], { cwd: ROOT })
@@ -244,6 +257,28 @@ describe("the source tree", () => {
         });
       });
     assert.deepEqual(bare, []);
+  });
+
+  it("matches error messages only where they come from another program", () => {
+    const message = String.raw`(?:\b[mM]essage|messageOf\([^()]*\)|String\((?:error|cause)\))`;
+    const matching = new RegExp(
+      String.raw`${message}\??\.(?:includes|startsWith|endsWith|match|search|indexOf)\(|` +
+        String.raw`\.(?:test|exec)\([\w.?]*${message}\)|` +
+        String.raw`(?:(?:error|cause)\.message|messageOf\([^()]*\)) [!=]== `,
+      "g",
+    );
+    const readers = sources
+      .filter((file) => !/^(?:test|bench)\//.test(file))
+      .flatMap((file) => {
+        const text = read(file);
+        return [...text.matchAll(matching)].map(({ index }) => {
+          const above = [
+            ...text.slice(0, index).matchAll(/^(?:\w+ )*(?:function|class|const) (\w+)/gm),
+          ];
+          return `${file} ${above.at(-1)?.[1]}`;
+        });
+      });
+    assert.deepEqual([...new Set(readers)].toSorted(), MESSAGE_READERS);
   });
 
   it("leaves no unfinished business", () => {

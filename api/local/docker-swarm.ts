@@ -1,7 +1,7 @@
 /** The local engine may be a node of Docker's own swarm mode, whose ports and networks collide with Skep's. */
 import { IN_DOCKER_SWARM } from "../../lib/advice.ts";
 import type { ApiRequest } from "../api-request.ts";
-import { RequestError, toHttpError } from "../request-error.ts";
+import { detailsOf, RequestError, toHttpError } from "../request-error.ts";
 import type { Json } from "../translate/common.ts";
 import { bodyOf, glanceLocal } from "./ask-local.ts";
 
@@ -21,5 +21,5 @@ export async function askInDockerSwarm(request: ApiRequest): Promise<boolean> {
 export async function withDockerSwarm(request: ApiRequest, error: unknown): Promise<unknown> {
   if (request.call.signal.aborted || !(await askInDockerSwarm(request))) return error;
   const { status, message } = toHttpError(error);
-  return new RequestError(status, `${message}\n${IN_DOCKER_SWARM}`);
+  return new RequestError(status, `${message}\n${IN_DOCKER_SWARM}`, detailsOf(error));
 }

@@ -1,7 +1,7 @@
 import { abortable } from "../../lib/abort.ts";
 import { assert } from "../../lib/assert.ts";
 import { STACK_LABEL } from "../../lib/docker-api/labels.ts";
-import { isSwarmError, SwarmError } from "../../lib/errors.ts";
+import { isSwarmError, noSuchObject, SwarmError } from "../../lib/errors.ts";
 import {
   TaskState,
   type GetNetworkResponse,
@@ -247,7 +247,7 @@ async function inspect(request: ApiRequest): Promise<Reply> {
   if (found) return json(networkJson(found.network));
   if (reply === "silent" && scope !== SWARM_SCOPE)
     throw new SilentEngineError(`it is unknown whether it has network ${ref}`);
-  throw new RequestError(404, `network ${ref} not found`);
+  throw nodeError(noSuchObject("network", ref));
 }
 
 /** A name conflict is a plain 409 as in Docker, unlike other errors of the control API. */
@@ -364,7 +364,7 @@ async function remove(request: ApiRequest): Promise<Reply> {
   const path = `/networks/${encodeURIComponent(ref)}`;
   const local = await askLocal(request, { method: "DELETE", path });
   if (local) return passOn(local);
-  throw new RequestError(404, `network ${ref} not found`);
+  throw nodeError(noSuchObject("network", ref));
 }
 
 export const networkRoutes: readonly Route[] = [

@@ -39,7 +39,8 @@ const JOIN_TIMEOUT =
 
 /** Throws when the node is in a swarm or is joining one. */
 export function refuseMember({ modules }: ApiRequest): void {
-  if (modules.node.localState().state !== "inactive") throw new RequestError(503, ALREADY_PART);
+  if (modules.node.localState().state !== "inactive")
+    throw new RequestError(503, ALREADY_PART, { reason: "already-member" });
 }
 
 /** Runs an action of the local node. Its errors are not formatted like gRPC errors. */
@@ -221,7 +222,9 @@ async function unlock(request: ApiRequest): Promise<Reply> {
     await node.unlock(key, request.call.signal);
   } catch (error) {
     if (!isSwarmError(error, "unauthenticated")) throw nodeError(error);
-    throw new RequestError(401, "swarm could not be unlocked: invalid key provided");
+    throw new RequestError(401, "swarm could not be unlocked: invalid key provided", {
+      reason: "bad-unlock-key",
+    });
   }
   return empty();
 }

@@ -71,7 +71,8 @@ async function main(job: StackJob): Promise<void> {
     tell({ kind: "done", json }, json.buffer as ArrayBuffer);
   } catch (error) {
     if (!(error instanceof RequestError)) throw error;
-    tell({ kind: "refused", status: error.status, message: error.message });
+    const { status, message, details } = error;
+    tell({ kind: "refused", status, message, code: details["code"] ?? "" });
   }
 }
 

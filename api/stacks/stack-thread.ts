@@ -33,7 +33,12 @@ export type FromStackThread =
   /** It opens a connection to the API. */
   | { readonly kind: "connect"; readonly port: MessagePort }
   | { readonly kind: "done"; readonly json: Uint8Array }
-  | { readonly kind: "refused"; readonly status: number; readonly message: string };
+  | {
+      readonly kind: "refused";
+      readonly status: number;
+      readonly message: string;
+      readonly code: string;
+    };
 
 /** Opens a connection to the API with the rights of the caller. */
 type Connect = () => Duplex;
@@ -98,7 +103,7 @@ export class StackThreads {
           if (message.kind === "read") cancel();
           else if (message.kind === "connect") join(portStream(message.port), connect());
           else if (message.kind === "done") resolve(message.json);
-          else reject(new RequestError(message.status, message.message));
+          else reject(new RequestError(message.status, message.message, { code: message.code }));
         });
         worker.on("error", (error: NodeJS.ErrnoException) =>
           reject(

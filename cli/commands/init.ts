@@ -8,12 +8,7 @@ import { readUnlockKey, unlockAdvice } from "../verbs/unlock-key.ts";
 import type { SwarmCommand } from "../command.ts";
 import type { Context } from "../context.ts";
 import { addDaemonFlags, withDaemon, type DaemonFlags } from "../daemon/ensure.ts";
-import {
-  addAddressFlags,
-  addressBody,
-  withAdvice,
-  type AddressFlags,
-} from "../daemon/membership.ts";
+import { addAddressFlags, addressBody, type AddressFlags } from "../daemon/membership.ts";
 import { boolFlag, repeatedFlag, uintFlag } from "../flags/option.ts";
 import { addSwarmFlags, applySwarmFlags, type SwarmFlags } from "../flags/swarm.ts";
 import { joinAdvice, tokenOf } from "../render/join-advice.ts";
@@ -50,7 +45,7 @@ async function runInit(flags: InitFlags, command: SwarmCommand, context: Context
   const { api, nodeId, isNew } = await withDaemon(command, flags, context, async (found) => {
     const { Swarm } = await found.request<Info>({ method: "GET", path: "/info" });
     const call = { method: "POST", path: "/swarm/init", body: initBody(flags) } as const;
-    const id = await withAdvice(found.request<string>(call));
+    const id = await found.request<string>(call);
     return { api: found, nodeId: id, isNew: Swarm.LocalNodeState === "inactive" };
   });
   context.out.write(`Swarm initialized: current node (${nodeId}) is now a manager.\n\n`);

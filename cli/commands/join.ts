@@ -3,12 +3,7 @@ import type { Info } from "../../lib/docker-api/types.ts";
 import type { SwarmCommand } from "../command.ts";
 import { readText, type Context } from "../context.ts";
 import { addDaemonFlags, withDaemon, type DaemonFlags } from "../daemon/ensure.ts";
-import {
-  addAddressFlags,
-  addressBody,
-  withAdvice,
-  type AddressFlags,
-} from "../daemon/membership.ts";
+import { addAddressFlags, addressBody, type AddressFlags } from "../daemon/membership.ts";
 import { textFlag } from "../flags/option.ts";
 
 interface JoinFlags extends AddressFlags, DaemonFlags {
@@ -40,7 +35,7 @@ async function runJoin(
     );
   const { Swarm } = await withDaemon(command, flags, context, async (api) => {
     const body = { ...addressBody(flags), RemoteAddrs: [remote], JoinToken: token };
-    await withAdvice(api.request({ method: "POST", path: "/swarm/join", body }));
+    await api.request({ method: "POST", path: "/swarm/join", body });
     return api.request<Info>({ method: "GET", path: "/info" });
   });
   const role = Swarm.ControlAvailable ? "manager" : "worker";

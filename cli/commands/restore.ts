@@ -11,7 +11,7 @@ import { addPassphraseFlag, type PassphraseFlags } from "../backup/passphrase.ts
 import type { SwarmCommand } from "../command.ts";
 import type { Context } from "../context.ts";
 import { addDaemonFlags, withDaemon, type DaemonFlags } from "../daemon/ensure.ts";
-import { addPlaceFlags, placeBody, withAdvice, type PlaceFlags } from "../daemon/membership.ts";
+import { addPlaceFlags, placeBody, type PlaceFlags } from "../daemon/membership.ts";
 import { durationFlag } from "../flags/option.ts";
 import { backupText } from "../render/backup-text.ts";
 
@@ -43,7 +43,7 @@ async function runRestore(
   const graceNs = flags.nodeGrace ?? DEFAULTS.restoredNodeGraceMs * NS_PER_MS;
   const body = { ...placeBody(flags), NodeGrace: formatDuration(graceNs) };
   const { restored, addr } = await withDaemon(command, flags, context, async (api) => {
-    const summary = await withAdvice(send(api, body, backup, context.signal));
+    const summary = await send(api, body, backup, context.signal);
     const { Swarm } = await api.request<Info>({ method: "GET", path: "/info" });
     const own = Swarm.RemoteManagers?.find(({ NodeID }) => NodeID === summary.nodeId);
     return { restored: summary, addr: own?.Addr ?? "" };

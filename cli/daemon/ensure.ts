@@ -1,6 +1,12 @@
 import { resolve, join } from "node:path";
 import { currentUser } from "../../lib/current-user.ts";
-import { isSwarmError, messageOf, SwarmError } from "../../lib/errors.ts";
+import {
+  hasReason,
+  isSwarmError,
+  messageOf,
+  SwarmError,
+  type ErrorReason,
+} from "../../lib/errors.ts";
 import { lingerAdvice } from "../../lib/advice.ts";
 import { parseEndpoint, type Endpoint } from "../../client/transport/endpoint.ts";
 import type { Api } from "../../client/api.ts";
@@ -35,9 +41,9 @@ export function addDaemonFlags(command: SwarmCommand): SwarmCommand {
 
 /**
  * Failures after which swarmd must keep running, because the node is or becomes a member of a swarm: it continues
- * to join in the background, or it was a member before and may be locked. Only the text of the error tells.
+ * to join in the background, or it was a member before and may be locked.
  */
-const IS_MEMBER = /continue in the background|already part of a swarm|needs to be unlocked/;
+const OF_MEMBERS: readonly ErrorReason[] = ["work-continues", "already-member", "locked"];
 
 /**
  * Runs `work` with the command's engine. When nothing answers on its unix socket, this starts a swarmd in the
@@ -67,7 +73,7 @@ export async function withDaemon<T>(
     announce(started, endpoint, context);
     return result;
   } catch (error) {
-    if (!IS_MEMBER.test(messageOf(error))) throw await stopAfter(error, started);
+    if (!hasReason(error, ...OF_MEMBERS)) throw await stopAfter(error, started);
     announce(started, endpoint, context);
     throw error;
   }

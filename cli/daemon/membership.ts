@@ -1,5 +1,4 @@
 import { DEFAULTS } from "../../lib/defaults.ts";
-import { isSwarmError, messageOf, SwarmError } from "../../lib/errors.ts";
 import type { SwarmCommand } from "../command.ts";
 import { choiceFlag, textFlag } from "../flags/option.ts";
 
@@ -57,27 +56,4 @@ export function placeBody(flags: PlaceFlags): object {
     AdvertiseAddr: flags.advertiseAddr ?? "",
     DataPathAddr: flags.dataPathAddr ?? "",
   };
-}
-
-/** Errors of the API, in Docker's words, and the next step that the command adds to them, as docker's does. */
-const ADVICE: readonly (readonly [said: RegExp, advice: string])[] = [
-  [
-    /could not choose an IP address to advertise|could not find the system's IP/,
-    "specify one with --advertise-addr",
-  ],
-  [
-    /A valid join token is necessary/,
-    "it may have been rotated, ask a manager for the current one: swarm join-token worker",
-  ],
-];
-
-/** Adds the next step to an error of `work`, if one is known. */
-export async function withAdvice<T>(work: Promise<T>): Promise<T> {
-  try {
-    return await work;
-  } catch (error) {
-    const advice = ADVICE.find(([said]) => said.test(messageOf(error)))?.[1];
-    if (!isSwarmError(error) || advice === undefined) throw error;
-    throw new SwarmError(error.code, `${error.message} - ${advice}`, { cause: error });
-  }
 }

@@ -1,11 +1,8 @@
 /** What moves and drains would copy and leave. Managers of version 0.3.0 cannot tell: the answer is then undefined. */
 import type { MovesPlan } from "../../lib/docker-api/data-types.ts";
-import { isSwarmError } from "../../lib/errors.ts";
+import { hasReason } from "../../lib/errors.ts";
 import { segment, type Call, type Requests } from "../api.ts";
 import type { Replica } from "./inventory.ts";
-
-/** What an older manager answers to the route, and an older leader to the request. */
-const UNKNOWN = /page not found|unknown kind of request/;
 
 async function readPlan(
   api: Requests,
@@ -14,7 +11,7 @@ async function readPlan(
   try {
     return await api.request<MovesPlan>({ method: "GET", ...call });
   } catch (error) {
-    if (isSwarmError(error) && UNKNOWN.test(error.message)) return undefined;
+    if (hasReason(error, "unknown-request")) return undefined;
     throw error;
   }
 }

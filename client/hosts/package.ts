@@ -2,7 +2,7 @@
 import { createReadStream, statSync } from "node:fs";
 import type { Readable } from "node:stream";
 import { sleep } from "../../lib/clock.ts";
-import { isSwarmError, SwarmError } from "../../lib/errors.ts";
+import { messageOf, SwarmError } from "../../lib/errors.ts";
 import { spawn } from "../../lib/spawn.ts";
 import { shellWord } from "../../lib/words.ts";
 import type { Host } from "./host.ts";
@@ -27,7 +27,9 @@ const DPKG_POLL_MS = 2_000;
 const DPKG_PROGRESS_MS = 30_000;
 
 /** dpkg does not wait for its locks. Its words for that differ between versions. */
-const DPKG_LOCKED = /^dpkg: error: (dpkg .* locked by .*)$/m;
+function dpkgLockHolder(error: unknown): string | undefined {
+  return /^dpkg: error: (dpkg .* locked by .*)$/m.exec(messageOf(error))?.[1];
+}
 
 /** Prints something while a lock of dpkg is held. Asking dpkg would take the lock, and could make the update fail. */
 const DPKG_LOCKS = "lslocks --notruncate --output PATH 2>/dev/null | grep /dpkg/lock || true";
@@ -128,7 +130,7 @@ async function whenDpkgIsFree(
     try {
       return await install();
     } catch (error) {
-      const holder = isSwarmError(error) ? DPKG_LOCKED.exec(error.message)?.[1] : undefined;
+      const holder = dpkgLockHolder(error);
       if (holder === undefined) throw error;
       do await wait(holder);
       while ((await host.run(DPKG_LOCKS)) !== "");

@@ -1,4 +1,11 @@
-import { isSwarmError, messageOf, SwarmError, type ErrorCode } from "../../lib/errors.ts";
+import {
+  isSwarmError,
+  messageOf,
+  SwarmError,
+  type ErrorCode,
+  type ErrorDetails,
+  type ErrorReason,
+} from "../../lib/errors.ts";
 import { sshHostText, type Endpoint } from "./endpoint.ts";
 
 /** HTTP status → error code, for the cases that commands distinguish. */
@@ -14,12 +21,32 @@ const CODE_BY_STATUS: Readonly<Record<number, ErrorCode>> = {
   504: "deadline",
 };
 
-/** Docker answers these with status 500, so only the text identifies them. */
-const CODES_BY_TEXT: readonly (readonly [RegExp, ErrorCode])[] = [
-  [/update out of sequence/, "out-of-sequence"],
-  [/does not have a leader/, "no-leader"],
-  [/context deadline exceeded/, "deadline"],
+/** Codes that the status does not tell: Docker answers them with 500. */
+const CODES_OF_500: readonly ErrorCode[] = ["out-of-sequence", "no-leader", "deadline"];
+
+/** What the messages of Docker, and of releases before 0.4.0, mean. Named groups become details. */
+const DETAILS_BY_TEXT: readonly (readonly [RegExp, ErrorDetails])[] = [
+  [/update out of sequence/, { code: "out-of-sequence" }],
+  [/does not have a leader/, { code: "no-leader" }],
+  [/context deadline exceeded/, { code: "deadline" }],
+  [/already part of a swarm/, { reason: "already-member" }],
+  [/A valid join token is necessary to join this cluster$/m, { reason: "bad-join-token" }],
+  [/invalid key provided$/, { reason: "bad-unlock-key" }],
+  [/continue in the background/, { reason: "work-continues" }],
+  [/needs to be unlocked/, { reason: "locked" }],
+  [/(?<kind>service|secret|config|network) \S+ already exists$/, { reason: "name-taken" }],
+  [/could not (?:choose an IP address|find the system's IP)/, { reason: "no-advertise-address" }],
+  [/does not have a previous spec$/, { reason: "no-previous-spec" }],
+  [/^page not found|unknown kind of request/, { reason: "unknown-request" }],
+  [/^(?<kind>join token|\w+) (?<name>.+) not found$/, { reason: "no-such-object" }],
+  [/must be demoted to worker before removal$/, { reason: "node-is-manager" }],
+  [/is not down and can't be removed$/, { reason: "node-not-down" }],
 ];
+
+function detailsInText(message: string): ErrorDetails {
+  const [pattern, details] = DETAILS_BY_TEXT.find(([one]) => one.test(message)) ?? [];
+  return { ...pattern?.exec(message)?.groups, ...details };
+}
 
 /** Explains why a socket does not answer, by errno. */
 const REASON_BY_ERRNO: Readonly<Record<string, string>> = {
@@ -36,13 +63,15 @@ const REASON_BY_ERRNO: Readonly<Record<string, string>> = {
 
 /**
  * The error for an unsuccessful response. Its message names the cause and the next step. `body` is the raw response
- * body.
+ * body, `header` its `Skep-Error` header.
  */
-export function refused(status: number, body: string): SwarmError {
-  const text = messageIn(body) || `HTTP status ${status}`;
-  const known = CODES_BY_TEXT.find(([pattern]) => pattern.test(text))?.[1];
-  const code = known ?? CODE_BY_STATUS[status] ?? "internal";
-  return new SwarmError(code, withNextStep(translated(text)));
+export function refused(status: number, body: string, header = ""): SwarmError {
+  const text = translated(messageIn(body) || `HTTP status ${status}`);
+  const sent: ErrorDetails = Object.fromEntries(new URLSearchParams(header));
+  // A manager passes on the errors of an older leader with a code, but without a reason.
+  const { code, ...details } = sent.reason ? sent : { ...detailsInText(text), ...sent };
+  const known = CODES_OF_500.find((one) => one === code) ?? CODE_BY_STATUS[status] ?? "internal";
+  return new SwarmError(known, withNextStep(text, details), { details });
 }
 
 /** Engines answer `{"message": …}`; a proxy in between may answer in plain text. */
@@ -71,8 +100,8 @@ function translated(text: string): string {
     );
 }
 
-/** Object kinds → the words of their commands. */
-const NOT_FOUND = /^(config|join token|network|node|secret|service|task) (.+) not found$/;
+/** Kinds of objects that an `ls` command lists. */
+const LISTED_KINDS = ["config", "join token", "network", "node", "secret", "service", "task"];
 
 /** The "not found" error that every command reports. */
 export function notFound(kind: string, name: string, cause?: unknown): SwarmError {
@@ -84,26 +113,25 @@ function notFoundText(kind: string, name: string): string {
 }
 
 /** Next steps for refusals whose message does not name one. */
-const NEXT_STEPS: readonly (readonly [RegExp, string])[] = [
-  [/must be demoted to worker before removal$/, ': "swarm node demote" does that'],
-  [/is not down and can't be removed$/, ": stop it first, or use --force"],
-  [
-    /service \S+ already exists$/,
-    ': choose another name, or change it with "swarm service update"',
-  ],
-  [/(?:secret|config|network) \S+ already exists$/, ": choose another name, or remove it first"],
-  [
-    /invalid key provided$/,
+const NEXT_STEPS: Readonly<Partial<Record<ErrorReason, string>>> = {
+  "bad-join-token":
+    " - it may have been rotated, ask a manager for the current one: swarm join-token worker",
+  "bad-unlock-key":
     ". If it was rotated while this manager was off, use the key that was valid when the manager last ran",
-  ],
-  [/does not have a previous spec$/, ": it was never updated, there is nothing to go back to"],
-];
+  "name-taken": ": choose another name, or remove it first",
+  "no-advertise-address": " - specify one with --advertise-addr",
+  "no-previous-spec": ": it was never updated, there is nothing to go back to",
+  "node-is-manager": ': "swarm node demote" does that',
+  "node-not-down": ": stop it first, or use --force",
+};
 
-function withNextStep(message: string): string {
-  const [, kind, name] = NOT_FOUND.exec(message) ?? [];
-  if (kind && name) return notFoundText(kind, name);
-  const step = NEXT_STEPS.find(([pattern]) => pattern.test(message));
-  return step ? `${message}${step[1]}` : message;
+function withNextStep(text: string, details: ErrorDetails): string {
+  const { reason, kind = "", name } = details;
+  if (reason === "no-such-object" && name && LISTED_KINDS.includes(kind))
+    return notFoundText(kind, name);
+  if (reason === "name-taken" && kind === "service")
+    return `${text}: choose another name, or change it with "swarm service update"`;
+  return `${text}${(reason && NEXT_STEPS[reason]) ?? ""}`;
 }
 
 /** The error for a request that got no response: the reason and what to do about it. */

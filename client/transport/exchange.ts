@@ -5,7 +5,7 @@ import { SwarmError } from "../../lib/errors.ts";
 import type { Certificates } from "./certificates.ts";
 import type { Endpoint } from "./endpoint.ts";
 import { refused, unreachable } from "./errors.ts";
-import { LEADERLESS_HEADER } from "../../lib/docker-api/extensions.ts";
+import { ERROR_HEADER, LEADERLESS_HEADER } from "../../lib/docker-api/extensions.ts";
 import type { Call, ApiStreams } from "../api.ts";
 
 /** Limit for the part of an error response that is read. */
@@ -106,7 +106,8 @@ async function exchange(
       const isSuccess = status >= 200 && status < 300;
       if (isSuccess && LEADERLESS_HEADER.toLowerCase() in response.headers) target.onLeaderless?.();
       if (isSuccess) return resolve({ kind: "response", body: response });
-      textOf(response, ERROR_BYTES_MAX).then((text) => fail(refused(status, text)), fail);
+      const header = response.headers[ERROR_HEADER.toLowerCase()]?.toString();
+      textOf(response, ERROR_BYTES_MAX).then((text) => fail(refused(status, text, header)), fail);
     });
     request.once("upgrade", (_response, socket, head) => {
       const stop = onAbort(signal, () => socket.destroy());

@@ -5,7 +5,6 @@ import type { Endpoint } from "./endpoint.ts";
 import { unreachable } from "./errors.ts";
 import type { Call, Api } from "../api.ts";
 import { streamsOf, textOf, type Target } from "./exchange.ts";
-import { explained } from "./explain.ts";
 
 /** Opens a client for the engine at `endpoint` without sending anything. `signal` aborts its requests. */
 export async function openApi(
@@ -29,22 +28,15 @@ export async function openApi(
 export function apiOver(target: Target, signal: AbortSignal): Api {
   const { endpoint } = target;
   const { stream, upgrade } = streamsOf(target, signal);
-  const api: Api = {
+  return {
     endpoint,
     ping: async () => {
       await read(await stream({ method: "GET", path: "/_ping" }));
     },
-    request: async <T>(call: Call) => {
-      try {
-        return toJson(await read(await stream(call)), call) as T;
-      } catch (error) {
-        throw await explained(error, call, api);
-      }
-    },
+    request: async <T>(call: Call) => toJson(await read(await stream(call)), call) as T,
     stream,
     upgrade,
   };
-  return api;
 
   async function read(body: Readable): Promise<string> {
     try {

@@ -2,7 +2,7 @@ import http from "node:http";
 import type { Duplex } from "node:stream";
 import { onAbort } from "../../lib/abort.ts";
 import type { Clock } from "../../lib/clock.ts";
-import { DASHBOARD_PATH } from "../../lib/docker-api/extensions.ts";
+import { DASHBOARD_PATH, ERROR_HEADER } from "../../lib/docker-api/extensions.ts";
 import { ERROR_CODES, messageOf, SwarmError } from "../../lib/errors.ts";
 import type { Random } from "../../lib/random.ts";
 import type { ApiStreams } from "../../client/api.ts";
@@ -161,5 +161,7 @@ function refuseUpgrade(connection: Duplex, error: unknown): void {
 function refuse(response: http.ServerResponse, error: unknown): void {
   if (response.headersSent) return void response.destroy();
   const text = JSON.stringify({ message: messageOf(error) });
-  response.writeHead(statusOf(error), { "Content-Type": "application/json" }).end(text);
+  const code = error instanceof SwarmError ? error.code : "internal";
+  const headers = { "Content-Type": "application/json", [ERROR_HEADER]: `code=${code}` };
+  response.writeHead(statusOf(error), headers).end(text);
 }

@@ -15,3 +15,6 @@ export const VERSION_LABEL = "skep.version";
 
 /** A header of every reply of a manager that knows no leader. Its copy of the state may be outdated. */
 export const LEADERLESS_HEADER = "Skep-Leaderless";
+
+/** A header of refusals, whose bodies are Docker's: their `code`, `reason`, `kind` and `name`, encoded like a query. */
+export const ERROR_HEADER = "Skep-Error";

@@ -158,6 +158,7 @@ async function planService(
     throw new SwarmError(
       "exists",
       `name conflicts with an existing object: service ${name} already exists`,
+      { details: { reason: "name-taken", kind: "service" } },
     );
   const planned: Service = stored
     ? updatedService(stored, spec, {

@@ -45,10 +45,11 @@ function checkRemovable(
     throw forbidden(
       `node ${ref} is a cluster manager and is a member of the raft cluster. ` +
         "It must be demoted to worker before removal",
+      "node-is-manager",
     );
   }
   if (!force && node.status?.state === NodeState.READY)
-    throw forbidden(`node ${ref} is not down and can't be removed`);
+    throw forbidden(`node ${ref} is not down and can't be removed`, "node-not-down");
 }
 
 /**

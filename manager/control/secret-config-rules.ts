@@ -32,7 +32,8 @@ function plain<S extends SecretOrConfigSpec>(spec: S): object {
 
 /** The error for a name that is taken. */
 export function nameTaken(noun: Noun, name: string): SwarmError {
-  return new SwarmError("exists", `${noun} ${name} already exists`);
+  const details = { reason: "name-taken", kind: noun } as const;
+  return new SwarmError("exists", `${noun} ${name} already exists`, { details });
 }
 
 const namesOf = (services: readonly Service[]): string =>

@@ -1,5 +1,5 @@
 import { depthFirst } from "../../lib/depth-first.ts";
-import { SwarmError } from "../../lib/errors.ts";
+import { noSuchObject } from "../../lib/errors.ts";
 import {
   PublishMode,
   type ConfigReference,
@@ -27,8 +27,7 @@ function resolveAttachment(
 ): NetworkAttachmentConfig {
   const network = view.network.resolve(attachment.target);
   const name = network.spec?.annotations?.name ?? "";
-  if (network.pendingDelete)
-    throw new SwarmError("not-found", `network ${attachment.target} not found`);
+  if (network.pendingDelete) throw noSuchObject("network", attachment.target);
   if (network.spec?.ingress) {
     const text = `Service cannot be explicitly attached to the ingress network "${name}"`;
     throw invalid(text);

@@ -66,7 +66,7 @@ function carryRegistryAuth(spec: ServiceSpec, from: ServiceSpec | null): Service
 
 /** The error for a service without a previous spec. */
 function noPreviousSpec(service: Service): SwarmError {
-  return forbidden(`service ${service.id} does not have a previous spec`);
+  return forbidden(`service ${service.id} does not have a previous spec`, "no-previous-spec");
 }
 
 export interface ServiceUpdateOptions {

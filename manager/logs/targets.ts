@@ -1,4 +1,4 @@
-import { SwarmError } from "../../lib/errors.ts";
+import { noSuchObject, SwarmError } from "../../lib/errors.ts";
 import { make } from "../../proto/codec.ts";
 import {
   NodeState,
@@ -28,8 +28,7 @@ export function checkSelector(view: StoreView, selector: LogSelector | null): Lo
   if (!selector || serviceIds.length + nodeIds.length + taskIds.length === 0)
     throw new SwarmError("invalid", "log selector must name a service, a node or a task");
   const unknown = (kind: "service" | "node" | "task", ids: readonly string[]): void => {
-    for (const id of ids)
-      if (!view[kind].get(id)) throw new SwarmError("not-found", `${kind} ${id} not found`);
+    for (const id of ids) if (!view[kind].get(id)) throw noSuchObject(kind, id);
   };
   unknown("service", serviceIds);
   unknown("node", nodeIds);

@@ -1,9 +1,10 @@
-import type { ErrorCode } from "../../lib/errors.ts";
+import type { ErrorCode, ErrorDetails } from "../../lib/errors.ts";
 
 /** Why a change was refused, as data: the same on every manager. */
 export interface Refusal {
   readonly code: ErrorCode;
   readonly message: string;
+  readonly details?: ErrorDetails;
 }
 
 /** The claims of an object: its leases, and the objects it refers to. */

@@ -137,7 +137,7 @@ export class Store implements StateMachine {
       if (!refusal) return value;
       const raced = refusal.code === "out-of-sequence" || refusal.code === "not-found";
       if (!raced || attempt >= UPDATE_ATTEMPTS_MAX)
-        throw new SwarmError(refusal.code, refusal.message);
+        throw new SwarmError(refusal.code, refusal.message, refusal);
     }
   }
 

@@ -1,6 +1,6 @@
 import { shortId } from "../../lib/ids.ts";
 import { assert } from "../../lib/assert.ts";
-import { SwarmError } from "../../lib/errors.ts";
+import { noSuchObject, SwarmError } from "../../lib/errors.ts";
 import { RowSet, type Found, type Row } from "./row-set.ts";
 import type { IndexRule, Schema } from "./schema.ts";
 
@@ -95,7 +95,7 @@ export class Table<T extends Identified> implements TableView<T> {
     if (matches.length > 1) matches = this.#exactly(ref, matches);
     if (matches.length === 0) matches = [...this.all()].filter((o) => o.id.startsWith(ref));
     const [first] = matches;
-    if (!first) throw new SwarmError("not-found", `${this.#kind} ${ref} not found`);
+    if (!first) throw noSuchObject(this.#kind, ref);
     if (matches.length > 1) {
       const text = `${this.#kind} ${ref} is ambiguous (${matches.length} matches found)`;
       throw new SwarmError("invalid", `${text}: ${this.#listed(matches)}`);

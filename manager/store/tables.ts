@@ -167,10 +167,8 @@ export class Tables {
     const taken = this.#table(kind).nameConflict(object);
     if (taken) {
       const name = (SCHEMAS[kind] as Schema<AnyObject>).nameOf(object);
-      return refuse(
-        "exists",
-        `name conflicts with an existing object: ${kind} ${name} already exists`,
-      );
+      const message = `name conflicts with an existing object: ${kind} ${name} already exists`;
+      return { code: "exists", message, details: { reason: "name-taken", kind } };
     }
     for (const target of claims.references) {
       const [targetKind, targetId] = target.split("/") as [Kind, string];

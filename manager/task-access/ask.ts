@@ -1,5 +1,5 @@
 import { PORT_MAX } from "../../lib/host-port.ts";
-import { SwarmError } from "../../lib/errors.ts";
+import { noSuchObject, SwarmError } from "../../lib/errors.ts";
 import { make } from "../../proto/codec.ts";
 import {
   TaskState,
@@ -55,13 +55,18 @@ export interface CheckedAsk {
   readonly tasks: readonly Task[];
 }
 
+function unknownRequest(): SwarmError {
+  const details = { reason: "unknown-request" } as const;
+  return new SwarmError("invalid", "unknown kind of request", { details });
+}
+
 function invalid(message: string): SwarmError {
   return new SwarmError("invalid", message);
 }
 
 function runningTask(view: StoreView, id: string): Task {
   const task = view.task.get(id);
-  if (!task) throw new SwarmError("not-found", `task ${id} not found`);
+  if (!task) throw noSuchObject("task", id);
   const state = stateOf(task);
   if (task.nodeId !== "" && state >= TaskState.STARTING && state <= TaskState.RUNNING) return task;
   const [name = "unknown"] = Object.entries(TaskState).find(([, value]) => value === state) ?? [];
@@ -90,7 +95,7 @@ function checkKind(ask: AccessRequest): AuditEntry["action"] {
       checkCommand(ask.run.exec ?? make("ExecAsk"));
       return ACTIONS.run;
     case "work":
-      if (ask.work.kind === undefined) throw invalid("unknown kind of request");
+      if (ask.work.kind === undefined) throw unknownRequest();
       return WORK_ACTIONS[ask.work.kind];
     case "dial":
       if (ask.dial.port < 1 || ask.dial.port > PORT_MAX)
@@ -101,7 +106,7 @@ function checkKind(ask: AccessRequest): AuditEntry["action"] {
     case "stats":
       return ACTIONS[ask.kind];
     default:
-      throw invalid("unknown kind of request");
+      throw unknownRequest();
   }
 }
 

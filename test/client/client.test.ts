@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
+import { request } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Client, type Followed, type ServiceSpec, type StackPlan } from "../../client/index.ts";
@@ -54,6 +55,44 @@ describe("the client library, and the routes that it shares its work with", func
     assert.deepEqual(Services[0]?.Fields, [{ Field: "Image", Before: "x:1", After: "x:2" }]);
     await client.removeStack("app");
     assert.deepEqual(await names(), []);
+  });
+
+  it("gets the code and reason of a refusal from a header, beside Docker's body", async () => {
+    await client.createService(spec("web"));
+    const { Version, Spec } = await client.service("web");
+    const sent = (method: string, path: string, body?: object) =>
+      new Promise((resolve, reject) => {
+        const socketPath = join(directory, "s.sock");
+        request({ socketPath, method, path }, (response) =>
+          resolve(response.resume().headers["skep-error"]),
+        )
+          .on("error", reject)
+          .setHeader("Content-Type", "application/json")
+          .end(JSON.stringify(body));
+      });
+    const update = "/services/web/update?version=";
+    assert.deepEqual(
+      [
+        await sent("GET", "/services/d%0Ab"),
+        await sent("GET", `/services/${"x".repeat(300)}`),
+        await sent("POST", "/services/create", spec("web")),
+        await sent("POST", `${update}${Version.Index - 1}`, Spec),
+        await sent("POST", "/swarm/init", { ListenAddr: "0.0.0.0:2377" }),
+        await sent("GET", "/skep/v1/nothing"),
+      ],
+      [
+        "code=not-found&reason=no-such-object&kind=service&name=d%0Ab",
+        "code=not-found&reason=no-such-object&kind=service",
+        "code=exists&reason=name-taken&kind=service",
+        "code=out-of-sequence",
+        "reason=already-member",
+        "reason=unknown-request",
+      ],
+    );
+    await assert.rejects(client.service("db"), {
+      code: "not-found",
+      details: { reason: "no-such-object", kind: "service", name: "db" },
+    });
   });
 
   it("keeps the last deployed file with the stack, without the values of variables and secrets", async () => {

@@ -1,4 +1,4 @@
-import { SwarmError } from "../../../lib/errors.ts";
+import { SwarmError, type ErrorReason } from "../../../lib/errors.ts";
 
 /** The error for a request that breaks a rule; HTTP 400. */
 export function invalid(message: string): SwarmError {
@@ -6,8 +6,8 @@ export function invalid(message: string): SwarmError {
 }
 
 /** The error for a request that the cluster's current state does not allow; HTTP 400. */
-export function forbidden(message: string): SwarmError {
-  return new SwarmError("failed-precondition", message);
+export function forbidden(message: string, reason?: ErrorReason): SwarmError {
+  return new SwarmError("failed-precondition", message, { details: reason ? { reason } : {} });
 }
 
 /** Refuses a number that is not in `values`, an enum of the wire format. */

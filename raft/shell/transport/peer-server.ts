@@ -15,7 +15,7 @@ import {
   type RaftInstallSnapshotResponse,
 } from "../../../proto/generated.ts";
 import type { NodeTls } from "../../../proto/node-tls.ts";
-import { toStatus } from "../../../proto/rpc-error.ts";
+import { bindErrno, toStatus } from "../../../proto/rpc-error.ts";
 import {
   decodeRequest,
   messagesOf,
@@ -80,7 +80,7 @@ export class PeerServer {
             new SwarmError(
               "unavailable",
               `the Raft port ${addr} cannot be opened (${error.message}): ` +
-                (/EADDRNOTAVAIL/.test(error.message)
+                (bindErrno(error) === "EADDRNOTAVAIL"
                   ? "this machine does not have that address"
                   : "is another process using it?"),
               { cause: error },

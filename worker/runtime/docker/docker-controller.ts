@@ -68,8 +68,10 @@ import type { Logger } from "../../../lib/log.ts";
 import type { Stops } from "./stops.ts";
 import { TaskVolumes } from "./task-volumes.ts";
 
-/** Errors of an engine that has done everything up to starting the program. */
-const PROGRAM_FAULT = /unable to start container process: .*exec: /;
+/** Whether the error is of an engine that has done everything up to starting the program. */
+function isProgramFault(error: Error): boolean {
+  return /unable to start container process: .*exec: /.test(error.message);
+}
 
 /** A shorter pause, as for `docker commit`, only delays the task's clients. */
 const PAUSE_WAIT_MS = 5_000;
@@ -196,8 +198,7 @@ export class DockerController implements TaskController {
     try {
       return await change;
     } catch (error) {
-      if (!isSwarmError(error, "internal", "invalid") || PROGRAM_FAULT.test(error.message))
-        throw error;
+      if (!isSwarmError(error, "internal", "invalid") || isProgramFault(error)) throw error;
       if (!(await abortable(this.#modules.health.isFailing(), signal))) throw error;
       const text = `the Docker Engine of the node cannot run containers: ${error.message}`;
       throw interrupted(Interruption.NODE, text);

@@ -1,0 +1,33 @@
+import assert from "node:assert/strict";
+import { refused } from "../../client/transport/errors.ts";
+
+const body = (message: string): string => JSON.stringify({ message });
+
+describe("the error for a refused request", () => {
+  it("takes its code and reason from the header, whatever the message says", () => {
+    assert.equal(refused(500, body("reworded"), "code=out-of-sequence").code, "out-of-sequence");
+    const named = body("service does not have a leader not found");
+    assert.equal(refused(404, named, "code=not-found").code, "not-found");
+    const error = refused(400, body("reworded"), "code=failed-precondition&reason=node-not-down");
+    assert.deepEqual(
+      [error.code, error.details.reason, error.message],
+      ["invalid", "node-not-down", "reworded: stop it first, or use --force"],
+    );
+  });
+
+  it("reads the message of Docker or an older release, which send no header", () => {
+    const stale = body("rpc error: code = Unknown desc = update out of sequence");
+    assert.equal(refused(500, stale).code, "out-of-sequence");
+    assert.equal(refused(404, body("page not found")).details.reason, "unknown-request");
+    assert.deepEqual(refused(404, body("join token ci not found")).details, {
+      reason: "no-such-object",
+      kind: "join token",
+      name: "ci",
+    });
+  });
+
+  it("reads the message of an older leader, which arrives with a code only", () => {
+    const error = refused(400, body("unknown kind of request"), "code=invalid");
+    assert.equal(error.details.reason, "unknown-request");
+  });
+});
