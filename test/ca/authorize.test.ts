@@ -78,13 +78,13 @@ describe("authorisation", () => {
     removed.clear();
   });
 
-  it("has a row for every RPC and none besides", () => {
+  it("has exactly one permission row per RPC", () => {
     const paths = methodPaths();
     assert.ok(paths.length > 50);
     assert.deepEqual([...PERMISSIONS.keys()].sort(), paths.sort());
   });
 
-  it("permits each kind of caller what its row says, and nothing else", async () => {
+  it("grants each kind of caller only what its row allows", async () => {
     const expected: Record<string, Record<CertifiedRole | "none", string>> = {
       [ANYONE]: { none: "none", worker: "worker", manager: "manager" },
       [NODE]: { none: "unauthenticated", worker: "worker", manager: "manager" },
@@ -100,13 +100,13 @@ describe("authorisation", () => {
     }
   });
 
-  it("tells who calls, and from where", async () => {
+  it("reports the caller's identity and address", async () => {
     const caller = authorize(await incoming(NODE, { nodeId: "n5", role: "worker" }));
     const expected = { nodeId: "n5", role: "worker", clusterId: "cluster1", addr: "10.0.0.9" };
     assert.deepEqual(caller, expected);
   });
 
-  it("takes for a stranger: another cluster's node, a removed one, an expired certificate", async () => {
+  it("treats foreign nodes, removed nodes and expired certificates as anonymous", async () => {
     removed.add("gone");
     for (const leaf of [{ clusterId: "cluster2" }, { nodeId: "gone" }]) {
       assert.equal(await verdict(MANAGER, leaf), "unauthenticated");
@@ -121,7 +121,7 @@ describe("authorisation", () => {
     );
   });
 
-  it("tells a node that was removed, and nobody else, that it was", async () => {
+  it("reports a node's removal only to that node", async () => {
     removed.add("gone");
     const refusal = async (leaf: TestLeafOptions): Promise<unknown> => {
       const call = await incoming(NODE, leaf);
@@ -139,7 +139,7 @@ describe("authorisation", () => {
     assert.ok(!isRemovedNodeError(await refusal({})));
   });
 
-  it("believes a manager about whom it forwards for, within the same rules", async () => {
+  it("trusts the caller that a manager forwards, and applies the same rules", async () => {
     const worker = {
       nodeId: "w1",
       role: "worker",
@@ -162,7 +162,7 @@ describe("authorisation", () => {
     assert.equal(await verdict(NODE, { role: "manager" }, strange), "denied");
   });
 
-  it("lets nobody but a manager forward", async () => {
+  it("accepts forwarded calls only from managers", async () => {
     const manager = { nodeId: "m1", role: "manager", clusterId: "cluster1", addr: "" } as const;
     for (const direct of [{ role: "worker" }, { clusterId: "cluster2" }, null] as const) {
       for (const path of [MANAGER, NODE, ANYONE]) {

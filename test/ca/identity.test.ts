@@ -10,7 +10,7 @@ const READS_ONE = `
   console.log(nodeId, typeof createSecureContext);`;
 
 describe("a node's identity", () => {
-  it("is read by a process that has not used TLS, and can use it later", async () => {
+  it("can be read before TLS is loaded, without breaking later use of TLS", async () => {
     const { certificate } = await (await createTestCa()).issue({ nodeId: "n7" });
     const arguments_ = ["--import=tsx", "--input-type=module", "--eval", READS_ONE];
     const env = { ...process.env, CERTIFICATE: certificate };

@@ -75,7 +75,7 @@ describe("joining a cluster", () => {
     }
   });
 
-  it("waits for a signer that comes late, without asking for a second admission", async () => {
+  it("waits for a late signer without requesting admission again", async () => {
     await using late = await openCaCluster({ paused: true, clock: HURRIED });
     const joining = join(late.tokens.worker, [late.addr]);
     for await (const node of late.store.watchNodes(null, signal)) if (node.id !== "m1") break;
@@ -84,7 +84,7 @@ describe("joining a cluster", () => {
     assert.deepEqual([...late.store.nodes.keys()], ["m1", nodeId]);
   });
 
-  it("admits one node however often the same request comes", async () => {
+  it("admits only one node for a repeated request", async () => {
     const { csr } = await createCsr();
     const roots = Buffer.from(cluster.tls.material.roots);
     using connection = connectCa(cluster.addr, credentials.createSsl(roots), {
@@ -99,24 +99,24 @@ describe("joining a cluster", () => {
     assert.equal(cluster.store.nodes.size, 2);
   });
 
-  it("refuses text that is no token before it dials anyone", async () => {
+  it("rejects a malformed token before dialling", async () => {
     await refused(join("SWMTKN-1-short"), "invalid", /swarm join-token/);
     await refused(join(cluster.tokens.worker, []), "invalid", /at least one manager/);
   });
 
-  it("is refused with a token of the right cluster that is not valid any more", async () => {
+  it("is refused with an outdated token of the same cluster", async () => {
     const root = cluster.store.cluster()?.rootCa?.caCert ?? "";
     const old = newJoinToken(root, systemRandom);
     await refused(join(old), "invalid", /A valid join token is necessary to join this cluster/);
     assert.equal(cluster.store.nodes.size, 1);
   });
 
-  it("is refused without a token, in Docker's words", async () => {
+  it("is refused without a token, with Docker's message", async () => {
     await refused(join(""), "invalid", /^A valid join token is necessary .*swarm join-token/);
     assert.equal(cluster.store.nodes.size, 1);
   });
 
-  it("does not talk to a manager with another root than the token's", async () => {
+  it("rejects a manager whose root does not match the token", async () => {
     const other = await createTestCa();
     const token = newJoinToken(other.root.certificate, systemRandom);
     await refused(
@@ -128,7 +128,7 @@ describe("joining a cluster", () => {
     );
   });
 
-  it("tries the next manager, and names all it tried when none can be reached", async () => {
+  it("tries the next manager, and lists them all when none is reachable", async () => {
     const [dead, deader] = [await deadAddr(), await deadAddr()];
     const joined = await join(cluster.tokens.worker, [dead, cluster.addr]);
     assert.equal(joined.remote, cluster.addr);
@@ -152,7 +152,7 @@ describe("joining a cluster", () => {
     await refused(joining, "failed-precondition", /this machine's clock .* is behind/);
   });
 
-  it("tells a request's fault when the cluster gives no certificate", async () => {
+  it("rejects an invalid CSR and adds no node", async () => {
     const { store, tls } = cluster;
     using connection = connectCa(cluster.addr, tls.client, { clock: systemClock });
     const bad = make("IssueNodeCertificateRequest", { csr: "no CSR" });
@@ -161,7 +161,7 @@ describe("joining a cluster", () => {
     assert.equal(store.nodes.size, 1);
   });
 
-  it("stops when it is told to", async () => {
+  it("stops when aborted", async () => {
     const controller = new AbortController();
     const options = { remotes: [await deadAddr()], token: cluster.tokens.worker };
     const modules = { clock: systemClock, random: systemRandom };

@@ -42,7 +42,7 @@ describe("key store", () => {
 
   afterEach(() => rm(stateDirectory, { recursive: true }));
 
-  it("has nothing at first, then what was saved last, then nothing again", async () => {
+  it("is empty at first, returns the last saved identity, and is empty after clearing", async () => {
     assert.equal(await store.load(), null);
     await store.save(first);
     assert.deepEqual(await store.load(), first);
@@ -52,7 +52,7 @@ describe("key store", () => {
     assert.equal(await store.load(), null);
   });
 
-  it("keeps the key to its owner, under swarm mode's file names", async () => {
+  it("makes the key readable only by its owner, and uses swarm mode's file names", async () => {
     await store.save(first);
     const names = ["swarm-node.crt", "swarm-node.key", "swarm-root-ca.crt"];
     assert.deepEqual((await readdir(join(stateDirectory, "certificates"))).sort(), names);
@@ -69,7 +69,7 @@ describe("key store", () => {
     const opened = (unlockKey?: Uint8Array): Promise<TlsMaterial | null> =>
       new KeyStore({ stateDirectory, unlockKey }, { clock: { now: () => now } }).load();
 
-    it("has the key sealed by the unlock key of the moment, and in clear when there is none", async () => {
+    it("seals the key with the current unlock key, and stores it in clear without one", async () => {
       await store.save(first);
       assert.equal(await store.lock(one), true, "it lay there in clear");
       assert.match(await keyFile(), /^skep node key 2\n-----BEGIN ENCRYPTED PRIVATE KEY-----\n/);
@@ -84,7 +84,7 @@ describe("key store", () => {
       assert.deepEqual(await opened(one), first, "a key is no mistake where nothing is sealed");
     });
 
-    it("seals each later key, and the one that the next certificate is to be for", async () => {
+    it("seals later keys and the pending key of the next certificate", async () => {
       await store.save(first);
       await store.lock(one);
       const before = await keyFile();
@@ -98,7 +98,7 @@ describe("key store", () => {
       assert.deepEqual(await opened(one), second);
     });
 
-    it("opens what the first version that sealed keys has written", async () => {
+    it("opens keys sealed by the first version that supported sealing", async () => {
       const golden = join(import.meta.dirname, "../golden/node-key-2");
       const unlockKey = parseUnlockKey((await readFile(join(golden, "unlock-key"), "utf8")).trim());
       const pem = await readFile(join(golden, "certificates/swarm-node.crt"), "utf8");
@@ -108,7 +108,7 @@ describe("key store", () => {
       assert.match(material?.key ?? "", /^-----BEGIN PRIVATE KEY-----/);
     });
 
-    it("leaves nothing in clear that a crash left beside the key", async () => {
+    it("removes unencrypted files left beside the key by a crash", async () => {
       await store.save(first);
       for (const name of ["swarm-node.key.next", "swarm-node.key.tmp", "swarm-node.key.next.tmp"])
         await writeFile(path(name), second.key);
@@ -118,7 +118,7 @@ describe("key store", () => {
     });
   });
 
-  it("completes a renewal that a crash stopped between certificate and key", async () => {
+  it("completes a renewal that crashed between writing the certificate and the key", async () => {
     await store.save(first);
     await store.save(second);
     await rename(path("swarm-node.key"), path("swarm-node.key.next"));
@@ -130,7 +130,7 @@ describe("key store", () => {
     );
   });
 
-  it("keeps the old pair when a crash came before the new certificate", async () => {
+  it("keeps the old pair after a crash before the new certificate was written", async () => {
     await store.save(first);
     await writeFile(path("swarm-node.key.next"), second.key);
     assert.deepEqual(await store.load(), first);
@@ -138,7 +138,7 @@ describe("key store", () => {
     assert.deepEqual(await store.load(), second);
   });
 
-  it("keeps the key that a certificate is asked for until one is saved", async () => {
+  it("keeps the pending key until its certificate is saved", async () => {
     await store.save(first);
     const next = await store.nextKey();
     assert.equal(await store.nextKey(), next);
@@ -150,14 +150,14 @@ describe("key store", () => {
     assert.match(await store.nextKey(), /PRIVATE KEY/);
   });
 
-  it("has nothing when a crash came before the first certificate", async () => {
+  it("is empty after a crash before the first certificate was written", async () => {
     await store.save(first);
     await rename(path("swarm-node.key"), path("swarm-node.key.next"));
     await rm(path("swarm-node.crt"));
     assert.equal(await store.load(), null);
   });
 
-  it("names the file that is missing, and what to do", async () => {
+  it("names a missing file and the next step", async () => {
     for (const name of ["swarm-node.crt", "swarm-node.key", "swarm-root-ca.crt"]) {
       await store.save(first);
       await rm(path(name));
@@ -165,7 +165,7 @@ describe("key store", () => {
     }
   });
 
-  it("refuses a key, a certificate and roots that do not belong together", async () => {
+  it("rejects a mismatched key, certificate and roots", async () => {
     await store.save(first);
     await writeFile(path("swarm-node.key"), second.key);
     await refused(/swarm-node.key is not the key of swarm-node.crt/);
@@ -191,7 +191,7 @@ describe("key store", () => {
     await refused(/this machine's clock says .* Set the clock/);
   });
 
-  it("tells why a file cannot be read", async () => {
+  it("reports why a file cannot be read", async () => {
     await writeFile(join(stateDirectory, "certificates"), "");
     await refused(/cannot read .*swarm/);
   });

@@ -15,7 +15,7 @@ const SUBJECT = { nodeId: "n", role: "worker", clusterId: "c" } as const;
 const HOUR_MS = 3_600_000;
 
 describe("node certificate", () => {
-  it("names node, role and cluster, and the servers it may stand for", async () => {
+  it("contains the node, role, cluster and server names", async () => {
     const ca = await createTestCa("cluster1");
     const manager = new X509Certificate((await ca.issue({ nodeId: "n1" })).certificate);
     assert.equal(manager.subject, "O=cluster1\nOU=swarm-manager\nCN=n1");
@@ -30,7 +30,7 @@ describe("node certificate", () => {
     assert.ok(worker.checkIssued(root) && worker.verify(root.publicKey));
   });
 
-  it("starts an hour ago and ends with its expiry, or its issuer", async () => {
+  it("is backdated by an hour, and expires no later than its issuer", async () => {
     const ca = await createTestCa();
     const start = systemClock.now();
     const leaf = new X509Certificate((await ca.issue({ expiryMs: HOUR_MS })).certificate);
@@ -40,7 +40,7 @@ describe("node certificate", () => {
     assert.equal(long.validTo, new X509Certificate(ca.root.certificate).validTo);
   });
 
-  it("takes a configured expiry below an hour for unset", () => {
+  it("ignores a configured expiry below one hour", () => {
     assert.equal(certificateExpiryMs(0), 90 * 24 * HOUR_MS);
     assert.equal(certificateExpiryMs(HOUR_MS * 1e6 - 1e6), 90 * 24 * HOUR_MS);
     assert.equal(certificateExpiryMs(HOUR_MS * 1e6), HOUR_MS);
@@ -58,7 +58,7 @@ describe("node certificate", () => {
     assert.ok(leaf?.verify(intermediate.publicKey));
   });
 
-  it("and its request are what another implementation reads, up to any year", async () => {
+  it("and its CSR can be parsed by another implementation, with any year", async () => {
     const root = await createRoot(MODULES);
     const { csr, key } = await createCsr();
     assert.ok(await new x509.Pkcs10CertificateRequest(csr).verify());
@@ -85,7 +85,7 @@ describe("node certificate", () => {
     { name: "ECDSA", namedCurve: "P-384", hash: "SHA-384" },
     { name: "RSASSA-PKCS1-v1_5", hash: "SHA-256", ...RSA },
   ])
-    it(`is made for a request and by a root of another implementation, with ${algorithm.name}`, async () => {
+    it(`is issued for a CSR and by a root from another implementation, with ${algorithm.name}`, async () => {
       const keys = await webcrypto.subtle.generateKey(algorithm, true, ["sign", "verify"]);
       const made = { name: "CN=x, O=é", keys, signingAlgorithm: algorithm };
       const csr = (await x509.Pkcs10CertificateRequestGenerator.create(made)).toString("pem");
@@ -99,7 +99,7 @@ describe("node certificate", () => {
       assert.equal(leaf.issuer, new X509Certificate(certificate).subject);
     });
 
-  it("is never made for another key, whichever byte of a request is changed", async () => {
+  it("is never issued for another key, whichever byte of the CSR is changed", async () => {
     const { csr } = await createCsr();
     const key = await verifyCsr(csr);
     const der = Buffer.from(csr.replace(/-----[^-]+-----|\n/g, ""), "base64");

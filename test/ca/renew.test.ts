@@ -100,7 +100,7 @@ describe("certificate renewal", () => {
     );
   });
 
-  it("goes on asking until the cluster gives the role that is waited for", async () => {
+  it("retries until the cluster issues the expected role", async () => {
     const { tls, store } = cluster;
     const renewal = start(tls, [cluster.addr]);
     const renewed = next(tls);
@@ -114,7 +114,7 @@ describe("certificate renewal", () => {
     assert.equal(parseIdentity((await renewed).certificate).role, "worker");
   });
 
-  it("stops waiting for a role when the cluster has taken back the change", async () => {
+  it("stops waiting for a role when the role change is reverted", async () => {
     const { tls, store } = cluster;
     const renewal = start(tls, [cluster.addr]);
     const renewed = next(tls);
@@ -126,7 +126,7 @@ describe("certificate renewal", () => {
     assert.equal(parseIdentity((await renewed).certificate).role, "manager");
   });
 
-  it("tries the next manager when one does not answer, and again when none does", async () => {
+  it("tries the next manager when one does not answer, and retries when none does", async () => {
     const { tls } = cluster;
     const managers: string[] = ["127.0.0.1:1"];
     const renewal = start(tls, managers);
@@ -155,7 +155,7 @@ describe("certificate renewal", () => {
       cluster.store.set(make("Node", { id: "w1", role, spec, certificate: issued }));
     }
 
-    it("goes by the key that the managers have on record", async () => {
+    it("authenticates with the key that the managers have on record", async () => {
       const material = await expired(await createCsr());
       record(material);
       const tls = new NodeTls(material);
@@ -166,7 +166,7 @@ describe("certificate renewal", () => {
       assert.ok(identity.notAfterMs > systemClock.now());
     });
 
-    it("goes by the next key when the managers had certified that and the node never heard", async () => {
+    it("authenticates with the pending key if its certificate was issued but never received", async () => {
       const asked = await createCsr();
       record(await expired(asked));
       keys = new MemoryKeys(asked.key);
@@ -176,7 +176,7 @@ describe("certificate renewal", () => {
       assert.equal((await renewed).key, asked.key);
     });
 
-    it("says what keeps the node out until it is mended", async () => {
+    it("reports why renewal fails until the cause is fixed", async () => {
       const material = await expired(await createCsr());
       record(await expired(await createCsr()));
       const tls = new NodeTls(material);
@@ -190,7 +190,7 @@ describe("certificate renewal", () => {
       await eventually("that is over", () => renewal.trouble === "");
     });
 
-    it("asks nobody where the node holds the CA's key itself", async () => {
+    it("issues its own certificate if the node has the CA's key", async () => {
       const { tls, store } = cluster;
       const [own, self] = [store.cluster(), store.node("m1")];
       assert.ok(own && self);
@@ -204,7 +204,7 @@ describe("certificate renewal", () => {
       assert.ok(notAfterMs > clock.now());
     });
 
-    it("takes one from the future for expired where the node holds the CA's key", async () => {
+    it("treats a certificate that is not yet valid as expired if the node has the CA's key", async () => {
       const { tls, store } = cluster;
       const [own, self] = [store.cluster(), store.node("m1")];
       assert.ok(own && self);

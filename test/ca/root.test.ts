@@ -17,7 +17,7 @@ const MODULES = { clock: systemClock, random: systemRandom };
 const YEAR_MS = 365 * 86_400_000;
 
 describe("root CA", () => {
-  it("is a self-signed P-256 CA named swarm-ca that lives twenty years", async () => {
+  it("is a self-signed P-256 CA named swarm-ca, valid for twenty years", async () => {
     const root = await createRoot(MODULES);
     const certificate = new X509Certificate(root.certificate);
     assert.equal(certificate.subject, "CN=swarm-ca");
@@ -29,7 +29,7 @@ describe("root CA", () => {
     assert.deepEqual(parseSigningRoot(root), root);
   });
 
-  it("has a digest that line breaks and surrounding text do not change", async () => {
+  it("has a digest that ignores line breaks and surrounding text", async () => {
     const { certificate } = await createRoot(MODULES);
     const rewrapped = `# a comment\r\n${certificate.replaceAll("\n", "\r\n")}\r\n\r\n`;
     assert.equal(normalizePem(rewrapped), certificate);
@@ -38,7 +38,7 @@ describe("root CA", () => {
     assert.notDeepEqual(rootDigest(other.certificate), rootDigest(certificate));
   });
 
-  it("refuses input that is no root", async () => {
+  it("rejects input that is not a root certificate", async () => {
     const ca = await createTestCa();
     const leaf = await ca.issue();
     const other = await createRoot(MODULES);
@@ -52,7 +52,7 @@ describe("root CA", () => {
     for (const parse of bad) assert.throws(parse, (error) => isSwarmError(error, "invalid"));
   });
 
-  it("leads from the old root to what the new key signs, when cross-signed", async () => {
+  it("cross-signs a new root, so that its certificates chain to the old root", async () => {
     const old = new X509Certificate((await createTestCa()).root.certificate);
     const [current, next] = [await createRoot(MODULES), await createRoot(MODULES)];
     const cross = new X509Certificate(await crossSign(current, next.certificate, MODULES));
@@ -64,7 +64,7 @@ describe("root CA", () => {
     assert.equal(cross.ca, true);
   });
 
-  it("counts at once, though the clock that it was made by is a month ahead", async () => {
+  it("is valid at once, even if created by a clock that is a month ahead", async () => {
     const aheadMs = 30 * 24 * 3_600_000;
     const clock = { ...MODULES.clock, now: () => MODULES.clock.now() + aheadMs };
     const current = await createRoot(MODULES);

@@ -115,7 +115,7 @@ describe("root rotation", () => {
     await reach(last);
   });
 
-  it("ends on a node with the new roots in place of the old, and the certificate it had", async () => {
+  it("replaces a node's trusted roots at the end, and keeps its certificate", async () => {
     const { tls } = cluster;
     const before = tls.material;
     const next = await createRoot(MODULES);
@@ -148,7 +148,7 @@ describe("root rotation", () => {
     assert.deepEqual(keys.saved.at(-1), { ...renewed, roots: next.certificate });
   });
 
-  it("marks ready nodes first, thirty at a time, and leaves those that renew already", async () => {
+  it("marks ready nodes first, thirty at a time, and skips those already renewing", async () => {
     const next = await createRoot(MODULES);
     const rootCa = await beginRotation(rootCaOf(cluster), next, MODULES);
     const node = (i: number, state: NodeState, issuance: IssuanceState): Node =>
@@ -172,7 +172,7 @@ describe("root rotation", () => {
     assert.equal(waitingFor.length, 36);
   });
 
-  it("does not wait for nodes whose join was cut short", async () => {
+  it("does not wait for nodes whose join was interrupted", async () => {
     const rootCa = await beginRotation(rootCaOf(cluster), await createRoot(MODULES), MODULES);
     const node = (id: string, state: NodeState): Node =>
       make("Node", { id, status: make("NodeStatus", { state }) });
@@ -180,7 +180,7 @@ describe("root rotation", () => {
     assert.deepEqual(planRotation(rootCa, nodes).waitingFor, ["joining"]);
   });
 
-  it("refuses a root that is short-lived, keyless or has the present key", async () => {
+  it("rejects a root that is short-lived, has no key or reuses the current key", async () => {
     const rootCa = rootCaOf(cluster);
     const nineteenYearsAgo = systemClock.now() - 19.5 * 31_536_000_000;
     const old = await createTestCa("c", { ...systemClock, now: () => nineteenYearsAgo });
@@ -194,7 +194,7 @@ describe("root rotation", () => {
     await assert.rejects(keyless, (error) => isSwarmError(error, "failed-precondition"));
   });
 
-  it("begins with an RSA root in place of one with an elliptic curve", async () => {
+  it("can replace an elliptic-curve root with an RSA root", async () => {
     const rsa = { modulusLength: 2048, publicExponent: Uint8Array.of(1, 0, 1) };
     const signingAlgorithm = { name: "RSASSA-PKCS1-v1_5", hash: "SHA-256", ...rsa };
     const keys = await webcrypto.subtle.generateKey(signingAlgorithm, true, ["sign", "verify"]);
@@ -210,7 +210,7 @@ describe("root rotation", () => {
     assert.equal(rootRotation?.caCert.trim(), next.certificate.trim());
   });
 
-  it("is cancelled by asking for the present root", async () => {
+  it("is cancelled by requesting the current root", async () => {
     const rootCa = rootCaOf(cluster);
     const begun = await beginRotation(rootCa, await createRoot(MODULES), MODULES);
     assert.notEqual(begun.rootRotation, null);

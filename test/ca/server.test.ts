@@ -52,7 +52,7 @@ describe("CA server", () => {
     call = { signal: controller.signal, caller: STRANGER };
   });
 
-  it("answers a status call as soon as the signer has", async () => {
+  it("answers a status call as soon as the certificate is signed", async () => {
     store.set(node({ state: IssuanceState.PENDING }));
     const waiting = server.nodeCertificateStatus({ nodeId: "n1" }, call);
     const issued = node({ state: IssuanceState.ISSUED, certificate: "PEM" });
@@ -60,21 +60,21 @@ describe("CA server", () => {
     assert.deepEqual(await waiting, { certificate: issued.certificate, rootCa: "the root" });
   });
 
-  it("says how things stand when the signer takes long", async () => {
+  it("returns the current status when the signer is slow", async () => {
     store.set(node({ state: IssuanceState.RENEW }));
     const waiting = status();
     timers[0]?.();
     assert.equal((await waiting)?.state, IssuanceState.RENEW);
   });
 
-  it("ends with the caller's reason when the caller goes away", async () => {
+  it("rejects with the abort reason when the caller cancels", async () => {
     store.set(node({ state: IssuanceState.PENDING }));
     const waiting = status();
     controller.abort(new Error("hung up"));
     await assert.rejects(waiting, /hung up/);
   });
 
-  it("lets only so many wait", async () => {
+  it("limits the number of waiting calls", async () => {
     store.set(node({ state: IssuanceState.PENDING }));
     const another = (): Call => ({ ...call, signal: new AbortController().signal });
     const waiting = Array.from({ length: 4_096 }, () => status(another()));
@@ -83,15 +83,15 @@ describe("CA server", () => {
     assert.equal((await Promise.all(waiting)).length, 4_096);
   });
 
-  it("does not know a node that does not exist", async () => {
+  it("rejects an unknown node", async () => {
     await assert.rejects(status(), (error) => isSwarmError(error, "not-found"));
   });
 
-  it("gives managers the key that unlocks them", async () => {
+  it("returns the unlock key to managers", async () => {
     assert.deepEqual((await server.getUnlockKey({}, call)).unlockKey, Uint8Array.of(1, 2, 3));
   });
 
-  it("asks for patience while there is no cluster yet", async () => {
+  it("returns unavailable until the cluster exists", async () => {
     server = new CaServer({ store: new MemoryCaStore(null), clock });
     const order = make("IssueNodeCertificateRequest");
     const calls = [
@@ -104,7 +104,7 @@ describe("CA server", () => {
     }
   });
 
-  describe("asked by a node whose certificate has expired", () => {
+  describe("when a node's certificate has expired", () => {
     let key: string;
     let csr: string;
 
@@ -125,7 +125,7 @@ describe("CA server", () => {
       store.set({ ...stored, role: NodeRole.WORKER, spec });
     });
 
-    it("takes the key of the certificate on record for a proof, with the role that is stored", async () => {
+    it("accepts the key of the recorded certificate as proof, and issues the stored role", async () => {
       const { key: other } = await createCsr();
       assert.equal(await renew("n1", [other, key]), "n1");
       const { certificate } = store.node("n1") ?? {};
@@ -133,7 +133,7 @@ describe("CA server", () => {
       assert.deepEqual([certificate?.csr, certificate?.role], [csr, NodeRole.WORKER]);
     });
 
-    it("refuses another key, another request than was signed, and a node that is none of the swarm's", async () => {
+    it("rejects a wrong key, a request that does not match its signature, and an unknown node", async () => {
       const { key: other, csr: another } = await createCsr();
       const mine = store.node("n1");
       assert.ok(mine?.spec);
@@ -156,7 +156,7 @@ describe("CA server", () => {
       assert.equal(store.node("n1"), mine, "nothing was recorded");
     });
 
-    it("tells a node that was removed so", async () => {
+    it("tells a removed node that it was removed", async () => {
       const blacklistedCertificates = { n1: make("BlacklistedCertificate") };
       const cluster = store.cluster();
       assert.ok(cluster);

@@ -82,7 +82,7 @@ describe("signer", () => {
 
   afterEach(() => scope.close());
 
-  it("answers what waited before it started and what comes after", async () => {
+  it("signs requests made before and after it started", async () => {
     store.set(await request("early"));
     start();
     const { certificate, cn, role } = await settled("early", IssuanceState.ISSUED);
@@ -95,7 +95,7 @@ describe("signer", () => {
     for (let i = 0; i < 100; i++) await settled(`n${i}`, IssuanceState.ISSUED);
   });
 
-  it("certifies the role that is stored, not the one that was asked for", async () => {
+  it("certifies the stored role, not the requested one", async () => {
     const { certificate } = await request("n1");
     const asked = make("Certificate", {
       ...certificate,
@@ -123,7 +123,7 @@ describe("signer", () => {
     assert.equal(answered, csr);
   });
 
-  it("leaves nodes alone that are not accepted, or have what they asked for", async () => {
+  it("skips nodes that are not accepted or already have their certificate", async () => {
     const spec = make("NodeSpec", { membership: NodeMembership.PENDING });
     const pending = await request("pending", { spec });
     const failed = await request("failed", {
@@ -136,7 +136,7 @@ describe("signer", () => {
     assert.deepEqual([store.node("pending"), store.node("failed")], [pending, failed]);
   });
 
-  it("ends a request that can never be answered with its reason", async () => {
+  it("fails an invalid request permanently, with the reason", async () => {
     start();
     const certificate = make("Certificate", { csr: "bad", state: IssuanceState.PENDING });
     store.set(await request("n1", { certificate }));
@@ -144,7 +144,7 @@ describe("signer", () => {
     assert.match(err, /the CSR is unusable/);
   });
 
-  it("tries again after the store failed, and when the CA's key comes back", async () => {
+  it("retries after a store failure, and when the CA's key is available again", async () => {
     store.failures.push(new SwarmError("aborted", "no quorum"), new SwarmError("not-leader", "x"));
     const cluster = store.cluster();
     assert.ok(cluster?.rootCa);
@@ -158,7 +158,7 @@ describe("signer", () => {
     assert.equal(store.failures.length, 0);
   });
 
-  it("ends with an error of the store that is not a matter of time", async () => {
+  it("stops on a permanent store error", async () => {
     store.failures.push(new SwarmError("internal", "damaged"));
     start();
     store.set(await request("n1"));
@@ -166,7 +166,7 @@ describe("signer", () => {
     scope = new Scope(new AbortController().signal);
   });
 
-  it("does without a node that was removed meanwhile", async () => {
+  it("skips a node that was removed meanwhile", async () => {
     start();
     store.failures.push(new SwarmError("not-found", "node n1 not found"));
     const gone = await request("n1");
@@ -194,7 +194,7 @@ describe("a new cluster", () => {
     assert.deepEqual(tlsInfoOf(material), { trustRoot: rootCa.caCert, ...issuerInfoOf(root) });
   });
 
-  it("takes a root that the user brings", async () => {
+  it("accepts a root supplied by the user", async () => {
     const modules = { clock: systemClock, random: systemRandom };
     const options = { nodeId: "m1", clusterId: "c1", expiryMs: HOUR_MS };
     const { rootCa } = await bootstrapCluster(options, modules);

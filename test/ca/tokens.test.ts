@@ -18,7 +18,7 @@ describe("join token", () => {
     root = (await createTestCa()).root.certificate;
   });
 
-  it("has swarm mode's form whatever the secret", () => {
+  it("has swarm mode's format for any secret", () => {
     fc.assert(
       fc.property(fc.integer(), (seed) => {
         const token = newJoinToken(root, new SeededRandom(seed));
@@ -34,12 +34,12 @@ describe("join token", () => {
     assert.ok(zero.endsWith("-0000000000000000000000000"));
   });
 
-  it("pins one root and no other", async () => {
+  it("pins exactly one root", async () => {
     const other = (await createTestCa()).root.certificate;
     assert.equal(isPinned(other, digestOfToken(newJoinToken(root, new SeededRandom(1)))), false);
   });
 
-  it("admits to the role it was made for, and only when it is current", () => {
+  it("grants only its own role, and only while it is current", () => {
     const tokens = newJoinTokens(root, new SeededRandom("a"));
     const old = newJoinTokens(root, new SeededRandom("b"));
     assert.equal(roleOfToken(tokens.worker, tokens), "worker");
@@ -53,7 +53,7 @@ describe("join token", () => {
     assert.equal(roleOfToken(tokens.worker, same), "manager");
   });
 
-  it("is refused with advice when it is something else", () => {
+  it("is rejected with advice when malformed", () => {
     const good = newJoinToken(root, new SeededRandom(1));
     for (const bad of ["", "SWMTKN-1", `${good}x`, ` ${good}`, good.replace("-1-", "-2-1-")]) {
       assert.throws(

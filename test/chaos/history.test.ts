@@ -27,7 +27,7 @@ const change = (
 });
 
 describe("the histories of a chaos run", () => {
-  it("a change of unknown outcome was made before the first who read it returned, or never", () => {
+  it("resolve a write of unknown outcome: applied before its first read returned, or never", () => {
     const made = change(0, "", "a", null);
     const history = [made, change(1, "", "b", null), read(5, "a"), read(8, "a")];
     assert.deepEqual(decided(history), [
@@ -36,7 +36,7 @@ describe("the histories of a chaos run", () => {
     ]);
   });
 
-  it("says nothing of one that has an order", async () => {
+  it("report nothing if they are linearizable", async () => {
     const history = [
       change(0, "", "a", "true"),
       change(0, "", "b", "false"),
@@ -47,7 +47,7 @@ describe("the histories of a chaos run", () => {
     assert.equal(await offence(history), undefined);
   });
 
-  it("names what lost a write that was acknowledged, and little else", async () => {
+  it("reduce a lost acknowledged write to the relevant operations", async () => {
     const reads = Array.from({ length: 50 }, (_, i) => read(2 + i, "a"));
     const lost = [
       change(0, "", "a", "true"),
@@ -65,12 +65,12 @@ describe("the histories of a chaos run", () => {
     );
   });
 
-  it("finds a change that was refused and made all the same", async () => {
+  it("reveal a write that was refused but applied", async () => {
     const history = [change(0, "", "a", "false"), read(2, "a")];
     assert.match((await offence(history)) ?? "", /"" → "a": false/);
   });
 
-  it("names two changes of one value, and none of the others", async () => {
+  it("reduce two conflicting writes of one value to the relevant operations", async () => {
     const history = [
       change(0, "", "a", "true"),
       change(2, "a", "b", "true"),

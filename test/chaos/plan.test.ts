@@ -8,7 +8,7 @@ describe("the plan of a chaos run", () => {
     assert.notDeepEqual(planOf("7", 10, FAULTS).faults, planOf("8", 10, FAULTS).faults);
   });
 
-  it("has every kind of fault, each within its time and to somebody who is there", () => {
+  it("has every kind of fault, each within its time limits and aimed at an existing node", () => {
     for (const seed of ["1", "2", "3", "4"]) {
       const { faults, durationMs, managers, workers } = planOf(seed, 10, FAULTS);
       for (const { name, befalls, lastsMs } of FAULTS) {

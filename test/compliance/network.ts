@@ -51,7 +51,7 @@ function overlay(number: number, host: number): TaskInterface {
 
 /** The behaviour on the cluster's networks that every runtime must have. */
 export function networkCompliance(name: string, setUp: () => Promise<NetworkedMachine>): void {
-  describe(`${name}: what every runtime promises of networks`, () => {
+  describe(`${name}: network contract of runtimes`, () => {
     let machine: NetworkedMachine;
     let runtime: Runtime;
     let fabric: FabricNamespace;
@@ -106,7 +106,7 @@ export function networkCompliance(name: string, setUp: () => Promise<NetworkedMa
       return said;
     }
 
-    it("reaches tasks at their addresses, on networks that it is on itself", async () => {
+    it("reaches tasks at their addresses on shared networks", async () => {
       const both = await run("t1", serve("one"), on(overlay(1, 11), overlay(2, 11)));
       const second = await run("t2", serve("two"), on(overlay(2, 12)));
       await eventually(async () => (await ask(both, "10.2.0.12")) === "two\n");
@@ -114,7 +114,7 @@ export function networkCompliance(name: string, setUp: () => Promise<NetworkedMa
       await eventually(async () => (await ask(both, "10.1.0.11")) === "one\n");
     });
 
-    it("gives its addresses back before it says that it has ended", async () => {
+    it("releases a task's addresses before reporting its exit", async () => {
       const network = on(overlay(1, 11));
       const asks = await run("t1", { does: "idle" }, on(overlay(1, 12)));
       const leaves: Readonly<Record<string, (task: TaskController) => Promise<unknown>>> = {
@@ -132,7 +132,7 @@ export function networkCompliance(name: string, setUp: () => Promise<NetworkedMa
       }
     });
 
-    it("keeps them while swarmd is away, and needs nobody to tell them again", async () => {
+    it("keeps addresses across a restart of swarmd, without being given them again", async () => {
       const network = on(overlay(1, 11));
       await run("t1", serve("still here"), network);
       const asks = await run("t2", { does: "idle" }, on(overlay(1, 12)));
@@ -144,7 +144,7 @@ export function networkCompliance(name: string, setUp: () => Promise<NetworkedMa
       assert.equal(await ask(again, "10.1.0.11"), "still here\n");
     });
 
-    it("is tried again while the node has no part of its networks", async () => {
+    it("returns a retryable error until the task's networks exist on the node", async () => {
       const networking = {
         join: () => Promise.reject(new SwarmError("unavailable", "no map of net-1 has come")),
       };
@@ -155,7 +155,7 @@ export function networkCompliance(name: string, setUp: () => Promise<NetworkedMa
       assert.ok(((await late.facts(signal))?.pid ?? 0) > 0);
     });
 
-    it("leaves no link on the node", async () => {
+    it("leaves no network interface on the node", async () => {
       const before = await fabric.links();
       const removed = await run("t1", { does: "idle" }, on(overlay(1, 11), overlay(2, 11)));
       await controllerOf("t2", { does: "idle" }, on(overlay(1, 12))).prepare(signal);
@@ -168,7 +168,7 @@ export function networkCompliance(name: string, setUp: () => Promise<NetworkedMa
       assert.deepEqual(await fabric.links(), before);
     });
 
-    it("answers at a port of the node for each published one, where there are no overlays", async () => {
+    it("serves each published port on a host port when overlays are unavailable", async () => {
       const task = await run("t1", serve("by the node"), { interfaces: [], nodePorts: [tcp] });
       const [port, ...others] = (await task.facts(signal))?.ports ?? [];
       assert.deepEqual(

@@ -44,7 +44,7 @@ function isFinal(error: unknown): boolean {
 
 /** The behaviour that the agent expects of every runtime. `setUp` creates a new machine for each test. */
 export function runtimeCompliance(name: string, setUp: () => Promise<Machine>): void {
-  describe(`${name}: what every runtime promises`, () => {
+  describe(`${name}: runtime contract`, () => {
     let machine: Machine;
     let runtime: Runtime;
 
@@ -81,7 +81,7 @@ export function runtimeCompliance(name: string, setUp: () => Promise<Machine>): 
       await runtime.adopt(new Set(known), signal);
     }
 
-    it("describes what it offers", async () => {
+    it("describes its capabilities", async () => {
       const found = await runtime.describe(signal);
       assert.ok(found.runtimes.length > 0 && found.runtimes.every((word) => word !== ""));
       assert.notEqual(found.architecture, "");
@@ -89,14 +89,14 @@ export function runtimeCompliance(name: string, setUp: () => Promise<Machine>): 
       assert.ok(found.resources.nanoCpus > 0 && found.resources.memoryBytes > 0);
     });
 
-    it("prepares without starting, as often as asked", async () => {
+    it("prepares a task idempotently, without starting it", async () => {
       const controller = controllerOf("t1", { does: "idle" });
       await controller.prepare(signal);
       await controller.prepare(signal);
       assert.equal(await controller.facts(signal), null);
     });
 
-    it("starts once, however often and by whomever it is asked", async () => {
+    it("starts a task only once, across repeated calls and controllers", async () => {
       const controller = await run("t1", { does: "idle" });
       const before = await controller.facts(signal);
       assert.ok((before?.pid ?? 0) > 0);
@@ -108,7 +108,7 @@ export function runtimeCompliance(name: string, setUp: () => Promise<Machine>): 
     });
 
     for (const code of [0, 3])
-      it(`tells the exit status ${code}, again and again`, async () => {
+      it(`reports exit status ${code} on every call`, async () => {
         const controller = await run("t1", { does: "exit", code, when: "started" });
         assert.deepEqual(await controller.wait(signal), { code, error: "" });
         assert.deepEqual(await controller.wait(signal), { code, error: "" });
@@ -116,7 +116,7 @@ export function runtimeCompliance(name: string, setUp: () => Promise<Machine>): 
         assert.deepEqual([facts?.pid, facts?.exitCode], [0, code]);
       });
 
-    it("waits as long as the task runs, and lets a waiter go that gives up", async () => {
+    it("waits while the task runs, and lets a waiter abort", async () => {
       const controller = await run("t1", { does: "exit", code: 5, when: "released" });
       const ended = new AbortController();
       const waiting = controller.wait(ended.signal);
@@ -128,7 +128,7 @@ export function runtimeCompliance(name: string, setUp: () => Promise<Machine>): 
       assert.equal((await controller.wait(signal)).code, 5);
     });
 
-    it("stops a task, once or more, running or never started", async () => {
+    it("stops a task idempotently, whether running or never started", async () => {
       const controller = await run("t1", { does: "idle" });
       await controller.shutdown(signal);
       assert.equal((await controller.facts(signal))?.pid, 0);
@@ -140,14 +140,14 @@ export function runtimeCompliance(name: string, setUp: () => Promise<Machine>): 
       await idle.shutdown(signal);
     });
 
-    it("kills what does not stop within its grace period", async () => {
+    it("kills a task that does not stop within its grace period", async () => {
       const controller = await run("t1", { does: "ignore-stop" });
       await eventually(async () => (await linesOf(controller)).length === 1);
       await controller.shutdown(signal);
       assert.equal((await controller.wait(signal)).code, 137);
     });
 
-    it("kills at once what is to have no time", async () => {
+    it("kills a task at once if its grace period is zero", async () => {
       const controller = await run("t1", { does: "ignore-stop" });
       await controller.shutdown(signal, 0);
       assert.equal((await controller.wait(signal)).code, 137);
@@ -156,7 +156,7 @@ export function runtimeCompliance(name: string, setUp: () => Promise<Machine>): 
       assert.equal(await other.facts(signal), null);
     });
 
-    it("removes a task in any state, and knows nothing of it afterwards", async () => {
+    it("removes a task in any state, and forgets it", async () => {
       const running = await run("t1", { does: "idle" });
       const ended = await run("t2", { does: "exit", code: 0, when: "started" });
       await ended.wait(signal);
@@ -169,7 +169,7 @@ export function runtimeCompliance(name: string, setUp: () => Promise<Machine>): 
       }
     });
 
-    it("keeps both streams, and gives the last lines only where asked", async () => {
+    it("keeps stdout and stderr, and returns only the last lines on request", async () => {
       const out = ["one", "two", "three"];
       const controller = await run("t1", { does: "print", out, err: ["four"] });
       await controller.wait(signal);
@@ -185,14 +185,14 @@ export function runtimeCompliance(name: string, setUp: () => Promise<Machine>): 
       assert.deepEqual(last, ["stdout two", "stdout three"]);
     });
 
-    it("ends a followed log with its task", async () => {
+    it("ends a followed log when the task exits", async () => {
       const controller = await run("t1", { does: "idle" });
       const lines = linesOf(controller, { follow: true });
       await controller.shutdown(signal);
       assert.deepEqual(await lines, []);
     });
 
-    it("finds a running task again after a restart, and does not touch it", async () => {
+    it("adopts a running task after a restart, without disturbing it", async () => {
       const before = await (
         await run("t1", { does: "exit", code: 4, when: "released" })
       ).facts(signal);
@@ -204,7 +204,7 @@ export function runtimeCompliance(name: string, setUp: () => Promise<Machine>): 
       assert.equal((await controller.wait(signal)).code, 4);
     });
 
-    it("knows after a restart how a task ended meanwhile", async () => {
+    it("reports the exit of a task that ended during a restart", async () => {
       const program: Program = { does: "exit", code: 6, when: "released" };
       await run("t1", program);
       await runtime.close();
@@ -214,7 +214,7 @@ export function runtimeCompliance(name: string, setUp: () => Promise<Machine>): 
       assert.equal((await controllerOf("t1", program).wait(signal)).code, 6);
     });
 
-    it("ends and removes after a restart what nobody knows", async () => {
+    it("stops and removes unknown tasks after a restart", async () => {
       await run("t1", { does: "idle" });
       await run("t2", { does: "idle" });
       await restart(["t2"]);
@@ -222,7 +222,7 @@ export function runtimeCompliance(name: string, setUp: () => Promise<Machine>): 
       assert.ok(((await controllerOf("t2", { does: "idle" }).facts(signal))?.pid ?? 0) > 0);
     });
 
-    it("fails for good when the program cannot run or is not healthy, and leaves nothing", async () => {
+    it("fails permanently and cleans up when the program cannot run or is unhealthy", async () => {
       for (const [id, program] of [
         ["t1", { does: "miss" }],
         ["t2", { does: "sick" }],
@@ -233,7 +233,7 @@ export function runtimeCompliance(name: string, setUp: () => Promise<Machine>): 
       }
     });
 
-    it("asks to be tried again while a secret has not come, and reads no other", async () => {
+    it("returns a retryable error while a secret is missing, and reads no other secret", async () => {
       const secret = make("SecretReference", {
         secretId: "s1",
         secretName: "s1",
@@ -256,7 +256,7 @@ export function runtimeCompliance(name: string, setUp: () => Promise<Machine>): 
       assert.deepEqual([...new Set(asked)], ["s1"]);
     });
 
-    it("refuses at once a task of a kind that it does not run", () => {
+    it("rejects an unsupported kind of task at once", () => {
       const generic = make("GenericRuntimeSpec", { kind: "x" });
       const spec = make("TaskSpec", { runtime: "generic", generic });
       assert.throws(() => runtime.controller(taskOf("t1", { spec }), noFiles), isFinal);

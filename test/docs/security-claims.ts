@@ -14,13 +14,13 @@ export const SECURITY_TESTS: Readonly<Record<string, readonly (readonly [string,
     ["test/api/access.test.ts", "see and change only what has their label"],
     [
       "test/manager/metric/read-metric.test.ts",
-      "follows no redirect, and takes no other status and no endless reply",
+      "rejects redirects, unexpected statuses and oversized replies",
     ],
-    ["test/manager/changes/change-record.test.ts", "is alike on all managers, hashes included"],
-    ["test/manager/changes/change-record.test.ts", "shows where a line was changed or taken out"],
+    ["test/manager/changes/change-record.test.ts", "is identical on all managers, hashes included"],
+    ["test/manager/changes/change-record.test.ts", "detects a modified or deleted line"],
     [
       "test/manager/control/secrets-configs.test.ts",
-      "are stored with their data, which no answer ever shows",
+      "are stored with their data, which is never returned",
     ],
     [
       "test/manager/control/clusters.test.ts",
@@ -40,19 +40,16 @@ export const SECURITY_TESTS: Readonly<Record<string, readonly (readonly [string,
     ["test/node/dashboard.test.ts", "follows the access file within a session"],
     [
       "test/manager/task-access/task-access.test.ts",
-      "notes every use in a file of its own, but no data and no values",
+      "records every use in an audit log, without data or values",
     ],
-    ["test/manager/task-access/task-access.test.ts", "does nothing that it cannot note"],
+    ["test/manager/task-access/task-access.test.ts", "refuses access that it cannot record"],
   ],
   "Managers and workers": [
-    ["test/ca/authorize.test.ts", "has a row for every RPC and none besides"],
-    [
-      "test/ca/authorize.test.ts",
-      "permits each kind of caller what its row says, and nothing else",
-    ],
-    ["test/ca/signer.test.ts", "certifies the role that is stored, not the one that was asked for"],
+    ["test/ca/authorize.test.ts", "has exactly one permission row per RPC"],
+    ["test/ca/authorize.test.ts", "grants each kind of caller only what its row allows"],
+    ["test/ca/signer.test.ts", "certifies the stored role, not the requested one"],
     ["test/manager/dispatcher/dispatcher.test.ts", "refuses reports about another node's task"],
-    ["test/manager/logs/broker.test.ts", "lets a node speak for itself and its own tasks only"],
+    ["test/manager/logs/broker.test.ts", "lets a node publish only logs of its own tasks"],
     [
       "test/manager/dispatcher/dispatcher.test.ts",
       "refuses a node that is no member, and a session that is not the node's",
@@ -63,7 +60,7 @@ export const SECURITY_TESTS: Readonly<Record<string, readonly (readonly [string,
     ],
     [
       "test/ca/authorize.test.ts",
-      "takes for a stranger: another cluster's node, a removed one, an expired certificate",
+      "treats foreign nodes, removed nodes and expired certificates as anonymous",
     ],
     [
       "test/ca/rotation.test.ts",
@@ -71,31 +68,25 @@ export const SECURITY_TESTS: Readonly<Record<string, readonly (readonly [string,
     ],
     [
       "test/ca/rotation.test.ts",
-      "ends on a node with the new roots in place of the old, and the certificate it had",
+      "replaces a node's trusted roots at the end, and keeps its certificate",
     ],
   ],
   "Network between nodes": [
-    ["test/proto/node-tls.test.ts", "speaks TLS 1.3 and refuses what is older than 1.2"],
+    ["test/proto/node-tls.test.ts", "uses TLS 1.3, and rejects versions before 1.2"],
+    ["test/proto/node-tls.test.ts", "rejects an expired certificate, and one from another CA"],
     [
       "test/proto/node-tls.test.ts",
-      "does not believe a certificate of another CA, or one that expired",
+      "rejects servers of another CA, and servers that are not managers",
     ],
-    [
-      "test/proto/node-tls.test.ts",
-      "refuses servers of another CA, and servers that are no managers",
-    ],
-    ["test/ca/join.test.ts", "does not talk to a manager with another root than the token's"],
+    ["test/ca/join.test.ts", "rejects a manager whose root does not match the token"],
+    ["test/manager/control/join-tokens.test.ts", "enforce their use limit under concurrent joins"],
     [
       "test/manager/control/join-tokens.test.ts",
-      "admit as many nodes as they say, however many ask at once",
-    ],
-    [
-      "test/manager/control/join-tokens.test.ts",
-      "have the form of the cluster's own, and are kept as a digest that nobody is shown",
+      "have the format of the cluster's tokens, and are stored as a digest that is never shown",
     ],
     [
       "test/raft/shell/transport/grpc-transport.test.ts",
-      "does not believe messages that name another sender",
+      "rejects messages that claim another sender",
     ],
     [
       "test/docker/network/encrypted-overlay.ts",
@@ -175,18 +166,21 @@ export const SECURITY_TESTS: Readonly<Record<string, readonly (readonly [string,
   "Disks and backups": [
     [
       "test/raft/shell/snapshots/file-snapshot-store.test.ts",
-      "keeps files to their owner, and shows nothing of their content",
+      "makes its files private to the owner, and encrypts their content",
     ],
     [
       "test/raft/shell/keys/keyring.test.ts",
-      "opens a locked one only with its key, and does not show the data keys",
+      "opens only with its key when locked, and does not expose the data keys",
     ],
     ["test/raft/shell/log/level-log-store.test.ts", "refuses a flipped bit in the middle"],
     ["test/raft/shell/log/level-log-store.test.ts", "refuses an old copy of the database"],
-    ["test/ca/key-store.test.ts", "keeps the key to its owner, under swarm mode's file names"],
     [
       "test/ca/key-store.test.ts",
-      "has the key sealed by the unlock key of the moment, and in clear when there is none",
+      "makes the key readable only by its owner, and uses swarm mode's file names",
+    ],
+    [
+      "test/ca/key-store.test.ts",
+      "seals the key with the current unlock key, and stores it in clear without one",
     ],
     [
       "test/lib/proved-file.test.ts",

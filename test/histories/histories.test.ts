@@ -49,7 +49,7 @@ const PER_HUNDRED_MIN: Readonly<Record<string, number>> = {
 describe("simulated histories of volumes", function () {
   this.timeout(120_000 + HISTORIES * 2_000);
 
-  it(`lose no row, and hide none from its replica, in ${HISTORIES} histories`, async () => {
+  it(`lose no row, and keep every row visible to its replica, in ${HISTORIES} histories`, async () => {
     const tally = new Tally();
     await explore(simulated(HISTORIES, SEED), tally);
     // A few dozen histories of a fresh seed may lack any one thing, so the rates are for the fixed seed and for long runs.
@@ -69,7 +69,7 @@ describe("simulated histories of volumes", function () {
   });
 
   for (const { mutant } of PLANTED_BUGS)
-    it(`have the planted bug ${mutant.name}, which fits the code as it is`, () => {
+    it(`can apply the planted bug ${mutant.name} to the current code`, () => {
       for (const { file } of mutant.patches)
         assert.notEqual(patched(sourceOf(mutant, file), mutant, file), sourceOf(mutant, file));
     });

@@ -9,7 +9,7 @@ import { SimClock } from "../fakes/sim-clock.ts";
 
 type Key = Uint8Array | null;
 
-describe("the lock of a manager's disk", () => {
+describe("autolock of a manager's disk", () => {
   const [one, other] = [1, 2].map((byte) => new Uint8Array(32).fill(byte)) as [Key, Key];
   let clock: SimClock;
   let store: Store;
@@ -57,7 +57,7 @@ describe("the lock of a manager's disk", () => {
     await running;
   });
 
-  it("is what the swarm says once the manager has caught up, the Raft state first", async () => {
+  it("applies the swarm's unlock key once the manager has caught up, to the Raft state first", async () => {
     await setKey(other);
     await clock.advance(10_000);
     assert.deepEqual(locked, [], "the key that it had while it was away stays until then");
@@ -71,7 +71,7 @@ describe("the lock of a manager's disk", () => {
     assert.deepEqual(locked, [...both(other), ...both(one), ...both(null)]);
   });
 
-  it("is tried again when the disk did not take it", async () => {
+  it("is retried after a failed write", async () => {
     failures = 1;
     caughtUp();
     await clock.advance(4_000);

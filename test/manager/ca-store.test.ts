@@ -8,7 +8,7 @@ import { LocalRaft } from "../fakes/local-raft.ts";
 import { aNode } from "../fakes/objects.ts";
 
 describe("the certificate authority's store", () => {
-  it("stops collecting commits for a reader that leaves after the node's present state", async () => {
+  it("stops collecting commits for a reader that leaves after reading the node's current state", async () => {
     const store = new Store({ clock: systemClock, random: new SeededRandom("store") });
     store.attach(new LocalRaft(store));
     await store.update((tx) => tx.create("node", aNode("n1")));

@@ -13,7 +13,7 @@ import {
 import { LocalRaft } from "../fakes/local-raft.ts";
 import { aNode, aService, aTask } from "../fakes/objects.ts";
 
-describe("the counts of a leader", () => {
+describe("a leader's counters", () => {
   let store: Store;
   let isLeading: boolean;
   let counts: ClusterCounts;
@@ -48,7 +48,7 @@ describe("the counts of a leader", () => {
       tx.update("service", { ...service(), updateStatus });
     });
 
-  it("are restarts after failures, not tasks that an update or a move creates", async () => {
+  it("count restarts after failures, not tasks created by an update or a move", async () => {
     await create("t1", null);
     await create("t2", make("TaskOrigin", { restarts: 1, notBeforeMs: 5 }));
     await create("t3", make("TaskOrigin", { restarts: 1, reason: "moved" }));
@@ -57,7 +57,7 @@ describe("the counts of a leader", () => {
     assert.equal(counts.restartsOf("other"), 0);
   });
 
-  it("have the time from request to running, once for each task", async () => {
+  it("record the time from request to running, once per task", async () => {
     await create("t1", null);
     await run("t1", 3_000);
     await run("t1", 90_000);
@@ -69,7 +69,7 @@ describe("the counts of a leader", () => {
     );
   });
 
-  it("have the outcomes of updates, without the steps at which a release waits", async () => {
+  it("count the outcomes of updates, but not the waits of a release", async () => {
     await become(UpdateStatusState.UPDATING);
     await become(UpdateStatusState.PAUSED, true);
     await become(UpdateStatusState.UPDATING);
@@ -79,7 +79,7 @@ describe("the counts of a leader", () => {
     assert.equal(counts.updates.get(UpdateStatusState.COMPLETED), 1);
   });
 
-  it("stand still while another manager leads", async () => {
+  it("do not change while another manager leads", async () => {
     isLeading = false;
     await create("t1", make("TaskOrigin", { restarts: 1, notBeforeMs: 5 }));
     await run("t1", 1_000);

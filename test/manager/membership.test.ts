@@ -61,7 +61,7 @@ async function open(role: NodeRole, desiredRole: NodeRole) {
 describe("membership", () => {
   const refusal = (error: unknown) => isSwarmError(error, "failed-precondition");
 
-  it("admits a manager, at the address it was seen at when it names none", async () => {
+  it("admits a manager, using its observed address if it advertises none", async () => {
     const { group, join } = await open(MANAGER, MANAGER);
     const { raftId, members } = await join();
     assert.equal(raftId, 7);
@@ -79,7 +79,7 @@ describe("membership", () => {
     }
   });
 
-  it("takes a manager out again that was demoted while it was admitted", async () => {
+  it("removes a manager that was demoted while it was joining", async () => {
     const { store, group, join } = await open(MANAGER, MANAGER);
     group.meanwhile = () =>
       store.update((tx) => {
@@ -90,7 +90,7 @@ describe("membership", () => {
     assert.deepEqual(group.removed, [7]);
   });
 
-  it("knows what a joiner can store before it is a member", async () => {
+  it("records a joiner's storable fields before it becomes a member", async () => {
     const { store, group, join } = await open(MANAGER, MANAGER);
     let known: string | undefined;
     group.meanwhile = async () => {
@@ -100,7 +100,7 @@ describe("membership", () => {
     assert.equal(known, "Task.22");
   });
 
-  it("refuses an older version that would lose what is in use", async () => {
+  it("refuses an older version that cannot store fields in use", async () => {
     const { store, group, join } = await open(MANAGER, MANAGER);
     const use = () =>
       store.update((tx) =>

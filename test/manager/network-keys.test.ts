@@ -52,7 +52,7 @@ describe("the managers' keys for encrypted overlays", () => {
     await until(0);
   });
 
-  it("are joined by another one every twelve hours, whoever leads", async () => {
+  it("gain a new key every twelve hours, across leader changes", async () => {
     await network("secret", { encrypted: "" });
     await until(1);
     const [first] = keys();

@@ -67,7 +67,7 @@ const CHANGES: Readonly<Record<string, readonly [Changes, number]>> = {
   ],
 };
 
-describe("what a plan says of an update", () => {
+describe("the forecast of an update", () => {
   let cluster: Harness;
   let api: ControlApi;
 
@@ -88,7 +88,7 @@ describe("what a plan says of an update", () => {
 
   for (const mode of ["replicated", "global"] as const)
     for (const [what, [changes, kept]] of Object.entries(CHANGES))
-      it(`is what becomes of a ${mode} service with ${what}`, async () => {
+      it(`matches the outcome for a ${mode} service with ${what}`, async () => {
         const of =
           mode === "global" ? { mode, global: {} } : { mode, replicated: { replicas: NODES } };
         const { service } = await api.createService(

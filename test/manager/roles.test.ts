@@ -52,19 +52,19 @@ describe("role reconciler", () => {
 
   const roleOf = (id: string) => store.view.node.get(id)?.role;
 
-  it("takes a demoted manager out of Raft, and gives it its role then", async () => {
+  it("removes a demoted manager from Raft, and then changes its role", async () => {
     await open({ m1: [MANAGER, MANAGER], m2: [MANAGER, WORKER] });
     await eventually("it is a worker", () => roleOf("m2") === WORKER);
     assert.deepEqual(removed, [2]);
   });
 
-  it("takes a member out whose node is a worker already", async () => {
+  it("removes a Raft member whose node is already a worker", async () => {
     await open({ m1: [MANAGER, MANAGER], m2: [WORKER, WORKER] });
     await eventually("it is taken out", () => removed.length > 0);
     assert.deepEqual(removed, [2]);
   });
 
-  it("leaves a node that is promoted in Raft", async () => {
+  it("keeps a promoted node in Raft", async () => {
     await open({ m1: [WORKER, MANAGER] });
     await eventually("it is a manager", () => roleOf("m1") === MANAGER);
     assert.deepEqual(removed, []);

@@ -68,7 +68,7 @@ describe("root rotation of a cluster", () => {
     return () => store.update((tx) => tx.update("node", { ...node(id), description }));
   }
 
-  it("has each node renew once, and ends when all have reported", async () => {
+  it("makes each node renew once, and ends when all have reported", async () => {
     await clock.until(() => stateOf("n1") === IssuanceState.ROTATE, 10_000);
     assert.equal(stateOf("n2"), IssuanceState.ROTATE);
     const report = await Promise.all(["n1", "n2"].map((id) => renew(id)));
@@ -98,7 +98,7 @@ describe("root rotation of a cluster", () => {
     assert.equal(stateOf("n1"), IssuanceState.ROTATE);
   });
 
-  it("ends without a node that was removed", async () => {
+  it("does not wait for a removed node", async () => {
     await clock.until(() => stateOf("n1") === IssuanceState.ROTATE, 10_000);
     const report = await renew("n1");
     await report();

@@ -99,7 +99,7 @@ describe("the leader's part of a trace", () => {
     assert.deepEqual(names(), [], "that request is not traced");
   });
 
-  it("has the leader's answer to the request, or the reason of its refusal", async () => {
+  it("includes the leader's response to the request, or its error", async () => {
     const control = {
       createService: ({ spec }) =>
         spec

@@ -13,7 +13,7 @@ const subnet = fc
   .map(({ offset, bits }) => subnetAround(POOL.first + offset, bits));
 
 describe("the usage of an address pool", () => {
-  it("counts each of its subnets that something overlaps, once", () => {
+  it("counts each overlapped subnet once", () => {
     fc.assert(
       fc.property(fc.array(subnet, { maxLength: 12 }), (taken) => {
         const blocks: readonly Subnet[] = Array.from({ length: 16 }, (_, at) => {

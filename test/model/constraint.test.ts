@@ -21,7 +21,7 @@ const meets = (...texts: string[]): boolean =>
   texts.map(parseConstraint).every((each) => meetsConstraint(node, each));
 
 describe("constraints", () => {
-  it("know every key of swarm mode", () => {
+  it("support every key of swarm mode", () => {
     assert(meets("node.id==N1"));
     assert(meets("node.hostname == alpha", "NODE.HOSTNAME!=beta"));
     assert(meets("node.role==manager", "node.role!=worker"));
@@ -29,7 +29,7 @@ describe("constraints", () => {
     assert(meets("node.labels.Zone==east", "engine.labels.disk==ssd"));
   });
 
-  it("keep the case of label keys and take a missing label for an empty value", () => {
+  it("keep the case of label keys, and treat a missing label as empty", () => {
     assert(!meets("node.labels.zone==east"));
     assert(meets("node.labels.zone!=east"));
   });
@@ -43,7 +43,7 @@ describe("constraints", () => {
     assert(!meets("node.ip!=elsewhere"));
   });
 
-  it("are met by no node when the key is not known", () => {
+  it("match no node when the key is unknown", () => {
     assert(!meets("node.colour==red"));
     assert(!meets("node.colour!=red"));
     assert(!meets("node.labels.==red"));
@@ -74,7 +74,7 @@ describe("constraints", () => {
     fc.assert(fc.property(key, value, (k, v) => meets(`${k}==${v}`) !== meets(`${k}!=${v}`)));
   });
 
-  it("are refused when nodes do not have what they are about, with what there is", () => {
+  it("are rejected for attributes that nodes do not have, with the valid ones listed", () => {
     checkConstraints(["node.role==manager", "Node.Labels.x!=1", "node.ip==10.0.0.0/8"]);
     for (const key of ["node.label.x", "hostname", "node.labels."])
       assert.throws(() => checkConstraints([`${key}==1`]), {

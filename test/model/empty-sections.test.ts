@@ -13,13 +13,13 @@ describe("the empty sections of an update", () => {
     return make("ServiceSpec", { task });
   };
 
-  it("stay absent if they were", () => {
+  it("stay absent if they were absent before", () => {
     assert.deepEqual(withoutNewEmptySections(spec(none), bare), bare);
     const { limits, reservations } = withoutNewEmptySections(spec(some), bare).task!.resources!;
     assert.deepEqual([limits, reservations], [some, null]);
   });
 
-  it("replace what was there", () => {
+  it("replace existing sections", () => {
     assert.deepEqual(withoutNewEmptySections(spec(none), spec(some)), spec(none));
   });
 });

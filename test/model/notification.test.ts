@@ -23,7 +23,7 @@ describe("the body of a notification", () => {
     assert.equal(inert(text), text);
   });
 
-  it("stays within the limits of ntfy and Slack, and says what the text leaves out", () => {
+  it("stays within the limits of ntfy and Slack, and says what was omitted", () => {
     for (const char of ["a", "@", "😀", "\u0001", "ﷺ"]) {
       const long = char.repeat(300);
       const Subject = { Kind: "service", ID: "s", Name: long } as const;

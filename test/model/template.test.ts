@@ -68,19 +68,19 @@ describe("templates", () => {
     });
   }
 
-  it("ends a template that would not end", () => {
+  it("aborts a template that would not terminate", () => {
     const labels = Object.fromEntries(Array.from({ length: 50 }, (_, i) => [`l${i}`, "x"]));
     const loop = "{{range .L}}{{range $.L}}{{range $.L}}x{{end}}{{end}}{{end}}";
     assert.throws(() => expand(loop, { L: labels }), /never seems to end/);
   });
 
-  it("ends a template that would fill the memory", () => {
+  it("aborts a template that would exhaust memory", () => {
     const labels = Object.fromEntries(Array.from({ length: 50 }, (_, i) => [`l${i}`, "x"]));
     const loop = `{{range .L}}${"x".repeat(100_000)}{{end}}`;
     assert.throws(() => expand(loop, { L: labels }), /comes to more than/);
   });
 
-  it("refuses at once what is never closed, however long it is", () => {
+  it("rejects unclosed input at once, however long it is", () => {
     for (const part of [" ", "{{", '" ', "- "])
       assert.throws(() => expand(`{{${part.repeat(200_000)}`, {}), /is not closed/);
   });
@@ -89,7 +89,7 @@ describe("templates", () => {
     assert.equal(expand("{{.Task.Slot}}", taskScope(taskOf("t", { slot: 0 }), NODE)), "node1");
   });
 
-  it("expands values of the environment only, the last of a key winning", () => {
+  it("expands only environment values, and the last value of a key wins", () => {
     const env = expandEnv(["A={{.Task.ID}}", "B=1", "B=2=3", "{{.Task.ID}}=x", "C"], SCOPE);
     assert.deepEqual(env, { A: "task1", B: "2=3", "{{.Task.ID}}": "x" });
   });

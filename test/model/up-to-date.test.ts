@@ -40,12 +40,12 @@ const withAuth = (registryAuth: string) =>
   });
 
 describe("dirty test", () => {
-  it("takes a task of the present spec version for clean, whatever it says", () => {
+  it("treats a task with the current spec version as clean, whatever its spec", () => {
     const service = { ...changedTask({ forceUpdate: 1 }), specVersion: old.specVersion };
     assert(!isDirty(service));
   });
 
-  it("compares where the versions differ, or there are none", () => {
+  it("compares specs if the versions differ or are missing", () => {
     assert(!isDirty(changed({})));
     assert(isDirty(changedTask({ forceUpdate: 1 })));
     assert(
@@ -53,19 +53,19 @@ describe("dirty test", () => {
     );
   });
 
-  it("does not mind the scale, the update's options and the labels of the service", () => {
+  it("ignores the scale, the update options and the service's labels", () => {
     assert(!isDirty(changed({ mode: "replicated", replicated: { replicas: 9 } })));
     assert(!isDirty(changed({ update: make("UpdateConfig", { parallelism: 3 }) })));
     const annotations = make("Annotations", { name: "web", labels: { a: "b" } });
     assert(!isDirty(changed({ annotations })));
   });
 
-  it("minds the endpoint", () => {
+  it("detects a changed endpoint", () => {
     const ports = [make("PortConfig", { targetPort: 80, publishedPort: 8080 })];
     assert(isDirty(changed({ endpoint: make("EndpointSpec", { ports }) })));
   });
 
-  it("takes no endpoint asked for and the plain one that was given for the same", () => {
+  it("treats an absent endpoint spec and the default endpoint as equal", () => {
     const service = changed({ endpoint: null });
     const given = plainEndpoint(service.spec as ServiceSpec);
     assert(!isDirty(service, { endpoint: given }));
@@ -75,14 +75,14 @@ describe("dirty test", () => {
     assert(isDirty(service, { endpoint: published }));
   });
 
-  it("minds a new placement only where the node does not fit it", () => {
+  it("detects a new placement only if the node does not satisfy it", () => {
     assert(!isDirty(placed("node.hostname==node1")));
     assert(isDirty(placed("node.hostname==node2")));
     assert(isDirty(placed("node.hostname==node1"), { nodeId: "gone" }));
     assert(isDirty(placed("not a constraint")));
   });
 
-  it("minds new registry credentials only until the image is there", () => {
+  it("detects new registry credentials only until the image is pulled", () => {
     const at = (state: TaskState) => ({ status: make("TaskStatus", { state }) });
     assert(!isDirty(withAuth("secret")));
     assert(!isDirty(withAuth("secret"), at(TaskState.READY)));

@@ -16,7 +16,7 @@ describe("the reason why a task waits", () => {
     assert.equal(reasonOf(pending("any words", "resources")), "resources");
   });
 
-  it("is what comes before the scheduler, or keeps it from placing the task", () => {
+  it("is a step before scheduling, or whatever blocks the scheduler", () => {
     const status = make("TaskStatus", { state: TaskState.NEW });
     assert.equal(reasonOf({ status }), "allocator");
     assert.equal(reasonOf(pending("")), "scheduler");
@@ -35,7 +35,7 @@ describe("the reason why a task waits", () => {
     assert.equal(reasonOf({ ...held, desiredState: TaskState.RUNNING }), undefined);
   });
 
-  it("does not exist for a task that should end, and has one meaning", () => {
+  it("is absent for a task that should stop, and is unambiguous", () => {
     assert.equal(reasonOf({ ...pending(""), desiredState: TaskState.SHUTDOWN }), undefined);
     const all = [...WAIT_REASONS, ...FILTERS.map(({ name }) => name)];
     assert.equal(new Set(all).size, all.length);

@@ -3,7 +3,7 @@ import { codec, make } from "../../proto/codec.ts";
 import { TaskState } from "../../proto/generated.ts";
 
 describe("codec", () => {
-  it("gives every key, with null for an absent message", () => {
+  it("returns every key, with null for an absent message", () => {
     const task = make("Task", { id: "t1" });
     assert.equal(task.spec, null);
     assert.equal(task.slot, 0);
@@ -11,7 +11,7 @@ describe("codec", () => {
     assert.equal(task.desiredState, TaskState.NEW);
   });
 
-  it("returns what it was given", () => {
+  it("round-trips messages", () => {
     const spec = make("TaskSpec", {
       runtime: "container",
       container: make("ContainerSpec", { image: "nginx", env: ["A=1"], labels: { a: "b" } }),
@@ -26,19 +26,19 @@ describe("codec", () => {
     assert.equal(back.spec?.runtime === "container" && back.spec.container.image, "nginx");
   });
 
-  it("keeps a oneof without a member open", () => {
+  it("leaves an unset oneof undefined", () => {
     const back = codec("TaskSpec").decode(codec("TaskSpec").encode(make("TaskSpec")));
     assert.equal(back.runtime, undefined);
   });
 
-  it("tells an absent boolean from a false one", () => {
+  it("distinguishes an absent boolean from false", () => {
     const spec = make("ContainerSpec", { init: { value: false } });
     const back = codec("ContainerSpec").decode(codec("ContainerSpec").encode(spec));
     assert.deepEqual(back.init, { value: false });
     assert.equal(make("ContainerSpec").init, null);
   });
 
-  it("throws on bytes that are no message", () => {
+  it("throws on malformed bytes", () => {
     assert.throws(() => codec("Task").decode(Uint8Array.of(0x0a, 0xff)));
   });
 });

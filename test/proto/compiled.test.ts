@@ -5,7 +5,7 @@ import { compileDifference, compileWith } from "../../proto/compiled.ts";
 describe("compiled functions", () => {
   const before = make("Task", { id: "t1", slot: 1, nodeId: "", serviceId: "web" });
 
-  it("find the fields that differ, with the id and without meta", () => {
+  it("find the differing fields, including the id and excluding meta", () => {
     const meta = make("Meta", { version: { index: 7 } });
     const after = { ...before, slot: 2, nodeId: "n1", meta };
     const { part, fields } = compileDifference("Task")(after, before);
@@ -13,7 +13,7 @@ describe("compiled functions", () => {
     assert.deepEqual(fields, [1, 6, 7]);
   });
 
-  it("put another value in the place of a field, in a copy", () => {
+  it("replace a field's value in a copy", () => {
     const meta = make("Meta", { version: { index: 7 } });
     assert.deepEqual(compileWith("Task", "meta")(before, meta), { ...before, meta });
     assert.equal(before.meta, null);

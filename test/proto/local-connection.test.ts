@@ -65,7 +65,7 @@ describe("local connection", () => {
     connection = new LocalConnection(peer, { hooks, find }, server.signal);
   });
 
-  it("has each call checked by the node's certificate, whoever the caller says it is", async () => {
+  it("authorises each call by the node's certificate, whatever identity the caller claims", async () => {
     let first = "";
     for await (const { id } of api().listenSubscriptions({ sessionId: "" }, call())) {
       first = id;
@@ -78,7 +78,7 @@ describe("local connection", () => {
     assert.equal(path, "/skep.v1.LogBroker/ListenSubscriptions");
   });
 
-  it("hands nothing to a service when the check refuses the caller", async () => {
+  it("does not call the service when authorisation fails", async () => {
     refusal = new SwarmError("denied", "not you");
     publish = () => assert.fail("the call was refused");
     await assert.rejects(api().publishLogs(nothing(), call()), withCode("denied"));
@@ -89,7 +89,7 @@ describe("local connection", () => {
     assert.deepEqual(told, []);
   });
 
-  it("tells the service when the reader leaves a stream", async () => {
+  it("notifies the service when the reader abandons a stream", async () => {
     let count = 0;
     for await (const _ of api().listenSubscriptions({ sessionId: "" }, call()))
       if (++count === 3) break;
@@ -97,7 +97,7 @@ describe("local connection", () => {
     await eventually("the service has ended the stream", () => ended);
   });
 
-  it("rejects at once when its caller gives up, whatever the service waits for", async () => {
+  it("rejects at once when the caller aborts, even if the service is blocked", async () => {
     publish = () => never;
     const given = api().publishLogs(nothing(), call());
     const reason = cancelled("enough");
@@ -105,7 +105,7 @@ describe("local connection", () => {
     await assert.rejects(given, (error) => error === reason);
   });
 
-  it("ends every call when it is closed or the server stops, also one that waits for input", async () => {
+  it("ends every call on close or server stop, even one that waits for input", async () => {
     async function* silent() {
       await never;
       yield make("PublishLogsMessage");
@@ -136,7 +136,7 @@ describe("local connection", () => {
     assert.equal(lines, 300);
   });
 
-  it("passes errors with their code on, and a bug as an internal error that is told", async () => {
+  it("passes on errors with their code, and reports a bug as an internal error", async () => {
     publish = () => Promise.reject(new SwarmError("exhausted", "too many"));
     await assert.rejects(api().publishLogs(nothing(), call()), withCode("exhausted"));
     assert.deepEqual(told, []);

@@ -88,14 +88,14 @@ describe("node TLS", () => {
     assert.equal(await dial(addr, client.client), "O=cluster1\nOU=swarm-worker\nCN=n7");
   });
 
-  it("lets joiners in without a certificate only where it is optional", async () => {
+  it("admits clients without a certificate only where it is optional", async () => {
     const joiner = credentials.createSsl(Buffer.from(ca.root.certificate));
     assert.equal(await dial(await listen("optional"), joiner), undefined);
     const refused = dial(await listen("required"), joiner);
     await assert.rejects(refused, (error) => isSwarmError(error, "unavailable"));
   });
 
-  it("does not believe a certificate of another CA, or one that expired", async () => {
+  it("rejects an expired certificate, and one from another CA", async () => {
     const foreign = await (await createTestCa()).issue({ nodeId: "evil" });
     const stranger = { ...foreign, roots: ca.root.certificate };
     const expired = await ca.issue({ nodeId: "old", expiryMs: -1_000 });
@@ -107,7 +107,7 @@ describe("node TLS", () => {
     }
   });
 
-  it("refuses servers of another CA, and servers that are no managers", async () => {
+  it("rejects servers of another CA, and servers that are not managers", async () => {
     const client = new NodeTls(await ca.issue({ nodeId: "n1" })).client;
     tls = new NodeTls(await (await createTestCa()).issue());
     const foreign = await listen("optional");
@@ -148,7 +148,7 @@ describe("node TLS", () => {
     assert.match((await dial(addr, client)) ?? "", /CN=n2/);
   });
 
-  it("speaks TLS 1.3 and refuses what is older than 1.2", async () => {
+  it("uses TLS 1.3, and rejects versions before 1.2", async () => {
     const addr = await listen("optional");
     assert.equal((await probe(addr)).getProtocol(), "TLSv1.3");
     await assert.rejects(probe(addr, { minVersion: "TLSv1", maxVersion: "TLSv1.1" }));

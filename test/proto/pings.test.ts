@@ -43,7 +43,7 @@ describe("pings of a manager", () => {
     assert.deepEqual([gone.pings, there.destroyed], [1, false]);
   });
 
-  it("leave a peer alone that makes calls", async () => {
+  it("are not sent to a peer that makes calls", async () => {
     const peer = new Peer();
     for (let second = 0; second < 10; second++) {
       pings.heard(peer);
@@ -52,7 +52,7 @@ describe("pings of a manager", () => {
     assert.equal(peer.pings, 0);
   });
 
-  it("leave a peer alone that sends pings of its own, until those end", async () => {
+  it("are not sent to a peer while it sends its own pings", async () => {
     const peer = new Peer();
     peer.answers = false;
     pings.heard(peer);
@@ -65,7 +65,7 @@ describe("pings of a manager", () => {
     assert.equal(peer.destroyed, true);
   });
 
-  it("keep a peer that makes calls while its answer is on the way", async () => {
+  it("keep the connection of a peer that makes calls while its reply is pending", async () => {
     const peer = new Peer();
     peer.answers = false;
     pings.heard(peer);
@@ -98,7 +98,7 @@ describe("pings of an agent", () => {
     [20_000, 25_000],
     [100_000, 35_000],
   ] as const)
-    it(`give up a silent leader after ${noticedMs} ms if reconnections take ${spreadMs} ms`, async () => {
+    it(`give up on a silent leader after ${noticedMs} ms if reconnections take ${spreadMs} ms`, async () => {
       const clock = new SimClock();
       const leader = new Peer();
       leader.answers = false;
@@ -109,7 +109,7 @@ describe("pings of an agent", () => {
       assert.equal(leader.destroyed, true);
     });
 
-  it("wait longer than those of the leader at every size, so that only one side pings", () => {
+  it("wait longer than the leader's at every cluster size, so that only one side pings", () => {
     for (let nodes = 1; nodes <= 10_000; nodes++) {
       const { silenceMs } = agentPingTimes(reconnectSpreadMs(nodes));
       assert.ok(silenceMs >= 1.5 * managerPingTimes(nodes, 1).silenceMs, `${nodes} nodes`);

@@ -92,7 +92,7 @@ describe("rpc", () => {
     );
   });
 
-  it("tells the server when the reader leaves a stream", async () => {
+  it("notifies the server when the reader abandons a stream", async () => {
     let count = 0;
     const stream = connection.api(LogsService).subscribeLogs(make("SubscribeLogsRequest"), call);
     for await (const _ of stream) if (++count === 500) break;
@@ -109,7 +109,7 @@ describe("rpc", () => {
     await connection.api(LogBrokerService).publishLogs(lines(), call);
   });
 
-  it("goes to the server itself, whatever proxy others are to use", async () => {
+  it("connects directly, ignoring proxy settings", async () => {
     // No server listens there.
     const proxy = "http://127.0.0.1:1";
     const proxies = { grpc_proxy: proxy, https_proxy: proxy, http_proxy: proxy };
@@ -168,7 +168,7 @@ describe("rpc", () => {
     }
   });
 
-  it("says of a failed call whether it ever went out", async () => {
+  it("reports whether a failed call was ever sent", async () => {
     const dying = new Server();
     const services: LogBrokerApi = { ...broker, publishLogs: () => hang() };
     const hang = () => new Promise<never>(() => setImmediate(() => dying.forceShutdown()));

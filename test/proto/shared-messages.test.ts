@@ -19,33 +19,33 @@ describe("shared messages", () => {
     assert.deepEqual(one.spec, spec("web"));
   });
 
-  it("decode to objects of their own where they differ", () => {
+  it("decode to separate objects where they differ", () => {
     const one = returned(make("Task", { id: "t1", spec: spec("web") }));
     const two = returned(make("Task", { id: "t2", spec: spec("api") }));
     assert.deepEqual([one.spec, two.spec], [spec("web"), spec("api")]);
   });
 
-  it("are told apart in any kind of bytes", () => {
+  it("are distinguished for arbitrary bytes", () => {
     const both = ["api", "web"].map((image) => make("Task", { spec: spec(image) }));
     const wanted = make("ListTasksResponse", { tasks: both });
     const bytes = new Uint8Array(codec("ListTasksResponse").encode(wanted));
     assert.deepEqual(codec("ListTasksResponse").decode(bytes), wanted);
   });
 
-  it("leave what follows them in its place", () => {
+  it("do not affect the fields that follow them", () => {
     const task = make("Task", { id: "t1", spec: spec("web"), serviceId: "s1", slot: 7 });
     returned(task);
     assert.deepEqual(returned(task), task);
   });
 
-  it("are told apart however long they are", () => {
+  it("are distinguished at any length", () => {
     const long = (end: string): TaskSpec => spec(`${"x".repeat(40_000)}${end}`);
     const one = returned(make("Task", { id: "t1", spec: long("1") }));
     const two = returned(make("Task", { id: "t2", spec: long("2") }));
     assert.deepEqual([one.spec, two.spec], [long("1"), long("2")]);
   });
 
-  it("are merged where a field comes twice", () => {
+  it("are merged when a field occurs twice", () => {
     const name = codec("Task").encode(
       make("Task", { annotations: make("Annotations", { name: "n" }) }),
     );
@@ -58,7 +58,7 @@ describe("shared messages", () => {
     assert.deepEqual(codec("Task").decode(name).annotations?.labels, {});
   });
 
-  it("are refused when they go on behind their message's end", () => {
+  it("are rejected when they extend past the end of their message", () => {
     const bytes = codec("Task").encode(make("Task", { spec: spec("web") }));
     assert.throws(() => codec("Task").decode(bytes.subarray(0, -1)));
   });

@@ -4,8 +4,8 @@ import { STORABLE, unstorable, withoutFields, type FoundField } from "../../prot
 
 const PORT = make("PortTrouble", { port: "80/tcp", reason: "taken" });
 
-describe("what a build can store", () => {
-  it("is what 0.1.0 could, and every field that was added since", () => {
+describe("the fields that a build can store", () => {
+  it("are those of 0.1.0, plus every field added since", () => {
     const fields = STORABLE.split(" ");
     assert.ok(fields.includes("Task.22"));
     assert.ok(!fields.includes("Task.21"));
@@ -15,7 +15,7 @@ describe("what a build can store", () => {
     assert.deepEqual(unstorable(`${STORABLE} Task.1000`), [], "a newer one can store more");
   });
 
-  it("can be taken out of a message at any depth, and leaves all else as it is", () => {
+  it("can be stripped from a message at any depth, leaving the rest unchanged", () => {
     const networking = make("NodeNetworking", { overlays: true, portTroubles: [PORT] });
     const node = make("Node", {
       id: "n1",

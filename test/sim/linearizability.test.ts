@@ -50,7 +50,7 @@ function randomHistory(random: SeededRandom): Operation[] {
 const base = { value: "", expected: "", output: "" } as const;
 
 describe("the linearizability checker", () => {
-  it("agrees with trying every order", () => {
+  it("agrees with exhaustive search", () => {
     const random = new SeededRandom("histories");
     const seen = { linearizable: 0, violation: 0, undecided: 0 };
     for (let i = 0; i < HISTORIES; i++) {

@@ -17,7 +17,7 @@ describe("shrinking", () => {
     );
   });
 
-  it("asks no more often than it may", async () => {
+  it("respects its limit of attempts", async () => {
     let asked = 0;
     const fails = (candidate: readonly number[]): Promise<boolean> => {
       asked++;

@@ -50,7 +50,7 @@ describe("scaling by load", () => {
     spec: { Labels: { "skep.runtime": "process", "skep.autoscale": autoscale } },
   });
 
-  it("only tells in a dry run; then adds tasks, takes them away after the cool-down, and heeds a user", async function () {
+  it("only reports in a dry run; then scales up, scales down after the cool-down, and obeys a user", async function () {
     this.timeout(4 * STEP_LIMIT_MS);
     const busy = path.join(cluster.root, "busy");
     fs.writeFileSync(busy, "");
@@ -95,7 +95,7 @@ describe("scaling by load", () => {
     await cluster.running("burner", 0);
   });
 
-  it("goes to zero when nobody connects, and holds the first client of any node until a task serves", async function () {
+  it("scales to zero without connections, and holds the first client on any node until a task serves", async function () {
     this.timeout(4 * STEP_LIMIT_MS);
     const port = await reservePort();
     const program = `require("http").createServer((_, response) => response.end("hello")).listen(process.env.PORT)`;

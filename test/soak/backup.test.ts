@@ -41,10 +41,10 @@ async function configNames(cluster: SystemCluster): Promise<ReadonlySet<string>>
   return new Set(configs.map(({ Spec }) => Spec.Name));
 }
 
-describe("a swarm that comes out of a backup on another machine", function () {
+describe("a swarm restored from a backup on another machine", function () {
   const cluster = useCluster(1, 1);
 
-  it("has all that was acknowledged, and its worker's task runs on", async () => {
+  it("has every acknowledged write, and its worker's task keeps running", async () => {
     const [manager, worker] = [cluster.node("m1"), cluster.node("w1")];
     const env = ["AT={{.Node.Hostname}}"];
     await cluster.create("web", { script: "exec sleep 3600", mode: { Global: {} }, env });
@@ -104,10 +104,10 @@ describe("a swarm that comes out of a backup on another machine", function () {
   });
 });
 
-describe("a copy of a manager's directory that tar made while it worked", function () {
+describe("a tar copy of a running manager's directory", function () {
   const cluster = useCluster(1, 0);
 
-  it("opens with all that was acknowledged before, or says what to do", async () => {
+  it("opens with every write acknowledged before the copy, or says what to do", async () => {
     const manager = cluster.node("m1");
     const writes = writing(manager);
     const enough = async (): Promise<true | undefined> =>

@@ -34,7 +34,7 @@ describe("a leader whose main thread is blocked", function () {
     await rm(directory, { recursive: true });
   });
 
-  it(`leads on for ${BLOCKED_MS / 1000} seconds`, async () => {
+  it(`keeps leading for ${BLOCKED_MS / 1000} seconds`, async () => {
     const leader = await cluster.leader();
     const before = await cluster.process(leader).facts();
     const follower = cluster.process((leader + 1) % MEMBERS);
@@ -59,7 +59,7 @@ describe("a leader whose main thread is blocked", function () {
     assert.deepEqual([after.term, after.leading], [before.term, true]);
   });
 
-  it("gives leadership away once it has hung for ten seconds", async () => {
+  it("transfers leadership once it has hung for ten seconds", async () => {
     const leader = await cluster.leader();
     const before = await cluster.process(leader).facts();
     const follower = cluster.process((leader + 1) % MEMBERS);

@@ -8,7 +8,7 @@ const MINUTES = Number(process.env["SKEP_CHURN_MINUTES"] ?? 60);
 describe(`a leader that creates and removes services for ${MINUTES} minutes`, function () {
   this.timeout((MINUTES + 5) * 60_000);
 
-  it("keeps nothing of them, and its memory reaches a plateau", async () => {
+  it("retains no state of removed services, and its memory reaches a plateau", async () => {
     const words = `cluster --nodes 10 --only churn --minutes ${MINUTES} --json`.split(" ");
     const { stdout } = await promisify(execFile)("npm", ["run", "-s", "bench", "--", ...words]);
     const { results } = JSON.parse(stdout) as Report;

@@ -47,7 +47,7 @@ describe(`kill -9 of swarmd and of dockerd, ${KILLS} times each, under a running
     await settled();
   });
 
-  it("swarmd: every container is the one that ran before", async () => {
+  it("swarmd: no container is replaced", async () => {
     const { swarmd } = lab.member("w1");
     const ids = (tasks: readonly SystemTask[]): readonly string[] =>
       tasks.map(({ ID, Status }) => `${ID} ${Status.ContainerStatus?.ContainerID}`).sort();
@@ -60,7 +60,7 @@ describe(`kill -9 of swarmd and of dockerd, ${KILLS} times each, under a running
     }
   });
 
-  it("dockerd: every task is replaced, none is doubled", async () => {
+  it("dockerd: every task is replaced, none is duplicated", async () => {
     const { host, swarmd } = lab.member("w1");
     const pid = await swarmd.pid();
     for (let kill = 1; kill <= KILLS; kill++) {

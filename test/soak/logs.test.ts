@@ -25,7 +25,7 @@ describe("a log that is written faster than it is shown", function () {
     });
   }
 
-  it("takes no more memory for that, whether its readers are quick or have stopped reading", async () => {
+  it("uses bounded memory, whether its readers are fast or stalled", async () => {
     const template = { Placement: { Constraints: ["node.role==worker"] } };
     await cluster.create("loud", { script: SCRIPT, template });
     await cluster.running("loud", 1);

@@ -14,7 +14,7 @@ describe("a swarm that was off for a year", function () {
     for (const node of cluster.nodes) await ageCertificate(node.dir, stored);
   }
 
-  it("finds together by itself, with the tasks that have run on", async () => {
+  it("reconnects by itself, and adopts the tasks that kept running", async () => {
     await cluster.create("web", { script: "exec sleep 3600", replicas: REPLICAS });
     const tasks = await cluster.running("web", REPLICAS);
     const processes = await cluster.processCount(REPLICAS);

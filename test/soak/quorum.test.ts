@@ -7,7 +7,7 @@ const NO_LEADER = /The swarm does not have a leader/;
 describe("a swarm that lost its quorum", function () {
   const cluster = useCluster(3, 1).withRealTimeouts();
 
-  it("answers reads, refuses the rest, and its tasks run on until it is back", async () => {
+  it("answers reads, rejects writes, and keeps its tasks running until the quorum is back", async () => {
     await cluster.create("web", { script: "exec sleep 3600", replicas: 4 });
     const tasks = await cluster.running("web", 4);
     const processes = await cluster.processCount(4);
@@ -48,7 +48,7 @@ describe("a swarm that lost its quorum", function () {
     assert.equal(listed.out.trim(), "web 4/4");
   });
 
-  it("begins anew from one manager, at another address, as soon as its swarmd is started", async () => {
+  it("recovers from one manager, at another address, as soon as its swarmd is started", async () => {
     const [left, ...stopped] = cluster.nodes.filter((node) => node.name.startsWith("m"));
     assert.ok(left);
     await Promise.all([left, ...stopped].map((node) => node.stop("SIGKILL")));

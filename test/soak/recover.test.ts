@@ -8,10 +8,10 @@ async function statesOf({ dir }: SwarmProcess): Promise<readonly string[]> {
   return (await readdir(dir)).filter((name) => name.startsWith("raft"));
 }
 
-describe("a swarm whose quorum is lost for good", function () {
+describe("a swarm whose quorum is permanently lost", function () {
   const cluster = useCluster(3, 1).withRealTimeouts();
 
-  it("goes on from what is left, and old managers that come back, a majority, do not disturb it", async () => {
+  it("recovers from the survivor, and is not disturbed by a returning majority of old managers", async () => {
     const constraint = { Placement: { Constraints: ["node.role==worker"] } };
     await cluster.create("web", { script: "exec sleep 3600", replicas: 3, template: constraint });
     const tasks = await cluster.running("web", 3);

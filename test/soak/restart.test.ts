@@ -9,7 +9,7 @@ const pidsOf = (tasks: readonly SystemTask[]): Pids =>
 
 const REPLICAS = 8;
 
-describe("swarmd started again", function () {
+describe("a restart of swarmd", function () {
   const cluster = useCluster(3, 2);
   let known: Pids = new Map();
 
@@ -30,21 +30,21 @@ describe("swarmd started again", function () {
   });
 
   for (const signal of ["SIGTERM", "SIGKILL"] as const) {
-    it(`a worker that ended by ${signal} finds its tasks again`, async () => {
+    it(`a worker stopped by ${signal} adopts its tasks`, async () => {
       const worker = cluster.node("w1");
       await worker.stop(signal);
       worker.start();
       await adopted();
     });
 
-    it(`a leader that ended by ${signal} finds its tasks again`, async () => {
+    it(`a leader stopped by ${signal} adopts its tasks`, async () => {
       const leader = await cluster.leader();
       await leader.stop(signal);
       leader.start();
       await adopted();
     });
 
-    it(`a whole cluster that ended by ${signal} comes back with its tasks`, async () => {
+    it(`a whole cluster stopped by ${signal} comes back with its tasks`, async () => {
       const processes = await cluster.processCount(REPLICAS);
       await Promise.all(cluster.nodes.map((node) => node.stop(signal)));
       const orphans = cluster.processes();

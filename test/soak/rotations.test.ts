@@ -6,7 +6,7 @@ import { isLocked, openKeyring } from "../../raft/shell/keys/keyring.ts";
 import { until, useCluster } from "../system/cluster.ts";
 import type { SwarmProcess } from "../system/swarm-process.ts";
 
-describe("keys that are rotated while a manager is away", function () {
+describe("key rotation while a manager is down", function () {
   const cluster = useCluster(3, 0);
 
   const key = async (): Promise<string> =>
@@ -32,7 +32,7 @@ describe("keys that are rotated while a manager is away", function () {
     await until("all are locked", async () => cluster.nodes.every(isStateLocked) || undefined);
   });
 
-  it("opens once more with the unlock key of before, and from then on with the new one", async () => {
+  it("unlocks once more with the previous key, and then with the new one", async () => {
     const away = cluster.node("m3");
     await away.stop("SIGTERM");
     const old = await key();
@@ -57,7 +57,7 @@ describe("keys that are rotated while a manager is away", function () {
     await cluster.allReady(3);
   });
 
-  it("follows a lock that was taken off, and put on again, while it was away", async () => {
+  it("catches up when autolock was disabled and enabled again meanwhile", async () => {
     const away = cluster.node("m3");
     const old = await key();
     await away.stop("SIGTERM");
@@ -74,7 +74,7 @@ describe("keys that are rotated while a manager is away", function () {
   });
 
   for (const returns of [true, false])
-    it(`ends the rotation of the root when it ${returns ? "is back" : "was removed for good"}`, async () => {
+    it(`completes the root rotation when the manager ${returns ? "is back" : "was removed for good"}`, async () => {
       const away = cluster.node("m3");
       await away.stop("SIGKILL");
       const rotation = cluster.node("m1").follow("ca", "--rotate");

@@ -54,7 +54,7 @@ describe("a swarm of 0.3.0 with local volumes, which is upgraded", function () {
     taskId = (await cluster.running("db", 1))[0]?.ID;
   });
 
-  it("has no records while a manager is older, and calls no stopped replica's volume unused", async () => {
+  it("has no records while a manager is older, and reports no stopped replica's volume as unused", async () => {
     await upgrade(cluster.node("m1"));
     await upgrade(cluster.node("m2"));
     // The older manager hands over if it leads.
@@ -71,7 +71,7 @@ describe("a swarm of 0.3.0 with local volumes, which is upgraded", function () {
     });
   });
 
-  it("then gets them without restarting a task, also for a worker that is still older", async () => {
+  it("then creates records without restarting a task, also for a worker that is still older", async () => {
     await upgrade(cluster.node("m3"));
     await until("the volumes have records", async () => {
       assert.deepEqual(await copies(), [
@@ -84,7 +84,7 @@ describe("a swarm of 0.3.0 with local volumes, which is upgraded", function () {
     assert.equal((await cluster.running("db", 1))[0]?.ID, taskId);
   });
 
-  it("and starts a service that is created again on the copy that it had", async () => {
+  it("starts a recreated service on its previous copy", async () => {
     await cluster.removeService("db");
     await create(DB);
     assert.equal(await swarm("service exec db cat /mnt/rows"), "new\n");

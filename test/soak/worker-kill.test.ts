@@ -64,7 +64,7 @@ describe(`swarmd killed ${KILLS} times under processes`, function () {
       LIMIT_MS,
     );
 
-  it(`loses no task, doubles none, leaves none behind (SKEP_SEED=${SEED})`, async () => {
+  it(`loses, duplicates and leaks no task (SKEP_SEED=${SEED})`, async () => {
     const worker = cluster.node("w1");
     await cluster.create("steady", { script: "exec sleep 3600", replicas: STEADY, template });
     const known = pids(await settled({ steady: STEADY }));

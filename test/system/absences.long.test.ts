@@ -3,7 +3,7 @@ import { until, useCluster, type SystemTask } from "./cluster.ts";
 
 const SCRIPT = "exec sleep 86400";
 
-describe("nodes that are away", function () {
+describe("unreachable nodes", function () {
   this.timeout(180_000);
   const cluster = useCluster(1, 3, ["--timeout-factor", "1"]);
   const swarm = (...args: readonly string[]) => cluster.node("m1").swarm(...args);
@@ -42,7 +42,7 @@ describe("nodes that are away", function () {
     await revive("w1", "w2");
   });
 
-  it("brakes when most nodes are silent, says so, and goes ahead when it is told to", async () => {
+  it("pauses replacements when most nodes are silent, reports it, and proceeds on request", async () => {
     await Promise.all(["w1", "w2", "w3"].map((name) => cluster.node(name).stop("SIGKILL")));
     await until("the doctor reports the brake", async () => {
       assert.match(
@@ -58,7 +58,7 @@ describe("nodes that are away", function () {
     await revive("w1", "w2", "w3");
   });
 
-  it("says everywhere that a task has left its volume behind", async () => {
+  it("reports in every view that a task has left its volume behind", async () => {
     await ok("update", "--replace-stateful-after", "4s");
     assert.match(await ok("info"), /Replace Stateful Tasks After: 4s/);
     await cluster.removeService("web");
@@ -85,7 +85,7 @@ describe("nodes that are away", function () {
     );
   });
 
-  it("refuses a time that it could not keep", async () => {
+  it("rejects a grace period that it could not honour", async () => {
     assert.match(
       (await swarm("service", "update", "-d", "--replace-after", "1s", "db")).err,
       /must be at least 3s/,

@@ -27,7 +27,7 @@ describe("a cluster volume of a CSI plugin, under processes", function () {
     await cluster.remove();
   });
 
-  it("is made, goes where its service goes, and is drained and deleted with nothing left", async () => {
+  it("is created, follows its service, and is drained and deleted without leftovers", async () => {
     await scenario.described();
     const volumeId = await scenario.make();
     await scenario.run("web", "w1", true, {});
@@ -52,7 +52,7 @@ describe("a cluster volume of a CSI plugin, under processes", function () {
     scenario.checkStorage();
   });
 
-  it("is taken down by a node that leaves, with all that is in it", async () => {
+  it("is unpublished by a node that leaves the swarm", async () => {
     const volumeId = await scenario.make();
     await scenario.run("web", "m1", true, {});
     await scenario.run("web", "w1", false, {});
@@ -71,7 +71,7 @@ describe("a cluster volume of a CSI plugin, under processes", function () {
     await cluster.allReady(1);
   });
 
-  it("is taken down by a node that has forgotten it, and only when its plugin is back", async () => {
+  it("is unpublished by a node that has forgotten it, once its plugin is back", async () => {
     await scenario.make();
     await scenario.run("web", "w1", true, {});
     const worker = cluster.node("w1");

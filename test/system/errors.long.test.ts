@@ -10,7 +10,7 @@ import { reservePort } from "../fakes/reserve-port.ts";
 /** Secret part of a token that no cluster has. */
 const FOREIGN_SECRET = "0".repeat(25);
 
-describe("what goes wrong is said", function () {
+describe("error messages", function () {
   const cluster = useCluster(1, 0);
   let other: SwarmProcess;
   const squatter = net.createServer();
@@ -39,7 +39,7 @@ describe("what goes wrong is said", function () {
 
   after(() => void squatter.close());
 
-  it("a port that is taken: init fails, and nothing is half done", async () => {
+  it("a port in use: init fails without partial state", async () => {
     const listen = `127.0.0.1:${taken}`;
     const flags = ["--listen-addr", listen, "--advertise-addr", "127.0.0.1"];
     says(
@@ -50,14 +50,14 @@ describe("what goes wrong is said", function () {
     assert.equal(await state(other), "inactive");
   });
 
-  it("a backup under a name that is taken: the command ends with its answer unread", async () => {
+  it("a backup to an existing file: the command exits without reading the response", async () => {
     const file = path.join(cluster.root, "taken");
     fs.writeFileSync(file, "");
     const backup = [SWARM, "-H", `unix://${cluster.node("m1").socket}`, "backup", file];
     says(await run("timeout", ["30", ...backup]), 1, /exists already/);
   });
 
-  it("a file without an end", async () => {
+  it("an endless file", async () => {
     const made = await cluster.node("m1").swarm("config", "create", "endless", "/dev/zero");
     says(made, 1, /^swarm: \/dev\/zero is larger than 16 MiB/);
   });
@@ -70,7 +70,7 @@ describe("what goes wrong is said", function () {
     assert.equal(await state(node), "active");
   });
 
-  it("a token that is none, of another cluster, or of another secret", async () => {
+  it("a token that is malformed, from another cluster, or has a wrong secret", async () => {
     const [prefix = "", version = "", digest = "", secret = ""] = cluster.tokens.Worker.split("-");
     const foreign = [prefix, version, "1".repeat(digest.length), secret].join("-");
     const wrong = [prefix, version, digest, FOREIGN_SECRET].join("-");
@@ -109,7 +109,7 @@ describe("what goes wrong is said", function () {
     assert.match(bad.err, /unix:\/\/\/path/);
   });
 
-  it("Docker asked for where there is none", async () => {
+  it("a request for Docker on a node without it", async () => {
     const dir = path.join(cluster.root, "no-docker");
     const docker = ["--runtime", "docker", "--docker-host", `unix://${dir}.sock`];
     const own = ["--state-dir", dir, "--host", `unix://${dir}-api.sock`];
@@ -141,14 +141,14 @@ describe("what goes wrong is said", function () {
     says(used, 1, /in use|another swarmd|already/);
   });
 
-  it("a socket that another swarmd answers on", async () => {
+  it("a socket in use by another swarmd", async () => {
     const dir = path.join(cluster.root, "late");
     const { socket } = cluster.node("m1");
     says(await swarmd("--state-dir", dir, "--host", `unix://${socket}`), 1, /swarm\.sock/);
     assert.equal(await state(cluster.node("m1")), "active", "the first one still answers");
   });
 
-  it("no Docker Engine where one is asked for", async () => {
+  it("a requested Docker Engine that is missing", async () => {
     const missing = `unix://${path.join(cluster.root, "docker.sock")}`;
     const place = ["--state-dir", path.join(cluster.root, "docker"), "--host"];
     const socket = `unix://${path.join(cluster.root, "docker-node.sock")}`;

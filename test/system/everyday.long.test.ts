@@ -19,7 +19,7 @@ describe("the everyday commands", function () {
   });
   const versionOf = () => swarm("service inspect -f {{.Spec.TaskTemplate.ContainerSpec.Env}} web");
 
-  it("restart a service and still know what to roll back to", async () => {
+  it("restart a service and keep its rollback target", async () => {
     await cluster.create("web", create("one"));
     await swarm("service wait --timeout 2m web");
     await cluster.update("web", create("two"));
@@ -35,14 +35,14 @@ describe("the everyday commands", function () {
     await swarm("service wait web");
   });
 
-  it("show its tasks, output and events", async () => {
+  it("show a service's tasks, output and events", async () => {
     assert.match(await swarm("ps -f desired-state=running"), /web\.1 .*Running/);
     assert.match(await swarm("logs web"), /web\.1\..*\| hello from one/);
     assert.match(await swarm("events --since 10m --until 0s -f type=service"), / service create /);
     assert.match(await swarm("version"), /^Server: Skep /m);
   });
 
-  it("empty a node and wait until it is", async () => {
+  it("drain a node and wait until it is empty", async () => {
     const w1 = cluster.node("w1");
     const nodeTasks = async () =>
       (await cluster.running("web", 2)).filter(({ NodeID }) => NodeID === w1Id);
@@ -55,7 +55,7 @@ describe("the everyday commands", function () {
     assert.equal((await cluster.object(w1)).Spec.Availability, "active");
   });
 
-  it("tell what keeps a drained node from being empty", async () => {
+  it("report what keeps a drained node from being empty", async () => {
     const [task] = await cluster.running("web", 2);
     const node = cluster.nodes[0]!;
     assert.ok(task);

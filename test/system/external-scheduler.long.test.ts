@@ -29,7 +29,7 @@ describe("an external scheduler", function () {
       return true;
     });
 
-  it("places what is left to it, across a change of leader", async () => {
+  it("places its tasks across a leader change", async () => {
     await gang("web", 3);
     await waiting("web", 3);
     // Not the leader's socket: the scheduler is redirected to the leader.

@@ -49,7 +49,7 @@ describe("generic resources and devices of a node", function () {
       return true;
     });
 
-  it("are given to as many tasks as there are, each with its own, told in variables", async () => {
+  it("are assigned to one task each, and passed in environment variables", async () => {
     const { out } = await manager.swarm("node", "inspect", "self");
     for (const word of ["gpu", "ssd"]) assert.ok(out.includes(`"${word}"`), out);
     const script = "echo gpu $DOCKER_RESOURCE_GPU ssd $DOCKER_RESOURCE_SSD";
@@ -70,7 +70,7 @@ describe("generic resources and devices of a node", function () {
     await cluster.removeService("more");
   });
 
-  it("are had by tasks only where the node reports them", async () => {
+  it("restrict tasks to the nodes that report them", async () => {
     await create("none", "true", "--device", "example.com/card=two");
     await reason("none", /missing device on 1 node/);
     await cluster.removeService("none");

@@ -45,7 +45,7 @@ class Writer {
   }
 }
 
-describe("the leader's end", function () {
+describe("stopping the leader", function () {
   this.timeout(180_000);
   const cluster = useCluster(3, 0);
 

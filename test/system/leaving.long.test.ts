@@ -8,7 +8,7 @@ describe("a leader that leaves its swarm by force", function () {
   this.timeout(600_000);
   const cluster = useCluster(3, 0).withRealTimeouts();
 
-  it(`is taken out of Raft each time, so that the others keep their quorum`, async () => {
+  it("is removed from Raft each time, so that the others keep their quorum", async () => {
     for (let round = 1; round <= ROUNDS; round++) {
       const leader = await cluster.leader();
       const { ID } = await cluster.object(leader);

@@ -28,7 +28,7 @@ describe("logs of a service on several nodes", function () {
     await cluster.running("web", NODES.length);
   });
 
-  it("come from every node, or of one task by the name that people see", async () => {
+  it("come from every node, or from one task by its display name", async () => {
     const manager = await cluster.manager();
     await until("every task has printed two lines", async () => {
       const all = await manager.swarm("service", "logs", "web");
@@ -43,7 +43,7 @@ describe("logs of a service on several nodes", function () {
     assert.equal(one.out.split("\n").length, 3, one.out);
   });
 
-  it("are what there is, with a warning, while a node is away", async () => {
+  it("are partial, with a warning, while a node is down", async () => {
     const manager = await cluster.manager();
     const away = cluster.node("w1");
     const { ID } = await cluster.object(away);
@@ -59,7 +59,7 @@ describe("logs of a service on several nodes", function () {
     }
   });
 
-  it("tell a follower that a node went away, and go on when it is back, each line once", async () => {
+  it("warn a follower that a node is down, and resume without duplicates when it is back", async () => {
     const manager = await cluster.manager();
     const away = cluster.node("w1");
     const { ID } = await cluster.object(away);

@@ -29,7 +29,7 @@ describe("members of a swarm", function () {
     await cluster.running("web", 4);
   });
 
-  it("a worker that is promoted becomes a manager, its tasks go on", async () => {
+  it("a promoted worker becomes a manager, and its tasks keep running", async () => {
     const worker = cluster.node("w1");
     const before = await cluster.running("web", 4);
     const run = await (await cluster.leader()).swarm("node", "promote", "w1");
@@ -41,7 +41,7 @@ describe("members of a swarm", function () {
     assert.deepEqual(after.map((t) => t.ID).sort(), before.map((t) => t.ID).sort());
   });
 
-  it("a manager that is demoted becomes a worker and refuses managers' work", async () => {
+  it("a demoted manager becomes a worker, and rejects manager requests", async () => {
     const worker = cluster.node("w1");
     const run = await (await cluster.leader()).swarm("node", "demote", "w1");
     assert.equal(run.code, 0, run.err);
@@ -63,7 +63,7 @@ describe("members of a swarm", function () {
     await write("after-it-was-promoted");
   });
 
-  it("a token that was rotated admits nobody, the new one does", async () => {
+  it("a rotated token is rejected, and the new one is accepted", async () => {
     const old = cluster.tokens.Worker;
     const leader = await cluster.leader();
     const rotated = await leader.swarm("join-token", "--rotate", "--quiet", "worker");
@@ -80,7 +80,7 @@ describe("members of a swarm", function () {
     await cluster.running("web", 5);
   });
 
-  it("a worker that leaves takes its tasks along and can be removed", async () => {
+  it("a worker that leaves stops its tasks, and can be removed", async () => {
     const node = cluster.node("w2");
     const { ID } = await cluster.object(node);
     const left = await node.swarm("leave");
@@ -104,7 +104,7 @@ describe("members of a swarm", function () {
     assert.match(run.err, /is not down and can't be removed/);
   });
 
-  it("a node removed by force ends its tasks, says why, and is not let in again", async () => {
+  it("a node removed by force stops its tasks, says why, and cannot rejoin", async () => {
     const node = cluster.node("w1");
     const { ID } = await cluster.object(node);
     const run = await (await cluster.leader()).swarm("node", "rm", "--force", ID);
@@ -129,7 +129,7 @@ describe("members of a swarm", function () {
     await node.stop("SIGTERM");
   });
 
-  it("a manager that leaves by force takes no quorum along", async () => {
+  it("a manager that leaves by force does not break the quorum", async () => {
     const leader = await cluster.leader();
     const node = cluster.node(leader.name === "m3" ? "m2" : "m3");
     const { ID } = await cluster.object(node);

@@ -65,7 +65,7 @@ describe("notifications of real managers", function () {
     assert.equal(heart.requests[0]?.method, "GET");
   });
 
-  it("report its end under a new leader, and neither the restart nor a rolling update", async () => {
+  it("report the end of a crash loop under a new leader, but not the restart or a rolling update", async () => {
     const leader = await cluster.leader();
     await leader.stop("SIGTERM");
     await sleep(50_000);

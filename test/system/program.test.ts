@@ -24,7 +24,7 @@ describe("swarmd as a program", () => {
   const start = (searched: string, ...args: readonly string[]) =>
     run("env", [`PATH=${searched}:${process.env["PATH"]}`, link, ...args]);
 
-  it("has Node started with its flags, and hands its own on as they are", async () => {
+  it("starts Node with the required flags, and passes its own arguments unchanged", async () => {
     const script = "#!/bin/sh\nprintf '%s\\n' \"$@\"\n";
     await writeFile(path.join(directory, "node"), script, { mode: 0o755 });
     const { out } = await start(directory, "--hostname", "two words", "");
@@ -32,7 +32,7 @@ describe("swarmd as a program", () => {
     assert.deepEqual(out.split("\n"), [...SWARMD_NODE_FLAGS, ...passed, ""]);
   });
 
-  it("says which Node both programs need, and which they have found", async () => {
+  it("reports the required and the installed Node version, in both programs", async () => {
     const pretend = path.join(directory, "pretend.cjs");
     for (const [version, isNewEnough] of [
       ["18.19.0", false],
@@ -73,7 +73,7 @@ describe("swarm with NODE_EXTRA_CA_CERTS", () => {
   });
   afterEach(() => rm(directory, { recursive: true }));
 
-  it("trusts its CAs where no other is named", async () => {
+  it("trusts those CAs unless another is specified", async () => {
     const [cas, token] = [path.join(directory, "extra cas.pem"), path.join(directory, "token")];
     const { roots, certificate, key } = await (await createTestCa()).issue({ nodeId: "localhost" });
     await writeFile(cas, roots);

@@ -124,7 +124,7 @@ describe("published ports on nodes without root", () => {
     await answering("1 1", "2 1");
   });
 
-  it("replicas that are added answer too, and nothing is lost when they go again", async () => {
+  it("added replicas answer too, and no request is lost when they are removed", async () => {
     const lost = await lostDuring(cluster.nodes, async () => {
       await cluster.update("web", shape(WEB, port, 5));
       await cluster.running("web", 5);
@@ -161,7 +161,7 @@ describe("published ports on nodes without root", () => {
     await cluster.removeService("echo");
   });
 
-  it("a port that another program has is told of as soon as the service runs", async () => {
+  it("a port used by another program is reported as soon as the service runs", async () => {
     const [address = ""] = addresses();
     const taken = await reservePort();
     const squatter = createServer().listen(taken, address);

@@ -64,7 +64,7 @@ describe("rebalancing a cluster", function () {
     await remove("web");
   });
 
-  it("goes on when the leader is killed on the way", async () => {
+  it("continues when the leader is killed midway", async () => {
     await lopsided("slow", 3e9);
     const leader = await cluster.leader();
     const asked = await leader.post<Moves>("/skep/v1/services/rebalance", {});

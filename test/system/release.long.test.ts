@@ -36,7 +36,7 @@ describe("a release in steps on a cluster", function () {
       return true;
     });
 
-  it("asks its gates, waits for a user through the leader's death, and completes or goes back", async () => {
+  it("checks its gates, waits for a user across a leader failure, and completes or rolls back", async () => {
     const { port } = monitoring.address() as AddressInfo;
     const ready = path.join(cluster.root, "ready");
     const Labels = {

@@ -39,7 +39,7 @@ describe("services on a cluster", function () {
       return UpdateStatus.Message;
     });
 
-  it("a task and a command in it have no file of the node's databases open", async () => {
+  it("tasks and exec commands inherit no open file of the node's databases", async () => {
     await cluster.create("files", { script: SLEEP, mode: { Global: {} } });
     await cluster.running("files", 3);
     await cluster.processCount(3);
@@ -59,7 +59,7 @@ describe("services on a cluster", function () {
     await remove("files");
   });
 
-  it("a drained node gives its tasks away, a paused one keeps them and gets no more", async () => {
+  it("a drained node loses its tasks, and a paused one keeps them and gets no more", async () => {
     const worker = cluster.node("w1");
     await cluster.create("web", { script: SLEEP, replicas: 3 });
     await cluster.create("all", { script: SLEEP, mode: { Global: {} } });
@@ -89,7 +89,7 @@ describe("services on a cluster", function () {
     await remove("all");
   });
 
-  it("a task that nothing fits waits and says why", async () => {
+  it("a task that fits no node waits and says why", async () => {
     const template = { Placement: { Constraints: ["node.labels.disk==ssd"] } };
     await cluster.create("picky", { script: SLEEP, template });
     await until("the reason is there", async () => {
@@ -109,7 +109,7 @@ describe("services on a cluster", function () {
     await remove("picky");
   });
 
-  it("a job runs until it has completed, tries again what failed", async () => {
+  it("a job runs to completion, and retries failed tasks", async () => {
     const counter = path.join(cluster.root, "tries");
     // The first attempt fails, the others succeed.
     const script = `mkdir ${counter} 2>/dev/null && exit 3; exit 0`;
@@ -122,7 +122,7 @@ describe("services on a cluster", function () {
     await remove("job");
   });
 
-  it("restarts by its policy: up to the limit, and not what ended well", async () => {
+  it("the restart policy limits attempts, and does not restart successful tasks", async () => {
     const limited = { RestartPolicy: { Condition: "any", Delay: 0, MaxAttempts: 2 } };
     await cluster.create("failing", { script: "exit 1", template: limited });
     const careful = { RestartPolicy: { Condition: "on-failure", Delay: 0 } };
@@ -161,7 +161,7 @@ describe("services on a cluster", function () {
     });
   }
 
-  it("an update that does well replaces every task, one after the other", async () => {
+  it("a successful update replaces every task, one after the other", async () => {
     const spec = { UpdateConfig: { Parallelism: 2, Delay: 0, Monitor: 5e8, Order: "start-first" } };
     await cluster.create("rolling", { script: SLEEP, replicas: 4, spec });
     const old = await cluster.running("rolling", 4);
@@ -174,7 +174,7 @@ describe("services on a cluster", function () {
     await remove("rolling");
   });
 
-  it("logs of tasks on every node are read from any manager, followed and cut", async () => {
+  it("logs from every node can be read, followed and tailed on any manager", async () => {
     const go = path.join(cluster.root, "go");
     const script =
       `echo "one $TASK"; echo "two $TASK" >&2; ` +
@@ -207,7 +207,7 @@ describe("services on a cluster", function () {
     await remove("talk");
   });
 
-  it("secrets and configs are files of the task, with their modes, and vanish after it", async () => {
+  it("secrets and configs are files in the task, with their modes, and are removed with it", async () => {
     const manager = await cluster.manager();
     const data = (text: string): string => Buffer.from(text).toString("base64");
     const secret = await manager.post<{ ID: string }>("/secrets/create", {

@@ -33,7 +33,7 @@ describe("a replica with sticky volumes", function () {
     assert.match(out, new RegExp(`It would fit if you: ${change}`));
   };
 
-  it("waits for the node that holds them, and is free when that is removed", async () => {
+  it("waits for the node with its volumes, and is released when that node is removed", async () => {
     await cluster.create("db", {
       script: "exec sleep 3600",
       spec: { Labels: { "skep.runtime": "process", "skep.volume": "sticky" } },

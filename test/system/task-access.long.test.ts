@@ -61,7 +61,7 @@ describe("access to running tasks", function () {
     await cluster.running("web", 4);
   });
 
-  it("runs a command in a task of any node, asked of any manager", async () => {
+  it("runs a command in a task on any node, through any manager", async () => {
     const follower = await cluster.manager(await cluster.leader());
     for (const name of ["w1", follower.name]) {
       const { ID } = await cluster.object(cluster.node(name));
@@ -82,7 +82,7 @@ describe("access to running tasks", function () {
     assert.equal(run.out, text);
   });
 
-  it("goes on when clients are killed whose data is on its way", async () => {
+  it("survives clients that are killed with data in flight", async () => {
     const leader = await cluster.leader();
     const { pid } = leader;
     for (let round = 0; round < KILLED_CLIENTS; round++) {
@@ -122,7 +122,7 @@ describe("access to running tasks", function () {
     await until("it has ended", there(0));
   });
 
-  it("tells by the exit status that there is no such command, or that it is none", async () => {
+  it("reports a missing or non-executable command by the exit status", async () => {
     const leader = await cluster.leader();
     assert.equal((await leader.swarm("service", "exec", "web", "nosuch")).code, 127);
     assert.equal((await leader.swarm("service", "exec", "web", "/etc/passwd")).code, 126);
@@ -136,7 +136,7 @@ describe("access to running tasks", function () {
     );
   });
 
-  it("notes it in a file that only the swarmd's user reads", async () => {
+  it("records access in a file that only swarmd's user can read", async () => {
     const leader = await cluster.leader();
     const args = ["service", "exec", "-e", "PASSWORD=hunter2", "web", "sh", "-c", "exit 3"];
     await leader.swarm(...args);
@@ -152,7 +152,7 @@ describe("access to running tasks", function () {
     });
   });
 
-  it("shows what runs in a task and what tasks use", async () => {
+  it("shows a task's processes and resource usage", async () => {
     const leader = await cluster.leader();
     const [task] = await cluster.tasks("web");
     const top = await leader.swarm("task", "top", task?.ID ?? "");
@@ -207,13 +207,13 @@ describe("access to running tasks", function () {
       return back;
     };
 
-    it("carries many connections at a time, each direction to its own end", async () => {
+    it("carries many concurrent connections, and closes each direction independently", async () => {
       const texts = Array.from({ length: 40 }, (_, i) => `echo ${i} `.repeat(4_000 + i));
       const back = await Promise.all(texts.map(echo));
       assert.ok(back.every((text, i) => text === texts[i]));
     });
 
-    it("makes the task wait when nobody reads, and goes on after it", async () => {
+    it("applies backpressure to the task while nobody reads, and then resumes", async () => {
       const socket = net.connect({ port: local, host: "127.0.0.1" });
       socket.on("error", () => {});
       socket.pause();

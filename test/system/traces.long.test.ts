@@ -68,7 +68,7 @@ describe("a trace", () => {
   });
   after(() => collector.close());
 
-  it("leads from a request to a follower over the leader to the running task", async () => {
+  it("spans a request to a follower, the leader and the running task", async () => {
     assert.equal((await cluster.leader()).name, "m1", "the first manager leads");
     const spec = cluster.spec("web", {
       script: `: ${SECRET}; exec sleep 1000`,
@@ -114,7 +114,7 @@ describe("a trace", () => {
     assert.ok(!collector.bodies.join().includes(SECRET), "no arguments or environment values");
   });
 
-  it("of an update has the tasks that replace others", async () => {
+  it("of an update includes the replacement tasks", async () => {
     const before = new Set(collector.spans.map(({ span }) => span.traceId));
     await cluster.update("web", { script: "exec sleep 2000" });
     await until("the new task has its span", async () => {
@@ -130,7 +130,7 @@ describe("a trace", () => {
     });
   });
 
-  it("is missing, but nothing else, when the variables are wrong", async () => {
+  it("is not exported when the variables are invalid, and nothing else is affected", async () => {
     const prefix = ["env", "OTEL_EXPORTER_OTLP_ENDPOINT=127.0.0.1:1"];
     const node = cluster.place("x1", undefined, { address: OWN_ADDRESS, prefix });
     node.start();

@@ -66,7 +66,7 @@ describe("the volumes of a lost node", function () {
     assert.match((await swarm("volume recover w1")).err, /w1 is not down/);
   });
 
-  it("are back after one command, which names the one without a backup", async () => {
+  it("are recovered by one command, which names the volume without a backup", async () => {
     await inTask("db", "echo late >>rows");
     await cluster.node("w1").stop("SIGKILL");
     await until(

@@ -76,7 +76,7 @@ describe("local volumes of processes", function () {
     assert.equal(await home(), "w1");
   });
 
-  it("leave a node that is drained with its data, and replace their old copy", async () => {
+  it("move off a node drained with its data, and replace their old copy", async () => {
     inVolume("m1", "rm twin && echo stale >stale && echo two >dir/fïle");
     await done("node drain --with-data --wait w1");
     assert.equal(await home(), "m1");
@@ -116,7 +116,7 @@ describe("local volumes of processes", function () {
     });
   });
 
-  it("are not backed up if the command before fails", async () => {
+  it("are not backed up if the pre-backup command fails", async () => {
     const command = ["--exec", "echo $COLOUR >&2; exit 3", "data", file("b.tar")];
     await refused("volume backup", /exit code 3.*green/, ...command);
     assert.equal(fs.existsSync(file("b.tar")), false);

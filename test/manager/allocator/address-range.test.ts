@@ -31,7 +31,7 @@ const configs = fc
   });
 
 describe("an address range", () => {
-  it("gives every free address, and no other, in turn", () => {
+  it("allocates exactly the free addresses, in order", () => {
     const steps = fc.array(fc.integer({ min: -1, max: 40 }), { maxLength: 300 });
     fc.assert(
       fc.property(configs, steps, (config, moves) => {
@@ -71,7 +71,7 @@ describe("an address range", () => {
 });
 
 describe("the plan of a network", () => {
-  it("takes a subnet that nobody has addresses of, as long as there is one", () => {
+  it("picks an unused subnet as long as one exists", () => {
     const subnet = fc
       .record({ at: fc.integer({ min: 0, max: 63 }), bits: fc.integer({ min: 24, max: 32 }) })
       .map(({ at, bits }) => parseSubnet(`10.5.0.${at * 4}/${bits}`)!);

@@ -58,7 +58,7 @@ describe("allocator: tasks", () => {
     assert.deepEqual(harness.view.task.get("t1")?.networks[0]?.aliases, ["www"]);
   });
 
-  it("get the address they ask for, once it is free", async () => {
+  it("get a requested address once it is free", async () => {
     const at = (address: string) => ({ target: "back", addresses: [address] });
     await harness.put("task", anAttachedTask("a", "n1", at("10.0.1.77")));
     await harness.put("task", anAttachedTask("b", "n1", at("10.0.1.77")));
@@ -81,7 +81,7 @@ describe("allocator: tasks", () => {
     assert.deepEqual([harness.stateOf("b"), harness.reasonOf("b")], [TaskState.PENDING, ""]);
   });
 
-  it("are not given what the user keeps", async () => {
+  it("do not get addresses reserved by the user", async () => {
     const reserved = { printer: "10.5.0.2" };
     const configs = [make("IpamConfig", { subnet: "10.5.0.0/29", reserved })];
     await harness.put("network", aNetwork("n", { ipam: make("IpamOptions", { configs }) }));
@@ -90,7 +90,7 @@ describe("allocator: tasks", () => {
     assert.deepEqual(harness.addressesOf("web.1"), ["10.5.0.4/29"]);
   });
 
-  it("wait when all are taken, say why, and go on when one is free", async () => {
+  it("wait with a reason when all addresses are taken, and continue when one is free", async () => {
     await harness.put("network", aSubnetwork("tiny", "10.5.0.0/29"));
     await serve("web", ["tiny"], { tasks: 6 });
     const ids = ["web.1", "web.2", "web.3", "web.4", "web.5", "web.6"];
@@ -110,7 +110,7 @@ describe("allocator: tasks", () => {
     assert.equal(harness.stateOf("web.6"), PENDING);
   });
 
-  it("go on though others before them have come to want nothing, or something else", async () => {
+  it("are not blocked by earlier waiting tasks that ended or need another network", async () => {
     await harness.put("network", aSubnetwork("one", "10.5.0.0/30"));
     await harness.put("network", aSubnetwork("other", "10.6.0.0/30"));
     const both = anAttachedTask("both", "", "one");
@@ -130,7 +130,7 @@ describe("allocator: tasks", () => {
     assert.equal(harness.stateOf("last"), TaskState.PENDING);
   });
 
-  it("leave an address alone that was just given back", async () => {
+  it("do not reuse an address that was just released", async () => {
     await serve("web", ["back"]);
     await harness.end("web.1");
     await serve("api", ["back"]);
@@ -142,7 +142,7 @@ describe("allocator: tasks", () => {
     assert.deepEqual(harness.addressesOf("app.1"), ["10.0.1.7/24"]);
   });
 
-  it("that were told to end before they had a node hold nothing", async () => {
+  it("hold no address if shut down before they were scheduled", async () => {
     await harness.put("network", aSubnetwork("tiny", "10.5.0.0/30"));
     await harness.put("task", anAttachedTask("a", "", "tiny"));
     await harness.put("task", anAttachedTask("b", "", "tiny"));
@@ -150,7 +150,7 @@ describe("allocator: tasks", () => {
     assert.deepEqual(harness.addressesOf("b"), harness.addressesOf("a"));
   });
 
-  it("that wait for a node under a version without overlays get their addresses", async () => {
+  it("get addresses if left pending by a version without overlays", async () => {
     const service = aServiceOn("web", ["back"]);
     await harness.stop();
     await harness.put("service", service);
@@ -161,7 +161,7 @@ describe("allocator: tasks", () => {
     assert.equal(harness.addressesOf("t1").length, 1);
   });
 
-  it("of a service that waits say what for", async () => {
+  it("report the reason when their service is waiting", async () => {
     await serve("web", [], { ports: [8080] });
     const other = aServiceOn("other", [], meshed(...Array.from({ length: 2768 }, () => 0)));
     await harness.put("service", other);
@@ -178,7 +178,7 @@ describe("allocator: services", () => {
     assert.deepEqual(harness.virtualIpsOf("web"), { ingress: "10.0.0.2/24", back: "10.0.1.2/24" });
   });
 
-  it("get none where their names lead to their tasks, and give back what they had", async () => {
+  it("get no virtual address in DNSRR mode, and release the one they had", async () => {
     await serve("web", ["back"]);
     const { spec } = harness.view.service.get("web")!;
     const endpoint = make("EndpointSpec", { mode: EndpointSpecMode.DNSRR });
@@ -189,7 +189,7 @@ describe("allocator: services", () => {
     assert.deepEqual(harness.addressesOf("a"), ["10.0.1.2/24"]);
   });
 
-  it("keep their address where they stay, and have none where they were", async () => {
+  it("keep their address on networks they stay on, and release it on those they leave", async () => {
     await harness.put("network", aNetwork("front"));
     await serve("web", ["back", "front"]);
     const before = harness.virtualIpsOf("web");
@@ -206,7 +206,7 @@ describe("allocator: services", () => {
     assert.deepEqual(ids, ["front", "third"]);
   });
 
-  it("made by a version without overlays get their addresses", async () => {
+  it("get addresses if created by a version without overlays", async () => {
     await harness.stop();
     const service = aServiceOn("web", ["back"]);
     const spec = make("EndpointSpec");
@@ -224,7 +224,7 @@ describe("allocator: nodes", () => {
       status: make("TaskStatus", { state: TaskState.ASSIGNED }),
     } satisfies Partial<Task>);
 
-  it("get an address where their tasks are, and keep it for a while", async () => {
+  it("get an address on the networks of their tasks, and keep it for a while", async () => {
     await harness.put("node", anAbleNode("n1"), anAbleNode("n2"));
     await serve("web", ["back"]);
     assert.deepEqual(harness.attachmentsOf("n1"), {});
@@ -244,7 +244,7 @@ describe("allocator: nodes", () => {
     assert.deepEqual(harness.attachmentsOf("n1"), {});
   });
 
-  it("are on ingress while a service publishes a port there, if they can be", async () => {
+  it("join ingress, if able to, while a service publishes a port there", async () => {
     const unable = anAbleNode("n2", { overlays: false });
     await harness.put("node", anAbleNode("n1"), unable);
     assert.deepEqual(harness.attachmentsOf("n1"), {});
@@ -259,7 +259,7 @@ describe("allocator: nodes", () => {
     assert.deepEqual(harness.attachmentsOf("n1"), {});
   });
 
-  it("are not on ingress where they would lose other addresses, but stay once they are on it", async () => {
+  it("do not join ingress if its subnet conflicts with theirs, but stay once attached", async () => {
     const usedSubnets = [make("UsedSubnet", { subnet: "10.0.0.0/27", user: "eth0" })];
     const clashing = anAbleNode("n2", { usedSubnets });
     await harness.put("node", anAbleNode("n1"), clashing);
@@ -270,7 +270,7 @@ describe("allocator: nodes", () => {
     assert.deepEqual(Object.keys(harness.attachmentsOf("n1")), ["ingress"]);
   });
 
-  it("find an address wherever a task comes, also when the network is full", async () => {
+  it("always get an address for a newly placed task, even when the network is full", async () => {
     await harness.put("node", ...["n1", "n2", "n3"].map((id) => anAbleNode(id)));
     await harness.put("network", aSubnetwork("tiny", "10.5.0.0/29"));
     await serve("web", ["tiny"], { tasks: 4 });
@@ -285,7 +285,7 @@ describe("allocator: nodes", () => {
       assert.deepEqual(Object.keys(harness.attachmentsOf(id)), ["tiny"]);
   });
 
-  it("make room for a task when others have come to one node", async () => {
+  it("release their reserved address to a waiting task when they are removed", async () => {
     await harness.put("node", anAbleNode("n1"), anAbleNode("n2"));
     await harness.put("network", aSubnetwork("tiny", "10.5.0.0/29"));
     await serve("web", ["tiny"], { tasks: 3 });
@@ -298,7 +298,7 @@ describe("allocator: nodes", () => {
     assert.equal(harness.stateOf("web.3"), TaskState.PENDING);
   });
 
-  it("lose their address with the network", async () => {
+  it("lose their address when the network is removed", async () => {
     await harness.put("node", anAbleNode("n1"));
     await harness.put("task", anAttachedTask("a", "n1", "back"));
     assert.deepEqual(Object.keys(harness.attachmentsOf("n1")), ["back"]);
@@ -308,7 +308,7 @@ describe("allocator: nodes", () => {
 });
 
 describe("allocator: the reclaim check", () => {
-  it("frees what nobody holds in the store, and nothing else", async () => {
+  it("frees only what no stored object holds", async () => {
     await serve("web", ["back"]);
     const book = AddressBook.of(harness.view);
     assert.deepEqual(book.reclaim(harness.view), []);
@@ -321,7 +321,7 @@ describe("allocator: the reclaim check", () => {
     assert.equal(book.network("back")?.room, room);
   });
 
-  it("leaves a cluster as it is", async () => {
+  it("changes nothing in a consistent cluster", async () => {
     await harness.put("node", anAbleNode("n1"));
     await serve("web", ["back"], { ports: [8080] });
     const { version } = harness.store;

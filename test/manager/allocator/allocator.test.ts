@@ -39,7 +39,7 @@ describe("allocator", () => {
   const until = (holds: (view: StoreView) => boolean): Promise<void> => storeUntil(store, holds);
   const stateOf = (id: string) => store.view.task.get(id)?.status?.state;
 
-  it("lets a new task go once its service has its endpoint", async () => {
+  it("moves a new task to PENDING once its service has an endpoint", async () => {
     const service = aService("web");
     await store.update((tx) => {
       tx.create("service", service);
@@ -80,7 +80,7 @@ describe("allocator", () => {
     await until(() => stateOf("t2") === TaskState.PENDING);
   });
 
-  it("gives no dynamic port that another service has asked for", async () => {
+  it("does not allocate a dynamic port that another service has requested", async () => {
     await store.update((tx) => {
       tx.create("service", publishing("dynamic", {}));
       tx.create("service", publishing("explicit", { publishedPort: 30_000 }));

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { churn } from "./churn.ts";
 
-describe("allocator: tasks that come and go, with changes of leader", () => {
-  it("have no address twice, and leave none behind", async () => {
+describe("allocator: task churn with leader changes", () => {
+  it("never allocates an address twice or leaks one", async () => {
     const { duplicates, leaks, leaders } = await churn(10_000);
     assert.deepEqual({ duplicates, leaks }, { duplicates: 0, leaks: 0 });
     assert.ok(leaders > 1);

@@ -33,7 +33,7 @@ describe("allocator: IPv6", () => {
     assert.equal(harness.view.network.get("b")?.ipam?.configs.length, 1);
   });
 
-  it("comes with each IPv4 address of tasks, services and nodes that support it", async () => {
+  it("is assigned with each IPv4 address of tasks, services and nodes that support it", async () => {
     await harness.put("node", anAbleNode("new", { ipv6: true }), anAbleNode("old"));
     await harness.put("network", aNetwork("back", DUAL));
     const service = aServiceOn("web", ["back"]);
@@ -47,7 +47,7 @@ describe("allocator: IPv6", () => {
     assert.deepEqual(harness.attachmentsOf("old"), { back: "10.5.0.6/24" });
   });
 
-  it("is numbered through all IPv4 subnets, so that it stays as it is when one is added", async () => {
+  it("is numbered across all IPv4 subnets, so adding a subnet changes no address", async () => {
     const small = [{ subnet: "10.5.0.0/29" }, { subnet: "fd00:5::/64" }];
     await harness.put("node", anAbleNode("n1", { ipv6: true }));
     await harness.put("network", aNetwork("back", subnets(...small)));
@@ -75,7 +75,7 @@ describe("allocator: IPv6", () => {
     assert.deepEqual(harness.addressesOf("t6"), ["10.7.0.4/24", "fd00:5::10c/64"]);
   });
 
-  it("can be asked for, and is not given where the user keeps it", async () => {
+  it("can be requested, and skips addresses reserved by the user", async () => {
     const reserved = { printer: "fd00:5::2" };
     const kept = subnets({ subnet: "10.5.0.0/24" }, { subnet: "fd00:5::/64", reserved });
     await harness.put("node", anAbleNode("n1", { ipv6: true }));
@@ -100,7 +100,7 @@ describe("allocator: IPv6", () => {
     await assert.rejects(harness.put("task", other), /fd00:5::7/);
   });
 
-  it("is not given on a network that was made by a version without it", async () => {
+  it("is not assigned on a network created by a version without IPv6", async () => {
     const { spec } = aNetwork("back", DUAL);
     const ipam = DUAL.ipam;
     await harness.put("node", anAbleNode("n1", { ipv6: true }));

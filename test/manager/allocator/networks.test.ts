@@ -36,7 +36,7 @@ describe("allocator: networks", () => {
     assert.deepEqual(subnetsOf("back"), ["10.0.1.0/24"]);
   });
 
-  it("get VXLAN ids of their own where an earlier version has stored what is none", async () => {
+  it("get unique VXLAN ids if an earlier version stored invalid ones", async () => {
     const asking = (name: string, ids: string) => {
       const driver = make("Driver", { name: "overlay", options: { [VXLAN_IDS]: ids } });
       return aNetwork(name, { driver });
@@ -45,7 +45,7 @@ describe("allocator: networks", () => {
     assert.deepEqual(["a", "b", "c"].map(vxlanOf), ["4096", "4097", "7"]);
   });
 
-  it("get nothing where nodes see to them", async () => {
+  it("get no allocation if their driver is node-local", async () => {
     await harness.put("network", ...["host", "bridge", "macvlan", "ipvlan"].map(on), on("overlay"));
     for (const id of ["host", "bridge", "macvlan", "ipvlan"]) {
       const { ipam, driverState } = harness.view.network.get(id)!;
@@ -54,7 +54,7 @@ describe("allocator: networks", () => {
     assert.deepEqual(subnetsOf("overlay"), ["10.0.0.0/24"]);
   });
 
-  it("get what their users ask for, and the rest as it is free", async () => {
+  it("get the requested values, and free ones for the rest", async () => {
     const configs = [
       make("IpamConfig", {
         subnet: "10.9.0.0/16",
@@ -81,12 +81,12 @@ describe("allocator: networks", () => {
     assert.equal(driverState?.options["com.docker.network.driver.mtu"], "1400");
   });
 
-  it("get an IPv4 subnet beside one of IPv6 alone", async () => {
+  it("get an IPv4 subnet if only an IPv6 subnet is specified", async () => {
     await harness.put("network", aSubnetwork("six", "fd00:1::/64"));
     assert.deepEqual(subnetsOf("six"), ["10.0.0.0/24", "fd00:1::/64"]);
   });
 
-  it("keep clear of what nodes use, in the pools of the cluster", async () => {
+  it("avoid the nodes' subnets within the cluster's address pools", async () => {
     const usedSubnets = [make("UsedSubnet", { subnet: "10.7.0.0/27", user: "eth0" })];
     await pools("10.7.0.0/26");
     await harness.put("node", anAbleNode("n1", { usedSubnets }));
@@ -106,14 +106,14 @@ describe("allocator: networks", () => {
     assert.deepEqual(harness.addressesOf("t1"), ["10.7.0.35/28"]);
   });
 
-  it("go elsewhere when a node's own network has the whole first pool", async () => {
+  it("use another pool when a node's network covers the whole first pool", async () => {
     const usedSubnets = [make("UsedSubnet", { subnet: "10.0.0.0/8", user: "eth0" })];
     await harness.put("node", anAbleNode("n1", { usedSubnets }));
     await harness.put("network", aNetwork("back"));
     assert.deepEqual(subnetsOf("back"), ["172.16.0.0/24"]);
   });
 
-  it("wait for the first node to say what it uses, when the cluster is new or just updated", async () => {
+  it("wait for the first node to report its subnets in a new or just upgraded cluster", async () => {
     const described = anAbleNode("n1", {
       usedSubnets: [make("UsedSubnet", { subnet: "10.0.0.0/16", user: "eth0" })],
     });
@@ -126,7 +126,7 @@ describe("allocator: networks", () => {
     assert.deepEqual(subnetsOf("ingress"), ["10.1.0.0/24", "fd48:7a0a:9a39:38d::/64"]);
   });
 
-  it("leave a removed network's subnet alone while tasks run on it", async () => {
+  it("do not reuse a removed network's subnet while tasks run on it", async () => {
     await harness.put("network", aNetwork("old"));
     const service = aServiceOn("web", ["old"]);
     await harness.put("service", service);
@@ -144,7 +144,7 @@ describe("allocator: networks", () => {
     assert.deepEqual(subnetsOf("last"), ["10.0.0.0/24"]);
   });
 
-  it("of which two ask for one subnet: the first has it, the other says so", async () => {
+  it("give a subnet requested twice to the first network, and report the conflict on the second", async () => {
     await harness.put(
       "network",
       aSubnetwork("a", "10.5.0.0/16"),
@@ -161,7 +161,7 @@ describe("allocator: networks", () => {
     );
   });
 
-  it("give addresses of a further subnet when the earlier ones are full", async () => {
+  it("allocate from the next subnet when the earlier ones are full", async () => {
     await harness.put("network", aSubnetwork("back", "10.5.0.0/29"));
     const service = aServiceOn("web", ["back"]);
     await harness.put("service", service);
@@ -191,7 +191,7 @@ describe("allocator: networks", () => {
     assert.deepEqual(harness.attachmentsOf("n1"), { back: "10.6.0.5/24" });
   });
 
-  it("grow beside a subnet that they were given", async () => {
+  it("can add subnets to an automatically assigned one", async () => {
     await harness.put("network", aNetwork("back"), aSubnetwork("other", "10.7.0.0/16"));
     const { spec } = harness.view.network.get("back")!;
     const growBy = async (...subnets: readonly string[]) => {
@@ -208,7 +208,7 @@ describe("allocator: networks", () => {
     assert.deepEqual(subnetsOf("back"), ["10.0.0.0/24", "10.6.0.0/24", "10.7.1.0/24"]);
   });
 
-  it("wait alone for an IPv6 subnet that another one has", async () => {
+  it("wait for an IPv6 subnet held by another network, without blocking others", async () => {
     await harness.put(
       "network",
       aSubnetwork("a", "fd00:1::/32"),
@@ -228,7 +228,7 @@ describe("allocator: networks", () => {
     assert.equal(harness.stateOf("t1"), TaskState.PENDING);
   });
 
-  it("wait alone for a subnet that something else holds", async () => {
+  it("wait for a subnet held by another object, without blocking others", async () => {
     const { ipam = null } = aSubnetwork("", "10.5.0.0/24").spec ?? {};
     await harness.put("network", { ...on("macvlan"), ipam });
     await harness.put("network", aSubnetwork("b", "10.5.0.0/24"), aNetwork("c"));
@@ -237,7 +237,7 @@ describe("allocator: networks", () => {
 });
 
 describe("store: subnets", () => {
-  it("overlap with no other network's, whoever writes them", async () => {
+  it("never overlap another network's, whichever component writes them", async () => {
     const harness = new AllocatorHarness();
     const having = (id: string, subnet: string) => {
       const network = aSubnetwork(id, subnet);

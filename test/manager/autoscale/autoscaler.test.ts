@@ -79,7 +79,7 @@ describe("the autoscaler", () => {
   };
   const service = () => store.view.service.get("web")!;
 
-  it("gives a busy service more tasks, and notes why", async () => {
+  it("scales up a busy service, and records why", async () => {
     await serve({});
     await work(60_000, 1);
     assert.equal(replicasOf(service()), 4);
@@ -118,7 +118,7 @@ describe("the autoscaler", () => {
     );
   });
 
-  it("follows the connections that all nodes lead to the service", async () => {
+  it("scales by the service's connections on all nodes", async () => {
     await serve({ cpuPerCent: 0, connectionsPerTask: 10 });
     const status = make("NodeStatus", { state: NodeState.READY });
     await store.update((tx) => {
@@ -166,14 +166,14 @@ describe("the autoscaler", () => {
     assert.equal(await call(), 1);
   });
 
-  it("costs nothing for services that do not ask for it", async () => {
+  it("does no work for services without autoscaling", async () => {
     await serve(null);
     const { version } = store;
     assert.equal(await work(60_000, 1), 0);
     assert.equal(store.version, version);
   });
 
-  it("believes a node only about its own tasks", async () => {
+  it("accepts a node's measurements only for its own tasks", async () => {
     await serve({});
     for (const atMs of [1_000, 2_000]) {
       const sample = { taskId: "t1", atMs, cpuNs: atMs * 1e6 };
@@ -187,7 +187,7 @@ describe("the autoscaler", () => {
     assert.equal(autoscaler.planOf("web")?.reason, "CPU is not measured yet");
   });
 
-  it("goes on from the store after a change of leader, and observes first", async () => {
+  it("resumes from the store after a leader change, and observes before scaling", async () => {
     await serve({});
     await work(60_000, 1);
     await stop();

@@ -50,7 +50,7 @@ class Observed {
 }
 
 describe("the plan of an autoscaled service", () => {
-  it("adds the tasks that bring the load to its target, at most twice as many at once", () => {
+  it("scales up to reach the target load, at most doubling at once", () => {
     const web = new Observed(2);
     assert.deepEqual(
       web.for(ADDING_PAUSE_MS, () => all(2, 300)),
@@ -67,7 +67,7 @@ describe("the plan of an autoscaled service", () => {
     assert.equal(web.reason, "CPU is at 70% on average, and should be at 70%");
   });
 
-  it("takes tasks away only when fewer have been enough for the whole window", () => {
+  it("scales down only when fewer tasks were enough for the whole window", () => {
     const web = new Observed(10);
     const calm = (n: number): Usage => all(n, 100 / n);
     assert.deepEqual(web.for(COOL_DOWN_MS - PERIOD_MS, calm), []);
@@ -80,7 +80,7 @@ describe("the plan of an autoscaled service", () => {
     assert.deepEqual(web.for(3 * COOL_DOWN_MS, calm), [5, 3, 2]);
   });
 
-  it("never takes tasks away while some are not measured, but may add some", () => {
+  it("may scale up, but never down, while some tasks are unmeasured", () => {
     const web = new Observed(4);
     assert.deepEqual(
       web.for(3 * COOL_DOWN_MS, () => all(3, 1)),
@@ -108,7 +108,7 @@ describe("the plan of an autoscaled service", () => {
     assert.deepEqual([replicas, reason], [7, "memory is at 80% on average, and should be at 50%"]);
   });
 
-  it("leaves a service that a user has scaled to 0, and brings others within their limits", () => {
+  it("ignores a service that a user has scaled to 0, and brings others within their limits", () => {
     assert.deepEqual(
       new Observed(0).for(COOL_DOWN_MS, () => []),
       [],
@@ -123,7 +123,7 @@ describe("the plan of an autoscaled service", () => {
     );
   });
 
-  it("goes to zero when nothing comes from outside for the cool-down, and back for the first demand", () => {
+  it("scales to zero after a cool-down without external traffic, and up on the first demand", () => {
     const limits = { replicasMin: 0, replicasMax: 20 };
     const counting = { counting: 2, nodes: 2 };
     const idle = connectionLoad(0, 0, counting);
@@ -153,7 +153,7 @@ describe("the plan of an autoscaled service", () => {
     assert.equal(plan(1, COOL_DOWN_MS, [waitingLoad(1)], past(0)).replicas, 1);
   });
 
-  it("settles under any steady load, and does not come back to a number", () => {
+  it("converges under any steady load, without oscillating", () => {
     const total = fc.integer({ min: 0, max: 3_000 });
     fc.assert(
       fc.property(fc.integer({ min: 2, max: 20 }), total, (replicas, work) => {
@@ -168,7 +168,7 @@ describe("the plan of an autoscaled service", () => {
     );
   });
 
-  it("keeps to its limits and to its pace under any load", () => {
+  it("respects its limits and its scaling rate under any load", () => {
     const shares = fc.array(fc.double({ min: 0, max: 400, noNaN: true }), { maxLength: 25 });
     fc.assert(
       fc.property(fc.integer({ min: 2, max: 20 }), fc.array(shares), (replicas, rounds) => {

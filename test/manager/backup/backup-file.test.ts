@@ -59,7 +59,7 @@ async function* inChunks(bytes: Buffer): AsyncIterable<Uint8Array> {
 const decoded = (bytes: Buffer): Promise<Backup> => decodeBackup(inChunks(bytes), systemClock);
 
 describe("a backup", () => {
-  it("comes back with every object", async () => {
+  it("restores every object", async () => {
     const tables = someTables();
     const backup = await decoded(await encoded(tables));
     assert.deepEqual(backup.origin, ORIGIN);
@@ -70,7 +70,7 @@ describe("a backup", () => {
     assert.deepEqual([objects["task"], objects["secret"], objects["volume"]], [600, 1, 0]);
   });
 
-  it("is called cut wherever it ends too early, or goes on", async () => {
+  it("is reported as truncated if it ends early or has trailing data", async () => {
     const bytes = await encoded(someTables());
     const line = bytes.indexOf("\n") + 1;
     for (const end of [line, line + 10, line + 5_000, bytes.length - 41, bytes.length - 1])
@@ -85,7 +85,7 @@ describe("a backup", () => {
     );
   });
 
-  it("is called changed when any byte differs", async () => {
+  it("is reported as modified when any byte differs", async () => {
     const bytes = await encoded(someTables());
     const line = bytes.indexOf("\n") + 1;
     for (const at of [20, line, line + 3, line + 5_000, bytes.length - 41, bytes.length - 1]) {
@@ -95,7 +95,7 @@ describe("a backup", () => {
     }
   });
 
-  it("is told from other files, and from one of a newer version", async () => {
+  it("is distinguished from other files and from backups of a newer version", async () => {
     for (const other of ["", "PK\u0003\u0004", "skep-backup x\n", "a line\n"])
       await assert.rejects(decoded(Buffer.from(other)), /this is not a backup of a swarm/);
     const newer = Buffer.from('skep-backup 2 {"a":1}\nsomething else');
@@ -106,7 +106,7 @@ describe("a backup", () => {
     });
   });
 
-  it("is refused where its objects break the rules of the store", async () => {
+  it("is rejected if its objects violate the store's constraints", async () => {
     const tables = someTables();
     tables.load("service", { ...aService("web"), id: "another" });
     await assert.rejects(decoded(await encoded(tables)), /name conflicts with an existing object/);
@@ -115,7 +115,7 @@ describe("a backup", () => {
     await assert.rejects(decoded(await encoded(none)), /it holds 0 clusters, and should hold c1/);
   });
 
-  it("opens what was written in format 1, and is written so", async () => {
+  it("is read and written in format 1", async () => {
     const bytes = Buffer.from(FORMAT_1, "base64");
     const { origin, tables } = await decoded(bytes);
     assert.deepEqual(origin, ORIGIN);

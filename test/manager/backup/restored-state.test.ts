@@ -31,7 +31,7 @@ describe("the state of a restored cluster", () => {
     return tables;
   }
 
-  it("begins far ahead, with the origin as a manager that was certified anew", () => {
+  it("starts at a much higher index, with the origin node as a newly certified manager", () => {
     const tables = tablesWith({});
     const index = restoreTables({ origin: ORIGIN, tables }, { certificate, timeMs: 7 });
     assert.equal(index, 1_000_000_042);
@@ -42,7 +42,7 @@ describe("the state of a restored cluster", () => {
     assert.deepEqual(tables.view.node.get("n2"), aNode("n2"));
   });
 
-  it("has the origin's tasks begin again, and no other node's", () => {
+  it("restarts only the tasks of the origin node", () => {
     const { ASSIGNED, RUNNING, STARTING, COMPLETE, PENDING } = TaskState;
     const states = {
       ran: RUNNING,

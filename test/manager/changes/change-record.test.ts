@@ -78,7 +78,7 @@ describe("the record of changes", () => {
     await rm(dir, { recursive: true });
   });
 
-  it("names what users changed, never how, and leaves the system's own work out", async () => {
+  it("lists what users changed, without values, and omits the system's own changes", async () => {
     const web = aService("web");
     await update((tx) => {
       tx.create("service", web);
@@ -109,7 +109,7 @@ describe("the record of changes", () => {
     assert.deepEqual({ ...changes[0]?.askedBy }, ASKER);
   });
 
-  it("is alike on all managers, hashes included", async () => {
+  it("is identical on all managers, hashes included", async () => {
     for (const name of ["a", "b", "c"]) await secret(name);
     const proof = await leader.record.verify();
     assert.deepEqual(await follower.record.verify(), proof);
@@ -124,7 +124,7 @@ describe("the record of changes", () => {
     assert.equal((await stat(fileOf("leader"))).mode & 0o777, 0o600);
   });
 
-  it("shows where a line was changed or taken out", async () => {
+  it("detects a modified or deleted line", async () => {
     for (const name of ["a", "b", "c", "d"]) await secret(name);
     await leader.record.close();
     const text = await readFile(fileOf("leader"), "utf8");
@@ -146,7 +146,7 @@ describe("the record of changes", () => {
     );
   });
 
-  it("goes on after a kill in the middle of a line, without one twice", async () => {
+  it("resumes without duplicates after a kill in the middle of a line", async () => {
     await secret("a");
     await secret("b");
     await follower.record.close();
@@ -159,7 +159,7 @@ describe("the record of changes", () => {
     assert.equal(await readFile(file, "utf8"), text);
   });
 
-  it("says after a snapshot what it never saw, and is like the others again", async () => {
+  it("records the gap after a snapshot, and then matches the other managers again", async () => {
     await secret("a");
     await secret("b");
     const late = await open("late");
@@ -176,7 +176,7 @@ describe("the record of changes", () => {
     assert.deepEqual(await summaries(again), await summaries(late));
   });
 
-  it("keeps a bounded number of files, and the chain goes on over them", async () => {
+  it("keeps a bounded number of files, with the hash chain continuing across them", async () => {
     const small = await open("small", 1_000);
     for (let at = 0; at < 60; at++) {
       await secret(`s${at}`);
@@ -190,7 +190,7 @@ describe("the record of changes", () => {
     assert.equal(hash, (await leader.record.verify()).hash);
   });
 
-  it("holds up nobody while the disk refuses it, and then goes on", async () => {
+  it("blocks nothing while disk writes fail, and resumes afterwards", async () => {
     const directory = join(dir, "full");
     const file = join(directory, "changes.log");
     await mkdir(file, { recursive: true });

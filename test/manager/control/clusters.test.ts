@@ -79,7 +79,7 @@ describe("control: cluster", () => {
       assert.deepEqual([vxlanUdpPort, subnetSize], [4789, 24]);
     });
 
-    it("takes what the user gave over them, and zeros for nothing given", async () => {
+    it("applies the user's settings over the defaults, and treats zero as unset", async () => {
       const harness = await open({
         raft: make("RaftConfig", { snapshotInterval: 500 }),
         dispatcher: make("DispatcherConfig"),
@@ -99,7 +99,7 @@ describe("control: cluster", () => {
       assert.deepEqual(names, ["ingress", "host", "bridge"]);
     });
 
-    it("has an unlock key when it is locked from the start", async () => {
+    it("has an unlock key if created with autolock", async () => {
       const encryption = make("EncryptionConfig", { autoLockManagers: true });
       const harness = await open({ encryption });
       assert.equal(harness.stored("cluster", "c1").unlockKey.length, 32);
@@ -131,7 +131,7 @@ describe("control: cluster", () => {
     assert.equal(harness.stored("cluster", "c1").rootCa?.caKey, "root key");
   });
 
-  it("rotates the secret of the join token that is named, and nothing else of it", async () => {
+  it("rotates only the secret of the named join token", async () => {
     const harness = await open();
     const before = (await get(harness)).rootCa?.joinTokens;
     const after = (await update(harness, {}, { workerJoinToken: true })).rootCa?.joinTokens;
@@ -140,7 +140,7 @@ describe("control: cluster", () => {
     assert.equal(after?.manager, before?.manager);
   });
 
-  it("makes an unlock key with autolock, keeps it, rotates it when asked, then drops it", async () => {
+  it("creates an unlock key with autolock, keeps it, rotates it on request, then drops it", async () => {
     const harness = await open();
     const key = async (): Promise<string> => {
       const request = make("ReadUnlockKeyRequest");
@@ -160,7 +160,7 @@ describe("control: cluster", () => {
     assert.equal(await key(), "");
   });
 
-  it("refuses settings that cannot work", async () => {
+  it("rejects invalid settings", async () => {
     const harness = await open();
     const ca = (fields: Fields<CaConfig>) => ({ ca: make("CaConfig", fields) });
     const annotations = make("Annotations", { name: "mine" });
@@ -187,7 +187,7 @@ describe("control: cluster", () => {
     for (const [fields, text] of cases) await refused(update(harness, fields), "invalid", text);
   });
 
-  it("keeps Raft settings of earlier versions in updates of anything else", async () => {
+  it("keeps Raft settings of earlier versions when other settings are updated", async () => {
     const harness = await open();
     const raft = make("RaftConfig", { keepOldSnapshots: 3, heartbeatTick: 2, electionTick: 20 });
     await harness.store.update((tx) => {
@@ -201,7 +201,7 @@ describe("control: cluster", () => {
     assert.deepEqual((await get(harness)).spec?.raft, raft);
   });
 
-  it("is changed from the version that was read only", async () => {
+  it("rejects an update with a stale version", async () => {
     const harness = await open();
     const { meta, spec } = await get(harness);
     const version = meta?.version ?? null;
@@ -233,7 +233,7 @@ describe("control: cluster", () => {
     });
     const rotation = () => harness.stored("cluster", "c1").rootCa?.rootRotation;
 
-    it("begins when it is forced, once for each time", async () => {
+    it("starts once each time it is forced", async () => {
       await update(harness, {});
       assert.equal(rotation(), null);
       await update(harness, { ca: { ...ca, forceRotate: 1 } });
@@ -245,7 +245,7 @@ describe("control: cluster", () => {
       assert.equal(harness.stored("cluster", "c1").rootCa?.lastForcedRotation, 1);
     });
 
-    it("goes to the root that is brought along, whose key is kept in one place", async () => {
+    it("rotates to a supplied root, and stores its key only once", async () => {
       const next = await createRoot({ clock: systemClock, random: harness.random });
       const brought = { signingCaCert: next.certificate, signingCaKey: next.key };
       await update(harness, { ca: { ...ca, ...brought } });
@@ -254,7 +254,7 @@ describe("control: cluster", () => {
       assert.deepEqual([spec?.ca?.signingCaCert, spec?.ca?.signingCaKey], ["", ""]);
     });
 
-    it("is called off by asking for the present root", async () => {
+    it("is cancelled by requesting the current root", async () => {
       await update(harness, { ca: { ...ca, forceRotate: 1 } });
       const { caCert = "", caKey = "" } = harness.stored("cluster", "c1").rootCa ?? {};
       const present = { signingCaCert: caCert, signingCaKey: caKey, forceRotate: 1 };
@@ -262,7 +262,7 @@ describe("control: cluster", () => {
       assert.equal(rotation(), null);
     });
 
-    it("refuses a root without its key, and authorities elsewhere", async () => {
+    it("rejects a root without its key, and external CAs", async () => {
       const { certificate } = await createRoot({ clock: systemClock, random: harness.random });
       await refused(
         update(harness, { ca: { ...ca, signingCaCert: certificate } }),

@@ -20,7 +20,7 @@ const aConfig = (id: string) => {
   return make("Config", { id, spec: make("ConfigSpec", { annotations, data: Buffer.from("a") }) });
 };
 
-describe("control: a leader that applies last what is committed", () => {
+describe("control: a leader that lags in applying commits", () => {
   /** The state that other managers have already applied. */
   let store: Store;
   let leader: ControlApi;
@@ -50,7 +50,7 @@ describe("control: a leader that applies last what is committed", () => {
     });
   });
 
-  it("refuses no change that was made from what others show", async () => {
+  it("accepts an update based on a version that other managers already show", async () => {
     await store.update((tx) => tx.create("config", aConfig("c")));
     const { spec, meta } = store.view.config.resolve("c");
     const update = make("UpdateConfigRequest", { id: "c", version: meta?.version ?? null, spec });
@@ -59,7 +59,7 @@ describe("control: a leader that applies last what is committed", () => {
     assert.deepEqual(config, store.view.config.get("c"));
   });
 
-  it("refuses what is wrong all the same", async () => {
+  it("still rejects invalid requests", async () => {
     await store.update((tx) => tx.create("config", aConfig("c")));
     const request = make("RemoveConfigRequest", { ref: "d" });
     await refused(leader.removeConfig(request, CALL), "not-found", "config d not found");

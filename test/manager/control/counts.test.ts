@@ -29,14 +29,14 @@ const withPorts = (count: number): ServiceSpec =>
   );
 
 describe("the limits of a spec", () => {
-  it("refuse one entry too many, and name the limit", () => {
+  it("reject one entry too many, and name the limit", () => {
     checkService(withMounts(1_000));
     assert.throws(() => checkService(withMounts(1_001)), /at most 1000 mounts, not 1001/);
     checkService(withPorts(10_240));
     assert.throws(() => checkService(withPorts(10_241)), /at most 10240 ports, not 10241/);
   });
 
-  it("let a stored service keep what it has, but not grow", () => {
+  it("let a stored service exceed them, but not grow", () => {
     checkService(withMounts(1_100), withMounts(1_100));
     assert.throws(() => checkService(withMounts(1_101), withMounts(1_100)), /at most 1000 mounts/);
   });

@@ -28,7 +28,7 @@ describe("control: why a task waits", () => {
     await harness.put("task", aTask("t1", sizedService("web", wish)));
   }
 
-  it("says of each node what is needed and what there is", async () => {
+  it("reports needed and available resources for each node", async () => {
     await pending({ cpus: 3, gib: 6 }, sizedNode("n1", 2, 8), sizedNode("n2", 2, 4));
     const { nodes, smallestChange } = await explain("t1");
     const lacks = nodes.map((node) =>
@@ -53,7 +53,7 @@ describe("control: why a task waits", () => {
     assert.deepEqual([verdict?.lacks, verdict?.lastChoice], [[], ["memory-pressure"]]);
   });
 
-  it("says what a task waits for before any node is looked for", async () => {
+  it("reports what a task waits for before scheduling", async () => {
     const err = "no address left in 10.0.1.0/24 (253 of 253 in use): scale down a service";
     const status = make("TaskStatus", { state: TaskState.NEW, err });
     await harness.put("node", sizedNode("n1", 2, 8));
@@ -63,7 +63,7 @@ describe("control: why a task waits", () => {
     assert.deepEqual(answer.nodes[0]?.lacks, []);
   });
 
-  it("says where the service's ports are not reached, and not what others' are", async () => {
+  it("reports where the service's own ports are unreachable, and omits other services", async () => {
     const troubles = ["8080/tcp", "8080/udp", "9090/tcp"].map((port) =>
       make("PortTrouble", { port, reason: "another program has it" }),
     );
@@ -81,7 +81,7 @@ describe("control: why a task waits", () => {
     assert.deepEqual(portTroubles, ["8080/tcp on node n1: another program has it"]);
   });
 
-  it("asks to free only what the node has at all", async () => {
+  it("never suggests freeing more than the node's capacity", async () => {
     const small = sizedNode("n1", 2, 8);
     await pending({ cpus: 3 }, small, sizedNode("n2", 4, 8), sizedNode("n3", 2, 8));
     const other = sizedService("db", { cpus: 2 });
@@ -99,7 +99,7 @@ describe("control: why a task waits", () => {
     assert.equal(smallestChange, "free 1 of CPUs on node n2");
   });
 
-  it("says where a generic resource would have to be offered", async () => {
+  it("says where a generic resource would have to be advertised", async () => {
     const gpu = (amount: number) => [
       { resource: "discrete", discrete: { kind: "gpu", value: amount } } as const,
     ];
@@ -125,7 +125,7 @@ describe("control: why a task waits", () => {
     assert.equal(smallestChange, "free 1 of gpu on node n2");
   });
 
-  it("calls a label that a node does not have none", async () => {
+  it("shows a missing node label as none", async () => {
     await pending({ placement: { constraints: ["engine.labels.tier==a"] } }, sizedNode("n1", 1, 1));
     const [node] = (await explain("t1")).nodes;
     assert.deepEqual(
@@ -163,7 +163,7 @@ describe("control: why a task waits", () => {
     );
   });
 
-  it("says which volumes a task cannot have, node by node", async () => {
+  it("lists a task's unavailable volumes for each node", async () => {
     const volume = make("Volume", {
       id: "v1",
       spec: make("VolumeSpec", {
@@ -230,7 +230,7 @@ describe("control: why a task waits", () => {
   });
 });
 
-describe("control: what would happen", () => {
+describe("control: forecasts", () => {
   let harness: ControlHarness;
   beforeEach(async () => {
     harness = new ControlHarness();
@@ -277,7 +277,7 @@ describe("control: what would happen", () => {
     assert.equal(harness.store.version, before);
   });
 
-  it("places thousands of tasks with volumes, with pauses in which the store may change", async () => {
+  it("places thousands of tasks with volumes, yielding so that the store may change", async () => {
     const mounts = [
       make("Mount", { type: MountType.VOLUME, source: "v{{.Task.Slot}}", target: "/v" }),
     ];
@@ -299,7 +299,7 @@ describe("control: what would happen", () => {
     assert.equal((await plan("s1", fewer)).removed, 1);
   });
 
-  it("replaces tasks whose spec changes; those that start first where there is room beside the old", async () => {
+  it("replaces tasks whose spec changes, start-first ones where there is room beside the old task", async () => {
     const spec = await running(3);
     await harness.store.update((tx) => {
       for (const task of tx.view.task.all())
@@ -364,14 +364,14 @@ describe("control: what would happen", () => {
     assert.deepEqual(seen.shares, { n1: 1, n3: 1 });
   });
 
-  it("refuses what writing the service would refuse", async () => {
+  it("rejects a spec that writing the service would reject", async () => {
     await refused(plan("s9", aServiceSpec("web")), "not-found", "service s9 not found");
     await refused(plan("", aServiceSpec("")), "invalid", /name/);
     await running(1);
     await refused(plan("", aServiceSpec("web")), "exists", /service web already exists/);
   });
 
-  it("tells which services survive that nodes go down", async () => {
+  it("reports which services survive node failures", async () => {
     const web = sizedService("web", { cpus: 2 });
     const db = sizedService("db", { cpus: 4 });
     const on = (id: string, nodeId: string, service = web, slot = 1): Task =>

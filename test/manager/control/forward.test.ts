@@ -72,7 +72,7 @@ describe("control: forwarding", () => {
     ]);
   });
 
-  it("refuses what an older leader would drop of a change", async () => {
+  it("rejects a change with fields that an older leader would drop", async () => {
     const unstorable = new Map([["ServiceSpec.12", ["m1"]]]);
     route = { api: leader.api, local: false, unstorable };
     const spec = { ...aServiceSpec("netted"), networksBesideTask: true };
@@ -84,7 +84,7 @@ describe("control: forwarding", () => {
     await api.createService(request, leader.call);
   });
 
-  it("waits with a linearizable read until somebody leads again", async () => {
+  it("holds a linearizable read until there is a leader", async () => {
     const own = forwardingControl({
       local: failing(new SwarmError("no-leader", "election")).api,
       leader: () => route,
@@ -100,7 +100,7 @@ describe("control: forwarding", () => {
     assert.deepEqual(calls, Array(2).fill("leader getService"));
   });
 
-  it("catches up with the leader before a recent read, for a moment at most", async () => {
+  it("briefly waits to catch up with the leader before a recent read", async () => {
     const request = make("ListServicesRequest", { consistency: ReadConsistency.RECENT });
     await api.listServices(request, leader.call);
     assert.deepEqual([caughtUp, calls], [1, ["local listServices"]]);
@@ -122,19 +122,19 @@ describe("control: forwarding", () => {
     assert.deepEqual(await read, { where: "local" });
   });
 
-  it("has the leader make changes, and then catches up with it", async () => {
+  it("forwards changes to the leader, and then catches up with it", async () => {
     const { service } = await api.createService(request, leader.call);
     assert.equal(leader.store.view.service.get(service?.id ?? "")?.id, service?.id);
     assert.equal(caughtUp, 1);
   });
 
-  it("need not catch up with itself", async () => {
+  it("skips catching up on the leader itself", async () => {
     route = { api: leader.api, local: true };
     await api.createService(request, leader.call);
     assert.equal(caughtUp, 0);
   });
 
-  it("passes the leader's refusals on", async () => {
+  it("passes on the leader's errors", async () => {
     await api.createService(request, leader.call);
     await refused(api.createService(request, leader.call), "exists", /already exists/);
   });
@@ -149,14 +149,14 @@ describe("control: forwarding", () => {
     await created;
   });
 
-  it("says with the known text that there is no leader when none comes", async () => {
+  it("returns the standard no-leader error when none is elected", async () => {
     route = undefined;
     const outcome = refused(api.createService(request, leader.call), "no-leader", NO_LEADER);
     await clock.advance(LEADER_WAIT_MS);
     await outcome;
   });
 
-  it("says so at once to those who ask again, but waits anew for the next loss", async () => {
+  it("fails repeated calls at once, but waits again after the next loss of the leader", async () => {
     route = undefined;
     const first = refused(api.createService(request, leader.call), "no-leader", NO_LEADER);
     await clock.advance(LEADER_WAIT_MS);
@@ -171,7 +171,7 @@ describe("control: forwarding", () => {
     await later;
   });
 
-  it("asks again when a call met a manager that does not lead, or never went out", async () => {
+  it("retries a call that reached a non-leader or was never sent", async () => {
     const sent = { details: { sent: "no" } };
     route = failing(
       new SwarmError("not-leader", "not I"),
@@ -183,7 +183,7 @@ describe("control: forwarding", () => {
     assert.deepEqual(calls, Array(3).fill("leader updateService"));
   });
 
-  it("never makes a change twice that may have taken effect", async () => {
+  it("never retries a change that may have taken effect", async () => {
     for (const code of ["unavailable", "aborted", "deadline"] as const) {
       calls = [];
       route = failing(new SwarmError(code, "lost"));
@@ -192,7 +192,7 @@ describe("control: forwarding", () => {
     }
   });
 
-  it("does not take a change for failed because this manager cannot catch up", async () => {
+  it("reports a change as successful even if this manager cannot catch up", async () => {
     const own = forwardingControl({
       local: leader.api,
       leader: () => route,
@@ -204,7 +204,7 @@ describe("control: forwarding", () => {
     assert((await own.createService(request, leader.call)).service);
   });
 
-  it("does not answer from a state that it does not have yet", async () => {
+  it("does not answer reads before it has the state", async () => {
     let held = false;
     const own = forwardingControl({
       local: failing(new SwarmError("aborted", "once more")).api,
@@ -228,7 +228,7 @@ describe("control: forwarding", () => {
     await late;
   });
 
-  it("lists nodes itself, and asks the leader about the managers as long as it answers", async () => {
+  it("lists nodes locally, and gets manager status from the leader while it responds", async () => {
     route = failing();
     const list = make("ListNodesRequest");
     await api.listNodes(list, leader.call);
@@ -244,7 +244,7 @@ describe("control: forwarding", () => {
     assert.deepEqual([count("leader listNodes"), count("local listNodes")], [2, 3]);
   });
 
-  it("stops waiting when the caller goes away", async () => {
+  it("stops waiting when the caller cancels", async () => {
     route = undefined;
     const created = api.createService(request, leader.call);
     leader.abort.abort(new SwarmError("cancelled", "the caller went away"));

@@ -22,7 +22,7 @@ const HOUR_NS = 3_600e9;
 /** The spec of a token; the fields of its annotations are given directly. */
 type Wish = Fields<JoinTokenSpec> & Partial<Annotations>;
 
-describe("join tokens that users make", () => {
+describe("user-created join tokens", () => {
   let now: number;
   let harness: ControlHarness;
   let server: CaServer;
@@ -68,7 +68,7 @@ describe("join tokens that users make", () => {
     await harness.put("cluster", make("Cluster", { id: "c1", rootCa }));
   });
 
-  it("have the form of the cluster's own, and are kept as a digest that nobody is shown", async () => {
+  it("have the format of the cluster's tokens, and are stored as a digest that is never shown", async () => {
     const token = await create({ name: "ci" });
     assert.match(token, /^SWMTKN-1-[0-9a-z]{50}-[0-9a-z]{25}$/);
     const [stored] = harness.store.view.joinToken.all();
@@ -78,7 +78,7 @@ describe("join tokens that users make", () => {
     assert.equal(listed?.digest.length, 0);
   });
 
-  it("give a node its role, labels and availability; a stricter one that it asks for counts", async () => {
+  it("set a node's role, labels and availability, unless it requests a stricter availability", async () => {
     const availability = NodeAvailability.PAUSE;
     const token = await create({ labels: { zone: "a" }, role: NodeRole.MANAGER, availability });
     const node = await join(token);
@@ -89,7 +89,7 @@ describe("join tokens that users make", () => {
     assert.equal(drained.spec?.availability, NodeAvailability.DRAIN);
   });
 
-  it("admit as many nodes as they say, however many ask at once", async () => {
+  it("enforce their use limit under concurrent joins", async () => {
     const token = await create({ usesMax: 20 });
     const asked = await Promise.allSettled(Array.from({ length: 25 }, () => join(token)));
     assert.equal(asked.filter(({ status }) => status === "fulfilled").length, 20);
@@ -98,7 +98,7 @@ describe("join tokens that users make", () => {
     await refused(join(token), "failed-precondition", /has admitted 20 of 20 nodes already/);
   });
 
-  it("count a node once that asks again for the same key, also when they are used up", async () => {
+  it("count a retry with the same key once, even when they are used up", async () => {
     const token = await create({ usesMax: 1 });
     const { csr } = await createCsr();
     const nodes = await Promise.all([join(token, { csr }), join(token, { csr })]);
@@ -116,7 +116,7 @@ describe("join tokens that users make", () => {
     await refused(join(token), "failed-precondition", text);
   });
 
-  it("do not last longer because the clock was ahead when they were made", async () => {
+  it("do not last longer if created while the clock was ahead", async () => {
     const token = await create({ name: "ci" }, HOUR_NS);
     now -= 120_000;
     await join(token);
@@ -124,7 +124,7 @@ describe("join tokens that users make", () => {
     await refused(join(token), "failed-precondition", /ci was created at .* in the future/);
   });
 
-  it("admit from the addresses that they name, as the connection has them", async () => {
+  it("admit only connections from their allowed addresses", async () => {
     const token = await create({ from: ["10.1.2.3/16", "2001:db8::/32", "192.0.2.9"] });
     assert.deepEqual((await list())[0]?.spec?.from, [
       "10.1.0.0/16",
@@ -141,7 +141,7 @@ describe("join tokens that users make", () => {
       );
   });
 
-  it("are taken back one by one", async () => {
+  it("can be revoked individually", async () => {
     const [first, second] = [await create(), await create({ name: "b" })];
     await harness.api.removeJoinToken({ ref: "b" }, harness.call);
     await refused(join(second), "invalid", /A valid join token is necessary/);
@@ -150,7 +150,7 @@ describe("join tokens that users make", () => {
     await refused(again, "not-found", /join token b not found/);
   });
 
-  it("are refused with what makes no sense", async () => {
+  it("are rejected with invalid options", async () => {
     const labels = Object.fromEntries(Array.from({ length: 65 }, (_, n) => [`l${n}`, ""]));
     const from = Array.from({ length: 65 }, () => "10.0.0.0/8");
     await refused(create({ labels }), "invalid", /65 labels .* at most 64/);
@@ -163,7 +163,7 @@ describe("join tokens that users make", () => {
     await refused(create({ name: "one" }), "exists", /join token one already/);
   });
 
-  it("are bounded; those that nobody can use any more make room", async () => {
+  it("are limited in number, and unusable ones are dropped to make room", async () => {
     await Promise.all([create({}, HOUR_NS), create({}, HOUR_NS)]);
     await harness.store.update((tx) => {
       for (let id = 0; id < 998; id++) tx.create("joinToken", make("JoinToken", { id: `t${id}` }));

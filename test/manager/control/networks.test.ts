@@ -46,7 +46,7 @@ describe("control: networks", () => {
       },
     });
 
-  it("are made once under a name and found by it", async () => {
+  it("have unique names and are found by name", async () => {
     const id = await create("back");
     await refused(create("back"), "exists", "network with name back already exists");
     const request = make("GetNetworkRequest", { ref: "back" });
@@ -56,13 +56,13 @@ describe("control: networks", () => {
     assert.equal(list.networks.length, 1);
   });
 
-  it("have names fit for the Domain Name System", async () => {
+  it("must have valid DNS names", async () => {
     await refused(create(""), "invalid", "meta: name must be provided");
     await refused(create("-a"), "invalid", "name must be valid as a DNS name component");
     await refused(create("a".repeat(64)), "invalid", "name must be 63 characters or fewer");
   });
 
-  it("have one ingress network, which nobody attaches to by hand", async () => {
+  it("allow one ingress network, which cannot be attached to manually", async () => {
     await refused(
       create("ingress", { ingress: true, attachable: true }),
       "invalid",
@@ -81,7 +81,7 @@ describe("control: networks", () => {
     await refused(create("host", {}, labels), "denied", /reserved/);
   });
 
-  it("have ranges and gateways inside of their subnets", async () => {
+  it("must have ranges and gateways inside their subnets", async () => {
     const subnet = "10.5.0.0/24";
     const bad: [Fields<IpamConfig>, RegExp][] = [
       [{ subnet: "10.5.0.0" }, /invalid subnet 10\.5\.0\.0/],
@@ -97,7 +97,7 @@ describe("control: networks", () => {
     await create("six", pool({ subnet: "fd00:1::/64", gateway: "fd00:1::1" }));
   });
 
-  it("have an IPv6 address for each IPv4 address if they have any", async () => {
+  it("need an IPv6 address for each IPv4 address if IPv6 is enabled", async () => {
     const configs = (...subnets: readonly string[]) => ({
       ipv6Enabled: true,
       ipam: make("IpamOptions", {
@@ -112,7 +112,7 @@ describe("control: networks", () => {
     await create("enough", configs("10.5.0.0/16", "fd00:1::/112"));
   });
 
-  it("leave alone the IPv6 addresses that nodes use", async () => {
+  it("must not overlap the IPv6 addresses that nodes use", async () => {
     const usedSubnets = [make("UsedSubnet", { subnet: "fd00:9::/64", user: "eth0" })];
     const networking = make("NodeNetworking", { usedSubnets });
     const node = aNode("n1");
@@ -124,13 +124,13 @@ describe("control: networks", () => {
     );
   });
 
-  it("have no two subnets that overlap", async () => {
+  it("must not have overlapping subnets", async () => {
     const configs = ["10.5.0.0/16", "10.5.9.0/24"].map((subnet) => make("IpamConfig", { subnet }));
     const ipam = make("IpamOptions", { configs });
     await refused(create("n", { ipam }), "invalid", /overlap/);
   });
 
-  it("have up to sixteen IPv4 subnets where they are overlays, and IPv6 beside them", async () => {
+  it("allow overlays up to sixteen IPv4 subnets, plus IPv6", async () => {
     const pools = (...subnets: readonly string[]) => ({
       ipam: make("IpamOptions", {
         configs: subnets.map((subnet) => make("IpamConfig", { subnet })),
@@ -147,7 +147,7 @@ describe("control: networks", () => {
     await create("local", { ...pools(...many), driver });
   });
 
-  it("keep clear of other networks and of what nodes use, and name both", async () => {
+  it("must not overlap other networks or the nodes' subnets, and the error names both", async () => {
     const usedSubnets = [make("UsedSubnet", { subnet: "10.1.0.0/16", user: "eth0" })];
     const networking = make("NodeNetworking", { overlays: true, usedSubnets });
     const description = make("NodeDescription", { hostname: "n1", networking });
@@ -168,7 +168,7 @@ describe("control: networks", () => {
     await create("local", { ...pool({ subnet: "10.1.0.0/16" }), driver });
   });
 
-  it("keep clear of other networks' IPv6 addresses, too", async () => {
+  it("must not overlap other networks' IPv6 subnets", async () => {
     await create("back", pool({ subnet: "fd00:1::/32" }));
     await refused(
       create("front", pool({ subnet: "fd00:1:2::/64" })),
@@ -179,7 +179,7 @@ describe("control: networks", () => {
     await create("front", pool({ subnet: "fd00:2::/64" }));
   });
 
-  it("have addresses to give, and VXLAN ids that can be", async () => {
+  it("must have allocatable addresses and valid VXLAN ids", async () => {
     await refused(create("n", pool({ subnet: "10.5.0.0/31" })), "invalid", /no address left/);
     for (const ids of ["0", "5000,x", "16777216", "7,7"]) {
       const options = { "com.docker.network.driver.overlay.vxlanid_list": ids };
@@ -188,7 +188,7 @@ describe("control: networks", () => {
     }
   });
 
-  it("tell how much of each subnet is in use, and by which nodes", async () => {
+  it("report the usage of each subnet, and the nodes that use it", async () => {
     const id = await create("back");
     const ipam = make("IpamOptions", {
       configs: [make("IpamConfig", { subnet: "10.5.0.0/29", gateway: "10.5.0.1" })],
@@ -215,13 +215,13 @@ describe("control: networks", () => {
     assert.deepEqual(peers, [{ nodeId: "n1", hostname: "n1", address: "127.0.0.1" }]);
   });
 
-  it("stay while a service refers to them", async () => {
+  it("cannot be removed while a service refers to them", async () => {
     const id = await create("back");
     await harness.put("service", attached("s1", id));
     await refused(remove("back"), "failed-precondition", `network ${id} is in use by service s1`);
   });
 
-  it("stay while a service may have to go back to them", async () => {
+  it("cannot be removed while a service's rollback may need them", async () => {
     const id = await create("back");
     const { spec: previousSpec } = attached("s1", id);
     const updateStatus = make("UpdateStatus", { state: UpdateStatusState.UPDATING });
@@ -237,7 +237,7 @@ describe("control: networks", () => {
     await remove("back");
   });
 
-  it("stay while a live task of a service or of nobody has their addresses", async () => {
+  it("cannot be removed while a live task, with or without a service, has an address on them", async () => {
     const id = await create("back");
     const networks = [make("NetworkAttachment", { networkId: id })];
     await harness.put("task", aTask("t1", null, { networks }));
@@ -249,7 +249,7 @@ describe("control: networks", () => {
     await remove("back");
   });
 
-  describe("with a container outside services", () => {
+  describe("with a standalone container", () => {
     let id: string;
     const put = async (container: Fields<ContainerStatus>): Promise<void> => {
       id = await create("back");
@@ -267,7 +267,7 @@ describe("control: networks", () => {
       `network ${id} is in use by task t1: container db runs on node n1. Stop it there first: docker stop db`;
     const left = () => [harness.store.view.network.size, harness.store.view.task.size];
 
-    it("stay while it runs, unless its own node has just seen it stop", async () => {
+    it("cannot be removed while it runs, unless its node has just seen it stop", async () => {
       await put({});
       await refused(remove("back"), "failed-precondition", inUse());
       await refused(removeSeeing("n2"), "failed-precondition", inUse());
@@ -275,20 +275,20 @@ describe("control: networks", () => {
       assert.deepEqual(left(), [0, 0]);
     });
 
-    it("go with its task if it has stopped, unless its own node has just seen it start", async () => {
+    it("are removed with its task if it has stopped, unless its node has just seen it start", async () => {
       await put({ stopped: true });
       await refused(removeSeeing("n1", "c1"), "failed-precondition", inUse());
       await remove("back");
       assert.deepEqual(left(), [0, 0]);
     });
 
-    it("stay while it is being created", async () => {
+    it("cannot be removed while it is being created", async () => {
       await put({ containerId: "", stopped: true });
       await refused(removeSeeing("n1"), "failed-precondition", inUse());
     });
   });
 
-  it("go right after the services that used them, while tasks still stop", async () => {
+  it("can be removed right after their services, while tasks are still stopping", async () => {
     const id = await create("back");
     const service = attached("s1", id);
     await harness.put("service", service);
@@ -299,7 +299,7 @@ describe("control: networks", () => {
     assert.equal(harness.store.view.network.size, 0);
   });
 
-  it("of the routing mesh stay while a service publishes a port there", async () => {
+  it("keep the ingress network while a service publishes a port on it", async () => {
     await create("ingress", { ingress: true });
     const ports = (publishMode: PublishMode) => ({
       endpoint: make("EndpointSpec", {
@@ -317,7 +317,7 @@ describe("control: networks", () => {
     await remove("ingress");
   });
 
-  it("that are predefined cannot be removed", async () => {
+  it("cannot be removed if predefined", async () => {
     const labels = { "com.docker.swarm.predefined": "true" };
     const annotations = make("Annotations", { name: "host", labels });
     const spec = make("NetworkSpec", { annotations });
@@ -325,7 +325,7 @@ describe("control: networks", () => {
     await refused(remove("host"), "failed-precondition", /predefined network/);
   });
 
-  it("grow by subnets that nothing else has", async () => {
+  it("can be extended with unused subnets", async () => {
     const add = (ref: string, ...subnets: readonly string[]) => {
       const addSubnets = subnets.map((subnet) => make("IpamConfig", { subnet }));
       return harness.api.updateNetwork({ ref, addSubnets }, harness.call);
@@ -361,7 +361,7 @@ describe("control: networks", () => {
     await refused(add("nobody", "10.9.0.0/24"), "not-found", /nobody/);
   });
 
-  it("grow no further than their IPv6 subnet, also beside a subnet that they were given", async () => {
+  it("cannot outgrow their IPv6 subnet, even with an automatically assigned subnet", async () => {
     const id = await create("back", { ...pool({ subnet: "fd00:1::/119" }), ipv6Enabled: true });
     const configs = ["10.0.0.0/24", "fd00:1::/119"].map((subnet) => make("IpamConfig", { subnet }));
     const given = { ipam: make("IpamOptions", { configs }), ipv6: true };
@@ -381,7 +381,7 @@ describe("control: networks", () => {
     await add("10.6.0.0/24");
   });
 
-  it("take an MTU that packets can have", async () => {
+  it("accept only a valid MTU", async () => {
     const sized = (mtu: string): Fields<NetworkSpec> => ({
       driver: make("Driver", { name: "overlay", options: { [MTU_OPTION]: mtu } }),
     });

@@ -59,7 +59,7 @@ describe("control: nodes", () => {
     harness.members = members;
   }
 
-  it("shows of each manager what Raft knows, and stores none of it", async () => {
+  it("shows each manager's Raft status, without storing it", async () => {
     await managers(2, [2]);
     await harness.put("node", aNode("w1"));
     const { nodes } = await harness.api.listNodes(make("ListNodesRequest"), harness.call);
@@ -74,7 +74,7 @@ describe("control: nodes", () => {
     assert.equal(harness.stored("node", "m1").managerStatus, null);
   });
 
-  it("changes a node's spec from the version that was read", async () => {
+  it("updates a node's spec only with the current version", async () => {
     await harness.put("node", aNode("w1"));
     const { version = null } = harness.stored("node", "w1").meta ?? {};
     const spec = nodeSpec({ availability: NodeAvailability.DRAIN });
@@ -94,7 +94,7 @@ describe("control: nodes", () => {
     );
   });
 
-  it("refuses roles and availabilities that do not exist", async () => {
+  it("rejects unknown roles and availabilities", async () => {
     await harness.put("node", aNode("w1"));
     await refused(update("w1", nodeSpec({ desiredRole: 7 as NodeRole })), "invalid", /Role/);
     const availability = 9 as NodeAvailability;
@@ -102,7 +102,7 @@ describe("control: nodes", () => {
   });
 
   describe("demotion", () => {
-    it("spares the last manager", async () => {
+    it("is refused for the last manager", async () => {
       await managers(1);
       await refused(
         demote("m1"),
@@ -122,7 +122,7 @@ describe("control: nodes", () => {
       assert.equal((await demote("m1")).node?.spec?.desiredRole, NodeRole.WORKER);
     });
 
-    it("is refused when too few of the others answer", async () => {
+    it("is refused when too few other managers are reachable", async () => {
       await managers(3, [3]);
       await refused(
         demote("m2"),
@@ -132,14 +132,14 @@ describe("control: nodes", () => {
       await demote("m3");
     });
 
-    it("counts managers that are on their way out as gone", async () => {
+    it("does not count managers that are being demoted", async () => {
       await managers(5, [5]);
       await demote("m1");
       await demote("m2");
       await refused(demote("m3"), "failed-precondition", /loss of quorum/);
     });
 
-    it("of both of two managers at once takes one of them only", async () => {
+    it("succeeds for only one of two managers demoted concurrently", async () => {
       await managers(2);
       const outcomes = await Promise.allSettled([demote("m1"), demote("m2")]);
       assert.deepEqual(
@@ -202,7 +202,7 @@ describe("control: nodes", () => {
       assert.match(harness.stored("task", "t1").status?.err ?? "", /removed/);
     });
 
-    it("of a node with more tasks than one transaction holds orphans every one", async () => {
+    it("orphans every task of a node, even more than fit in one transaction", async () => {
       const env = ["X=" + "x".repeat(300_000)];
       const service = aService("s1", {
         spec: {
@@ -224,7 +224,7 @@ describe("control: nodes", () => {
       assert.equal(harness.store.view.node.size, 0);
     });
 
-    it("refuses the node's certificate from then on and forgets long expired ones", async () => {
+    it("blacklists the node's certificate, and drops long-expired entries", async () => {
       await cluster();
       const day = 24 * 3600_000;
       const now = systemClock.now();
@@ -243,7 +243,7 @@ describe("control: nodes", () => {
       assert((entries["w1"]?.expiryMs ?? 0) > now);
     });
 
-    it("refuses who was a manager for as long as the CA's root lives: it has the key", async () => {
+    it("blacklists a former manager for the lifetime of the root, because it has the CA's key", async () => {
       const modules = { clock: systemClock, random: systemRandom };
       const expiryMs = 3600_000;
       const options = { nodeId: "m1", clusterId: "c1", expiryMs };

@@ -26,7 +26,7 @@ describe("receivers of notifications", () => {
     hook.close();
   });
 
-  it("show no more of their URL than the host, and are no secret that a service could mount", async () => {
+  it("show only the host of their URL, and cannot be mounted as a secret", async () => {
     const seen: unknown[] = [];
     harness.store.onCommit((commit) => seen.push(recordedChanges(commit)));
     const watch = harness.api
@@ -45,7 +45,7 @@ describe("receivers of notifications", () => {
     assert.equal(hook.requests[0]?.headers.authorization, `Basic ${btoa("ada:s3cr3t")}`);
   });
 
-  it("refuse a wrong URL without quoting it, a repeated one, and too many", async () => {
+  it("reject an invalid URL without quoting it, a duplicate URL, and too many receivers", async () => {
     const refused = (code: string) => ({ code, message: /^(?!.*s3cr3t)/ });
     for (const url of [
       "",

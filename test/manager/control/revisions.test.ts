@@ -42,7 +42,7 @@ describe("revisions of a service", () => {
     id = (await harness.api.createService(request, harness.call)).service!.id;
   });
 
-  it("begin with the first update, and say who made them", async () => {
+  it("start with the first update, and record their author", async () => {
     assert.deepEqual(numbers(), []);
     await write({ spec: specOf({ image: "web:2" }) });
     await write({ spec: specOf({ image: "web:2" }) });
@@ -51,7 +51,7 @@ describe("revisions of a service", () => {
     assert.deepEqual(askers, [undefined, "zoë"]);
   });
 
-  it("are what a rollback can go back to, as a revision of its own", async () => {
+  it("can be rolled back to, which creates a new revision", async () => {
     for (const image of ["web:2", "web:3"]) await write({ spec: specOf({ image }) });
     const back = await write({ rollbackTo: 1 });
     assert.equal(imageOf(back), "web:1");
@@ -73,7 +73,7 @@ describe("revisions of a service", () => {
     assert.equal(imageOf(await write({ rollbackTo: 1 })), "web:1");
   });
 
-  it("keep no registry credentials: a rollback has those of now", async () => {
+  it("store no registry credentials: a rollback uses the current ones", async () => {
     await write({ spec: specOf({ image: "web:2", registryAuth: "now" }) });
     await write({ rollbackTo: 1 });
     const { spec, revisions } = stored();
@@ -82,7 +82,7 @@ describe("revisions of a service", () => {
     for (const revision of revisions) assert.ok(!Buffer.from(revision.spec).includes("now"));
   });
 
-  it("are the last ten, and less where they are large", async () => {
+  it("are limited to the last ten, or fewer if they are large", async () => {
     for (let at = 2; at <= 14; at++) await write({ spec: specOf({ image: `web:${at}` }) });
     assert.deepEqual(numbers(), [5, 6, 7, 8, 9, 10, 11, 12, 13, 14]);
     const large = "x".repeat(40_000);
@@ -91,7 +91,7 @@ describe("revisions of a service", () => {
     assert.deepEqual(numbers(), [16]);
   });
 
-  it("are refused with the names of what is gone, and with the numbers there are", async () => {
+  it("reject a rollback with the names of missing objects, or the available revision numbers", async () => {
     await harness.put("secret", aSecret("pw"));
     const file = make("FileTarget", { name: "pw" });
     const secrets = [make("SecretReference", { secretId: "pw", secretName: "pw", file })];
@@ -110,7 +110,7 @@ describe("revisions of a service", () => {
     assert.equal(await refusal(9), "not-found: service web has no revision 9: it has 1 to 3");
   });
 
-  it("go on from what a manager without them has made", async () => {
+  it("continue after updates made by a manager without revisions", async () => {
     await write({ spec: specOf({ image: "web:2" }) });
     await harness.store.update((tx) =>
       tx.update("service", { ...stored(), spec: specOf({ image: "web:old" }) }),

@@ -29,7 +29,7 @@ describe("control: secrets", () => {
       harness.call,
     );
 
-  it("are stored with their data, which no answer ever shows", async () => {
+  it("are stored with their data, which is never returned", async () => {
     const secret = await create(secretSpec("sec"));
     const get = make("GetSecretRequest", { ref: "sec" });
     const shown = [
@@ -42,7 +42,7 @@ describe("control: secrets", () => {
     assert.equal(harness.stored("secret", secret.id).spec?.data.toString(), "pass");
   });
 
-  it("have names fit for files, each once", async () => {
+  it("must have unique names that are valid file names", async () => {
     await create(secretSpec("db.pass_1-x"));
     await refused(create(secretSpec("db.pass_1-x")), "exists", "secret db.pass_1-x already exists");
     for (const name of ["-a", "a-", "a/b", "a".repeat(65)])
@@ -50,7 +50,7 @@ describe("control: secrets", () => {
     await refused(create(secretSpec("")), "invalid", "name must be provided");
   });
 
-  it("have between 1 and 511999 bytes, and come from no plugin", async () => {
+  it("must have 1 to 511999 bytes, and no driver", async () => {
     const text = "secret data must be larger than 0 and less than 512000 bytes";
     for (const length of [0, 512_000])
       await refused(create(secretSpec("s", { data: Buffer.alloc(length) })), "invalid", text);
@@ -68,7 +68,7 @@ describe("control: secrets", () => {
     );
   });
 
-  it("may change their labels and nothing else", async () => {
+  it("allow updates of labels only", async () => {
     const secret = await create(secretSpec("sec"));
     const labels = annotated("sec", { env: "prod" });
     const data = Buffer.alloc(0);
@@ -86,7 +86,7 @@ describe("control: secrets", () => {
     await refused(update(secret, secretSpec("sec")), "out-of-sequence", "update out of sequence");
   });
 
-  it("that services use cannot be removed, and the error names the services", async () => {
+  it("cannot be removed while in use, and the error names the services", async () => {
     const { id } = await create(secretSpec("sec"));
     const remove = () =>
       harness.api.removeSecret(make("RemoveSecretRequest", { ref: "sec" }), harness.call);
@@ -110,7 +110,7 @@ describe("control: secrets", () => {
     assert.equal(harness.store.view.secret.size, 0);
   });
 
-  it("of the system itself are not listed", async () => {
+  it("are not listed if internal", async () => {
     await harness.put("secret", { ...aSecret("own"), internal: true });
     const { secrets } = await harness.api.listSecrets(make("ListSecretsRequest"), harness.call);
     assert.deepEqual(secrets, []);
@@ -122,7 +122,7 @@ describe("control: configs", () => {
   const create = (spec: ConfigSpec) =>
     harness.api.createConfig(make("CreateConfigRequest", { spec }), harness.call);
 
-  it("show their data and have up to 1023999 bytes of them", async () => {
+  it("return their data, which may have up to 1023999 bytes", async () => {
     const { config } = await create(configSpec("cfg"));
     assert.equal(config?.spec?.data.toString(), "a=1");
     await refused(create(configSpec("cfg")), "exists", "config cfg already exists");
@@ -134,7 +134,7 @@ describe("control: configs", () => {
     );
   });
 
-  it("may change their labels and nothing else", async () => {
+  it("allow updates of labels only", async () => {
     const { config } = await create(configSpec("labelled"));
     const request = make("UpdateConfigRequest", {
       id: config?.id ?? "",
@@ -151,7 +151,7 @@ describe("control: configs", () => {
     );
   });
 
-  it("match name, name prefix or id prefix, whichever holds", async () => {
+  it("are filtered by name, name prefix or id prefix", async () => {
     const own = new ControlHarness();
     for (const name of ["alpha", "beta", "gamma"]) {
       const spec = configSpec(name);

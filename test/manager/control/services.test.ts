@@ -70,10 +70,10 @@ describe("control: services", () => {
     return response.service;
   }
 
-  describe("with a port on certain addresses", () => {
+  describe("with a port bound to specific addresses", () => {
     const on = (...hostAddresses: string[]) => publishing(port(8080, { ...HOST, hostAddresses }));
 
-    it("are refused while a node would open it on all, but keep the one that they have", async () => {
+    it("are refused while a node would bind all addresses, but keep an existing binding", async () => {
       const description = make("NodeDescription", { hostname: "new", features: NODE_FEATURES });
       await harness.put("node", aNode("new", { description }));
       const service = await create("web", on("lo"));
@@ -84,7 +84,7 @@ describe("control: services", () => {
       await update(service, { ...on("lo"), ...container({ image: "other" }) });
     });
 
-    it("are refused for an invalid address, and on the node's own network", async () => {
+    it("are refused for an invalid address, and on the host network", async () => {
       for (const address of ["", "10.0.0.256", "10.0.0.0/33", "a/b", "fe80::1%eth0"])
         await refused(create("web", on(address)), "invalid", /cannot publish a port on/);
       const process = make("ProcessSpec", { command: ["true"] });
@@ -182,7 +182,7 @@ describe("control: services", () => {
     }
   });
 
-  it("refuses a name that is taken, whatever its case", async () => {
+  it("rejects a duplicate name, ignoring case", async () => {
     await create("web");
     await refused(
       create("WEB"),
@@ -191,7 +191,7 @@ describe("control: services", () => {
     );
   });
 
-  it("says which service it did not find", async () => {
+  it("names the service that was not found", async () => {
     const request = make("GetServiceRequest", { ref: "nope" });
     await refused(
       harness.api.getService(request, harness.call),
@@ -200,7 +200,7 @@ describe("control: services", () => {
     );
   });
 
-  it("takes a service without a mode for one replica", async () => {
+  it("defaults to one replica without a mode", async () => {
     const spec = { ...aServiceSpec("web"), mode: undefined } as ServiceSpec;
     const request = make("CreateServiceRequest", { spec });
     const { service } = await harness.api.createService(request, harness.call);
@@ -208,7 +208,7 @@ describe("control: services", () => {
     assert.equal(service.spec.replicated.replicas, 1);
   });
 
-  it("gives a service that publishes nothing its endpoint at once", async () => {
+  it("sets the endpoint at once for a service without published ports", async () => {
     const plain = await create("plain");
     assert.deepEqual(plain.endpoint?.ports, []);
     const fields = publishing();
@@ -228,7 +228,7 @@ describe("control: services", () => {
   });
 
   describe("update", () => {
-    it("needs the version that was read, and refuses a stale one", async () => {
+    it("requires the current version, and rejects a stale one", async () => {
       const service = await create("web");
       const spec = aServiceSpec("web", { mode: "replicated", replicated: { replicas: 2 } });
       const without = make("UpdateServiceRequest", { id: service.id, spec });
@@ -242,7 +242,7 @@ describe("control: services", () => {
       );
     });
 
-    it("lets only one of two updates win that were made from the same version", async () => {
+    it("accepts only one of two updates based on the same version", async () => {
       const service = await create("web");
       harness.raft.hold();
       const racing = [update(service, { ...container({ image: "a" }) }), update(service, {})];
@@ -269,7 +269,7 @@ describe("control: services", () => {
       assert.equal(after.updateStatus, null);
     });
 
-    describe("while another one has not shown that it works", () => {
+    describe("while an earlier update has not succeeded yet", () => {
       const status = async (service: Service, state: UpdateStatusState): Promise<void> => {
         const stored = harness.stored("service", service.id);
         const updateStatus = make("UpdateStatus", { state });
@@ -277,7 +277,7 @@ describe("control: services", () => {
       };
 
       for (const state of [UpdateStatusState.UPDATING, UpdateStatusState.PAUSED])
-        it(`keeps the spec that worked as the previous one (${state === UpdateStatusState.PAUSED ? "paused" : "updating"})`, async () => {
+        it(`keeps the last working spec as the previous spec (${state === UpdateStatusState.PAUSED ? "paused" : "updating"})`, async () => {
           const good = await create("web");
           const bad = await update(good, container({ image: "broken" }));
           await status(bad, state);
@@ -287,7 +287,7 @@ describe("control: services", () => {
           assert.deepEqual((await rollback(labelled)).spec, good.spec);
         });
 
-      it("goes on with an update when only labels or replicas change meanwhile", async () => {
+      it("continues the update when only labels or replicas change meanwhile", async () => {
         const bad = await update(await create("web"), container({ image: "broken" }));
         await status(bad, UpdateStatusState.UPDATING);
         const changed = { ...container({ image: "broken" }), replicated: { replicas: 5 } };
@@ -296,7 +296,7 @@ describe("control: services", () => {
         assert.equal((await update(bad, container({ image: "next" }))).updateStatus, null);
       });
 
-      it("keeps it too when nobody has begun the other one yet", async () => {
+      it("keeps the last working spec if the earlier update has not started", async () => {
         await ingress();
         const good = await create("web");
         await harness.put("task", aTask("t1", good));
@@ -304,7 +304,7 @@ describe("control: services", () => {
         assert.deepEqual((await update(bad, {})).previousSpec, good.spec);
       });
 
-      it("lets nobody remove what a rollback needs", async () => {
+      it("prevents removal of objects that a rollback needs", async () => {
         await harness.put("secret", aSecret("sec"));
         const file = make("FileTarget", { name: "sec" });
         const secrets = [make("SecretReference", { secretId: "sec", secretName: "sec", file })];
@@ -321,7 +321,7 @@ describe("control: services", () => {
       });
     });
 
-    it("leaves constraints that the service has as they are, also on what no node has", async () => {
+    it("accepts a service's existing constraints, even on attributes that no node has", async () => {
       const placed = (...constraints: readonly string[]): Fields<ServiceSpec> => {
         const { task } = aServiceSpec("web");
         const placement = make("Placement", { constraints });
@@ -362,7 +362,7 @@ describe("control: services", () => {
       );
     });
 
-    it("runs a job anew on every update", async () => {
+    it("reruns a job on every update", async () => {
       const job = {
         mode: "replicatedJob",
         replicatedJob: { maxConcurrent: 1, totalCompletions: 2 },
@@ -389,7 +389,7 @@ describe("control: services", () => {
   });
 
   describe("rollback", () => {
-    it("exchanges spec and previous spec with their versions and says who asked", async () => {
+    it("swaps spec and previous spec with their versions, and records who requested it", async () => {
       const first = await create("web");
       const second = await update(first, container({ image: "nginx" }));
       const third = await rollback(second);
@@ -401,7 +401,7 @@ describe("control: services", () => {
       assert.equal(third.updateStatus?.message, "manually requested rollback");
     });
 
-    it("of a job runs it anew and leaves no status: nothing would ever end it", async () => {
+    it("reruns a job and sets no update status, which would never complete", async () => {
       const job = {
         mode: "replicatedJob" as const,
         replicatedJob: { maxConcurrent: 1, totalCompletions: 1 },
@@ -423,7 +423,7 @@ describe("control: services", () => {
       );
     });
 
-    it("is refused when the previous spec needs a secret that is gone", async () => {
+    it("is refused when the previous spec needs a removed secret", async () => {
       await harness.put("secret", aSecret("sec"));
       const file = make("FileTarget", { name: "sec" });
       const secrets = [make("SecretReference", { secretId: "sec", secretName: "sec", file })];
@@ -485,7 +485,7 @@ describe("control: services", () => {
       [port(8080), port(8080, HOST)],
       [port(8080, HOST), port(8080)],
     ] as const)
-      it(`of both kinds go to the first of two services (${first.publishMode})`, async () => {
+      it(`in ingress and host mode go to the first of two services (${first.publishMode})`, async () => {
         await ingress();
         harness.raft.hold();
         const web = create("web", publishing(first));
@@ -506,7 +506,7 @@ describe("control: services", () => {
       );
     });
 
-    it("that the service itself has are no conflict in an update", async () => {
+    it("do not conflict with the service's own ports in an update", async () => {
       await ingress();
       const web = await create("web", publishing(port(8080)));
       await update(web, publishing(port(8080), port(8081)));
@@ -539,7 +539,7 @@ describe("control: services", () => {
       );
     });
 
-    it("to networks that every node has keep the name that nodes know", async () => {
+    it("to predefined networks keep the name that nodes use", async () => {
       const labels = { "com.docker.swarm.predefined": "true" };
       const annotations = make("Annotations", { name: "host", labels });
       const spec = make("NetworkSpec", { annotations });
@@ -565,7 +565,7 @@ describe("control: services", () => {
       );
     });
 
-    it("to services it waits for must not lead back to it", async () => {
+    it("to dependencies must not form a cycle", async () => {
       const after = (...names: string[]): Fields<ServiceSpec> => ({
         dependsOn: names.map((serviceName) => make("ServiceDependency", { serviceName })),
       });
@@ -627,7 +627,7 @@ describe("control: services", () => {
     );
   });
 
-  it("counts running tasks whatever is wanted of them, but none on a lost node", async () => {
+  it("counts running tasks in any desired state, except on lost nodes", async () => {
     const service = await create("web", { mode: "replicated", replicated: { replicas: 3 } });
     const running = make("TaskStatus", { state: TaskState.RUNNING });
     await harness.put("task", aTask("t1", service, { status: running }));
@@ -654,7 +654,7 @@ describe("control: services", () => {
     assert.equal(later.statuses[0]?.running, 0);
   });
 
-  it("counts of a job only the tasks of its current iteration", async () => {
+  it("counts only the tasks of a job's current iteration", async () => {
     const service = await create("job", {
       mode: "replicatedJob",
       replicatedJob: { maxConcurrent: 2, totalCompletions: 4 },
@@ -678,7 +678,7 @@ describe("control: services", () => {
     assert.equal(harness.store.view.task.size, 1);
   });
 
-  it("note the trace of their latest change", async () => {
+  it("records the trace of a service's latest change", async () => {
     const traceparent = traceparentOf({ traceId: "1".repeat(32), spanId: "1".repeat(16) });
     const { api, call } = harness;
     const traced = (text: string): Call => ({

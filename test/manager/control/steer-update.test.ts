@@ -88,7 +88,7 @@ describe("control: steering an update", () => {
       }
     });
 
-  it("goes on with the step after a wait, as the same update", async () => {
+  it("continues with the step after a wait, as the same update", async () => {
     await put(PAUSED, 2);
     const { updateStatus } = await steer(CONTINUE);
     assert.equal(updateStatus?.release?.step, 3);
@@ -104,7 +104,7 @@ describe("control: steering an update", () => {
     assert.equal(revisions.at(-1)?.askedBy?.nodeId, "m1");
   });
 
-  it("leaves a release as it is when the service is scaled, and begins it anew with other steps", async () => {
+  it("keeps a release when the service is scaled, and restarts it when the steps change", async () => {
     const service = aService("web", { spec: { release: make("Release", { steps }) } });
     const release = make("ReleaseProgress", { step: 2, waits: true });
     const updateStatus = make("UpdateStatus", { state: PAUSED, release });
@@ -125,7 +125,7 @@ describe("control: steering an update", () => {
     assert.equal(await update({ release: make("Release", { steps: steps.slice(1) }) }), null);
   });
 
-  it("refuses releases that cannot work, and says what to change", async () => {
+  it("rejects invalid releases, and says what to change", async () => {
     const create = (release: Partial<Release>, fields: object = {}) =>
       harness.api.createService(
         make("CreateServiceRequest", {

@@ -52,7 +52,7 @@ describe("control: tasks and lists", () => {
     assert.deepEqual((await list({})).ids, ["t1", "t2"]);
   });
 
-  it("take several values of a filter as alternatives and all filters together", async () => {
+  it("combine values of one filter with OR, and different filters with AND", async () => {
     await three();
     const cases: [Fields<ListFilter>, string[]][] = [
       [{ serviceIds: ["s1"] }, ["t1", "t2"]],
@@ -73,7 +73,7 @@ describe("control: tasks and lists", () => {
       assert.deepEqual((await list(filter)).ids, ids, JSON.stringify(filter));
   });
 
-  it("come in pages that neither repeat nor lose what stays", async () => {
+  it("are paginated without repeating or skipping unchanged objects", async () => {
     await three();
     const first = await list({}, { limit: 2 });
     assert.deepEqual(first, { ids: ["t1", "t2"], next: "t2" });
@@ -82,7 +82,7 @@ describe("control: tasks and lists", () => {
     assert.deepEqual(second, { ids: ["u3"], next: "" });
   });
 
-  it("come in pages of any size that together hold every object once", async () => {
+  it("return every object once with any page size", async () => {
     const service = await three();
     const ids: string[] = [];
     await harness.store.update((tx) => {
@@ -106,11 +106,11 @@ describe("control: tasks and lists", () => {
     }
   });
 
-  it("refuse a filter of another kind", async () => {
+  it("reject a filter meant for another kind", async () => {
     await refused(list({ roles: [NodeRole.MANAGER] }), "invalid", /roles does not apply to a task/);
   });
 
-  it("tell tasks that run what is wanted from those that do not", async () => {
+  it("filter tasks by whether they are up to date", async () => {
     const service = await three();
     for (const id of ["n1", "n2"]) await harness.put("node", aNode(id));
     const with_ = async (fields: Partial<Service["spec"]>, index: number): Promise<string[]> => {

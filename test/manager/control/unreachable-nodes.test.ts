@@ -20,30 +20,30 @@ function node(id: string, silent = "", state: NodeState = NodeState.READY): Node
 
 const named = (...nodes: readonly Node[]): object => Object.fromEntries(unreachableNodes(nodes));
 
-describe("the nodes that others do not reach", () => {
-  it("are none while all answer", () => {
+describe("unreachable nodes", () => {
+  it("are not reported while all nodes answer", () => {
     assert.deepEqual(named(node("a"), node("b"), node("c")), {});
   });
 
-  it("are not those that are down, nor those that a node reports that is down itself", () => {
+  it("exclude down nodes, and ignore reports from down nodes", () => {
     assert.deepEqual(named(node("a", "b"), node("b", "", NodeState.DOWN)), {});
     assert.deepEqual(named(node("a", "b", NodeState.DOWN), node("b")), {});
     assert.deepEqual(named(node("a", "gone")), {});
   });
 
-  it("are the one that explains the reports of all", () => {
+  it("are narrowed to the one node that explains all reports", () => {
     const closed = [node("a", "b c d"), node("b", "a+"), node("c", "a+"), node("d", "a+")];
     assert.deepEqual(named(...closed), { a: ["b", "c", "d"] });
     const mute = [node("a", "b+ c+ d+"), node("b", "a"), node("c", "a"), node("d", "a")];
     assert.deepEqual(named(...mute), { a: ["b", "c", "d"] });
   });
 
-  it("are of two nodes the one that receives nothing, or both if that is not known", () => {
+  it("blame the one of two nodes that receives nothing, or both if that is unknown", () => {
     assert.deepEqual(named(node("a", "b"), node("b", "a+")), { a: ["b"] });
     assert.deepEqual(named(node("a", "b"), node("b", "a")), { a: ["b"], b: ["a"] });
   });
 
-  it("are none if a lost address explains the reports, and NAT is suggested for another source", () => {
+  it("are not reported if a lost address explains it, and suggest NAT for another source address", () => {
     const { description, ...b } = node("b", "a");
     const lostAddresses = [make("LostAddress", { address: "192.0.2.2" })];
     const networking = { ...description!.networking!, address: "192.0.2.2", lostAddresses };

@@ -45,7 +45,7 @@ describe("control: services that are scaled by load", () => {
     await loadAsksFor(8);
   });
 
-  it("keep their tasks and their users' number when a client sends back what it was shown", async () => {
+  it("keep their tasks and configured replicas when a client sends the spec back unchanged", async () => {
     await update(8, limits(2, 10), "busybox:2");
     assert.deepEqual(numbers(), [3, 8]);
     const request = { id, version: version(), rollback: UpdateServiceRequestRollback.PREVIOUS };
@@ -53,7 +53,7 @@ describe("control: services that are scaled by load", () => {
     assert.deepEqual(numbers(), [3, 8]);
   });
 
-  it("begin anew from the number that a user sets, even if it is the one from before", async () => {
+  it("reset to the replica count that a user sets, even if it is unchanged", async () => {
     await update(3, limits(2, 10));
     assert.deepEqual(numbers(), [3, 3]);
     assert.equal(stored().loadScale, null);
@@ -61,12 +61,12 @@ describe("control: services that are scaled by load", () => {
     assert.deepEqual(numbers(), [0, 0]);
   });
 
-  it("keep their tasks when users scale them alone again", async () => {
+  it("keep their tasks when autoscaling is turned off", async () => {
     await update(8, null);
     assert.deepEqual(numbers(), [8, 8]);
   });
 
-  it("follow new limits, and refuse a number beyond them", async () => {
+  it("follow new limits, and reject a replica count outside them", async () => {
     await update(8, limits(2, 5));
     assert.deepEqual(numbers(), [5, 5]);
     await refused(

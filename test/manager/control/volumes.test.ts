@@ -36,7 +36,7 @@ describe("control: volumes", () => {
   const remove = (force = false) =>
     harness.api.removeVolume(make("RemoveVolumeRequest", { ref: "vol", force }), harness.call);
 
-  it("need a name, a driver and a way of access", async () => {
+  it("need a name, a driver and an access mode", async () => {
     await refused(create({ annotations: null }), "invalid", /name must be provided/);
     await refused(create({ driver: null }), "invalid", "driver must be specified");
     await refused(create({ accessMode: null }), "invalid", "AccessMode must not be nil");
@@ -55,7 +55,7 @@ describe("control: volumes", () => {
     await refused(harness.api.removeSecret(removal, harness.call), "failed-precondition", /in use/);
   });
 
-  it("may change labels and availability and nothing else", async () => {
+  it("allow updates of labels and availability only", async () => {
     const volume = await create();
     const annotations = make("Annotations", { name: "vol", labels: { a: "b" } });
     const drained = { annotations, availability: NodeAvailability.DRAIN };
@@ -86,7 +86,7 @@ describe("control: volumes", () => {
     assert.equal(harness.store.view.volume.size, 0);
   });
 
-  it("go at once when no driver can have made them, and wait when one may have", async () => {
+  it("are removed at once, unless a driver may have created them", async () => {
     const { id } = await create();
     await harness.store.update((tx) => {
       tx.update("volume", { ...harness.stored("volume", id), maybeMade: true });
@@ -105,7 +105,7 @@ describe("control: extensions and resources", () => {
   const annotations = make("Annotations", { name: "backup" });
   const resource = { annotations: make("Annotations", { name: "nightly" }), kind: "backup" };
 
-  it("let a resource be of a registered kind only", async () => {
+  it("require a registered kind for a resource", async () => {
     const request = make("CreateResourceRequest", resource);
     const text = "Kind backup is not registered";
     await refused(harness.api.createResource(request, harness.call), "invalid", text);
@@ -124,7 +124,7 @@ describe("control: extensions and resources", () => {
     );
   });
 
-  it("let a resource change but for its name", async () => {
+  it("allow updates of a resource, except its name", async () => {
     const get = make("GetResourceRequest", { ref: "nightly" });
     const { resource: stored } = await harness.api.getResource(get, harness.call);
     const { version = null } = stored?.meta ?? {};
@@ -141,7 +141,7 @@ describe("control: extensions and resources", () => {
     );
   });
 
-  it("keep an extension while a resource is of its kind", async () => {
+  it("refuse to remove an extension while resources of its kind exist", async () => {
     const remove = make("RemoveExtensionRequest", { ref: "backup" });
     await refused(
       harness.api.removeExtension(remove, harness.call),

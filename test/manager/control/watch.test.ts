@@ -27,7 +27,7 @@ describe("control: watch", () => {
     return value;
   }
 
-  it("starts with an empty message that names the version, then tells of each commit", async () => {
+  it("starts with an empty message with the version, then sends each commit", async () => {
     await harness.put("node", aNode("n0"));
     const watching = watch();
     assert.deepEqual(await next(watching), make("WatchMessage", { version: { index: 1 } }));
@@ -46,7 +46,7 @@ describe("control: watch", () => {
     );
   });
 
-  it("tells only of what any of its entries asks for", async () => {
+  it("sends only events that match one of its entries", async () => {
     const filter = make("ListFilter", { namePrefixes: ["we"] });
     const watching = watch({
       entries: [
@@ -86,7 +86,7 @@ describe("control: watch", () => {
     assert.deepEqual([object.node.vxlanUdpPort, oldObject.node.vxlanUdpPort], [9, 0]);
   });
 
-  it("leaves old objects out when they are not asked for", async () => {
+  it("omits old objects unless requested", async () => {
     await harness.put("node", aNode("n1"));
     const watching = watch();
     await next(watching);
@@ -95,7 +95,7 @@ describe("control: watch", () => {
     assert.equal(events[0]?.oldObject, null);
   });
 
-  it("hides secrets, and shows of managers what Raft knows", async () => {
+  it("redacts secrets, and includes the Raft status of managers", async () => {
     harness.members = [aMember(1, "n1")];
     const watching = watch();
     await next(watching);
@@ -109,7 +109,7 @@ describe("control: watch", () => {
     assert.equal(node.node.managerStatus?.leader, true);
   });
 
-  it("refuses kinds and filters that do not exist", async () => {
+  it("rejects unknown kinds and filters", async () => {
     const kind = watch({ entries: [entry({ table: "pod" })] }).next();
     await refused(kind, "invalid", 'unknown kind "pod"');
     const filter = make("ListFilter", { roles: [1] });
@@ -119,7 +119,7 @@ describe("control: watch", () => {
     await refused(loose, "invalid", /needs the kind/);
   });
 
-  it("ends when its caller goes away", async () => {
+  it("ends when the caller cancels", async () => {
     const watching = watch();
     await next(watching);
     const more = watching.next();

@@ -6,21 +6,21 @@ const id = (digit: number): string => `sha256:${String(digit).repeat(64)}`;
 const copy = (nodeId: string, digit: number) =>
   make("NodeImage", { nodeId, id: id(digit), taggedAtMs: digit });
 
-describe("the nodes that an image is taken from", () => {
+describe("the source nodes of an image", () => {
   const copies = [copy("trusted", 1), copy("other", 2), copy("third", 1)];
   const nodesFor = (reference: string, all = copies) =>
     sourcesOf(reference, all, (nodeId) => nodeId === "trusted").map(({ nodeId }) => nodeId);
 
-  it("are all that have its id, which the receiver verifies", () => {
+  it("are all nodes with its id, which the receiver verifies", () => {
     assert.deepEqual(nodesFor(`web:1@${id(2)}`), ["other"]);
   });
 
-  it("are only trusted ones for the digest of a registry", () => {
+  it("are only trusted nodes for a registry digest", () => {
     assert.deepEqual(nodesFor(`web:1@${id(9)}`), ["trusted"]);
     assert.deepEqual(nodesFor(`web:1@${id(9)}`, copies.slice(1)), []);
   });
 
-  it("are trusted ones for a tag, or else those with the newest", () => {
+  it("are trusted nodes for a tag, or else the nodes with the newest image", () => {
     assert.deepEqual(nodesFor("web:1"), ["trusted"]);
     assert.deepEqual(nodesFor("web:1", copies.slice(1)), ["other"]);
   });

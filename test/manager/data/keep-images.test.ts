@@ -126,7 +126,7 @@ describe("an image that exists only on nodes", () => {
     assert.deepEqual(await records(), [`${ONE} a c`]);
   });
 
-  it("is followed when a service names only its tag, which the copy does not get", async () => {
+  it("is tracked when a service names only its tag, and is copied without the tag", async () => {
     give("c", { id: digest("1") });
     await deploy("shop:1");
     assert.deepEqual([await records(), copies], [["shop:1 a c"], 1]);
@@ -139,13 +139,13 @@ describe("an image that exists only on nodes", () => {
     );
   });
 
-  it("is followed when a service drops its pin after the tag was removed", async () => {
+  it("is tracked when a service drops its pin after the tag was removed", async () => {
     give("a", { id: digest("1"), tags: [COPY] });
     await deploy("shop:1", ONE);
     assert.deepEqual((await records()).toSorted(), ["shop:1 a b", `${ONE} a b`]);
   });
 
-  it("has the reason recorded when no node takes it, and is not sent again at once", async () => {
+  it("records the reason when no node accepts it, and is not resent at once", async () => {
     give("a", { id: digest("1") });
     full = ["b", "c"];
     await deploy(ONE);
@@ -173,13 +173,13 @@ describe("an image that exists only on nodes", () => {
     assert.deepEqual(disks["a"]![0]!.tags, [COPY]);
   });
 
-  it("is not one that a registry serves, or that no node ever had", async () => {
+  it("excludes images that a registry serves or that no node ever had", async () => {
     give("a", { id: digest("1"), configId: digest("3"), digests: [ONE] });
     await deploy(ONE, TWO);
     assert.deepEqual([await records(), copies], [[], 0]);
   });
 
-  it("is one that a registry has only under another digest", async () => {
+  it("includes an image that a registry has only under another digest", async () => {
     give("a", { id: digest("1"), digests: [TWO] });
     await deploy(ONE);
     assert.deepEqual(await records(), [`${ONE} a b`]);

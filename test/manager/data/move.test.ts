@@ -97,7 +97,7 @@ describe("a move", () => {
     throw new SwarmError("unavailable", "the connection is lost");
   };
 
-  it("takes along the services that share a volume, also through another one", async () => {
+  it("includes services that share a volume, directly or indirectly", async () => {
     await start(serviceOf("db", "data"), serviceOf("both", "data", "logs"));
     await start(serviceOf("tail", "logs"), serviceOf("other", "own"));
     await cluster.move({ service: "db" });
@@ -112,7 +112,7 @@ describe("a move", () => {
     assert.deepEqual([stateOn("node1"), stateOn("node2")], [State.SUPERSEDED, State.CURRENT]);
   });
 
-  it("waits for a job that runs, whose next run finds the new copy", async () => {
+  it("waits for a running job, whose next run uses the new copy", async () => {
     await start(serviceOf("db", "data"), jobOf("nightly", "data"));
     await cluster.move({ service: "db" });
     assert.ok(cluster.told.includes("wait nightly.1"));
@@ -122,7 +122,7 @@ describe("a move", () => {
     assert.equal(cluster.rows()["node2/data"], "db,nightly,db,nightly");
   });
 
-  it("keeps a job that is due meanwhile from the old copy", async () => {
+  it("keeps a job that becomes due meanwhile from using the old copy", async () => {
     await start(serviceOf("db", "data"), jobOf("nightly", "data"));
     await pass(JOB_MS);
     once(Step.COMPARE, async () => {
@@ -135,7 +135,7 @@ describe("a move", () => {
     assert.match(cluster.rows()["node2/data"] ?? "", /^db,nightly,(db,nightly|nightly,db)$/);
   });
 
-  it("is given up if a task has got to the old copy nevertheless", async () => {
+  it("is aborted if a task has used the old copy anyway", async () => {
     await start(serviceOf("db", "data"));
     const status = make("TaskStatus", { state: TaskState.COMPLETE });
     const late = aTask("late", serviceOf("late", "data"), {
@@ -149,7 +149,7 @@ describe("a move", () => {
     assert.deepEqual([homeOf("db"), stateOn("node2")], ["node1", State.INCOMING]);
   });
 
-  it("moves a service that is scaled to 0 by its record", async () => {
+  it("uses the volume's record for a service scaled to 0", async () => {
     await start(serviceOf("db", "data"));
     await scale("db", 0);
     await cluster.move({ service: "db" });
@@ -158,7 +158,7 @@ describe("a move", () => {
     assert.deepEqual(cluster.rows(), { "node1/data": "db", "node2/data": "db,db" });
   });
 
-  it("goes by the constraints that each service has now", async () => {
+  it("respects each service's current constraints", async () => {
     await start(serviceOf("db", "data"), serviceOf("web", "data"));
     await constrain("web", "node.hostname==node1");
     await assert.rejects(
@@ -170,13 +170,13 @@ describe("a move", () => {
     assert.equal(homeOf("web"), "node2");
   });
 
-  it("replaces its own old copy on the way back, without piling up copies", async () => {
+  it("replaces its own old copy when moving back, without accumulating copies", async () => {
     await start(serviceOf("db", "data"));
     for (let moves = 0; moves < 3; moves++) await cluster.move({ service: "db" });
     assert.deepEqual(cluster.rows(), { "node1/data": "db,db,db", "node2/data": "db,db,db,db" });
   });
 
-  it("keeps the newer copy that a user has turned away from", async () => {
+  it("keeps a newer copy that the user did not choose", async () => {
     await start(serviceOf("db", "data"));
     await cluster.move({ service: "db" });
     await scale("db", 0);
@@ -203,7 +203,7 @@ describe("a move", () => {
     assert.equal(cluster.rows()[KEPT.replace("node2", "node1")], "db");
   });
 
-  it("replaces other data only when told to, and keeps that", async () => {
+  it("replaces unrelated data only on request, and keeps a copy of it", async () => {
     await start(serviceOf("db", "data"));
     cluster.disks.set("node2/data", { rows: ["foreign"] });
     await assert.rejects(cluster.move({ service: "db", node: "node2" }), /--overwrite/);
@@ -229,7 +229,7 @@ describe("a move", () => {
     assert.deepEqual(cluster.rows(), { "node1/data": "db,db", "node2/data": "db,db,db" });
   });
 
-  it("does not take other data for its own after an attempt that failed before replacing it", async () => {
+  it("does not mistake unrelated data for its own after a failed attempt to replace it", async () => {
     await start(serviceOf("db", "data"));
     cluster.disks.set("node2/data", { rows: ["foreign"] });
     once(Step.COMMIT, () => {
@@ -243,7 +243,7 @@ describe("a move", () => {
     assert.equal(cluster.rows()[KEPT], "foreign");
   });
 
-  it("goes on if the image cannot be sent ahead, and past a bind mount, with warnings", async () => {
+  it("continues with warnings if the image cannot be sent ahead or there is a bind mount", async () => {
     await start(serviceOf("db", "data", { type: MountType.BIND, source: "/srv" }));
     cluster.sendAhead = fail;
     await cluster.move({ service: "db" });
@@ -254,7 +254,7 @@ describe("a move", () => {
     );
   });
 
-  it("names anonymous volumes with data and those on devices, and leaves them only when told to", async () => {
+  it("lists non-empty anonymous volumes and device volumes, and leaves them only on request", async () => {
     cluster.disks.set("node1/disk", { rows: [], isLocal: false });
     await start(serviceOf("db", "data", "disk"));
     const taskId = cluster.harness.running("db")[0]?.id ?? "";
@@ -297,7 +297,7 @@ describe("a move", () => {
       ].toSorted();
     }
 
-    it("is planned with all that would stay there", async () => {
+    it("lists in its plan everything that would stay behind", async () => {
       const wiki = serviceOf("wiki", { type: MountType.BIND, source: "/srv" });
       await start(serviceOf("db", "data"), jobOf("nightly", "data"), serviceOf("old", "archive"));
       await start(wiki, serviceOf("pinned", "pin"), serviceOf("stateless"));
@@ -312,7 +312,7 @@ describe("a move", () => {
       assert.deepEqual(await plan(), stays);
     });
 
-    it("is what a plain drain lacks, whose plan names the replicas that lose their volumes", async () => {
+    it("is not part of a plain drain, whose plan lists the replicas that lose their volumes", async () => {
       await start(serviceOf("db", "data"), serviceOf("stateless"));
       assert.deepEqual(await plan({ withoutData: true }), ["starts-empty data db"]);
     });

@@ -35,7 +35,7 @@ async function mayGo(fields: Fields<Service>, taskImage = ""): Promise<boolean> 
 }
 
 describe("a built image", () => {
-  it("may go when services refer only to other images", async () => {
+  it("may be removed when services refer only to other images", async () => {
     assert.equal(await mayGo({}), true);
     assert.equal(await mayGo({ spec: specOf("nginx") }), true);
   });
@@ -48,11 +48,11 @@ describe("a built image", () => {
     "shop",
     "docker.io/library/shop:2",
   ])
-    it(`stays for a service without tasks whose image is ${reference.slice(0, 24)}`, async () => {
+    it(`is kept for a service without tasks whose image is ${reference.slice(0, 24)}`, async () => {
       assert.equal(await mayGo({ spec: specOf(reference) }), false);
     });
 
-  it("stays for a rollback, a revision and a task", async () => {
+  it("is kept for a rollback, a revision and a task", async () => {
     const revision = make("ServiceRevision", { spec: codec("ServiceSpec").encode(specOf(PINNED)) });
     assert.equal(await mayGo({ previousSpec: specOf(PINNED) }), false);
     assert.equal(await mayGo({ revisions: [revision] }), false);

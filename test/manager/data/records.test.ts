@@ -76,7 +76,7 @@ describe("the records of local volumes", () => {
   };
 
   describe("place a task on the current copy", () => {
-    it("after its service was scaled to 0, which keeps no task for that", async () => {
+    it("after its service was scaled to 0, without keeping a task", async () => {
       await createOn("node3", "db");
       await cluster.scale("db", 0);
       assert.deepEqual(cluster.harness.tasks(cluster.service("db").id), []);
@@ -86,7 +86,7 @@ describe("the records of local volumes", () => {
       assert.deepEqual(cluster.places("db"), ["node3"]);
     });
 
-    it("after its service was removed and created again, and not on the copy that it left", async () => {
+    it("after its service was removed and recreated, not on the copy left behind", async () => {
       await failOver();
       await cluster.remove("db");
       await cluster.create("db");
@@ -156,8 +156,8 @@ describe("the records of local volumes", () => {
     assert.deepEqual(bound, ["", "node2"]);
   });
 
-  describe("know independent data under one name", () => {
-    it("of a global service, which binds no other", async () => {
+  describe("track independent data with the same name", () => {
+    it("of a global service, without binding other services", async () => {
       await cluster.create("agent", { mode: "global" });
       await createOn("node2", "reader");
       assert.deepEqual(cluster.copies(), [
@@ -167,7 +167,7 @@ describe("the records of local volumes", () => {
       ]);
     });
 
-    it("of replicas, which each return to their own or take one that is free", async () => {
+    it("of replicas, which each return to their own copy or take a free one", async () => {
       for (const node of ["node2", "node3"]) cluster.disk(node).add("data");
       await cluster.settle();
       await cluster.create("web", { replicas: 2 });
@@ -184,7 +184,7 @@ describe("the records of local volumes", () => {
     });
   });
 
-  describe("say when the current copy is not known", () => {
+  describe("report that the current copy is unknown", () => {
     it("and let a new service wait until one is chosen", async () => {
       for (const node of ["node1", "node3"]) cluster.disk(node).add("data");
       await cluster.settle();
@@ -199,7 +199,7 @@ describe("the records of local volumes", () => {
       assert.deepEqual(cluster.copies(), ["data node1 superseded", "data node3 current db.1"]);
     });
 
-    it("because another one appears beside the one in use", async () => {
+    it("when another copy appears beside the one in use", async () => {
       await createOn("node1", "db");
       cluster.disk("node2").add("data");
       await cluster.settle();
@@ -298,7 +298,7 @@ describe("the records of local volumes", () => {
     });
   });
 
-  describe("keep a start without data visible", () => {
+  describe("keep reporting a start without data", () => {
     it("through updates, scaling and a new leader", async () => {
       await failOver();
       await cluster.harness.newImage(cluster.service("db").id, "other");
@@ -338,7 +338,7 @@ describe("the records of local volumes", () => {
       assert.equal(steps.at(-1), "moved db.1 node3");
     });
 
-    it("or the new data is accepted, which restarts nothing", async () => {
+    it("until the new data is accepted, which restarts nothing", async () => {
       await failOver();
       const running = () => cluster.harness.running(cluster.service("db").id);
       const [before] = running();
@@ -350,7 +350,7 @@ describe("the records of local volumes", () => {
       assert.deepEqual(cluster.copies(), ["data node2 current db.1", "data node3 superseded"]);
     });
 
-    it("and refuse a choice on whose node the replica cannot run, before it stops", async () => {
+    it("and reject a copy on a node where the replica cannot run, before stopping it", async () => {
       await failOver();
       await only("node2");
       await assert.rejects(cluster.choose("node3"), /db.1 cannot run on node node3/);
@@ -369,7 +369,7 @@ describe("the records of local volumes", () => {
     assert.deepEqual(cluster.places("db"), ["node3"]);
   });
 
-  describe("with the policy to wait", () => {
+  describe("with the wait policy", () => {
     beforeEach(waitPolicy);
 
     it("keep a replica from starting while its node is down or drained", async () => {
@@ -383,7 +383,7 @@ describe("the records of local volumes", () => {
       assert.deepEqual(cluster.places("db"), ["node3"]);
     });
 
-    it("and after it was removed, until someone chooses to start empty", async () => {
+    it("keep a replica from starting after its node was removed, until a user chooses to start empty", async () => {
       await createOn("node3", "db");
       await removeNode("node3");
       assert.match(cluster.places("db")[0]!, /on a node that was removed/);
@@ -394,7 +394,7 @@ describe("the records of local volumes", () => {
     });
   });
 
-  it("say that a replica runs on a backup, until that is accepted", async () => {
+  it("report that a replica runs on a backup, until a user accepts it", async () => {
     await createOn("node3", "db", { sticky: true });
     await set("node3", NodeState.DOWN);
     cluster.disk("node2").add("data");
@@ -417,7 +417,7 @@ describe("the records of local volumes", () => {
     assert.deepEqual(findings(), []);
   });
 
-  it("free a sticky replica whose node is removed, and say what it has left", async () => {
+  it("release a sticky replica whose node is removed, and report the volumes left behind", async () => {
     await createOn("node3", "db", { sticky: true });
     await only("node1", "node3");
     await removeNode("node3");
@@ -501,7 +501,7 @@ describe("the records of local volumes", () => {
     );
   });
 
-  it("keep a new service waiting for the data of another on a removed node, if that is the policy", async () => {
+  it("keep a new service waiting for another's data on a removed node, under the wait policy", async () => {
     await waitPolicy();
     await createOn("node3", "db");
     await removeNode("node3");
@@ -520,7 +520,7 @@ describe("the records of local volumes", () => {
     );
   });
 
-  it("forget one that no service needs, and a task that was rejected", async () => {
+  it("forget a copy that no service needs, and a rejected task", async () => {
     await cluster.harness.stop();
     cluster = await RecordCluster.open({
       fate: () => ({ ends: { state: TaskState.REJECTED, afterMs: 0 } }),

@@ -132,7 +132,7 @@ describe("the removal of volumes", () => {
     ["current", { claims: [CLAIM] }],
     ["left behind", { state: State.LEFT_BEHIND, claims: [{ ...CLAIM, hasLeft: true }] }],
   ] as const)
-    it(`takes --force for the ${state} copy of a stopped replica`, async () => {
+    it(`requires --force for the ${state} copy of a stopped replica`, async () => {
       await addCopy("a", fields);
       await assert.rejects(remove(""), new RegExp(`db\\.1 may need \\(${state}\\).*--force`));
       assert.deepEqual([...disks], ["a/data"]);
@@ -151,7 +151,7 @@ describe("the removal of volumes", () => {
     assert.equal(disks.size, 1);
   });
 
-  it("locks the copy, and checks it again after that", async () => {
+  it("locks the copy, and then checks it again", async () => {
     await addCopy("a");
     const service = modules.store.view.service.resolve("db");
     await removeService();
@@ -193,7 +193,7 @@ describe("the removal of volumes", () => {
       assert.equal(recordOn("b"), undefined);
     });
 
-  it("prunes superseded, replaced and abandoned copies, but none that an operation works on", async () => {
+  it("prunes superseded, replaced and abandoned copies, except those in use by an operation", async () => {
     await addMoved();
     disks.add("b/data.skep-replaced-1").add("c/data.skep-incoming").add("c/other");
     assert.deepEqual(await pruned(PruneClass.OUTDATED), [

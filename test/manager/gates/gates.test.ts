@@ -90,7 +90,7 @@ describe("the gates of releases", () => {
     return report()?.reason;
   };
 
-  it("are open when the command succeeds in a new task and the metric keeps to its limit", async () => {
+  it("open when the command succeeds in a new task and the metric is within its limit", async () => {
     const gateMetric = make("MetricGate", { url: "http://monitoring.example", limit: 1 });
     await ask({ gateCommand: "test -f '/tmp/a b'", gateMetric });
     assert.equal(await verdict(OPEN), "");
@@ -106,13 +106,13 @@ describe("the gates of releases", () => {
     );
   });
 
-  it("name the value that breaks the limit", async () => {
+  it("report the value that exceeds the limit", async () => {
     metric = () => "7.5";
     await ask({ gateMetric: make("MetricGate", { url: "http://monitoring.example", limit: 1 }) });
     assert.equal(await verdict(CLOSED), "its gate's metric is 7.5, not < 1");
   });
 
-  it("are asked again, by the next leader too, while they cannot be judged", async () => {
+  it("are retried while undecided, even by the next leader", async () => {
     let asked = 0;
     metric = () => {
       asked++;

@@ -149,7 +149,7 @@ describe("log broker", () => {
   const warnings = (reading: Reading<SubscribeLogsMessage>): string[] =>
     reading.items.map((m) => m.warning).filter((warning) => warning !== "");
 
-  it("asks the node that runs the task and ends when the node has sent all", async () => {
+  it("subscribes to the task's node, and ends when the node has sent everything", async () => {
     const asked = listen("n1");
     const reading = read({ serviceIds: ["s1"] });
     await settle();
@@ -161,7 +161,7 @@ describe("log broker", () => {
     assert.deepEqual(warnings(reading), []);
   });
 
-  it("asks a node that connects a little later", async () => {
+  it("subscribes to a node that connects a little later", async () => {
     const reading = read({ taskIds: ["t1"] });
     await settle();
     const asked = listen("n1");
@@ -171,7 +171,7 @@ describe("log broker", () => {
     assert.deepEqual(warnings(reading), []);
   });
 
-  it("refuses a selector that is empty or names what does not exist", async () => {
+  it("rejects a selector that is empty or names unknown objects", async () => {
     await refused(read({}).ended, "invalid", "log selector must name a service, a node or a task");
     await refused(read({ serviceIds: ["nope"] }).ended, "not-found", "service nope not found");
   });
@@ -189,7 +189,7 @@ describe("log broker", () => {
     assert.deepEqual(warnings(task), [`${INCOMPLETE}task t2 has not been scheduled`]);
   });
 
-  it("says of each node why its logs are missing", async () => {
+  it("reports for each node why its logs are missing", async () => {
     await store.update((tx) => {
       const status = make("NodeStatus", { state: NodeState.DOWN });
       tx.update("node", { ...store.view.node.get("n2")!, status });
@@ -205,7 +205,7 @@ describe("log broker", () => {
     ]);
   });
 
-  it("goes on without a node that is silent too long", async () => {
+  it("continues without a node that is silent too long", async () => {
     listen("n1");
     const reading = read({ taskIds: ["t1"] });
     await settle();
@@ -216,7 +216,7 @@ describe("log broker", () => {
     assert.deepEqual(warnings(reading), [`${INCOMPLETE}node n1 did not answer in time`]);
   });
 
-  it("goes on without a node that is lost on the way", async () => {
+  it("continues without a node that is lost mid-stream", async () => {
     const connection = new AbortController();
     const asked = listen("n1", connection.signal);
     const reading = read({ taskIds: ["t1"] });
@@ -227,7 +227,7 @@ describe("log broker", () => {
     assert.deepEqual(warnings(reading), [`${INCOMPLETE}node n1 disconnected unexpectedly`]);
   });
 
-  it("notices a stream that ends before the node said so", async () => {
+  it("detects a stream that ends prematurely", async () => {
     const asked = listen("n1");
     const reading = read({ taskIds: ["t1"] });
     await settle();
@@ -237,7 +237,7 @@ describe("log broker", () => {
     assert.deepEqual(warnings(reading), [`${INCOMPLETE}node n1 stopped sending before the end`]);
   });
 
-  it("gives a line that does not say so the task and the time of the one before", async () => {
+  it("fills in a missing task and timestamp from the previous line", async () => {
     const asked = listen("n1");
     const reading = read({ taskIds: ["t1"] });
     await settle();
@@ -254,7 +254,7 @@ describe("log broker", () => {
     );
   });
 
-  it("gives a line that does not say whose it is the attributes of the one before", async () => {
+  it("gives a line without a context the attributes of the previous line", async () => {
     const asked = listen("n1");
     const reading = read({ taskIds: ["t1"] });
     await settle();
@@ -268,7 +268,7 @@ describe("log broker", () => {
     );
   });
 
-  it("lets no line come first that does not say whose it is", async () => {
+  it("rejects a first line without a context", async () => {
     const asked = listen("n1");
     read({ taskIds: ["t1"] });
     await settle();
@@ -276,7 +276,7 @@ describe("log broker", () => {
     await refused(publish("n1", lines(asked.items[0]?.id ?? "", another("x"))), "denied", refusal);
   });
 
-  it("lets a node speak for itself and its own tasks only", async () => {
+  it("lets a node publish only logs of its own tasks", async () => {
     await store.update((tx) => {
       tx.create("task", aTask("t2", SERVICE, { nodeId: "n2", ...RUNNING }));
     });
@@ -300,7 +300,7 @@ describe("log broker", () => {
     await refused(publish("n1", lines("nope")), "not-found", "log subscription nope not found");
   });
 
-  it("makes nodes wait while the reader is slow", async () => {
+  it("applies backpressure to nodes while the reader is slow", async () => {
     const asked = listen("n1");
     const request = make("SubscribeLogsRequest", {
       selector: make("LogSelector", { taskIds: ["t1"] }),
@@ -322,7 +322,7 @@ describe("log broker", () => {
     await published;
   });
 
-  it("tells the nodes when the reader leaves", async () => {
+  it("notifies the nodes when the reader disconnects", async () => {
     const asked = listen("n1");
     const away = new AbortController();
     const reading = read({ taskIds: ["t1"] }, { follow: true }, away.signal);
@@ -345,7 +345,7 @@ describe("log broker", () => {
   });
 
   describe("following", () => {
-    it("asks further nodes when tasks come to them, each once", async () => {
+    it("subscribes once to each node that gets a task later", async () => {
       const first = listen("n1");
       const second = listen("n2");
       read({ serviceIds: ["s1"] }, { follow: true });
@@ -360,7 +360,7 @@ describe("log broker", () => {
       assert.deepEqual([first.items.length, second.items.length], [1, 1]);
     });
 
-    it("shows the last lines of what runs in each slot, not of what ran there before", async () => {
+    it("shows the last lines of each slot's current task, not of its predecessors", async () => {
       const failed = make("TaskStatus", { state: TaskState.FAILED });
       const rejected = make("TaskStatus", { state: TaskState.REJECTED });
       await store.update((tx) => {
@@ -382,7 +382,7 @@ describe("log broker", () => {
       assert.deepEqual(ends, [["t2"], []]);
     });
 
-    it("outlives silence, and asks a node that comes back from where it was lost", async () => {
+    it("survives silence, and resumes a reconnected node where it left off", async () => {
       const connection = new AbortController();
       const asked = listen("n1", connection.signal);
       const reading = read({ taskIds: ["t1"] }, { follow: true, tail: { value: 10 } });
@@ -413,7 +413,7 @@ describe("log broker", () => {
       assert.equal(warnings(reading)[0], `${INCOMPLETE}${AWAY}`);
     });
 
-    it("keeps nothing of a node that comes and goes, and tells no line twice", async () => {
+    it("leaks no state and repeats no line when a node flaps", async () => {
       const leave = new AbortController();
       const reading = read({ taskIds: ["t1"] }, { follow: true }, leave.signal);
       const listeners = (): number => getEventListeners(leave.signal, "abort").length;
@@ -448,7 +448,7 @@ describe("log broker", () => {
       await assert.rejects(reading.ended);
     });
 
-    it("keeps no more than fits of a node that comes and goes while nobody reads, and loses nothing", async () => {
+    it("bounds its buffer and loses nothing when a node flaps while nobody reads", async () => {
       const request = make("SubscribeLogsRequest", {
         selector: make("LogSelector", { taskIds: ["t1"] }),
         options: make("LogOptions", { follow: true }),
@@ -490,7 +490,7 @@ describe("log broker", () => {
       await reader.return?.();
     });
 
-    it("tells each time that a node goes away, once, while the reader reads", async () => {
+    it("reports each disconnection of a node once to an active reader", async () => {
       const reading = read({ taskIds: ["t1"] }, { follow: true });
       await settle();
       for (let round = 1; round <= 3; round++) {
@@ -506,7 +506,7 @@ describe("log broker", () => {
       }
     });
 
-    it("ends with the leadership", async () => {
+    it("ends when leadership is lost", async () => {
       const asked = listen("n1");
       const reading = read({ taskIds: ["t1"] }, { follow: true });
       await settle();

@@ -9,8 +9,8 @@ const line = (taskId: string, fraction = "5"): LogMessage =>
     timestamp: `2026-01-02T03:04:05.${fraction}Z`,
   });
 
-describe("how far logs have been read", () => {
-  it("is known of the last tasks only, however many there were", () => {
+describe("log read positions", () => {
+  it("are kept only for the most recent tasks", () => {
     const positions = new LogPositions();
     for (let i = 0; i < TASKS_MAX + 5; i++) assert.ok(positions.take(line(`t${i}`)));
     const resumed = positions.resume();
@@ -21,7 +21,7 @@ describe("how far logs have been read", () => {
     assert.equal(positions.take(line("t4")), true);
   });
 
-  it("leaves out what comes again of the last millisecond, in whatever order it was written", () => {
+  it("skip repeated lines of the last millisecond, in any order", () => {
     const positions = new LogPositions();
     const read = ["500000003", "500000001", "500000004"];
     for (const fraction of read) assert.ok(positions.take(line("t", fraction)));
@@ -38,7 +38,7 @@ describe("how far logs have been read", () => {
     assert.ok(positions.take(line("t", "6")));
   });
 
-  it("is not known of lines without a time", () => {
+  it("are not recorded for lines without a timestamp", () => {
     const positions = new LogPositions();
     assert.ok(positions.take(make("LogMessage")));
     assert.deepEqual(positions.resume(), []);

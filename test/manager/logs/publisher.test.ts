@@ -135,7 +135,7 @@ describe("log broker and agents together", () => {
     return lines.sort((a, b) => a.localeCompare(b));
   }
 
-  it("bring every line of a service once, in as many pieces as it takes", async () => {
+  it("deliver every line of a service once, in as many messages as needed", async () => {
     const expected: string[] = [];
     for (const [at, id] of ["t1", "t2"].entries()) {
       for (let n = 0; n < 3_000; n++) {
@@ -150,14 +150,14 @@ describe("log broker and agents together", () => {
     );
   });
 
-  it("bring the last lines of each task, of the streams asked for", async () => {
+  it("deliver the last lines of each task from the requested streams", async () => {
     for (const n of [1, 2, 3]) nodes[0].runtime.print("t1", `out ${n}`);
     nodes[1].runtime.print("t2", "err", "stderr");
     const lines = await read({ tail: { value: 2 }, streams: [1] });
     assert.deepEqual(lines, ["t1:out 2", "t1:out 3"]);
   });
 
-  it("bring later lines and the lines of later tasks to a follower", async () => {
+  it("deliver new lines and the lines of new tasks to a follower", async () => {
     nodes[0].runtime.print("t1", "early");
     const following = read({ follow: true }, 4);
     nodes[1].runtime.print("t2", "late");
@@ -167,7 +167,7 @@ describe("log broker and agents together", () => {
     assert.deepEqual(await following, ["t1:early", "t1:last", "t2:late", "t3:new"]);
   });
 
-  it("keep nothing of a node that flaps under a follower, who gets every line once", async () => {
+  it("leak no state when a node flaps, and deliver every line once to a follower", async () => {
     const leave = new AbortController();
     const lines: string[] = [];
     const following = (async () => {

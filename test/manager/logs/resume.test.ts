@@ -64,7 +64,7 @@ describe("logs across leaders", () => {
     return texts;
   }
 
-  it("go on where they were, each line once", async () => {
+  it("resume where they left off, without repeating a line", async () => {
     const texts = await read([
       {
         lines: [
@@ -100,7 +100,7 @@ describe("logs across leaders", () => {
     ]);
   });
 
-  it("go on where they were on nodes whose engine has a time zone of its own", async () => {
+  it("resume correctly on nodes whose engine is in another time zone", async () => {
     const zoned = (fraction: string): string => `2026-01-01T22:04:05.${fraction}-05:00`;
     const first: Line[] = [
       ["a", zoned("1"), "a1"],
@@ -116,7 +116,7 @@ describe("logs across leaders", () => {
     assert.deepEqual(asked[1]?.options?.positions, positions);
   });
 
-  it("know no more than the last tasks, however many there were", async () => {
+  it("keep positions only for the most recent tasks", async () => {
     const lines = Array.from({ length: TASKS_MAX + 5 }, (_, i): Line => [`t${i}`, at("1"), `${i}`]);
     const texts = await read([
       { lines, lost: LOST },
@@ -128,12 +128,12 @@ describe("logs across leaders", () => {
     assert.equal(positions[0]?.taskId, "t5");
   });
 
-  it("ask the same again when nothing was read yet", async () => {
+  it("repeat the original request if nothing was read yet", async () => {
     await read([{ lines: [], lost: LOST }, { lines: [["a", at("1"), "a1"]] }]);
     assert.deepEqual(asked[0], asked[1]);
   });
 
-  it("end when no leader takes them over in time, and at once with other errors", async () => {
+  it("end when no leader takes over in time, and at once on other errors", async () => {
     await refused(
       read([{ lines: [["a", at("1"), "a1"]], lost: LOST }]),
       "unavailable",

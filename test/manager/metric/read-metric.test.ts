@@ -28,7 +28,7 @@ describe("reading a metric", () => {
     assert.equal(await readMetric(`${base}/value`, signal), "0.5");
   });
 
-  it("follows no redirect, and takes no other status and no endless reply", async () => {
+  it("rejects redirects, unexpected statuses and oversized replies", async () => {
     asked.length = 0;
     await assert.rejects(readMetric(`${base}/moved`, signal), /status 302 instead of 200/);
     assert.deepEqual(asked, ["/moved"]);
@@ -36,7 +36,7 @@ describe("reading a metric", () => {
     await assert.rejects(readMetric(`${base}/large`, signal), /larger than 65536 bytes/);
   });
 
-  it("gives up when its time is over", async () => {
+  it("times out", async () => {
     const controller = new AbortController();
     const reading = readMetric(`${base}/silent`, controller.signal);
     controller.abort(new Error("too late"));

@@ -31,7 +31,7 @@ const taskWith = (mounts: readonly Mount[], more: object = {}): TaskSpec =>
     ...more,
   });
 
-describe("tasks of nodes that are away", () => {
+describe("tasks on unreachable nodes", () => {
   let cluster: Harness;
   /** The fate of tasks on node2. */
   let fate: Fate;
@@ -170,7 +170,7 @@ describe("tasks of nodes that are away", () => {
     isUntouched();
   });
 
-  it("backs off when successors fail, and gives the slot up with the restart policy", async () => {
+  it("backs off when successors fail, and gives up as the restart policy says", async () => {
     const restart = make("RestartPolicy", {
       condition: RestartPolicyCondition.ANY,
       maxAttempts: 2,
@@ -230,7 +230,7 @@ describe("tasks of nodes that are away", () => {
       assert.deepEqual(left(), [undefined], "an update is taken as consent");
     });
 
-    it("goes elsewhere when its node has refused it for half a minute", async () => {
+    it("moves to another node after its node has refused it for 30 seconds", async () => {
       await open(1, { task: taskWith([VOLUME]) });
       await cluster.setAvailability("node1", NodeAvailability.PAUSE);
       await cluster.newImage("app", "next");

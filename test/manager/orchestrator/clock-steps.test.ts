@@ -141,7 +141,7 @@ for (const { title, byMs, isNewLeader } of CASES)
       await cluster.clock.until(() => cluster.running("web")[0]?.id !== first?.id, 10_000);
     });
 
-    it("a job that has failed before the step and succeeds after it does not run again", async () => {
+    it("a job that fails before the clock step and succeeds after it does not run again", async () => {
       const done = { ends: { state: TaskState.COMPLETE, afterMs: 1_000 } };
       fate = (task) => (task.origin?.restarts ? done : fails(20_000));
       await addJob({}, 1);
@@ -163,7 +163,7 @@ for (const { title, byMs, isNewLeader } of CASES)
       assert.equal(Math.max(...restarts) - Math.min(...restarts), 4);
     });
 
-    it("a scheduled job goes on, and makes up for one run at most", async () => {
+    it("a scheduled job continues, and catches up at most one run", async () => {
       fate = () => ({ ends: { state: TaskState.COMPLETE, afterMs: 1_000 } });
       const startingDeadlineNs = 86_400 * S;
       await addJob({ schedule: make("Schedule", { cron: "* * * * *", startingDeadlineNs }) }, 0);

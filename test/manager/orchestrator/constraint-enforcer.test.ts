@@ -19,7 +19,7 @@ describe("constraint enforcer", () => {
   const rejected = (id: string) =>
     cluster.tasks(id).filter((t) => t.status?.state === TaskState.REJECTED);
 
-  it("rejects tasks whose node lost a label, so that they are placed anew", async () => {
+  it("rejects tasks whose node lost a label, so that they are rescheduled", async () => {
     const constraints = ["node.labels.zone==east"];
     const label = (zone: string) =>
       cluster.changeNode("node1", (node) => ({
@@ -38,7 +38,7 @@ describe("constraint enforcer", () => {
     await cluster.clock.until(() => cluster.tasks("web").length === 2, 1_000);
   });
 
-  it("keeps the oldest tasks when a node has less to give", async () => {
+  it("keeps the oldest tasks when a node's resources shrink", async () => {
     const reservations = make("Resources", { memoryBytes: 2 * 2 ** 30 });
     const resources = make("ResourceRequirements", { reservations });
     const task = specOf({ resources });
@@ -58,7 +58,7 @@ describe("constraint enforcer", () => {
     assert.equal(rejected("a").length + rejected("b").length, 0);
   });
 
-  it("leaves the tasks of nodes that are not active to other rules", async () => {
+  it("ignores tasks on nodes that are not active", async () => {
     const constraints = ["node.labels.zone!=west"];
     await cluster.add(
       aService("web", {

@@ -38,7 +38,7 @@ describe("service dependencies", () => {
     await cluster.converged("web", 2);
   });
 
-  it("tells healthy from started: all tasks of the other service run", async () => {
+  it("distinguishes healthy from started: all tasks of the dependency must run", async () => {
     fates.db = { prepareMs: 10_000 };
     await cluster.add(dependsOn("DB", HEALTHY), aService("db", { replicas: 3 }));
     await cluster.clock.advance(9_000);
@@ -47,7 +47,7 @@ describe("service dependencies", () => {
     assert.equal(cluster.running("web").length, 2);
   });
 
-  it("waits for a job until all of it has completed", async () => {
+  it("waits until all tasks of a job have completed", async () => {
     fates.migrate = { ends: { state: TaskState.COMPLETE, afterMs: 5_000 } };
     const spec: Partial<ServiceSpec> = {
       mode: "replicatedJob",
@@ -64,7 +64,7 @@ describe("service dependencies", () => {
     assert.equal(cluster.running("web").length, 2);
   });
 
-  it("leaves running tasks alone when the other service goes", async () => {
+  it("keeps running tasks when the dependency is removed", async () => {
     await cluster.add(dependsOn("db", STARTED), aService("db"));
     await cluster.converged("web", 2);
     await cluster.store.update((tx) => tx.remove("service", cluster.service("db")));

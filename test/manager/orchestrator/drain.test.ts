@@ -43,7 +43,7 @@ describe("draining a node", () => {
     return seen;
   };
 
-  it("starts the successors first where nobody asked for the contrary", async () => {
+  it("starts successors first by default", async () => {
     await allOnOne(3, null);
     await admit();
     fate = { prepareMs: 1_000 };
@@ -55,7 +55,7 @@ describe("draining a node", () => {
     assert.equal(cluster.running("web")[0]?.origin?.reason, "moved: node node1 is drained");
   });
 
-  it("never runs two tasks of a slot that is to stop first, and keeps one running", async () => {
+  it("never runs two tasks in a stop-first slot, and keeps one task running", async () => {
     await allOnOne(3, stopFirst);
     await admit();
     fate = { prepareMs: 1_000 };
@@ -65,14 +65,14 @@ describe("draining a node", () => {
     assert.deepEqual(seen, { least: 1, most: 3 });
   });
 
-  it("moves the only task of a service that is to stop first at once", async () => {
+  it("moves the only task of a stop-first service at once", async () => {
     await allOnOne(1, stopFirst);
     await admit();
     await drain();
     assert.equal(await cluster.converged("web", 1), 0);
   });
 
-  it("empties the node after a minute when there is no other place", async () => {
+  it("empties the node after a minute when no other node fits", async () => {
     await allOnOne(2, null);
     await drain();
     await cluster.clock.advance(59_000);
@@ -83,7 +83,7 @@ describe("draining a node", () => {
     await cluster.converged("web", 2);
   });
 
-  it("does the same for the last task of a service that is to stop first", async () => {
+  it("stops the last task of a stop-first service after a minute when no other node fits", async () => {
     await allOnOne(2, stopFirst);
     await drain();
     await cluster.clock.advance(59_000);
@@ -110,7 +110,7 @@ describe("draining a node", () => {
     await cluster.clock.until(moved, 300_000);
   });
 
-  it("does not wait for a successor that crashes again and again", async () => {
+  it("does not wait for a successor in a crash loop", async () => {
     await allOnOne(1, null);
     await admit();
     fate = { ends: { state: TaskState.REJECTED, afterMs: 100 } };
@@ -120,7 +120,7 @@ describe("draining a node", () => {
     assert.equal(Math.max(...restarts), 5);
   });
 
-  it("empties the node when the restart policy gives the successor up", async () => {
+  it("empties the node when the restart policy gives up on the successor", async () => {
     await allOnOne(1, null);
     await cluster.change("web", ({ spec, ...service }) => ({
       ...service,

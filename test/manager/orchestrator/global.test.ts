@@ -48,7 +48,7 @@ describe("global orchestrator", () => {
     assert(cluster.running("agent").every((t) => t.slot === 0));
   });
 
-  it("follows the constraints as labels come and go", async () => {
+  it("follows the constraints as labels are added and removed", async () => {
     await open();
     await label("node2", { disk: "ssd" });
     const placement = make("Placement", { constraints: ["node.labels.disk==ssd"] });
@@ -61,7 +61,7 @@ describe("global orchestrator", () => {
     await cluster.converged("agent", 2);
   });
 
-  it("leaves drained and lost nodes and comes back to them", async () => {
+  it("removes tasks from drained and lost nodes, and recreates them when the nodes return", async () => {
     await open();
     await cluster.add(aGlobal());
     await cluster.converged("agent", 3);
@@ -73,7 +73,7 @@ describe("global orchestrator", () => {
     await cluster.converged("agent", 3);
   });
 
-  it("gives a paused node nothing new and takes nothing from it", async () => {
+  it("neither adds nor removes tasks on a paused node", async () => {
     await open();
     await cluster.setAvailability("node1", NodeAvailability.PAUSE);
     await cluster.add(aGlobal());
@@ -83,7 +83,7 @@ describe("global orchestrator", () => {
     assert.deepEqual(nodes(), ["node2", "node3"]);
   });
 
-  it("starts what a node had prepared when it was paused", async () => {
+  it("starts a task that was prepared before its node was paused", async () => {
     const fails = { ends: { state: TaskState.FAILED, afterMs: 1_000 } };
     await open({ nodes: 1, fate: (t) => (t.origin?.restarts ? {} : fails) });
     const restart = make("RestartPolicy", {
@@ -119,7 +119,7 @@ describe("global orchestrator", () => {
     await cluster.converged("agent", 1);
   });
 
-  it("takes out the tasks of a removed node", async () => {
+  it("deletes the tasks of a removed node", async () => {
     await open();
     await cluster.add(aGlobal());
     await cluster.converged("agent", 3);
@@ -148,7 +148,7 @@ describe("global orchestrator", () => {
     assert.equal(cluster.tasks("agent").filter((t) => t.nodeId === "node2").length, 1);
   });
 
-  it("updates node after node", async () => {
+  it("updates one node at a time", async () => {
     await open({ nodes: 4 });
     await cluster.add(aGlobal());
     await cluster.converged("agent", 4);

@@ -12,7 +12,7 @@ describe("a replica that is held for a copy of its volumes", () => {
   const hold = (nodeId: string, isReleased: boolean): Promise<void> =>
     cluster.change("db", (service) => ({ ...service, holds: [{ slot: 1, nodeId, isReleased }] }));
 
-  it("stays stopped through an update, and starts for the named node whatever its restart policy", async () => {
+  it("stays stopped during an update, and starts on the named node under any restart policy", async () => {
     cluster = await Harness.open({ loops: [runReplicated], nodes: 2 });
     const task = make("TaskSpec", {
       runtime: "container",

@@ -10,7 +10,7 @@ import { NodeAvailability, TaskState, type ServiceSpec } from "../../../proto/ge
 import { aService } from "../../fakes/objects.ts";
 import { Harness } from "./harness.ts";
 
-describe("services that have run in another swarm", () => {
+describe("services imported from another swarm", () => {
   let cluster: Harness;
   beforeEach(async () => {
     const loops = [runReplicated, runReplicatedJobs, runGlobalJobs];
@@ -29,7 +29,7 @@ describe("services that have run in another swarm", () => {
       .toSorted((a, b) => a.slot - b.slot)
       .map((task) => task.volumeNodeId);
 
-  it("bind the first task of each slot to its node, where that is known and takes tasks", async () => {
+  it("bind the first task of each slot to its node, if that node is known and available", async () => {
     await cluster.setAvailability("node2", NodeAvailability.DRAIN);
     await addWeb(["node3", "", "node2", "node3", "gone"]);
     assert.deepEqual(boundTo(), ["node3", "", "", "node3", ""]);

@@ -98,7 +98,7 @@ describe("tasks of unhealthy nodes", () => {
     assert.deepEqual(places(), ["node2"]);
   });
 
-  it("use up no attempts and get no back-off, however often the engine stops them", async () => {
+  it("use no restart attempts and get no back-off, however often the engine stops them", async () => {
     await open(1, restart(RestartPolicyCondition.ON_FAILURE, 1));
     for (let round = 0; round < 8; round++) {
       await interrupt();
@@ -122,7 +122,7 @@ describe("tasks of unhealthy nodes", () => {
     assert.deepEqual(places(), ["node2", "node3"]);
   });
 
-  it("are not started twice under the restart condition none, but once", async () => {
+  it("start only once under the restart condition none", async () => {
     await open(1, restart(RestartPolicyCondition.NONE));
     await interrupt({ container: null });
     await pass(3_000);

@@ -56,7 +56,7 @@ describe("jobs", () => {
       }),
     }));
 
-  it("completes each slot once, so many at a time", async () => {
+  it("completes each slot once, within the concurrency limit", async () => {
     let most = 0;
     cluster.store.onCommit(() => {
       const active = cluster.tasks("job").filter((t) => t.status?.state !== TaskState.COMPLETE);
@@ -75,7 +75,7 @@ describe("jobs", () => {
     assert(completed().every((t) => t.desiredState === TaskState.COMPLETE));
   });
 
-  it("restarts failures in their slot, and gives a slot up after max_attempts", async () => {
+  it("restarts failed tasks in their slot, and gives up after max_attempts", async () => {
     fate = (task) =>
       task.slot === 1 ? { ends: { state: TaskState.FAILED, afterMs: 1 } } : done(1);
     const restart = make("RestartPolicy", {
@@ -98,7 +98,7 @@ describe("jobs", () => {
     assert.notEqual(completed()[0]?.nodeId, task?.nodeId);
   });
 
-  it("ends the run before when it is run again, and keeps a bounded history", async () => {
+  it("stops the previous run when rerun, and keeps a bounded history", async () => {
     fate = () => done(1_000);
     await cluster.add(replicatedJob(2, 2));
     for (let run = 0; run < 9; run++) {
@@ -119,7 +119,7 @@ describe("jobs", () => {
     );
   });
 
-  it("runs a global job once on each active node, also on one that comes later", async () => {
+  it("runs a global job once on each active node, including nodes that join later", async () => {
     await cluster.setAvailability("node3", NodeAvailability.PAUSE);
     await cluster.add(globalJob());
     await cluster.clock.until(() => completed().length === 2, 20_000);
@@ -130,7 +130,7 @@ describe("jobs", () => {
     assert.equal(new Set(completed().map((t) => t.nodeId)).size, 4);
   });
 
-  it("runs a global job anew on a node that was lost before it completed there", async () => {
+  it("reruns a global job on a node that was lost before the job completed there", async () => {
     await cluster.add(globalJob());
     await cluster.clock.advance(1_000);
     await cluster.setNodeState("node1", NodeState.DOWN);

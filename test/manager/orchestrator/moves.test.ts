@@ -89,7 +89,7 @@ describe("moving tasks", () => {
     assert.equal(seen.least, 6);
   });
 
-  it("goes on under the next leader", async () => {
+  it("continues under the next leader", async () => {
     await allOnOne(3);
     fate = { prepareMs: 1_000 };
     await move(3);
@@ -113,7 +113,7 @@ describe("moving tasks", () => {
     assert.equal(on("node1"), 1);
   });
 
-  it("gives up after a minute when the node does not take the successor in", async () => {
+  it("gives up after a minute when the target node does not accept the successor", async () => {
     await allOnOne(1);
     await cluster.setAvailability("node2", NodeAvailability.PAUSE);
     fate = { stuckAt: TaskState.PENDING };
@@ -139,7 +139,7 @@ describe("moving tasks", () => {
     assert.equal(on("node1"), 2);
   });
 
-  it("replaces a task lost on the way, wherever there is room", async () => {
+  it("replaces a task lost during a move on any node with room", async () => {
     await allOnOne(1);
     await cluster.store.update((tx) => tx.create("node", aNode("node3")));
     fate = { stuckAt: TaskState.PENDING };
@@ -150,7 +150,7 @@ describe("moving tasks", () => {
     await cluster.clock.until(() => on("node3") === 1, 1_000);
   });
 
-  it("makes way for an update: never three tasks in a slot", async () => {
+  it("yields to an update, and never has three tasks in a slot", async () => {
     const order = UpdateConfigOrder.START_FIRST;
     await allOnOne(2, make("UpdateConfig", { parallelism: 2, order }));
     fate = { prepareMs: 10_000 };
@@ -169,7 +169,7 @@ describe("moving tasks", () => {
     await cluster.converged("web", 2);
   });
 
-  it("begins nothing while an update is on its way", async () => {
+  it("starts no move during an update", async () => {
     await allOnOne(2, make("UpdateConfig", { parallelism: 1 }));
     await cluster.newImage("web", "busybox:2");
     fate = { prepareMs: 10_000 };
@@ -179,7 +179,7 @@ describe("moving tasks", () => {
     assert.deepEqual(made(), []);
   });
 
-  describe("of a service that waits for another one", () => {
+  describe("of a service with a dependency", () => {
     /** The service runs on node1 and depends on `db`, which does not exist yet. */
     const held = async () => {
       await allOnOne(1);
@@ -191,7 +191,7 @@ describe("moving tasks", () => {
       });
     };
 
-    it("wait for it for a minute, and are made when it is as it has to be", async () => {
+    it("waits up to a minute for the dependency, and moves once it is satisfied", async () => {
       await held();
       await move(1);
       await cluster.clock.advance(MOVE_HELD_WAIT_MS - 1);
@@ -202,7 +202,7 @@ describe("moving tasks", () => {
       assert.equal(on("node2"), 1);
     });
 
-    it("are refused after that minute, and say what they waited for", async () => {
+    it("is refused after that minute, and names the dependency", async () => {
       await held();
       const [task] = await move(1);
       await cluster.clock.advance(MOVE_HELD_WAIT_MS);
@@ -213,7 +213,7 @@ describe("moving tasks", () => {
     });
   });
 
-  it("refuses tasks of before an update that is paused: nobody knows when it goes on", async () => {
+  it("refuses to move outdated tasks while an update is paused", async () => {
     await allOnOne(2, make("UpdateConfig", { parallelism: 1 }));
     fate = { ends: { state: TaskState.REJECTED, afterMs: 100 } };
     await cluster.setAvailability("node1", NodeAvailability.PAUSE);

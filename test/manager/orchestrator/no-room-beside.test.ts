@@ -75,7 +75,7 @@ describe("a start-first update without room for two tasks", () => {
       assert.deepEqual(await updated(), { fewest: replicas - 1, stopFirst: replicas });
     });
 
-  it("starts first wherever another node has room, or soon will", async () => {
+  it("starts first if another node has room, or soon will", async () => {
     await open(3, 2, { endpoint: hostPort });
     assert.deepEqual(await updated(), { fewest: 2, stopFirst: 0 });
   });

@@ -99,7 +99,7 @@ describe("release", () => {
     assert.equal(running("v2"), 10);
   });
 
-  it("rounds a share up to whole tasks, and goes through the steps of a small service too", async () => {
+  it("rounds a share up to whole tasks, and runs every step for a small service too", async () => {
     await open(3, { steps: [share(1), pause(10), share(34)] });
     await cluster.newImage("web", "v2");
     await says("step 2 of 3");
@@ -110,7 +110,7 @@ describe("release", () => {
     await until(COMPLETED);
   });
 
-  it("takes a share of a global service as one of its nodes", async () => {
+  it("measures a global service's share in nodes", async () => {
     await open(1, { steps: [share(50), wait] });
     const global = { mode: "global", global: {} } as const;
     const { update, release } = service().spec!;
@@ -125,7 +125,7 @@ describe("release", () => {
     assert.equal(images.filter((image) => image === "v2").length, 2);
   });
 
-  it("reaches the nodes that only the new specification wants", async () => {
+  it("reaches nodes that match only the new specification", async () => {
     await open(1, { steps: [share(50), wait] });
     const { update, release } = service().spec!;
     const { spec } = aService("agent", {
@@ -148,7 +148,7 @@ describe("release", () => {
     await cluster.converged("agent", 4);
   });
 
-  it("counts the tasks on paused nodes, too, and ends without them", async () => {
+  it("counts tasks on paused nodes, and completes without them", async () => {
     await open(1, { steps: [share(25), wait] });
     const { update, release } = service().spec!;
     await cluster.add(aService("agent", { spec: { mode: "global", global: {}, update, release } }));
@@ -186,7 +186,7 @@ describe("release", () => {
     assert.equal(running("v2"), 8);
   });
 
-  it("never runs two tasks in a slot beyond the update order while a node is drained midway", async () => {
+  it("respects the update order in each slot while a node is drained midway", async () => {
     await open(6, { steps: [share(30), wait] }, { order: UpdateConfigOrder.START_FIRST });
     await cluster.newImage("web", "v2");
     await until(PAUSED);
@@ -211,7 +211,7 @@ describe("release", () => {
     assert.equal(running(imageOf(cluster.running("web")[0]!)), 4);
   });
 
-  it("does not tolerate failures as part of tasks that it has not replaced yet", async () => {
+  it("does not count unreplaced tasks towards the failure ratio", async () => {
     await open(10, { steps: [share(10), wait] }, { maxFailureRatio: 0.3 });
     fates.v2 = { ends: { state: TaskState.FAILED, afterMs: 1_000 } };
     await cluster.newImage("web", "v2");
@@ -219,7 +219,7 @@ describe("release", () => {
     assert.equal(status()?.state, PAUSED);
   });
 
-  it("asks its gates after each share and its pause, and at the end", async () => {
+  it("checks its gates after each share and its pause, and at the end", async () => {
     await open(4, { steps: [share(25), pause(60)], gateMetric: metric });
     await cluster.newImage("web", "v2");
     await says("step 2 of 2, pause 1m, checks its gates");
@@ -233,7 +233,7 @@ describe("release", () => {
     await until(COMPLETED);
   });
 
-  it("pauses at a closed gate, and asks it again when a user continues", async () => {
+  it("pauses at a closed gate, and checks it again when a user continues", async () => {
     await open(2, { gateMetric: metric });
     await cluster.newImage("web", "v2");
     await says("checks its gates");
@@ -246,7 +246,7 @@ describe("release", () => {
     await until(COMPLETED);
   });
 
-  it("takes gates without a verdict for closed after five minutes", async () => {
+  it("treats undecided gates as closed after five minutes", async () => {
     await open(2, { gateMetric: metric }, { failureAction: UpdateConfigFailureAction.ROLLBACK });
     await cluster.newImage("web", "v2");
     await says("checks its gates");
@@ -306,7 +306,7 @@ describe("release", () => {
     assert.equal(running("v2"), 5);
   });
 
-  it("replaces all other tasks when its steps are taken away", async () => {
+  it("replaces all remaining tasks when its steps are removed", async () => {
     await open(4, { steps: [share(25), wait] });
     await cluster.newImage("web", "v2");
     await until(PAUSED);
@@ -331,7 +331,7 @@ describe("release", () => {
     assert.equal(service().previousSpec, null);
   });
 
-  it("replaces every task in the end, also one that came back while two releases were under way", async () => {
+  it("eventually replaces every task, even one that returned during two overlapping releases", async () => {
     await open(4, { steps: [share(50), wait] });
     const respec = (image: string, release: Fields<Release>) =>
       cluster.change("web", (stored) => {
@@ -358,7 +358,7 @@ describe("release", () => {
     assert.equal(running("v3"), 4);
   });
 
-  it("begins anew with the next specification, and goes back to the last good one", async () => {
+  it("restarts with a newer specification, and rolls back to the last good one", async () => {
     await open(4, { steps: [share(50), wait] });
     const old = imageOf(cluster.tasks("web")[0]!);
     await cluster.newImage("web", "v2");

@@ -37,7 +37,7 @@ describe("replicated orchestrator", () => {
   };
   afterEach(() => cluster.stop());
 
-  it("makes the wanted tasks in slots from 1 and fills gaps when scaled up", async () => {
+  it("creates tasks in slots numbered from 1, and fills gaps when scaled up", async () => {
     await open();
     await cluster.add(aService("web", { replicas: 3 }));
     await cluster.converged("web", 3);
@@ -51,7 +51,7 @@ describe("replicated orchestrator", () => {
     assert.equal(task?.origin, null);
   });
 
-  it("follows the load instead of the user's number if the service is scaled by load", async () => {
+  it("uses the autoscaler's replica count for an autoscaled service", async () => {
     await open();
     const autoscale = make("Autoscale", { replicasMin: 1, replicasMax: 9, cpuPerCent: 70 });
     await cluster.add(aService("web", { replicas: 3, spec: { autoscale } }));
@@ -63,7 +63,7 @@ describe("replicated orchestrator", () => {
     await cluster.converged("web", 3);
   });
 
-  it("makes tasks PENDING where there is nothing to allocate, else NEW", async () => {
+  it("creates tasks as PENDING if there is nothing to allocate, otherwise as NEW", async () => {
     await open();
     const made = new Map<string, TaskState | undefined>();
     cluster.store.onCommit(({ events }) => {
@@ -87,7 +87,7 @@ describe("replicated orchestrator", () => {
     assert.deepEqual(cluster.tasks("web")[0]?.endpoint, endpoint);
   });
 
-  it("takes the highest ordinal on the fullest nodes first when scaled down", async () => {
+  it("removes the highest ordinal on the fullest nodes first when scaled down", async () => {
     await open({ nodes: 2 });
     await cluster.add(aService("web", { replicas: 6 }));
     await cluster.converged("web", 6);
@@ -114,7 +114,7 @@ describe("replicated orchestrator", () => {
     assert.equal(task?.origin?.quickFailures, 0);
   });
 
-  it("backs off from a crash loop, visibly on the task", async () => {
+  it("backs off in a crash loop, and shows the delay on the task", async () => {
     await open({ fate: () => ({ ends: { state: TaskState.FAILED, afterMs: 0 } }) });
     await cluster.add(aService("web"));
     const waits: number[] = [];
@@ -149,7 +149,7 @@ describe("replicated orchestrator", () => {
     assert.equal(cluster.tasks("web").length, 6);
   });
 
-  it("ends a crash loop that uses its attempts up within the window, back-off aside", async () => {
+  it("ends a crash loop that exhausts its attempts within the window, not counting back-off", async () => {
     // The sixth failure is five runs and five delays after the first: 9.5 s.
     await open({ fate: () => ({ ends: { state: TaskState.FAILED, afterMs: 900 } }) });
     const restart = { condition: RestartPolicyCondition.ON_FAILURE, maxAttempts: 5 };
@@ -173,7 +173,7 @@ describe("replicated orchestrator", () => {
     assert(cluster.tasks("web").length > 5, "no window ever held two restarts");
   });
 
-  it("restarts on failure only failures, and never with condition none", async () => {
+  it("restarts only failed tasks with condition on-failure, and none with condition none", async () => {
     await open({ fate: () => ({ ends: { state: TaskState.COMPLETE, afterMs: 100 } }) });
     await cluster.add(withRestart({ condition: RestartPolicyCondition.ON_FAILURE }));
     await cluster.clock.advance(60_000);
@@ -185,7 +185,7 @@ describe("replicated orchestrator", () => {
     assert.equal(cluster.tasks("web").length, 1);
   });
 
-  it("has stopped a task that no node had as soon as it is not wanted", async () => {
+  it("shuts down an unassigned task as soon as it is not wanted", async () => {
     await open({ fate: () => ({ stuckAt: TaskState.PENDING }) });
     const service = aService("web", { replicas: 1 });
     await cluster.add(service);
@@ -206,7 +206,7 @@ describe("replicated orchestrator", () => {
     );
   });
 
-  it("moves the tasks of a node that goes down, without delay and without an attempt", async () => {
+  it("replaces the tasks of a down node at once, without counting an attempt", async () => {
     await open();
     await cluster.add(aService("web", { replicas: 3 }));
     await cluster.converged("web", 3);
@@ -242,14 +242,14 @@ describe("replicated orchestrator", () => {
       );
     };
 
-    it("is alone in its place for all that time, and its successor says so", async () => {
+    it("blocks its successor for that time, and the successor reports why", async () => {
       const taken = takesOver(UpdateConfigOrder.STOP_FIRST);
       assert.ok((await taken) >= 600_000);
       const [successor] = cluster.running("web");
       assert.match(successor?.origin?.reason ?? "", /^waits until task \w+ has stopped$/);
     });
 
-    it("has its successor beside it where updates start first", async () => {
+    it("runs beside its successor with start-first updates", async () => {
       assert.ok((await takesOver(UpdateConfigOrder.START_FIRST)) < 60_000);
     });
   });
@@ -271,7 +271,7 @@ describe("replicated orchestrator", () => {
     await cluster.clock.until(() => cluster.running("web").length === 3, 1_000);
   });
 
-  it("replaces a task that was taken out of the store", async () => {
+  it("replaces a task that was deleted from the store", async () => {
     await open();
     await cluster.add(aService("web", { replicas: 2 }));
     await cluster.converged("web", 2);
@@ -283,7 +283,7 @@ describe("replicated orchestrator", () => {
     assert.deepEqual(sorted(cluster.running("web").map((t) => t.slot)), [1, 2]);
   });
 
-  it("ends the tasks of a removed service, also of one removed under another leader", async () => {
+  it("stops the tasks of a removed service, even one removed under another leader", async () => {
     await open();
     await cluster.add(aService("web", { replicas: 3 }), aService("api", { replicas: 2 }));
     await cluster.converged("api", 2);
@@ -297,7 +297,7 @@ describe("replicated orchestrator", () => {
     assert(all.every((t) => t.desiredState === TaskState.REMOVE));
   });
 
-  it("carries a restart's delay over a change of leader", async () => {
+  it("keeps a restart delay across a leader change", async () => {
     let fail = true;
     await open({ fate: () => (fail ? { ends: { state: TaskState.FAILED, afterMs: 100 } } : {}) });
     await cluster.add(aService("web"));
@@ -309,7 +309,7 @@ describe("replicated orchestrator", () => {
     assert.equal(await cluster.converged("web", 1), 3_000);
   });
 
-  it("makes 10,000 tasks in slices", async function () {
+  it("creates 10,000 tasks in batches", async function () {
     await open({ nodes: 10 });
     let largest = 0;
     cluster.store.onCommit(({ events }) => (largest = Math.max(largest, events.length)));

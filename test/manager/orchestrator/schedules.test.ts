@@ -51,7 +51,7 @@ describe("schedules", () => {
       .filter((t) => t.status?.state === TaskState.RUNNING)
       .map((t) => t.jobIteration?.index);
 
-  it("runs a job at its times, for the first time at the first of them", async () => {
+  it("runs a job at its scheduled times, and not before the first", async () => {
     await cluster.add(scheduled({ cron: "30 * * * *" }));
     await cluster.clock.advance(29 * MINUTE - 1);
     assert.equal(cluster.tasks("job").length, 0);
@@ -65,7 +65,7 @@ describe("schedules", () => {
     assert.equal(cluster.tasks("job").length, 4);
   });
 
-  it("runs it at its times also after the clock was set, or the machine slept", async () => {
+  it("keeps to the schedule after the clock was set or the machine slept", async () => {
     await cluster.add(scheduled({ cron: "0 12 * * *" }));
     const noonIn = (): number => (36 * HOUR - (cluster.clock.now() % (24 * HOUR))) % (24 * HOUR);
     cluster.clock.set(noonIn() - 30 * MINUTE);
@@ -83,7 +83,7 @@ describe("schedules", () => {
     assert.equal(run(), 3);
   });
 
-  it("runs it once under a leader whose clock is behind, however late a run may begin", async () => {
+  it("runs a job only once under a leader whose clock is behind, with any start deadline", async () => {
     await cluster.add(scheduled({ cron: "0 * * * *", startingDeadlineNs: 3 * HOUR * 1e6 }));
     await cluster.clock.advance(HOUR + 5 * MINUTE);
     assert.equal(run(), 1);
@@ -106,7 +106,7 @@ describe("schedules", () => {
     assert.equal(cluster.tasks("job").length, 2 * 5);
   });
 
-  it("forbids a run beside another, and starts it late only within the deadline", async () => {
+  it("forbids concurrent runs, and starts a delayed run only within the deadline", async () => {
     const startingDeadlineNs = 8 * MINUTE * 1e6;
     await cluster.add(scheduled({ cron: "*/10 * * * *", concurrency: FORBID, startingDeadlineNs }));
     fate = { ends: { state: TaskState.COMPLETE, afterMs: 15 * MINUTE } };
@@ -119,21 +119,21 @@ describe("schedules", () => {
     assert.deepEqual([run(), active()], [2, [2]]);
   });
 
-  it("misses a run that could not begin within the deadline", async () => {
+  it("skips a run that could not start within the deadline", async () => {
     await cluster.add(scheduled({ cron: "*/10 * * * *", concurrency: FORBID }));
     fate = { ends: { state: TaskState.COMPLETE, afterMs: 15 * MINUTE } };
     await cluster.clock.advance(28 * MINUTE);
     assert.deepEqual([run(), active()], [1, []]);
   });
 
-  it("replaces a run by the next where it is told to", async () => {
+  it("replaces a running job with the next run under the replace policy", async () => {
     await cluster.add(scheduled({ cron: "*/10 * * * *", concurrency: REPLACE }));
     fate = {};
     await cluster.clock.advance(30 * MINUTE);
     assert.deepEqual([run(), active()], [3, [3]]);
   });
 
-  it("lets runs go on side by side, within a bound, each under the restart policy", async () => {
+  it("allows a bounded number of concurrent runs, each under the restart policy", async () => {
     await cluster.add(scheduled({ cron: "*/10 * * * *", concurrency: ALLOW }));
     fate = {};
     await cluster.clock.advance(20 * MINUTE);
@@ -190,7 +190,7 @@ describe("schedules", () => {
       ]);
     });
 
-  it("makes up for the latest run that was missed without a leader, within the deadline", async () => {
+  it("catches up the latest run missed without a leader, within the deadline", async () => {
     await cluster.add(scheduled({ cron: "*/10 * * * *", startingDeadlineNs: 5 * MINUTE * 1e6 }));
     await cluster.clock.advance(10 * MINUTE);
     assert.equal(run(), 1);
@@ -206,7 +206,7 @@ describe("schedules", () => {
     assert.equal(run(), 2);
   });
 
-  it("reads times in the schedule's zone, UTC unless it names one", () => {
+  it("uses the schedule's time zone, UTC by default", () => {
     const at = Date.UTC(2026, 2, 28, 12);
     const daily = (timeZone: string) => make("Schedule", { cron: "30 2 * * *", timeZone });
     assert.equal(nextRunAt(daily(""), at), Date.UTC(2026, 2, 29, 2, 30));
@@ -214,7 +214,7 @@ describe("schedules", () => {
     assert.equal(nextRunAt(make("Schedule", { cron: "0 0 30 2 *" }), at), Infinity);
   });
 
-  it("goes on with the others when one schedule cannot be read", async () => {
+  it("continues with other schedules when one cannot be parsed", async () => {
     await cluster.add({ ...scheduled({ cron: "61 * * * *" }), id: "bad", spec: null });
     const bad = scheduled({ cron: "61 * * * *" });
     const annotations = make("Annotations", { name: "bad" });

@@ -279,6 +279,6 @@ class Simulation {
 
 describe("orchestrator under random traffic, faults and changes of leader", () => {
   for (let seed = SEED; seed < SEED + SEEDS; seed++) {
-    it(`keeps its promises and converges (seed ${seed})`, () => new Simulation(seed).run());
+    it(`keeps its invariants and converges (seed ${seed})`, () => new Simulation(seed).run());
   }
 });

@@ -40,7 +40,7 @@ describe("replicas with sticky volumes", () => {
     ["is down", down],
     ["is drained", drained],
   ] as const)
-    it(`are held to the node that ${what}, and go nowhere else`, async () => {
+    it(`are pinned to the node that ${what}`, async () => {
       assert.equal((await leaving(true, leave)).volumeNodeId, "node1");
     });
 
@@ -53,7 +53,7 @@ describe("replicas with sticky volumes", () => {
   const inSlot = (slot: number): readonly Task[] =>
     cluster.tasks("web").filter((one) => one.slot === slot);
 
-  it("find their node again when the service was scaled down and is scaled up", async () => {
+  it("return to their node after the service is scaled down and up", async () => {
     cluster = await Harness.open({ loops: [runReplicated, runTaskReaper], nodes: 2 });
     await cluster.add(aService("web", { replicas: 2, spec: { task: task(true) } }));
     await cluster.converged("web", 2);
@@ -84,7 +84,7 @@ describe("replicas with sticky volumes", () => {
     assert.equal(inSlot(slot).length, 0, "nobody needs to know any more");
   });
 
-  it("leave nothing behind when their service goes", async () => {
+  it("leave nothing behind when their service is removed", async () => {
     cluster = await Harness.open({ loops: [runReplicated, runTaskReaper], nodes: 2 });
     await cluster.add(aService("web", { replicas: 2, spec: { task: task(true) } }));
     await cluster.converged("web", 2);
@@ -95,7 +95,7 @@ describe("replicas with sticky volumes", () => {
     assert.equal(cluster.tasks("web").length, 0);
   });
 
-  it("are not held where one was refused before it started", () => {
+  it("are not pinned to a node that rejected the task before it started", () => {
     const refused = (container: object | null, volumeNodeId = "") =>
       aTask("t1", null, {
         slot: 1,
@@ -117,7 +117,7 @@ describe("replicas with sticky volumes", () => {
     );
   });
 
-  it("are free where the service does not ask", async () => {
+  it("are not pinned unless the service enables it", async () => {
     assert.equal((await leaving(false, down)).volumeNodeId, "");
   });
 });

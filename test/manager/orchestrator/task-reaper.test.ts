@@ -26,7 +26,7 @@ describe("task reaper", () => {
     });
   afterEach(() => cluster.stop());
 
-  it("keeps five tasks of a slot, the newest, unless the cluster says otherwise", async () => {
+  it("keeps the five newest tasks of a slot, unless the cluster sets another limit", async () => {
     await open({ fate: () => crashing });
     await cluster.add(aService("web"));
     await cluster.clock.advance(600_000);
@@ -46,7 +46,7 @@ describe("task reaper", () => {
     await cluster.clock.until(() => cluster.tasks("web").length > 8, 900_000);
   });
 
-  it("keeps no more where the restart policy counts attempts", async () => {
+  it("keeps no extra tasks when the restart policy counts attempts", async () => {
     await open({ fate: () => crashing });
     await retain(2);
     await cluster.add(withRestart({ condition: RestartPolicyCondition.ANY, maxAttempts: 6 }));
@@ -55,7 +55,7 @@ describe("task reaper", () => {
     assert(cluster.tasks("web").some(({ origin }) => origin?.restarts === 6));
   });
 
-  it("never forgets that a slot was done, even with a limit of 0", async () => {
+  it("remembers that a slot has finished, even with a limit of 0", async () => {
     await open({ fate: () => ({ ends: { state: TaskState.COMPLETE, afterMs: 100 } }) });
     await retain(0);
     await cluster.add(withRestart({ condition: RestartPolicyCondition.ON_FAILURE }));
@@ -66,7 +66,7 @@ describe("task reaper", () => {
     );
   });
 
-  it("takes out what was to be removed once it has stopped, 250 ms later", async () => {
+  it("deletes a task marked for removal 250 ms after it has stopped", async () => {
     await open({ fate: () => ({ stopMs: 2_000 }) });
     await cluster.add(aService("web", { replicas: 3 }));
     await cluster.converged("web", 3);
@@ -77,14 +77,14 @@ describe("task reaper", () => {
     assert.equal(cluster.tasks("web").length, 0);
   });
 
-  it("takes out orphans that belong to no service", async () => {
+  it("deletes orphaned tasks without a service", async () => {
     await open();
     const status = make("TaskStatus", { state: TaskState.ORPHANED });
     await cluster.store.update((tx) => tx.create("task", aTask("t1", null, { status })));
     await cluster.clock.until(() => cluster.store.view.task.size === 0, 1_000);
   });
 
-  it("takes out what stood for a container that has left its network", async () => {
+  it("deletes the attachment task of a container that has left its network", async () => {
     await open();
     const spec = make("TaskSpec", { runtime: "attachment", attachment: make("AttachmentSpec") });
     const running = make("TaskStatus", { state: TaskState.RUNNING });
@@ -100,7 +100,7 @@ describe("task reaper", () => {
     await cluster.clock.until(() => cluster.store.view.task.size === 0, 1_000);
   });
 
-  it("finds at the start what became due under another leader", async () => {
+  it("deletes at startup the tasks that became due under another leader", async () => {
     await open();
     await cluster.stop();
     const gone = { desiredState: TaskState.REMOVE };
@@ -109,7 +109,7 @@ describe("task reaper", () => {
     await cluster.clock.until(() => cluster.store.view.task.size === 0, 1_000);
   });
 
-  it("removes a service that is to go after its last task", async () => {
+  it("deletes a service marked for removal after its last task", async () => {
     await open();
     await cluster.add(aService("web", { replicas: 2 }));
     await cluster.converged("web", 2);

@@ -30,7 +30,7 @@ describe("the trace of a change", () => {
   const traces = (id: string): readonly string[] =>
     cluster.tasks(id).map(({ traceparent }) => traceparent);
 
-  it("has the tasks made for it, and not those that replace failed ones", async () => {
+  it("includes the tasks created for it, but not replacements of failed tasks", async () => {
     fateOf = (task) => (task.origin ? {} : FAILS);
     await cluster.add({ ...aService("web", { replicas: 1 }), traceparent: "first" });
     await cluster.clock.until(() => cluster.tasks("web").length === 2, 60_000);
@@ -39,7 +39,7 @@ describe("the trace of a change", () => {
     assert.equal(cluster.running("web")[0]?.traceparent, "");
   });
 
-  it("has those of the update and of its rollback", async () => {
+  it("includes the tasks of an update and of its rollback", async () => {
     const update = make("UpdateConfig", { failureAction: UpdateConfigFailureAction.ROLLBACK });
     const service = aService("web", { replicas: 1, spec: { update } });
     await cluster.add({ ...service, traceparent: "first" });
@@ -55,7 +55,7 @@ describe("the trace of a change", () => {
     assert.equal(broken[0]?.traceparent, "second");
   });
 
-  it("does not have the runs of a schedule", async () => {
+  it("excludes scheduled runs", async () => {
     const job = aService("job", {
       spec: {
         mode: "replicatedJob",

@@ -75,7 +75,7 @@ describe("rolling update", () => {
     return seen;
   };
 
-  it("replaces slot after slot and waits for nothing but the last monitor period", async () => {
+  it("replaces one slot at a time, and waits only for the last monitor period", async () => {
     await open(10, { parallelism: 1 });
     const seen = watchSlots(10);
     await cluster.newImage("web", "v2");
@@ -87,7 +87,7 @@ describe("rolling update", () => {
     assert.equal(new Set(slots).size, 10);
   });
 
-  it("keeps the delay between slots, as many at a time as parallelism says", async () => {
+  it("respects the update delay and parallelism", async () => {
     await open(6, { parallelism: 2, delayNs: 10 * S });
     fates.v2 = { prepareMs: 1_000 };
     const seen = watchSlots(6);
@@ -99,7 +99,7 @@ describe("rolling update", () => {
     assert.deepEqual(seen, { missing: 2, doubled: 1 });
   });
 
-  it("starts first where the order says so: no slot is ever without a task", async () => {
+  it("never leaves a slot without a task in start-first order", async () => {
     await open(4, { parallelism: 2, order: UpdateConfigOrder.START_FIRST });
     fates.v2 = { prepareMs: 1_000 };
     const seen = watchSlots(4);
@@ -109,14 +109,14 @@ describe("rolling update", () => {
     assert.deepEqual(seen, { missing: 0, doubled: 2 });
   });
 
-  it("takes parallelism 0 for all at once", async () => {
+  it("updates all slots at once with parallelism 0", async () => {
     await open(5, { parallelism: 0 });
     fates.v2 = { prepareMs: 1_000 };
     await cluster.newImage("web", "v2");
     assert.equal(await until(UpdateStatusState.COMPLETED), 6_000);
   });
 
-  it("gives what it replaces the time to stop that the service says by now", async () => {
+  it("stops old tasks with the service's current stop grace period", async () => {
     await open(1, {});
     const [old] = cluster.tasks("web");
     const graceNs = { value: 60e9 };
@@ -157,7 +157,7 @@ describe("rolling update", () => {
     await until(UpdateStatusState.COMPLETED);
   });
 
-  it("watches a task from when it is seen to run, however late its status comes", async () => {
+  it("monitors a task from when it is seen running, however late its status arrives", async () => {
     await open(1, { parallelism: 1 });
     fates.v2 = { stuckAt: TaskState.READY };
     await cluster.newImage("web", "v2");
@@ -171,7 +171,7 @@ describe("rolling update", () => {
     assert.equal(await until(UpdateStatusState.COMPLETED), 5_000);
   });
 
-  it("tolerates as many failures as the ratio says, and no more", async () => {
+  it("tolerates failures up to the maximum failure ratio", async () => {
     await open(4, { parallelism: 1, maxFailureRatio: 0.5 });
     fateOf = (task) =>
       imageOf(task) === "v2" && task.slot <= 2 && task.origin?.restarts === 0
@@ -189,7 +189,7 @@ describe("rolling update", () => {
     assert.equal(new Set(failed.map((t) => t.slot)).size, 2);
   });
 
-  it("goes on whatever happens when failures are to be ignored", async () => {
+  it("continues after any failure with the failure action continue", async () => {
     const failureAction = UpdateConfigFailureAction.CONTINUE;
     await open(3, { parallelism: 1, failureAction });
     fates.v2 = { ends: { state: TaskState.FAILED, afterMs: 100 } };
@@ -198,7 +198,7 @@ describe("rolling update", () => {
     assert.equal(status()?.message, "update completed");
   });
 
-  it("keeps the old task while the new one is tried again, and is one update all the same", async () => {
+  it("keeps the old task while the new one is retried, within one update", async () => {
     const { CONTINUE } = UpdateConfigFailureAction;
     const { START_FIRST } = UpdateConfigOrder;
     await open(1, { failureAction: CONTINUE, order: START_FIRST });
@@ -214,7 +214,7 @@ describe("rolling update", () => {
     assert.deepEqual(images(), ["v2"]);
   });
 
-  it("is not begun again when the policy gives the new task up beside the old one", async () => {
+  it("does not start over when the restart policy gives up on the new task beside the old one", async () => {
     const { CONTINUE } = UpdateConfigFailureAction;
     const { START_FIRST } = UpdateConfigOrder;
     await open(1, { failureAction: CONTINUE, order: START_FIRST });
@@ -233,7 +233,7 @@ describe("rolling update", () => {
     assert.deepEqual(images(), ["busybox"]);
   });
 
-  it("rolls back to the previous specification, all by itself", async () => {
+  it("rolls back to the previous specification automatically", async () => {
     const failureAction = UpdateConfigFailureAction.ROLLBACK;
     await open(4, { parallelism: 2, failureAction }, { parallelism: 1 });
     const version = cluster.service("web").specVersion;
@@ -251,7 +251,7 @@ describe("rolling update", () => {
     assert.deepEqual(images(), Array(4).fill("busybox"));
   });
 
-  it("pauses when the previous specification's secret is gone, and holds up no other service", async () => {
+  it("pauses when the previous specification's secret was removed, without blocking other services", async () => {
     const failureAction = UpdateConfigFailureAction.ROLLBACK;
     await open(2, { parallelism: 1, failureAction });
     await cluster.store.update((tx) => tx.create("secret", make("Secret", { id: "s1" })));
@@ -286,7 +286,7 @@ describe("rolling update", () => {
     assert.match(status()?.message ?? "", /^rollback paused due to failure or early termination/);
   });
 
-  it("rolls back when a person asks", async () => {
+  it("rolls back on a user's request", async () => {
     await open(3, { parallelism: 1 });
     await cluster.newImage("web", "v2");
     await until(UpdateStatusState.COMPLETED);
@@ -305,7 +305,7 @@ describe("rolling update", () => {
     assert.deepEqual(images(), Array(3).fill("busybox"));
   });
 
-  it("rolls back to what a person went back to, when the bad image comes again meanwhile", async () => {
+  it("rolls back to the target of a manual rollback when the bad image is deployed again meanwhile", async () => {
     await open(3, { parallelism: 1 });
     fates.bad = { ends: { state: TaskState.FAILED, afterMs: 1_000 } };
     const update = (
@@ -335,7 +335,7 @@ describe("rolling update", () => {
     assert.deepEqual(images(), Array(3).fill("good"));
   });
 
-  it("gives up on a task that never gets to run, and says why", async () => {
+  it("gives up on a task that never starts, and says why", async () => {
     await open(3, { parallelism: 1, progressDeadlineNs: { value: 120 * S } });
     fates.v2 = { stuckAt: TaskState.PENDING };
     await cluster.newImage("web", "v2");
@@ -346,7 +346,7 @@ describe("rolling update", () => {
     );
   });
 
-  it("pauses a rollback whose tasks never get to run", async () => {
+  it("pauses a rollback whose tasks never start", async () => {
     const failureAction = UpdateConfigFailureAction.ROLLBACK;
     await open(2, { parallelism: 1, failureAction, progressDeadlineNs: { value: 120 * S } });
     fateOf = (task) =>
@@ -358,7 +358,7 @@ describe("rolling update", () => {
     assert.match(status()?.message ?? "", /^rollback paused because .* did not run within 2m0s/);
   });
 
-  it("names what did not run when it was told to go on", async () => {
+  it("names the tasks that did not start with the failure action continue", async () => {
     const failureAction = UpdateConfigFailureAction.CONTINUE;
     await open(2, { parallelism: 1, failureAction });
     fates.v2 = { stuckAt: TaskState.PENDING };
@@ -367,7 +367,7 @@ describe("rolling update", () => {
     assert.match(status()?.message ?? "", /^update completed; 2 not running, because task/);
   });
 
-  it("waits no longer for what an earlier update left in a slot than for a task of its own", async () => {
+  it("applies the progress deadline to a task left in a slot by an earlier update", async () => {
     const config = {
       parallelism: 1,
       order: UpdateConfigOrder.START_FIRST,
@@ -391,7 +391,7 @@ describe("rolling update", () => {
     assert.deepEqual(images().sort(), ["busybox", "v2", "v2"]);
   });
 
-  it("begins a slot anew whose task was lost before it ran, within the same update", async () => {
+  it("retries a slot whose task was lost before it ran, within the same update", async () => {
     await open(1, { parallelism: 1, order: UpdateConfigOrder.START_FIRST });
     // The restart policy replaces nothing by itself.
     const restart = make("RestartPolicy", { condition: RestartPolicyCondition.NONE });
@@ -412,7 +412,7 @@ describe("rolling update", () => {
     assert.equal(status()?.startedAtMs, started);
   });
 
-  it("goes on under a new leader where the old one stopped", async () => {
+  it("resumes under a new leader where the old one stopped", async () => {
     await open(6, { parallelism: 1, delayNs: 10 * S });
     await cluster.newImage("web", "v2");
     await cluster.clock.advance(25_000);
@@ -440,7 +440,7 @@ describe("rolling update", () => {
     await until(UpdateStatusState.PAUSED, 0);
   });
 
-  it("turns to the newest specification when it is changed on the way", async () => {
+  it("switches to the newest specification when it changes during the update", async () => {
     await open(4, { parallelism: 1, delayNs: 10 * S });
     await cluster.newImage("web", "v2");
     await cluster.clock.advance(15_000);

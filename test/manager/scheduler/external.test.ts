@@ -81,7 +81,7 @@ describe("external schedulers", () => {
     return found;
   };
 
-  it("are left their tasks, which say so, and nobody else's", async () => {
+  it("get only their own tasks, which report that they wait for them", async () => {
     await nodes(sizedNode("n1", 4, 8));
     await tasks(2);
     await tasks(1, {}, "", "ours");
@@ -93,7 +93,7 @@ describe("external schedulers", () => {
     assert.equal(task("web1").status?.err, 'waiting for the scheduler "gang"');
   });
 
-  it("are told of everything first, and then of what changes", async () => {
+  it("receive the full state first, and then changes", async () => {
     await nodes(sizedNode("n1", 4, 8));
     await tasks(2, { cpus: 1 });
     await tasks(1, { cpus: 1 }, "other", "db");
@@ -130,7 +130,7 @@ describe("external schedulers", () => {
     assert.deepEqual((await third).goneNodeIds, ["n1"]);
   });
 
-  it("are told in pieces when there is much to tell", async () => {
+  it("receive a large state in several messages", async () => {
     await tasks(1_500);
     const offers = listen();
     const [first, second] = [await next(offers), await next(offers)];
@@ -139,7 +139,7 @@ describe("external schedulers", () => {
     assert.equal(second.type, OffersMessageType.INCREMENTAL);
   });
 
-  it("have each placement checked by every filter, and answered on its own", async () => {
+  it("have each placement checked by every filter, and answered individually", async () => {
     await nodes(sizedNode("n1", 2, 8), sizedNode("n2", 2, 8));
     await tasks(3, { cpus: 2, placement: { constraints: ["node.hostname==n1"] } });
     const results = await place([
@@ -168,7 +168,7 @@ describe("external schedulers", () => {
     assert.equal(task("web2").nodeId, "");
   });
 
-  it("place no tasks that are another's, or bound to another node", async () => {
+  it("cannot place another scheduler's tasks, or tasks bound to another node", async () => {
     await nodes(sizedNode("n1", 2, 8), sizedNode("n2", 2, 8));
     await tasks(1);
     await tasks(1, { cpus: 99 }, "", "ours");
@@ -184,7 +184,7 @@ describe("external schedulers", () => {
     await assert.rejects(place([], ""), (error) => isSwarmError(error, "invalid"));
   });
 
-  it("place a task that has not even been told yet whom it waits for", async () => {
+  it("can place a task before its status says that it waits for them", async () => {
     leadership.abort();
     await loops;
     await nodes(sizedNode("n1", 1, 8));
@@ -204,7 +204,7 @@ describe("external schedulers", () => {
     await eventually("the refusal is there", () => task("web2").status?.err === reason);
   });
 
-  it("never overbook a node together with our own scheduler", async () => {
+  it("never overbook a node together with the built-in scheduler", async () => {
     await nodes(sizedNode("n1", 10, 64));
     await tasks(10, { cpus: 1 });
     const theirs = place(Array.from({ length: 10 }, (_, at) => [`web${at + 1}`, "n1"] as const));
@@ -220,7 +220,7 @@ describe("external schedulers", () => {
     assert.equal(outcomes.filter((outcome) => outcome === Outcome.PLACED).length, theirOwn);
   });
 
-  it("are let go when the leadership ends, and are told everything by the next leader", async () => {
+  it("are disconnected when leadership ends, and get the full state from the next leader", async () => {
     await nodes(sizedNode("n1", 4, 8));
     await tasks(1);
     const offers = listen();

@@ -64,7 +64,7 @@ function refusal(node: Node, task: Task, facts: ClusterFacts = NO_FACTS): string
 const missingPlugin = "no suitable node (missing plugin on 1 node)";
 
 describe("the filter of sticky volumes", () => {
-  it("lets a replica onto the node that holds its volumes only", () => {
+  it("allows a replica only on the node with its volumes", () => {
     const held = aContainerTask("t", {}, { volumeNodeId: "n1" });
     assert.equal(refusal(described("n1", {}), held), "");
     const refused = "no suitable node (volumes of the replica are not on 1 node)";
@@ -76,7 +76,7 @@ describe("the filter of sticky volumes", () => {
 });
 
 describe("the disk filter", () => {
-  it("keeps tasks off nodes that cannot note them, and says why", () => {
+  it("keeps tasks off nodes whose disk is not writable, and says why", () => {
     const full = described("n", { diskTrouble: "No space left on device" });
     const task = aContainerTask("t", {});
     assert.equal(refusal(full, task), "no suitable node (disk not writable on 1 node)");
@@ -92,7 +92,7 @@ describe("the device filter", () => {
   const task = (...devices: string[]) => aContainerTask("t", { devices });
   const node = (...devices: string[]) => described("n", { devices });
 
-  it("lets a task in where every device is offered that it asks for", () => {
+  it("accepts a node that offers every requested device", () => {
     assert.equal(refusal(node("/dev/a", "x.com/y=0"), task("/dev/a:/dev/b:r", "x.com/y=0")), "");
     assert.equal(refusal(node("/dev/a"), task("/dev/a", "/dev/b")), refused);
     assert.equal(refusal(node(), task("x.com/y=0")), refused);
@@ -113,7 +113,7 @@ describe("the plugin filter", () => {
     });
   const log = (name: string) => aContainerTask("t", {}, { logDriver: make("Driver", { name }) });
 
-  it("wants the drivers of volumes, but for the local one, with or without :latest", () => {
+  it("requires volume drivers other than local, with or without :latest", () => {
     assert.equal(refusal(withPlugins("n"), volume("local")), "");
     assert.equal(refusal(withPlugins("n"), volume("nfs")), missingPlugin);
     assert.equal(refusal(withPlugins("n", ["Volume", "nfs"]), volume("nfs")), "");
@@ -121,14 +121,14 @@ describe("the plugin filter", () => {
     assert.equal(refusal(withPlugins("n", ["Log", "nfs"]), volume("nfs")), missingPlugin);
   });
 
-  it("wants a log driver only of nodes that say which they have", () => {
+  it("requires a log driver only on nodes that list their log drivers", () => {
     assert.equal(refusal(withPlugins("n"), log("fluentd")), "");
     assert.equal(refusal(withPlugins("n", ["Log", "json-file"]), log("fluentd")), missingPlugin);
     assert.equal(refusal(withPlugins("n", ["Log", "json-file"]), log("none")), "");
     assert.equal(refusal(withPlugins("n", ["Log", "fluentd"]), log("fluentd")), "");
   });
 
-  it("wants the drivers of networks that not every engine has", () => {
+  it("requires network drivers that are not built in", () => {
     assert.equal(refusal(withPlugins("n"), on("net3"), facts), "");
     assert.equal(refusal(withPlugins("n"), on("net2"), facts), missingPlugin);
     assert.equal(refusal(withPlugins("n", ["Network", "weave:latest"]), on("net2"), facts), "");
@@ -165,7 +165,7 @@ describe("the version filter", () => {
     assert.equal(refusal(old, on("net3", "bridge"), facts), "");
   });
 
-  it("keeps tasks with host namespaces, device rules or an owned tmpfs off nodes that do not know them", () => {
+  it("keeps tasks with host namespaces, device rules or an owned tmpfs off nodes without support", () => {
     const tmpfs = make("MountTmpfsOptions", { options: [{ words: ["uid", "7"] }] });
     const mounts = [make("Mount", { type: MountType.TMPFS, target: "/t", tmpfs })];
     for (const fields of [
@@ -184,7 +184,7 @@ describe("the version filter", () => {
     }
   });
 
-  it("keeps tasks with ports on certain addresses off nodes that would open them on all", () => {
+  it("keeps tasks with ports bound to specific addresses off nodes that would bind all addresses", () => {
     const ports = [make("PortConfig", { targetPort: 80, hostAddresses: ["lo"] })];
     const task = aContainerTask("t", {}, { endpoint: make("Endpoint", { ports }) });
     assert.equal(refusal(described("n", {}), task, facts), "");
@@ -197,20 +197,20 @@ describe("the overlay filter", () => {
   const able = (overlays: boolean, lacks = "") =>
     described("n", { networking: make("NodeNetworking", { overlays, lacks }) });
 
-  it("keeps tasks with overlays off nodes that cannot make them, or do not say", () => {
+  it("keeps tasks with overlays off nodes that do not report overlay support", () => {
     assert.equal(refusal(able(true), on("net1"), facts), "");
     assert.equal(refusal(able(false), on("net1"), facts), refused);
     assert.equal(refusal(described("n", {}), on("net1"), facts), refused);
   });
 
-  it("lets tasks go anywhere that are on no overlay of their own", () => {
+  it("accepts any node for tasks without a user-defined overlay", () => {
     const ports = [make("PortConfig", { targetPort: 80, publishedPort: 8080 })];
     const endpoint = make("Endpoint", { ports, spec: make("EndpointSpec", { ports }) });
     for (const task of [on("net3"), on("net-host", "host"), aContainerTask("t", {}, { endpoint })])
       assert.equal(refusal(able(false), task, facts), "");
   });
 
-  it("keeps tasks off nodes that have other uses for an overlay's addresses, but for those on it", () => {
+  it("keeps tasks off nodes whose subnets conflict with an overlay, unless already attached to it", () => {
     const usedSubnets = [make("UsedSubnet", { subnet: "10.0.0.0/16", user: "eth0" })];
     const home = described("n", {
       networking: make("NodeNetworking", { overlays: true, usedSubnets }),
@@ -317,7 +317,7 @@ describe("the volume filter", () => {
     );
   };
 
-  it("wants a volume that is there, active and reached from the node", () => {
+  it("requires a volume that exists, is active and is accessible from the node", () => {
     const task = user("t", ["v1"]);
     const segments = (zone: string) => ({
       volumeInfo: make("VolumeInfo", {
@@ -338,7 +338,7 @@ describe("the volume filter", () => {
     assert.equal(refusal(node("n"), task, factsOf(aVolume("v1", { spec }))), refused);
   });
 
-  it("gives a node no more volumes of a driver than the driver lets it have", () => {
+  it("respects a driver's limit of volumes per node", () => {
     const limited = (id: string) =>
       described(id, {
         csiInfo: [make("CsiNodeInfo", { pluginName: "ebs", maxVolumesPerNode: 2 })],
@@ -393,7 +393,7 @@ describe("the volume filter", () => {
     assert.equal(count(ALL, false, false, true), 3);
   });
 
-  it("gives each mount of a group a volume of its own, and one is free again with its task", () => {
+  it("gives each mount of a group its own volume, and releases it with the task", () => {
     const group = (id: string) => {
       const spec = make("VolumeSpec", { ...aVolume(id, {}, SINGLE_NODE, NONE).spec, group: "g" });
       return aVolume(id, { spec });
@@ -462,7 +462,7 @@ describe("every filter", () => {
     prefers: fc.boolean(),
   });
 
-  it("lets through each task that is placed, with all the others there", () => {
+  it("accepts each placed task, given all other placed tasks", () => {
     const property = fc.property(fleet, fc.array(wish, { maxLength: 4 }), (f, wishes) => {
       const placer = new Placer();
       f.forEach((each, at) => {

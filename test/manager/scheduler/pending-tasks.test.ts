@@ -25,20 +25,20 @@ describe("waiting tasks", () => {
     return { task, pending, wakes };
   }
 
-  it("that lack room are looked at when a node with room opens, not before", () => {
+  it("are reconsidered only when a node gains room, if they lack resources", () => {
     const { wakes } = waiting({ cpus: 4 }, [sizedNode("n1", 2, 8)]);
     assert.equal(wakes("node", sizedNode("n2", 2, 8)), false);
     assert.equal(wakes("node", sizedNode("n3", 4, 8)), true);
   });
 
-  it("that no node suits are not looked at when tasks end", () => {
+  it("are not reconsidered when tasks end, if no node matches them", () => {
     const placement = { constraints: ["node.hostname==n3"] };
     const { wakes } = waiting({ placement }, [sizedNode("n1", 2, 8)]);
     assert.equal(wakes("room", sizedNode("n3", 2, 8)), false);
     assert.equal(wakes("node", sizedNode("n3", 2, 8)), true);
   });
 
-  it("whose node is given wait for that node alone", () => {
+  it("wait only for their node, if it is preassigned", () => {
     const { task, pending } = waiting({}, []);
     const given = { ...task, id: "given", nodeId: "n1" };
     pending.put(given);
@@ -52,7 +52,7 @@ describe("waiting tasks", () => {
     assert.deepEqual(open("n1"), [given]);
   });
 
-  it("go on waiting when only their own note on why has changed", () => {
+  it("are not reconsidered when only their wait reason changes", () => {
     const { task, pending } = waiting({ cpus: 4 }, [sizedNode("n1", 2, 8)]);
     pending.put({ ...task, status: task.status && { ...task.status, err: "no suitable node" } });
     assert.deepEqual([...pending.takeReady()], []);

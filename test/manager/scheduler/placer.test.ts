@@ -36,7 +36,7 @@ describe("the placer", () => {
     nowMs = 0;
   });
 
-  it("tells waiting tasks a newer reason after a while", () => {
+  it("refreshes the reason of waiting tasks after a while", () => {
     outdated();
     assert.equal(placer.explainAtMs, 1_000);
     nowMs = 1_000;
@@ -44,7 +44,7 @@ describe("the placer", () => {
     assert.equal(placer.explainAtMs, undefined);
   });
 
-  it("wants nothing more when the tasks that waited are gone", () => {
+  it("has no more work once the waiting tasks are removed", () => {
     const waiting = outdated();
     placer.remove(waiting);
     placer.remove({ ...waiting, id: "another" });
@@ -53,7 +53,7 @@ describe("the placer", () => {
   });
 });
 
-describe("a placement on its way to the store", () => {
+describe("an uncommitted placement", () => {
   const node = sizedNode("n1", 4, 8);
   const [task] = tasksOf(sizedService("web", { cpus: 1 }), 1) as [Task];
   const NOTHING = new Map<string, Task>();
@@ -88,7 +88,7 @@ describe("a placement on its way to the store", () => {
     assert.deepEqual(load(), [4e9, 0, []]);
   });
 
-  it("is given back when the task is gone", () => {
+  it("is released when the task is removed", () => {
     placer.settle(placement, (id) => NOTHING.get(id));
     assert.deepEqual(load(), [4e9, 0, []]);
   });
@@ -100,7 +100,7 @@ describe("a placement on its way to the store", () => {
     assert.deepEqual(load(), [3e9, 1, [written]]);
   });
 
-  it("weighs what the task weighs when it is written", () => {
+  it("uses the task's state at the time it is written", () => {
     placer.change({ ...written, desiredState: TaskState.SHUTDOWN }, task);
     assert.deepEqual(load()?.slice(0, 2), [3e9, 0]);
   });

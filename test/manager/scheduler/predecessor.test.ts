@@ -6,8 +6,8 @@ import { needsRoomOfPredecessor } from "../../../manager/scheduler/predecessor.t
 import { TaskState, type Task } from "../../../proto/generated.ts";
 import { sizedNode, sizedService, tasksOf } from "./cases.ts";
 
-describe("asking whether a task needs the room of its predecessors", () => {
-  it("leaves the load of a node unchanged that has two of them", () => {
+describe("checking whether a task needs the resources of its predecessors", () => {
+  it("leaves the load of a node with two predecessors unchanged", () => {
     const [task] = tasksOf(sizedService("web", { cpus: 1 }), 1) as [Task];
     const status = { ...task.status!, state: TaskState.RUNNING };
     const before = ["a", "b"].map((id) => ({ ...task, id, nodeId: "n1", status }));

@@ -85,14 +85,14 @@ describe("planning moves", () => {
     assert.deepEqual(plan(nodes, [after(web, moves)]), []);
   });
 
-  it("evens out services of one task each by what runs on the nodes in all", () => {
+  it("balances single-task services by the nodes' total task counts", () => {
     const nodes = fleet(2);
     const services = ["a", "b", "c", "d"].map((id) => running(sizedService(id, {}), "n0"));
     const moves = plan(nodes, services);
     assert.deepEqual(countsOf(nodes, after(services.flat(), moves)), [2, 2]);
   });
 
-  it("keeps to the number of moves allowed, and shares it among the services", () => {
+  it("respects the move limit, and shares it among the services", () => {
     const services = ["a", "b"].map((id) =>
       running(sizedService(id, {}), ...Array<string>(6).fill("n0")),
     );
@@ -103,13 +103,13 @@ describe("planning moves", () => {
     );
   });
 
-  it("leaves alone the nodes that may not take anything yet", () => {
+  it("skips nodes that may not receive tasks yet", () => {
     const web = running(sizedService("web", {}), "n0", "n0", "n0", "n0");
     const moves = plan(fleet(3), [web], { mayTake: (id) => id !== "n2" });
     assert.deepEqual(new Set(moves.map(({ toNodeId }) => toNodeId)), new Set(["n1"]));
   });
 
-  it("counts a task that moves on both nodes: it starts there before it stops here", () => {
+  it("counts a moving task on both nodes, because it starts first", () => {
     const nodes = [sizedNode("n0", 3, 8), sizedNode("n1", 3, 8)];
     const far = { placement: { constraints: ["node.id==n0"] } };
     const big = running(sizedService("big", { cpus: 3 }), "n0");
@@ -118,7 +118,7 @@ describe("planning moves", () => {
     assert.deepEqual(plan(nodes, [big, small]), []);
   });
 
-  it("evens out the branches of a preference before the nodes within", () => {
+  it("balances the branches of a preference before the nodes within them", () => {
     const nodes = [labelled("n0", "a"), labelled("n1", "a"), labelled("n2", "b")];
     const placement = { preferences: [{ spreadDescriptor: "node.labels.zone" }] };
     const web = running(sizedService("web", { placement }), "n0", "n0", "n0", "n1", "n1", "n2");
@@ -128,7 +128,7 @@ describe("planning moves", () => {
     assert.equal(Math.abs((first ?? 0) - (second ?? 0)), 1);
   });
 
-  it("brings tasks to those they want to be near to", () => {
+  it("moves tasks towards their affinity targets", () => {
     const cache = running(
       sizedService("cache", {
         labels: { tier: "cache" },
@@ -145,7 +145,7 @@ describe("planning moves", () => {
     );
   });
 
-  it("empties the emptier nodes under binpack", () => {
+  it("empties the least loaded nodes under binpack", () => {
     const placement = { strategy: BINPACK };
     const service = sizedService("web", { cpus: 2, placement });
     const web = running(service, "n0", "n0", "n0", "n1", "n2");
@@ -167,7 +167,7 @@ describe("planning moves", () => {
     prefers: fc.boolean(),
   });
 
-  it("comes to an end, breaks no filter on the way and leaves at most one correction", () => {
+  it("terminates, violates no filter and leaves at most one correction", () => {
     const unlimited = service.map((one) => ({ ...one, strategy: SPREAD, cpus: 0, maxReplicas: 0 }));
     const lists = fc.oneof(
       fc.array(service, { maxLength: 4 }),

@@ -46,7 +46,7 @@ describe("the automatic rebalance", () => {
   const on = (nodeId: string) => cluster.running("web").filter((t) => t.nodeId === nodeId).length;
   const minutes = (count: number) => cluster.clock.advance(count * MINUTE_MS);
 
-  it("is off unless asked for", async () => {
+  it("is off by default", async () => {
     await join();
     await minutes(120);
     assert.equal(on("node2"), 0);
@@ -85,7 +85,7 @@ describe("the automatic rebalance", () => {
       assert.equal(on("node2"), 4);
     });
 
-  it("grants no more under the next leader", async () => {
+  it("keeps its budget across a leader change", async () => {
     await turnOn({ movesMax: 2, intervalNs: 10 * MINUTE_MS * 1e6, warmUpNs: { value: 0 } });
     await join();
     await turnOn({ movesMax: 2, warmUpNs: { value: 0 } });
@@ -111,7 +111,7 @@ describe("the automatic rebalance", () => {
     assert(on("node2") >= 1);
   });
 
-  it("moves nothing to a node that is not up, or paused", async () => {
+  it("moves nothing to a node that is paused or not ready", async () => {
     await join();
     await cluster.setAvailability("node2", NodeAvailability.PAUSE);
     await turnOn({ movesMax: 8, warmUpNs: { value: 0 } });

@@ -82,7 +82,7 @@ describe("scheduler", () => {
     assert.equal(task.status?.message, "scheduler assigned task to node");
   });
 
-  it("places a task on a node that comes back first, and has room only later", async () => {
+  it("places a task on a node that becomes ready first and has room only later", async () => {
     const whole = spec({}, 8 * GIB);
     await addNodes(aNode("n1"));
     await create(1, whole, "old");
@@ -117,7 +117,7 @@ describe("scheduler", () => {
     assert.ok(counts["n1"]! > 5 && counts["n2"]! > 5, JSON.stringify(counts));
   });
 
-  it("evens out over a preferred label before it evens out over nodes", async () => {
+  it("spreads over a preferred label before spreading over nodes", async () => {
     await addNodes(
       labelled("a1", "a"),
       labelled("a2", "a"),
@@ -142,7 +142,7 @@ describe("scheduler", () => {
     assert.deepEqual([store.view.task.get("big1")?.nodeId, err()], ["n2", ""]);
   });
 
-  it("decides anew only on tasks that changed while the decision was on its way", async () => {
+  it("reschedules only tasks that changed before the decision was committed", async () => {
     await create(3, spec({}));
     await until((view) => view.task.get("web3")?.status?.err !== "");
     // Committed before the decisions, which were made on the earlier state.
@@ -167,7 +167,7 @@ describe("scheduler", () => {
     assert.equal(store.view.task.get("web3")?.annotations?.name, "noted");
   });
 
-  it("uses the room of tasks that have ended", async () => {
+  it("reuses the resources of finished tasks", async () => {
     await addNodes(aNode("n1"));
     await create(2, spec({ maxReplicas: 1 }));
     await assigned(1);
@@ -180,7 +180,7 @@ describe("scheduler", () => {
     await assigned(2);
   });
 
-  it("sends nothing to a node that is drained, and checks a node that is given", async () => {
+  it("assigns nothing to a drained node, and checks a preassigned node", async () => {
     const drained = make("NodeSpec", { availability: NodeAvailability.DRAIN });
     await addNodes(aNode("n1", { spec: drained }), aNode("n2"));
     await store.update((tx) => {
@@ -193,7 +193,7 @@ describe("scheduler", () => {
     await until((view) => /not available for new tasks/.test(view.task.get("g1")!.status!.err));
   });
 
-  it("confirms containers that joined a network on the nodes they run on", async () => {
+  it("confirms network attachment tasks on their containers' nodes", async () => {
     const networking = make("NodeNetworking", { overlays: true });
     const able = (id: string) => {
       const node = aNode(id);

@@ -58,7 +58,7 @@ describe("placement strategies", () => {
     near: fc.constantFrom("", "near", "apart"),
   });
 
-  it("never break a filter, and leave nothing waiting that would fit", () => {
+  it("never violate a filter, and leave no task pending that would fit", () => {
     const property = fc.property(fleet, fc.array(wish, { maxLength: 4 }), strategy, (f, w, s) => {
       const nodes = f.map(({ cpus, gib, zone }, i) =>
         sizedNode(`n${i}`, cpus, gib, {
@@ -112,7 +112,7 @@ describe("placement strategies", () => {
     fc.assert(property, { numRuns: 200 });
   });
 
-  it("of equal seeds place alike", () => {
+  it("place identically with equal seeds", () => {
     const property = fc.property(fleet, fc.integer(), strategy, (f, seed, s) => {
       const nodes = f.map(({ cpus }, i) => sizedNode(`n${i}`, cpus, 8));
       const tasks = tasksOf(sizedService("web", { cpus: 1, placement: { strategy: s } }), 20);
@@ -122,7 +122,7 @@ describe("placement strategies", () => {
     fc.assert(property);
   });
 
-  it("spread evens out over equal nodes to a difference of one", () => {
+  it("spread balances equal nodes to within one task", () => {
     const size = fc.integer({ min: 1, max: 20 });
     const services = fc.array(fc.integer({ min: 0, max: 60 }), { maxLength: 4 });
     const property = fc.property(size, services, (n, perService) => {
@@ -141,7 +141,7 @@ describe("placement strategies", () => {
     fc.assert(property);
   });
 
-  it("spread evens out each service, whatever else is on the nodes", () => {
+  it("spread balances each service, regardless of other tasks on the nodes", () => {
     const size = fc.integer({ min: 1, max: 20 });
     const count = fc.integer({ min: 1, max: 60 });
     const property = fc.property(size, count, count, (n, others, own) => {
@@ -158,13 +158,13 @@ describe("placement strategies", () => {
     fc.assert(property);
   });
 
-  it("binpack begins with the node that takes most of the tasks", () => {
+  it("binpack starts with the node that fits the most tasks", () => {
     const nodes = [sizedNode("n0", 2, 8), sizedNode("n1", 8, 8), sizedNode("n2", 4, 8)];
     const tasks = tasksOf(sizedService("web", { cpus: 2, placement: { strategy: BINPACK } }), 4);
     assert.deepEqual(counts(nodes, placeAll(nodes, tasks)), [0, 4, 0]);
   });
 
-  it("binpack uses the fewest nodes in 95 of 100 small cases, tried out one by one", () => {
+  it("binpack uses the fewest nodes in 95 of 100 small cases, compared with exhaustive search", () => {
     const SIZE = 8;
     const NODES = 9;
     const items = fc.array(fc.integer({ min: 1, max: SIZE }), { minLength: 1, maxLength: 9 });
@@ -183,7 +183,7 @@ describe("placement strategies", () => {
     assert.ok(share >= 0.95, `the fewest nodes in ${(share * 100).toFixed(1)} % of cases`);
   });
 
-  it("random treats nodes that fit alike, by a chi-square test", () => {
+  it("random picks uniformly among suitable nodes, by a chi-square test", () => {
     const NODES = 10;
     const TASKS = 5_000;
     // The chi-squared value that is exceeded by chance once in a thousand times, with nine degrees of freedom.
@@ -238,7 +238,7 @@ describe("affinities", () => {
       for (const each of placed) assert.ok(homes.has(each.nodeId));
     });
 
-    it(`keeps tasks apart as long as there are nodes, by strategy ${s}`, () => {
+    it(`keeps tasks apart while there are enough nodes, by strategy ${s}`, () => {
       const affinities = [{ serviceLabel: "quorum", apart: true }];
       const placement = { strategy: s, affinities };
       const service = sizedService("db", { cpus: 1, labels: { quorum: "" }, placement });

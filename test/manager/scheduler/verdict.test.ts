@@ -25,7 +25,7 @@ describe("verdicts", () => {
   });
   const state = fc.constantFrom(NodeState.READY, NodeState.DOWN);
 
-  it("find something lacking exactly where a filter refuses the node", () => {
+  it("report an unmet requirement exactly when a filter rejects the node", () => {
     const property = fc.property(wish, wish, small, state, (own, other, count, nodeState) => {
       const status = make("NodeStatus", { state: nodeState, addr: "10.1.1.1" });
       const info = new NodeInfo(sizedNode("n1", 3, 3, { status }));

@@ -43,7 +43,7 @@ describe("controller", () => {
     assert.deepEqual(batches, [["init"], ["a", "b"]]);
   });
 
-  it("comes back by itself when the controller asked for it", async () => {
+  it("runs again at the time that the controller requested", async () => {
     const store = new Store({ clock: systemClock, random: new SeededRandom(1) });
     const abort = new AbortController();
     let calls = 0;

@@ -7,7 +7,7 @@ describe("the history of commits", () => {
   const object = aNode("n1");
   const event = { kind: "node", change: ChangeKind.UPDATE, object, old: object } as const;
 
-  it("keeps the latest events, and says what is too old", () => {
+  it("keeps the latest events, and reports a version that is too old", () => {
     const history = new CommitHistory();
     const last = 50_000;
     const commit = { events: [event], timeMs: 0, askedBy: null };

@@ -48,7 +48,7 @@ describe("a view of the store", () => {
     assert.equal((await read()).node.size, 2);
   });
 
-  it("is not needed for a scan, which goes on while others write", async () => {
+  it("is not needed for a scan, which continues during writes", async () => {
     const ids: string[] = [];
     for (const { id } of store.scan("node")) {
       ids.push(id);

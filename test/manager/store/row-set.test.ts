@@ -6,7 +6,7 @@ describe("a set of rows", () => {
   const rows: readonly Row<number>[] = Array.from({ length: 600 }, (_, object) => ({ object }));
   const at = (index: number): Row<number> => rows[index] as Row<number>;
 
-  it("holds what a Set holds, in its order, however many that are", () => {
+  it("matches a Set in content and order, at any size", () => {
     const index = fc.integer({ min: 0, max: rows.length - 1 });
     const step = fc.record({ from: index, count: index, isRemoved: fc.boolean() });
     const property = fc.property(fc.array(step, { maxLength: 8 }), (steps) => {
@@ -26,7 +26,7 @@ describe("a set of rows", () => {
     fc.assert(property, { numRuns: 200 });
   });
 
-  it("goes on over those that are left when one is taken out meanwhile", () => {
+  it("keeps iterating over the remaining rows when one is deleted", () => {
     const set = new RowSet<number>();
     for (let i = 0; i < 5; i++) set.add(at(i));
     const seen: number[] = [];

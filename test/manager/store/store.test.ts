@@ -30,7 +30,7 @@ const withSecret = (id: string) =>
   });
 
 describe("store", () => {
-  it("calls newer what it does not know, and does not go on without it", async () => {
+  it("fails on unknown changes, and reports that a newer version wrote them", async () => {
     const { follower } = openPair();
     const applied = (change: Fields<StoreChange>) => {
       const body = codec("StoreTransaction").encode(
@@ -54,7 +54,7 @@ describe("store", () => {
     await assert.rejects(follower.restore(9, snapshot), newer);
   });
 
-  it("applies a transaction alike on every manager", async () => {
+  it("applies a transaction identically on every manager", async () => {
     const { leader, follower } = openPair();
     await leader.update((tx) => {
       tx.create("service", aService("s1"));
@@ -67,7 +67,7 @@ describe("store", () => {
     assert.deepEqual([...leader.view.task.all()], [...follower.view.task.all()]);
   });
 
-  it("says on every manager who asked for a change", async () => {
+  it("reports the author of a change on every manager", async () => {
     const { leader, follower } = openPair();
     const told: Commit[] = [];
     for (const store of [leader, follower]) store.onCommit((commit) => told.push(commit));
@@ -94,7 +94,7 @@ describe("store", () => {
     assert.equal(updated.meta?.createdAtMs, created.meta?.createdAtMs);
   });
 
-  it("sends of an update what differs, and followers have the whole object", async () => {
+  it("replicates an update as a diff, from which followers rebuild the object", async () => {
     const { leader, follower } = openPair();
     await leader.update((tx) => {
       tx.create("node", aNode("n1"));
@@ -114,7 +114,7 @@ describe("store", () => {
     assert.deepEqual(follower.view.task.get("t1"), leader.view.task.get("t1"));
   });
 
-  it("refuses a difference from a version that is no more, alike on every manager", async () => {
+  it("rejects a diff against a stale version on every manager", async () => {
     const { leader, follower, raft } = openPair();
     await leader.update((tx) => tx.create("task", aTask("t1", aService("s1"))));
     const stale = leader.view.task.get("t1")!;
@@ -148,7 +148,7 @@ describe("store", () => {
     assert.equal(spec?.mode === "replicated" && spec.replicated.replicas, 12);
   });
 
-  it("refuses a whole transaction when one change of it fails", async () => {
+  it("rejects a whole transaction when one of its changes fails", async () => {
     const { leader, follower } = openPair();
     await leader.update((tx) => tx.create("service", aService("s1", { name: "Web" })));
     await assert.rejects(
@@ -164,7 +164,7 @@ describe("store", () => {
     }
   });
 
-  it("gives one address to one task only, and takes it back when the task ends", async () => {
+  it("leases an address to one task only, and releases it when the task ends", async () => {
     const { leader } = openPair();
     const networks = [make("NetworkAttachment", { networkId: "net", addresses: ["10.0.1.3/24"] })];
     await leader.update((tx) => tx.create("task", aTask("t1", null, { networks })));
@@ -178,7 +178,7 @@ describe("store", () => {
     await second();
   });
 
-  it("finds what a person means: by id, by name in any case, by a prefix of the id", async () => {
+  it("resolves an object by id, case-insensitive name or id prefix", async () => {
     const { leader } = openPair();
     const host = (id: string, hostname: string) =>
       aNode(id, { description: make("NodeDescription", { hostname }) });
@@ -217,7 +217,7 @@ describe("store", () => {
     await leader.update((tx) => tx.remove("secret", secret()));
   });
 
-  it("lets no node go under a task that came while its removal was on its way", async () => {
+  it("rejects the removal of a node that was concurrently assigned a task", async () => {
     const { leader, follower, raft } = openPair();
     await leader.update((tx) => {
       tx.create("node", aNode("n1"));
@@ -240,7 +240,7 @@ describe("store", () => {
     }
   });
 
-  it("assigns no task to a node that was removed while that was on its way", async () => {
+  it("rejects the assignment of a task to a concurrently removed node", async () => {
     const { leader, follower, raft } = openPair();
     await leader.update((tx) => {
       tx.create("node", aNode("n1"));
@@ -261,7 +261,7 @@ describe("store", () => {
     for (const { view } of [leader, follower]) assert.equal(view.task.get("t1")?.nodeId, "");
   });
 
-  it("refuses what an earlier leadership decided", async () => {
+  it("rejects a transaction from an earlier term", async () => {
     const { leader, raft } = openPair();
     raft.hold();
     const late = leader.update((tx) => tx.create("node", aNode("n1")));
@@ -271,7 +271,7 @@ describe("store", () => {
     assert.equal(leader.view.node.size, 0);
   });
 
-  it("tells listeners and watchers of each commit", async () => {
+  it("notifies listeners and watchers of each commit", async () => {
     const { leader, follower } = openPair();
     const seen: Commit[] = [];
     const stop = follower.onCommit((commit) => seen.push(commit));
@@ -310,7 +310,7 @@ describe("store", () => {
     assert.equal(fresh.version, 1);
   });
 
-  it("refuses a snapshot that is cut short", async () => {
+  it("rejects a truncated snapshot", async () => {
     const { leader, follower } = openPair();
     await leader.update((tx) => tx.create("node", aNode("n1")));
     async function* cut() {

@@ -48,15 +48,15 @@ const withOwnSocket = aService("s1", {
   },
 });
 
-describe("what an older manager cannot store", () => {
-  it("is nothing while all managers are of one version", async () => {
+describe("fields that an older manager cannot store", () => {
+  it("do not exist while all managers have the same version", async () => {
     const { leader } = await openGroup(STORABLE);
     assert.equal(leader.heldBack.size, 0);
     await leader.update((tx) => tx.create("service", withOwnSocket), undefined, true);
     assert.deepEqual(leader.view.service.get("s1")?.spec, withOwnSocket.spec);
   });
 
-  it("is left out where a controller notes it, alike on every manager", async () => {
+  it("are omitted from a controller's writes, identically on every manager", async () => {
     const { leader, follower, says } = await openGroup("");
     const origin = { ...make("TaskOrigin"), restarts: 2, windowRestarts: 2 };
     const note = () =>
@@ -81,7 +81,7 @@ describe("what an older manager cannot store", () => {
     }
   });
 
-  it("is refused where people ask for it, with the managers that are waited for", async () => {
+  it("are rejected in a user's request, with the names of the older managers", async () => {
     const { leader, says } = await openGroup("");
     const create = () =>
       leader.update((tx) => tx.create("service", withOwnSocket), undefined, true);
@@ -96,7 +96,7 @@ describe("what an older manager cannot store", () => {
     await create();
   });
 
-  it("is written on once it is in use: a manager that was taken back has to come on again", async () => {
+  it("are still written once in use, so a downgraded manager must be upgraded again", async () => {
     const { leader, says } = await openGroup(STORABLE);
     await leader.update((tx) => tx.create("service", withOwnSocket));
     await says("");
@@ -104,7 +104,7 @@ describe("what an older manager cannot store", () => {
     assert.deepEqual(leader.heldBack.get("Task.23"), ["m2"]);
   });
 
-  it("is written with all of its fields if it is a kind of objects in use", async () => {
+  it("are all written for a kind of object that is in use", async () => {
     const { leader, says } = await openGroup(STORABLE);
     const create = (id: string) =>
       leader.update((tx) => tx.create("volumeCopy", make("VolumeCopy", { id, name: "data" })));
@@ -114,7 +114,7 @@ describe("what an older manager cannot store", () => {
     assert.equal(leader.view.volumeCopy.get("b")?.name, "data");
   });
 
-  it("is left out of what people ask for where managers note it for themselves", async () => {
+  it("are omitted from a user's request if they are the managers' own bookkeeping", async () => {
     const { leader } = await openGroup(STORABLE);
     const tx = new Transaction(leader.view);
     const revisions = [make("ServiceRevision", { number: 1 })];
@@ -128,7 +128,7 @@ describe("what an older manager cannot store", () => {
     assert.equal(change.object.service.traceparent, undefined);
   });
 
-  it("may be a whole kind of objects", async () => {
+  it("may be a whole kind of object", async () => {
     const { leader } = await openGroup("");
     const write = (isAsked: boolean) =>
       leader.update(

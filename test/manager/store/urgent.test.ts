@@ -47,7 +47,7 @@ describe("a store whose leader's disk is nearly full", () => {
     raft.isNearlyFull = true;
   });
 
-  it("refuses other requests than those that free space", async () => {
+  it("accepts only requests that free space", async () => {
     await assert.rejects(ask(scale(3)), REFUSED);
     await assert.rejects(
       ask((tx) => tx.create("service", aService("new"))),
@@ -58,7 +58,7 @@ describe("a store whose leader's disk is nearly full", () => {
     await assert.rejects(ask(scale(1)), REFUSED);
   });
 
-  it("records what becomes of nodes and tasks, but creates no tasks", async () => {
+  it("records the status of nodes and tasks, but creates no tasks", async () => {
     await store.update((tx) => {
       tx.update("node", tx.view.node.resolve("n1"));
       tx.update("task", { ...tx.view.task.resolve("t1"), desiredState: TaskState.SHUTDOWN });

@@ -37,14 +37,14 @@ describe("audit log", () => {
     return lines.map((line) => (JSON.parse(line) as AuditEntry).id);
   };
 
-  it("keeps entries in order, however many come at once", async () => {
+  it("keeps concurrent entries in order", async () => {
     const log = new AuditLog({ path });
     const ids = Array.from({ length: 50 }, (_, i) => `e${i}`);
     await Promise.all(ids.map((id) => log.record(entry(id))));
     assert.deepEqual(await idsIn("audit.log"), ids);
   });
 
-  it("goes on in the file of an earlier run, and closes one that was open to others", async () => {
+  it("appends to the file of an earlier run, and resets its mode to 0600", async () => {
     await writeFile(path, "");
     await chmod(path, 0o644);
     await new AuditLog({ path }).record(entry("first"));
@@ -53,7 +53,7 @@ describe("audit log", () => {
     assert.equal((await stat(path)).mode & 0o777, 0o600);
   });
 
-  it("takes no more room than five files, of which it deletes the oldest", async () => {
+  it("keeps at most five files, and deletes the oldest", async () => {
     const log = new AuditLog({ path, fileBytesMax: FILE_BYTES_MAX });
     for (let i = 0; i < 200; i++) await log.record(entry(`e${i}`));
     const names = (await readdir(dir)).sort();
@@ -74,7 +74,7 @@ describe("audit log", () => {
     );
   });
 
-  it("cuts long commands", () => {
+  it("truncates long commands", () => {
     assert.equal(auditCommand(["sh", "-c", "x".repeat(5_000)]).length, 1_024);
   });
 });

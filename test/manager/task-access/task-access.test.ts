@@ -186,7 +186,7 @@ describe("access to running tasks", () => {
     assert.equal((await run(askerOf(["nosuch"]))).exit, 127);
   });
 
-  it("passes input, sizes and signals to the command", async () => {
+  it("passes input, terminal sizes and signals to the command", async () => {
     const cat = askerOf(["cat"], { stdin: true });
     cat.push({ kind: "data", data: Buffer.from("one ") });
     cat.push({ kind: "resize", resize: make("TerminalWindow", { rows: 50, columns: 132 }) });
@@ -202,7 +202,7 @@ describe("access to running tasks", () => {
     assert.equal((await run(waiting)).exit, 130);
   });
 
-  it("ends the command when the asker goes away", async () => {
+  it("ends the command when the client disconnects", async () => {
     const asker = askerOf(["wait"]);
     const running = run(asker);
     await eventually(() => asker.outputs.length === 1);
@@ -212,7 +212,7 @@ describe("access to running tasks", () => {
     assert.equal(await session.wait(), 137);
   });
 
-  it("tells the asker when the node goes away, or leadership", async () => {
+  it("notifies the client when the node or leadership is lost", async () => {
     const asker = askerOf(["wait"]);
     const running = run(asker);
     await eventually(() => asker.outputs.length === 1);
@@ -238,7 +238,7 @@ describe("access to running tasks", () => {
     await refused(askerOf(["echo"]), "failed-precondition", /does not run/);
   });
 
-  it("gives a node's answers to its own notices only", async () => {
+  it("lets a node answer only the notices sent to it", async () => {
     const asker = askerOf(["echo"], {}, "t2");
     const running = run(asker);
     const spy = new AbortController();
@@ -263,7 +263,7 @@ describe("access to running tasks", () => {
     spy.abort();
   });
 
-  it("carries a connection with each direction ending by itself", async () => {
+  it("forwards a connection, and closes each direction independently", async () => {
     const dial = make("DialAsk", { port: 80 });
     const asker = new Asker(make("AccessRequest", { kind: "dial", dial, taskIds: ["t1"] }));
     asker.push({ kind: "data", data: Buffer.from("ping") });
@@ -296,7 +296,7 @@ describe("access to running tasks", () => {
     await refused(new Asker(make("AccessRequest", unknown)), "not-found", /node n9/);
   });
 
-  it("measures tasks once or again and again", async () => {
+  it("reports task statistics once or as a stream", async () => {
     const every = (periodMs: number): AccessRequest =>
       make("AccessRequest", { kind: "stats", stats: { periodMs }, taskIds: ["t1"] });
     const asker = await run(new Asker(every(0)));
@@ -310,7 +310,7 @@ describe("access to running tasks", () => {
     await assert.rejects(running);
   });
 
-  it("notes every use in a file of its own, but no data and no values", async () => {
+  it("records every use in an audit log, without data or values", async () => {
     const asker = askerOf(["cat"], { stdin: true, env: [`PASSWORD=${SECRET}`], user: "nobody" });
     asker.push({ kind: "data", data: Buffer.from(SECRET) });
     asker.push({ kind: "end", end: true });
@@ -341,7 +341,7 @@ describe("access to running tasks", () => {
     assert.equal((await stat(path)).mode & 0o777, 0o600);
   });
 
-  it("does nothing that it cannot note", async () => {
+  it("refuses access that it cannot record", async () => {
     await rm(dir, { recursive: true });
     await refused(askerOf(["echo"]), "unavailable", /audit log cannot be written/);
     assert.deepEqual(runtime.of("t1").taskAccess.execs, []);

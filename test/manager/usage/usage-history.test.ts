@@ -6,7 +6,7 @@ import { NodeState, TaskState, type LoadSample } from "../../../proto/generated.
 import { aService } from "../../fakes/objects.ts";
 import { Harness } from "../orchestrator/harness.ts";
 
-describe("the history of what tasks use", () => {
+describe("the history of resource usage", () => {
   let cluster: Harness;
   let history: UsageHistory;
   let ended: AbortController;
@@ -43,7 +43,7 @@ describe("the history of what tasks use", () => {
     return [cpus, memoryBytes, failures];
   }
 
-  it("has the sums of the swarm, each service and each node, for an hour and no longer", async () => {
+  it("keeps totals for the swarm, each service and each node for one hour", async () => {
     await open(4);
     await beat(2 * 3_600);
     assert.deepEqual(["", "web", "node1"].map(last), [
@@ -60,7 +60,7 @@ describe("the history of what tasks use", () => {
     );
   });
 
-  it("has new tasks with their first heartbeat", async () => {
+  it("includes new tasks from their first heartbeat", async () => {
     await open(2);
     await beat(35);
     await cluster.newImage("web", "other");
@@ -74,7 +74,7 @@ describe("the history of what tasks use", () => {
     assert.deepEqual(last("web"), [300, 600_000, 0]);
   });
 
-  it("counts failures once, and leaves out a node that is down or reports on another's tasks", async () => {
+  it("counts failures once, and ignores down nodes and reports about other nodes' tasks", async () => {
     await open(2);
     await beat(60);
     const task = cluster.running("web").find(({ nodeId }) => nodeId === "node1")!;

@@ -73,7 +73,7 @@ describe("the controller of a CSI plugin", () => {
     return error;
   };
 
-  it("tells the plugin all that the specification has a field for", async () => {
+  it("passes the plugin every field that the CSI specification defines", async () => {
     const info = await driver.createVolume(VOLUME, SECRETS, signal);
     assert.deepEqual(info, make("VolumeInfo", { volumeId: "disk-1", capacityBytes: 1 << 20 }));
     const context = await driver.controllerPublishVolume(VOLUME, "csi-n1", SECRETS, signal);
@@ -112,7 +112,7 @@ describe("the controller of a CSI plugin", () => {
     assert.ok(storage.isEmpty);
   });
 
-  it("asks for nothing that the plugin does not say it can do", async () => {
+  it("makes no call for a capability that the plugin lacks", async () => {
     plugin.abilities = { plugin: [], controller: [], node: [] };
     const info = await driver.createVolume(VOLUME, SECRETS, signal);
     assert.equal(info.volumeId, "data", "somebody has made it, under the volume's name");
@@ -123,7 +123,7 @@ describe("the controller of a CSI plugin", () => {
     assert.deepEqual(plugin.requests, []);
   });
 
-  it("names no places to a plugin that tells none apart, nor reading to one that cannot", async () => {
+  it("omits topology and read-only options if the plugin does not support them", async () => {
     const { controller } = plugin.abilities;
     plugin.abilities = {
       plugin: [PluginAbility.CONTROLLER_SERVICE],
@@ -137,7 +137,7 @@ describe("the controller of a CSI plugin", () => {
     assert.equal(publish?.["readonly"], false);
   });
 
-  it("has a plugin that makes no volumes confirm the one that is there", async () => {
+  it("validates an existing volume if the plugin cannot create volumes", async () => {
     plugin.abilities = { ...plugin.abilities, controller: [] };
     assert.equal((await driver.createVolume(VOLUME, {}, signal)).volumeId, "data");
     assert.deepEqual(
@@ -151,13 +151,13 @@ describe("the controller of a CSI plugin", () => {
     assert.equal(error.message, "disks: volume unusable cannot be used like this: for blocks only");
   });
 
-  it("takes a volume that is not there for deleted", async () => {
+  it("treats a missing volume as deleted", async () => {
     await failing("deleteVolume", new SwarmError("not-found", "no such disk"));
     await driver.deleteVolume("disk-1", {}, signal);
     assert.equal(plugin.requests.length, 1);
   });
 
-  it("says who fails, and no secret, even where the plugin repeats it", async () => {
+  it("names the failing plugin, and redacts secrets even if the plugin echoes them", async () => {
     const angry = new SwarmError("denied", "the word s3cret-word is wrong for disk-1");
     await failing("createVolume", angry);
     const error = await fails(driver.createVolume(VOLUME, SECRETS, signal));
@@ -166,7 +166,7 @@ describe("the controller of a CSI plugin", () => {
     assert.equal(error.cause, undefined);
   });
 
-  it("waits for a plugin that is not ready, and for one that is away", async () => {
+  it("waits for a plugin that is not ready or unreachable", async () => {
     plugin.ready = false;
     const error = await fails(driver.createVolume(VOLUME, {}, signal));
     assert.equal(error.code, "unavailable");
@@ -177,7 +177,7 @@ describe("the controller of a CSI plugin", () => {
     assert.equal((await fails(driver.createVolume(VOLUME, {}, signal))).code, "unavailable");
   });
 
-  it("asks a plugin that was away again what it can do", async () => {
+  it("queries a plugin's capabilities again after it was unreachable", async () => {
     await driver.createVolume(VOLUME, {}, signal);
     plugin.crash();
     await fails(driver.createVolume(VOLUME, {}, signal));

@@ -15,7 +15,7 @@ for (const { way, kinds } of WAYS)
   describe(`a cluster volume with a faulty driver (${way})`, () => {
     for (const kind of kinds)
       for (const when of ["before", "after"] as const)
-        it(`comes to the same end whichever call ${kind} ${when} its effect`, async () => {
+        it(`reaches the same final state whichever call ${kind} ${when} its effect`, async () => {
           for (let at = 1; at <= CALLS; at++) {
             const world = await VolumeWorld.open(way);
             try {

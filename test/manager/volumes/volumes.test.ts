@@ -20,7 +20,7 @@ for (const way of ["driver", "plugin"] as const)
     });
     afterEach(() => world.close());
 
-    it("is made, brought to a node, taken down before it moves, and deleted", async () => {
+    it("is created, published to a node, unpublished before it moves, and deleted", async () => {
       await life(world);
       assert.deepEqual(world.storage.calls, [
         "controller create",
@@ -40,7 +40,7 @@ for (const way of ["driver", "plugin"] as const)
       ]);
     });
 
-    it("is on several nodes at a time where its access mode says so", async () => {
+    it("is published to several nodes at once if its access mode allows", async () => {
       await created(world, spec(VolumeAccessModeScope.MULTI_NODE));
       for (const id of ["n1", "n2"]) await world.use(`t${id}`, id, TaskState.RUNNING);
       await eventually("both nodes have it", () => {
@@ -67,7 +67,7 @@ for (const way of ["driver", "plugin"] as const)
       assert.deepEqual(world.storage.violations, []);
     });
 
-    it("waits for a node that is away, but not for one that was removed", async () => {
+    it("waits for an unreachable node, but not for a removed one", async () => {
       await created(world);
       await world.use("t1", "n1", TaskState.RUNNING);
       await published(world, "n1");
@@ -108,7 +108,7 @@ for (const way of ["driver", "plugin"] as const)
         assert.deepEqual(world.storage.secrets[verb], {}, `${verb} wants none`);
     });
 
-    it("leaves nothing in the storage when it is deleted before anybody knows whether it was made", async () => {
+    it("leaves nothing in the storage when deleted while its creation is unconfirmed", async () => {
       const { storage } = world;
       storage.fault = { at: 1, kind: "fails", when: "after" };
       let deletion: Promise<void> | undefined;
@@ -129,7 +129,7 @@ for (const way of ["driver", "plugin"] as const)
       ]);
     });
 
-    it("says why it is not made, and whether it certainly was not", async () => {
+    it("reports why creation failed, and whether the failure is definite", async () => {
       const { storage } = world;
       storage.fault = { at: 1, kind: "refused", when: "before" };
       const seen: Volume[] = [];
@@ -144,7 +144,7 @@ for (const way of ["driver", "plugin"] as const)
       assert.equal(world.volume()?.message, "");
     });
 
-    it("says why a node does not get it, and gets there when the driver is well again", async () => {
+    it("reports why publishing to a node fails, and succeeds when the driver recovers", async () => {
       await created(world);
       world.storage.fault = { at: 2, kind: "fails", when: "before" };
       const reasons = new Set<string>();
@@ -158,7 +158,7 @@ for (const way of ["driver", "plugin"] as const)
       assert.equal(world.volume()?.publishStatus[0]?.message, "");
     });
 
-    it("leaves the manager at rest while a call that is made again has no answer", async () => {
+    it("keeps the manager idle while a retried call hangs", async () => {
       await created(world);
       const { storage, store } = world;
       storage.fault = { at: 2, kind: "fails", when: "before" };

@@ -5,7 +5,7 @@ import { cluster } from "./network.ts";
 const ASYNC = { asyncStorageWrites: true };
 
 describe("asynchronous storage writes", () => {
-  it("let appends to peers leave before the own disk has them, acknowledgements not", () => {
+  it("send appends, but not acknowledgements, before the local write is durable", () => {
     const leader = new Member(1, conf([1, 2, 3]), ASYNC);
     leader.becomeLeader();
     leader.take();
@@ -66,7 +66,7 @@ describe("asynchronous storage writes", () => {
     );
   });
 
-  it("count the own vote only when it is durable", () => {
+  it("count a candidate's own vote only when it is durable", () => {
     const member = new Member(1, conf([1, 2]), ASYNC);
     member.core.campaign();
     member.handleReady();
@@ -76,7 +76,7 @@ describe("asynchronous storage writes", () => {
     assert.equal(member.status.role, "leader");
   });
 
-  it("commit nothing on a lone voter before its disk has it", () => {
+  it("commit nothing on a single voter before it is durable", () => {
     const member = new Member(1, conf([1]), ASYNC);
     member.core.campaign();
     member.take();
@@ -90,7 +90,7 @@ describe("asynchronous storage writes", () => {
     assert.deepEqual(member.appliedTexts, ["a"]);
   });
 
-  it("apply nothing that is not durable here, though a quorum has it", () => {
+  it("apply nothing that is not durable locally, even if a quorum has it", () => {
     const leader = new Member(1, conf([1, 2, 3]), ASYNC);
     leader.becomeLeader();
     leader.handleReady();
@@ -116,7 +116,7 @@ describe("asynchronous storage writes", () => {
     assert.deepEqual(leader.log(), ["1/1", "1/2 a", "1/3 b", "1/4 c"]);
   });
 
-  it("do not take an entry for durable that was rewritten twice meanwhile (ABA)", () => {
+  it("do not treat an entry as durable that was rewritten twice meanwhile (ABA)", () => {
     const member = new Member(2, conf([1, 2, 3]), ASYNC);
     const append = (from: number, term: number, entries: ReturnType<typeof entry>[]) => {
       member.step(message("MsgApp", from, 2, { term, entries }));
@@ -140,7 +140,7 @@ describe("asynchronous storage writes", () => {
     assert.equal(member.handleReady().committedEntries.length, 2);
   });
 
-  it("shrink the tail after a change of term by the next acknowledgement of any kind", () => {
+  it("shrink the unstable tail on the next acknowledgement of any kind after a term change", () => {
     const member = new Member(2, conf([1, 2, 3]), ASYNC);
     member.step(message("MsgApp", 1, 2, { entries: [entry(1, 1)] }));
     member.handleReady();
@@ -158,7 +158,7 @@ describe("asynchronous storage writes", () => {
     assert.equal(member.handleReady().committedEntries.length, 1);
   });
 
-  it("put the own acknowledgement before the notice that the tail is durable", () => {
+  it("deliver the self-acknowledgement before the notice that the tail is durable", () => {
     const leader = new Member(1, conf([1, 2, 3]), ASYNC);
     leader.becomeLeader();
     leader.handleReady();
@@ -169,7 +169,7 @@ describe("asynchronous storage writes", () => {
     );
   });
 
-  it("say in each job what hard state to save, or nothing when it did not change", () => {
+  it("include the hard state in a job only when it changed", () => {
     const leader = new Member(1, conf([1]), ASYNC);
     leader.core.campaign();
     leader.handleReady();
@@ -183,7 +183,7 @@ describe("asynchronous storage writes", () => {
     assert.deepEqual([job?.term, job?.vote, job?.commit], [0, 0, 0]);
   });
 
-  it("need a sync for entries, term and vote; for the commit index alone not", () => {
+  it("need a sync for entries, term and vote, but not for the commit index alone", () => {
     const member = new Member(1, conf([1]), ASYNC);
     member.core.campaign();
     assert.equal(member.handleReady().mustSync, true);
@@ -195,7 +195,7 @@ describe("asynchronous storage writes", () => {
     assert.equal(ready.hardState?.commit, 1);
   });
 
-  it("need one for a vote within the term, and for a term without a vote", () => {
+  it("need a sync for a vote within the term, and for a new term without a vote", () => {
     const member = new Member(2, conf([1, 2, 3]), ASYNC, { term: 1 });
     member.step(message("MsgVote", 1, 2, { term: 1 }));
     const voted = member.handleReady();
@@ -234,7 +234,7 @@ describe("entries that are not in memory", () => {
     return leader;
   }
 
-  it("are fetched for a slow follower while everything else goes on", () => {
+  it("are fetched for a slow follower without blocking other work", () => {
     const leader = coldLeader();
     leader.step(message("MsgAppResp", 2, 1, { index: 1, reject: true, rejectHint: 0 }));
     leader.step(message("MsgAppResp", 2, 1, { index: 0, reject: true, rejectHint: 0 }));
@@ -266,7 +266,7 @@ describe("entries that are not in memory", () => {
     assert.equal(leader.take()[0]?.type, "MsgSnap");
   });
 
-  it("are not sent when the answer comes in another leadership", () => {
+  it("are not sent when the fetch completes in another term", () => {
     const leader = coldLeader();
     leader.step(message("MsgAppResp", 2, 1, { index: 0 }));
     leader.take();
@@ -286,7 +286,7 @@ describe("entries that are not in memory", () => {
     assert.deepEqual(leader.take(), []);
   });
 
-  it("are not sent when they were asked for before contact was lost", () => {
+  it("are not sent when they were requested before contact was lost", () => {
     const leader = coldLeader();
     leader.step(message("MsgAppResp", 2, 1, { index: 1 }));
     leader.take();

@@ -7,8 +7,8 @@ import type { Message, MessageType } from "../../../raft/core/message.ts";
 import { PEER_MESSAGE_TYPES } from "../peer-message-types.ts";
 import { bytes, conf, entry, Member, message } from "./member.ts";
 
-describe("what comes from outside", () => {
-  it("is refused when it is not for this member or holds no usable numbers", () => {
+describe("external input", () => {
+  it("is rejected when addressed to another member or when its numbers are invalid", () => {
     const member = new Member(1, conf([1, 2]));
     const bad: Message[] = [
       message("MsgHeartbeat", 2, 3),
@@ -28,7 +28,7 @@ describe("what comes from outside", () => {
     assert.deepEqual(member.status, before);
   });
 
-  it("is refused when only this member itself may say it", () => {
+  it("is rejected when it is a local-only message", () => {
     const member = new Member(1, conf([1, 2]));
     const types: MessageType[] = [
       "MsgStorageAppend",
@@ -41,7 +41,7 @@ describe("what comes from outside", () => {
     assert.equal(member.step(own), "local-message");
   });
 
-  it("says why a proposal was not taken, and by whom it might be", () => {
+  it("gets the reason for a dropped proposal, and a leader hint", () => {
     const member = new Member(1, conf([1, 2, 3]), { forwardProposals: false });
     const refused = (reason: string, lead: number) => {
       assert.deepEqual(member.core.propose([bytes("x")]), { ok: false, reason, lead });
@@ -54,7 +54,7 @@ describe("what comes from outside", () => {
     assert.throws(() => member.core.propose([]), InvariantError);
   });
 
-  it("takes a batch of proposals whole: the result names the last entry", () => {
+  it("is accepted as a whole batch of proposals, and the result names the last entry", () => {
     const member = new Member(1, conf([1]));
     member.becomeLeader();
     member.take();
@@ -64,7 +64,7 @@ describe("what comes from outside", () => {
     assert.deepEqual(member.appliedTexts, ["a", "b", "c"]);
   });
 
-  it("cannot be contradictory settings", () => {
+  it("is rejected when settings are contradictory", () => {
     const base = { id: 1, random: () => 0 };
     for (const wrong of [
       { id: 0 },
@@ -81,7 +81,7 @@ describe("what comes from outside", () => {
     assert.equal(Object.isFrozen(configOf(base)), true);
   });
 
-  it("never makes a member fall over, short of a broken invariant", () => {
+  it("never crashes a member, except on a broken invariant", () => {
     const types: readonly MessageType[] = [
       ...PEER_MESSAGE_TYPES,
       "MsgStorageAppendResp",

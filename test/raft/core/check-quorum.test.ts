@@ -5,7 +5,7 @@ import { cluster, Network } from "./network.ts";
 const CHECK = { checkQuorum: true };
 
 describe("CheckQuorum", () => {
-  it("keeps a leader that hears a quorum, and ends one that does not within two timeouts", () => {
+  it("keeps a leader that hears from a quorum, and otherwise deposes it within two timeouts", () => {
     for (const answered of [true, false]) {
       const member = new Member(1, conf([1, 2, 3]), CHECK);
       member.becomeLeader();
@@ -34,7 +34,7 @@ describe("CheckQuorum", () => {
     assert.equal(net.at(3).status.role, "leader");
   });
 
-  it("lets elections work when no promise is left", () => {
+  it("allows elections once the followers' leases have expired", () => {
     const net = cluster(3, CHECK);
     net.campaign(1);
     net.stop(1);
@@ -66,7 +66,7 @@ describe("CheckQuorum", () => {
     assert.equal(net.at(3).status.lead, 1);
   });
 
-  it("leaves a member that is not in its own configuration a plain follower", () => {
+  it("keeps a member that is not in its own configuration a follower", () => {
     const net = new Network([new Member(1, conf([1]), CHECK), new Member(2, conf([1]), CHECK)]);
     net.campaign(1);
     net.at(2).follow(1, 1);
@@ -120,7 +120,7 @@ describe("CheckQuorum", () => {
     assert.ok([2, 3].some((id) => net.at(id).status.role === "leader"));
   });
 
-  it("is asked of both halves of a joint configuration", () => {
+  it("applies to both halves of a joint configuration", () => {
     const member = new Member(1, conf([1, 2, 3], { votersOutgoing: [1, 4, 5] }), CHECK);
     member.becomeLeader();
     for (let i = 0; i < 21; i++) {
@@ -141,7 +141,7 @@ describe("CheckQuorum", () => {
     }
   });
 
-  it("keeps the term and the timer of a member that forgets, and its leader may come back", () => {
+  it("keeps the term and timer of a member that forgets its leader, which may come back", () => {
     const net = cluster(3, CHECK);
     net.campaign(1);
     net.at(2).core.forgetLeader();

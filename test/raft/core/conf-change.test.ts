@@ -63,7 +63,7 @@ function assertSound(config: ConfState): void {
 }
 
 describe("configuration changes", () => {
-  it("reach by one joint change what simple changes reach one after the other", () => {
+  it("give the same result as one joint change or as a series of simple changes", () => {
     fc.assert(
       fc.property(reachable, steps, (tracker, list) => {
         const simple = unlessLastVoter(() =>
@@ -90,7 +90,7 @@ describe("configuration changes", () => {
     );
   });
 
-  it("track exactly the members, in ascending order, each known as what it is", () => {
+  it("track exactly the members, in ascending order, with their roles", () => {
     fc.assert(
       fc.property(reachable, steps, (tracker, list) => {
         const joint = unlessLastVoter(() => enterJoint(tracker.config, true, list));
@@ -123,7 +123,7 @@ describe("configuration changes", () => {
     assert.throws(() => simpleChange(conf([1]), [{ type: "remove", id: 1 }]), ConfChangeError);
   });
 
-  it("keep a demoted voter's say until the old half is left", () => {
+  it("keep a demoted voter's vote until the joint configuration is left", () => {
     const joint = enterJoint(conf([1, 2]), true, [{ type: "add-learner", id: 2 }]).config;
     assert.deepEqual([joint.voters, joint.votersOutgoing], [[1], [1, 2]]);
     assert.deepEqual([joint.learners, joint.learnersNext], [[], [2]]);
@@ -131,7 +131,7 @@ describe("configuration changes", () => {
     assert.deepEqual([left.voters, left.learners, left.learnersNext], [[1], [2], []]);
   });
 
-  it("start a member that left and came back within a change from nothing", () => {
+  it("reset the progress of a member that is removed and added again in one change", () => {
     const tracker = new Tracker(limits);
     tracker.adopt(conf([1], { learners: [2] }), 5);
     tracker.progress(2)!.acknowledged(5);
@@ -144,7 +144,7 @@ describe("configuration changes", () => {
     assert.deepEqual([tracker.progress(2)!.match, tracker.progress(2)!.next], [0, 9]);
   });
 
-  it("take the path that their transition and size ask for", () => {
+  it("are simple or joint according to their transition and size", () => {
     const config = conf([1]);
     const change = (transition: ConfChange["transition"], ...list: number[]) =>
       changeConf(config, {
@@ -161,7 +161,7 @@ describe("configuration changes", () => {
     assert.throws(() => change("auto"), ConfChangeError);
   });
 
-  it("come back from their encoding as they were", () => {
+  it("survive encoding", () => {
     const change = fc.record(
       {
         transition: fc.constantFrom("auto", "implicit", "explicit"),

@@ -79,7 +79,7 @@ describe("elections", () => {
     assert.equal(net.at(1).status.lead, 2);
   });
 
-  it("count a learner's answer to a request, for it may be a voter without knowing", () => {
+  it("count a learner's vote, because it may have been promoted without knowing", () => {
     const member = new Member(2, conf([1], { learners: [2] }));
     member.step(message("MsgVote", 1, 2, { term: 2, index: 11, logTerm: 11 }));
     const [answer] = member.take();
@@ -127,7 +127,7 @@ describe("elections", () => {
     assert.deepEqual(net.roles(), ["leader@1", "follower@1", "follower@1"]);
   });
 
-  it("are conceded by a candidate that hears a leader of its term, whose log it takes", () => {
+  it("are conceded by a candidate that hears a leader of its term, whose log it adopts", () => {
     const net = cluster(3);
     net.isolate(1);
     net.campaign(1);
@@ -148,7 +148,7 @@ describe("elections", () => {
       assert.deepEqual(net.roles(), ["leader@1"]);
     });
 
-    it(`ignore an own vote that arrives after the loss${preVote ? ", pre-votes too" : ""}`, () => {
+    it(`ignore a candidate's own vote that arrives after it lost${preVote ? ", pre-votes too" : ""}`, () => {
       const member = new Member(1, conf([1, 2, 3]), { preVote, asyncStorageWrites: true });
       member.core.campaign();
       member.handleReady();
@@ -163,7 +163,7 @@ describe("elections", () => {
     });
   }
 
-  it("do not count its own pre-vote once the real election runs", () => {
+  it("do not count a candidate's own pre-vote once the real election runs", () => {
     const member = new Member(1, conf([1, 2, 3, 4, 5]), {
       preVote: true,
       asyncStorageWrites: true,
@@ -223,7 +223,7 @@ describe("elections", () => {
     assert.deepEqual([Math.min(...seen), Math.max(...seen)], [10, 19]);
   });
 
-  it("do not begin on a leader, whatever it is told", () => {
+  it("never begin on a leader", () => {
     for (const preVote of [false, true]) {
       const net = cluster(1, { preVote });
       net.campaign(1);
@@ -313,7 +313,7 @@ describe("elections", () => {
     }
   });
 
-  it("that are refused leave the voter's own timer running; a grant starts it anew", () => {
+  it("reset a voter's timer when it grants a vote, but not when it refuses", () => {
     for (const granted of [true, false]) {
       const past = { entries: [entry(1, 1)], term: 1 };
       const member = new Member(2, conf([1, 2, 3]), {}, past);

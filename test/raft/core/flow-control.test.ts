@@ -30,7 +30,7 @@ describe("flow control", () => {
     assert.deepEqual(appends(member.take()), []);
   });
 
-  it("frees by an answer everything up to its index, by an old one nothing", () => {
+  it("frees the window up to an acknowledged index, and ignores stale acknowledgements", () => {
     const member = leader({ maxInflightMessages: 4, maxBytesPerMessage: 1 });
     for (let i = 0; i < 12; i++) member.core.propose([bytes("x")]);
     assert.equal(appends(member.take()).length, 4);
@@ -115,7 +115,7 @@ describe("flow control", () => {
     assert.equal(member.peer(2).inflightFull, true);
   });
 
-  it("drops proposals above the uncommitted limit, one always passing, empty ones free", () => {
+  it("drops proposals above the uncommitted limit, but always allows one, and empty ones", () => {
     const member = leader({ maxUncommittedBytes: 100 });
     const propose = (size: number) => member.core.propose([new Uint8Array(size)]);
     assert.equal(propose(200).ok, true);
@@ -135,7 +135,7 @@ describe("flow control", () => {
     assert.equal(member.status.uncommittedBytes, 0);
   });
 
-  it("refuses an entry that is larger than allowed, with all that came with it", () => {
+  it("rejects an oversized entry together with its batch", () => {
     const member = leader({ maxEntryBytes: 10 });
     const before = member.status.lastIndex;
     const result = member.core.propose([bytes("small"), new Uint8Array(11)]);
@@ -143,7 +143,7 @@ describe("flow control", () => {
     assert.equal(member.status.lastIndex, before);
   });
 
-  it("hands out no more to apply than allowed, in pages, until it is applied", () => {
+  it("pages committed entries, and limits how many are unapplied", () => {
     const member = leader({
       asyncStorageWrites: true,
       maxApplyingBytes: 3 * (10 + ENTRY_OVERHEAD_BYTES),
@@ -168,7 +168,7 @@ describe("appends of one turn", () => {
   /** A leader of two whose peer has everything, with coalesced appends. */
   const coalescing = () => leader({ coalesceAppends: true });
 
-  it("are put together: one for all proposals, with the newest commit index", () => {
+  it("are batched into one for all proposals, with the newest commit index", () => {
     const member = coalescing();
     for (const word of ["a", "b", "c"]) member.core.propose([bytes(word)]);
     const first = appends(member.take());
@@ -185,7 +185,7 @@ describe("appends of one turn", () => {
     );
   });
 
-  it("tell the commit index by themselves when there is nothing else to send, once", () => {
+  it("send the commit index alone, once, when there is nothing else to send", () => {
     const member = coalescing();
     member.core.propose([bytes("a")]);
     member.take();
@@ -198,7 +198,7 @@ describe("appends of one turn", () => {
     assert.equal(member.core.hasReady(), false);
   });
 
-  it("are not owed any more by one who does not lead any more", () => {
+  it("are dropped when the member is no longer leader", () => {
     const member = coalescing();
     member.core.propose([bytes("a")]);
     member.step(message("MsgHeartbeat", 2, 1, { term: 2 }));
@@ -269,7 +269,7 @@ describe("progress", () => {
     );
   });
 
-  it("takes a commit index for lost with the appends that carried it", () => {
+  it("treats a commit index as lost with the appends that carried it", () => {
     for (const state of ["replicate", "probe"] as const) {
       const peer = new Progress(2, 1, false, limits);
       peer.acknowledged(3);
@@ -284,7 +284,7 @@ describe("progress", () => {
     }
   });
 
-  it("goes on probing behind a snapshot that arrived, and behind the match after a failure", () => {
+  it("resumes probing after a delivered snapshot, or after the match index on failure", () => {
     const peer = new Progress(2, 1, false, limits);
     peer.acknowledged(3);
     peer.becomeSnapshot(10);

@@ -113,7 +113,7 @@ class ClockedGroup {
   }
 }
 
-describe("lease reads by clocks that differ", () => {
+describe("lease reads with clock drift", () => {
   it("are never stale while rates differ by less than the margin, and mostly immediate", () => {
     let terms = 0;
     for (let seed = 1; seed <= 12; seed++) {
@@ -126,7 +126,7 @@ describe("lease reads by clocks that differ", () => {
     assert.ok(terms > 30, `${terms} terms`);
   });
 
-  it("are stale when clocks differ by far more: this test would notice", () => {
+  it("are stale when the drift is far larger, which shows that the test detects it", () => {
     let stale = 0;
     for (let seed = 1; seed <= 60 && stale === 0; seed++) {
       stale += new ClockedGroup(seed, 0.55).run().stale;

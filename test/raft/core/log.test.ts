@@ -28,7 +28,7 @@ function logOf(base: number, list: readonly (Entry | number)[], stable: number):
 const terms = (entries: readonly Entry[]) => entries.map(({ term, index }) => `${term}/${index}`);
 
 describe("the unstable tail", () => {
-  it("appends at its end, replaces from the middle, and starts anew from before", () => {
+  it("appends at its end, replaces from the middle, and is replaced entirely from before its start", () => {
     const cases: [number[], [number, number][], string[], number, number][] = [
       // existing entries from 5 on, then new ones → all, offset, handed out (all existing ones were)
       [
@@ -85,7 +85,7 @@ describe("the unstable tail", () => {
     assert.throws(() => tailOf(5, 1).replaceFrom([entry(1, 8)]), InvariantError);
   });
 
-  it("believes in stability only under the term that was handed out", () => {
+  it("marks entries as stable only if their term matches", () => {
     const tail = tailOf(5, 1, 1, 1);
     tail.acceptAll();
     tail.stableTo(6, 2);
@@ -119,7 +119,7 @@ describe("the unstable tail", () => {
     assert.equal(tail.snapshot, null);
   });
 
-  it("knows the terms it holds, its snapshot's among them", () => {
+  it("returns the terms of its entries and of its snapshot", () => {
     const tail = tailOf(5, 3);
     assert.deepEqual(
       [4, 5, 6].map((i) => tail.term(i)),
@@ -135,7 +135,7 @@ describe("the unstable tail", () => {
 });
 
 describe("the log", () => {
-  it("is one, wherever the border between disk and memory runs", () => {
+  it("behaves the same wherever the boundary between disk and memory is", () => {
     const item = fc.record({ term: fc.integer({ min: 1, max: 4 }), size: fc.nat(60) });
     fc.assert(
       fc.property(
@@ -162,7 +162,7 @@ describe("the log", () => {
     );
   });
 
-  it("merges like the paper says: a follower keeps what agrees and replaces the rest", () => {
+  it("merges as in the paper: a follower keeps matching entries and replaces the rest", () => {
     const list = fc.array(fc.integer({ min: 1, max: 3 }), { maxLength: 8 });
     fc.assert(
       fc.property(list, list, fc.nat(8), fc.nat(8), (own, other, prev, stable) => {
@@ -205,7 +205,7 @@ describe("the log", () => {
     }
   });
 
-  it("finds where logs may still agree, by term", () => {
+  it("finds by term the last index where logs may match", () => {
     const log = logOf(0, [2, 2, 5, 5, 5], 2);
     const cases: [number, number, number, number][] = [
       [5, 6, 5, 5],
@@ -225,7 +225,7 @@ describe("the log", () => {
     assert.deepEqual(compacted.lastAtOrBelowTerm(8, 3), { index: 8, term: 0 });
   });
 
-  it("never replaces, or goes back behind, what is committed", () => {
+  it("never replaces or truncates committed entries", () => {
     const log = logOf(0, [1, 1, 1], 2);
     log.commitTo(2);
     log.commitTo(1);
@@ -248,7 +248,7 @@ describe("the log", () => {
     assert.equal(log.nextCommittedRange(false).hi, 4);
   });
 
-  it("pauses handing out when the budget is used up, and goes on as it is applied", () => {
+  it("stops handing out entries when the budget is used up, and resumes as they are applied", () => {
     const disk = new MemoryDisk({ index: 0, term: 0, confState: conf([1]) });
     disk.append([1, 2, 3].map((index) => entry(1, index)));
     const log = new RaftLog(disk, 2 * ENTRY_OVERHEAD_BYTES);

@@ -32,7 +32,7 @@ describe("membership", () => {
     assert.equal(member.core.proposeConfChange(change([add(4)])).ok, true);
   });
 
-  it("refuses what could not be applied, and appends an empty entry instead where asked to", () => {
+  it("rejects an inapplicable change, or appends an empty entry instead if configured to", () => {
     const refused: [ConfChange, ReturnType<typeof conf>, string][] = [
       [change([]), conf([1]), "joint-mismatch"],
       [change([add(2)]), conf([1], { votersOutgoing: [1] }), "joint-mismatch"],
@@ -71,7 +71,7 @@ describe("membership", () => {
     assert.equal(member.core.proposeConfChange(change([add(3)])).ok, true);
   });
 
-  it("adds and removes voters and learners, each known to all", () => {
+  it("adds and removes voters and learners on all members", () => {
     const net = cluster(1);
     net.campaign(1);
     const joined = (id: Id) => net.add(new Member(id, conf([1])));
@@ -91,7 +91,7 @@ describe("membership", () => {
     assert.equal(net.change(1, [remove(1)]).ok, false);
   });
 
-  it("commits at once what a smaller quorum already holds", () => {
+  it("commits at once the entries that a smaller quorum already has", () => {
     const net = cluster(2);
     net.campaign(1);
     const one = net.at(1);
@@ -129,7 +129,7 @@ describe("membership", () => {
     assert.equal(changes[1]?.data.length, 0);
   });
 
-  it("proposes the way out once, however much is applied before it is committed", () => {
+  it("proposes leaving the joint configuration once, however much is applied before the commit", () => {
     const member = new Member(1, conf([1, 2, 3]), { confChangeCheck: "off" });
     member.becomeLeader();
     member.take();
@@ -144,7 +144,7 @@ describe("membership", () => {
     assert.equal(member.status.lastIndex, 6);
   });
 
-  it("stays joint until told otherwise when asked to be explicit", () => {
+  it("stays joint until told to leave, with an explicit transition", () => {
     const net = cluster(3);
     net.campaign(1);
     net.change(1, [learn(3)], { transition: "explicit" });
@@ -156,7 +156,7 @@ describe("membership", () => {
     assert.deepEqual(net.at(2).status.config, conf([1, 2], { learners: [3] }));
   });
 
-  it("needs both halves to commit, to elect and to go on leading while joint", () => {
+  it("needs both halves to commit, to elect and to keep leading while joint", () => {
     const config = conf([1, 2, 3], { votersOutgoing: [1, 4, 5] });
     const member = new Member(1, config);
     member.core.campaign();
@@ -172,7 +172,7 @@ describe("membership", () => {
     assert.equal(member.status.commit, 1);
   });
 
-  it("is left by the next leader when the one that entered is lost", () => {
+  it("lets the next leader leave a joint configuration when the previous leader is lost", () => {
     const net = cluster(5);
     net.campaign(1);
     const one = net.at(1);
@@ -191,7 +191,7 @@ describe("membership", () => {
     assert.deepEqual(net.at(2).status.config, conf([1, 2, 4, 5], { learners: [3] }));
   });
 
-  it("is not left before it was committed under both halves, though it is in the log", () => {
+  it("does not leave a joint configuration before both halves have committed it", () => {
     // A member restarts with an uncommitted entry in its log that enters a joint configuration.
     const data = encodeConfChange(change([add(4), add(5)]));
     const entries = [{ term: 1, index: 1, type: "conf-change", data } as const];
@@ -209,7 +209,7 @@ describe("membership", () => {
     assert.equal(member.status.commit, 2);
   });
 
-  it("tells all at once of the way out of a joint configuration", () => {
+  it("broadcasts the exit from a joint configuration at once", () => {
     const member = new Member(1, conf([1, 2, 3]));
     member.becomeLeader();
     member.take();
@@ -225,7 +225,7 @@ describe("membership", () => {
     );
   });
 
-  it("is left once a transfer that stood in the way is given up", () => {
+  it("leaves a joint configuration once a blocking transfer is aborted", () => {
     const net = cluster(3);
     net.campaign(1);
     const one = net.at(1);
@@ -240,7 +240,7 @@ describe("membership", () => {
     assert.deepEqual(one.status.config, conf([1, 2, 3], { learners: [4] }));
   });
 
-  it("does not count a leader that removed itself, which goes on where asked to stay", () => {
+  it("does not count a leader that removed itself, which keeps leading if configured to", () => {
     const net = cluster(3, { onRemoval: "stay" });
     net.campaign(1);
     net.change(1, [remove(1)]);
@@ -270,7 +270,7 @@ describe("membership", () => {
     assert.equal(net.at(1).status.role, "follower");
   });
 
-  it("makes a demoted leader step down too, and wait for a timeout where asked to", () => {
+  it("makes a demoted leader step down too, and waits for a timeout if configured to", () => {
     const net = cluster(3, { onRemoval: "step-down" });
     net.campaign(1);
     net.change(1, [learn(1)]);
@@ -293,7 +293,7 @@ describe("membership", () => {
     assert.deepEqual(net.at(2).status.config, conf([1, 2], { learners: [3] }));
   });
 
-  it("does not answer members it does not know", () => {
+  it("ignores unknown members", () => {
     const member = new Member(1, conf([1, 2]));
     member.becomeLeader();
     member.take();

@@ -38,7 +38,7 @@ describe("the paper's rules", () => {
   });
 
   for (const role of ["follower", "candidate"] as const) {
-    it(`§5.2: a ${role} that hears nothing raises its term, votes for itself and asks all`, () => {
+    it(`§5.2: a ${role} that times out raises its term, votes for itself and requests votes`, () => {
       const member = new Member(1, conf([1, 2, 3]), {}, { term: 1 });
       if (role === "candidate") member.core.campaign();
       member.take();
@@ -191,7 +191,7 @@ describe("the paper's rules", () => {
     assert.deepEqual(sent[0]?.entries, [entry(1, lastIndex + 1, "some data")]);
   });
 
-  it("§5.3: it commits what a majority holds, applies it and tells the others", () => {
+  it("§5.3: a leader commits an entry that a majority has, applies it and tells the followers", () => {
     const member = leaderOf(3);
     member.core.propose([bytes("some data")]);
     const [first] = member.take();
@@ -231,7 +231,7 @@ describe("the paper's rules", () => {
     }
   });
 
-  it("§5.3: entries of earlier terms are committed together with one of the own term", () => {
+  it("§5.3: entries of earlier terms are committed together with one of the current term", () => {
     for (const terms of [[], [2], [1, 2], [1]]) {
       const past = { entries: terms.map((term, i) => entry(term, i + 1, "x")), term: 2 };
       const member = new Member(1, conf([1, 2, 3]), {}, past);
@@ -262,7 +262,7 @@ describe("the paper's rules", () => {
     assert.deepEqual(member.appliedTexts, ["a", "b"]);
   });
 
-  it("§5.3: it refuses an append whose predecessor it lacks, with a hint", () => {
+  it("§5.3: a follower rejects an append whose predecessor it lacks, with a hint", () => {
     const past = { entries: [entry(1, 1), entry(2, 2)], term: 2, commit: 1 };
     const cases: [number, number, number, boolean, number, number][] = [
       // logTerm, index → acknowledged index, refused, hint index, hint term
@@ -361,7 +361,7 @@ describe("the paper's rules", () => {
     }
   });
 
-  it("§5.4.2: only entries of the own term are committed by counting", () => {
+  it("§5.4.2: only entries of the current term are committed by counting", () => {
     const entries = [entry(1, 1), entry(2, 2)];
     for (const [index, commit] of [
       [1, 0],

@@ -13,7 +13,7 @@ const votes = fc
 
 const by = (map: ReadonlyMap<Id, number>) => ({ acked: (id: Id) => map.get(id) ?? 0 });
 
-describe("the arithmetic of agreement", () => {
+describe("quorum arithmetic", () => {
   it("finds the largest index that more than half of the voters reached", () => {
     fc.assert(
       fc.property(ids, acks, (voters, acked) => {
@@ -27,7 +27,7 @@ describe("the arithmetic of agreement", () => {
     );
   });
 
-  it("asks both halves of a joint configuration, in either order", () => {
+  it("considers both halves of a joint configuration, in either order", () => {
     fc.assert(
       fc.property(ids, ids, acks, (incoming, outgoing, acked) => {
         const joint = quorumReached(incoming, outgoing, by(acked));
@@ -38,7 +38,7 @@ describe("the arithmetic of agreement", () => {
     );
   });
 
-  it("calls a vote won, lost or open by what the missing answers could still do", () => {
+  it("reports a vote as won, lost or pending, given the outstanding answers", () => {
     fc.assert(
       fc.property(ids, votes, (voters, answers) => {
         const missing = voters.filter((id) => !answers.has(id));
@@ -54,7 +54,7 @@ describe("the arithmetic of agreement", () => {
     );
   });
 
-  it("lets a joint vote be lost by either half and won by both only", () => {
+  it("loses a joint vote if either half does, and wins it only if both do", () => {
     fc.assert(
       fc.property(ids, ids, votes, (incoming, outgoing, answers) => {
         const halves = [incoming, outgoing].map((half) => voteResult(half, [], answers));

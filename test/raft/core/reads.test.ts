@@ -37,7 +37,7 @@ describe("reads", () => {
     }
   });
 
-  it("are asked by learners too, whose answers count for nothing", () => {
+  it("can be requested by learners, whose acknowledgements do not count", () => {
     const confState = conf([1], { learners: [2] });
     const net = new Network([1, 2].map((id) => new Member(id, confState)));
     net.campaign(1);
@@ -70,7 +70,7 @@ describe("reads", () => {
     assert.deepEqual(member.reads, [{ id: 1, index: 1 }]);
   });
 
-  it("wait on a lone voter as well: its commit index may be older than what it answered", () => {
+  it("wait on a single voter too, whose commit index may be older than its earlier answers", () => {
     const past = {
       entries: [1, 2, 3].map((index) => ({
         term: 1,
@@ -103,7 +103,7 @@ describe("reads", () => {
     );
   });
 
-  it("are not confirmed by answers to older rounds, however often the same id asks", () => {
+  it("are not confirmed by responses to older rounds, even when the same id is reused", () => {
     const member = leader();
     member.read(1);
     const first = position(member);
@@ -191,7 +191,7 @@ describe("reads", () => {
     assert.deepEqual(member.failedReads, [{ id: 1, reason: "timeout" }]);
   });
 
-  it("beyond the bound are refused, whoever asks", () => {
+  it("are rejected above the limit, from any member", () => {
     const member = leader();
     const far = new Member(2, conf([1, 2, 3]));
     far.follow(1, 1);
@@ -211,7 +211,7 @@ describe("reads", () => {
     assert.equal(member.failedReads.length, 1);
   });
 
-  it("are answered with the index of when they came in, later entries or not", () => {
+  it("return the index at their arrival, regardless of later entries", () => {
     const member = leader();
     member.read(1);
     const at = position(member);
@@ -249,7 +249,7 @@ describe("leases", () => {
     assert.deepEqual(member.reads, [{ id: 1, index: 1 }]);
   });
 
-  it("count from the sending of a heartbeat, not from its answer", () => {
+  it("start when a heartbeat is sent, not when it is answered", () => {
     const member = leader(LEASE);
     member.tick();
     const sent = member.now;
@@ -260,7 +260,7 @@ describe("leases", () => {
     assert.equal(member.status.leaseUntil, sent + LEASE_MS);
   });
 
-  it("end in time: then a read takes a round of heartbeats, and no error", () => {
+  it("expire, after which a read needs a round of heartbeats but does not fail", () => {
     const member = leased();
     const until = member.status.leaseUntil;
     member.now = until;
@@ -287,7 +287,7 @@ describe("leases", () => {
     assert.ok(member.status.leaseUntil > 0);
   });
 
-  it("are void from a TimeoutNow on: whoever gets it may break the promise", () => {
+  it("are void after a TimeoutNow, whose recipient may campaign at once", () => {
     const member = leased();
     member.core.transferLeader(2);
     assert.equal(
@@ -326,7 +326,7 @@ describe("leases", () => {
     assert.deepEqual(member.reads, []);
   });
 
-  it("are not extended by time alone, and begin anew with each leadership", () => {
+  it("are not extended by time alone, and are reset with each leadership", () => {
     const member = leased();
     member.step(message("MsgApp", 2, 1, { term: 2 }));
     member.take();
@@ -336,7 +336,7 @@ describe("leases", () => {
     assert.equal(member.status.leaseUntil, 0);
   });
 
-  it("serve no follower: how long its question took is not known", () => {
+  it("are not used for follower reads, whose delay is unknown", () => {
     const member = leased();
     member.step(message("MsgReadIndex", 3, 1, { term: 0, context: 5 }));
     const sent = member.take();
@@ -349,7 +349,7 @@ describe("leases", () => {
     assert.deepEqual([reply?.to, reply?.context, reply?.index], [3, 5, 1]);
   });
 
-  it("bind voters for a whole timeout, whatever they are told meanwhile", () => {
+  it("bind voters for a whole timeout, whatever messages they receive meanwhile", () => {
     const member = new Member(2, conf([1, 2, 3]), LEASE);
     member.tick(11);
     member.step(message("MsgHeartbeat", 1, 2));
@@ -369,7 +369,7 @@ describe("leases", () => {
     );
   });
 
-  it("bind a voter that was restarted, for it may have promised before", () => {
+  it("bind a restarted voter, which may have granted one before", () => {
     const restarted = new Member(2, conf([1, 2, 3]), LEASE, { term: 1 });
     const request = message("MsgVote", 3, 2, { term: 2, index: 9, logTerm: 2 });
     restarted.step(request);

@@ -42,7 +42,7 @@ describe("replication", () => {
     assert.equal(net.at(1).peer(2).match, 2);
   });
 
-  it("does not commit entries of an old term by counting, but with the own first entry", () => {
+  it("commits entries of an old term with the leader's first entry, not by counting", () => {
     const net = cluster(5);
     net.campaign(1);
     for (const id of [3, 4, 5]) net.cut(1, id);
@@ -59,7 +59,7 @@ describe("replication", () => {
     assert.deepEqual(net.at(5).appliedTexts, ["a", "b"]);
   });
 
-  it("commits them by themselves never: even a majority is not enough", () => {
+  it("never commits entries of an old term alone, even with a majority", () => {
     const net = clusterOf([[1, 1], [1, 1], []]);
     const one = net.at(1);
     one.becomeLeader();
@@ -81,7 +81,7 @@ describe("replication", () => {
     assert.deepEqual(net.at(1).appliedTexts, ["x"]);
   });
 
-  it("commits with a quorum of live members, and without one does not", () => {
+  it("commits only with a quorum of live members", () => {
     for (const [size, down, commits] of [
       [1, [], true],
       [3, [], true],
@@ -99,14 +99,14 @@ describe("replication", () => {
     }
   });
 
-  it("takes proposals at a follower that passes them on", () => {
+  it("forwards proposals from a follower to the leader", () => {
     const net = cluster(3);
     net.campaign(1);
     assert.deepEqual(net.propose(2, "x"), { ok: true, term: 0, index: 0 });
     for (const member of net.members.values()) assert.deepEqual(member.appliedTexts, ["x"]);
   });
 
-  it("never passes a proposal on twice", () => {
+  it("never forwards a proposal twice", () => {
     const member = new Member(2, conf([1, 2, 3]));
     member.follow(1, 1);
     member.take();
@@ -128,7 +128,7 @@ describe("replication", () => {
     assert.equal(appendsTo(member, 2).length, 1);
   });
 
-  it("pipelines in replicate state: next moves with what is sent", () => {
+  it("pipelines in replicate state: next advances as entries are sent", () => {
     const member = leader("replicate");
     for (const word of ["a", "b", "c"]) member.core.propose([bytes(word)]);
     const sent = appendsTo(member, 2);
@@ -140,7 +140,7 @@ describe("replication", () => {
     assert.equal(member.peer(2).match, 1);
   });
 
-  it("releases by an answer only the peer that answered", () => {
+  it("unpauses only the peer that responded", () => {
     const member = leader("probe");
     member.core.propose([bytes("a")]);
     member.take();
@@ -155,7 +155,7 @@ describe("replication", () => {
     );
   });
 
-  it("falls back to probing behind the match when a peer was unreachable", () => {
+  it("falls back to probing after the match index when a peer was unreachable", () => {
     const member = leader("replicate");
     member.core.propose([bytes("a")]);
     member.take();
@@ -181,7 +181,7 @@ describe("replication", () => {
     assert.equal(member.peer(2).state, "replicate");
   });
 
-  it("sends a peer that lags an append after its heartbeat answer, others none", () => {
+  it("sends an append after a heartbeat response only to a lagging peer", () => {
     const member = leader("replicate");
     member.step(message("MsgHeartbeatResp", 2, 1));
     assert.deepEqual(member.take(), []);
@@ -204,7 +204,7 @@ describe("replication", () => {
     }
   });
 
-  it("answers acknowledgements by table: stale, rejecting, accepting", () => {
+  it("handles stale, rejecting and accepting append responses", () => {
     // index, reject → match, next, messages to the peer
     const cases: [number, boolean, number, number, number][] = [
       [3, true, 0, 3, 0], // not what was probed: stale
@@ -236,7 +236,7 @@ describe("replication", () => {
     }
   });
 
-  it("tells a peer that lags the commit index when its answer shows it, once", () => {
+  it("sends the commit index once to a peer whose response shows that it lags", () => {
     const net = cluster(3);
     net.campaign(1);
     const one = net.at(1);
@@ -297,7 +297,7 @@ describe("replication", () => {
     }
   });
 
-  it("takes appends by table on a follower: refuse, truncate, commit at most what agrees", () => {
+  it("handles appends on a follower: rejects, truncates, and commits only matching entries", () => {
     // index, logTerm, commit, entries → last index, commit, refused
     const cases: [number, number, number, number[], number, number, boolean][] = [
       [2, 3, 3, [], 2, 0, true], // another term there
@@ -339,7 +339,7 @@ describe("replication", () => {
     }
   });
 
-  it("takes a purged predecessor for agreement, not for a conflict", () => {
+  it("treats a compacted predecessor as a match, not as a conflict", () => {
     const entries = [entry(1, 1), entry(1, 2), entry(1, 3)];
     const member = new Member(1, conf([1, 2]), {}, { entries, term: 1, commit: 3 });
     member.take();
@@ -350,7 +350,7 @@ describe("replication", () => {
     assert.equal(member.status.lastIndex, 3);
   });
 
-  it("sends heartbeats with what each peer holds, and only from a leader", () => {
+  it("limits a heartbeat's commit index to the peer's log, and sends it only as leader", () => {
     const member = leader("replicate");
     member.core.propose([bytes("a")]);
     member.take();
@@ -370,7 +370,7 @@ describe("replication", () => {
     assert.deepEqual(follower.take(), []);
   });
 
-  it("follows the leader's own disk: its match is what it has made durable", () => {
+  it("sets the leader's own match index to its durable index", () => {
     const member = new Member(1, conf([1, 2, 3]), { asyncStorageWrites: true });
     member.becomeLeader();
     member.take();
@@ -386,7 +386,7 @@ describe("replication", () => {
     assert.equal(member.status.commit, 2);
   });
 
-  it("lets a late own acknowledgement of an old term count for nothing", () => {
+  it("ignores a late self-acknowledgement from an old term", () => {
     const member = new Member(1, conf([1, 2, 3]), { asyncStorageWrites: true });
     member.becomeLeader();
     member.core.propose([bytes("a")]);
@@ -404,7 +404,7 @@ describe("replication", () => {
     assert.deepEqual(member.peer(1), before);
   });
 
-  it("computes the commit index from what a quorum holds in the present term", () => {
+  it("computes the commit index from a quorum's entries in the current term", () => {
     // matches of 2 and 3 besides the leader's, entries' terms, the leader's term → commit
     const cases: [number[], number[], number][] = [
       [[1, 1], [1, 1], 0],

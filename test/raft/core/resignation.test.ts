@@ -25,9 +25,9 @@ function takenOut(count: number, options: Options, step: typeof DEMOTE | typeof 
   return net;
 }
 
-describe("a leader that a change took out", () => {
+describe("a leader removed by a configuration change", () => {
   for (const step of [DEMOTE, REMOVE]) {
-    it(`leads on until those who stay know of it (${step.type})`, () => {
+    it(`keeps leading until the remaining members know of the change (${step.type})`, () => {
       const net = takenOut(2, HAND_OVER, step);
       assert.equal(net.at(1).status.role, "leader");
       const refused = net.at(1).core.propose([bytes("x")]);
@@ -41,7 +41,7 @@ describe("a leader that a change took out", () => {
     });
   }
 
-  it("waits for a quorum of those who stay, not for all and not for one", () => {
+  it("waits for a quorum of the remaining members, not for all or just one", () => {
     const net = takenOut(4, HAND_OVER, REMOVE);
     net.heal();
     net.stop(3, 4);
@@ -63,7 +63,7 @@ describe("a leader that a change took out", () => {
     assert.equal(net.at(1).status.role, "follower");
   });
 
-  it("hands over to one that knows, though another has more of the log", () => {
+  it("hands over to a member that knows of the change, even if another has a longer log", () => {
     const net = takenOut(4, HAND_OVER, REMOVE);
     const one = net.at(1);
     const { term } = one.status;
@@ -95,7 +95,7 @@ describe("a candidate that a demoted leader refuses", () => {
   const crashed: Options = { onRemoval: "step-down", preVote: true };
 
   for (const preVote of [true, false]) {
-    it(`learns that it needs no vote of it (${preVote ? "pre-votes" : "votes"})`, () => {
+    it(`learns that it does not need that leader's vote (${preVote ? "pre-votes" : "votes"})`, () => {
       // The leader stops before the others know, as after a restart.
       const net = takenOut(2, { ...crashed, preVote, tellCommit: true }, DEMOTE);
       assert.equal(net.at(1).status.role, "follower");
@@ -110,7 +110,7 @@ describe("a candidate that a demoted leader refuses", () => {
     });
   }
 
-  it("would never be elected if it were not told (etcd 12359)", () => {
+  it("would never be elected without the commit hint (etcd 12359)", () => {
     const net = takenOut(2, { ...crashed, tellCommit: false }, DEMOTE);
     net.heal();
     for (let round = 0; round < 5; round++) {
@@ -123,7 +123,7 @@ describe("a candidate that a demoted leader refuses", () => {
     );
   });
 
-  it("believes only what its own log bears out", () => {
+  it("accepts only a commit hint that matches its own log", () => {
     const past = { entries: [entry(1, 1), entry(1, 2)], term: 1 };
     const two = new Member(2, conf([1, 2, 3]), { tellCommit: true }, past);
     two.core.campaign();

@@ -11,8 +11,8 @@ import {
 import { bytes, conf, entry, Member, message } from "./member.ts";
 import { cluster } from "./network.ts";
 
-describe("a member that comes back", () => {
-  it("is a follower of its old term, keeps its vote, and hands out what was committed", () => {
+describe("a restarted member", () => {
+  it("is a follower in its old term, keeps its vote, and hands out committed entries", () => {
     const entries = [entry(1, 1, "a"), entry(1, 2, "b"), entry(2, 3, "c")];
     const member = new Member(1, conf([1, 2, 3]), {}, { entries, term: 2, vote: 3, commit: 2 });
     const { role, lead, term, vote, commit } = member.status;
@@ -26,7 +26,7 @@ describe("a member that comes back", () => {
     assert.equal(member.take()[0]?.reject, true);
   });
 
-  it("goes on from its snapshot, its configuration and what its state machine has applied", () => {
+  it("resumes from its snapshot, its configuration and its applied index", () => {
     const confState = conf([1, 2], { learners: [3] });
     const snapshot = { index: 10, term: 2, confState };
     const entries = [entry(2, 11, "a"), entry(2, 12, "b")];
@@ -42,7 +42,7 @@ describe("a member that comes back", () => {
     assert.deepEqual(member.appliedTexts, ["b"]);
   });
 
-  it("trusts its state machine's position over an older commit index, never its log's end", () => {
+  it("trusts its applied index over an older commit index, but never its last log index", () => {
     const entries = [1, 2, 3].map((index) => entry(1, index));
     const member = new Member(1, conf([1, 2]), {}, { entries, term: 1, commit: 1 });
     member.appliedIndex = 2;
@@ -72,7 +72,7 @@ describe("a member that comes back", () => {
     assert.ok(pages >= 13);
   });
 
-  it("rejoins its group as if it had been away, in the middle of everything", () => {
+  it("rejoins its group in the middle of ongoing activity", () => {
     for (const asyncStorageWrites of [false, true]) {
       const net = cluster(3, { asyncStorageWrites, preVote: true, checkQuorum: true });
       net.campaign(1);
@@ -104,7 +104,7 @@ describe("roles", () => {
     return s;
   }
 
-  it("change only as Raft allows: a leader never campaigns, only the elected lead", () => {
+  it("change only as Raft allows: a leader never campaigns, and only an elected member leads", () => {
     assert.throws(() => becomeCandidate(inRole("leader")), InvariantError);
     assert.throws(() => becomePreCandidate(inRole("leader")), InvariantError);
     for (const role of ["follower", "pre-candidate", "leader"] as const) {
@@ -118,7 +118,7 @@ describe("roles", () => {
     }
   });
 
-  it("begin without anything of the role before", () => {
+  it("keep no state from the previous role", () => {
     const s = inRole("leader");
     s.transferee = 2;
     s.pendingConfIndex = 9;

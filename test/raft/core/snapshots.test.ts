@@ -22,7 +22,7 @@ function compactedLeader(): Member {
 }
 
 describe("snapshots", () => {
-  it("are sent when what a peer needs is compacted, and pause everything else", () => {
+  it("are sent when the entries that a peer needs are compacted, and pause replication to it", () => {
     const member = compactedLeader();
     const [sent] = member.take();
     assert.equal(sent?.type, "MsgSnap");
@@ -41,7 +41,7 @@ describe("snapshots", () => {
     assert.deepEqual(member.take(), []);
   });
 
-  it("are not sent to a peer that fell silent: they would be held for nobody", () => {
+  it("are not sent to an inactive peer", () => {
     const past = { snapshot: snapshot(11, 1, conf([1, 2, 3])), term: 1 };
     const member = new Member(1, conf([1, 2, 3]), { checkQuorum: true }, past);
     member.becomeLeader();
@@ -65,7 +65,7 @@ describe("snapshots", () => {
     assert.equal(member.take()[0]?.type, "MsgSnap");
   });
 
-  it("are not sent while none is at hand, but once one is and the peer shows itself", () => {
+  it("are sent only once one is available and the peer responds", () => {
     const busy = compactedLeaderBusy();
     assert.equal(busy.peer(2).state, "probe");
     busy.disk.snapshotBusy = false;
@@ -83,7 +83,7 @@ describe("snapshots", () => {
     return member;
   }
 
-  it("that failed are followed by a probe from the match, after the next sign of life", () => {
+  it("are followed, on failure, by a probe from the match index once the peer responds", () => {
     const member = compactedLeader();
     member.take();
     member.core.reportSnapshot(2, false);
@@ -94,7 +94,7 @@ describe("snapshots", () => {
     assert.equal(member.take()[0]?.type, "MsgSnap");
   });
 
-  it("that arrived are followed by a probe behind them, after the next sign of life", () => {
+  it("are followed, on success, by a probe after their index once the peer responds", () => {
     const member = compactedLeader();
     member.take();
     member.core.reportSnapshot(2, true);
@@ -103,7 +103,7 @@ describe("snapshots", () => {
     assert.equal(peer.paused, true);
   });
 
-  it("are over as soon as the peer acknowledges what the log can continue from", () => {
+  it("end as soon as the peer acknowledges an index that the log can continue from", () => {
     for (const index of [11, 12]) {
       const member = compactedLeader();
       member.take();
@@ -153,7 +153,7 @@ describe("snapshots", () => {
     assert.equal(learner.status.role, "candidate");
   });
 
-  it("are taken by a candidate of the same term", () => {
+  it("are accepted by a candidate of the same term", () => {
     const member = new Member(1, conf([1, 2]));
     member.core.campaign();
     member.take();
@@ -162,7 +162,7 @@ describe("snapshots", () => {
     assert.deepEqual([member.status.role, member.status.commit], ["follower", 11]);
   });
 
-  it("that lie below the commit index are ignored, and answered with it", () => {
+  it("are ignored below the commit index, which is sent in response", () => {
     const entries = [1, 2, 3].map((index) => entry(1, index));
     const member = new Member(1, conf([1, 2]), {}, { entries, term: 1, commit: 3 });
     member.step(message("MsgSnap", 2, 1, { snapshot: snapshot(2) }));
@@ -170,14 +170,14 @@ describe("snapshots", () => {
     assert.equal(member.status.lastIndex, 3);
   });
 
-  it("that lie below what is compacted here are ignored too", () => {
+  it("are ignored below the local compaction point", () => {
     const member = new Member(1, conf([1, 2]), {}, { snapshot: snapshot(9), term: 1 });
     member.step(message("MsgSnap", 2, 1, { snapshot: snapshot(5) }));
     assert.equal(member.take()[0]?.index, 9);
     assert.deepEqual([member.status.commit, member.status.lastIndex], [9, 9]);
   });
 
-  it("that the log contains only move the commit index and keep what follows", () => {
+  it("only advance the commit index if the log contains them, and later entries are kept", () => {
     const entries = [1, 2, 3].map((index) => entry(1, index));
     const member = new Member(1, conf([1, 2]), {}, { entries, term: 1, commit: 1 });
     member.step(message("MsgSnap", 2, 1, { snapshot: snapshot(2) }));
@@ -185,7 +185,7 @@ describe("snapshots", () => {
     assert.deepEqual([member.status.commit, member.status.lastIndex], [2, 3]);
   });
 
-  it("discard entries under them that differ", () => {
+  it("discard conflicting entries", () => {
     const entries = [1, 2, 3].map((index) => entry(1, index));
     const member = new Member(1, conf([1, 2]), {}, { entries, term: 3, commit: 1 });
     member.step(message("MsgSnap", 2, 1, { term: 3, snapshot: snapshot(2, 2) }));
@@ -193,7 +193,7 @@ describe("snapshots", () => {
     assert.deepEqual([member.status.commit, member.status.lastIndex], [2, 2]);
   });
 
-  it("older than a newcomer's admission are taken: its entry follows in the log", () => {
+  it("are accepted by a new member even if they predate the entry that adds it", () => {
     const net = cluster(1, {}, { snapshot: snapshot(5, 1, conf([1])), term: 1 });
     net.campaign(1);
     net.propose(1, "a");
@@ -246,7 +246,7 @@ describe("snapshots", () => {
     );
   });
 
-  it("that come while older changes wait to be applied do not mix with them", () => {
+  it("are not mixed with older changes that wait to be applied", () => {
     const member = new Member(1, conf([1, 2]), { asyncStorageWrites: true });
     const steps = [3, 4].map((id) => ({ type: "add-voter", id }) as const);
     const data = encodeConfChange({ transition: "explicit", steps, context: bytes("") });

@@ -24,21 +24,21 @@ describe("terms (Raft §5.1)", () => {
   });
 
   for (const role of ROLES) {
-    it(`of an append make a ${role} follow the higher one's leader`, () => {
+    it(`make a ${role} follow the sender of an append with a higher term`, () => {
       const member = inRole(role);
       member.step(message("MsgApp", 3, 1, { term: 4 }));
       const { status } = member;
       assert.deepEqual([status.role, status.term, status.lead], ["follower", 4, 3]);
     });
 
-    it(`of a vote request make a ${role} a follower without a leader`, () => {
+    it(`make a ${role} a leaderless follower on a vote request with a higher term`, () => {
       const member = inRole(role);
       member.step(message("MsgVote", 3, 1, { term: 4 }));
       const { status } = member;
       assert.deepEqual([status.role, status.term, status.lead], ["follower", 4, 0]);
     });
 
-    it(`that are over reach no ${role}`, () => {
+    it(`make a ${role} ignore messages from past terms`, () => {
       const member = inRole(role);
       member.step(message("MsgHeartbeat", 2, 1, { term: 9 }));
       member.take();
@@ -59,7 +59,7 @@ describe("terms (Raft §5.1)", () => {
 
   for (const role of ["candidate", "pre-candidate"] as const) {
     for (const type of ["MsgApp", "MsgHeartbeat", "MsgSnap"] as const) {
-      it(`held by both make a ${role} follow whoever sends ${type}`, () => {
+      it(`make a ${role} follow the sender of ${type} in the same term`, () => {
         const member = inRole(role);
         const term = Math.max(1, member.status.term);
         const snapshot = type === "MsgSnap" ? { index: 9, term, confState: conf([1, 2]) } : null;
@@ -69,7 +69,7 @@ describe("terms (Raft §5.1)", () => {
     }
   }
 
-  it("keep the vote on a step-down within the term, and free it with a new one", () => {
+  it("keep the vote on a step-down within the term, and clear it in a new term", () => {
     const member = inRole("candidate");
     assert.equal(member.status.vote, 1);
     member.step(message("MsgApp", 2, 1));
@@ -100,14 +100,14 @@ describe("terms (Raft §5.1)", () => {
     }
   });
 
-  it("make two leaders of one term stop the node instead of guessing", () => {
+  it("stop the node if one term has two leaders", () => {
     const leader = inRole("leader");
     assert.throws(() => leader.step(message("MsgApp", 2, 1)), InvariantError);
     const follower = inRole("follower");
     assert.throws(() => follower.step(message("MsgHeartbeat", 3, 1)), InvariantError);
   });
 
-  it("make a commit beyond the log, or a conflict below it, stop the node", () => {
+  it("stop the node on a commit beyond the log, or a conflict below the commit index", () => {
     const short = new Member(1, conf([1, 2]), {}, { entries: [entry(1, 1)], term: 1 });
     assert.throws(() => short.step(message("MsgHeartbeat", 2, 1, { commit: 5 })), InvariantError);
     const past = { entries: [entry(1, 1), entry(1, 2)], term: 1, commit: 2 };
@@ -120,7 +120,7 @@ describe("terms (Raft §5.1)", () => {
     assert.throws(() => new Member(1, conf([1]), {}, { commit: 7 }), InvariantError);
   });
 
-  it("free two members of different terms to elect a leader together (PreVote on)", () => {
+  it("let two members with different terms elect a leader together (PreVote on)", () => {
     const net = cluster(3, { preVote: true });
     net.campaign(1);
     net.isolate(3);
@@ -138,7 +138,7 @@ describe("terms (Raft §5.1)", () => {
     assert.equal(net.at(3).status.lead, 2);
   });
 
-  it("of a pre-vote that are over are told so, for silence would block both sides", () => {
+  it("reject a stale pre-vote explicitly, because silence would block both sides", () => {
     const member = new Member(1, conf([1, 2, 3]), { preVote: true }, { term: 5 });
     member.step(message("MsgPreVote", 2, 1, { term: 3, index: 9, logTerm: 3 }));
     assert.deepEqual(
@@ -180,7 +180,7 @@ describe("terms (Raft §5.1)", () => {
     assert.notEqual(net.leader.id, 1);
   });
 
-  it("succeed in the next round after a vote that was split", () => {
+  it("elect a leader in the next round after a split vote", () => {
     const net = cluster(3, { preVote: true });
     net.campaign(1);
     net.stop(1);

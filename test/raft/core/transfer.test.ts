@@ -74,7 +74,7 @@ describe("leadership transfer", () => {
     assert.equal(member.status.transferee, 0);
   });
 
-  it("is given up after one election timeout", () => {
+  it("is aborted after one election timeout", () => {
     const net = group();
     net.isolate(3);
     net.propose(1, "x");
@@ -89,7 +89,7 @@ describe("leadership transfer", () => {
     assert.deepEqual(leaders(net), [1]);
   });
 
-  it("lets no proposal pass while it runs, and says so", () => {
+  it("rejects proposals while in progress, with the reason", () => {
     const net = group();
     net.isolate(3);
     net.propose(1, "x");
@@ -102,7 +102,7 @@ describe("leadership transfer", () => {
     assert.equal(net.at(1).core.propose([bytes("y")]).ok, true);
   });
 
-  it("ends when somebody else is elected", () => {
+  it("ends when another member is elected", () => {
     const net = group();
     net.isolate(3);
     net.propose(1, "x");
@@ -113,7 +113,7 @@ describe("leadership transfer", () => {
   });
 
   for (const type of ["remove", "add-learner"] as const) {
-    it(`ends when a change (${type}) takes its target out of the voters`, () => {
+    it(`ends when a change (${type}) removes its target from the voters`, () => {
       const net = group();
       // The change is committed, but applied only after the transfer has started.
       const one = net.at(1);
@@ -133,7 +133,7 @@ describe("leadership transfer", () => {
     });
   }
 
-  it("to the leader itself takes a running one back", () => {
+  it("to the leader itself cancels a pending transfer", () => {
     const net = group();
     net.isolate(3);
     net.propose(1, "x");
@@ -143,7 +143,7 @@ describe("leadership transfer", () => {
     assert.equal(net.propose(1, "y").ok, true);
   });
 
-  it("to another target replaces a running one; to the same it gains no time", () => {
+  it("to another target replaces a pending one; to the same target it does not extend the timeout", () => {
     const net = group();
     net.isolate(3);
     net.propose(1, "x");
@@ -160,7 +160,7 @@ describe("leadership transfer", () => {
     assert.equal(again.at(1).status.transferee, 0);
   });
 
-  it("does nothing on a member that is no longer part of the group, votes or not", () => {
+  it("has no effect on a removed member, even if it receives votes", () => {
     const member = new Member(1, conf([2, 3, 4]));
     member.step(message("MsgTimeoutNow", 2, 1));
     for (const from of [2, 3]) member.step(message("MsgVoteResp", from, 1));
@@ -168,7 +168,7 @@ describe("leadership transfer", () => {
     assert.deepEqual(member.take(), []);
   });
 
-  it("is not taken up by a member that is campaigning already", () => {
+  it("is ignored by a member that is already campaigning", () => {
     const member = new Member(1, conf([1, 2, 3]));
     member.core.campaign();
     member.take();
@@ -177,7 +177,7 @@ describe("leadership transfer", () => {
     assert.deepEqual(member.take(), []);
   });
 
-  it("can be done without a successor, within the term; others elect one in time", () => {
+  it("can be done without a successor, within the term; the others elect one later", () => {
     const net = group();
     net.at(1).core.stepDown();
     net.settle();

@@ -20,7 +20,7 @@ describe("a Raft group whose disks fill up", () => {
   });
   afterEach(() => group.close());
 
-  it("is led by a member that has room", async () => {
+  it("is led by a member with free space", async () => {
     group = await RaftGroup.start(3, {}, open);
     await group.propose("before");
     const full = await group.leader();
@@ -32,7 +32,7 @@ describe("a Raft group whose disks fill up", () => {
     await group.agree(["before", "after"]);
   });
 
-  it("refuses changes with the reason while all are full, and takes them again after", async () => {
+  it("rejects changes with the reason while all disks are full, and accepts them afterwards", async () => {
     group = await RaftGroup.start(1, {}, open);
     const { node } = await group.leader();
     await group.propose("before");

@@ -57,7 +57,7 @@ export function complyAsLogStore(name: string, make: () => Promise<StoreUnderTes
       await second.close();
     });
 
-    it("gives back entries of both types and the hard state after a reopening", async () => {
+    it("returns entries of both types and the hard state after reopening", async () => {
       const store = await under.open();
       const change: Entry = { type: "conf-change", index: 3, term: 2, data: new Uint8Array() };
       const entries = [...run(1, 2, 1), change, ...run(4, 6, 2, 300)];
@@ -167,7 +167,7 @@ export function complyAsLogStore(name: string, make: () => Promise<StoreUnderTes
         await again.close();
       });
 
-    it("ignores a snapshot that was overtaken by a newer one", async () => {
+    it("ignores a snapshot that was superseded by a newer one", async () => {
       const store = await under.open();
       await store.write(appendOf(run(1, 9, 1)));
       const newer = { index: 20, term: 2, data: marks.encode("twenty") };
@@ -184,7 +184,7 @@ export function complyAsLogStore(name: string, make: () => Promise<StoreUnderTes
       await again.close();
     });
 
-    it("holds what a plain array would hold, whatever is appended, cut and reopened", async () => {
+    it("matches a plain array under any sequence of appends, truncations and reopenings", async () => {
       const step = fc.record({
         back: fc.nat(6),
         count: fc.integer({ min: 1, max: 5 }),

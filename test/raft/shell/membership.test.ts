@@ -65,13 +65,13 @@ describe("removing a member", () => {
     return (id: number): boolean => set.has(id);
   };
 
-  it("is fine while a quorum of the rest can be reached", () => {
+  it("is allowed while a quorum of the remaining members is reachable", () => {
     assert.equal(removalProblem(group([1, 2, 3]), 3, up(1, 2)), null);
     assert.equal(removalProblem(group([1, 2]), 2, up(1)), null);
     assert.equal(removalProblem(group([1, 2, 3, 4, 5]), 5, up(1, 2, 3)), null);
   });
 
-  it("is refused with the arithmetic when it would lose the quorum", () => {
+  it("is refused with the member counts when it would lose the quorum", () => {
     assert.match(
       removalProblem(group([1, 2, 3, 4]), 4, up(1, 4)) ?? "",
       /of the 3 voting managers that would remain only 1 can be reached and 2 are needed: bring back n2, n3/,

@@ -57,7 +57,7 @@ describe("a Raft group", () => {
     });
   });
 
-  it("goes on when its leader stops, and takes it back", async () => {
+  it("continues when its leader stops, and lets it rejoin", async () => {
     group = await RaftGroup.start(3);
     await group.propose("before");
     const leader = await group.leader();
@@ -68,7 +68,7 @@ describe("a Raft group", () => {
     await group.agree(["before", "meanwhile", "after"]);
   });
 
-  it("hands leadership to the member that is asked for", async () => {
+  it("transfers leadership to the requested member", async () => {
     group = await RaftGroup.start(3);
     const leader = await group.leader();
     const other = group.members.find((member) => member !== leader);
@@ -77,7 +77,7 @@ describe("a Raft group", () => {
     assert.equal((await group.leader()).name, other.name);
   });
 
-  it("brings a member that was away too long back by a snapshot", async () => {
+  it("sends a snapshot to a member that is too far behind", async () => {
     group = await RaftGroup.start(3, { snapshots: { intervalEntries: 50, keepEntries: 5 } });
     const leader = await group.leader();
     const away = group.members.find((member) => member !== leader);
@@ -94,7 +94,7 @@ describe("a Raft group", () => {
     await group.agree(lines);
   });
 
-  it("gives a new member what a snapshot and the log hold", async () => {
+  it("brings a new member up to date from a snapshot and the log", async () => {
     group = await RaftGroup.start(1, { snapshots: { intervalEntries: 50, keepEntries: 5 } });
     const lines = numbered(120);
     for (const line of lines) await group.propose(line);
@@ -102,7 +102,7 @@ describe("a Raft group", () => {
     await group.agree(lines);
   });
 
-  it("takes snapshots as it is told while it runs", async () => {
+  it("follows snapshot settings that change at run time", async () => {
     group = await RaftGroup.start(1);
     const { node, name } = await group.leader();
     for (const line of numbered(60)) await group.propose(line);
@@ -112,7 +112,7 @@ describe("a Raft group", () => {
     await eventually("it has one", () => group.snapshots(name));
   });
 
-  it("takes a member out and lets it know", async () => {
+  it("removes a member and notifies it", async () => {
     group = await RaftGroup.start(3);
     const leader = await group.leader();
     const other = group.members.find((member) => member !== leader);
@@ -129,7 +129,7 @@ describe("a Raft group", () => {
     await eventually("it is told again", () => other.node.status().removed);
   });
 
-  it("hands leadership over when the leader is to go, for the next one to take it out", async () => {
+  it("transfers leadership before removing the leader, so that its successor removes it", async () => {
     group = await RaftGroup.start(3);
     const leader = await group.leader();
     const refused = (): Promise<string> =>
@@ -149,7 +149,7 @@ describe("a Raft group", () => {
     await group.propose("after");
   });
 
-  it("refuses a removal that would cost the quorum, with the arithmetic", async () => {
+  it("refuses a removal that would lose the quorum, with the member counts", async () => {
     group = await RaftGroup.start(3);
     const leader = await group.leader();
     const [down, up] = group.members.filter((member) => member !== leader);
@@ -166,7 +166,7 @@ describe("a Raft group", () => {
     await assert.rejects(leader.node.removeMember(99, group.signal), { code: "not-found" });
   });
 
-  it("finds a member again that came back at another address, and corrects the list", async () => {
+  it("finds a member that returned at another address, and updates the member list", async () => {
     group = await RaftGroup.start(3);
     const leader = await group.leader();
     const moved = group.members.find((member) => member !== leader);
@@ -180,7 +180,7 @@ describe("a Raft group", () => {
     );
   });
 
-  it("leaves nothing readable on the disk, and locked nothing without the key", async () => {
+  it("encrypts everything on disk, and needs the key to open it when locked", async () => {
     group = await RaftGroup.start(1, { snapshots: { intervalEntries: 20, keepEntries: 5 } });
     const [member] = group.members;
     assert.ok(member);
@@ -219,7 +219,7 @@ describe("a Raft group", () => {
     await group.agree([...lines, "one more", "the last"]);
   });
 
-  it("erases a data key when nothing is under it any more", async () => {
+  it("erases a data key once no data is encrypted with it", async () => {
     group = await RaftGroup.start(1, { snapshots: { intervalEntries: 10, keepEntries: 0 } });
     const [member] = group.members;
     assert.ok(member);

@@ -9,7 +9,7 @@ import { RaftGroup, type OpenRaft } from "../../fakes/raft-group.ts";
 const BLOCKED_MS = 1000;
 
 // Each thread takes a second to start from the sources, so the tests share one group.
-describe("a Raft group of members in threads of their own", () => {
+describe("a Raft group with each member in its own thread", () => {
   let group: RaftGroup;
   const threads = new Map<number, RaftThread>();
   const lines: string[] = [];
@@ -55,7 +55,7 @@ describe("a Raft group of members in threads of their own", () => {
     await assert.rejects(group.restart(member), { code: "failed-precondition" });
   });
 
-  it("goes on when its leader dies, loses nothing confirmed, and takes it back", async () => {
+  it("continues when its leader dies, loses nothing confirmed, and lets it rejoin", async () => {
     const leader = await group.leader();
     const more = Array.from({ length: 200 }, (_, i) => `line ${i}`);
     await Promise.all(more.map((line) => leader.node.propose(Buffer.from(line))));

@@ -57,7 +57,7 @@ export function complyAsSnapshotStore(name: string, make: () => Promise<Snapshot
       ["one of exactly one chunk", SNAPSHOT_CHUNK_BYTES, 4096],
       ["one of several chunks in large pieces", 3 * SNAPSHOT_CHUNK_BYTES + 5, 600_000],
     ] as const)
-      it(`gives back ${what}, from any offset`, async () => {
+      it(`returns ${what}, from any offset`, async () => {
         const content = pattern(size);
         await put(key, content, piece);
         const store = await under.open();
@@ -67,7 +67,7 @@ export function complyAsSnapshotStore(name: string, make: () => Promise<Snapshot
         }
       });
 
-    it("replaces one of the same name only when the new one is finished", async () => {
+    it("replaces a snapshot of the same name only when the new one is finished", async () => {
       await put(key, pattern(100), 100);
       const store = await under.open();
       const writer = await store.create(key);
@@ -77,7 +77,7 @@ export function complyAsSnapshotStore(name: string, make: () => Promise<Snapshot
       assert.equal((await contentOf(store, key)).length, 50);
     });
 
-    it("forgets what was discarded", async () => {
+    it("deletes a discarded snapshot", async () => {
       const store = await under.open();
       const writer = await store.create(key);
       await writer.write(pattern(50));
@@ -85,7 +85,7 @@ export function complyAsSnapshotStore(name: string, make: () => Promise<Snapshot
       await assert.rejects(contentOf(store, key));
     });
 
-    it("keeps only what it is told to keep", async () => {
+    it("keeps only the listed snapshots", async () => {
       const other = { index: 20, term: 2 };
       await put(key, pattern(10), 10);
       await put(other, pattern(20), 20);

@@ -54,7 +54,7 @@ function travel(messages: readonly Message[]): readonly Message[] {
 const requests = codec("RaftExchangeRequest");
 
 describe("frames", () => {
-  it("are what the generated code reads and writes", () => {
+  it("are compatible with the generated codec", () => {
     fc.assert(
       fc.property(fc.array(message, { minLength: 1, maxLength: 4 }), (messages) => {
         const wire = messages.filter(isPeerMessage).map(toWire);
@@ -67,7 +67,7 @@ describe("frames", () => {
     );
   });
 
-  it("with anything in them are read or refused, and end", () => {
+  it("are decoded or rejected in finite time for arbitrary bytes", () => {
     const outcomes = new Set<string>();
     fc.assert(
       fc.property(
@@ -91,7 +91,7 @@ describe("frames", () => {
     assert.ok(outcomes.has("frame") && outcomes.has("refused"), [...outcomes].join());
   });
 
-  it("keep what they know of a message with fields and types of a later version", () => {
+  it("keep the known parts of a message with fields and types of a later version", () => {
     const known = encodeFrames([newMessage("MsgHeartbeat", 1, 2, 7)])[0]!.subarray(4);
     const later = Buffer.of(0xa0, 1, 5, 0xaa, 1, 2, 9, 9, 0xad, 1, 0, 0, 0, 0);
     const unknown = Buffer.of(8, 99);
@@ -105,7 +105,7 @@ describe("frames", () => {
     });
   });
 
-  it("are refused when a number of an entry runs on into what follows", () => {
+  it("are rejected when a number in an entry overruns the entry", () => {
     // An entry of two bytes whose index needs a third: the tag of the next field.
     const message = Buffer.of(8, 1, 16, 1, 24, 2, 58, 2, 16, 0x80, 64, 1);
     const inner = Buffer.concat([Buffer.of(10, message.length), message]);
@@ -132,7 +132,7 @@ describe("frames", () => {
     );
   });
 
-  it("leave out what is not for a peer", () => {
+  it("omit local-only data", () => {
     assert.deepEqual(encodeFrames([newMessage("MsgStorageAppend", 1, -1, 1)]), []);
   });
 });

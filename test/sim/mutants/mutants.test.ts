@@ -5,7 +5,7 @@ import { MUTANTS } from "./hunt.ts";
 import { patched, sourceOf } from "./workshop.ts";
 
 describe("the planted bugs", () => {
-  it("are at least 25, each with a name of its own and a known profile", () => {
+  it("number at least 25, each with a unique name and a known profile", () => {
     assert.ok(MUTANTS.length >= 25);
     assert.equal(new Set(MUTANTS.map(({ name }) => name)).size, MUTANTS.length);
     for (const { name, profile } of MUTANTS)
@@ -13,7 +13,7 @@ describe("the planted bugs", () => {
   });
 
   for (const mutant of MUTANTS)
-    it(`${mutant.name} fits the code as it is`, () => {
+    it(`${mutant.name} applies to the current code`, () => {
       for (const { file } of mutant.patches)
         assert.notEqual(patched(sourceOf(mutant, file), mutant, file), sourceOf(mutant, file));
     });

@@ -7,7 +7,7 @@ import { simulate } from "./simulation.ts";
 
 describe("a simulated group", () => {
   for (const profile of PROFILES)
-    it(`keeps its promises under the faults of profile ${profile.name}`, async () => {
+    it(`keeps its invariants under the faults of profile ${profile.name}`, async () => {
       const result = await simulate({ seed: "fixed", profile });
       assert.equal(result.violation, null, reportOf(result));
       assert.ok(result.operations > 0 && result.committed > 0);
@@ -19,7 +19,7 @@ describe("a simulated group", () => {
       assert.equal(result.violation, null, reportOf(result));
     }).timeout(300_000);
 
-  it("goes the same way twice for one seed, and another way for another", async () => {
+  it("is deterministic for one seed, and differs for another", async () => {
     const profile = profileOf("swarm");
     const [first, second, other] = [
       await simulate({ seed: "same", profile }),

@@ -9,13 +9,13 @@ const report = ({ violation, trace, objects }: SwarmResult): string =>
 
 describe("a simulated swarm", () => {
   for (const seed of ["fixed-1", "fixed-2"])
-    it(`keeps its promises under faults and traffic (${seed})`, async () => {
+    it(`keeps its invariants under faults and traffic (${seed})`, async () => {
       const result = await simulateSwarm({ seed });
       assert.equal(result.violation, null, report(result));
       assert.ok(result.requests > 0 && result.commits > 0);
     }).timeout(300_000);
 
-  it("keeps its promises when any write of the leader may be refused", async () => {
+  it("keeps its invariants when any write of the leader may be refused", async () => {
     const restarted = new Set<string>();
     for (let run = 0; run < REFUSING_RUNS; run++) {
       const result = await simulateSwarm({ seed: `refused-${run}`, plan: { refusedOneIn: 8 } });
@@ -25,7 +25,7 @@ describe("a simulated swarm", () => {
     assert.ok(restarted.has("allocator") && restarted.has("scheduler"), [...restarted].join());
   }).timeout(900_000);
 
-  it("gives up no task with state because of faults that are shorter than its grace period", async () => {
+  it("replaces no stateful task after faults shorter than its grace period", async () => {
     const kinds = ["cut-off", "agent-crash", "agent-pause", "agent-restart"] as const;
     const script = (seconds: number): readonly SwarmFault[] =>
       kinds.map((kind, at) => ({
@@ -54,7 +54,7 @@ describe("a simulated swarm", () => {
     assert.ok((await givenUp(35)) > 0, "longer faults do cost tasks");
   }).timeout(900_000);
 
-  it("goes the same way twice for one seed, and another way for another", async () => {
+  it("is deterministic for one seed, and differs for another", async () => {
     const [first, second, other] = [
       await simulateSwarm({ seed: "same" }),
       await simulateSwarm({ seed: "same" }),

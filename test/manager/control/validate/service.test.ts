@@ -317,17 +317,17 @@ describe("control: validation of a service", () => {
     assert.match(errorOf(placed("node.id"))?.message ?? "", /expected one operator from ==, !=/);
   });
 
-  it("leaves fields of another value in templates to those who expand them", () => {
+  it("does not validate template fields inside with and range blocks", () => {
     const env = ["A={{with .Service}}{{.Name}}{{end}}", "B={{range .Service.Labels}}{{.}}{{end}}"];
     assert.equal(errorOf(container({ env })), undefined);
   });
 
-  it("does not know services of network attachments", () => {
+  it("rejects services with the network attachment runtime", () => {
     const spec = make("TaskSpec", { runtime: "attachment", attachment: { containerId: "c" } });
     assert.equal(errorOf({ task: spec })?.code, "unimplemented");
   });
 
-  it("takes for a name exactly what may be part of a host name", () => {
+  it("accepts exactly the names that are valid in a host name", () => {
     const letter = fc.constantFrom("a", "z", "A", "Z", "0", "9");
     const name = fc.array(fc.oneof(letter, fc.constantFrom("-", "_", ".", " ", "é")), {
       minLength: 1,
@@ -346,7 +346,7 @@ describe("control: validation of a service", () => {
     );
   });
 
-  it("lets no number in that would come out of replication changed", () => {
+  it("rejects numbers that would not survive encoding", () => {
     fc.assert(
       fc.property(fc.oneof(fc.double(), fc.integer(), fc.maxSafeInteger()), (value) => {
         const count = value + 0; // turns -0 into 0

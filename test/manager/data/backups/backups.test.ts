@@ -38,7 +38,7 @@ describe("backups of volumes on the leader", () => {
   }
 
   describe("on a schedule", () => {
-    it("are kept on a manager, and only the newest", async () => {
+    it("are stored on a manager, which keeps only the newest", async () => {
       for (const row of ["row 2", "row 3"]) {
         await world.fill("w1", "data", row);
         await world.backUp("db", "w1", "data");
@@ -54,7 +54,7 @@ describe("backups of volumes on the leader", () => {
       assert.equal(await world.backUp("db", "m1", "data"), "node w1 is not ready");
     });
 
-    it("of a replica that has started empty do not push out those of its lost data", async () => {
+    it("of a replica that started empty do not displace the backups of its lost data", async () => {
       await startEmpty("w2");
       for (let run = 0; run < 2; run++) await world.backUp("db", "w2", "data", { keep: 1 });
       assert.deepEqual(backedUp("m1"), ["row 1", "row new"]);
@@ -95,8 +95,8 @@ describe("backups of volumes on the leader", () => {
     });
   });
 
-  describe("by hand", () => {
-    it("mean the copy that is in use, and otherwise say who uses each", async () => {
+  describe("on request", () => {
+    it("use the copy in use, or else list the users of each copy", async () => {
       await world.fill("w2", "data", "row other");
       await backUpVolume(request, world.modules, world.client());
       assert.equal(world.told.at(-1)?.node, "w1");
@@ -105,7 +105,7 @@ describe("backups of volumes on the leader", () => {
       await assert.rejects(backUpVolume(request, world.modules, world.client()), both);
     });
 
-    it("replace data only if they are sound, and keep it", async () => {
+    it("are restored only if intact, and the replaced data is kept", async () => {
       const [file = ""] = world.backupsOn("m1");
       const [sound, { dataId }] = [fs.readFileSync(file), world.copy("w1", "data")];
       await world.fill("w1", "data", "row 2");
@@ -141,7 +141,7 @@ describe("backups of volumes on the leader", () => {
       assert.deepEqual(world.rowsOn("w2"), { data: "row 2" });
     });
 
-    it("that was removed, from its own lineage, keeping what was written since", async () => {
+    it("after its removal, from its own lineage, keeping data written since", async () => {
       await startEmpty("w2");
       await world.backUp("db", "w2", "data");
       await world.store.update((tx) => tx.remove("node", tx.view.node.resolve("w1")));

@@ -20,15 +20,15 @@ describe("the command before a backup", () => {
     return words;
   }
 
-  it("of a schedule runs in its own replica, whoever else mounts the volume", () => {
+  it("runs in the scheduled backup's own replica, even if others mount the volume", () => {
     assert.equal(taskForCommand([pay, web1, web2], web2), web2);
   });
 
-  it("of a schedule runs nowhere while its own replica does not run", () => {
+  it("is skipped while the scheduled backup's own replica is not running", () => {
     assert.equal(taskForCommand([pay, web2, aTask("web-1", aService("web"))], web1), undefined);
   });
 
-  it("of a user is refused if several services mount the volume", () => {
+  it("is refused for a manual backup if several services mount the volume", () => {
     assert.equal(taskForCommand([web1, web2]), web1);
     assert.throws(() => taskForCommand([pay, web1]), /several services.*pay\.1, web\.1/);
   });
@@ -45,7 +45,7 @@ describe("the command before a backup", () => {
     await assert.rejects(failing, /has no shell.*JSON array/);
   });
 
-  it("has failed if its exit code never arrives", async () => {
+  it("fails if its exit code never arrives", async () => {
     await assert.rejects(run("dump"), /was interrupted/);
   });
 });

@@ -42,7 +42,7 @@ describe("the retention of backups", () => {
     assert.deepEqual(dropped(on(10), [...twice(8), ...twice(9)], 2), [8, 8]);
   });
 
-  it("leaves other lineages alone, which without records are other nodes", () => {
+  it("does not touch other lineages, which are identified by node if there are no records", () => {
     assert.deepEqual(dropped(on(10), [on(8, { dataId: "lost" }), on(9)]), [9]);
     const unrecorded = [on(8, { dataId: "", sourceNodeId: "w2" }), on(9, { dataId: "" })];
     assert.deepEqual(dropped(on(10, { dataId: "" }), unrecorded), [9]);
@@ -62,13 +62,13 @@ describe("the retention of backups", () => {
     assert.deepEqual(dropped(on(10), [on(8, OLD), on(9, OLD)], 1, ["w2"]), []);
   });
 
-  it("takes a backup that is dated in the future for the oldest", () => {
+  it("treats a backup dated in the future as the oldest", () => {
     const copy = make("VolumeCopy", { name: "data", dataId: "own" });
     assert.deepEqual(dropped(on(10), [on(9), on(17)], 2), [17]);
     assert.deepEqual(days(backupsOf(copy, [on(17), on(8), on(9)], NOW_MS)), [9, 8, 17]);
   });
 
-  it("takes it for the latest if the schedule has made none since", () => {
+  it("treats a future-dated backup as the latest if the schedule has made none since", () => {
     const copy = make("VolumeCopy", { name: "data", dataId: "own" });
     const bestAfter = (day: number): number | undefined => {
       const spec = make("ServiceSpec", { volumeBackup: make("VolumeBackup") });

@@ -5,7 +5,7 @@ import { make } from "../../../../proto/codec.ts";
 import { TaskState } from "../../../../proto/generated.ts";
 
 describe("the draft of a transaction", () => {
-  it("does not create a task that it ends", () => {
+  it("omits a task that is both created and ended in it", () => {
     const draft = new Draft();
     const slot = emptySlot({ slot: 1, nodeId: "" });
     const task = make("Task", { slot: 1, desiredState: TaskState.RUNNING });

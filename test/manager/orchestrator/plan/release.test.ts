@@ -56,7 +56,7 @@ const releasing = (steps: readonly ReleaseStep[], hasGate: boolean): Service => 
 };
 
 describe("plan of a release", () => {
-  it("comes to a named end, or to a wait, whatever its steps and gates are", () => {
+  it("reaches a final state or a wait, for any steps and gates", () => {
     const answers = fc.infiniteStream(fc.constantFrom(...Object.values(GateReportVerdict)));
     fc.assert(
       fc.property(someSteps, fc.boolean(), answers, (steps, hasGate, verdicts) => {
@@ -124,7 +124,7 @@ describe("plan of a release", () => {
     );
   });
 
-  it("holds slots back on the last good specification exactly while a share leaves some out", () => {
+  it("keeps slots on the last good specification only while a share excludes them", () => {
     fc.assert(
       fc.property(someSteps, fc.nat(8), (steps, at) => {
         const service = releasing(steps, false);

@@ -119,7 +119,7 @@ const cases = replicas.chain((count) => {
 });
 
 describe("plan of a replicated service", () => {
-  it("comes to rest: what it planned, it does not plan again", () => {
+  it("is idempotent: planning again changes nothing", () => {
     fc.assert(
       fc.property(cases, ({ service, tasks }) => {
         const first = run(service, tasks);
@@ -129,7 +129,7 @@ describe("plan of a replicated service", () => {
     );
   });
 
-  it("says of a waiting task what it waits for, and the same at the next look", () => {
+  it("gives a waiting task a reason that is stable across plans", () => {
     const service = aService("web", { replicas: 1 });
     const waiting = (id: string, state: TaskState, nodeId: string): Task =>
       aTask(id, service, {
@@ -150,7 +150,7 @@ describe("plan of a replicated service", () => {
     assert.equal(run(first.service, first.tasks).draft.size, 0);
   });
 
-  it("leaves as many slots in use as there are replicas, and nothing wanted elsewhere", () => {
+  it("keeps one slot per replica, and no wanted task outside them", () => {
     fc.assert(
       fc.property(cases, ({ service, tasks, count }) => {
         const slots = slotsOf(run(service, tasks).tasks);
@@ -159,7 +159,7 @@ describe("plan of a replicated service", () => {
     );
   });
 
-  it("moves desired states upwards only, and never touches what was observed", () => {
+  it("only raises desired states, and never changes observed states", () => {
     fc.assert(
       fc.property(cases, ({ service, tasks }) => {
         const before = new Map(tasks.map((task) => [task.id, task]));
@@ -173,7 +173,7 @@ describe("plan of a replicated service", () => {
     );
   });
 
-  it("starts no task while the one before it in the slot may still run", () => {
+  it("starts no task while its predecessor in the slot may still run", () => {
     fc.assert(
       fc.property(cases, ({ service, tasks }) => {
         const after = run(service, tasks);
@@ -192,7 +192,7 @@ describe("plan of a replicated service", () => {
     );
   });
 
-  it("leaves the tasks of old slots to their restart policy only on nodes that can keep them", () => {
+  it("leaves no wanted task on a removed or down node", () => {
     fc.assert(
       fc.property(cases, ({ service, tasks }) => {
         for (const task of run(service, tasks).tasks) {
@@ -204,7 +204,7 @@ describe("plan of a replicated service", () => {
     );
   });
 
-  it("keeps the back-off of what failed when the old task beside it ends as well", () => {
+  it("keeps a failed task's back-off when the old task beside it ends too", () => {
     const service = aService("web", { replicas: 1 });
     const failed = (id: string, fields: Partial<Task>): Task =>
       aTask(id, service, {
@@ -228,7 +228,7 @@ describe("plan of a replicated service", () => {
     assert.equal(made?.origin?.quickFailures, 7);
   });
 
-  it("starts a task whose delay was noted by a leader with a clock a day ahead", () => {
+  it("starts a task whose delay was set by a leader with a clock a day ahead", () => {
     const service = aService("web", { replicas: 1 });
     const ready = aTask("ready", service, {
       slot: 1,
@@ -241,7 +241,7 @@ describe("plan of a replicated service", () => {
     assert.equal(task?.desiredState, TaskState.RUNNING);
   });
 
-  it("scales down where it is fullest: no slot goes while a higher ordinal stays", () => {
+  it("scales down the fullest nodes first, highest ordinal first", () => {
     const service = aService("web", { replicas: 0 });
     const placed = fc.array(fc.constantFrom("up1", "up2", "up3"), { minLength: 1, maxLength: 30 });
     fc.assert(

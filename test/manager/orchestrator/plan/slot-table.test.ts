@@ -127,7 +127,7 @@ function notes(table: SlotTable): ReadonlyMap<SlotKey, Steady | undefined> {
 }
 
 describe("slot table", () => {
-  it("notes of every slot what a fresh look would find", () => {
+  it("caches for every slot what a fresh computation would find", () => {
     fc.assert(
       fc.property(someSteps, (steps) => {
         const { table, tasks, node } = follow(steps);
@@ -137,7 +137,7 @@ describe("slot table", () => {
     );
   });
 
-  it("knows the lowest number without a slot, also after slots have gone", () => {
+  it("finds the lowest free slot number, also after slots are removed", () => {
     const tasks = [1, 2, 3, 5].map((slot) => make("Task", { id: `t${slot}`, slot }));
     const table = new SlotTable(tasks, BY_NUMBER, () => undefined);
     assert.equal(table.firstGap, 4);
@@ -148,7 +148,7 @@ describe("slot table", () => {
     assert.equal(table.firstGap, 6);
   });
 
-  it("leads to the same plan as slots of which nothing is noted", () => {
+  it("gives the same plan as uncached slots", () => {
     fc.assert(
       fc.property(someSteps, (steps) => {
         const { table, tasks, node } = follow(steps);

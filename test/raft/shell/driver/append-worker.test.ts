@@ -18,7 +18,7 @@ function job(commit: number, snapshot: boolean): Message {
 }
 
 describe("the append worker", () => {
-  it("installs a snapshot that waits for those who wait for a commit index", async () => {
+  it("installs a snapshot without deadlocking on writes that wait for a commit index", async () => {
     const store = await MemoryLogStore.open(new MemoryDisk());
     const delivered: number[] = [];
     const installed: number[] = [];

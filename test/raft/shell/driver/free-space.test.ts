@@ -7,7 +7,7 @@ import {
 } from "../../../../raft/shell/driver/free-space.ts";
 
 describe("FreeSpace", () => {
-  it("turns low below one mark and back above a higher one, looking once a second", async () => {
+  it("reports low space with hysteresis, checking once a second", async () => {
     let bytes = FREE_BYTES_LOW;
     let looks = 0;
     const freeBytes = (): Promise<number> => Promise.resolve((looks++, bytes));
@@ -30,7 +30,7 @@ describe("FreeSpace", () => {
     assert.equal(space.refusal, null);
   });
 
-  it("does not look again while a look hangs", async () => {
+  it("starts no new check while one hangs", async () => {
     let answer: (bytes: number) => void = () => {};
     let looks = 0;
     const freeBytes = (): Promise<number> => {

@@ -86,7 +86,7 @@ describe("LeaderWatch", () => {
     assert.deepEqual([first.length, campaigns.length], [1, 1]);
   });
 
-  it("has the followers of a leader that was taken out campaign, and minds no other", async () => {
+  it("makes followers campaign when the leader is removed, but not for other members", async () => {
     watch(2).onRemoved(3);
     await clock.advance(1000);
     assert.deepEqual([campaigns.length, core.lead], [0, 1]);
@@ -100,7 +100,7 @@ describe("LeaderWatch", () => {
     );
   });
 
-  it("leaves it at that once there is a leader, and tries a few times while there is none", async () => {
+  it("stops once there is a leader, and retries a few times while there is none", async () => {
     watch(2).onReset(1);
     await clock.advance(40);
     core.lead = 3;
@@ -112,7 +112,7 @@ describe("LeaderWatch", () => {
     assert.equal(campaigns.length, 5);
   });
 
-  it("minds only the leader's connection, and only as a follower", async () => {
+  it("watches only the leader's connection, and only as a follower", async () => {
     watch(2).onReset(3);
     core.role = "leader";
     watch(2).onReset(1);
@@ -161,7 +161,7 @@ describe("LeaderWatch", () => {
     assert.equal(core.role, "follower");
   });
 
-  it("hands over when the disk is nearly full, but not in turns with others like it", async () => {
+  it("hands over when the disk is nearly full, but not back and forth between full members", async () => {
     const watching = watch(2);
     full = true;
     watching.check(leading);

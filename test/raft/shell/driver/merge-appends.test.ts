@@ -29,7 +29,7 @@ function written(log: readonly Entry[], writes: readonly (readonly Entry[])[]): 
 }
 
 describe("mergeAppends", () => {
-  it("writes at once what the messages would have written one by one", () => {
+  it("merges messages into one write with the same result", () => {
     const step = fc.record({ back: fc.nat(5), count: fc.nat(4) });
     fc.assert(
       fc.property(fc.array(step, { minLength: 1, maxLength: 8 }), (steps) => {

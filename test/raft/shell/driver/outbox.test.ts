@@ -22,7 +22,7 @@ describe("CommitHold", () => {
     );
   });
 
-  it("sends a commit index that nothing takes along after a moment, the newest only", async () => {
+  it("sends only the newest commit index after a short delay if no append carries it", async () => {
     hold.pass(2, [append(5)]);
     hold.pass(2, [append(6)]);
     hold.pass(3, [append(6)]);
@@ -34,7 +34,7 @@ describe("CommitHold", () => {
     ]);
   });
 
-  it("lets an append take the commit index along, for its peer alone", async () => {
+  it("piggybacks the commit index on an append to the same peer", async () => {
     hold.pass(2, [append(5)]);
     hold.pass(3, [append(5)]);
     hold.pass(2, [append(5, [ENTRY])]);
@@ -45,7 +45,7 @@ describe("CommitHold", () => {
     ]);
   });
 
-  it("holds nothing else", () => {
+  it("delays no other messages", () => {
     hold.pass(2, [
       newMessage("MsgHeartbeat", 1, 2, 1),
       append(5),

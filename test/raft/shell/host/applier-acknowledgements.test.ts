@@ -17,7 +17,7 @@ function batch(from: number, to: number, prompt = false): Extract<FromDriver, { 
   return { kind: "apply", entries, proposals: entries.map(() => 0), through, prompt };
 }
 
-describe("an applier that acknowledges", () => {
+describe("an applier's acknowledgements", () => {
   let clock: SimClock;
   let posted: ToDriver[];
   let snapshots: MemorySnapshotStore;
@@ -37,7 +37,7 @@ describe("an applier that acknowledges", () => {
     });
   });
 
-  it("acknowledges several batches at once, in a moment", async () => {
+  it("cover several batches at once, after a short delay", async () => {
     void applier.apply(batch(1, 2));
     void applier.apply(batch(3, 3));
     assert.deepEqual(posted, []);
@@ -45,7 +45,7 @@ describe("an applier that acknowledges", () => {
     assert.deepEqual(posted, [{ kind: "applied", through: 3 }]);
   });
 
-  it("acknowledges at once what somebody waits for, and nothing twice", async () => {
+  it("are sent at once if a caller is waiting, and never twice", async () => {
     void applier.apply(batch(1, 2));
     void applier.apply(batch(3, 3, true));
     applier.acknowledge();
@@ -53,7 +53,7 @@ describe("an applier that acknowledges", () => {
     assert.deepEqual(posted, [{ kind: "applied", through: 3 }]);
   });
 
-  it("acknowledges what was applied before a snapshot takes its place", async () => {
+  it("cover applied entries before a snapshot replaces them", async () => {
     const key = { index: 9, term: 1 };
     const writer = await snapshots.create(key);
     await writer.write(Buffer.from("[]"));
@@ -67,7 +67,7 @@ describe("an applier that acknowledges", () => {
     ]);
   });
 
-  it("acknowledges what a snapshot of its own contains before it says so", async () => {
+  it("cover the entries of a local snapshot before it is reported", async () => {
     void applier.apply(batch(1, 2));
     await applier.takeSnapshot();
     assert.deepEqual(

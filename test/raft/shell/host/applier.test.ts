@@ -38,7 +38,7 @@ describe("an applier that takes a snapshot", () => {
     return { told, discarded, error };
   }
 
-  it("tells when there was no room for it, and leaves nothing behind", async () => {
+  it("reports a lack of disk space, and leaves nothing behind", async () => {
     const { told, discarded, error } = await attempt("exhausted");
     assert.deepEqual(told, [
       { kind: "captured", key: { index: 0, term: 0 } },
@@ -48,7 +48,7 @@ describe("an applier that takes a snapshot", () => {
     assert.equal(error, undefined);
   });
 
-  it("fails when the disk does", async () => {
+  it("fails on a disk error", async () => {
     const { told, discarded, error } = await attempt("internal");
     assert.equal(told.length, 1);
     assert.equal(discarded, true);
@@ -57,7 +57,7 @@ describe("an applier that takes a snapshot", () => {
 });
 
 describe("an applier of many entries", () => {
-  it("applies few large ones in one go, and one at least", async () => {
+  it("limits a batch of large entries, but applies at least one", async () => {
     const slices: number[] = [];
     const stateMachine = new RecordingMachine();
     stateMachine.apply = (entries) => void slices.push(entries.length);

@@ -4,7 +4,7 @@ import { PendingCalls } from "../../../../raft/shell/host/pending-calls.ts";
 import { StatusBoard } from "../../../../raft/shell/host/status-board.ts";
 
 describe("PendingCalls", () => {
-  it("matches answers to questions, in whatever order they come", async () => {
+  it("matches responses to requests in any order", async () => {
     const calls = new PendingCalls<string>();
     const asked: number[] = [];
     const answers = ["a", "b"].map(() => calls.start((id) => asked.push(id)));
@@ -14,7 +14,7 @@ describe("PendingCalls", () => {
     calls.resolve(99, "nobody asked");
   });
 
-  it("gives up waiting when told to, and ignores the late answer", async () => {
+  it("stops waiting when aborted, and ignores the late response", async () => {
     const calls = new PendingCalls<string>();
     const controller = new AbortController();
     let id = 0;
@@ -28,7 +28,7 @@ describe("PendingCalls", () => {
     );
   });
 
-  it("rejects all at the end, and what cannot be sent", async () => {
+  it("rejects all calls on close, and calls that cannot be sent", async () => {
     const calls = new PendingCalls<string>();
     const answers = [1, 2].map(() => calls.start(() => {}));
     const outcomes = Promise.allSettled(answers);
@@ -47,7 +47,7 @@ describe("PendingCalls", () => {
 describe("StatusBoard", () => {
   const status = (term: number): RaftStatus => ({ ...new StatusBoard(1).current(0), term });
 
-  it("shows watchers the present at once and then changes, of which it may skip some", async () => {
+  it("gives watchers the current status at once and then changes, possibly skipping some", async () => {
     const board = new StatusBoard(1);
     const controller = new AbortController();
     const seen: number[] = [];
@@ -65,7 +65,7 @@ describe("StatusBoard", () => {
     await assert.rejects(watching, /done/);
   });
 
-  it("leads nothing once it has ended, and says why", async () => {
+  it("reports no leadership once it has ended, with the reason", async () => {
     const board = new StatusBoard(1);
     board.set({ ...status(4), role: "leader", leading: 4, leaderId: 1 });
     board.end(new Error("disk"));

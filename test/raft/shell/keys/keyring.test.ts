@@ -18,7 +18,7 @@ const context = Buffer.from("here");
 describe("DataCipher", () => {
   const keys = [nextKey([], random)];
 
-  it("gives back what it sealed, in another life too, and nothing that was changed", () => {
+  it("decrypts its own output, also after a restart, and rejects modified data", () => {
     fc.assert(
       fc.property(fc.uint8Array(), fc.nat(), (plain, at) => {
         const sealed = new DataCipher(keys, random).seal(plain, context);
@@ -32,7 +32,7 @@ describe("DataCipher", () => {
     );
   });
 
-  it("never seals the same bytes to the same form", () => {
+  it("never produces the same ciphertext twice for the same bytes", () => {
     const cipher = new DataCipher(keys, random);
     const forms = new Set<string>();
     for (let i = 0; i < 100; i++)
@@ -61,7 +61,7 @@ describe("the keyring", () => {
   });
   afterEach(() => rm(directory, { recursive: true }));
 
-  it("makes a key at first and finds it again", async () => {
+  it("creates a key on first use, and loads it again", async () => {
     const made = openKeyring(directory, null, random);
     const found = openKeyring(directory, null, random);
     assert.equal(made.keys.length, 1);
@@ -73,7 +73,7 @@ describe("the keyring", () => {
     assert.equal((await stat(file)).mode & 0o777, 0o600);
   });
 
-  it("opens a locked one only with its key, and does not show the data keys", async () => {
+  it("opens only with its key when locked, and does not expose the data keys", async () => {
     const { keys } = openKeyring(directory, null, random);
     saveKeyring(directory, keys, kek, random);
     assert.ok(isLocked(directory));

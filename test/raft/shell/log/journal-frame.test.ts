@@ -21,7 +21,7 @@ function framesOf(made: readonly (readonly LogOperation[])[], first: number): Ui
 }
 
 describe("the frames of a journal", () => {
-  it("are read back as they were written, behind what the database has", () => {
+  it("are read back as written, starting after the database's last write", () => {
     fc.assert(
       fc.property(writes, fc.nat(9), fc.nat(9), (made, before, had) => {
         const stored = before + Math.min(had, made.length);
@@ -40,7 +40,7 @@ describe("the frames of a journal", () => {
     );
   });
 
-  it("end before a torn one, with an earlier round of the file behind it", () => {
+  it("end before a torn frame, even if older frames follow it in the file", () => {
     fc.assert(
       fc.property(writes, writes, fc.nat(), (earlier, made, cut) => {
         const older = Buffer.concat(framesOf(earlier, 1));
@@ -60,7 +60,7 @@ describe("the frames of a journal", () => {
     );
   });
 
-  it("tell of any byte that changes before the newest", () => {
+  it("reveal any changed byte before the newest frame", () => {
     fc.assert(
       fc.property(writes, fc.nat(), fc.integer({ min: 1, max: 255 }), (made, at, flip) => {
         const newest = encodeFrame(made.length + 1, headOf(made.length + 1), []);

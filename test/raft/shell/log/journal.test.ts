@@ -48,13 +48,13 @@ describe("a log store's journal", () => {
     return { lastIndex, boot };
   }
 
-  it("gives a killed process everything back, again and again", async () => {
+  it("recovers everything after repeated kills", async () => {
     await killed();
     assert.deepEqual(await opened(), { lastIndex: WRITES, boot: 2 });
     assert.deepEqual(await opened(), { lastIndex: WRITES, boot: 3 });
   });
 
-  it("goes on from its start when it is full", async () => {
+  it("wraps around when it is full", async () => {
     const journalBytes = 6000;
     const store = await LevelLogStore.open({ directory: live, journalBytes });
     for (let i = 1; i <= WRITES; i++) {
@@ -69,7 +69,7 @@ describe("a log store's journal", () => {
     assert.equal((await stat(join(live, "journal"))).size, journalBytes);
   });
 
-  it("gives back what the database lost of its last batch", async () => {
+  it("recovers the database's lost last batch", async () => {
     await killed();
     await rm(copy, { recursive: true });
     await cp(join(directory, "live"), copy, { recursive: true });
@@ -77,7 +77,7 @@ describe("a log store's journal", () => {
     assert.equal((await opened()).lastIndex, WRITES);
   });
 
-  it("takes a last write that is torn, and was not acknowledged, for not made", async () => {
+  it("discards a torn, unacknowledged last write", async () => {
     await killed();
     const before = join(directory, "before");
     const store = await LevelLogStore.open({ directory: copy });
@@ -100,7 +100,7 @@ describe("a log store's journal", () => {
     assert.deepEqual(await opened(), { lastIndex: WRITES, boot: 3 });
   });
 
-  it("refuses a flipped bit in the middle, whatever the anchor knows", async () => {
+  it("refuses a flipped bit in the middle, whatever the anchor says", async () => {
     await killed();
     await change((written) => {
       const at = written.length >>> 1;
@@ -124,7 +124,7 @@ describe("a log store's journal", () => {
     assert.match(await refusalOf(copy), /writes older than what was acknowledged/);
   });
 
-  it("refuses an old copy of it, a cut file and a missing one", async () => {
+  it("refuses an outdated, truncated or missing file", async () => {
     const old = join(directory, "old");
     await killed(async (at) => {
       if (at === 50) await cp(join(live, "journal"), old);
@@ -165,7 +165,7 @@ describe("a log store's journal", () => {
     assert.match(await refusalOf(copy), /different histories/);
   });
 
-  it("keeps its file to the owner", async () => {
+  it("creates its file with mode 0600", async () => {
     const store = await LevelLogStore.open({ directory: live });
     assert.equal((await stat(join(live, "journal"))).mode & 0o777, 0o600);
     await store.close();

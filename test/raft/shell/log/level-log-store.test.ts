@@ -52,7 +52,7 @@ describe("LevelLogStore after damage of its database", () => {
     await store.close();
   }
 
-  it("opens what a killed process left", async () => {
+  it("opens the database of a killed process", async () => {
     await killed();
     const store = await LevelLogStore.open({ directory: copy });
     assert.equal(store.lastIndex, 400);
@@ -124,7 +124,7 @@ describe("LevelLogStore after damage of its database", () => {
     await store.close();
   });
 
-  it("keeps its files to the owner and refuses a second opening", async () => {
+  it("makes its files private to the owner, and cannot be opened twice", async () => {
     const live = join(directory, "live");
     const store = await LevelLogStore.open({ directory: live });
     await store.write(appendOf(run(1, 1, 1)));

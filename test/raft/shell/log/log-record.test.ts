@@ -10,7 +10,7 @@ import {
 describe("a record of the log", () => {
   const entry = { type: "normal", index: 1, term: 1, data: Uint8Array.of(1, 2, 3) } as const;
 
-  it("is called newer where its format is, and damaged where its checksum does not hold", () => {
+  it("is reported as newer for a newer format, and as damaged for a wrong checksum", () => {
     const { value } = encodeRecord([entry], CHAIN_START, null);
     value[0] = 2;
     assert.equal(decodeRecord(value, null), "a record's checksum is wrong");

@@ -10,14 +10,14 @@ import { storageError } from "../../../../raft/shell/log/storage-error.ts";
 /** Maximum file size, in the shell's blocks of 512 bytes: enough for the journal, but not for twice its size. */
 const LIMIT_BLOCKS = 3000;
 
-describe("a log store whose disk takes no more", () => {
+describe("a log store whose disk writes fail", () => {
   let directory: string;
   beforeEach(async () => {
     directory = await mkdtemp(join(tmpdir(), "skep-log-"));
   });
   afterEach(() => rm(directory, { recursive: true }));
 
-  it("fails for good with a typed error and has everything it acknowledged", async () => {
+  it("fails permanently with a typed error, and keeps everything it acknowledged", async () => {
     const script = join(import.meta.dirname, "write-until-failure.ts");
     const command = `ulimit -f ${LIMIT_BLOCKS}; exec "$0" --import=tsx "$1" "$2"`;
     const args = ["-c", command, process.execPath, script, directory];

@@ -47,7 +47,7 @@ describe("the offline tools", () => {
     assert.deepEqual(await inspectRaft(killed, null), report);
   });
 
-  it("give back the state that a stopped member had, from its snapshot and log", async () => {
+  it("rebuild a stopped member's state from its snapshot and log", async () => {
     group = await RaftGroup.start(1, { snapshots: { intervalEntries: 10, keepEntries: 1 } });
     const lines = Array.from({ length: 15 }, (_, i) => `line ${i}`);
     for (const line of lines.slice(0, -1)) await group.propose(line);
@@ -65,7 +65,7 @@ describe("the offline tools", () => {
     assert.deepEqual(await inspectRaft(directory, null), before, "nothing has changed");
   });
 
-  it("say that nothing is there, or that a key is needed", async () => {
+  it("report missing state, or that a key is needed", async () => {
     group = await RaftGroup.start(1);
     const [member] = group.members;
     assert.ok(member);
@@ -78,7 +78,7 @@ describe("the offline tools", () => {
     assert.equal((await inspectRaft(group.stateDir("node1"), Buffer.alloc(32, 1))).damage, null);
   });
 
-  it("make a member that begins with a state from elsewhere, locked where that is", async () => {
+  it("create a member from imported state, locked if that state is locked", async () => {
     group = await RaftGroup.start(1);
     const kek = Buffer.alloc(32, 1);
     for (const key of [null, kek]) {
@@ -116,7 +116,7 @@ describe("the offline tools", () => {
     );
   });
 
-  it("keep what can be read of a damaged log", async () => {
+  it("salvage the readable part of a damaged log", async () => {
     group = await RaftGroup.start(1);
     const lines = Array.from({ length: 50 }, (_, i) => `line ${i}`);
     for (const line of lines) await group.propose(line);

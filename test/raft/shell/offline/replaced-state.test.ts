@@ -14,7 +14,7 @@ import {
 
 const SECOND_MS = 1000;
 
-describe("a state that another takes the place of", () => {
+describe("a replaced Raft state", () => {
   let dir: string;
   let raft: string;
   let nowMs = Date.parse("2026-12-24T18:00:00Z");
@@ -32,7 +32,7 @@ describe("a state that another takes the place of", () => {
   });
   afterEach(() => rm(dir, { recursive: true }));
 
-  it("stays beside it as it was, under a name that says when", async () => {
+  it("is kept unchanged in a timestamped directory", async () => {
     const { result, replaced } = await replaceState(raft, clock, async (copy) => {
       await write(copy, "new");
       assert.equal(await content(raft), "old");
@@ -43,7 +43,7 @@ describe("a state that another takes the place of", () => {
     assert.deepEqual(replacedStates(raft), [replaced]);
   });
 
-  it("keeps its place when the repair fails, and says what to do on a full disk", async () => {
+  it("stays in place when the repair fails, with advice if the disk is full", async () => {
     const full = Object.assign(new Error("no space"), { code: "ENOSPC" });
     const repair = async (copy: string): Promise<void> => {
       await write(copy, "half");
@@ -54,7 +54,7 @@ describe("a state that another takes the place of", () => {
     assert.equal(await content(raft), "old");
   });
 
-  it("is there at the next start, or the new one is, wherever a kill has struck", async () => {
+  it("leaves the old or the new state for the next start after a kill at any point", async () => {
     const begun = join(dir, "raft.new");
     await mkdir(join(begun, "log"), { recursive: true });
     await write(begun, "ha");
@@ -69,7 +69,7 @@ describe("a state that another takes the place of", () => {
     assert.equal(await content(raft), "new");
   });
 
-  it("comes back, and goes again", async () => {
+  it("can be restored, and the restore can be undone", async () => {
     await replaceState(raft, clock, (copy) => write(copy, "new"));
     nowMs += SECOND_MS;
     await undoReplacement(raft, clock);
@@ -81,7 +81,7 @@ describe("a state that another takes the place of", () => {
     await assert.rejects(undoReplacement(raft, clock), { code: "not-found" });
   });
 
-  it("is kept with a few others only, the newest, whatever the clock says", async () => {
+  it("is pruned to the newest few, regardless of the clock", async () => {
     for (let i = 1; i <= REPLACED_STATES_MAX + 1; i++) {
       await replaceState(raft, clock, (copy) => write(copy, `new ${i}`));
       nowMs += SECOND_MS;

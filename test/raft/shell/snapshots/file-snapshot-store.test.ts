@@ -37,18 +37,18 @@ describe("FileSnapshotStore", () => {
   });
   afterEach(() => rm(directory, { recursive: true }));
 
-  it("keeps files to their owner, and shows nothing of their content", async () => {
+  it("makes its files private to the owner, and encrypts their content", async () => {
     assert.equal((await stat(path)).mode & 0o777, 0o600);
     assert.ok(!(await readFile(path)).includes(Buffer.from(pattern(64))));
   });
 
-  it("removes what an interrupted life left unfinished", async () => {
+  it("removes unfinished files of an interrupted run", async () => {
     await writeFile(join(directory, "9-3.snapshot.partial"), "half");
     await FileSnapshotStore.open(directory, cipher);
     assert.equal((await readdir(directory)).length, 1);
   });
 
-  it("notices a changed bit, a cut and a file under another name", async () => {
+  it("detects a flipped bit, a truncated file and a renamed file", async () => {
     const store = await FileSnapshotStore.open(directory, cipher);
     const bytes = await readFile(path);
     const changed = Buffer.from(bytes);

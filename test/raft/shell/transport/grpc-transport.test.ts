@@ -79,7 +79,7 @@ describe("GrpcTransport", () => {
     assert.deepEqual(b.events.hellos, []);
   }
 
-  it("carries messages both ways and introduces the sender", async () => {
+  it("carries messages both ways and identifies the sender", async () => {
     const [a, b] = [await open(1), await open(2)];
     a.transport.setPeers([b.record]);
     b.transport.setPeers([a.record]);
@@ -100,7 +100,7 @@ describe("GrpcTransport", () => {
     assert.deepEqual(b.events.hellos[0], a.record);
   });
 
-  it("reaches its peers itself, whatever proxy others are to use", async () => {
+  it("connects directly to its peers, ignoring proxy settings", async () => {
     // No server listens there.
     const proxy = "http://127.0.0.1:1";
     await withEnv({ grpc_proxy: proxy, https_proxy: proxy, no_proxy: "" }, async () => {
@@ -110,7 +110,7 @@ describe("GrpcTransport", () => {
     });
   });
 
-  it("does not believe messages that name another sender", async () => {
+  it("rejects messages that claim another sender", async () => {
     const [a, b] = [await open(1), await open(2)];
     a.transport.setPeers([b.record]);
     await eventually("it is open", () => a.events.reachable.has(2));
@@ -126,20 +126,20 @@ describe("GrpcTransport", () => {
     ["a worker", { role: "worker" }],
     ["a manager of another cluster", { clusterId: "c2" }],
   ] as const)
-    it(`lets neither end speak to ${what}`, async () => {
+    it(`refuses, at both ends, ${what}`, async () => {
       const [honest, other] = [await open(1), await open(2, { leaf })];
       await staysClosed(other, honest);
       await staysClosed(honest, other);
     });
 
-  it("lets neither end speak to one certified by another root", async () => {
+  it("refuses, at both ends, a peer certified by another root", async () => {
     const authority = await createTestCa(CLUSTER);
     const [honest, other] = [await open(1), await open(2, { authority })];
     await staysClosed(other, honest);
     await staysClosed(honest, other);
   });
 
-  it("does not take one node for another", async () => {
+  it("does not mistake one node for another", async () => {
     const [a, b] = [await open(1), await open(2, { leaf: { nodeId: "impostor" } })];
     // It connects to n2 and detects the impostor. The impostor is also refused as member 2.
     await staysClosed(a, b);
@@ -147,7 +147,7 @@ describe("GrpcTransport", () => {
     await staysClosed(b, a);
   });
 
-  it("refuses a life of a member that is older than one it has seen", async () => {
+  it("refuses a member whose boot count is lower than one seen before", async () => {
     const [b, newer] = [await open(2), await open(1, { boot: 5 })];
     newer.transport.setPeers([b.record]);
     await eventually("it is open", () => newer.events.reachable.has(2));
@@ -155,7 +155,7 @@ describe("GrpcTransport", () => {
     await staysClosed(await open(1, { boot: 4 }), b);
   });
 
-  it("refuses a member that has lost what it had acknowledged", async () => {
+  it("refuses a member that has lost entries it had acknowledged", async () => {
     const [a, b] = [await open(1), await open(2)];
     b.events.acknowledged.set(1, 11);
     await staysClosed(a, b);
@@ -163,7 +163,7 @@ describe("GrpcTransport", () => {
     await eventually("it is open", () => a.events.reachable.has(2));
   });
 
-  it("tells a member that was taken out, at once and when it comes back", async () => {
+  it("notifies a removed member, at once and when it reconnects", async () => {
     const [a, b] = [await open(1), await open(2)];
     a.transport.setPeers([b.record]);
     await eventually("it is open", () => a.events.reachable.has(2));
@@ -175,7 +175,7 @@ describe("GrpcTransport", () => {
     await eventually("it is told again", () => again.events.removedHere);
   });
 
-  it("tells a member that was taken out, also if it asks for an earlier member of this node", async () => {
+  it("notifies a removed member, even if it dials an earlier member id of this node", async () => {
     const [a, b] = [await open(1), await open(2)];
     b.events.removedMembers.add(1);
     a.transport.setPeers([{ ...b.record, id: 7 }]);
@@ -214,7 +214,7 @@ describe("GrpcTransport", () => {
     await eventually("it is open under the new root", () => c.events.reachable.has(2));
   });
 
-  it("connects anew when the roots have changed, without a moment in between", async () => {
+  it("reconnects without a gap when the roots have changed", async () => {
     const [a, b] = [await open(1), await open(2)];
     a.transport.setPeers([b.record]);
     await eventually("it is open", () => a.events.reachable.has(2));
@@ -240,7 +240,7 @@ describe("GrpcTransport", () => {
     assert.equal(b.events.hellos.length, before + 2);
   });
 
-  it("keeps the old way while the new one is not let in", async () => {
+  it("keeps the old connection while the new one is refused", async () => {
     const [a, b] = [await open(1), await open(2)];
     a.transport.setPeers([b.record]);
     await eventually("it is open", () => a.events.reachable.has(2));
@@ -254,7 +254,7 @@ describe("GrpcTransport", () => {
     assert.deepEqual(a.events.resets, []);
   });
 
-  it("ends what was accepted under old roots after a while", async () => {
+  it("closes connections accepted under old roots after a while", async () => {
     const clock = new SimClock();
     const b = await open(2, { clock });
     const a = await open(1);
@@ -294,7 +294,7 @@ describe("GrpcTransport", () => {
       };
     }
 
-    it("sends it whole, or what is lacking", async () => {
+    it("sends all of it, or only the missing part", async () => {
       const [a, b] = [await open(1), await open(2)];
       a.transport.setPeers([b.record]);
       const { signal } = new AbortController();
@@ -308,7 +308,7 @@ describe("GrpcTransport", () => {
       assert.ok(b.events.snapshots[0]?.equals(content));
     });
 
-    it("takes its time, so that it starves nothing else", async () => {
+    it("throttles it, so that other traffic is not starved", async () => {
       const clock = new SimClock();
       const [a, b] = [await open(1, { clock }), await open(2)];
       a.transport.setPeers([b.record]);
@@ -325,7 +325,7 @@ describe("GrpcTransport", () => {
       assert.ok(clock.monotonic() - began >= (content.length / SNAPSHOT_BYTES_PER_SECOND) * 1000);
     });
 
-    it("reports a transfer that broke", async () => {
+    it("reports an interrupted transfer", async () => {
       const [a, b] = [await open(1), await open(2)];
       a.transport.setPeers([b.record]);
       b.events.breakAfter = 300_000;

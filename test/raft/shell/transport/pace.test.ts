@@ -3,7 +3,7 @@ import { Pace } from "../../../../raft/shell/transport/pace.ts";
 import { SimClock } from "../../../fakes/sim-clock.ts";
 
 describe("Pace", () => {
-  it("lets so many bytes a second pass, whoever spends them, and saves nothing up", async () => {
+  it("limits bytes per second across all senders, and allows no bursts", async () => {
     const clock = new SimClock();
     const { signal } = new AbortController();
     const pace = new Pace(1000, clock);
