@@ -178,7 +178,7 @@ export function knownBody(
   version: ApiVersion | undefined,
   kind: Body,
   body: JsonObject,
-  stored?: () => Json,
+  stored?: () => object,
 ): KnownBody {
   const unknown = unknownFields(version, kind);
   if (version === undefined || unknown.size === 0) return { body, warning: undefined };

@@ -1,34 +1,10 @@
+import type { Network } from "../../lib/docker-api/types.ts";
 import { OVERLAY_LABEL } from "../../model/overlay.ts";
 import type { ApiRequest } from "../api-request.ts";
 import { askLocal, glanceLocal, listLocal, listOf, refuseLocal } from "./ask-local.ts";
 
-/** A container on a network, as Docker prints it. */
-export interface NetworkContainer {
-  readonly Name: string;
-  readonly EndpointID: string;
-  readonly MacAddress: string;
-  /** CIDR. */
-  readonly IPv4Address: string;
-  readonly IPv6Address: string;
-}
-
-/** The parts of a local engine's network that we use. */
-export interface LocalNetwork {
-  readonly Id: string;
-  readonly Scope?: string;
-  readonly Name: string;
-  readonly Created?: string;
-  readonly Driver?: string;
-  readonly Internal?: boolean;
-  readonly Labels?: Readonly<Record<string, string>> | null;
-  readonly IPAM?: { readonly Config?: readonly LocalSubnet[] | null };
-  readonly Containers?: Readonly<Record<string, NetworkContainer>> | null;
-}
-
-interface LocalSubnet {
-  readonly Subnet?: string;
-  readonly Gateway?: string;
-}
+/** A network of the local engine. */
+export type LocalNetwork = Network;
 
 type Bridges = ReadonlyMap<string, readonly [LocalNetwork, ...LocalNetwork[]]>;
 

@@ -1,13 +1,8 @@
+import type { SwarmEvent } from "../../lib/docker-api/types.ts";
 import { messageOf } from "../../lib/errors.ts";
 import type { ApiRequest } from "../api-request.ts";
 import { overlayParts, type OverlayPart } from "./overlays-here.ts";
 import { rewriteJson } from "./rewrite-json.ts";
-
-/** The parts of a local engine's event that we use. */
-interface LocalEvent {
-  readonly Type?: string;
-  readonly Actor?: { readonly ID?: string; readonly Attributes?: Readonly<Record<string, string>> };
-}
 
 /** How many networks of the engine a stream remembers; far more than a node has at a time. */
 const KNOWN_MAX = 4_096;
@@ -42,7 +37,7 @@ export class OverlayEvents {
   /** The event for the client; undefined if the filter excludes it. */
   async shown(line: string): Promise<string | undefined> {
     if (this.#networks.length === 0 && !line.includes('"network"')) return line;
-    const { Type: type, Actor: actor } = JSON.parse(line) as LocalEvent;
+    const { Type: type, Actor: actor } = JSON.parse(line) as Partial<SwarmEvent>;
     const { ID: id = "", Attributes: attributes } = actor ?? {};
     const part = type === "network" ? await this.#partOf(id) : null;
     const refs = [id, attributes?.["name"] ?? "", part?.id ?? ""];
@@ -50,7 +45,7 @@ export class OverlayEvents {
     if (this.#networks.length > 0 && !isWanted) return undefined;
     if (!part) return line;
     const Actor = { ID: part.id, Attributes: { ...attributes, name: part.name, type: "overlay" } };
-    return rewriteJson(line, (event: LocalEvent) => ({ ...event, Actor }));
+    return rewriteJson(line, (event: SwarmEvent) => ({ ...event, Actor }));
   }
 
   async #partOf(localId: string): Promise<OverlayPart | null> {

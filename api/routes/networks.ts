@@ -25,7 +25,7 @@ import { removeSwarmNetwork } from "../local/remove-network.ts";
 import { EVERYWHERE } from "../local/swarm-networks.ts";
 import { strictFlag } from "../query.ts";
 import { empty, json, param, type Reply, type Route } from "../route.ts";
-import type { Json } from "../translate/common.ts";
+import type { Docker } from "../translate/common.ts";
 import { knownBody } from "../version-changes.ts";
 import { networkServicesJson } from "../translate/network-services.ts";
 import {
@@ -175,7 +175,10 @@ async function findNetwork(request: ApiRequest, ref: string): Promise<FoundNetwo
 }
 
 /** The services of a network with their tasks, for `--verbose`. A person with a label sees only theirs. */
-async function servicesOn(request: ApiRequest, network: Network): Promise<Json> {
+async function servicesOn(
+  request: ApiRequest,
+  network: Network,
+): Promise<Docker.Network["Services"]> {
   const { consistency, call } = request;
   const all = { filter: null, page: null, consistency };
   const control = request.control();

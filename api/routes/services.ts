@@ -16,7 +16,7 @@ import { randomName } from "../random-name.ts";
 import { badRequest } from "../request-error.ts";
 import { empty, json, list, param, type Reply, type Route } from "../route.ts";
 import { traced } from "../traced.ts";
-import { plainJson, some, type Json } from "../translate/common.ts";
+import { plainJson, some, type Docker } from "../translate/common.ts";
 import { withSwarmNetworks } from "../local/swarm-networks.ts";
 import { readServiceSpec, serviceSpecJson } from "../translate/service-spec.ts";
 import { scaleJson } from "../translate/scale.ts";
@@ -53,7 +53,10 @@ export async function findService(
   return service;
 }
 
-async function withCounts(request: ApiRequest, services: readonly Service[]): Promise<Json[]> {
+async function withCounts(
+  request: ApiRequest,
+  services: readonly Service[],
+): Promise<Docker.Service[]> {
   const serviceIds = services.map(({ id }) => id);
   const { statuses } = await request.control().listServiceStatuses({ serviceIds }, request.call);
   const counts = new Map(statuses.map((status) => [status.serviceId, status]));

@@ -10,7 +10,7 @@ import type { ApiModules } from "../modules.ts";
 import { toHttpError } from "../request-error.ts";
 import { json, type Reply, type Route } from "../route.ts";
 import type { LocalState } from "../swarm-node.ts";
-import { some, timeText, type Json } from "../translate/common.ts";
+import { some, timeText, type Docker, type Json } from "../translate/common.ts";
 import { infoJson } from "../translate/info.ts";
 import { clusterInfoJson } from "../translate/swarm.ts";
 import { withoutDropped } from "../version-changes.ts";
@@ -114,7 +114,7 @@ async function version(request: ApiRequest): Promise<Reply> {
 }
 
 /** The facts that only managers know: counts and the cluster. A failure is reported as a text in the response. */
-async function managerInfo(request: ApiRequest): Promise<Json> {
+async function managerInfo(request: ApiRequest): Promise<Partial<Docker.SwarmInfo>> {
   const control = request.control();
   const consistency = ReadConsistency.LOCAL;
   try {
@@ -139,16 +139,16 @@ async function info(request: ApiRequest): Promise<Reply> {
   const state = modules.node.localState();
   const asks = state.controlAvailable && state.error === "" && modules.control() !== undefined;
   const remotes = state.remoteManagers.map(({ nodeId, addr }) => ({ NodeID: nodeId, Addr: addr }));
-  const { Warnings = [], ...asManager } = asks ? await managerInfo(request) : {};
+  const { Warnings, ...asManager } = asks ? await managerInfo(request) : {};
   const reply = await glanceLocal(request, "/info");
   const local = bodyOf(reply);
   const warnings = [
     ...(reply === "silent" ? [SILENT_ENGINE_WARNING] : []),
     ...addressWarnings(modules),
     ...(isInDockerSwarm(local) ? [`WARNING: ${IN_DOCKER_SWARM}`] : []),
-    ...(Warnings as readonly string[]),
+    ...(Warnings ?? []),
   ];
-  const swarm = {
+  const swarm: Docker.SwarmInfo = {
     NodeID: state.nodeId,
     NodeAddr: state.nodeAddr,
     LocalNodeState: state.state,
@@ -159,7 +159,7 @@ async function info(request: ApiRequest): Promise<Reply> {
     Warnings: some(warnings),
   };
   const { max } = toldVersions(modules.passthrough?.versions);
-  const host = local
+  const host: Json = local
     ? withoutDropped(request.version, "info", local)
     : infoJson(modules.node.hostFacts(), dockerRelease(max));
   const id = state.nodeId || host["ID"] || "";
@@ -171,7 +171,7 @@ async function info(request: ApiRequest): Promise<Reply> {
     Swarm: swarm,
     // `docker info` prints only these.
     Warnings: some([...((host["Warnings"] ?? []) as readonly string[]), ...warnings]) ?? null,
-  });
+  } satisfies Json & Pick<Required<Docker.Info>, "Name" | "Swarm">);
 }
 
 export const systemRoutes: readonly Route[] = [

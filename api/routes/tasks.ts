@@ -8,7 +8,7 @@ import type { ApiRequest } from "../api-request.ts";
 import { commonFilter, enumFilter, parseFilters } from "../filters.ts";
 import { pageOf } from "../query.ts";
 import { json, JsonText, list, param, type Reply, type Route } from "../route.ts";
-import type { Json } from "../translate/common.ts";
+import type { Docker } from "../translate/common.ts";
 import { taskJson } from "../translate/task.ts";
 import { TASK_STATES } from "../translate/task-states.ts";
 import { listNetworks } from "./networks.ts";
@@ -34,7 +34,7 @@ const TEXTS_MAX = 1_024;
 const texts = new BoundedMap<Task, JsonText>(TEXTS_MAX);
 
 /** A task in a list. A task object never changes, but its networks may, so tasks with networks are not cached. */
-function listed(task: Task, networks: ReadonlyMap<string, Network>): Json | JsonText {
+function listed(task: Task, networks: ReadonlyMap<string, Network>): Docker.Task | JsonText {
   if (task.networks.length > 0) return taskJson(task, networks);
   const known = texts.get(task);
   if (known) return known;

@@ -1,11 +1,17 @@
 import { make } from "../../proto/codec.ts";
 import type { Annotations, Driver, Meta } from "../../proto/generated.ts";
 import type { JsonObject } from "../json-object.ts";
+import type * as Docker from "./docker.ts";
+
+export type { Docker };
 
 /** A JSON object of a reply. JSON.stringify omits `undefined` fields. */
 export type Json = { readonly [key: string]: unknown };
 
-/** The value, or undefined (omitted) for an empty string, zero, false or an empty collection. */
+/**
+ * The value, or undefined (omitted) for an empty string, zero, false or an empty collection.
+ * The compiler does not check an object literal that is built in the argument for misnamed fields: give it a type.
+ */
 export function some<T>(value: T): T | undefined {
   if (value === "" || value === 0 || value === false || value === null) return undefined;
   if (Array.isArray(value)) return value.length === 0 ? undefined : value;
@@ -18,7 +24,7 @@ export function some<T>(value: T): T | undefined {
 }
 
 /** `json` as a client receives it, without the `undefined` fields. */
-export function plainJson(json: Json): Json {
+export function plainJson(json: object): Json {
   return JSON.parse(JSON.stringify(json)) as Json;
 }
 
@@ -34,16 +40,18 @@ export function base64(bytes: Uint8Array): string | undefined {
 }
 
 /** `Version`, `CreatedAt` and `UpdatedAt` of an object. */
-export function metaJson(meta: Meta | null): Json {
+export function metaJson(meta: Meta | null): Omit<Docker.Stored, "ID"> {
   return {
-    Version: { Index: some(meta?.version?.index ?? 0) },
+    Version: { Index: meta?.version?.index ?? 0 },
     CreatedAt: timeText(meta?.createdAtMs ?? 0),
     UpdatedAt: timeText(meta?.updatedAtMs ?? 0),
   };
 }
 
 /** `Name` (omitted when empty) and `Labels` (never omitted) of a spec. */
-export function annotationsJson(annotations: Annotations | null): Json {
+export function annotationsJson(
+  annotations: Annotations | null,
+): Pick<Docker.NodeSpec, "Name" | "Labels"> {
   return { Name: some(annotations?.name ?? ""), Labels: annotations?.labels ?? {} };
 }
 
@@ -53,7 +61,7 @@ export function readAnnotations(json: JsonObject): Annotations {
 }
 
 /** A driver with its options; undefined for null. */
-export function driverJson(driver: Driver | null): Json | undefined {
+export function driverJson(driver: Driver | null): Docker.Driver | undefined {
   return driver ? { Name: some(driver.name), Options: some(driver.options) } : undefined;
 }
 

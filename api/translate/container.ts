@@ -2,14 +2,14 @@ import { make, type Fields } from "../../proto/codec.ts";
 import type { ContainerSpec } from "../../proto/generated.ts";
 import { badRequest } from "../request-error.ts";
 import type { JsonObject } from "../json-object.ts";
-import { optional, some, type Json } from "./common.ts";
+import { optional, some, type Docker } from "./common.ts";
 import { privilegesJson, readPrivileges } from "./privileges.ts";
 import { readWorkload, workloadJson } from "./workload.ts";
 
 const ISOLATIONS = new Set(["", "default", "process", "hyperv"]);
 
 /** `ContainerSpec`. Registry credentials are never part of it. */
-export function containerJson(spec: ContainerSpec): Json {
+export function containerJson(spec: ContainerSpec): Docker.ContainerSpec {
   return {
     Image: some(spec.image),
     Command: some(spec.command),

@@ -15,10 +15,8 @@ import {
 } from "../../proto/generated.ts";
 import type { JsonObject } from "../json-object.ts";
 import { badRequest } from "../request-error.ts";
-import { some, type Json } from "./common.ts";
+import { some, type Docker } from "./common.ts";
 import { Names } from "./names.ts";
-
-type Labels = Readonly<Record<string, string>>;
 
 /** Most labels that a refusal suggests. */
 const LABELS_NAMED = 3;
@@ -38,12 +36,12 @@ const PUBLISH_MODES = new Names<PublishMode>("publish mode", {
 });
 
 /** One published port of an endpoint or a task. */
-export function portJson(port: PortConfig): Json {
+export function portJson(port: PortConfig): Docker.Port {
   return { ...wantedPortJson(port), HostAddresses: some(port.hostAddresses) };
 }
 
 /** One port of a spec, whose addresses are in the service's labels. */
-function wantedPortJson(port: PortConfig): Json {
+function wantedPortJson(port: PortConfig): Docker.Port {
   return {
     Name: some(port.name),
     Protocol: PROTOCOLS.word(port.protocol),
@@ -59,13 +57,16 @@ function labelOf({ publishedPort, targetPort, protocol }: PortConfig): string {
 }
 
 /** The labels with the addresses of the ports. */
-export function portLabelsJson(spec: EndpointSpec | null): Labels {
+export function portLabelsJson(spec: EndpointSpec | null): Docker.Labels {
   const ports = spec?.ports.filter(isRestricted) ?? [];
   return Object.fromEntries(ports.map((port) => [labelOf(port), port.hostAddresses.join(",")]));
 }
 
 /** Gives the ports the addresses in their labels. Throws 400 for a label that belongs to no port. */
-export function withAddresses(spec: EndpointSpec | null, labels: Labels): EndpointSpec | null {
+export function withAddresses(
+  spec: EndpointSpec | null,
+  labels: Docker.Labels,
+): EndpointSpec | null {
   const known = spec?.ports.map(labelOf) ?? [];
   const stray = Object.keys(labels).find((label) => !known.includes(label));
   if (stray !== undefined) {
@@ -94,7 +95,7 @@ function readPort(json: JsonObject): PortConfig {
 }
 
 /** `EndpointSpec`; undefined for null, since Docker omits a spec that was not sent. */
-export function endpointSpecJson(spec: EndpointSpec | null): Json | undefined {
+export function endpointSpecJson(spec: EndpointSpec | null): Docker.EndpointSpec | undefined {
   return spec
     ? { Mode: MODES.word(spec.mode), Ports: some(spec.ports.map(wantedPortJson)) }
     : undefined;
@@ -113,7 +114,10 @@ export function readEndpointSpec(json: JsonObject | undefined): EndpointSpec | n
  * `Endpoint` of a service. Never omitted, `{"Spec":{}}` at least. The spec is included if the user gave one
  * (`asked`) and the service has a port or an address.
  */
-export function endpointJson(endpoint: Endpoint | null, asked: boolean): Json {
+export function endpointJson(
+  endpoint: Endpoint | null,
+  asked: boolean,
+): Docker.Service["Endpoint"] {
   const virtualIps = endpoint?.virtualIps ?? [];
   const isUsed = virtualIps.length + (endpoint?.ports.length ?? 0) > 0;
   return {
@@ -121,7 +125,7 @@ export function endpointJson(endpoint: Endpoint | null, asked: boolean): Json {
     Ports: some((endpoint?.ports ?? []).map(portJson)),
     VirtualIPs: some(
       virtualIps.flatMap(({ networkId, addr, ipv6 }) =>
-        [addr, ...(ipv6 === "" ? [] : [ipv6])].map((each) => ({
+        [addr, ...(ipv6 === "" ? [] : [ipv6])].map((each): Docker.VirtualIp => ({
           NetworkID: some(networkId),
           Addr: some(each),
         })),

@@ -14,7 +14,7 @@ import { taskName } from "../../model/task-name.ts";
 import { stateOf } from "../../model/task-state.ts";
 import type { ApiVersion } from "../api-version.ts";
 import { withoutDropped } from "../version-changes.ts";
-import type { Json } from "./common.ts";
+import type { Docker, Json } from "./common.ts";
 import { AVAILABILITIES, NODE_STATES, REACHABILITIES, ROLES } from "./node.ts";
 import { UPDATE_STATES } from "./service.ts";
 import { TASK_STATES } from "./task-states.ts";
@@ -146,7 +146,7 @@ export function toLeftVolumesEvent({ object, oldObject }: WatchEvent): SwarmEven
 }
 
 /** `event` as JSON. `timeNano` exceeds 2^53, so it is inserted as text. */
-function printEvent(event: Json, timeNano: string): string {
+function printEvent(event: object, timeNano: string): string {
   return `${JSON.stringify(event).slice(0, -1)},"timeNano":${timeNano}}`;
 }
 
@@ -160,7 +160,7 @@ export function localEventText(text: string, version: ApiVersion | undefined): s
 
 /** An event of the swarm as `/events` prints it. */
 export function eventText({ type, action, id, attributes }: SwarmEvent, timeMs: number): string {
-  const event: Json = {
+  const event: Docker.SwarmEvent = {
     Type: type,
     Action: action,
     Actor: { ID: id, Attributes: attributes },

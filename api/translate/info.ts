@@ -1,11 +1,14 @@
 import type { HostFacts } from "../swarm-node.ts";
-import type { Json } from "./common.ts";
+import type { Docker, Json } from "./common.ts";
 
 /**
  * Docker's `/info` without the swarm: the facts about the host, and no containers. `release` is the Docker release
  * that the API corresponds to.
  */
-export function infoJson(facts: HostFacts, release: string): Json {
+export function infoJson(
+  facts: HostFacts,
+  release: string,
+): Json & Required<Omit<Docker.Info, "Swarm">> {
   return {
     Containers: 0,
     ContainersRunning: 0,

@@ -8,7 +8,7 @@ import {
 } from "../../proto/generated.ts";
 import { badRequest } from "../request-error.ts";
 import type { JsonObject } from "../json-object.ts";
-import { driverJson, readDriver, some, type Json } from "./common.ts";
+import { driverJson, readDriver, some, type Docker } from "./common.ts";
 import { Names } from "./names.ts";
 
 const TYPES = new Names<MountType>("MountType", {
@@ -21,7 +21,7 @@ const TYPES = new Names<MountType>("MountType", {
 const CONSISTENCIES = new Set(["", "default", "consistent", "cached", "delegated"]);
 const PROPAGATIONS = new Set(["", "rprivate", "private", "rshared", "shared", "rslave", "slave"]);
 
-function bindJson(bind: MountBindOptions): Json {
+function bindJson(bind: MountBindOptions): Docker.Mount["BindOptions"] {
   return {
     Propagation: some(bind.propagation),
     NonRecursive: some(bind.nonRecursive),
@@ -31,7 +31,7 @@ function bindJson(bind: MountBindOptions): Json {
   };
 }
 
-function volumeJson(volume: MountVolumeOptions): Json {
+function volumeJson(volume: MountVolumeOptions): Docker.Mount["VolumeOptions"] {
   return {
     NoCopy: some(volume.noCopy),
     Labels: some(volume.labels),
@@ -40,7 +40,7 @@ function volumeJson(volume: MountVolumeOptions): Json {
   };
 }
 
-function tmpfsJson(tmpfs: MountTmpfsOptions): Json {
+function tmpfsJson(tmpfs: MountTmpfsOptions): Docker.Mount["TmpfsOptions"] {
   return {
     SizeBytes: some(tmpfs.sizeBytes),
     Mode: some(tmpfs.mode),
@@ -49,7 +49,7 @@ function tmpfsJson(tmpfs: MountTmpfsOptions): Json {
 }
 
 /** One entry of `Mounts`. */
-export function mountJson(mount: Mount): Json {
+export function mountJson(mount: Mount): Docker.Mount {
   return {
     Type: TYPES.word(mount.type),
     Source: some(mount.source),

@@ -7,7 +7,7 @@ import {
   type Task,
 } from "../../proto/generated.ts";
 import { taskName } from "../../model/task-name.ts";
-import type { Json } from "./common.ts";
+import type { Docker } from "./common.ts";
 
 /** The objects in which the services of a network are looked up. */
 export interface NetworkUsers {
@@ -18,7 +18,11 @@ export interface NetworkUsers {
 
 const withoutBits = (cidr: string): string => cidr.replace(/\/\d+$/, "");
 
-function taskJson(task: Task, network: Network, hosts: ReadonlyMap<string, string>): Json {
+function taskJson(
+  task: Task,
+  network: Network,
+  hosts: ReadonlyMap<string, string>,
+): Docker.NetworkService["Tasks"][number] {
   const { nodeId, networks } = task;
   const attachment = networks.find(({ networkId }) => networkId === network.id);
   return {
@@ -36,10 +40,10 @@ function taskJson(task: Task, network: Network, hosts: ReadonlyMap<string, strin
 export function networkServicesJson(
   network: Network,
   { services, tasks, nodes }: NetworkUsers,
-): Json {
+): Docker.Network["Services"] {
   const hosts = new Map(nodes.map(({ id, status }) => [id, status?.addr ?? ""]));
   const byId = new Map(services.map((service) => [service.id, service]));
-  const found: Record<string, Json & { readonly Tasks: Json[] }> = {};
+  const found: Record<string, Docker.NetworkService> = {};
   for (const task of tasks) {
     const isHere = task.networks.some(({ networkId }) => networkId === network.id);
     if (!isHere || task.status?.state !== TaskState.RUNNING) continue;
@@ -52,7 +56,10 @@ export function networkServicesJson(
 }
 
 /** A service's virtual IP and ports on a network. Ports are published on the ingress network only. */
-function frontJson(service: Service | undefined, { id, spec }: Network): Json {
+function frontJson(
+  service: Service | undefined,
+  { id, spec }: Network,
+): Pick<Docker.NetworkService, "VIP" | "Ports"> {
   const { virtualIps = [], ports = [] } = service?.endpoint ?? {};
   const vip = virtualIps.find(({ networkId }) => networkId === id)?.addr ?? "";
   const published = ports.filter(({ publishMode }) => publishMode === PublishMode.INGRESS);

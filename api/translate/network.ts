@@ -13,10 +13,10 @@ import type { ApiVersion } from "../api-version.ts";
 import type { JsonObject } from "../json-object.ts";
 import type { LocalNetwork } from "../local/overlay-bridges.ts";
 import { can } from "../version-changes.ts";
-import { driverJson, metaJson, some, timeText, type Json } from "./common.ts";
+import { driverJson, metaJson, some, timeText, type Docker, type Json } from "./common.ts";
 
-function ipamConfigsJson(ipam: IpamOptions | null): readonly Json[] {
-  return (ipam?.configs ?? []).map(({ subnet, range, gateway, reserved }) => ({
+function ipamConfigsJson(ipam: IpamOptions | null): Docker.AddressPool[] {
+  return (ipam?.configs ?? []).map(({ subnet, range, gateway, reserved }): Docker.AddressPool => ({
     Subnet: some(subnet),
     IPRange: some(range),
     Gateway: some(gateway),
@@ -28,13 +28,13 @@ function ipamConfigsJson(ipam: IpamOptions | null): readonly Json[] {
 function ipamDriverOptions(
   network: Network,
   options: Readonly<Record<string, string>>,
-): Json | null {
+): Docker.Labels | null {
   if (!some(options)) return null;
   return isOverlay(network) ? { ...options, "com.docker.network.ipam.serial": "true" } : options;
 }
 
 /** A cluster network as an element of `GET /networks`. */
-export function networkJson(network: Network): Json {
+export function networkJson(network: Network): Docker.Network {
   const { spec } = network;
   const ipam = network.ipam ?? spec?.ipam ?? null;
   const ipamDriver = ipam?.driver ?? null;
@@ -68,11 +68,11 @@ export interface NetworkDetails extends Pick<GetNetworkResponse, "subnets" | "pe
   /** The local engine's network for it; undefined when no container on this node uses it. */
   readonly bridge: LocalNetwork | undefined;
   /** Services by name. */
-  readonly services: Json;
+  readonly services: Docker.Network["Services"];
 }
 
 /** The containers of this node, and the node itself under Docker's name for it. */
-function containersJson({ spec }: Network, bridge: LocalNetwork): Json {
+function containersJson({ spec }: Network, bridge: LocalNetwork): Docker.Network["Containers"] {
   // The node has no address of its own on a native network.
   if (bridge.Labels?.[NATIVE_LABEL]) return { ...bridge.Containers };
   // As in Docker, it leaves an overlay with the last container.
@@ -81,7 +81,7 @@ function containersJson({ spec }: Network, bridge: LocalNetwork): Json {
     ({ Subnet: subnet = "", Gateway: gateway = "" }) => `${gateway}/${subnet.split("/")[1] ?? ""}`,
   );
   const name = spec?.annotations?.name ?? "";
-  const node = {
+  const node: Docker.NetworkContainer = {
     Name: `${name}-endpoint`,
     EndpointID: "",
     MacAddress: "",
@@ -96,11 +96,13 @@ export function networkDetailsJson(
   network: Network,
   { subnets, peers, bridge, services }: NetworkDetails,
   version: ApiVersion | undefined,
-): Json {
-  const use = subnets.map(({ subnet, inUse, available, reserved }) => [
-    subnet,
-    { IPsInUse: inUse, IPsReserved: reserved, DynamicIPsAvailable: available },
-  ]);
+): Docker.Network {
+  const use = subnets.map(
+    ({ subnet, inUse, available, reserved }): [string, Docker.SubnetStatus] => [
+      subnet,
+      { IPsInUse: inUse, IPsReserved: reserved, DynamicIPsAvailable: available },
+    ],
+  );
   return {
     ...networkJson(network),
     Containers: bridge ? containersJson(network, bridge) : null,
@@ -119,7 +121,7 @@ export function usageJson({ subnet, inUse, reserved, available }: SubnetUsage): 
 }
 
 /** A network as part of a task's `NetworksAttachments`. */
-export function attachedNetworkJson(network: Network): Json {
+export function attachedNetworkJson(network: Network): Docker.AttachedNetwork {
   const { spec, ipam } = network;
   return {
     ID: network.id,
@@ -140,8 +142,8 @@ export function attachedNetworkJson(network: Network): Json {
   };
 }
 
-function ipamOptionsJson(ipam: IpamOptions): Json {
-  const configs = ipam.configs.map(({ subnet, range, gateway }) => ({
+function ipamOptionsJson(ipam: IpamOptions): Docker.IpamOptions {
+  const configs = ipam.configs.map(({ subnet, range, gateway }): Docker.IpamConfig => ({
     Subnet: some(subnet),
     Range: some(range),
     Gateway: some(gateway),

@@ -28,7 +28,7 @@ import {
   readAnnotations,
   some,
   timeText,
-  type Json,
+  type Docker,
 } from "./common.ts";
 import { Names } from "./names.ts";
 import { resourcesJson } from "./resources.ts";
@@ -69,7 +69,7 @@ function versionedEngine({ engine, networking }: NodeDescription): EngineDescrip
   return { ...engine, engineVersion, labels: { ...engine.labels, [VERSION_LABEL]: version } };
 }
 
-function descriptionJson(description: NodeDescription | null): Json {
+function descriptionJson(description: NodeDescription | null): Docker.Node["Description"] {
   const { tlsInfo = null, platform = null } = description ?? {};
   const engine = description && versionedEngine(description);
   return {
@@ -90,7 +90,12 @@ function descriptionJson(description: NodeDescription | null): Json {
   };
 }
 
-function csiJson({ pluginName, nodeId, maxVolumesPerNode, accessibleTopology }: CsiNodeInfo): Json {
+function csiJson({
+  pluginName,
+  nodeId,
+  maxVolumesPerNode,
+  accessibleTopology,
+}: CsiNodeInfo): Docker.CsiInfo {
   const isSomewhere = Object.keys(accessibleTopology).length > 0;
   return {
     PluginName: some(pluginName),
@@ -100,7 +105,7 @@ function csiJson({ pluginName, nodeId, maxVolumesPerNode, accessibleTopology }: 
   };
 }
 
-function managerJson(status: ManagerStatus | null): Json | undefined {
+function managerJson(status: ManagerStatus | null): Docker.Node["ManagerStatus"] {
   if (!status) return undefined;
   return {
     Leader: some(status.leader),
@@ -110,7 +115,13 @@ function managerJson(status: ManagerStatus | null): Json | undefined {
 }
 
 /** A condition of a node. */
-export function conditionJson({ type, reason, subject, detail, sinceMs }: NodeCondition): Json {
+export function conditionJson({
+  type,
+  reason,
+  subject,
+  detail,
+  sinceMs,
+}: NodeCondition): Docker.NodeCondition {
   return {
     Type: type,
     Status: ruleOf(reason)?.isUnknown ? "unknown" : "failing",
@@ -121,14 +132,19 @@ export function conditionJson({ type, reason, subject, detail, sinceMs }: NodeCo
   };
 }
 
-const ADDRESS_USES: Readonly<Record<AddressUse, string>> = {
+const ADDRESS_USES: Readonly<Record<AddressUse, Docker.LostAddress["Use"]>> = {
   [AddressUse.ADVERTISE]: "advertise",
   [AddressUse.DATA_PATH]: "data-path",
   [AddressUse.LISTEN]: "listen",
 };
 
 /** An element of `LostAddresses`. */
-export function lostAddressJson({ use, address, device, successor }: LostAddress): Json {
+export function lostAddressJson({
+  use,
+  address,
+  device,
+  successor,
+}: LostAddress): Docker.LostAddress {
   return {
     Use: ADDRESS_USES[use],
     Address: address,
@@ -138,7 +154,7 @@ export function lostAddressJson({ use, address, device, successor }: LostAddress
 }
 
 /** A node as `GET /nodes/{id}` prints it. */
-export function nodeJson(node: Node): Json {
+export function nodeJson(node: Node): Docker.Node {
   const { spec, status } = node;
   return {
     ID: node.id,

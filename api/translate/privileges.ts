@@ -2,12 +2,14 @@ import { make } from "../../proto/codec.ts";
 import type { Privileges, PrivilegesCredentialSpec } from "../../proto/generated.ts";
 import { badRequest } from "../request-error.ts";
 import type { JsonObject } from "../json-object.ts";
-import { base64, some, type Json } from "./common.ts";
+import { base64, some, type Docker } from "./common.ts";
 
 const SECCOMP_MODES = new Set(["", "default", "unconfined", "custom"]);
 const APPARMOR_MODES = new Set(["", "default", "disabled"]);
 
-function credentialJson(spec: PrivilegesCredentialSpec | null): Json | null {
+function credentialJson(
+  spec: PrivilegesCredentialSpec | null,
+): Docker.Privileges["CredentialSpec"] {
   if (!spec) return null;
   return {
     Config: spec.source === "config" ? spec.config : "",
@@ -17,7 +19,7 @@ function credentialJson(spec: PrivilegesCredentialSpec | null): Json | null {
 }
 
 /** `Privileges`; undefined for null. As in Docker, the first two fields are never omitted. */
-export function privilegesJson(privileges: Privileges | null): Json | undefined {
+export function privilegesJson(privileges: Privileges | null): Docker.Privileges | undefined {
   if (!privileges) return undefined;
   const { credentialSpec, selinuxContext: selinux, seccomp, apparmor } = privileges;
   return {

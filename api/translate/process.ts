@@ -2,7 +2,7 @@ import { make } from "../../proto/codec.ts";
 import type { ContainerSpec, ProcessSpec } from "../../proto/generated.ts";
 import { badRequest } from "../request-error.ts";
 import type { JsonObject } from "../json-object.ts";
-import { some, type Json } from "./common.ts";
+import { some, type Docker } from "./common.ts";
 import { readContainer } from "./container.ts";
 import { readWorkload, workloadJson } from "./workload.ts";
 
@@ -10,7 +10,7 @@ import { readWorkload, workloadJson } from "./workload.ts";
 export const PROCESS_IMAGE = "process";
 
 /** Represents a process as a `ContainerSpec`, so that every Docker client can show it. */
-export function processJson(spec: ProcessSpec): Json {
+export function processJson(spec: ProcessSpec): Docker.ContainerSpec {
   return {
     Image: PROCESS_IMAGE,
     Args: some(spec.command),

@@ -2,9 +2,9 @@ import { make } from "../../proto/codec.ts";
 import type { ConfigReference, FileTarget, SecretReference } from "../../proto/generated.ts";
 import { badRequest } from "../request-error.ts";
 import type { JsonObject } from "../json-object.ts";
-import { some, type Json } from "./common.ts";
+import { type Docker } from "./common.ts";
 
-function fileJson(file: FileTarget): Json {
+function fileJson(file: FileTarget): Docker.FileTarget {
   return { Name: file.name, UID: file.uid, GID: file.gid, Mode: file.mode };
 }
 
@@ -19,7 +19,7 @@ function readFile(json: JsonObject | undefined): FileTarget | null {
 }
 
 /** One entry of `Secrets`. */
-export function secretReferenceJson(reference: SecretReference): Json {
+export function secretReferenceJson(reference: SecretReference): Docker.SecretReference {
   return {
     File: reference.file ? fileJson(reference.file) : undefined,
     SecretID: reference.secretId,
@@ -37,12 +37,12 @@ export function readSecretReference(json: JsonObject): SecretReference {
 }
 
 /** One entry of `Configs`. */
-export function configReferenceJson(reference: ConfigReference): Json {
+export function configReferenceJson(reference: ConfigReference): Docker.ConfigReference {
   return {
     File: reference.target === "file" ? fileJson(reference.file) : undefined,
     Runtime: reference.target === "runtime" ? {} : undefined,
-    ConfigID: some(reference.configId),
-    ConfigName: some(reference.configName),
+    ConfigID: reference.configId,
+    ConfigName: reference.configName,
   };
 }
 

@@ -1,9 +1,9 @@
 import { make } from "../../proto/codec.ts";
 import type { GenericResource, ResourceRequirements, Resources } from "../../proto/generated.ts";
 import type { JsonObject } from "../json-object.ts";
-import { optional, some, type Json } from "./common.ts";
+import { optional, some, type Docker } from "./common.ts";
 
-function genericJson(resource: GenericResource): Json {
+function genericJson(resource: GenericResource): Docker.GenericResource {
   switch (resource.resource) {
     case "named":
       return {
@@ -25,7 +25,9 @@ function genericJson(resource: GenericResource): Json {
 }
 
 /** `GenericResources`; undefined (omitted) when there are none. */
-export function genericsJson(resources: readonly GenericResource[]): readonly Json[] | undefined {
+export function genericsJson(
+  resources: readonly GenericResource[],
+): Docker.Task["GenericResources"] {
   return some(resources.map(genericJson));
 }
 
@@ -42,7 +44,7 @@ function readGeneric(json: JsonObject): GenericResource {
 }
 
 /** Resources of a node, or limits or reservations of a task. */
-export function resourcesJson(resources: Resources): Json {
+export function resourcesJson(resources: Resources): Docker.Quantities {
   return {
     NanoCPUs: some(resources.nanoCpus),
     MemoryBytes: some(resources.memoryBytes),
@@ -62,7 +64,9 @@ function readResources(json: JsonObject | undefined): Resources | null {
 }
 
 /** `Resources` of a task; undefined for null. */
-export function requirementsJson(requirements: ResourceRequirements | null): Json | undefined {
+export function requirementsJson(
+  requirements: ResourceRequirements | null,
+): Docker.Resources | undefined {
   if (!requirements) return undefined;
   const { limits, reservations, swapBytes, memorySwappiness } = requirements;
   return {

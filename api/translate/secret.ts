@@ -2,23 +2,23 @@ import { make } from "../../proto/codec.ts";
 import type { Config, ConfigSpec, Secret, SecretSpec } from "../../proto/generated.ts";
 import type { JsonObject } from "../json-object.ts";
 import {
-  annotationsJson,
   base64,
   driverJson,
   metaJson,
   readAnnotations,
   readDriver,
-  type Json,
+  type Docker,
 } from "./common.ts";
 
 /** A secret as `GET /secrets/{id}` prints it, without its data. */
-export function secretJson(secret: Secret): Json {
+export function secretJson(secret: Secret): Docker.SecretOrConfig {
   const { spec } = secret;
   return {
     ID: secret.id,
     ...metaJson(secret.meta),
     Spec: {
-      ...annotationsJson(spec?.annotations ?? null),
+      Name: spec?.annotations?.name ?? "",
+      Labels: spec?.annotations?.labels ?? {},
       Driver: driverJson(spec?.driver ?? null),
       Templating: driverJson(spec?.templating ?? null),
     },
@@ -36,13 +36,14 @@ export function readSecretSpec(json: JsonObject): SecretSpec {
 }
 
 /** A config as `GET /configs/{id}` prints it, data included. */
-export function configJson(config: Config): Json {
+export function configJson(config: Config): Docker.SecretOrConfig {
   const { spec } = config;
   return {
     ID: config.id,
     ...metaJson(config.meta),
     Spec: {
-      ...annotationsJson(spec?.annotations ?? null),
+      Name: spec?.annotations?.name ?? "",
+      Labels: spec?.annotations?.labels ?? {},
       Data: spec ? base64(spec.data) : undefined,
       Templating: driverJson(spec?.templating ?? null),
     },

@@ -7,7 +7,7 @@ import {
 } from "../../proto/generated.ts";
 import { badRequest } from "../request-error.ts";
 import { JsonObject } from "../json-object.ts";
-import { optional, some, type Json } from "./common.ts";
+import { optional, some, type Docker } from "./common.ts";
 import { endpointSpecJson, readEndpointSpec, withAddresses } from "./endpoint.ts";
 import { readServiceLabels, serviceLabelsJson } from "./extensions.ts";
 import { Names } from "./names.ts";
@@ -34,7 +34,7 @@ const ORDERS = new Names<UpdateConfigOrder>(
 /** A service without `Mode` or `Replicas` has one replica, unless it is scaled by load. */
 const DEFAULT_REPLICAS = 1;
 
-function updateConfigJson(config: UpdateConfig | null): Json | undefined {
+function updateConfigJson(config: UpdateConfig | null): Docker.UpdateConfig | undefined {
   if (!config) return undefined;
   return {
     Parallelism: config.parallelism,
@@ -59,7 +59,7 @@ function readUpdateConfig(json: JsonObject | undefined): UpdateConfig | null {
   });
 }
 
-function modeJson(spec: ServiceSpec): Json {
+function modeJson(spec: ServiceSpec): Docker.ServiceMode {
   switch (spec.mode) {
     case "replicated":
       return { Replicated: { Replicas: spec.replicated.replicas } };
@@ -95,7 +95,7 @@ function readMode(json: JsonObject, defaultReplicas: number) {
 }
 
 /** `Spec` of a service. */
-export function serviceSpecJson(spec: ServiceSpec): Json {
+export function serviceSpecJson(spec: ServiceSpec): Docker.ServiceSpec {
   const { task, networksBesideTask: isBeside } = spec;
   const { Networks, ...template } = task ? taskSpecJson(task) : {};
   return {

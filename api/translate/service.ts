@@ -1,4 +1,3 @@
-import type { ReleaseStatus } from "../../lib/docker-api/service-types.ts";
 import { isWaiting, releaseOf } from "../../model/release.ts";
 import { scaledSpec } from "../../model/scale.ts";
 import {
@@ -9,7 +8,7 @@ import {
   type ServiceTaskCounts,
 } from "../../proto/generated.ts";
 import type { JsonObject } from "../json-object.ts";
-import { metaJson, optional, some, timeText, type Json } from "./common.ts";
+import { metaJson, optional, some, timeText, type Docker } from "./common.ts";
 import { endpointJson } from "./endpoint.ts";
 import { CONDITIONS } from "./extensions.ts";
 import { Names } from "./names.ts";
@@ -25,7 +24,7 @@ export const UPDATE_STATES = new Names<UpdateStatusState>("UpdateStatus", {
   rollback_completed: UpdateStatusState.ROLLBACK_COMPLETED,
 });
 
-function releaseJson(service: Service): ReleaseStatus | undefined {
+function releaseJson(service: Service): Docker.ReleaseStatus | undefined {
   const running = releaseOf(service);
   if (!running) return undefined;
   const { release, progress } = running;
@@ -44,7 +43,7 @@ function releaseJson(service: Service): ReleaseStatus | undefined {
   };
 }
 
-function updateStatusJson(service: Service): Json | undefined {
+function updateStatusJson(service: Service): Docker.Service["UpdateStatus"] {
   const status = service.updateStatus;
   if (!status) return undefined;
   return {
@@ -56,7 +55,7 @@ function updateStatusJson(service: Service): Json | undefined {
   };
 }
 
-function jobStatusJson(status: JobStatus | null): Json | undefined {
+function jobStatusJson(status: JobStatus | null): Docker.Service["JobStatus"] {
   if (!status) return undefined;
   return {
     JobIteration: { Index: some(status.jobIteration?.index ?? 0) },
@@ -64,7 +63,7 @@ function jobStatusJson(status: JobStatus | null): Json | undefined {
   };
 }
 
-function backupStatusJson({ spec, backupStatus: status }: Service): Json | undefined {
+function backupStatusJson({ spec, backupStatus: status }: Service): Docker.Service["BackupStatus"] {
   if (!status || !spec?.volumeBackup) return undefined;
   const MadeAt = status.madeAtMs === 0 ? undefined : timeText(status.madeAtMs);
   return {
@@ -76,16 +75,18 @@ function backupStatusJson({ spec, backupStatus: status }: Service): Json | undef
   };
 }
 
-function countsJson(counts: ServiceTaskCounts | undefined): Json | undefined {
+function countsJson(counts: ServiceTaskCounts | undefined): Docker.Service["ServiceStatus"] {
   if (!counts) return undefined;
   return {
     RunningTasks: counts.running,
     DesiredTasks: counts.desired,
     CompletedTasks: counts.completed,
     Dependencies: some(
-      counts.dependencies.map(({ dependency, met }) => ({
-        Service: dependency?.serviceName,
-        Condition: CONDITIONS.word(dependency?.condition ?? 0),
+      counts.dependencies.map(({ dependency, met }): Docker.DependencyStatus => ({
+        Service: dependency?.serviceName ?? "",
+        Condition: CONDITIONS.word(
+          dependency?.condition ?? 0,
+        ) as Docker.DependencyStatus["Condition"],
         Met: met,
       })),
     ),
@@ -93,12 +94,12 @@ function countsJson(counts: ServiceTaskCounts | undefined): Json | undefined {
 }
 
 /** A service as `GET /services/{id}` prints it. `counts` adds the fields of a list with `status=true`. */
-export function serviceJson(service: Service, counts?: ServiceTaskCounts): Json {
+export function serviceJson(service: Service, counts?: ServiceTaskCounts): Docker.Service {
   const spec = scaledSpec(service);
   return {
     ID: service.id,
     ...metaJson(service.meta),
-    Spec: spec ? serviceSpecJson(spec) : {},
+    Spec: spec ? serviceSpecJson(spec) : { TaskTemplate: {} },
     PreviousSpec: service.previousSpec ? serviceSpecJson(service.previousSpec) : undefined,
     Endpoint: endpointJson(service.endpoint, Boolean(service.spec?.endpoint)),
     UpdateStatus: updateStatusJson(service),

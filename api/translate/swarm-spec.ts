@@ -3,12 +3,12 @@ import { make } from "../../proto/codec.ts";
 import type { CaConfig, ClusterSpec, ExternalCa } from "../../proto/generated.ts";
 import { badRequest } from "../request-error.ts";
 import { JsonObject } from "../json-object.ts";
-import { driverJson, readDriver, some, type Json } from "./common.ts";
+import { driverJson, readDriver, some, type Docker } from "./common.ts";
 import { readSwarmLabels, swarmLabelsJson } from "./extensions.ts";
 import { DEFAULTS } from "../../lib/defaults.ts";
 import { CLUSTER_NAME, CLUSTER_NAME_REFUSAL } from "../../model/cluster-name.ts";
 
-function externalCaJson(ca: ExternalCa): Json {
+function externalCaJson(ca: ExternalCa): Docker.ExternalCa {
   return {
     Protocol: some(ca.protocol),
     URL: some(ca.url),
@@ -29,7 +29,7 @@ function readExternalCa(json: JsonObject): ExternalCa {
   });
 }
 
-function caJson(ca: CaConfig | null): Json {
+function caJson(ca: CaConfig | null): Docker.SwarmSpec["CAConfig"] {
   return {
     NodeCertExpiry: some(ca?.nodeCertExpiryNs ?? 0),
     ExternalCAs: some((ca?.externalCas ?? []).map(externalCaJson)),
@@ -39,7 +39,7 @@ function caJson(ca: CaConfig | null): Json {
 }
 
 /** `Spec` of the swarm. The signing key is never part of it. */
-export function swarmSpecJson(spec: ClusterSpec | null): Json {
+export function swarmSpecJson(spec: ClusterSpec | null): Docker.SwarmSpec {
   const raft = spec?.raft;
   const logDriver = driverJson(spec?.taskDefaults?.logDriver ?? null);
   return {

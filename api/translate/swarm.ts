@@ -2,14 +2,14 @@ import "reflect-metadata";
 import { X509Certificate } from "@peculiar/x509";
 import { DEFAULTS } from "../../lib/defaults.ts";
 import type { Cluster, RootCa } from "../../proto/generated.ts";
-import { base64, metaJson, type Json } from "./common.ts";
+import { base64, metaJson, type Docker } from "./common.ts";
 import { swarmSpecJson } from "./swarm-spec.ts";
 
 /**
  * The TLS information that nodes should report; `{}` when there is no root yet. During a root rotation, nodes
  * already trust the next root and get certificates from it. Clients consider a node with other values outdated.
  */
-function tlsInfoJson(rootCa: RootCa | null): Json {
+function tlsInfoJson(rootCa: RootCa | null): Docker.TlsInfo {
   if (!rootCa?.caCert) return {};
   const next = rootCa.rootRotation?.caCert ?? "";
   const issuer = new X509Certificate(next || rootCa.caCert);
@@ -21,7 +21,7 @@ function tlsInfoJson(rootCa: RootCa | null): Json {
 }
 
 /** The cluster as `/info` shows it: without join tokens. Of the default pools it names the first, as Docker does. */
-export function clusterInfoJson(cluster: Cluster): Json {
+export function clusterInfoJson(cluster: Cluster): Docker.Cluster {
   const pool = cluster.defaultAddressPool;
   return {
     ID: cluster.id,
@@ -36,7 +36,7 @@ export function clusterInfoJson(cluster: Cluster): Json {
 }
 
 /** The cluster as `GET /swarm` prints it. */
-export function swarmJson(cluster: Cluster): Json {
+export function swarmJson(cluster: Cluster): Docker.Cluster {
   const tokens = cluster.rootCa?.joinTokens;
   return {
     ...clusterInfoJson(cluster),

@@ -8,7 +8,7 @@ import {
 } from "../../proto/generated.ts";
 import { badRequest, RequestError } from "../request-error.ts";
 import type { JsonObject } from "../json-object.ts";
-import { driverJson, optional, readDriver, some, type Json } from "./common.ts";
+import { driverJson, optional, readDriver, some, type Docker } from "./common.ts";
 import { containerJson, readContainer } from "./container.ts";
 import type { ServiceExtensions } from "./extensions.ts";
 import { Names } from "./names.ts";
@@ -21,7 +21,7 @@ const CONDITIONS = new Names<RestartPolicyCondition>("RestartCondition", {
   any: RestartPolicyCondition.ANY,
 });
 
-function restartJson(restart: RestartPolicy): Json {
+function restartJson(restart: RestartPolicy): Docker.RestartPolicy {
   return {
     Condition: CONDITIONS.word(restart.condition),
     Delay: restart.delayNs?.value,
@@ -40,7 +40,7 @@ function readRestart(json: JsonObject | undefined): RestartPolicy | null {
   });
 }
 
-function placementJson(placement: Placement): Json {
+function placementJson(placement: Placement): Docker.Placement {
   return {
     Constraints: some(placement.constraints),
     Preferences: some(
@@ -50,7 +50,7 @@ function placementJson(placement: Placement): Json {
     ),
     MaxReplicas: some(placement.maxReplicas),
     Platforms: some(
-      placement.platforms.map(({ architecture, os }) => ({
+      placement.platforms.map(({ architecture, os }): Docker.Platform => ({
         Architecture: some(architecture),
         OS: some(os),
       })),
@@ -78,7 +78,7 @@ function readPlacement(
   });
 }
 
-function networkJson(network: NetworkAttachmentConfig): Json {
+function networkJson(network: NetworkAttachmentConfig): Docker.NetworkAttachment {
   return {
     Target: some(network.target),
     Aliases: some(network.aliases),
@@ -95,7 +95,7 @@ export function readNetworkTarget(json: JsonObject): NetworkAttachmentConfig {
   });
 }
 
-function runtimeJson(spec: TaskSpec): Json {
+function runtimeJson(spec: TaskSpec): Docker.TaskTemplate {
   switch (spec.runtime) {
     case "container":
       return { ContainerSpec: containerJson(spec.container) };
@@ -125,7 +125,7 @@ export function runtimeWord(spec: TaskSpec): string | undefined {
 }
 
 /** `TaskTemplate` of a service, `Spec` of a task. */
-export function taskSpecJson(spec: TaskSpec): Json {
+export function taskSpecJson(spec: TaskSpec): Docker.TaskTemplate {
   return {
     ...runtimeJson(spec),
     Resources: requirementsJson(spec.resources),

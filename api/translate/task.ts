@@ -2,7 +2,7 @@ import { waitReason } from "../../model/wait-reason.ts";
 import { stateOf } from "../../model/task-state.ts";
 import { TaskState } from "../../proto/generated.ts";
 import type { Network, NetworkAttachment, Task, TaskStatus } from "../../proto/generated.ts";
-import { annotationsJson, metaJson, some, timeText, type Json } from "./common.ts";
+import { annotationsJson, metaJson, some, timeText, type Docker } from "./common.ts";
 import { portJson } from "./endpoint.ts";
 import { taskExtensionLabels } from "./extensions.ts";
 import { attachedNetworkJson } from "./network.ts";
@@ -11,14 +11,18 @@ import { taskSpecJson } from "./task-spec.ts";
 import { TASK_STATES } from "./task-states.ts";
 
 /** Docker has the container's id from the state `starting` on. */
-function containerJson({ state, container, createdContainerId }: TaskStatus): Json | undefined {
+function containerJson({
+  state,
+  container,
+  createdContainerId,
+}: TaskStatus): Docker.Task["Status"]["ContainerStatus"] {
   if (container)
     return { ContainerID: container.containerId, PID: container.pid, ExitCode: container.exitCode };
   if (state !== TaskState.STARTING || createdContainerId === "") return undefined;
   return { ContainerID: createdContainerId, PID: 0, ExitCode: 0 };
 }
 
-function statusJson(status: TaskStatus | null): Json {
+function statusJson(status: TaskStatus | null): Docker.Task["Status"] {
   if (!status) return { Timestamp: timeText(0), State: "new", PortStatus: {} };
   return {
     Timestamp: timeText(status.timestampMs),
@@ -30,7 +34,10 @@ function statusJson(status: TaskStatus | null): Json {
   };
 }
 
-function attachmentJson(attachment: NetworkAttachment, network: Network | undefined): Json {
+function attachmentJson(
+  attachment: NetworkAttachment,
+  network: Network | undefined,
+): Docker.Attachment {
   return {
     Network: network ? attachedNetworkJson(network) : { ID: attachment.networkId, Spec: {} },
     Addresses: some(attachment.addresses),
@@ -44,7 +51,7 @@ function slotNumber({ slot, jobIteration }: Task): number | undefined {
 }
 
 /** A task as `GET /tasks/{id}` prints it. `networks` are the existing ones, by id. */
-export function taskJson(task: Task, networks: ReadonlyMap<string, Network>): Json {
+export function taskJson(task: Task, networks: ReadonlyMap<string, Network>): Docker.Task {
   return {
     ID: task.id,
     ...metaJson(task.meta),
@@ -66,7 +73,7 @@ export function taskJson(task: Task, networks: ReadonlyMap<string, Network>): Js
     ),
     GenericResources: genericsJson(task.assignedGenericResources),
     JobIteration: task.jobIteration ? { Index: some(task.jobIteration.index) } : undefined,
-    Volumes: task.volumes.map(({ id, source, target }) => ({
+    Volumes: task.volumes.map(({ id, source, target }): Docker.TaskVolume => ({
       ID: some(id),
       Source: some(source),
       Target: some(target),

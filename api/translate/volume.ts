@@ -10,7 +10,7 @@ import {
 } from "../../proto/generated.ts";
 import { JsonObject } from "../json-object.ts";
 import { badRequest } from "../request-error.ts";
-import { metaJson, some, timeText, type Json } from "./common.ts";
+import { metaJson, some, timeText, type Docker } from "./common.ts";
 import { Names } from "./names.ts";
 import { AVAILABILITIES } from "./node.ts";
 
@@ -31,7 +31,7 @@ const PUBLISH_STATES = new Names<VolumePublishStatusState>("State", {
   "pending-controller-unpublish": VolumePublishStatusState.PENDING_UNPUBLISH,
 });
 
-function topologyJson({ segments }: Topology): Json {
+function topologyJson({ segments }: Topology): Docker.Topology {
   return { Segments: some(segments) };
 }
 
@@ -39,7 +39,7 @@ function readTopology(json: JsonObject): Topology {
   return make("Topology", { segments: json.map("Segments") });
 }
 
-function accessModeJson(mode: VolumeAccessMode): Json {
+function accessModeJson(mode: VolumeAccessMode): Docker.ClusterVolumeSpec["AccessMode"] {
   const mount = mode.accessType === "mount" ? mode.mount : undefined;
   return {
     Scope: SCOPES.word(mode.scope),
@@ -66,7 +66,7 @@ function readAccessMode(json: JsonObject | undefined): VolumeAccessMode | null {
   return make("VolumeAccessMode", { ...shared, accessType: "block", block: {} });
 }
 
-function specJson(spec: VolumeSpec): Json {
+function specJson(spec: VolumeSpec): Docker.ClusterVolumeSpec {
   const { accessibilityRequirements: where, capacityRange: range } = spec;
   return {
     Group: some(spec.group),
@@ -86,7 +86,7 @@ function specJson(spec: VolumeSpec): Json {
 }
 
 /** A cluster volume as `GET /volumes/{name}` prints it. */
-export function volumeJson(volume: Volume): Json {
+export function volumeJson(volume: Volume): Docker.Volume {
   const { spec, volumeInfo: info } = volume;
   return {
     ClusterVolume: {
@@ -94,7 +94,7 @@ export function volumeJson(volume: Volume): Json {
       ...metaJson(volume.meta),
       Spec: spec ? specJson(spec) : {},
       PublishStatus: some(
-        volume.publishStatus.map((status) => ({
+        volume.publishStatus.map((status): Docker.PublishStatus => ({
           NodeID: some(status.nodeId),
           State: PUBLISH_STATES.word(status.state),
           PublishContext: some(status.publishContext),

@@ -7,7 +7,7 @@ import type {
   Ulimit,
 } from "../../proto/generated.ts";
 import type { JsonObject } from "../json-object.ts";
-import { optional, some, type Json } from "./common.ts";
+import { optional, some, type Docker } from "./common.ts";
 import { mountJson, readMount } from "./mounts.ts";
 import {
   configReferenceJson,
@@ -22,7 +22,7 @@ export type Workload = Pick<
   keyof ContainerSpec & keyof Omit<ProcessSpec, "command" | "devices">
 >;
 
-function healthJson(health: HealthConfig | null): Json | undefined {
+function healthJson(health: HealthConfig | null): Docker.Healthcheck | undefined {
   if (!health) return undefined;
   return {
     Test: some(health.test),
@@ -46,7 +46,7 @@ function readHealth(json: JsonObject | undefined): HealthConfig | null {
   });
 }
 
-function ulimitJson(ulimit: Ulimit): Json {
+function ulimitJson(ulimit: Ulimit): Docker.Ulimit {
   return { Name: ulimit.name, Hard: ulimit.hard, Soft: ulimit.soft };
 }
 
@@ -58,7 +58,7 @@ function readUlimit(json: JsonObject): Ulimit {
   });
 }
 
-function dnsJson(dns: DnsConfig | null): Json | undefined {
+function dnsJson(dns: DnsConfig | null): Docker.DnsConfig | undefined {
   if (!dns) return undefined;
   const { nameservers, search, options } = dns;
   return { Nameservers: some(nameservers), Search: some(search), Options: some(options) };
@@ -74,7 +74,7 @@ function readDns(json: JsonObject | undefined): DnsConfig | null {
 }
 
 /** The common fields as Docker prints them. */
-export function workloadJson(workload: Workload): Json {
+export function workloadJson(workload: Workload): Docker.ContainerSpec {
   return {
     Labels: some(workload.labels),
     Hostname: some(workload.hostname),

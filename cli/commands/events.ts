@@ -1,3 +1,4 @@
+import type { SwarmEvent } from "../../lib/docker-api/types.ts";
 import { messageOf, SwarmError } from "../../lib/errors.ts";
 import { filtersQuery } from "../../client/api.ts";
 import { linesOf } from "../../client/transport/lines.ts";
@@ -7,7 +8,7 @@ import { filterFlag, groupFilters, type Filters } from "../flags/list.ts";
 import { textFlag } from "../flags/option.ts";
 import { objectOutputFlag } from "../flags/output.ts";
 import { sinceSeconds } from "../flags/since.ts";
-import { eventFields, eventText, type SwarmEvent } from "../render/event-text.ts";
+import { eventFields, eventText } from "../render/event-text.ts";
 import type { OutputOptions } from "../render/document.ts";
 import { compileFormat } from "../render/format.ts";
 

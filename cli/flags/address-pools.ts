@@ -1,4 +1,5 @@
 import { BlockList, isIP } from "node:net";
+import type { AddressPool } from "../../lib/docker-api/types.ts";
 import { SwarmError } from "../../lib/errors.ts";
 import { present } from "../spec/present.ts";
 import { splitPair } from "./fields.ts";
@@ -9,14 +10,6 @@ export interface PoolFlags {
   readonly gateway?: readonly string[];
   readonly ipRange?: readonly string[];
   readonly subnet?: readonly string[];
-}
-
-/** A subnet of a network, in the engine's JSON. */
-export interface AddressPool {
-  readonly Subnet: string;
-  readonly IPRange?: string;
-  readonly Gateway?: string;
-  readonly AuxiliaryAddresses?: Readonly<Record<string, string>>;
 }
 
 /** The subnets, each with the range, gateway and reserved addresses that lie in it. */

@@ -1,13 +1,8 @@
+import type { Network } from "../../lib/docker-api/types.ts";
 import { segment, type Api } from "../../client/api.ts";
 
 /** The name of Skep's network driver in the Docker Engine. */
 export const DRIVER = "skep";
-
-interface Network {
-  readonly Id: string;
-  readonly Name: string;
-  readonly Driver: string;
-}
 
 interface Container {
   readonly Id: string;

@@ -1,23 +1,5 @@
+import type { SwarmEvent } from "../../lib/docker-api/types.ts";
 import { printable } from "./printable.ts";
-
-/** An event of the API. */
-export interface SwarmEvent {
-  readonly Type: string;
-  readonly Action: string;
-  readonly Actor: {
-    readonly ID: string;
-    readonly Attributes?: Readonly<Record<string, string>> | null;
-  };
-  /** `swarm`, or `local` for events of a node's engine. */
-  readonly scope?: string;
-  /** Seconds since the epoch. */
-  readonly time: number;
-  /** Nanoseconds since the epoch, rounded: {@link nanosecondsIn} has all digits. */
-  readonly timeNano?: number;
-  readonly id?: string;
-  readonly status?: string;
-  readonly from?: string;
-}
 
 /** The exact `timeNano` in an event's JSON, which exceeds the precision of a number. */
 function nanosecondsIn(json: string, { time }: SwarmEvent): string {

@@ -1,5 +1,5 @@
 import { STACK_LABEL } from "../../lib/docker-api/labels.ts";
-import type { LogDriver } from "../../lib/docker-api/service-types.ts";
+import type { Driver } from "../../lib/docker-api/types.ts";
 import { BYTES_LIMITS, wrongDnsName, wrongFileName } from "../../lib/docker-api/object-rules.ts";
 import { pick } from "./present.ts";
 import type { Place } from "./problems.ts";
@@ -23,7 +23,7 @@ interface Named {
 
 /** A volume that services of the stack mount. */
 export interface StackVolume extends Named {
-  readonly driver?: LogDriver;
+  readonly driver?: Driver;
 }
 
 /** A network of the stack; `create` is what Docker's `POST /networks/create` takes. */
@@ -35,8 +35,8 @@ export interface StackNetwork extends Named {
 export interface StackFile extends Named {
   /** What it holds; empty for external ones and those that a driver provides. */
   readonly data: Uint8Array;
-  readonly driver?: LogDriver;
-  readonly templating?: LogDriver;
+  readonly driver?: Driver;
+  readonly templating?: Driver;
 }
 
 /** What the functions in this file need of the rest of the stack. */
@@ -66,7 +66,7 @@ function named(section: Section, key: string, { stack }: ObjectContext): Named {
   };
 }
 
-function driverOf(section: Section): LogDriver | undefined {
+function driverOf(section: Section): Driver | undefined {
   const name = section.text("driver");
   const options = section.labels("driver_opts");
   if (name === undefined && Object.keys(options).length === 0) return undefined;
@@ -78,10 +78,10 @@ function driverOf(section: Section): LogDriver | undefined {
 
 /** A volume that binds a directory beside the Compose file has its absolute path, as in Compose. */
 function withLocalPath(
-  driver: LogDriver | undefined,
+  driver: Driver | undefined,
   section: Section,
   { pathOf }: ObjectContext,
-): LogDriver | undefined {
+): Driver | undefined {
   const { device = "", o = "" } = driver?.Options ?? {};
   if (!/^\.{1,2}(?:\/|$)/.test(device) || !o.split(",").includes("bind")) return driver;
   return {

@@ -8,13 +8,19 @@ import { forEach } from "../hosts/each.ts";
 import { listNodes, swarmInfo } from "../hosts/membership.ts";
 import type { NodeVolume } from "../../lib/docker-api/data-types.ts";
 import type { Service, ServiceSpec } from "../../lib/docker-api/service-types.ts";
-import type { Cluster, Labels, Node, SecretOrConfig, Task } from "../../lib/docker-api/types.ts";
+import type {
+  Cluster,
+  Labels,
+  Network,
+  Node,
+  SecretOrConfig,
+  Task,
+} from "../../lib/docker-api/types.ts";
 import { isSwarmError } from "../../lib/errors.ts";
 import {
   describeNetwork,
   describeService,
   portableSpec,
-  type ListedNetwork,
   type Surroundings,
 } from "./core/describe.ts";
 import type { AttachedContainer, MovedFile, MovedNode, Snapshot } from "./core/snapshot.ts";
@@ -63,8 +69,8 @@ export function get<T>(api: Api, path: string, query: Query = {}): Promise<T> {
 }
 
 /** The networks of the swarm. A manager also lists those of its own engine. */
-export async function swarmNetworks(manager: Api): Promise<readonly ListedNetwork[]> {
-  const all = await get<ListedNetwork[]>(manager, "/networks");
+export async function swarmNetworks(manager: Api): Promise<readonly Network[]> {
+  const all = await get<Network[]>(manager, "/networks");
   return all.filter(({ Scope }) => Scope === "swarm");
 }
 
@@ -180,8 +186,7 @@ export async function readSpecs(manager: Api): Promise<ReadonlyMap<string, Servi
 }
 
 async function readFiles(manager: Api, kind: "configs" | "secrets"): Promise<readonly MovedFile[]> {
-  type Listed = SecretOrConfig & { readonly Spec: Pick<MovedFile, "Templating"> };
-  return (await get<Listed[]>(manager, `/${kind}`)).map(({ ID, Spec }) => {
+  return (await get<SecretOrConfig[]>(manager, `/${kind}`)).map(({ ID, Spec }) => {
     const { Name, Labels, Templating, Driver } = Spec;
     return { id: ID, Name, Labels: Labels ?? {}, Templating, Driver };
   });

@@ -5,7 +5,7 @@ import { filtersQuery, segment, type Api } from "../api.ts";
 import { revisionsIfKept } from "../calls/services.ts";
 import type { ServiceSpec } from "../../lib/docker-api/service-types.ts";
 import type { StackWork } from "./steps.ts";
-import type { SecretOrConfig, Version } from "../../lib/docker-api/types.ts";
+import type { SecretOrConfig } from "../../lib/docker-api/types.ts";
 
 /** Versions whose content is compared before a new one is made. */
 const COMPARED_MAX = 5;
@@ -21,7 +21,6 @@ export interface FileVersion {
 export type FileVersions = ReadonlyMap<string, FileVersion>;
 
 type Kind = "secrets" | "configs";
-type StoredFile = SecretOrConfig & { readonly Version: Version };
 
 /** The number in the name of a version: `app_c` is the first, `app_c.2` the next. */
 function versionOf(name: string, base: string): number | undefined {
@@ -30,8 +29,8 @@ function versionOf(name: string, base: string): number | undefined {
   return match ? Number(match[0]) : undefined;
 }
 
-async function versionsOf(api: Api, kind: Kind, base: string): Promise<readonly StoredFile[]> {
-  const found = await api.request<readonly StoredFile[]>({
+async function versionsOf(api: Api, kind: Kind, base: string): Promise<readonly SecretOrConfig[]> {
+  const found = await api.request<readonly SecretOrConfig[]>({
     method: "GET",
     path: `/${kind}`,
     query: { filters: filtersQuery({ name: [base] }) },
@@ -57,7 +56,7 @@ function specOf({ labels, data, driver, templating }: StackFile): object {
 async function holdsSame(
   api: Api,
   kind: Kind,
-  { ID, Spec }: StoredFile,
+  { ID, Spec }: SecretOrConfig,
   file: StackFile,
   version: number,
 ): Promise<boolean> {
@@ -110,7 +109,7 @@ export async function writeVersions(
       const key = `${kind}s/${file.name}`;
       const { ID = "", name = file.name } = versions.get(key) ?? {};
       if (ID !== "") {
-        const stored = await api.request<StoredFile>({
+        const stored = await api.request<SecretOrConfig>({
           method: "GET",
           path: `/${kind}s/${segment(ID)}`,
         });

@@ -36,7 +36,8 @@ export function isGpuKind(kind: string): boolean {
 /** The number of GPUs that each task of a service reserves. */
 export function reservedGpus({ TaskTemplate }: ServiceSpec): number {
   return (TaskTemplate.Resources?.Reservations?.GenericResources ?? []).reduce(
-    (sum, { DiscreteResourceSpec: one }) => sum + (one && isGpuKind(one.Kind) ? one.Value : 0),
+    (sum, { DiscreteResourceSpec: one }) =>
+      sum + (isGpuKind(one?.Kind ?? "") ? (one?.Value ?? 0) : 0),
     0,
   );
 }

@@ -1,18 +1,13 @@
-import type { Labels, Port, Version } from "./types.ts";
+import type { Driver, Labels, Port, Stored, Version } from "./base-types.ts";
 
 /** A service as the engine returns it. */
-export interface Service {
-  readonly ID: string;
-  readonly Version: Version;
-  readonly CreatedAt: string;
-  readonly UpdatedAt: string;
+export interface Service extends Stored {
   readonly Spec: ServiceSpec;
   readonly PreviousSpec?: ServiceSpec;
   readonly Endpoint?: {
     readonly Spec?: EndpointSpec;
     readonly Ports?: readonly Port[];
-    /** With the prefix length of the subnet. */
-    readonly VirtualIPs?: readonly { readonly NetworkID?: string; readonly Addr?: string }[] | null;
+    readonly VirtualIPs?: readonly VirtualIp[] | null;
   };
   readonly UpdateStatus?: {
     readonly State?: string;
@@ -36,8 +31,11 @@ export interface Service {
     /** Why a backup is only on the machine of its volume. */
     readonly NotCopied?: string;
   };
-  readonly JobStatus?: { readonly JobIteration: Version; readonly LastExecution?: string };
+  readonly JobStatus?: { readonly JobIteration: Partial<Version>; readonly LastExecution?: string };
 }
+
+/** `Addr` has the prefix length of the subnet. */
+export type VirtualIp = { readonly NetworkID?: string; readonly Addr?: string };
 
 /** The spec that a user sets. Every update sends it as a whole. */
 export interface ServiceSpec {
@@ -60,11 +58,12 @@ export interface ServiceMode {
 
 export interface TaskTemplate {
   readonly ContainerSpec?: ContainerSpec;
+  readonly NetworkAttachmentSpec?: { readonly ContainerID: string };
   readonly Resources?: Resources;
   readonly RestartPolicy?: RestartPolicy;
   readonly Placement?: Placement;
   readonly Networks?: readonly NetworkAttachment[];
-  readonly LogDriver?: LogDriver;
+  readonly LogDriver?: Driver;
   readonly ForceUpdate?: number;
   readonly Runtime?: string;
 }
@@ -83,6 +82,7 @@ export interface ContainerSpec {
   readonly Init?: boolean;
   readonly StopSignal?: string;
   readonly TTY?: boolean;
+  readonly OpenStdin?: boolean;
   readonly ReadOnly?: boolean;
   readonly Mounts?: readonly Mount[];
   readonly StopGracePeriod?: number;
@@ -105,32 +105,36 @@ export interface Privileges {
     readonly File?: string;
     readonly Registry?: string;
   } | null;
-  readonly SELinuxContext?: object | null;
+  readonly SELinuxContext?: SELinuxContext | null;
   /** The profile is JSON in base64. */
   readonly Seccomp?: { readonly Mode?: string; readonly Profile?: string };
   readonly AppArmor?: { readonly Mode?: string };
   readonly NoNewPrivileges?: boolean;
 }
 
+type SELinuxContext = Partial<
+  Record<"User" | "Role" | "Type" | "Level", string> & { Disable: boolean }
+>;
+
+/** What a node has, or a task may use or reserves. */
+export interface Quantities {
+  readonly NanoCPUs?: number;
+  readonly MemoryBytes?: number;
+  readonly Pids?: number;
+  readonly GenericResources?: readonly GenericResource[];
+}
+
 export interface Resources {
-  readonly Limits?: {
-    readonly NanoCPUs?: number;
-    readonly MemoryBytes?: number;
-    readonly Pids?: number;
-  };
-  readonly Reservations?: {
-    readonly NanoCPUs?: number;
-    readonly MemoryBytes?: number;
-    readonly GenericResources?: readonly GenericResource[];
-  };
+  readonly Limits?: Quantities;
+  readonly Reservations?: Quantities;
   /** Swap on top of memory; -1 = unlimited. */
   readonly SwapBytes?: number;
   readonly MemorySwappiness?: number;
 }
 
 export interface GenericResource {
-  readonly NamedResourceSpec?: { readonly Kind: string; readonly Value: string };
-  readonly DiscreteResourceSpec?: { readonly Kind: string; readonly Value: number };
+  readonly NamedResourceSpec?: { readonly Kind?: string; readonly Value?: string };
+  readonly DiscreteResourceSpec?: { readonly Kind?: string; readonly Value?: number };
 }
 
 export interface RestartPolicy {
@@ -144,18 +148,15 @@ export interface Placement {
   readonly Constraints?: readonly string[];
   readonly Preferences?: readonly { readonly Spread: { readonly SpreadDescriptor: string } }[];
   readonly MaxReplicas?: number;
-  readonly Platforms?: readonly { readonly Architecture?: string; readonly OS?: string }[];
+  readonly Platforms?: readonly Platform[];
 }
+
+export type Platform = { readonly Architecture?: string; readonly OS?: string };
 
 export interface NetworkAttachment {
   readonly Target?: string;
   readonly Aliases?: readonly string[];
   readonly DriverOpts?: Labels;
-}
-
-export interface LogDriver {
-  readonly Name?: string;
-  readonly Options?: Labels;
 }
 
 /** Durations are nanoseconds. */
@@ -190,7 +191,7 @@ export interface Mount {
     readonly NoCopy?: boolean;
     readonly Labels?: Labels;
     readonly Subpath?: string;
-    readonly DriverConfig?: LogDriver;
+    readonly DriverConfig?: Driver;
   };
   readonly TmpfsOptions?: {
     readonly SizeBytes?: number;

@@ -1,14 +1,11 @@
 /*
- * The JSON of Docker's Engine API, limited to the fields that the commands read. An absent field is unset; only
- * fields that the engine always sends are required.
+ * The JSON of Docker's Engine API, as swarmd writes it and clients read it. An absent field is unset; only fields
+ * that are always sent are required.
  */
+import type { Driver, Labels, Port, Stored, Version } from "./base-types.ts";
+import type { GenericResource, Platform, Quantities, TaskTemplate } from "./service-types.ts";
 
-/** Version of a cluster object. An update sends it back, and fails when the object has a newer one. */
-export interface Version {
-  readonly Index: number;
-}
-
-export type Labels = Readonly<Record<string, string>>;
+export type * from "./base-types.ts";
 
 /** Something that is wrong with a node, or that it cannot check (docs/conditions.md). */
 export interface NodeCondition {
@@ -20,27 +17,19 @@ export interface NodeCondition {
   readonly Since?: string;
 }
 
-export interface Node {
-  readonly ID: string;
-  readonly Version: Version;
-  readonly CreatedAt: string;
+export interface Node extends Stored {
   readonly Spec: NodeSpec;
   readonly Description: {
     readonly Hostname?: string;
-    readonly Platform?: { readonly Architecture?: string; readonly OS?: string };
-    readonly Resources?: {
-      readonly NanoCPUs?: number;
-      readonly MemoryBytes?: number;
-      readonly GenericResources?: readonly Readonly<
-        Partial<Record<"NamedResourceSpec" | "DiscreteResourceSpec", { readonly Kind?: string }>>
-      >[];
-    };
+    readonly Platform?: Platform;
+    readonly Resources?: Quantities;
     readonly Engine?: {
       readonly EngineVersion?: string;
       readonly Labels?: Labels;
       readonly Plugins?: readonly { readonly Type: string; readonly Name: string }[];
     };
     readonly TLSInfo?: TlsInfo;
+    readonly CSIInfo?: readonly CsiInfo[];
   };
   readonly Status: {
     readonly State: string;
@@ -67,13 +56,27 @@ export interface NodeSpec {
   readonly Availability: string;
 }
 
+export interface CsiInfo {
+  readonly PluginName?: string;
+  readonly NodeID?: string;
+  readonly MaxVolumesPerNode?: number;
+  readonly AccessibleTopology?: Topology;
+}
+
+export type Topology = { readonly Segments?: Labels };
+
 export interface TlsInfo {
   readonly TrustRoot?: string;
   readonly CertIssuerSubject?: string;
   readonly CertIssuerPublicKey?: string;
 }
 
-export interface Info {
+type HostText = "ServerVersion" | "KernelVersion" | "OperatingSystem" | "OSType" | "Architecture";
+
+/** `GET /info`, without the settings of the engine. */
+export interface Info extends Readonly<Partial<Record<HostText, string>>> {
+  readonly NCPU?: number;
+  readonly MemTotal?: number;
   readonly Name?: string;
   readonly Swarm: SwarmInfo;
 }
@@ -92,10 +95,7 @@ export interface SwarmInfo {
   readonly Cluster?: Cluster | null;
 }
 
-export interface Cluster {
-  readonly ID: string;
-  readonly Version: Version;
-  readonly CreatedAt?: string;
+export interface Cluster extends Stored {
   readonly Spec: SwarmSpec;
   readonly TLSInfo?: TlsInfo;
   readonly RootRotationInProgress?: boolean;
@@ -124,24 +124,21 @@ export interface SwarmSpec {
     readonly SigningCAKey?: string;
     readonly ForceRotate?: number;
   };
-  readonly TaskDefaults?: object;
+  readonly TaskDefaults?: { readonly LogDriver?: Driver };
   readonly EncryptionConfig?: { readonly AutoLockManagers?: boolean };
 }
 
 export interface ExternalCa {
-  readonly Protocol: string;
-  readonly URL: string;
+  readonly Protocol?: string;
+  readonly URL?: string;
   readonly Options?: Labels;
   readonly CACert?: string;
 }
 
-export interface Task {
-  readonly ID: string;
-  readonly CreatedAt: string;
-  readonly UpdatedAt: string;
+export interface Task extends Stored {
   readonly Name?: string;
   readonly Labels?: Labels | null;
-  readonly Spec: { readonly ContainerSpec?: { readonly Image?: string; readonly TTY?: boolean } };
+  readonly Spec: TaskTemplate;
   readonly ServiceID?: string;
   readonly Slot?: number;
   readonly NodeID?: string;
@@ -150,7 +147,11 @@ export interface Task {
     readonly State: string;
     readonly Message?: string;
     readonly Err?: string;
-    readonly ContainerStatus?: { readonly ContainerID?: string; readonly ExitCode?: number };
+    readonly ContainerStatus?: {
+      readonly ContainerID?: string;
+      readonly PID?: number;
+      readonly ExitCode?: number;
+    };
     readonly PortStatus?: { readonly Ports?: readonly Port[] | null };
   };
   /** Replaces `CreatedAt` in the order of its slot, if an earlier task was created by a clock that was ahead. */
@@ -160,27 +161,40 @@ export interface Task {
   /** Whether its container is frozen. */
   readonly Paused?: boolean;
   readonly DesiredState: string;
-  readonly JobIteration?: Version;
+  readonly JobIteration?: Partial<Version>;
   readonly NetworksAttachments?: readonly Attachment[] | null;
+  readonly GenericResources?: readonly GenericResource[];
+  readonly Volumes?: readonly TaskVolume[] | null;
 }
+
+export type TaskVolume = Partial<Record<"ID" | "Source" | "Target", string>>;
 
 /** A task's addresses on a network. */
 export interface Attachment {
-  readonly Network?: { readonly ID?: string; readonly Spec?: { readonly Name?: string } };
+  readonly Network?: AttachedNetwork;
   /** With the prefix length of the subnet. */
   readonly Addresses?: readonly string[] | null;
 }
 
-/** A published port, in a service's endpoint or a task's status. */
-export interface Port {
-  readonly Name?: string;
-  readonly Protocol?: string;
-  readonly TargetPort?: number;
-  readonly PublishedPort?: number;
-  readonly PublishMode?: string;
-  /** Skep's: where it is published; absent = on all addresses. A spec has them in labels (port-labels.ts). */
-  readonly HostAddresses?: readonly string[];
+/** A network as part of a task. */
+export interface AttachedNetwork extends Partial<Stored> {
+  readonly Spec?: Partial<Pick<Network, "Name" | "Labels" | "Scope" | NetworkFlag>> & {
+    readonly DriverConfiguration?: Driver;
+    readonly IPv6Enabled?: boolean;
+    readonly IPAMOptions?: IpamOptions;
+  };
+  readonly DriverState?: Driver;
+  readonly IPAMOptions?: IpamOptions;
 }
+
+type NetworkFlag = "Internal" | "Attachable" | "Ingress";
+
+export interface IpamOptions {
+  readonly Driver: Driver;
+  readonly Configs?: readonly IpamConfig[];
+}
+
+export type IpamConfig = Partial<Record<"Subnet" | "Range" | "Gateway", string>>;
 
 export interface Network {
   readonly Id: string;
@@ -191,20 +205,74 @@ export interface Network {
   readonly EnableIPv4?: boolean;
   readonly EnableIPv6?: boolean;
   readonly Internal?: boolean;
+  readonly Attachable?: boolean;
   readonly Ingress?: boolean;
   readonly Labels?: Labels | null;
-  readonly IPAM?: { readonly Config?: readonly { readonly Subnet?: string }[] | null };
+  readonly Options?: Labels | null;
+  readonly IPAM?: Ipam;
+  readonly ConfigFrom?: { readonly Network?: string };
+  readonly ConfigOnly?: boolean;
+  /** The remaining fields are not set in a list. */
+  readonly Containers?: Readonly<Record<string, NetworkContainer>> | null;
+  readonly Peers?: readonly { readonly Name: string; readonly IP: string }[];
+  readonly Services?: Readonly<Record<string, NetworkService>>;
+  readonly Status?: { readonly IPAM: { readonly Subnets: Readonly<Record<string, SubnetStatus>> } };
+}
+
+export interface Ipam {
+  readonly Driver?: string;
+  readonly Options?: Labels | null;
+  readonly Config?: readonly AddressPool[] | null;
+}
+
+export interface AddressPool {
+  readonly Subnet?: string;
+  readonly IPRange?: string;
+  readonly Gateway?: string;
+  readonly AuxiliaryAddresses?: Labels;
+}
+
+export type SubnetStatus = Record<"IPsInUse" | "IPsReserved" | "DynamicIPsAvailable", number>;
+
+export interface NetworkContainer {
+  readonly Name: string;
+  readonly EndpointID: string;
+  readonly MacAddress: string;
+  /** CIDR. */
+  readonly IPv4Address: string;
+  readonly IPv6Address: string;
+}
+
+export interface NetworkService {
+  readonly VIP: string;
+  readonly Ports: readonly string[];
+  readonly LocalLBIndex: number;
+  readonly Tasks: (Record<"Name" | "EndpointID" | "EndpointIP", string> & { Info: Labels })[];
+}
+
+/** An event of `GET /events`. */
+export interface SwarmEvent {
+  readonly Type: string;
+  readonly Action: string;
+  readonly Actor: { readonly ID: string; readonly Attributes?: Labels | null };
+  /** `swarm`, or `local` for events of a node's engine. */
+  readonly scope?: string;
+  /** Seconds since the epoch. */
+  readonly time: number;
+  /** Nanoseconds since the epoch. Parsing rounds it: only the JSON text has all digits. */
+  readonly timeNano?: number;
+  readonly id?: string;
+  readonly status?: string;
+  readonly from?: string;
 }
 
 /** A secret or a config. */
-export interface SecretOrConfig {
-  readonly ID: string;
-  readonly CreatedAt: string;
-  readonly UpdatedAt: string;
+export interface SecretOrConfig extends Stored {
   readonly Spec: {
     readonly Name: string;
     readonly Labels?: Labels | null;
-    readonly Driver?: { readonly Name: string };
+    readonly Driver?: Driver;
+    readonly Templating?: Driver;
     readonly Data?: string;
   };
 }

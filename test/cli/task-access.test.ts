@@ -23,6 +23,7 @@ function task(id: string, slot: number, fields: { node?: string; state?: string 
   const state = fields.state ?? "running";
   return {
     ID: id,
+    Version: { Index: 1 },
     CreatedAt: "",
     UpdatedAt: "",
     Spec: {},

@@ -15,6 +15,7 @@ export function node(name: string, state = "ready", manager?: Node["ManagerStatu
     ID: name,
     Version: { Index: 1 },
     CreatedAt: at(MINUTE),
+    UpdatedAt: at(MINUTE),
     Spec: { Role: "worker", Availability: "active" },
     Description: { Hostname: name, Resources: { NanoCPUs: 4e9, MemoryBytes: 1_000 } },
     Status: { State: state },
@@ -37,6 +38,7 @@ let count = 0;
 export function task(State: string, agoMs: number, more: Partial<Task> = {}, Err = ""): Task {
   return {
     ID: `t${count++}`,
+    Version: { Index: 1 },
     CreatedAt: at(agoMs),
     UpdatedAt: at(agoMs),
     Spec: {},

@@ -45,6 +45,7 @@ function aNode(ID: string, State: string): Node {
     ID,
     Version: { Index: 1 },
     CreatedAt: "",
+    UpdatedAt: "",
     Spec,
     Description: { Hostname: ID },
     Status: { State },

@@ -2,20 +2,12 @@
 import { byTime } from "../../views/by-time.ts";
 import { isWanted } from "../../views/swarm.ts";
 import type { Service, ServiceSpec } from "../../../lib/docker-api/service-types.ts";
-import type { Labels, Network, Port, Task } from "../../../lib/docker-api/types.ts";
-import { isJob, type Ipam, type MovedNetwork, type MovedService } from "./snapshot.ts";
+import type { Network, Port, Task } from "../../../lib/docker-api/types.ts";
+import { isJob, type MovedNetwork, type MovedService } from "./snapshot.ts";
 import { copiesOfSlot, onlyHost, recordedHost, type KnownCopies } from "./volumes.ts";
 
 /** Each swarm assigns its own VXLAN ids. */
 const VXLAN_IDS = "com.docker.network.driver.overlay.vxlanid_list";
-
-/** An element of `GET /networks`. */
-export interface ListedNetwork extends Network {
-  readonly Attachable?: boolean;
-  readonly Options?: Labels | null;
-  readonly IPAM?: Ipam;
-  readonly ConfigFrom?: { readonly Network?: string };
-}
 
 /** What a service is described with. */
 export interface Surroundings {
@@ -28,7 +20,7 @@ export interface Surroundings {
 }
 
 /** A network with the subnets that it has now. Skep's ingress has an IPv6 subnet that nobody has asked for. */
-export function describeNetwork(network: ListedNetwork): MovedNetwork {
+export function describeNetwork(network: Network): MovedNetwork {
   const { Name, Driver, IPAM, Ingress = false, Internal = false, Attachable = false } = network;
   const { [VXLAN_IDS]: _ids, ...Options } = network.Options ?? {};
   const from = network.ConfigFrom?.Network;

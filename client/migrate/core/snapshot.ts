@@ -1,7 +1,7 @@
 /** A swarm as it is carried over. Nodes and networks are called by name, because their ids change. */
 import type { VolumeState } from "../../../lib/docker-api/data-types.ts";
 import type { ServiceSpec } from "../../../lib/docker-api/service-types.ts";
-import type { Labels, NodeSpec, SwarmSpec } from "../../../lib/docker-api/types.ts";
+import type { Driver, Ipam, Labels, NodeSpec, SwarmSpec } from "../../../lib/docker-api/types.ts";
 
 /** The two kinds of swarm. */
 export type Product = "docker" | "skep";
@@ -56,19 +56,13 @@ export interface MovedNetwork {
   readonly ConfigFrom?: { readonly Network: string };
 }
 
-export interface Ipam {
-  readonly Driver?: string;
-  readonly Options?: Labels | null;
-  readonly Config?: readonly { readonly Subnet?: string }[] | null;
-}
-
 /** A secret or config, without its content. */
 export interface MovedFile {
   readonly id: string;
   readonly Name: string;
   readonly Labels: Labels;
-  readonly Templating?: { readonly Name: string } | undefined;
-  readonly Driver?: { readonly Name: string } | undefined;
+  readonly Templating?: Driver | undefined;
+  readonly Driver?: Driver | undefined;
 }
 
 export interface MovedService {

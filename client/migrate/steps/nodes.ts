@@ -14,11 +14,10 @@ import { setUp } from "../../hosts/package.ts";
 import type { HostFacts } from "../../hosts/prerequisites.ts";
 import { about, until } from "../../hosts/until.ts";
 import type { Host } from "../../../lib/docker-api/skep-types.ts";
-import type { Cluster, NodeSpec } from "../../../lib/docker-api/types.ts";
+import type { Cluster, Network, NodeSpec } from "../../../lib/docker-api/types.ts";
 import { SwarmError } from "../../../lib/errors.ts";
 import { hostPortText, splitHostPort } from "../../../lib/host-port.ts";
 import { shellWord } from "../../../lib/words.ts";
-import type { ListedNetwork } from "../core/describe.ts";
 import { leavingOrder } from "../core/plan.ts";
 import { PRODUCT_NAMES, type MovedNode, type Product } from "../core/snapshot.ts";
 import type { Move } from "../move.ts";
@@ -153,10 +152,10 @@ export async function join(move: Move, nodes: readonly MovedNode[]): Promise<voi
 
 /** Waits until the engine of a host has no network of the swarm, whose name and VXLAN id the other swarm needs. */
 export async function networksGone(move: Move, node: MovedNode, product: Product): Promise<void> {
-  const isOfSwarm = ({ Scope, Driver }: ListedNetwork): boolean =>
+  const isOfSwarm = ({ Scope, Driver }: Network): boolean =>
     product === "skep" ? Driver === "skep" : Scope === "swarm";
   await until(move.work, async () => {
-    const left = (await get<ListedNetwork[]>(move.host(node).engine, "/networks")).find(isOfSwarm);
+    const left = (await get<Network[]>(move.host(node).engine, "/networks")).find(isOfSwarm);
     return (
       !left || `the engine still has the network ${left.Name}: docker network inspect ${left.Name}`
     );

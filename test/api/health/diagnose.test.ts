@@ -35,7 +35,15 @@ function silent(name: string): Manager {
 function node(name: string, State = "ready"): Node {
   const Spec = { Role: "manager", Availability: "active" };
   const Description = { Hostname: `host-${name}` };
-  return { ID: name, Version: { Index: 1 }, CreatedAt: "", Spec, Description, Status: { State } };
+  return {
+    ID: name,
+    Version: { Index: 1 },
+    CreatedAt: "",
+    UpdatedAt: "",
+    Spec,
+    Description,
+    Status: { State },
+  };
 }
 
 function ailing(name: string, Type: string, Reason: string, Subject = ""): Node {

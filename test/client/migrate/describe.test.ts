@@ -45,6 +45,7 @@ const task = (Slot: number, NodeID: string, State = "running", DesiredState = "r
   const CreatedAt = new Date(++second * 1_000).toISOString();
   return {
     ID: `t${second}`,
+    Version: { Index: 1 },
     CreatedAt,
     UpdatedAt: CreatedAt,
     Spec: {},
