@@ -10,7 +10,7 @@ import {
 } from "../proto/generated.ts";
 import type { Commit } from "./store/history.ts";
 
-/** The states in which an update of a service ends or needs a person. */
+/** The states in which a service update has ended or needs a user's action. */
 const OUTCOMES = [
   UpdateStatusState.PAUSED,
   UpdateStatusState.COMPLETED,
@@ -19,8 +19,7 @@ const OUTCOMES = [
 ] as const;
 
 /**
- * Counts what happens in the cluster while this manager leads it, so that the sum over all managers counts
- * everything once.
+ * Counts cluster events only while this manager is leader, so that the sum over all managers counts each event once.
  */
 export class ClusterCounts {
   readonly #isLeading: () => boolean;
@@ -32,7 +31,7 @@ export class ClusterCounts {
     this.#isLeading = isLeading;
   }
 
-  /** From the request for a task until it runs, without the delay of a restart policy. */
+  /** Time from the request for a task until it runs, excluding the restart delay. */
   get startTimes(): HistogramCounts {
     return this.#startTimes.read();
   }
@@ -42,12 +41,12 @@ export class ClusterCounts {
     return this.#updates;
   }
 
-  /** Tasks that replaced a failed one of the service. */
+  /** Number of the service's tasks that replaced a failed one. */
   restartsOf(serviceId: string): number {
     return this.#restarts.get(serviceId) ?? 0;
   }
 
-  /** Takes note of a commit while it is applied. */
+  /** Counts a commit while it is applied. */
   note({ events, timeMs }: Commit): void {
     // A snapshot does not tell when something happened, nor how often.
     if (timeMs === 0 || !this.#isLeading()) return;
@@ -73,7 +72,7 @@ export class ClusterCounts {
     if (change === ChangeKind.REMOVE) this.#restarts.delete(service.id);
     const state = service.updateStatus?.state ?? UpdateStatusState.UNKNOWN;
     const count = this.#updates.get(state);
-    // A release that waits at one of its own steps goes as planned.
+    // A release that waits at one of its own steps is proceeding as planned.
     if (count === undefined || state === old?.updateStatus?.state || isWaiting(service)) return;
     this.#updates.set(state, count + 1);
   }

@@ -40,7 +40,7 @@ export class LeaderLink {
   /** The error for a call that only the leader can answer. */
   notLeader(): SwarmError {
     const leader = this.leaderAddr;
-    // A manager that is about to lead has no other leader to name, and its own address may be about to change.
+    // A manager that is about to become leader has no other leader to name, and its own address may be about to change.
     if (leader === undefined || !this.isElsewhere)
       return new SwarmError("not-leader", "the swarm has no leader at the moment");
     const details = { leader };

@@ -60,7 +60,7 @@ export interface LeaderModules {
   readonly csi: ControllerDrivers;
   /** Audit log of access to running tasks while this manager leads. */
   readonly audit: Pick<AuditLog, "record">;
-  /** Reads the metrics that releases have to meet. */
+  /** Reads the metrics for release gates. */
   readonly readMetric: MetricReader;
   /** Reads the passphrase of scheduled backups. @default they are not encrypted */
   readonly backupPassphrase?: (() => Promise<string | undefined>) | undefined;

@@ -9,7 +9,7 @@ import { runController, type Controller } from "./store/controller.ts";
 import type { Store } from "./store/store.ts";
 import type { StoreView } from "./store/tables.ts";
 
-/** Nodes derive the keys of their connections from it (AES-256). */
+/** Size of the key from which nodes derive their connection keys (AES-256). */
 const KEY_BYTES = 32;
 
 export interface NetworkKeysModules {
@@ -18,12 +18,12 @@ export interface NetworkKeysModules {
   readonly random: Random;
 }
 
-/** Writes the keys for encrypted overlays: another one every 12 hours, and none while there is no such overlay. */
+/** Writes the keys for encrypted overlays: a new one every 12 hours, and none while there is no such overlay. */
 class NetworkKeys implements Controller {
   readonly name = "network keys";
   readonly kinds = ["cluster", "network"] as const;
   readonly #modules: NetworkKeysModules;
-  /** The newest key, and the monotonic time at which the next is due. Its own time is ahead if a clock ever was. */
+  /** The newest key, and the monotonic time when the next is due. The key's own time is ahead if any clock ever was. */
   #newest: { readonly lamportTime: number; readonly untilMs: number } | undefined;
 
   constructor(modules: NetworkKeysModules) {

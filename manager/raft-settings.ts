@@ -4,7 +4,7 @@ import type { RaftNode } from "../raft/index.ts";
 import { CLUSTER_DEFAULTS } from "./control/defaults.ts";
 import type { Store } from "./store/store.ts";
 
-/** A setting that a user has chosen. With Docker's default value, this manager's Raft decides by itself. */
+/** A setting chosen by the user. If it has Docker's default value, this manager's Raft uses its own default. */
 function chosen(
   config: RaftConfig | null | undefined,
   name: "snapshotInterval" | "logEntriesForSlowFollowers",

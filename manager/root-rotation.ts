@@ -9,7 +9,7 @@ import type { Store } from "./store/store.ts";
 import type { StoreEvent } from "./store/tables.ts";
 import type { Transaction } from "./store/transaction.ts";
 
-/** Time between two rounds of nodes told to renew their certificates, milliseconds. */
+/** Time between two batches of nodes that are told to renew their certificates, milliseconds. */
 const ROUND_MS = 3_000;
 
 export interface RootRotationModules {

@@ -27,7 +27,7 @@ export interface ServiceTracesModules {
   readonly isLeading: () => boolean;
 }
 
-/** The leader's part of the traces of services. It keeps nothing: a new leader goes on with what the store says. */
+/** The leader's spans in service traces. It is stateless: a new leader continues from the store. */
 export class ServiceTraces {
   readonly #modules: ServiceTracesModules;
 
@@ -59,7 +59,7 @@ export class ServiceTraces {
       const startMs = clock.now();
       const end = (outcome: Service | string): void => {
         const times = { startMs, endMs: clock.now() };
-        // A call that has lost its leader is repeated by the manager that was asked.
+        // A call that lost its leader is retried by the manager that received it.
         if (isLeading()) tracer.add(controlSpan(traceparent, name, times, outcome));
       };
       try {
@@ -79,7 +79,7 @@ export class ServiceTraces {
     // A snapshot does not tell when something happened.
     if (timeMs === 0 || !isLeading()) return;
     const endMs = clock.now();
-    /** The requests with a span for the tasks that this commit creates. */
+    /** The requests that already have a span for the tasks created by this commit. */
     const planned = new Set<string>();
     for (const event of events) {
       if (event.change === ChangeKind.REMOVE) continue;

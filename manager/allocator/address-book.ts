@@ -10,7 +10,7 @@ export interface HeldAddress {
   readonly cidr: string;
 }
 
-/** The IPv4 addresses that one object holds. The IPv6 addresses follow from them. */
+/** The IPv4 addresses that one object holds. Its IPv6 addresses are derived from them. */
 export interface Holding extends Holder {
   readonly addresses: readonly HeldAddress[];
 }
@@ -101,7 +101,7 @@ export class AddressBook {
     return this.#present.has(id) ? this.#networks.get(id) : undefined;
   }
 
-  /** The networks of which less than a tenth of the addresses is left, by id. */
+  /** Networks with less than a tenth of their addresses free, by id. */
   get scarce(): ReadonlyMap<string, NetworkAddresses> {
     const found = new Map<string, NetworkAddresses>();
     for (const id of this.#present) {
@@ -138,7 +138,7 @@ export class AddressBook {
     return ids;
   }
 
-  /** Adds a network once it has subnets, or the subnets that it got since. */
+  /** Adds a network once it has subnets, or adds its new subnets. */
   putNetwork(network: Network): void {
     const { id, spec, ipam } = network;
     if (!ipam) return;

@@ -10,9 +10,7 @@ export class AddressRange {
   readonly #holders = new Map<number, string>();
   /** Number of unavailable addresses in each block. */
   readonly #blocks = new Map<number, number>();
-  /**
-   * Where the next search starts. An address that was just freed is reused only after all others had their turn.
-   */
+  /** Where the next search starts. A freed address is reused only after all others. */
   #next: number;
   #inUse = 0;
 
@@ -23,7 +21,7 @@ export class AddressRange {
     for (const address of space.reserved) this.#count(address, 1);
   }
 
-  /** Number of addresses held among those that are assigned automatically. */
+  /** Number of addresses in use in the automatically assigned range. */
   get inUse(): number {
     return this.#inUse;
   }

@@ -296,9 +296,7 @@ class Allocator implements Controller {
   }
 }
 
-/**
- * What tasks wait for that request a specific address. It may become free while the network has no room for others.
- */
+/** Wait key of tasks that request a specific address, which may become free while the network is otherwise full. */
 const specificOf = (networkId: string): string => `specific/${networkId}`;
 
 const stateOf = ({ status }: Task): TaskState => status?.state ?? TaskState.NEW;

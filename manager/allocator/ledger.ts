@@ -29,9 +29,7 @@ export class Ledger {
     this.#book.put(holding);
   }
 
-  /**
-   * Like `store.update`, but takes back the drafts of `build` before each new attempt and when the update fails.
-   */
+  /** Like `store.update`, but discards the drafts of `build` before each retry and when the update fails. */
   async update<T>(build: (tx: Transaction) => T, signal: AbortSignal): Promise<T> {
     const store = this.#store;
     const occasion = decidedBy("allocator", signal);

@@ -54,7 +54,7 @@ export class NetworkAddresses {
     return new NetworkAddresses("", { ipam, ipv6: false }, capable);
   }
 
-  /** Adds the subnets that are not here yet. Returns whether there are any. */
+  /** Adds the network's new subnets. Returns whether there were any. */
   grow(network: Pick<Network, "ipam" | "ipv6">): boolean {
     const added = addressSpaces(network).filter(({ subnet: { first } }) => !this.#rangeOf(first));
     this.#ranges.push(...added.map((space) => new AddressRange(space)));
@@ -102,7 +102,7 @@ export class NetworkAddresses {
     return this.#full();
   }
 
-  /** The IPv6 address that comes with an address of {@link pick}, as CIDR; empty if the network has none. */
+  /** The IPv6 address paired with an address from {@link pick}, as CIDR; empty if the network has no IPv6. */
   ipv6With(cidr: string): string {
     const address = parseAddress(cidr) ?? -1;
     const range = this.#rangeOf(address);
@@ -185,7 +185,7 @@ export class NetworkAddresses {
     return isNew && this.#capable.has(nodeId) ? 1 : 0;
   }
 
-  /** The address with which an IPv6 address comes. */
+  /** The IPv4 address paired with an IPv6 address. */
   #addressWith(ipv6: string): number | undefined {
     for (const { space } of this.#ranges) {
       const address = addressWith(ipv6, space);

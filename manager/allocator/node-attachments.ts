@@ -67,8 +67,8 @@ export class NodeAttachments {
       if (!network || kept.some((attachment) => attachment.networkId === networkId)) continue;
       const address = network.pick({ owner: `node/${node.id}`, kind: "node", nodeId: node.id }, "");
       if (typeof address === "string") {
-        // A node that has just begun to support IPv6 gets such addresses with the next overlays that it uses: tasks
-        // that already run there have none.
+        // A node that has just gained IPv6 support gets IPv6 addresses only on the overlays that it joins next, because
+        // its running tasks have none.
         const ipv6 = node.description?.networking?.ipv6 ? network.ipv6With(address) : "";
         const addresses = ipv6 === "" ? [address] : [address, ipv6];
         added.push(make("NetworkAttachment", { networkId, addresses }));

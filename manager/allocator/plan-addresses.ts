@@ -63,7 +63,7 @@ function pick(
   { network, config }: Membership,
   holder: Holder,
 ): string | NoAddress {
-  // Networks without IPv6 addresses have always ignored requests for them.
+  // Networks without IPv6 have always ignored requests for IPv6 addresses.
   const [asked = ""] = config.addresses
     .filter((address) => network.ipv6 || !address.includes(":"))
     .toSorted((a, b) => Number(a.includes(":")) - Number(b.includes(":")));
@@ -122,7 +122,7 @@ export function planEndpoint(service: Service, state: PlanState): Endpoint | Ref
     const holder = { owner: `service/${service.id}`, kind: "service", nodeId: "" } as const;
     const addr = before?.addr || pick(state, { network, config: INGRESS }, holder);
     if (typeof addr !== "string") return addr;
-    // No name leads to a virtual address on the ingress network.
+    // No DNS name resolves to a virtual address on the ingress network.
     const isNamed = !network.spec?.ingress;
     const ipv6 = isNamed ? (state.book.network(network.id)?.ipv6With(addr) ?? "") : "";
     virtualIps.push({ networkId: network.id, addr, ipv6 });

@@ -23,7 +23,7 @@ import type { Refused } from "./network-addresses.ts";
 const VXLAN_ID_MIN = 4096;
 const VXLAN_ID_MAX = 2 ** 24 - 1;
 
-/** What a new network must not conflict with. */
+/** Existing allocations that a new network must not conflict with. */
 export interface Surroundings {
   readonly cluster: Cluster | undefined;
   /** Networks that already have subnets. Of two that request the same subnet, the first one gets it. */
@@ -65,8 +65,8 @@ export function missingSubnets({ spec, ipam }: Network): readonly IpamConfig[] {
 }
 
 /**
- * Plans the subnets, gateways and VXLAN ids of a network: those that it has, those that the user requests, and free
- * ones for the rest.
+ * Plans the subnets, gateways and VXLAN ids of a network: keeps existing ones, adds requested ones, and picks free ones
+ * for the rest.
  */
 export function planNetwork(network: Network, around: Surroundings): NetworkState | Refused {
   const { spec, ipam, driverState } = network;
@@ -82,7 +82,7 @@ export function planNetwork(network: Network, around: Surroundings): NetworkStat
       };
   }
   const configs = [...(ipam?.configs ?? []), ...asked.map(completed)];
-  // Clients of published ports may use either IP version. The tasks on an existing network keep what they have.
+  // Clients of published ports may use either IP version. An existing network keeps its IPv6 setting.
   const ipv6 = ipam ? network.ipv6 : ((spec?.ipv6Enabled || spec?.ingress) ?? false);
   if (!configs.some(({ subnet }) => parseSubnet(subnet))) {
     const subnet = freeSubnet(around);
@@ -132,7 +132,7 @@ function completeIpv6(networkId: string, configs: IpamConfig[]): string {
   return "";
 }
 
-/** A unique local subnet (RFC 4193 §3.2): `fd`, and 56 bits that are random because the network's id is. */
+/** A unique local subnet (RFC 4193 §3.2): `fd`, followed by 56 bits derived from the network's random id. */
 function localSubnet(networkId: string): string {
   const digits = createHash("sha256").update(networkId).digest("hex");
   const groups = [`fd${digits.slice(0, 2)}`, ...[2, 6, 10].map((at) => digits.slice(at, at + 4))];

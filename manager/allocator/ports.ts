@@ -81,7 +81,7 @@ export function planPorts(service: Service, space: PortSpace): readonly PortConf
   const wantedPorts = wantedEndpoint(service.spec).ports;
   const ports: PortConfig[] = [];
   const taken = new Set(wantedPorts.map((port) => port.publishedPort));
-  // The present numbers of each use, the first one last.
+  // The current port numbers for each name, protocol and target port, in reverse order.
   const present = new Map<string, number[]>();
   for (const old of (service.endpoint?.ports ?? []).toReversed()) {
     const numbers = present.get(useOf(old)) ?? [];

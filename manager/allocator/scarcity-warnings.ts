@@ -8,17 +8,17 @@ import type { AddressBook } from "./address-book.ts";
 
 /** Logs that addresses or subnets are running out. */
 export class ScarcityWarnings {
-  /** Networks and pools that were scarce when that was last examined. */
+  /** Networks and pools that were scarce at the last check. */
   #warnedOf: ReadonlySet<string> = new Set();
   #scarcePools: readonly SubnetUsage[] = [];
   #arePoolsMarked = true;
 
-  /** Networks have changed since the pools were examined. */
+  /** Marks the pools for another check, because networks have changed. */
   markPools(): void {
     this.#arePoolsMarked = true;
   }
 
-  /** Warns once when less than a tenth is left of a network's addresses, or of a pool's subnets. */
+  /** Warns once when less than a tenth of a network's addresses or of a pool's subnets is free. */
   warn(book: AddressBook, view: StoreView, log: Logger): void {
     const scarce = new Map<string, () => void>();
     for (const [network, { name, free, capacity }] of book.scarce)

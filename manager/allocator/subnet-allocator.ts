@@ -45,7 +45,7 @@ export class SubnetAllocator {
     return this.#withoutSubnet.get(id);
   }
 
-  /** Handles the marked overlays. `onRefused` gets those that lack a subnet for a new reason. */
+  /** Handles the marked overlays. Calls `onRefused` for each one that lacks a subnet for a new reason. */
   async allocate(onRefused: (id: string) => void, signal: AbortSignal): Promise<void> {
     const ids = [...this.#networks];
     this.#networks.clear();

@@ -5,10 +5,7 @@ export class WaitingTasks {
   readonly #reasons = new Map<string, string>();
   readonly #tasks = new Map<string, Set<string>>();
 
-  /**
-   * Records what a task waits for; undefined means nothing. A task that still waits for the same keeps its
-   * position.
-   */
+  /** Records what a task waits for; undefined means nothing. A task keeps its position if that is unchanged. */
   put(taskId: string, reason: string | undefined): void {
     const before = this.#reasons.get(taskId);
     if (before === reason) return;

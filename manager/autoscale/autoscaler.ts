@@ -22,7 +22,7 @@ import { Metrics } from "./metrics.ts";
 import { planReplicas, type ScalePlan } from "./plan.ts";
 import { SAMPLE_PERIOD_MS, Samples } from "./samples.ts";
 
-/** Steps that a service remembers. */
+/** Scaling steps kept in a service's history. */
 const STEPS_MAX = 10;
 /** Services planned between two turns of the event loop, and scaled in one transaction. */
 const SLICE_MAX = 50;
@@ -35,7 +35,7 @@ export interface AutoscalerModules {
   readonly readMetric: MetricReader;
 }
 
-/** What nodes report of the load, and what they are asked for. */
+/** The load measurements that nodes report in their heartbeats. */
 type Measured = Omit<HeartbeatRequest, "sessionId" | "volumesDigest" | "clockOffset">;
 type Asked = Omit<HeartbeatResponse, "periodNs" | "reconnectSpreadMs" | "time" | "cloneAddrs">;
 
@@ -45,9 +45,9 @@ const isScaledByLoad = ({ spec }: Service): boolean =>
   spec?.mode === "replicated" && spec.autoscale !== null;
 
 /**
- * Scales services by the load of their tasks. Asks the nodes for samples in the answers to their heartbeats, and writes
- * the number of tasks beside the service's specification; the orchestrator does the rest. A new leader observes each
- * service anew before it changes anything.
+ * Scales services by the load of their tasks. Requests samples from the nodes in heartbeat responses, and stores the
+ * replica count beside the service's spec; the orchestrator does the rest. A new leader observes each service again
+ * before it changes anything.
  */
 export class Autoscaler implements Controller {
   readonly name = "autoscaler";
@@ -56,13 +56,13 @@ export class Autoscaler implements Controller {
   readonly #samples: Samples;
   readonly #connections: Connections;
   readonly #metrics: Metrics;
-  /** The services that are scaled by load, each with its latest plan. */
+  /** The latest plan of each autoscaled service. */
   readonly #plans = new Map<string, ScalePlan | undefined>();
-  /** Those whose connections are counted. */
+  /** Services whose connections are counted. */
   readonly #counted = new Set<string>();
-  /** When each node was last asked. */
+  /** When samples were last requested from each node. */
   readonly #askedMs = new Map<string, number>();
-  /** Services without a task whose clients wait. */
+  /** Services that have waiting clients but no task. */
   readonly #called = new Set<string>();
   #wake: () => void = () => {};
   #nextMs = 0;
@@ -88,7 +88,7 @@ export class Autoscaler implements Controller {
     return this.#plans.size > 0;
   }
 
-  /** Takes what a node has measured, with its heartbeat. Returns what it is to measure before the next one. */
+  /** Records the measurements in a node's heartbeat. Returns what the node should measure before the next one. */
   exchange(nodeId: string, { samples, connections, awaitedServiceIds }: Measured): Asked {
     if (this.#plans.size === 0) return NOTHING;
     const { store, clock } = this.#modules;
@@ -103,14 +103,14 @@ export class Autoscaler implements Controller {
     return { measuredTaskIds, countsConnections: this.#counted.size > 0 };
   }
 
-  /** What the service's load asks for; undefined if it has not been observed yet. */
+  /** The latest scaling plan of a service; undefined if it has not been observed yet. */
   planOf(serviceId: string): ScalePlan | undefined {
     return this.#plans.get(serviceId);
   }
 
   init(view: StoreView, wake: () => void): void {
     this.#wake = wake;
-    // After a failure, it restarts without the events of the time in between.
+    // After a failure, the controller restarts and has missed the events in between.
     for (const id of this.#plans.keys()) if (!view.service.get(id)) this.#forget(id);
     for (const service of view.service.all()) this.#note(service);
   }
@@ -155,7 +155,7 @@ export class Autoscaler implements Controller {
     }
   }
 
-  /** Clients of these services wait on a node. Those without a task are planned at once. */
+  /** Records that clients of these services are waiting on a node. Services without a task are planned at once. */
   #call(serviceIds: readonly string[]): void {
     const { view } = this.#modules.store;
     for (const id of serviceIds) {
@@ -202,7 +202,7 @@ export class Autoscaler implements Controller {
     ].filter((load) => load !== undefined && load !== null);
   }
 
-  /** Plans the service. Returns whether its number of tasks is to change. */
+  /** Plans the service. Returns whether its replica count should change. */
   #plan(id: string): boolean {
     const { store, clock } = this.#modules;
     const service = store.view.service.get(id);

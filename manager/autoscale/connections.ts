@@ -5,22 +5,22 @@ import type { StoreView } from "../store/tables.ts";
 import { connectionLoad, waitingLoad, type Load } from "./load.ts";
 import { SAMPLE_AGE_MAX_MS, SAMPLE_PERIOD_MS } from "./samples.ts";
 
-/** Services that one node reports. One that leads clients to more counts as a node that cannot count. */
+/** Maximum number of services in a node's report. A node that routes to more is treated as unable to count. */
 const NODE_SERVICES_MAX = 1_000;
 
-/** What a node has counted. */
+/** One node's connection counts. */
 interface Counted {
   readonly atMs: number;
-  /** By service; without those that have no connections. */
+  /** Connection counts by service; services without connections are omitted. */
   readonly counts: ReadonlyMap<string, number>;
-  /** New connections per second since the report before, by service; undefined for the first report. */
+  /** New connections per second since the previous report, by service; undefined for the first report. */
   readonly rates: ReadonlyMap<string, number> | undefined;
   readonly unknown: readonly string[];
 }
 
-/** What all nodes have counted. */
+/** Connection counts summed over all nodes. */
 interface Total {
-  /** The cluster's nodes, and those that have counted. */
+  /** Number of nodes in the cluster, and of nodes that have reported counts. */
   readonly nodes: number;
   readonly counting: number;
   /** New connections per second, by service. */
@@ -31,7 +31,7 @@ interface Total {
 
 const NOTHING: Total = { nodes: 0, counting: 0, rates: new Map(), unknown: new Map() };
 
-/** How many connections the nodes lead to the services that are scaled by them. Kept in the leader's memory only. */
+/** Connection counts of the services that scale on connections. Kept in the leader's memory only. */
 export class Connections {
   readonly #clock: Clock;
   readonly #nodes = new Map<string, Counted>();
@@ -43,7 +43,7 @@ export class Connections {
     this.#clock = clock;
   }
 
-  /** Takes what a node has counted. */
+  /** Records a node's connection counts. */
   note(nodeId: string, { services, unknownServiceIds }: ConnectionCounts): void {
     if (services.length + unknownServiceIds.length > NODE_SERVICES_MAX) return;
     const atMs = this.#clock.monotonic();
@@ -52,12 +52,12 @@ export class Connections {
     this.#nodes.set(nodeId, { atMs, counts, rates, unknown: unknownServiceIds });
   }
 
-  /** Notes that clients of a service wait on a node until a task serves. */
+  /** Records that clients of a service are waiting on a node for a serving task. */
   await(serviceId: string): void {
     this.#awaitedMs.set(serviceId, this.#clock.monotonic());
   }
 
-  /** Adds up what the nodes have counted, and forgets what is too old to be used. */
+  /** Sums the nodes' counts, and drops expired ones. */
   addUp(view: StoreView): void {
     const oldest = this.#clock.monotonic() - SAMPLE_AGE_MAX_MS;
     for (const [id, { atMs }] of this.#nodes) if (atMs < oldest) this.#nodes.delete(id);
@@ -77,7 +77,7 @@ export class Connections {
     this.#total = { nodes: ready.length, counting, rates, unknown };
   }
 
-  /** The load of the service by its connections; undefined if it is not scaled by them. */
+  /** The service's connection load; undefined if it does not scale on connections. */
   loadOf(service: Service): Load | undefined {
     if (!countsConnections(service)) return undefined;
     const awaitedMs = this.#awaitedMs.get(service.id) ?? -Infinity;
@@ -100,7 +100,7 @@ function ratesOf(
   return new Map(
     [...counts].map(([id, count]) => {
       const known = before.counts.get(id) ?? 0;
-      // A node's count has begun again if it is lower.
+      // A lower count means that the node's counter was reset.
       return [id, (count < known ? count : count - known) / seconds];
     }),
   );

@@ -4,19 +4,19 @@ import type { Autoscale } from "../../proto/generated.ts";
 export interface Load {
   /** How many tasks would be exactly enough, as a fraction; undefined while that is unknown. */
   readonly tasks: number | undefined;
-  /** What was measured, for people. */
+  /** Human-readable description of the measurement. */
   readonly reason: string;
-  /** What is missing in it, for people: then no task is taken away. Empty if nothing is. */
+  /** Human-readable description of missing data, which prevents scaling down. Empty if nothing is missing. */
   readonly missing: string;
-  /** It comes from outside, and may ask for tasks while there are none. */
+  /** Whether the load is external demand, which can scale a service up from zero. */
   readonly isDemand: boolean;
 }
 
 /**
  * The load of a resource that the tasks use.
- * @param target what they should use on average, per cent of the limit
- * @param used what each measured task uses, per cent of its limit
- * @param replicas how many tasks there should be so far
+ * @param target the target average usage, per cent of the limit
+ * @param used the usage of each measured task, per cent of its limit
+ * @param replicas the current replica count
  */
 export function resourceLoad(
   name: "CPU" | "memory",
@@ -40,7 +40,7 @@ export function resourceLoad(
 
 /**
  * The load that a metric reports.
- * @param value why it is unknown, if it is
+ * @param value the metric's value, or the reason why it is unknown
  */
 export function metricLoad(
   { perTask }: NonNullable<Autoscale["metric"]>,
@@ -55,9 +55,9 @@ export function metricLoad(
 
 /**
  * The load of new connections.
- * @param target how many per second each task should get; 0 = any number
- * @param perSecond how many all nodes have counted
- * @param counting how many of the cluster's `nodes` have counted
+ * @param target connections per second for each task; 0 = any number
+ * @param perSecond the rate summed over all nodes
+ * @param counting how many of the cluster's `nodes` have reported counts
  */
 export function connectionLoad(
   target: number,
@@ -78,7 +78,7 @@ export function connectionLoad(
   };
 }
 
-/** The load of clients that wait until a task serves: they need the first one, and keep those that are starting. */
+/** The load of clients waiting for a serving task: it requires one task, and keeps tasks that are starting. */
 export function waitingLoad(replicas: number): Load {
   const tasks = replicas === 0 ? 1 : undefined;
   return { tasks, reason: "clients wait for a task", missing: "", isDemand: true };

@@ -22,7 +22,7 @@ export class Metrics {
     return this.#values.get(url) ?? "it has not been read yet";
   }
 
-  /** Reads exactly these metrics, unless the previous ones are still being read. */
+  /** Reads exactly these metrics, unless the previous read is still in progress. */
   async read(urls: ReadonlySet<string>, signal: AbortSignal): Promise<void> {
     if (this.#isReading) return;
     this.#isReading = true;

@@ -6,39 +6,39 @@ const TOLERANCE = 0.1;
 /** A step at most doubles the tasks, or halves them. */
 const STEP_FACTOR_MAX = 2;
 /**
- * Time without a change of the number before tasks are added, unless the cool-down is shorter. New tasks take over
- * their share of the load in it.
+ * Minimum time between a change of the replica count and the next scale-up, unless the cool-down is shorter. It lets
+ * new tasks take over their share of the load.
  */
 export const ADDING_PAUSE_MS = 30_000;
 
-/** What a service needs now, and why. */
+/** The replica count that a service needs now, and why. */
 interface Need {
   readonly replicas: number;
   readonly reason: string;
 }
 
-/** What is remembered of a service since its number of tasks last changed. */
+/** A service's history since its replica count last changed. */
 export interface Course {
   readonly replicas: number;
   readonly sinceMs: number;
-  /** What the load has asked for within the cool-down, oldest first. */
+  /** The replica counts that the load required during the cool-down, oldest first. */
   readonly needs: readonly { readonly atMs: number; readonly replicas: number }[];
 }
 
 export interface Situation {
   readonly limits: Pick<Autoscale, "replicasMin" | "replicasMax">;
-  /** How long fewer tasks must have been enough before some are taken away. */
+  /** How long fewer tasks must have been enough before scaling down. */
   readonly coolDownMs: number;
-  /** How many tasks the service should have so far. */
+  /** The current replica count. */
   readonly replicas: number;
-  /** A user has scaled it to 0. */
+  /** Whether a user has scaled the service to 0. */
   readonly isStopped: boolean;
   readonly loads: readonly Load[];
-  /** Any clock that never goes back. */
+  /** The time on any monotonic clock. */
   readonly nowMs: number;
 }
 
-/** How many tasks a service should have from now on, and why; the same number as before for no change. */
+/** A service's new replica count, and why; equal to the current count if nothing changes. */
 export interface ScalePlan extends Need {
   readonly course: Course;
 }
@@ -51,7 +51,7 @@ function needFor({ tasks, reason, missing }: Load, replicas: number): Need {
   return { replicas, reason: `${reason}; ${missing}` };
 }
 
-/** The need of the load that needs the most tasks. Nothing is needed if all that comes from outside is nothing. */
+/** The highest need among the loads. It is zero if all external demand is zero. */
 function greatestNeed({ limits, loads, replicas }: Situation): Need {
   const demands = loads.filter(({ isDemand }) => isDemand);
   const [idle] = demands;
@@ -97,7 +97,7 @@ function fewer(need: Need, situation: Situation, steadyMs: number, peak: number)
   return { replicas: Math.max(peak, least), reason };
 }
 
-/** The first task comes at once, others when it has taken over its share. */
+/** The first task starts at once; more follow once it has taken over its share of the load. */
 function first({ loads }: Situation): Need {
   const demands = loads.filter(({ isDemand }) => isDemand);
   const call = demands.find(({ tasks = 0 }) => tasks > 0);
@@ -122,8 +122,8 @@ function choose(situation: Situation, need: Need, { sinceMs, needs }: Course): N
 }
 
 /**
- * Plans the number of tasks of a service from its loads. What is not measured never leads to fewer.
- * @param before the course of the previous plan; undefined for a service that was not observed yet
+ * Plans a service's replica count from its loads. Missing measurements never cause a scale-down.
+ * @param before the history from the previous plan; undefined for a service that was not observed yet
  */
 export function planReplicas(situation: Situation, before: Course | undefined): ScalePlan {
   const { replicas, nowMs, coolDownMs } = situation;

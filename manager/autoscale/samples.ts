@@ -5,16 +5,16 @@ import { TaskState, type Service, type Task, type LoadSample } from "../../proto
 import type { StoreView } from "../store/tables.ts";
 import { resourceLoad, type Load } from "./load.ts";
 
-/** How often a node measures tasks, at most. It reports them with its next heartbeat. */
+/** Minimum interval between a node's samples. It reports them with its next heartbeat. */
 export const SAMPLE_PERIOD_MS = 15_000;
 /** Older samples say nothing about the present load. */
 export const SAMPLE_AGE_MAX_MS = 4 * SAMPLE_PERIOD_MS;
-/** Tasks that one node measures. Services with more tasks there do not shrink. */
+/** Maximum number of tasks that one node measures. Services with more tasks there are not scaled down. */
 const NODE_TASKS_MAX = 200;
 
 interface Measured {
   readonly sample: LoadSample;
-  /** CPUs in use since the sample before; undefined for the first one. */
+  /** CPUs used since the previous sample; undefined for the first one. */
   readonly cpus: number | undefined;
   readonly receivedMs: number;
 }
@@ -25,7 +25,7 @@ export function cpusBetween(before: LoadSample | undefined, after: LoadSample): 
   return before && ms > 0 ? Math.max(0, after.cpuNs - before.cpuNs) / (ms * 1e6) : undefined;
 }
 
-/** What the tasks of services that are scaled by load use. Kept in the leader's memory only. */
+/** Resource usage of the tasks of autoscaled services. Kept in the leader's memory only. */
 export class Samples {
   readonly #clock: Clock;
   readonly #tasks = new Map<string, Measured>();
@@ -34,7 +34,7 @@ export class Samples {
     this.#clock = clock;
   }
 
-  /** Takes the samples of a node's own tasks. */
+  /** Records the samples of a node's own tasks. */
   note(nodeId: string, samples: readonly LoadSample[], view: StoreView): void {
     const receivedMs = this.#clock.monotonic();
     for (const sample of samples.slice(0, NODE_TASKS_MAX)) {
@@ -44,7 +44,7 @@ export class Samples {
     }
   }
 
-  /** The tasks that the node is to measure. */
+  /** The tasks that the node should measure. */
   due(nodeId: string, view: StoreView): readonly string[] {
     const ids: string[] = [];
     for (const task of view.task.by("node", nodeId)) {
@@ -56,13 +56,13 @@ export class Samples {
     return ids;
   }
 
-  /** Forgets what is too old to be used. */
+  /** Drops expired samples. */
   prune(): void {
     const oldest = this.#clock.monotonic() - SAMPLE_AGE_MAX_MS;
     for (const [id, { receivedMs }] of this.#tasks) if (receivedMs < oldest) this.#tasks.delete(id);
   }
 
-  /** What the service's tasks use of the resources that it is scaled by. */
+  /** The service's load for each resource that it scales on. */
   loadsOf(service: Service, view: StoreView): readonly Load[] {
     const { cpuPerCent = 0, memoryPerCent = 0 } = service.spec?.autoscale ?? {};
     const cpu: number[] = [];

@@ -19,7 +19,7 @@ const OLD_FILES_MAX = 7;
 const WAITING_LINES_MAX = 10_000;
 /** Maximum number of commits that wait to be turned into lines. */
 const NOTED_COMMITS_MAX = 1_000;
-/** Time in which lines are collected for one write, so that a change does not have to share the CPU with its own line. */
+/** How long lines are batched before a write, so that writing a line does not compete with its change for the CPU. */
 const COLLECT_MS = 100;
 /** Lines written at once. */
 const BATCH_LINES = 1_000;
@@ -98,7 +98,7 @@ export class ChangeRecord implements Recorder {
 
   get hash(): string {
     this.#makeLines();
-    // It goes into a snapshot, after which the Raft log does not deliver these changes again.
+    // The hash goes into a snapshot, after which the Raft log no longer replays these changes.
     this.#flush();
     return this.#last.hash;
   }
@@ -170,7 +170,7 @@ export class ChangeRecord implements Recorder {
     this.#cancelRetry();
   }
 
-  /** Begins to write the lines that are being collected. */
+  /** Starts writing the current batch of lines. */
   #flush(): void {
     if (!this.#cancelCollecting) return;
     this.#cancelCollecting();
@@ -204,7 +204,7 @@ export class ChangeRecord implements Recorder {
     this.#isBusy = false;
   }
 
-  /** Adds a line that stands for the dropped ones, now that all others are written. */
+  /** Adds a placeholder for the dropped lines, now that all others are written. */
   #closeGap(): void {
     this.#hasDropped = false;
     this.#waiting.push(missingLine(this.#last.version, this.#written, this.#last.hash));

@@ -16,7 +16,7 @@ export const CHANGE_FORMATS: readonly FileFormat[] = [
   { path: "*", newest: FIRST_FORMAT, startBytes: TEXT_START_BYTES, formatOf: textFormat },
 ];
 
-/** The action of a line that stands for missing changes. */
+/** The action of a placeholder line for missing changes. */
 export const MISSING = "missing";
 
 /** A line of the record: the changes of one transaction, and the hashes that link it to its neighbours. */
@@ -38,7 +38,7 @@ interface Written {
   readonly time?: string;
   readonly askedBy?: Asker | null;
   readonly changes?: readonly Pick<RecordedChange, "action" | "kind" | "id" | "name" | "fields">[];
-  /** Only in a line that stands for missing changes: the hash of the last of them. */
+  /** Only in a placeholder line: the hash of the last missing line. */
   readonly missing?: string;
 }
 
@@ -70,8 +70,8 @@ export function lineOf(
 }
 
 /**
- * Creates the line that stands for all missing changes after the line `before` up to `version`. It takes over
- * `hash`, the hash of the last missing line, so that later lines are the same as on other managers.
+ * Creates a placeholder for all missing changes after the line `before` up to `version`. It takes over `hash`, the hash
+ * of the last missing line, so that later lines are the same as on other managers.
  */
 export function missingLine(version: number, before: string, hash: string): Line {
   const written: Written = { before, version, missing: hash };

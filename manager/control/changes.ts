@@ -2,7 +2,7 @@ import { SwarmError } from "../../lib/errors.ts";
 import type { ControlApi } from "../../proto/generated.ts";
 import type { ControlModules } from "./context.ts";
 
-/** The call that reads the change record. Every manager keeps its own. */
+/** The RPC that reads the change record. Every manager keeps its own record. */
 export function changeApi({ changes }: ControlModules) {
   return {
     listChanges: async (request) => {

@@ -63,7 +63,7 @@ async function updateConfig(
 ): Promise<UpdateConfigResponse> {
   const written = await store.update((tx) => {
     const stored = tx.view.config.resolve(request.id);
-    // In Docker's order: clients compare contents by an update that is out of sequence.
+    // Checked in Docker's order: clients compare contents by sending an out-of-sequence update.
     const spec = stored.spec && relabel(stored.spec, request.spec);
     checkVersion(stored, request.version);
     const config: Config = { ...stored, spec };

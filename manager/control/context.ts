@@ -54,7 +54,7 @@ export interface ControlModules {
   /** Undefined when changes are not recorded. */
   readonly changes?: ChangeReader | undefined;
   /**
-   * How many tasks the load of a service asks for, and why; undefined if it has not been observed. Known to the leader.
+   * The replica count that a service's load requires, and why; undefined if not observed yet. Known only to the leader.
    * @default nothing is observed
    */
   readonly scalePlan?: (
@@ -62,7 +62,7 @@ export interface ControlModules {
   ) => { readonly replicas: number; readonly reason: string } | undefined;
   /** The leader's `UsageHistory.report`; undefined on other managers. @default nothing is measured */
   readonly usage?: (request: ReportUsageRequest) => ReportUsageResponse | undefined;
-  /** The leader's `Dispatcher.evict`; undefined on other managers. @default this one does not lead */
+  /** The leader's `Dispatcher.evict`; undefined on other managers. @default this manager is not leader */
   readonly evict?: (
     nodeIds: readonly string[],
     call: Call,

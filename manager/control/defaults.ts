@@ -23,7 +23,7 @@ const RESTART = make("RestartPolicy", {
 });
 const UPDATE = make("UpdateConfig", { parallelism: 1, monitorNs: MONITOR });
 
-/** In a policy that is given in part, only the delay has a default; the other fields are taken as they are. */
+/** In a partial policy, only the delay has a default; the other fields are used as given. */
 function restartDefaults(restart: RestartPolicy | null): RestartPolicy {
   return restart ? { ...restart, delayNs: restart.delayNs ?? RESTART_DELAY } : RESTART;
 }

@@ -30,7 +30,7 @@ function explainScale(
   });
 }
 
-/** The call that asks what the load of a service would change. It changes nothing. */
+/** The read-only call that explains how the autoscaler would scale a service. */
 export function explainScaleApi(modules: ControlModules) {
   return {
     explainScale: async (request) => explainScale(modules, request),

@@ -82,7 +82,7 @@ function portTroubles(task: Task, nodes: readonly Node[]): readonly string[] {
   );
 }
 
-/** Explains why a task runs where it does, or nowhere: lists what each node currently lacks for it. */
+/** Explains a task's placement, or why it has none: lists what each node currently lacks for it. */
 async function explainTask(
   modules: ControlModules,
   request: ExplainTaskRequest,
@@ -238,7 +238,7 @@ async function whatIf(
   return { services, keepsQuorum: keepsQuorum(raft.status(), down) };
 }
 
-/** The calls that ask what the scheduler would do. They change nothing. */
+/** The read-only calls that explain and forecast scheduling. */
 export function explainApi(modules: ControlModules) {
   return {
     explainTask: (request, call) => explainTask(modules, request, call),

@@ -72,8 +72,8 @@ function isTransient(error: unknown): boolean {
 }
 
 /**
- * Retries calls until there is a leader. The timeout counts from the moment the leader was first missed: when the
- * quorum is lost, only the first callers wait, and all others fail immediately.
+ * Retries calls until there is a leader. The timeout counts from the moment the leader was first found missing: when
+ * the quorum is lost, only the first callers wait, and all others fail immediately.
  */
 class LeaderWait {
   readonly #clock: Clock;
@@ -159,7 +159,7 @@ function localRead(modules: ForwardModules, wait: LeaderWait, name: Name): Unary
     };
     if (consistency === ReadConsistency.LINEARIZABLE || !modules.holdsState())
       return wait.until(attempt, isTransient, call.signal);
-    // Such reads need no leader, so they do not affect the count of how long it has been missing.
+    // Such reads need no leader, so they do not affect the timer for a missing leader.
     if (consistency === ReadConsistency.RECENT && modules.leader()?.local === false)
       await tryCatchUp(modules, RECENT_WAIT_MS, call.signal);
     return attempt();
@@ -184,7 +184,7 @@ async function askLeader<T>(
   }
 }
 
-/** The reads of nodes. Of a list, which may have thousands, only the managers are asked of the leader. */
+/** The node reads. For a list, which may have thousands of nodes, only the managers are fetched from the leader. */
 function nodeReads(
   modules: ForwardModules,
   here: ControlApi,

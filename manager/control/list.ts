@@ -25,7 +25,7 @@ function byId(a: { readonly id: string }, b: { readonly id: string }): number {
   return a.id < b.id ? -1 : 1;
 }
 
-/** Collects objects: without a limit all of them in the given order, with one those with the lowest ids. */
+/** Collects objects: all of them in the given order, or, with a limit, those with the lowest ids. */
 class Collected<T extends { readonly id: string }> {
   readonly #limit: number;
   readonly #found: T[] = [];

@@ -103,7 +103,7 @@ async function createNetwork(
   return { network: store.view.network.get(id) ?? written };
 }
 
-/** Adds subnets to a network. The allocator puts them into use; nothing that runs is interrupted. */
+/** Adds subnets to a network. The allocator starts using them without interrupting running tasks. */
 async function updateNetwork(
   { store }: ControlModules,
   { ref, addSubnets }: UpdateNetworkRequest,
@@ -146,7 +146,7 @@ function checkIngressUnused(view: StoreView): void {
   }
 }
 
-/** Whether the task holds an address for a container outside services that exists and does not run. */
+/** Whether the task holds an address for a standalone container that exists but is not running. */
 function isStoppedContainer(
   { spec, status, nodeId }: Task,
   running: RunningContainers | null,
@@ -156,7 +156,7 @@ function isStoppedContainer(
   return running?.nodeId === nodeId ? !running.containerIds.includes(containerId) : stopped;
 }
 
-/** The container that the task stands for and what to do about it; empty for the task of a service. */
+/** Names the standalone container behind the task, with advice; empty for a service's task. */
 function containerAdvice(view: StoreView, task: Task): string {
   if (task.spec?.runtime !== "attachment") return "";
   const name = task.status?.container?.names[0] ?? task.annotations?.name ?? "";

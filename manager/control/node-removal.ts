@@ -35,7 +35,7 @@ function orphanSlice(tx: Transaction, nodeId: string): { tasks: Task[]; all: boo
   return { tasks, all: true };
 }
 
-/** Errors name the node as the caller did. */
+/** Errors refer to the node by the name or id that the caller used. */
 function checkRemovable(
   { raft }: ControlModules,
   node: Node,

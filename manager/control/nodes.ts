@@ -29,11 +29,11 @@ import { checkNode } from "./validate/node.ts";
 
 /** Demotions that may be queued. A swarm never has more managers than that. */
 const WAITING_DEMOTIONS_MAX = 64;
-/** How long a demotion waits for a new manager to become a voter, and how often it looks. */
+/** How long a demotion waits for a new manager to become a voter, and the polling interval. */
 const LEARNER_WAIT_MS = 3_000;
 const LEARNER_LOOK_MS = 20;
 
-/** Adds to ready nodes that others do not reach over overlays what is wrong with them. Never stored. */
+/** Annotates ready nodes that other nodes cannot reach over overlays. The annotation is never stored. */
 function withUnreachableFrom(view: StoreView): (node: Node) => Node {
   const unreachable = unreachableNodes(view.node.all());
   const nameOf = (id: string): string => view.node.get(id)?.description?.hostname || id;

@@ -9,7 +9,7 @@ type Members = RaftStatus["members"];
 
 const keyOf = (protocol: PortProtocol, port: number | undefined): string => `${protocol}/${port}`;
 
-/** What the swarm itself uses ports for, by their keys. Of several uses, the last one here is named. */
+/** The purpose of each of the swarm's own ports, by port key. If a port has several, the last one listed is used. */
 function usesOf(view: StoreView, members: Members): ReadonlyMap<string, string> {
   const { TCP, UDP } = PortProtocol;
   const uses = new Map<string, string>();

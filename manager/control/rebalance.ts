@@ -125,7 +125,7 @@ function movesOf(view: StoreView, service: Service): readonly TaskMoveState[] {
   );
   const moved = tasks.filter(({ move }) => move !== null);
   const known = new Set(moved.map(({ id }) => id));
-  // The moved task may have left the history while its successor is still there.
+  // The moved task may have been pruned from the history while its successor still exists.
   const forgotten = [...successors.values()].filter(
     ({ origin }) => !known.has(origin?.movedTaskId ?? ""),
   );

@@ -26,7 +26,7 @@ export function redactJoinToken(token: JoinToken): JoinToken {
   return { ...token, digest: NO_BYTES };
 }
 
-/** A receiver without its URL, and without what it is told. */
+/** A receiver without its URL and its notification contents. */
 export function redactReceiver(receiver: Receiver): Receiver {
   return { ...receiver, url: "", open: [], queue: [] };
 }

@@ -5,7 +5,7 @@ import type { PortConfig, ServiceSpec } from "../../proto/generated.ts";
 import type { StoreView } from "../store/tables.ts";
 import { forbidden, invalid } from "./validate/check.ts";
 
-/** Most nodes that a refusal names. */
+/** Maximum number of nodes named in an error. */
 const NAMED_MAX = 5;
 
 function refusalOf({ publishedPort, targetPort, hostAddresses }: PortConfig): string {
@@ -17,15 +17,15 @@ function keyOf(port: PortConfig): string {
   return JSON.stringify([name, protocol, targetPort, publishedPort, publishMode, hostAddresses]);
 }
 
-/** Whether the tasks run on their node's own network. */
+/** Whether the tasks use the host network. */
 function isOnNode({ task, endpoint }: ServiceSpec): boolean {
   if (task?.networks.some(({ nodeNetwork }) => nodeNetwork === "host")) return true;
   return task?.runtime === "process" && !hasNetworks(task) && !usesIngress(endpoint);
 }
 
 /**
- * Refuses ports on certain addresses where these would not hold: for tasks on the node's network, and while a node runs
- * a version that does not know them. Ports that a service already has stay valid; they are not sent to such a node.
+ * Refuses ports bound to specific addresses where the binding would be ignored: on the host network, and while a node
+ * runs a version without support. A service's existing ports stay valid; they are not sent to such a node.
  */
 export function checkRestrictedPorts(view: StoreView, spec: ServiceSpec, selfId: string): void {
   const ports = spec.endpoint?.ports.filter(isRestricted) ?? [];

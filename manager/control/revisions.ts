@@ -57,8 +57,8 @@ function isRestart(before: ServiceSpec | null, after: ServiceSpec | null): boole
 }
 
 /**
- * A restart makes no revision, so that any number of them leaves those to go back to. The current one follows the
- * spec, by which it is found.
+ * A restart creates no revision, so restarts never push out rollback targets. The current revision is updated instead,
+ * because it is looked up by its spec.
  */
 function withCurrentSpec(
   revisions: readonly ServiceRevision[],

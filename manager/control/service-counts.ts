@@ -14,7 +14,7 @@ import { scaledSpec } from "../../model/scale.ts";
 import { isJob } from "../../model/workload.ts";
 import { stateOf, type NodeLookup } from "../../model/task-state.ts";
 
-/** Whether a service without a fixed number of tasks should have this one now. */
+/** Whether the task counts as desired, for a service without a fixed number of tasks. */
 function isDue({ mode }: ServiceSpec, task: Task): boolean {
   if (mode === "global") return task.desiredState === TaskState.RUNNING;
   return task.desiredState === TaskState.COMPLETE && stateOf(task) < TaskState.COMPLETE;
@@ -34,7 +34,7 @@ export class TaskTally {
     this.#completed = importedCompletions(service) ?? 0;
   }
 
-  /** @param node finds a node: the last report of one that is down does not count */
+  /** @param node looks up a node; the last report of a down node does not count */
   add(task: Task, node: NodeLookup): void {
     const { spec, jobStatus } = this.#service;
     const iteration = jobStatus?.jobIteration?.index ?? 0;
@@ -46,7 +46,7 @@ export class TaskTally {
     if (this.#isJob && state === TaskState.COMPLETE) this.#completed++;
   }
 
-  /** Tasks of a job that are under way, or of a global service that should run. */
+  /** Number of a job's tasks in progress, or of a global service's tasks that should run. */
   get due(): number {
     return this.#due;
   }
@@ -66,7 +66,7 @@ export class TaskTally {
   }
 }
 
-/** Counts the tasks of services, and judges their dependencies. All counts are zero for one that does not exist. */
+/** Counts the tasks of services, and checks their dependencies. All counts are zero for an unknown service. */
 export function countTasks(
   view: StoreView,
   serviceIds: readonly string[],

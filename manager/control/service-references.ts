@@ -138,7 +138,7 @@ function checkNoCycle(view: StoreView, spec: ServiceSpec): void {
   const self = spec.annotations?.name ?? "";
   if (spec.dependsOn.length === 0) return;
   const root = self.toLowerCase();
-  // The names as they are written, by their lower case.
+  // Maps lower-case names to their original spelling.
   const written = new Map([[root, self]]);
   const needed = (key: string): readonly string[] =>
     (key === root

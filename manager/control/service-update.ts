@@ -35,7 +35,7 @@ export function firstSpecVersion(stateVersion: number): Version {
   return make("Version", { index: Math.max(1, stateVersion) });
 }
 
-/** Whether `spec` asks for other tasks even if nothing else changes, as `docker service update --force` does. */
+/** Whether `spec` forces new tasks even if nothing else changes, as `docker service update --force` does. */
 function isForced(service: Service, spec: ServiceSpec): boolean {
   return (spec.task?.forceUpdate ?? 0) > (service.spec?.task?.forceUpdate ?? 0);
 }
@@ -77,8 +77,8 @@ export interface ServiceUpdateOptions {
 }
 
 /**
- * States of an update whose spec has not been shown to work, or has failed. A rollback in progress is not among
- * them: it leads to a spec that worked, or that a user preferred to the one now called previous.
+ * States of an update whose spec has not been shown to work, or has failed. A rollback in progress is excluded: its
+ * target is a spec that worked, or that a user preferred to the one now stored as previous.
  */
 const UNPROVEN: ReadonlySet<UpdateStatusState> = new Set([
   UpdateStatusState.UPDATING,
@@ -87,7 +87,7 @@ const UNPROVEN: ReadonlySet<UpdateStatusState> = new Set([
 ]);
 
 /**
- * Whether the service's current spec is one to roll back to. A spec that is still being rolled out, or whose update
+ * Whether the service's current spec is a valid rollback target. A spec that is still being rolled out, or whose update
  * was paused, is not: the previous spec remains the rollback target, whatever else is changed in the meantime.
  */
 export function isProven(service: Service, view: StoreView): boolean {
@@ -150,9 +150,9 @@ export function updatedService(
 }
 
 /**
- * Whether an update goes on although the service gets the new spec `wanted`. A change of labels or replicas does not
+ * Whether an update continues although the service gets the new spec `wanted`. A change of labels or replicas does not
  * end it: it is still monitored, and rolled back if it fails. A paused release stays paused. If its steps, gates or
- * deadline change, it begins anew with what has been replaced.
+ * deadline change, it restarts and keeps the tasks already replaced.
  */
 function staysUnderWay({ spec, updateStatus }: Service, wanted: ServiceSpec): boolean {
   if (!spec || !updateStatus || !asksTheSame(spec, wanted)) return false;

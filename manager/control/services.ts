@@ -74,7 +74,7 @@ export function withMode(spec: ServiceSpec): ServiceSpec {
   return { ...spec, mode: "replicated", replicated: { replicas: 1 } };
 }
 
-/** What continues the trace of the request behind `call`; empty if it is not traced. */
+/** The traceparent that continues the trace of `call`; empty if it is not traced. */
 function traceparentOf({ caller: { traceparent = "" } }: Call): string {
   return readTraceparent(traceparent) ? traceparent : "";
 }

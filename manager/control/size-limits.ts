@@ -3,13 +3,13 @@ import type { ServiceSpec } from "../../proto/generated.ts";
 import type { StoreView } from "../store/tables.ts";
 import { forbidden, invalid } from "./validate/check.ts";
 
-/** Most replicas of a service, and most completions of a job. */
+/** Maximum number of replicas of a service, and of completions of a job. */
 export const REPLICAS_MAX = 200_000;
-/** Most tasks that all services together may ask for. */
+/** Maximum total number of tasks of all services. */
 export const TASKS_MAX = 500_000;
 export const SERVICES_MAX = 50_000;
 
-/** The most tasks that a service has at once. A job keeps the tasks that have completed. */
+/** The maximum number of tasks that a service has at once. A job keeps its completed tasks. */
 function tasksOf(spec: ServiceSpec | null, nodes: number): number {
   if (!spec) return 0;
   if (spec.mode === "replicated")
@@ -18,7 +18,7 @@ function tasksOf(spec: ServiceSpec | null, nodes: number): number {
 }
 
 /**
- * Refuses a service, or more tasks of one, beyond the limits. `before` is its stored spec; null for a new service.
+ * Refuses a new service or a scale-up beyond the limits. `before` is its stored spec; null for a new service.
  * @throws SwarmError `invalid`, `failed-precondition`
  */
 export function checkSize(view: StoreView, spec: ServiceSpec, before: ServiceSpec | null): void {

@@ -22,7 +22,7 @@ interface Steering {
 
 /**
  * Continues, pauses or aborts the update or rollback of `service`.
- * @throws SwarmError `failed-precondition` with the state in which it is, `invalid`
+ * @throws SwarmError `failed-precondition` with the update's current state, `invalid`
  */
 export function steered(
   service: Service,
@@ -56,8 +56,8 @@ function refusal({ spec, id }: Service, text: string): SwarmError {
 }
 
 /**
- * A wait or a pause of the release is over. After a failure or a pause by a user, the update resumes where it was:
- * earlier failures no longer count, and its deadline starts anew.
+ * Ends a wait or a pause of the release. After a failure or a manual pause, the update resumes where it was: earlier
+ * failures no longer count, and its deadline restarts.
  */
 function continued({ service, status, nowMs }: Steering): UpdateStatus {
   const { release } = status;
@@ -71,7 +71,7 @@ function continued({ service, status, nowMs }: Steering): UpdateStatus {
     const step = release && steps[release.step];
     if (step?.action !== "pauseNs" || release?.gatesSinceMs !== 0)
       throw refusal(service, "is being updated and does not wait");
-    // A pause that began at the epoch is over by any clock.
+    // A pause that began at the epoch has expired on any clock.
     return { ...status, release: release && { ...release, stepSinceMs: 0 } };
   }
   if (status.state === ROLLBACK_STARTED) throw refusal(service, "is being rolled back already");
@@ -83,7 +83,7 @@ function continued({ service, status, nowMs }: Steering): UpdateStatus {
   return {
     ...goesOn(status, message, next),
     state: isRollback ? ROLLBACK_STARTED : UPDATING,
-    // Tasks refer to their update by its start time: those of the attempt before no longer count.
+    // Tasks refer to their update by its start time, so those of the previous attempt no longer count.
     startedAtMs: timeAsId(status.startedAtMs, nowMs),
   };
 }

@@ -26,8 +26,8 @@ async function getTask(
 }
 
 /**
- * Whether the task is kept only to remember where the volumes of a slot are that was scaled away. Clients of Docker expect
- * it to be gone.
+ * Whether the task is kept only to record the volume location of a slot that was scaled down. Docker clients expect it
+ * to be gone.
  */
 function isOnlyRecord(task: Task): boolean {
   if (task.desiredState !== TaskState.REMOVE || !hasEnded(task)) return false;

@@ -24,7 +24,7 @@ function causeOf(tasks: readonly Task[], view: StoreView): Cause | undefined {
   return tasks.some(hasFailed) ? "restarted" : undefined;
 }
 
-/** A test, for one list, of whether a task's slot needs attention. It passes a limited number of each service's slots. */
+/** A predicate for tasks whose slot needs attention. Per listing, it accepts a limited number of slots per service. */
 export function troubled(view: () => StoreView): (task: Task) => boolean {
   const passed = new Set<string>();
   const counts = new Map<string, number>();

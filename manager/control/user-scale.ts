@@ -8,11 +8,11 @@ function within({ replicasMin, replicasMax }: Autoscale, replicas: number): numb
 }
 
 /**
- * What a user's new specification means for the number of tasks of a service that is scaled by load. Clients send back
- * the number that they were shown: then the service keeps it, and the specification the one that users have set. Any
- * other number is the user's, and scaling by load begins anew from there.
+ * Applies a user's new spec to the replica count of an autoscaled service. If a client sends back the count that it was
+ * shown, the service keeps that count and the spec keeps the configured one. Any other count is the user's choice, and
+ * autoscaling restarts from it.
  * @param stored null for a new service
- * @throws SwarmError `invalid` for a number beyond the limits
+ * @throws SwarmError `invalid` for a count beyond the limits
  */
 export function withUserScale(
   spec: ServiceSpec,

@@ -1,4 +1,4 @@
-/** What the records of local volumes add to a forecast. */
+/** Adds the records of local volumes to a scheduling forecast. */
 import { gracesOf, isGivenUp } from "../../model/graces.ts";
 import {
   bindingTo,
@@ -18,7 +18,7 @@ export function dataRulesOf(
   service: Service,
   store: { readonly view: StoreView },
 ): Pick<PlannedService, "bindingOf" | "staysWithData"> {
-  // A forecast pauses between slots, and a view is valid only until then.
+  // A forecast yields between slots, and a view is valid only until then.
   const view = {
     get service() {
       return store.view.service;

@@ -4,14 +4,14 @@ import { hasEnded, isWanted, stateOf } from "../../model/task-state.ts";
 import { waitReason } from "../../model/wait-reason.ts";
 import { NodeState, TaskState, type Node, type Task } from "../../proto/generated.ts";
 
-/** By the reasons that the scheduler's own text does not explain. */
+/** Texts for the wait reasons that the scheduler's own message does not explain. */
 const UNPLACED: Readonly<Record<string, string>> = {
   allocator: "its ports and addresses",
   "external-scheduler": "the external scheduler of its service",
   predecessor: "the task that it replaces to stop, which still has its place",
 };
 
-/** What the orchestrator holds a prepared task back for. */
+/** Why the orchestrator does not start a prepared task yet. */
 function holdOf(task: Task): string {
   const reason = task.origin?.reason ?? "";
   const what: Readonly<Record<string, string>> = {
@@ -22,7 +22,7 @@ function holdOf(task: Task): string {
   return reason === "" ? text : `${text} (${reason})`;
 }
 
-/** What a task waits for, in words that follow "It waits for"; empty if it does not wait. `node` is its own. */
+/** What a task waits for, phrased to follow "It waits for"; empty if it does not wait. `node` is the task's node. */
 export function waitText(task: Task, node: Node | undefined): string {
   const state = stateOf(task);
   const name = `node ${node?.description?.hostname || task.nodeId}`;

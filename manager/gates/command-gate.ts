@@ -19,7 +19,7 @@ import { closed, OPEN, unknown, type Judgement } from "./judgement.ts";
 /** How long the command of a gate may run. */
 const COMMAND_LIMIT_MS = 30_000;
 
-/** How much of the end of a failed command's output is reported. */
+/** Maximum number of trailing output bytes reported for a failed command. */
 const OUTPUT_BYTES_MAX = 300;
 
 interface CommandModules {

@@ -16,10 +16,10 @@ import { judgeCommand } from "./command-gate.ts";
 import { OPEN, type Judgement } from "./judgement.ts";
 import { judgeMetric } from "./metric-gate.ts";
 
-/** Pause before gates that could not be judged are asked again. */
+/** Delay before undecided gates are checked again. */
 export const GATES_PAUSE_MS = 10_000;
 
-/** Releases whose gates are asked at the same time. The others wait for their turn. */
+/** Maximum number of releases whose gates are checked concurrently. The others wait. */
 const GATES_AT_ONCE_MAX = 20;
 
 /** Dependencies of the gates controller. */
@@ -32,19 +32,19 @@ export interface GateModules {
   readonly readMetric: MetricReader;
 }
 
-/** The service's question to its gates: when the release began to ask; 0 if there is none. */
+/** Identifies the service's pending gate check by the time when the release requested it; 0 if there is none. */
 function questionOf({ spec, updateStatus }: Service): number {
   if (updateStatus?.state !== UpdateStatusState.UPDATING || !spec?.release) return 0;
   return updateStatus.release?.gatesSinceMs ?? 0;
 }
 
-/** Whether the question has been answered for good. */
+/** Whether the gate check has a final result. */
 function isAnswered({ gateReport: report }: Service, question: number): boolean {
   return report?.gatesSinceMs === question && report.verdict !== GateReportVerdict.UNKNOWN;
 }
 
 /**
- * Asks the gates of releases that have come to them, and writes the answers to the services. The orchestrator decides
+ * Checks the gates of releases that have reached them, and stores the results in the services. The orchestrator decides
  * what follows.
  */
 class Gates implements Controller {
@@ -52,7 +52,7 @@ class Gates implements Controller {
   readonly kinds = ["service"] as const;
   readonly #modules: GateModules;
   readonly #scope: Scope;
-  /** When the gates of each service with an open question are asked next. */
+  /** When the gates of each service with a pending check are checked next. */
   readonly #dueAt = new Map<string, number>();
   readonly #asking = new Set<string>();
   #wake: () => void = () => {};
@@ -132,7 +132,7 @@ class Gates implements Controller {
   }
 }
 
-/** Asks the gates of releases until `signal` aborts. Runs on the leader. */
+/** Checks the gates of releases until `signal` aborts. Runs on the leader. */
 export async function runGates(modules: GateModules, signal: AbortSignal): Promise<void> {
   const scope = new Scope(signal);
   scope.run((inner) => runController(new Gates(modules, scope), modules, inner));

@@ -1,16 +1,16 @@
 import { GateReportVerdict, type GateReport } from "../../proto/generated.ts";
 
-/** What a gate says. `reason` follows "because"; empty when it is open. */
+/** The result of a gate. `reason` is phrased to follow "because"; empty when the gate is open. */
 export type Judgement = Pick<GateReport, "verdict" | "reason">;
 
 export const OPEN: Judgement = { verdict: GateReportVerdict.OPEN, reason: "" };
 
-/** The release must not go on. */
+/** The release must not continue. */
 export function closed(reason: string): Judgement {
   return { verdict: GateReportVerdict.CLOSED, reason };
 }
 
-/** The gate could not be judged, and is asked again. */
+/** The gate is undecided, and will be checked again. */
 export function unknown(reason: string): Judgement {
   return { verdict: GateReportVerdict.UNKNOWN, reason };
 }

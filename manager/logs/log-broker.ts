@@ -23,12 +23,12 @@ import type { StoreEvent } from "../store/tables.ts";
 import { Subscription } from "./subscription.ts";
 import { checkSelector, endsOfReplaced, mayAnswer, selectsTask, targetsOf } from "./targets.ts";
 
-/** Most readers served at once. */
+/** Maximum number of concurrent readers. */
 const SUBSCRIPTIONS_MAX = 256;
-/** Most messages that may wait for a node to receive them. */
+/** Maximum number of messages queued for a node. */
 const LISTENER_MESSAGES_MAX = 4 * SUBSCRIPTIONS_MAX;
 
-/** The lines with the context, attributes and timestamp that the worker left out. */
+/** Restores the context, attributes and timestamp that the worker omitted from the lines. */
 function withRepeats(lines: readonly LogMessage[]): readonly LogMessage[] {
   let context: LogMessage["context"] = null;
   let attrs: LogMessage["attrs"] = {};
@@ -48,9 +48,8 @@ export interface LogBrokerModules {
 }
 
 /**
- * Brings logs from the nodes to the readers who ask for them. Each leadership creates its own broker, and {@link
- * LogBroker.run} lasts as long as the leadership. Nothing is stored: lines pass through as fast as the reader takes
- * them.
+ * Relays logs from the nodes to their readers. Each leadership creates its own broker, and {@link LogBroker.run} lasts
+ * as long as the leadership. Nothing is stored: lines pass through as fast as the reader takes them.
  */
 export class LogBroker implements LogsApi, LogBrokerApi {
   readonly #modules: LogBrokerModules;
@@ -156,7 +155,7 @@ export class LogBroker implements LogsApi, LogBrokerApi {
         if (message.warning !== "") subscription.reportMissing(message.warning);
       }
     } finally {
-      // No effect if the node has said that it is done.
+      // No effect if the node has already reported that it is done.
       subscription?.interrupted(nodeId, round);
     }
     return {};

@@ -1,7 +1,7 @@
 import { make } from "../../proto/codec.ts";
 import type { LogMessage, LogPosition } from "../../proto/generated.ts";
 
-/** Tasks whose positions are kept. Beyond that the first ones are forgotten, and may show lines twice. */
+/** Maximum number of task positions kept. Beyond it, the oldest are dropped, and their lines may repeat. */
 export const TASKS_MAX = 10_000;
 
 /** RFC 3339. An engine writes times in its own zone. */
@@ -26,13 +26,13 @@ interface Position {
   first: string;
   /** Lines read in that millisecond. */
   count: number;
-  /** How many of these are still to be repeated; null unless the log was resumed and has no new line yet. */
+  /** How many of these lines will still be repeated; null unless the log was resumed and has no new line yet. */
   repeats: number | null;
 }
 
 /**
- * How far a reader has got in the logs of tasks, so that an interrupted stream can resume at that line. Logs are
- * read again from the millisecond of the last line; the lines of it that the reader has are left out.
+ * A reader's position in the log of each task, so that an interrupted stream can resume at that line. Logs are read
+ * again from the millisecond of the last line, and lines that the reader already has are skipped.
  */
 export class LogPositions {
   readonly #tasks = new Map<string, Position>();
@@ -40,7 +40,7 @@ export class LogPositions {
 
   /** Records a line; returns false if the reader has it already. */
   take({ context, timestamp }: LogMessage): boolean {
-    // Most lines have the time of the one before.
+    // Most lines have the same timestamp as the previous line.
     if (timestamp !== this.#parsed.text)
       this.#parsed = { text: timestamp, at: comparable(timestamp) };
     const { at } = this.#parsed;

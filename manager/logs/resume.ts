@@ -20,7 +20,7 @@ const RETRY: Backoff = { firstMs: 50, maxMs: 500, factor: 2 };
 /** The options for the next leader, for a reader that asked for `options` and has reached `positions`. */
 function resumed(options: LogOptions, positions: readonly LogPosition[]): LogOptions {
   if (positions.length === 0) return options;
-  // A task without a position has written nothing so far: none of its lines is older than all of these.
+  // A task without a position has written nothing so far, so its lines cannot be older than the earliest position.
   const sinceMs = positions.reduce(
     (least, position) => Math.min(least, position.sinceMs),
     Infinity,

@@ -13,7 +13,7 @@ import { LogPositions } from "./positions.ts";
 /** How long a node may be silent before a reader that does not follow continues without it. */
 export const NODE_SILENCE_MS = 10_000;
 
-/** Bytes of log lines that wait for the reader before the nodes that send them have to wait too. */
+/** Bytes of log lines buffered for the reader before backpressure is applied to the nodes. */
 export const BUFFER_BYTES_MAX = 1 << 20;
 /** Cost counted for a message and for each line besides its bytes, so that empty lines are not free. */
 const OVERHEAD_BYTES = 64;
@@ -31,7 +31,7 @@ function sizeOf({ messages, warning }: SubscribeLogsMessage): number {
 interface Source {
   /** `waiting`: not asked yet, or lost since; `done`: no longer listened to. */
   state: "waiting" | "asked" | "done";
-  /** How often the node was asked; tells a new stream from the late end of an old one. */
+  /** How often the node was asked; distinguishes a new stream from the late end of an old one. */
   round: number;
   cancelTimer: Cancel;
 }
@@ -49,7 +49,7 @@ export class Subscription {
   readonly #options: LogOptions;
   readonly #clock: Clock;
   readonly #sources = new Map<string, Source>();
-  /** Reasons why lines are missing, each with the id of the node it is about, or an empty string. */
+  /** Reasons why lines are missing, each with the id of the affected node, or an empty string. */
   readonly #reasons = new Map<string, string>();
   /** How far the tasks of each node have been read. */
   readonly #positions = new Map<string, LogPositions>();
@@ -173,7 +173,7 @@ export class Subscription {
     for (const [reason, about] of this.#reasons) if (about === nodeId) this.#reasons.delete(reason);
   }
 
-  /** All nodes known now are expected; from here on the stream may end. */
+  /** Declares that all currently known nodes are expected; from now on the stream may end. */
   seal(): void {
     this.#sealed = true;
     this.#endIfComplete();

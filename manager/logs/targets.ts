@@ -73,8 +73,8 @@ function hasRun({ status, nodeId }: Task): boolean {
 }
 
 /**
- * Positions at the end of the logs of tasks that were replaced in their slot: the last lines of a service are those
- * of the tasks that run in its slots now, or ran there last.
+ * Positions at the end of the logs of replaced tasks. The tail of a service's log comes only from the current or last
+ * task of each slot.
  */
 export function endsOfReplaced(
   view: StoreView,
@@ -95,7 +95,7 @@ export function endsOfReplaced(
   return replaced.map(({ id: taskId }) => make("LogPosition", { taskId, sinceMs: nowMs }));
 }
 
-/** Whether the node can answer: it is known, and not away. */
+/** Whether the node can answer: it exists, and is READY or UNKNOWN. */
 export function mayAnswer(view: StoreView, nodeId: string): boolean {
   const state = view.node.get(nodeId)?.status?.state;
   return state === NodeState.READY || state === NodeState.UNKNOWN;

@@ -9,8 +9,8 @@ function unavailable(text: string, cause?: unknown): SwarmError {
 }
 
 /**
- * Reads the text at an http or https URL. Redirects are not followed: the URL is what the service's owner was allowed
- * to name.
+ * Reads the text at an http or https URL. Redirects are not followed: the service's owner was authorised for this URL
+ * only.
  * @throws SwarmError `unavailable`, or the signal's reason
  */
 export async function readMetric(url: string, signal: AbortSignal): Promise<string> {

@@ -37,7 +37,7 @@ function withGrace(task: Task, view: StoreView): Task {
   return { ...task, stopGracePeriodNs: given };
 }
 
-/** The `orderMs` that makes a new task the newest of its slot; 0 if its time of creation does that. */
+/** The `orderMs` that makes a new task the newest of its slot; 0 if its creation time already does. */
 function orderAfterOthers(task: Task, view: StoreView, nowMs: number): number {
   let latestMs = 0;
   for (const other of view.task.by("slot", slotKey(task)))

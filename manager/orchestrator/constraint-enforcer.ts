@@ -11,7 +11,7 @@ import { WorkQueue } from "./work-queue.ts";
 /** Nodes checked between two turns of the event loop. */
 const ENFORCE_SLICE_NODES_MAX = 50;
 
-/** Rejects tasks that a change of their node or volume has left in the wrong place. */
+/** Rejects tasks that no longer fit their node or volume after it has changed. */
 class ConstraintEnforcer implements Controller {
   readonly name = "constraint-enforcer";
   readonly kinds = ["node", "volume"] as const;

@@ -23,8 +23,8 @@ import { WorkQueue } from "./work-queue.ts";
 const SLICE_TASKS_MAX = 5_000;
 
 /**
- * After a plan that had room for all its changes, a service rests for a millisecond for each so many of its tasks. Events
- * are collected meanwhile: otherwise a large service would be read again for each task that reports.
+ * After a plan that fit all its changes, a service rests for one millisecond per this many tasks. Events are batched
+ * meanwhile: otherwise a large service would be read again for each task's status report.
  */
 const TASKS_PER_REST_MS = 100;
 /** Smaller services do not rest. */
@@ -66,7 +66,7 @@ export class ServiceController implements Controller {
   readonly #modules: Modules;
   readonly #dirty = new WorkQueue<true>();
   readonly #triggers = new Map<string, Triggers>();
-  /** Until when services rest, on the monotonic clock, and whether they have to be planned then. */
+  /** When each service's rest ends, on the monotonic clock, and whether it has to be planned then. */
   readonly #rests = new Map<string, { readonly untilMs: number; isDue: boolean }>();
   readonly #dependents = new Dependents();
   #looksForStrays = false;
@@ -117,7 +117,7 @@ export class ServiceController implements Controller {
     let next = Infinity;
     for (const { wakeAt } of this.#triggers.values()) next = Math.min(next, wakeAt);
     for (const { untilMs } of this.#rests.values()) next = Math.min(next, untilMs);
-    // While something waits, the timeline notices a step of the clock soon.
+    // While anything is waiting, wake up regularly so that the timeline detects a clock step.
     return next === Infinity ? undefined : Math.min(next - clock.monotonic(), CLOCK_LOOK_MS);
   }
 
@@ -131,7 +131,7 @@ export class ServiceController implements Controller {
     }
   }
 
-  /** Marks a service after a change of a task or a node. What users change is never delayed. */
+  /** Marks a service after a change of a task or a node. Changes by users are never delayed. */
   #markAfterRest(id: string): void {
     const rest = this.#rests.get(id);
     if (rest) rest.isDue = true;
@@ -240,7 +240,7 @@ export class ServiceController implements Controller {
       for (const id of this.#triggers.keys()) this.#markAfterRest(id);
   }
 
-  /** A service with a task that waits for its data always has a time to look again. */
+  /** A service with a task that waits for its data always has a wake-up time. */
   #markWaiting(copy: VolumeCopy): void {
     if (this.#triggers.size === 0) return;
     for (const { id } of volumeLookupOf(this.#modules.store.view).mounting(copy))

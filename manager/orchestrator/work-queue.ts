@@ -8,8 +8,8 @@ import type { Modules } from "./modules.ts";
 const RETRY_DELAY_MS = 1_000;
 
 /**
- * The objects that a controller still has to look at, by key. If a transaction is not applied, the keys that its plan took
- * return to the queue. Keys added in the meantime stay for the next plan, so nothing is lost or repeated.
+ * The objects that a controller still has to process, by key. If a transaction is not applied, the keys that its plan
+ * took return to the queue. Keys added in the meantime stay for the next plan, so nothing is lost or repeated.
  */
 export class WorkQueue<V> implements Iterable<readonly [string, V]> {
   readonly #waiting = new Map<string, V>();
@@ -39,7 +39,7 @@ export class WorkQueue<V> implements Iterable<readonly [string, V]> {
    * Writes one transaction after another, each built by `plan`, until the queue is empty or `signal` aborts. The event
    * loop turns before each.
    * @returns milliseconds until the next attempt if a transaction was refused; otherwise undefined
-   * @throws what ends the controller: the loss of leadership, or an error of the plan itself
+   * @throws errors that end the controller: the loss of leadership, or an error of the plan itself
    */
   async process(
     modules: Pick<Modules, "store" | "log" | "clock">,
@@ -55,7 +55,7 @@ export class WorkQueue<V> implements Iterable<readonly [string, V]> {
     return undefined;
   }
 
-  /** @returns false if the transaction was refused for a reason that may pass. */
+  /** @returns false if the transaction was refused for a transient reason. */
   async #write(
     { store, log }: Pick<Modules, "store" | "log">,
     plan: (tx: Transaction) => void,

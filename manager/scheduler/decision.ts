@@ -15,7 +15,7 @@ export interface Refusal {
   readonly blockedByPredecessor: boolean;
 }
 
-/** Most decisions in one transaction, so that applying it does not block the event loop for long. */
+/** Maximum number of decisions per transaction, so that applying it does not block the event loop for long. */
 const DECISIONS_PER_TRANSACTION_MAX = 128;
 
 /** Size in bytes at which a transaction is full, well below what the store refuses. */
@@ -99,7 +99,7 @@ export function writeDecisions(
   return placed;
 }
 
-/** Whether the task does not show this reason yet. */
+/** Whether this reason differs from the one in the task's status. */
 export function isNews(task: Task, { err, blockedByPredecessor }: Omit<Refusal, "task">): boolean {
   return task.status?.err !== err || task.blockedByPredecessor !== blockedByPredecessor;
 }

@@ -40,13 +40,13 @@ export interface PlannedService {
   /** Its active tasks. */
   readonly present: readonly Task[];
   readonly isUpToDate: (task: Task) => boolean;
-  /** Where the records of volumes send the next task of a slot; undefined if they know nothing of it. */
+  /** The binding of a slot's next task according to the volume records; undefined if they do not cover the slot. */
   readonly bindingOf: (slot: number) => Binding | undefined;
   /** Whether its replicas wait for the nodes with their data. */
   readonly staysWithData: boolean;
 }
 
-/** A forecast may place 200,000 tasks, so it pauses. */
+/** A forecast may place 200,000 tasks, so it yields to the event loop. */
 export interface ForecastOptions extends PlaceOptions {
   readonly pace: Pace;
 }
@@ -146,8 +146,8 @@ function freeSlots(present: readonly Task[], count: number): readonly number[] {
 }
 
 /**
- * Places the new tasks of the slots that have data on the nodes with it. One that does not fit there waits if its service
- * stays with its data. The other slots are left to the caller as `free`.
+ * Places the new tasks of slots with data on the nodes with that data. A task that does not fit there waits if its
+ * service stays with its data. The other slots are returned to the caller as `free`.
  */
 async function placeAtData(
   service: PlannedService,
@@ -197,7 +197,7 @@ async function placeAtData(
   return { free, leaving, atData: { placed, waiting, explanation } };
 }
 
-/** Places the tasks for which there is no room next to the `old` ones, which then stop first. */
+/** Places the tasks that do not fit beside the `old` tasks, which then stop first. */
 async function placeAfter(
   old: readonly Task[],
   tasks: readonly Task[],

@@ -15,7 +15,7 @@ import type { Picker } from "./strategies/strategy.ts";
 import { clusterMounts } from "../../model/workload.ts";
 import { type Placement } from "./node-set.ts";
 
-/** The nodes that others do not reach over overlays. Usually no node reports any, which is quick to see. */
+/** The nodes that other nodes cannot reach over overlays. Usually no node reports any, which is quick to check. */
 function cutOffAmong(nodes: NodeSet): ReadonlyMap<string, unknown> {
   for (const { node } of nodes.all())
     if (node.description?.networking?.silentPeers.length)

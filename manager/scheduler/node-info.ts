@@ -13,7 +13,7 @@ import { FailureMemory } from "./failure-memory.ts";
 import { isPerSlot, volumeSources } from "../../model/volume-mounts.ts";
 import { clusterMounts } from "../../model/workload.ts";
 
-/** What sets a task apart from others of its service and version, because of its local volumes; usually nothing. */
+/** What distinguishes a task from others of its service and version because of its local volumes; usually nothing. */
 export function volumeGroup({ spec, slot, volumeNodeId, volumeWait }: Task): string {
   if (volumeWait !== VolumeWait.NONE) return `?${volumeWait}`;
   const node = volumeNodeId === "" ? "" : `@${volumeNodeId}`;

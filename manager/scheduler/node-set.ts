@@ -78,12 +78,12 @@ export class NodeSet {
     if (matters) this.#open(node.id, "node");
   }
 
-  /** Records a change beyond the node that may let waiting tasks fit on it. */
+  /** Records a change outside the node that may let waiting tasks fit on it. */
   open(nodeId: string): void {
     if (this.#nodes.has(nodeId)) this.#open(nodeId, "node");
   }
 
-  /** Records a change beyond the nodes that may let waiting tasks fit on any of them. */
+  /** Records a cluster-wide change that may let waiting tasks fit on any node. */
   openAll(): void {
     for (const id of this.#nodes.keys()) this.#open(id, "node");
   }
@@ -117,7 +117,7 @@ export class NodeSet {
     if (nodeId) this.#note(nodeId, this.#nodes.get(nodeId)?.remove(task));
   }
 
-  /** Records that a task failed on its node. One that stalled there is enough to prefer other nodes. */
+  /** Records that a task failed on its node. A single stalled task is enough to prefer other nodes. */
   noteFailure(task: Task, nowMs: number): void {
     const weight = task.status?.interruption === Interruption.STALLED ? FAILURES_MAX : 1;
     this.#nodes.get(task.nodeId)?.failures.note(groupKey(task), nowMs, weight);

@@ -3,7 +3,7 @@ import type { Clock } from "../../lib/clock.ts";
 /** How long work may go on before the event loop gets its turn. */
 const SLICE_MS = 2;
 
-/** Short steps between two reads of the clock. */
+/** Number of short steps between two reads of the clock. */
 const STEPS_PER_LOOK = 32;
 
 /** Divides long work into slices that do not block the event loop. */
@@ -17,7 +17,7 @@ export class Pace {
     this.#endsMs = clock.monotonic() + SLICE_MS;
   }
 
-  /** Whether the slice is over. `isLong` tells that the last step may have taken long. */
+  /** Whether the time slice is over. `isLong` means that the last step may have taken long. */
   isOver(isLong: boolean): boolean {
     if (!isLong && ++this.#steps % STEPS_PER_LOOK !== 0) return false;
     return this.#clock.monotonic() >= this.#endsMs;

@@ -152,7 +152,7 @@ function isOpen(
     const info = nodes.get(nodeId);
     if (!info) continue;
     const refusal = pipeline.refusalOf(info);
-    // If only room is lacking there now, the group has to know, or it would miss the opening of that room.
+    // If that node now lacks only room, the group must record it, or it would not wake when room is freed.
     if (!refusal || (refusal.about === "room" && !explanation.lacksRoom)) return true;
   }
   return false;

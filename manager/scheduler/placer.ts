@@ -20,7 +20,7 @@ export class Placer {
   readonly #pending = new PendingTasks();
   /** Placements that are being written to the store, by task. */
   readonly #deciding = new Map<string, Placement>();
-  /** Tasks of external schedulers whose status does not say so yet. */
+  /** Tasks of external schedulers whose status does not name the scheduler yet. */
   readonly #unlabelled = new Map<string, Task>();
   /** Blocked groups whose tasks do not have the latest reason. */
   readonly #outdated = new Set<Group>();
@@ -111,7 +111,7 @@ export class Placer {
     if (current) this.note(current);
   }
 
-  /** When waiting tasks are due for a newer reason; undefined if they all have the latest one. */
+  /** When the wait reason of blocked tasks is due for an update; undefined if all are current. */
   get explainAtMs(): number | undefined {
     let earliest: number | undefined;
     for (const { explainedAtMs } of this.#outdated)
@@ -159,7 +159,7 @@ export class Placer {
     this.#pending.dropIfEmpty(group);
   }
 
-  /** Gives the tasks of the group the reason why they wait: new tasks at once, the others from time to time. */
+  /** Sets the wait reason on the group's tasks: on new tasks at once, on the others periodically. */
   *#block(group: Group, pass: GroupPass, nowMs: number): Iterable<Decision | null> {
     const explanation = pass.explain();
     this.#pending.block(group, pass.pipeline, explanation);

@@ -15,7 +15,7 @@ import { Pace } from "./pace.ts";
 import { Placer } from "./placer.ts";
 import { defaultStrategyOf } from "./strategies/index.ts";
 
-/** Most transactions in flight. */
+/** Maximum number of transactions in flight. */
 const TRANSACTIONS_IN_FLIGHT_MAX = 8;
 
 export interface SchedulerModules {

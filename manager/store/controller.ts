@@ -6,7 +6,7 @@ import type { Store } from "./store.ts";
 import type { StoreEvent, StoreView } from "./tables.ts";
 
 /**
- * A controller: events mark, commits act. `mark` runs while a commit is applied and only records what changed.
+ * A controller reacts to the store in two phases. `mark` runs while a commit is applied and only records what changed.
  * `act` runs afterwards, plans on the current view and writes through `store.update`.
  */
 export interface Controller {
@@ -58,7 +58,7 @@ export async function runController(
       const wait = await controller.act(signal);
       if (wait === undefined) continue;
       cancelTimer();
-      // A fraction that is too small to move the clock would repeat the call without end.
+      // Rounded up: a fraction too small to advance the clock would repeat the call forever.
       cancelTimer = clock.after(Math.max(0, Math.ceil(wait)), () => wakeup.set());
     }
   } finally {

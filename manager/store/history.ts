@@ -7,7 +7,7 @@ export interface Commit {
   /** Raft index of the entry; the version of every object in `events`. */
   readonly version: number;
   readonly events: readonly StoreEvent[];
-  /** The proposer's wall clock; 0 if a snapshot replaced the single commits. */
+  /** The proposer's wall clock; 0 if a snapshot replaced the individual commits. */
   readonly timeMs: number;
   /** The caller who asked for it; null if unknown. */
   readonly askedBy: Asker | null;
@@ -59,7 +59,7 @@ export class CommitHistory {
     return this.#commits.filter((commit) => commit.version > version);
   }
 
-  /** Drops everything, after a snapshot has replaced the single commits. */
+  /** Drops everything, after a snapshot has replaced the individual commits. */
   clear(): void {
     this.#commits = [];
     this.#first = 0;

@@ -144,7 +144,7 @@ function networkLeases(network: Network): readonly string[] {
   return [...vnis, ...subnetsOf(network).flatMap((cidr) => subnetLeases(cidr).slice(-1))];
 }
 
-/** The larger blocks around a subnet. Networks share them, so that no network can hold such a block as a whole. */
+/** The enclosing blocks of a subnet. They are shared leases, so no network can lease such a block exclusively. */
 function blocksOfNetwork(network: Network): readonly string[] {
   return subnetsOf(network).flatMap((cidr) => subnetLeases(cidr).slice(0, -1));
 }
@@ -278,7 +278,7 @@ export const SCHEMAS = {
         keysOf: (task: Task) => (task.nodeId ? [task.nodeId] : NONE),
         isSame: (a: Task, b: Task) => a.nodeId === b.nodeId,
       },
-      /** By service: the tasks whose last report says that they run. */
+      /** By service: the tasks last reported as running. */
       running: {
         keysOf: (task: Task) => (task.serviceId && isRunning(task) ? [task.serviceId] : NONE),
         isSame: (a: Task, b: Task) => isRunning(a) === isRunning(b) && isSameService(a, b),

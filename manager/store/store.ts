@@ -24,7 +24,7 @@ import {
 import { heldBack, storablePart, type Unstorable } from "./unstorable.ts";
 import { endsService, freesSpace, keepsTrack, WIND_DOWN_MS } from "./urgent.ts";
 
-/** How often `update` calls its callback at most, if other transactions interfere. */
+/** Maximum number of times that `update` calls its callback when other transactions conflict. */
 const UPDATE_ATTEMPTS_MAX = 8;
 
 /** Larger transactions are refused, because they would delay all others. */
@@ -77,7 +77,7 @@ export class Store implements StateMachine {
   /** The members of the Raft group for which `#heldBack` was computed. */
   #members: RaftStatus["members"] | undefined;
   #heldBack: Unstorable = new Map();
-  /** The end of {@link WIND_DOWN_MS}, monotonic. Every manager keeps it, because any may lead next. */
+  /** The end of {@link WIND_DOWN_MS}, monotonic. Every manager tracks it, because any may become leader next. */
   #windDownEnd = -Infinity;
 
   constructor({ clock, random, recorder }: StoreModules) {

@@ -28,7 +28,7 @@ export interface TableView<T, Index extends string = string> {
   resolve(ref: string): T;
 }
 
-/** Most objects listed in the message about an ambiguous reference. */
+/** Maximum number of objects listed in the message about an ambiguous reference. */
 const MATCHES_SHOWN_MAX = 10;
 const EMPTY: Found<never> = new RowSet<never>();
 

@@ -23,7 +23,7 @@ import { fromProto, toStoreObject } from "./transaction.ts";
 export type Unstorable = ReadonlyMap<FieldKey, readonly string[]>;
 
 /**
- * Fields that managers write into the objects of users: `Service.revisions`, `VirtualIp.ipv6`, `Service.traceparent`,
+ * Fields that managers write into users' objects: `Service.revisions`, `VirtualIp.ipv6`, `Service.traceparent`,
  * `Task.traceparent`, `Service.load_scale`. They are left out, never refused.
  */
 const NOTED: ReadonlySet<FieldKey> = new Set([
@@ -64,7 +64,7 @@ export function heldBack(status: RaftStatus, view: StoreView): Unstorable {
   return new Map([...missing].filter(([key]) => !used.has(key)));
 }
 
-/** The `keys` that users have used in a specification or by creating such an object, each with an example. */
+/** The `keys` that are in use in a specification or as a kind of object, each with an example. */
 export function inUse(keys: ReadonlySet<FieldKey>, view: StoreView): ReadonlyMap<FieldKey, string> {
   const used = new Map<FieldKey, string>();
   // Tasks only contain copies of their services' specifications.

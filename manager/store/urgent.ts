@@ -4,8 +4,8 @@ import { ChangeKind } from "../../proto/generated.ts";
 import type { Change, StoreEvent, StoreView } from "./tables.ts";
 
 /**
- * For this long after a service was removed or scaled to 0, all of the manager's own work is urgent: controllers write
- * the end of its tasks in the same transactions as their other plans.
+ * For this long after a service was removed or scaled to 0, all of the manager's own writes are urgent, because
+ * controllers stop its tasks in the same transactions as their other plans.
  */
 export const WIND_DOWN_MS = 60_000;
 
@@ -25,8 +25,8 @@ export function freesSpace(change: Change, view: StoreView): boolean {
 }
 
 /**
- * Whether a change by the manager only records what becomes of existing nodes and tasks. A node cannot register
- * without that. Such changes die down while no task is created.
+ * Whether a change by the manager only records the status of existing nodes and tasks. A node cannot register without
+ * such changes, and they cease while no task is created.
  */
 export function keepsTrack({ kind, action }: Change): boolean {
   return action === "remove" || (action === "update" && (kind === "node" || kind === "task"));

@@ -51,7 +51,7 @@ export interface AccessBrokerModules {
   readonly work?: LeaderWork;
 }
 
-/** What the leader does itself, with sessions of its own to nodes. */
+/** Operations that the leader performs itself, using its own sessions to nodes. */
 export interface LeaderWork {
   serve(
     ask: AccessRequest,
@@ -135,7 +135,7 @@ export class AccessBroker implements ReachApi, ReachBrokerApi {
     }
   }
 
-  /** Has another node send the caller the image of one of its tasks. */
+  /** Makes another node send the caller the image of one of the caller's tasks. */
   async *obtainImage(request: ObtainImageRequest, call: Call): AsyncIterable<ObtainImageResponse> {
     yield { id: (await this.#modules.work?.obtainImage(request, call)) ?? "" };
   }

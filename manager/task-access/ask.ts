@@ -30,7 +30,7 @@ const ACTIONS = {
   run: "run",
 } as const;
 
-/** The same for the leader's own work. Lists are not recorded. */
+/** The audit log names of the leader's own operations. Listings are not recorded. */
 const WORK_ACTIONS = {
   listImages: "list",
   listVolumes: "list",
@@ -47,7 +47,7 @@ const WORK_ACTIONS = {
   chooseVolume: "volume-choose",
 } as const;
 
-/** A valid request and its tasks, all on one node; none if the request concerns the node itself, and no node if the leader serves it. */
+/** A valid request and its tasks, all on one node. Node requests have no tasks; leader requests have no node. */
 export interface CheckedAsk {
   readonly ask: AccessRequest;
   readonly action: AuditEntry["action"];

@@ -18,7 +18,7 @@ export interface AuditEntry {
   /** Id of the session, the same for its begin and its end. */
   readonly id: string;
   readonly event: "begin" | "end";
-  /** docs/cli.md lists them. */
+  /** One of the actions listed in docs/cli.md. */
   readonly action: string;
   /** Node id of the manager that received the request, as proven by its certificate. */
   readonly manager: string;

@@ -1,7 +1,7 @@
 import type { LoadMeter } from "../dispatcher/options.ts";
 import type { UsageHistory } from "./usage-history.ts";
 
-/** Asks the nodes for the samples of both. A node measures only so many tasks, so those of `scaling` come first. */
+/** Requests samples for autoscaling and the history. Nodes measure a limited number of tasks; `scaling` goes first. */
 export function withHistory(scaling: LoadMeter, history: UsageHistory): LoadMeter {
   return {
     get isMeasuring() {

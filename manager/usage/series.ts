@@ -1,16 +1,16 @@
 import type { UsagePoint } from "../../proto/generated.ts";
 
-/** Points that are kept: a little more than an hour at the shortest period. */
+/** Number of points kept: a little more than an hour at the shortest period. */
 export const POINTS_MAX = 128;
 
-/** What some tasks use at one time, and how many have failed since the point before. */
+/** The resource usage of some tasks at one time, and their failures since the previous point. */
 export type Use = Omit<UsagePoint, "atMs">;
 
 export const NO_USE: Use = { cpus: 0, memoryBytes: 0, failures: 0 };
 
 const FIELDS = 3;
 
-/** The last points of one service or node, in a ring of fixed size. Those before its first are zero. */
+/** The latest points of one service or node, in a fixed-size ring buffer. Points before the first are zero. */
 export class Series {
   readonly #values = new Float32Array(POINTS_MAX * FIELDS);
   #last = 0;

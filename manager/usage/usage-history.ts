@@ -21,9 +21,9 @@ import { NO_USE, POINTS_MAX, Series, type Use } from "./series.ts";
 /** Time between two points. A swarm with many tasks has a longer one, so that the leader gets 200 samples a second at most. */
 const PERIOD_MIN_MS = 30_000;
 const PERIOD_MS_PER_TASK = 5;
-/** Tasks that a node measures in one period. One with more takes turns. */
+/** Maximum number of tasks that a node measures in one period. A node with more rotates through them. */
 const NODE_TASKS_MAX = 200;
-/** Services and nodes that have a history, which takes 1.5 kB for each. */
+/** Maximum number of services and nodes with a history, which takes 1.5 kB each. */
 const SERIES_MAX = 10_000;
 const DEPLOYMENTS_MAX = 200;
 /** The key of the whole swarm among the ids of services and nodes. */
@@ -31,7 +31,7 @@ const SWARM = "";
 
 interface Measured {
   readonly sample: LoadSample;
-  /** CPUs in use since the sample before, or since its start. */
+  /** CPUs used since the previous sample, or since the task's start. */
   readonly cpus: number;
   readonly receivedMs: number;
 }
@@ -40,19 +40,19 @@ const runs = (task: Task | undefined): boolean => !!task && stateOf(task) === Ta
 const hasFailed = (task: Task): boolean =>
   stateOf(task) === TaskState.FAILED || stateOf(task) === TaskState.REJECTED;
 
-/** What the tasks of the swarm, each node and each service have used lately. Kept in the leader's memory only. */
+/** Recent resource usage of the swarm, each node and each service. Kept in the leader's memory only. */
 export class UsageHistory {
   readonly #store: Store;
   readonly #clock: Clock;
   readonly #tasks = new Map<string, Measured>();
-  /** When each node was last asked. */
+  /** When samples were last requested from each node. */
   readonly #askedMs = new Map<string, number>();
-  /** Nodes on which a task has started since. */
+  /** Nodes on which a task has started since that request. */
   readonly #started = new Set<string>();
   readonly #series = new Map<string, Series>();
   #times: readonly number[] = [];
   #deployments: readonly Deployment[] = [];
-  /** The sums for the next point. Until it is due, they have only failures. */
+  /** The sums for the next point. Until it is due, they contain only failures. */
   #sums = new Map<string, Use>();
 
   constructor({ store, clock }: { readonly store: Store; readonly clock: Clock }) {
@@ -74,14 +74,14 @@ export class UsageHistory {
     }
   }
 
-  /** Takes the samples of a node's own tasks. Returns those that it is to measure next. */
+  /** Records the samples of a node's own tasks. Returns the tasks that it should measure next. */
   exchange(nodeId: string, samples: readonly LoadSample[]): readonly string[] {
     const { task: tasks } = this.#store.view;
     const nowMs = this.#clock.monotonic();
     for (const sample of samples.slice(0, NODE_TASKS_MAX)) {
       const task = tasks.get(sample.taskId);
       if (task?.nodeId !== nodeId) continue;
-      // A first sample is spread over a period at least, or each start would look like a peak.
+      // A first sample is averaged over at least one period, or each start would look like a peak.
       const atMs = Math.min(task.status?.timestampMs ?? 0, sample.atMs - PERIOD_MIN_MS);
       const start = { ...sample, atMs, cpuNs: 0 };
       const cpus = cpusBetween(this.#tasks.get(task.id)?.sample ?? start, sample) ?? 0;
@@ -89,7 +89,7 @@ export class UsageHistory {
     }
     const periodMs = this.#periodMs;
     const isDue = nowMs - (this.#askedMs.get(nodeId) ?? -Infinity) >= periodMs;
-    // New tasks do not wait for their turn, or each rollout would look like a drop.
+    // New tasks are measured at once, or each rollout would look like a drop.
     const hasNew = this.#started.delete(nodeId) && periodMs === PERIOD_MIN_MS;
     if (!isDue && !hasNew) return [];
     if (isDue) this.#askedMs.set(nodeId, nowMs);
@@ -101,7 +101,7 @@ export class UsageHistory {
       .map(({ id }) => id);
   }
 
-  /** The history of a service or node; without an id, that of the swarm and the last point of all others. */
+  /** The history of a service or node. Without an id: the swarm's history, and the last point of all others. */
   report({ id }: ReportUsageRequest): ReportUsageResponse {
     const series = this.#series.get(id);
     const pointOf = (one: Series | undefined, age: number): UsagePoint => ({

@@ -7,7 +7,7 @@ export type VolumeSecrets = Readonly<Record<string, string>>;
 /** A driver's answer to ControllerPublishVolume, which is passed on to the node. */
 export type PublishContext = Readonly<Record<string, string>>;
 
-/** Errors after which the driver may still have done, or may still be doing, what was asked. */
+/** Errors after which the driver may have completed the call, or may still be working on it. */
 const OPEN_CODES: readonly ErrorCode[] = [
   "aborted",
   "cancelled",

@@ -8,10 +8,10 @@ import {
 import { invalid } from "./check.ts";
 import { checkMetricUrl } from "./metric-url.ts";
 
-/** The leader remembers what the load asked for during it. */
+/** Limited because the leader keeps the load history of the whole cool-down in memory. */
 const COOL_DOWN_NS_MAX = 3600e9;
 
-/** Checks that a service without tasks can begin again. */
+/** Checks that a service can be scaled up from zero. */
 function checkZero({ autoscale, endpoint, clientPolicy }: ServiceSpec): void {
   if (clientPolicy?.externalPolicy === ClientPolicyExternalPolicy.LOCAL)
     throw invalid(
@@ -28,7 +28,7 @@ function checkZero({ autoscale, endpoint, clientPolicy }: ServiceSpec): void {
 }
 
 /**
- * Checks by what a service is to be scaled.
+ * Checks a service's autoscaling settings.
  * @throws SwarmError `invalid`
  */
 export function checkAutoscale(spec: ServiceSpec): void {

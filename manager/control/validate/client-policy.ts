@@ -12,7 +12,7 @@ import { portName } from "../../../proto/port-name.ts";
 import { checkEnum, invalid } from "./check.ts";
 
 /**
- * Checks how clients are to be led to the service's tasks.
+ * Checks the policy for routing clients to the service's tasks.
  * @throws SwarmError `invalid`
  */
 export function checkClientPolicy(policy: ClientPolicy, endpoint: EndpointSpec | null): void {

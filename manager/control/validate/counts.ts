@@ -1,19 +1,19 @@
-/** Limits for the parts of a spec that the leader works on again for each task or node (docs/api.md#limits). */
+/** Limits for the parts of a spec that the leader processes once per task or node (docs/api.md#limits). */
 import { workloadOf } from "../../../model/workload.ts";
 import type { ServiceSpec } from "../../../proto/generated.ts";
 import { invalid } from "./check.ts";
 
-/** Entries of each such list. */
+/** Maximum number of entries in each such list. */
 const ENTRIES_MAX = 1_000;
 /** Each preference is a level of the tree of nodes. */
 const PREFERENCES_MAX = 100;
-/** There is room for the range 10000-20000 of a telephony server. */
+/** Enough for the port range 10000-20000 of a telephony server. */
 const PORTS_MAX = 10_240;
 const SCHEDULE_CHARS_MAX = 1_024;
-/** The templates that managers expand: those in the host name and in the sources of mounts. */
+/** Maximum length of the templates that managers expand: the host name and the mount sources. */
 const TEMPLATE_CHARS_MAX = 16_384;
 
-/** The actions in the other templates, which are checked at each change. */
+/** Maximum number of actions in the other templates, which are checked on every change. */
 const ACTIONS_MAX = 10_000;
 
 type Count = readonly [what: string, count: number, max: number];
@@ -69,7 +69,7 @@ function countsOf(spec: ServiceSpec | null): readonly Count[] {
   ];
 }
 
-/** Refuses a spec beyond a limit, unless the stored one, `before`, has as much: earlier versions had no such limits. */
+/** Refuses a spec beyond a limit, unless the stored spec `before` is as large: earlier versions had no limits. */
 export function checkCounts(spec: ServiceSpec, before: ServiceSpec | null): void {
   for (const [at, [what, count, max]] of countsOf(spec).entries())
     if (count > max && count > (countsOf(before)[at]?.[1] ?? 0))

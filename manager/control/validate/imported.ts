@@ -3,7 +3,7 @@ import { isJob } from "../../../model/workload.ts";
 import type { Imported, ServiceSpec } from "../../../proto/generated.ts";
 import type { StoreView } from "../../store/tables.ts";
 
-/** Checks what a new service is said to have done in another swarm. Throws `invalid`. */
+/** Checks the state that a new service imports from another swarm. Throws `invalid`. */
 export function checkImported(
   imported: Imported | null,
   spec: ServiceSpec,

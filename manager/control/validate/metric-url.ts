@@ -4,7 +4,7 @@ const URL_CHARS_MAX = 2_048;
 
 /**
  * Checks the URL of a metric.
- * @param owner what reads it, for people
+ * @param owner the name of the metric's reader, for error messages
  * @throws SwarmError `invalid`
  */
 export function checkMetricUrl(url: string, owner: string): void {

@@ -21,7 +21,7 @@ export const PREDEFINED_LABEL = "com.docker.swarm.predefined";
 /** VXLAN ids have 24 bits (RFC 7348 §5). */
 const VXLAN_ID_MAX = 2 ** 24 - 1;
 
-/** As large as the subnets that networks get without a request. */
+/** Has the default subnet size. */
 const ANY_SUBNET = { subnet: `0.0.0.0/${DEFAULTS.subnetBits}` };
 
 type Block = readonly [ipaddr.IPv4 | ipaddr.IPv6, number];
@@ -50,7 +50,7 @@ function checkPool({ subnet, range, gateway }: IpamConfig): void {
     throw invalid(`ipam configuration: subnet ${subnet} does not contain gateway ${gateway}`);
 }
 
-/** Most subnets of any network. Each is compared with all others. */
+/** Maximum number of subnets of any network. Each is compared with all others. */
 const POOLS_MAX = 256;
 
 /** Refuses more subnets than any network can have. */
@@ -69,7 +69,7 @@ function checkDisjoint(pools: readonly IpamConfig[]): void {
         throw invalid("ipam configuration: subnets of one network overlap");
 }
 
-/** Most IPv4 subnets of an overlay. Every node that uses the network has a bridge for each. */
+/** Maximum number of IPv4 subnets of an overlay. Every node that uses the network has a bridge for each. */
 const SUBNETS_MAX = 16;
 
 function checkCount(name: string, pools: readonly IpamConfig[]): void {
@@ -88,7 +88,7 @@ function checkRoom(pool: IpamConfig): void {
     throw invalid(`ipam configuration: subnet ${pool.subnet} has no address left for tasks`);
 }
 
-/** Checks that the IPv6 subnet has an address for each one of the IPv4 subnets. */
+/** Checks that the IPv6 subnet has an address for each address in the IPv4 subnets. */
 export function checkIpv6(configs: readonly IpamConfig[]): void {
   const ipv6 = ipv6Config(configs);
   const ipv4 = configs.filter(({ subnet }) => parseSubnet(subnet));
@@ -106,7 +106,7 @@ function checkVxlanIds(list: string | undefined): void {
   if (new Set(ids).size < ids.length) throw invalid(`${VXLAN_IDS} contains an id twice`);
 }
 
-/** The smallest that IPv4 and IPv6 require of every link (RFC 791, RFC 8200 §5), and the largest packet of IPv4. */
+/** The minimum MTUs of IPv4 and IPv6 (RFC 791, RFC 8200 §5), and the maximum IPv4 packet size. */
 const MTU = { min: 68, minOfIpv6: 1_280, max: 65_535 };
 
 function checkMtu(text: string | undefined, hasIpv6: boolean): void {

@@ -54,7 +54,7 @@ function checkMetric({ url, comparison, limit }: MetricGate): void {
 }
 
 /**
- * Checks what an update does beyond replacing task after task.
+ * Checks the steps, gates and deadline of a release.
  * @throws SwarmError `invalid`
  */
 export function checkRelease(release: Release, update: UpdateConfig | null): void {

@@ -112,7 +112,7 @@ function checkPlacement(placement: Placement | null, before: Placement | null): 
       throw invalid("an affinity needs a service label");
 }
 
-/** Most addresses, subnets and interfaces of one published port. */
+/** Maximum number of addresses, subnets and interfaces of one published port. */
 const HOST_ADDRESSES_MAX = 16;
 
 function checkPort(port: PortConfig): void {
@@ -202,7 +202,7 @@ function checkRuntime(task: TaskSpec): void {
   }
 }
 
-/** An engine creates no container with a limit for swap alone. */
+/** The engine refuses a container with a swap limit but no memory limit. */
 function checkSwap({ runtime, resources }: TaskSpec): void {
   const limitsSwap = (resources?.swapBytes?.value ?? 0) > 0;
   if (runtime === "container" && limitsSwap && !resources?.limits?.memoryBytes)

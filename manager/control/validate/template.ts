@@ -23,7 +23,7 @@ const FIELD_ACTION = /^\{\{\s*((?:\.[A-Za-z]\w*)+)\s*\}\}$/;
  */
 export function checkTemplate(text: string, what: string): void {
   const actions = actionsOf(text, what);
-  // In these blocks the fields are those of another value.
+  // Inside these blocks, fields refer to another value.
   if (actions.some(({ body }) => /^(?:with|range)\b/.test(body))) return;
   for (const { source } of actions) {
     const action = FIELD_ACTION.exec(source)?.[1];

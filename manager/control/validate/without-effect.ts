@@ -8,7 +8,7 @@ function ofMount(
   { type, target, volume, bind, tmpfs }: Mount,
   isProcess: boolean,
 ): readonly string[] {
-  // An engine refuses the options of another type itself, but never sees those of a cluster volume.
+  // The engine rejects options of another mount type itself, but never sees those of a cluster volume.
   const isUnchecked = isProcess || type === MountType.CLUSTER;
   const hasVolumeOptions =
     Boolean(volume?.subpath) || Object.keys(volume?.driver?.options ?? {}).length > 0;

@@ -21,8 +21,8 @@ function awaitsData({ nodeId, volumeNodeId, volumeWait }: Task): boolean {
 }
 
 /**
- * Replaces a task that waits for its data in vain: the records now name another node, or the node is drained, has been
- * away for too long, or has no room.
+ * Replaces a task that cannot get to its data: the records now name another node, or the node is drained, has been
+ * unreachable for too long, or has no room.
  */
 export function endDataWait(ctx: ServiceContext, slot: Slot, draft: Draft): void {
   const task = slot.wanted.find(awaitsData);
@@ -51,8 +51,8 @@ export function endDataWait(ctx: ServiceContext, slot: Slot, draft: Draft): void
 }
 
 /**
- * Replaces a task that was to start without its data, and is still held back, if the node with the data has changed since
- * and can take it again.
+ * Replaces a task that was going to start without its data and has not started yet, if the node with the data has
+ * changed since and can take it again.
  */
 export function returnToData(ctx: ServiceContext, slot: Slot, draft: Draft): void {
   const task = slot.wanted.find(
@@ -72,11 +72,11 @@ function isSchedulable({ status, spec }: Node): boolean {
   return status?.state === NodeState.READY && spec?.availability === NodeAvailability.ACTIVE;
 }
 
-/** When the task will have been refused by the node for long enough, or else when to look again. */
+/** When the node will have refused the task for long enough, or otherwise when to check again. */
 function refusedUntil(ctx: ServiceContext, slot: Slot, task: Task, host: Node): number {
   const { status } = host;
   const isRefused = stateOf(task) === TaskState.PENDING && task.status?.err !== "";
-  // The containers of an engine that hangs still run, and one of a removed service may be writing to the data.
+  // A hung engine's containers still run, and one that belongs to a removed service may be writing to the data.
   const isHung = conditionsOf(host).some(({ reason }) => reason === "engine-hung");
   const mayOpen = task.blockedByPredecessor || isOccupied(ctx, slot) || isHung;
   if (status?.state !== NodeState.READY || !isRefused || mayOpen)

@@ -4,12 +4,12 @@ import type { Service, Task, TaskSpec, TaskState } from "../../../proto/generate
 import type { Slot } from "./slot.ts";
 
 /**
- * Most objects changed by one transaction. Planning, encoding and applying it each block the event loop: a higher
- * limit delays other work, a lower one only slows down the rolling updates of large services.
+ * Maximum number of objects changed by one transaction. Planning, encoding and applying it each block the event loop: a
+ * higher limit delays other work, a lower one only slows down the rolling updates of large services.
  */
 export const TRANSACTION_CHANGES_MAX = 128;
 
-/** A plan reads all slots of its service. It may change this share of them, so that its cost per change stays the same. */
+/** A plan reads all slots of its service. It may make one change per this many slots, to bound the cost per change. */
 const SLOTS_PER_CHANGE = 32;
 
 /** Limit for the estimated size of one transaction, well below what the store refuses. */
@@ -96,7 +96,7 @@ export class Draft {
     return this.#awaitsRunning;
   }
 
-  /** Makes room for a plan that has to read that many slots. The limit for the size stays. */
+  /** Raises the change limit for a plan that has to read that many slots. The size limit is unchanged. */
   widenFor(slots: number): void {
     this.#changesMax = Math.max(this.#changesMax, Math.floor(slots / SLOTS_PER_CHANGE));
   }
@@ -132,7 +132,7 @@ export class Draft {
     this.#write(old, task);
   }
 
-  /** Raises the task's desired state to `desired`, which ends the task. One that the draft creates is not created. */
+  /** Raises the task's desired state to `desired`, which ends it. A task that is new in this draft is dropped. */
   end(slot: Slot, task: Task, desired: TaskState): void {
     if (task.desiredState >= desired) return;
     const ended = { ...task, desiredState: desired };

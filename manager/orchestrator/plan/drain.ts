@@ -19,7 +19,7 @@ export const DRAIN_PLACE_WAIT_MS = 60_000;
 /** How long a drained task waits for a successor that has a node but does not run yet. */
 export const DRAIN_START_WAIT_MS = 600_000;
 
-/** The same two waits on a machine that shuts down, which holds its shutdown back for them. */
+/** The same two waits on a machine that is shutting down, which delays its shutdown for them. */
 export const SHUTDOWN_PLACE_WAIT_MS = 3_000;
 export const SHUTDOWN_START_WAIT_MS = 60_000;
 
@@ -114,7 +114,7 @@ function waitedForOthers(
   return coming.every((task) => isWaitOver(ctx, last, task, draft));
 }
 
-/** How long `leaving` waits for a task that has a node or not. */
+/** How long `leaving` waits for another task, depending on whether that task has a node. */
 function waitMs({ node }: ServiceContext, leaving: Task, isPlaced: boolean): number {
   if (isShuttingDown(node(leaving.nodeId)))
     return isPlaced ? SHUTDOWN_START_WAIT_MS : SHUTDOWN_PLACE_WAIT_MS;

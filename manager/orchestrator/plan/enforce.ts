@@ -39,7 +39,7 @@ export function planEnforceNode(view: StoreView, node: Node, now: number): reado
   return rejected;
 }
 
-/** Whether the task is one that a release in steps leaves as it is for now. */
+/** Whether the task is in a slot that a stepwise release has not reached yet. */
 function isHeldBack({ specVersion }: Task, service: Service | undefined): boolean {
   return (
     service !== undefined &&
@@ -59,7 +59,7 @@ export function planEnforceVolume(view: StoreView, volume: Volume, now: number):
   return rejected;
 }
 
-/** Whether the task holds a place on its node that it can lose. */
+/** Whether the task occupies its node and can be evicted from it. */
 function isHeld(task: Task): boolean {
   const state = stateOf(task);
   if (state < TaskState.ASSIGNED || state >= TaskState.COMPLETE) return false;

@@ -49,7 +49,7 @@ export function belongsOn(ctx: ServiceContext, node: Node): boolean {
   return nodeFits(node, spec?.placement?.constraints ?? []);
 }
 
-/** Creates the task of an empty slot, unless the restart policy has given the slot up. */
+/** Creates the task of an empty slot, unless the restart policy has given up on the slot. */
 function fill(ctx: ServiceContext, slot: Slot, draft: Draft): Slot {
   if (slot.wanted.length > 0 || draft.full) return slot;
   const last = newestTask(slot);
@@ -58,7 +58,7 @@ function fill(ctx: ServiceContext, slot: Slot, draft: Draft): Slot {
   return slot;
 }
 
-/** Ends all running tasks of `slot` for good. */
+/** Permanently ends all running tasks of `slot`. */
 export function endAll(slot: Slot, draft: Draft): void {
   for (const task of slot.wanted) {
     if (draft.full) return;

@@ -9,7 +9,7 @@ import { BY_NUMBER, slotAt, type Slots } from "./slot.ts";
 
 /**
  * Stops the replicas that are held, and starts those that were released on the node with their data, whatever the
- * restart policy says. The records of volumes name that node, or else the hold does.
+ * restart policy says. That node comes from the volume records, or otherwise from the hold.
  * @returns whether the service's holds have changed, so that nothing else may write it in this step
  */
 export function planHolds(ctx: ServiceContext, slots: Slots, draft: Draft): boolean {

@@ -1,4 +1,4 @@
-/** When a task is replaced that its node has ended. */
+/** When to replace a task that was interrupted by its node. */
 import { BRAKE_STEP_MS } from "../../../lib/brake.ts";
 import { hasEngineFailed } from "../../../model/conditions.ts";
 import { graceOf, gracesOf } from "../../../model/graces.ts";
@@ -6,12 +6,12 @@ import { isVacated, stateSince } from "../../../model/task-state.ts";
 import { Interruption, type Task } from "../../../proto/generated.ts";
 import { isAbandoned, type ServiceContext } from "./service-context.ts";
 
-/** The least wait. Meanwhile the node's conditions arrive, which it sends separately. */
+/** The minimum wait. It lets the node's conditions arrive, which are sent separately. */
 export const INTERRUPTION_WAIT_MS = 2_000;
 
 /**
- * When to replace an ended task, or else to look at it again; 0 = now. While the engine of its node does not work, the
- * task waits as it would for a silent node.
+ * When to replace an ended task, or to check it again; 0 = now. While its node's engine is down, the task waits as it
+ * would for a silent node.
  */
 export function replaceableAt(ctx: ServiceContext, task: Task): number {
   if ((task.status?.interruption ?? Interruption.NONE) === Interruption.NONE) return 0;

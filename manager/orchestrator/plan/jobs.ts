@@ -77,7 +77,7 @@ function isActive(slot: Slot): boolean {
   return slot.wanted.some((task) => !isCompleted(task));
 }
 
-/** Whether the restart policy has given the slot up in this run. */
+/** Whether the restart policy has given up on the slot in this run. */
 function isDoneWith({ service }: ServiceContext, slot: Slot): boolean {
   const last = newestTask(slot);
   if (!last || indexOf(last.jobIteration) !== runNumber(service)) return false;

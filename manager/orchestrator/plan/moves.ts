@@ -127,7 +127,7 @@ function refusalOf(ctx: ServiceContext, slot: Slot, task: Task, draft: Draft): s
   if (isLost(target)) return "the other node is down";
   if (isShuttingDown(target)) return "the other node shuts down";
   if (isDrained(target)) return "the other node is drained";
-  // A paused update may stay paused for ever, and a successor would not have the specification of the running task.
+  // An update may stay paused indefinitely, and a successor would not have the running task's specification.
   if (isPaused(ctx) && ctx.isDirty(task)) return "the update of its service is paused";
   return unmetDependency(ctx, task, draft);
 }

@@ -10,10 +10,9 @@ import type { Draft } from "./draft.ts";
 import { lastWithData, remembersNodes, volumeNodeOf } from "./slot-history.ts";
 
 /**
- * Removes tasks from the store. `tasks` are those of one slot, or one task without a service. Removed are stopped
- * tasks whose desired state is REMOVE, orphans without a service, tasks of containers that have left their network,
- * and history beyond the limit, oldest first. The last task tried in a slot stays, because the restart policy needs
- * it.
+ * Removes tasks from the store. `tasks` are those of one slot, or one task without a service. It removes stopped tasks
+ * whose desired state is REMOVE, orphans without a service, tasks of containers that have left their network, and
+ * history beyond the limit, oldest first. The last task tried in a slot stays, because the restart policy needs it.
  */
 export function planReap(view: StoreView, tasks: Iterable<Task>, draft: Draft): void {
   const rest: Task[] = [];
@@ -45,8 +44,8 @@ export function slotOf(view: StoreView, task: Task): Iterable<Task> {
 }
 
 /**
- * The task that shows where the data of a slot is, if the service is sticky or the records of volumes do not. It stays
- * when the service is scaled down, so that the slot finds its node when the service is scaled up again.
+ * The task that records where a slot's data is, if the service is sticky or the volume records do not cover it. It is
+ * kept when the service is scaled down, so that the slot returns to its node after a scale-up.
  */
 function volumeRecordOf(slot: readonly Task[], view: StoreView): Task | undefined {
   const [first] = slot;

@@ -20,7 +20,7 @@ import {
 /** How long the gates of a release may go without a verdict before that counts as a failure. */
 export const GATES_WAIT_MAX_MS = 300_000;
 
-/** What happens to a release whose current tasks all run. */
+/** The next action of a release whose current tasks are all running. */
 export type ReleaseTurn =
   /** The state or the message of the update changes; the step that follows is taken in the next plan. */
   | {
@@ -31,14 +31,14 @@ export type ReleaseTurn =
     }
   /** Nothing happens until the given time, or an event. */
   | { readonly kind: "stays"; readonly until: number }
-  /** `text` follows "update paused …". */
+  /** `text` is phrased to follow "update paused …". */
   | { readonly kind: "fails"; readonly text: string }
   | { readonly kind: "is complete" };
 
 /**
- * The service with the last good specification, while a release in steps holds slots back: what has to be restarted
- * or created there must not increase the share of the new one, and is no part of the update. Undefined if nothing is
- * held back.
+ * The service with the last good specification, while a stepwise release holds slots back. Tasks restarted or created
+ * in those slots must not increase the new specification's share, and are not part of the update. Undefined if nothing
+ * is held back.
  */
 export function lastGood(service: Service): Service | undefined {
   const { spec, previousSpec, previousSpecVersion, updateStatus: status } = service;
@@ -46,18 +46,18 @@ export function lastGood(service: Service): Service | undefined {
   if (!spec || !previousSpec || steps.length === 0) return undefined;
   const { UPDATING, PAUSED } = UpdateStatusState;
   if (status && status.state !== UPDATING && status.state !== PAUSED) return undefined;
-  // Without a status, the plan has yet to begin the update. One without progress was begun without steps.
+  // Without a status, the update has not begun yet. A status without progress belongs to an update without steps.
   if (status && !status.release) return undefined;
   if (shareAt(steps, status?.release?.step ?? 0) === 100) return undefined;
   if (asksTheSame(previousSpec, spec)) return undefined;
   // Tasks refer to their update by its start time.
   const updateStatus = status && { ...status, startedAtMs: 0 };
-  // Whether two tasks of a slot may overlap is no part of a version: what the user last said applies to all tasks.
+  // Whether two tasks of a slot may overlap is not versioned: the user's latest setting applies to all tasks.
   const before = { ...previousSpec, update: spec.update };
   return { ...service, spec: before, specVersion: previousSpecVersion, updateStatus };
 }
 
-/** When the release has to be complete; Infinity = any time. */
+/** The deadline of the release; Infinity = none. */
 export function releaseDeadline(service: Service, timeline: Timeline): number {
   const deadlineNs = releaseOf(service)?.release.deadlineNs ?? 0;
   if (deadlineNs === 0) return Infinity;
@@ -71,7 +71,7 @@ export function overdueText(service: Service): string {
 }
 
 /**
- * The next turn of a release, once the tasks of its current share have run for the monitor period: its pause, its
+ * The next action of a release, once the tasks of its current share have run for the monitor period: its pause, its
  * gates, then the next step.
  */
 export function nextTurn(running: Releasing, now: number, timeline: Timeline): ReleaseTurn {
@@ -115,15 +115,15 @@ function endOfPause(
 }
 
 /**
- * Whether the gates are asked at the end of step `at`: once for each share, after the pauses that follow it. After a
- * wait they are not: a person has decided.
+ * Whether the gates are checked at the end of step `at`: once for each share, after the pauses that follow it. They are
+ * not checked after a wait, because a user has decided.
  */
 function mustAsk(steps: readonly ReleaseStep[], at: number): boolean {
   if (at >= steps.length) return steps.length === 0 || shareAt(steps, at - 1) < 100;
   return shareAt(steps, at) > 0 && steps[at + 1]?.action !== "pauseNs";
 }
 
-/** Asks the gates, or reads their answer. Undefined if they are open. */
+/** Requests a gate check, or reads its result. Undefined if the gates are open. */
 function askGates(
   { service, release, progress }: Releasing,
   now: number,
@@ -132,7 +132,7 @@ function askGates(
   const { gatesSinceMs } = progress;
   const asks = `${progressText(release.steps, progress.step)}, checks its gates`;
   if (gatesSinceMs === 0) {
-    // An answer names its question by this time, so no two questions may share one.
+    // A result identifies its request by this time, so each request needs a unique one.
     const asked = timeAsId(service.gateReport?.gatesSinceMs ?? 0, now);
     return goesOn(asks, { ...progress, gatesSinceMs: asked });
   }

@@ -100,7 +100,7 @@ export function bySeniority(slots: readonly Slot[]): Slot[] {
   return ranked.map(({ slot }) => slot);
 }
 
-/** Ends all tasks of a slot for good. The reaper removes them when they have stopped. */
+/** Permanently ends all tasks of a slot. The reaper removes them when they have stopped. */
 export function discard(slot: Slot, draft: Draft): void {
   for (const task of [...slot.wanted, ...slot.past]) {
     if (draft.full) return;

@@ -58,7 +58,7 @@ function resolvePolicy(policy: RestartPolicy | null): Policy {
  */
 export function mayRestart(task: Task, service: Service): boolean {
   const policy = resolvePolicy(service.spec?.task?.restart ?? null);
-  // The program has not had its one run yet.
+  // The program has not run even once yet.
   if (task.status?.interruption === Interruption.NODE && !hasStarted(task)) return true;
   if (policy.condition === RestartPolicyCondition.NONE) return false;
   const onlyFailures =
@@ -96,7 +96,7 @@ export function mayStartAt(task: Task, { service, now, timeline }: ServiceContex
   const madeMs = createdAt(task, now);
   const waitMs = task.origin.notBeforeMs - madeMs;
   const { delayMs } = resolvePolicy(service.spec?.task?.restart ?? null);
-  // A longer one comes from an earlier policy, or from a clock that was set while the task was written.
+  // A longer wait comes from an earlier policy, or from a clock change while the task was written.
   const isPossible = waitMs <= Math.max(delayMs, BACKOFF_DELAY_MAX_MS);
   return isPossible ? timeline.at(madeMs) + waitMs : 0;
 }

@@ -40,7 +40,7 @@ export function planRestarts(ctx: ServiceContext, slots: Iterable<Slot>, draft: 
   }
 }
 
-/** If another task of the slot already takes over, no third one is created. */
+/** If another task of the slot is already taking over, no third one is created. */
 function replace(ctx: ServiceContext, slot: Slot, draft: Draft): void {
   const [going, waiting] = dueAndNot(ctx, slot, draft);
   const healthy = slot.wanted.some((task) => takesOver(ctx, slot, task, going));
@@ -61,8 +61,8 @@ function dueAndNot(ctx: ServiceContext, slot: Slot, draft: Draft): readonly [Tas
 }
 
 /**
- * Whether `task` takes over from the tasks that are `going`. An outdated task that runs only until its successor
- * does is no reason to give up the successor.
+ * Whether `task` takes over from the tasks that are `going`. An outdated task that runs only until its successor does
+ * is no reason to abandon the successor.
  */
 function takesOver(ctx: ServiceContext, slot: Slot, task: Task, going: readonly Task[]): boolean {
   if (mustBeReplaced(ctx, slot, task) || isLeaving(ctx, task)) return false;

@@ -15,7 +15,7 @@ import { groupTasks, newestTask, type SlotRule } from "./slot.ts";
 /** Minimum time within which a late run still starts, so that a change of leader does not skip one. */
 export const START_TOLERANCE_MS = 60_000;
 
-/** Most runs of one job at the same time. The next one waits until one of them ends, or is skipped. */
+/** Maximum number of concurrent runs of one job. The next run waits until one ends, or is skipped. */
 export const CONCURRENT_RUNS_MAX = 10;
 
 /** The next step of a scheduled job. */

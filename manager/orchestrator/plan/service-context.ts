@@ -91,8 +91,8 @@ export function contextAt(ctx: ServiceContext, slot: Slot): ServiceContext {
 }
 
 /**
- * Whether the slot has a task of the current specification, or had one that failed. After a task that was ended, as on
- * a node that was drained, another slot may have taken its part of the share.
+ * Whether the slot has a task of the current specification, or had one that failed. If its task was shut down, for
+ * example by a drain, another slot may have taken its place in the share.
  */
 function isReached({ isDirty }: ServiceContext, slot: Slot): boolean {
   if (slot.wanted.length > 0) return slot.wanted.some((task) => !isDirty(task));
@@ -127,7 +127,7 @@ export function mayStillRun(ctx: ServiceContext, task: Task): boolean {
   return !isAbandoned(ctx, task);
 }
 
-/** Whether nobody waits for the task's node any more. To drain a node that is down is to give it up. */
+/** Whether the swarm has stopped waiting for the task's node. Draining a down node abandons it. */
 export function isAbandoned(ctx: ServiceContext, { nodeId, spec }: Task): boolean {
   const host = ctx.node(nodeId);
   return isLost(host) && (isVacated(host) || ctx.isGivenUp(nodeId, spec));
@@ -139,18 +139,18 @@ export function isOccupied(ctx: ServiceContext, slot: Slot): boolean {
 }
 
 /**
- * The task that ran in `slot` when its node was lost, if a stand-in is to replace it. It stays wanted until that one
- * runs, because a task that was told to stop can never go on.
+ * The task that ran in `slot` when its node was lost, if a stand-in is replacing it. It stays wanted until the stand-in
+ * runs, because a task that was told to stop can never resume.
  */
 export function originalIn(ctx: ServiceContext, slot: Slot): Task | undefined {
   const [task, other] = slot.wanted.filter((one) => !isStandIn(one));
   if (!task || other || slot.slot === 0 || stateOf(task) !== TaskState.RUNNING) return undefined;
   const host = ctx.node(task.nodeId);
-  // Without an absence the node was evicted, or an older manager could not store a stand-in either.
+  // Without an absence record, the node was evicted, or an older manager could not store a stand-in either.
   return host?.status?.absence && !isVacated(host) && isAbandoned(ctx, task) ? task : undefined;
 }
 
-/** All tasks of the slot. That of a job has only those of the current run, so the earlier ones are added. */
+/** All tasks of the slot. A job's slot has only the tasks of the current run, so the earlier ones are added. */
 export function historyOf(ctx: ServiceContext, slot: Slot): readonly Task[] {
   const tasks = [...slot.past, ...slot.wanted];
   if (!isJob(ctx.service.spec) || slot.slot === 0) return tasks;
@@ -159,9 +159,9 @@ export function historyOf(ctx: ServiceContext, slot: Slot): readonly Task[] {
 }
 
 /**
- * Creates a task in `slot`. It is only prepared (desired state READY) while something prevents its start: the delay
- * of its origin, its predecessor, or the dependencies of the service.
- * @param mayLeave whether it may run on another node than the one with the slot's data, although that one is up
+ * Creates a task in `slot`. It is only prepared (desired state READY) while something prevents its start: the delay of
+ * its origin, its predecessor, or the dependencies of the service.
+ * @param mayLeave whether it may run away from the node with the slot's data, even though that node is up
  */
 export function placeTask(
   ctx: ServiceContext,
@@ -189,13 +189,13 @@ export function placeTask(
   const traceparent = isRestart ? "" : traceparentOf(ctx.service);
   draft.create(slot, { ...task, volumeNodeId, volumeWait, traceparent });
   if (standsInFor !== "") draft.awaitRunning();
-  // No event says that the node has no room.
+  // No event signals that the node has no room.
   if (volumeNodeId !== "" || volumeWait !== VolumeWait.NONE)
     draft.wake(ctx.now + DATA_NODE_WAIT_MS);
   if (volumeWait === VolumeWait.SHARED) draft.wake(sharedWaitEnd(ctx));
 }
 
-/** What continues the trace of the latest change. The runs of a schedule are none of its consequences. */
+/** The traceparent of the latest change. Scheduled runs are not part of that trace. */
 function traceparentOf({ spec, traceparent }: Service): string {
   return spec?.schedule ? "" : traceparent;
 }

@@ -26,13 +26,13 @@ const SHARED_WAIT_MS = 5_000;
 /** A {@link DataContext} with the records of volumes. */
 export interface VolumeContext extends DataContext {
   readonly now: number;
-  /** Stored times are compared with `now` only through it. */
+  /** Stored times must be compared with `now` through this timeline. */
   readonly timeline: Timeline;
   readonly volumes: VolumeLookup;
   readonly locator: Locator;
 }
 
-/** Whether the records tell where the data of a slot with `tasks` is. */
+/** Whether the volume records determine where the data of a slot with `tasks` is. */
 export function goesByRecords({ service }: VolumeContext, tasks: readonly Task[]): boolean {
   return hasLocalVolume(service.spec?.task) && tasks.every(isRecorded);
 }
@@ -65,8 +65,8 @@ function awaitsSharer(ctx: VolumeContext): boolean {
 }
 
 /**
- * Binds the successor of `tasks` to the node with their data, or notes that it leaves the data there. An imported slot
- * begins on the node that it had in the other swarm, which has its image and whatever it has written.
+ * Binds the successor of `tasks` to the node with their data, or records that it leaves the data behind. An imported
+ * slot starts on its node from the other swarm, which has its image and its data.
  */
 export function bindingOf(
   ctx: VolumeContext,
@@ -82,7 +82,7 @@ export function bindingOf(
   if (!locations) return bindingByTasks(ctx, tasks, successor);
   const recorded = bindingTo(ctx, locations, mayLeave);
   if (recorded) return recorded;
-  // A sticky service may have bind mounts too, and a task may have been waiting since before there were records.
+  // A sticky service may have bind mounts too, and a waiting task may predate the volume records.
   const isBound =
     isSticky(ctx.service) || tasks.some((task) => isWanted(task) && task.volumeNodeId !== "");
   const { volumeNodeId } = isBound ? bindingByTasks(ctx, tasks, successor) : UNBOUND;

@@ -1,6 +1,6 @@
 /**
- * Where the data of a slot is, according to its tasks. That decides for bind mounts, for a sticky service without volumes,
- * and for tasks that the records of volumes do not include yet.
+ * Where the data of a slot is, according to its tasks. This is used for bind mounts, for a sticky service without
+ * volumes, and for tasks that the volume records do not include yet.
  */
 import { newestOf } from "../../../model/newest-task.ts";
 import { hasDataOnNode, hasLocalVolume, leftVolumesOf } from "../../../model/task-data.ts";
@@ -18,7 +18,7 @@ import { NodeState, TaskState, type Service, type Task } from "../../../proto/ge
 /** The next task of a slot. */
 export interface Successor {
   readonly slot: number;
-  /** Whether it may run on another node than the one with the data, although that one is up. */
+  /** Whether it may run away from the node with the data, even though that node is up. */
   readonly mayLeave: boolean;
   readonly isRestart: boolean;
 }
@@ -29,7 +29,7 @@ export function remembersNodes(service: Service | undefined): boolean {
   return isSticky(service) || hasLocalVolume(service.spec?.task);
 }
 
-/** The node on which the slot's data is after `task`; empty if the task does not tell. */
+/** The node with the slot's data after `task`; empty if the task does not show it. */
 function nodeWithData(task: Task, sticky: boolean): string {
   const { nodeId, volumeNodeId, status, spec, origin } = task;
   // A stand-in that has not taken over may never do so.
@@ -54,7 +54,7 @@ export function volumeNodeOf(tasks: readonly Task[], node: NodeLookup, sticky = 
   return node(nodeId) ? nodeId : "";
 }
 
-/** A bind mount binds only to a node that is expected back: its directory may well be the same on all nodes. */
+/** A bind mount pins a task only to a node that is expected back: the directory may be the same on all nodes. */
 export function bindingByTasks(
   ctx: DataContext,
   tasks: readonly Task[],

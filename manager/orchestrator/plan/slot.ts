@@ -25,7 +25,7 @@ export interface SteadyGroup extends Steady {
   readonly slots: ReadonlySet<Slot>;
 }
 
-/** The tasks that follow each other in one place. Plans change it temporarily, see `Draft`. */
+/** The successive tasks of one slot or node. Plans change it temporarily, see `Draft`. */
 export interface Slot extends Place {
   /** Tasks that should run. There is more than one only while one takes over from another. */
   wanted: readonly Task[];

@@ -24,7 +24,7 @@ export function followStandIn(ctx: ServiceContext, slot: Slot, draft: Draft): vo
   draft.replace(slot, standIn, { ...standIn, origin: { ...standIn.origin, standsInFor: "" } });
 }
 
-/** Creates the stand-in for the only task of `slot`, if that has waited long enough for its node. */
+/** Creates the stand-in for the only task of `slot`, once that task has waited long enough for its node. */
 export function beginStandIn(
   ctx: ServiceContext,
   slot: Slot,
@@ -37,6 +37,6 @@ export function beginStandIn(
   const tried = newestOf(slot.past, (task) => endedByItself(task) && isLater(task));
   if (mayRestart(tried ?? original, ctx.service))
     placeTask(ctx, slot, draft, originAfter(ctx, original));
-  // A task that is never restarted stays for as long as its node may come back, unless a job waits for its end.
+  // A task that is never restarted is kept while its node may come back, unless a job waits for it to end.
   else if (tried || isJob(ctx.service.spec)) draft.end(slot, original, TaskState.SHUTDOWN);
 }

@@ -14,9 +14,9 @@ import { updateOptions } from "../../../model/update-options.ts";
 import { mayStartAt } from "./restart-policy.ts";
 
 /**
- * How long a prepared task waits for its predecessor to stop without any news of it. Then it starts next to it if
- * the service's updates are start-first. Otherwise two tasks of a slot never run at the same time, and the task's
- * origin says what it waits for.
+ * How long a prepared task waits for a predecessor that reports nothing. Then it starts beside the predecessor if the
+ * service's updates are start-first. Otherwise two tasks of a slot never run at the same time, and the task's origin
+ * says what it waits for.
  */
 const OLD_TASK_WAIT_MS = 60_000;
 
@@ -29,7 +29,7 @@ export function planStarts(ctx: ServiceContext, slots: Iterable<Slot>, draft: Dr
     for (const task of slot.wanted) {
       if (task.desiredState !== TaskState.READY || hasEnded(task)) continue;
       if (draft.full) return;
-      // The scheduler may give it the original's node, at the moment when that is back.
+      // The scheduler may assign it to the original's node just as that node returns.
       if (isStandIn(task) && task.nodeId === "") continue;
       if (ctx.held !== "") {
         const known = task.origin?.reason.includes(ctx.held) ?? false;
@@ -53,9 +53,9 @@ function startTime(ctx: ServiceContext, slot: Slot, task: Task): number {
   return Math.max(notBefore, ctx.timeline.at(made) + OLD_TASK_WAIT_MS);
 }
 
-/** Writes down which task blocks the start. No wake-up is needed: the end of that task is an event. */
+/** Records which task blocks the start. No wake-up is needed: the end of that task is an event. */
 function explainWait(ctx: ServiceContext, slot: Slot, task: Task, draft: Draft): void {
-  // The order of past tasks is not that of the next look at the slot, which must come to the same sentence.
+  // Past tasks may be in a different order in the next plan, which must produce the same message.
   const [old] = slot.past
     .filter((other) => mayStillRun(ctx, other))
     .map(({ id }) => id)

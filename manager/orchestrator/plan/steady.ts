@@ -19,7 +19,7 @@ export interface SortedSlots {
   readonly groups: Iterable<SteadyGroup>;
   readonly others: Iterable<Slot>;
   /**
-   * Further slots that count towards the share of a release, but stay as they are: those of a global service on paused
+   * Additional slots that count towards a release's share but are not changed: those of a global service on paused
    * nodes.
    */
   readonly resting?: readonly Slot[];
@@ -28,7 +28,7 @@ export interface SortedSlots {
 /** The slots of one service. */
 export interface ServiceSlots extends SortedSlots {
   readonly slots: Slots;
-  /** Every number from 1 up to this one, excluding it, has a slot. */
+  /** The lowest number, counting from 1, without a slot. */
   readonly firstGap: number;
 }
 

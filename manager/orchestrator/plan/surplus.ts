@@ -7,8 +7,8 @@ import { newestOf } from "../../../model/newest-task.ts";
 import { type Slot } from "./slot.ts";
 
 /**
- * Reduces each slot to one wanted task, the successor, which is up to date. Running tasks end when the successor
- * runs, others at once. If the successor fits nowhere without the room that they take up, they end first.
+ * Reduces each slot to one wanted task, the successor, which is up to date. Running tasks end when the successor runs,
+ * others at once. If the successor fits nowhere without their resources, they end first.
  */
 export function planSurplus(ctx: ServiceContext, slots: Iterable<Slot>, draft: Draft): void {
   for (const slot of slots) {
@@ -26,8 +26,8 @@ export function planSurplus(ctx: ServiceContext, slots: Iterable<Slot>, draft: D
 }
 
 /**
- * Whether the successor needs the room of its predecessor. Does not apply to moves: a task stays where it is rather
- * than stop for one.
+ * Whether the successor needs the resources of its predecessor. Does not apply to moves: a task is never stopped to
+ * make room for its own move.
  */
 function isBlocked(successor: Task): boolean {
   return successor.blockedByPredecessor && !isStranded(successor);

@@ -14,8 +14,8 @@ import { updateOptions } from "../../../model/update-options.ts";
 const UPDATE = "update";
 
 /**
- * Identifies the running update by its start time; 0 if none is running. An update that waits at a step of its
- * release runs: its tasks are still watched.
+ * Identifies the running update by its start time; 0 if none is running. An update that waits at a step of its release
+ * counts as running: its tasks are still monitored.
  */
 export function runningUpdate(service: Service): number {
   const status = service.updateStatus;
@@ -41,7 +41,7 @@ export function updateOrigin(update: number): TaskOrigin {
   return make("TaskOrigin", { updateStartedAtMs: update, reason: UPDATE });
 }
 
-/** Whether a task with this origin is created for the spec of its service, not to replace one that failed or moved. */
+/** Whether a task with this origin is created for its service's spec, rather than to replace a failed or moved task. */
 export function isForSpec(origin: TaskOrigin | null): boolean {
   return origin === null || origin.reason === UPDATE;
 }

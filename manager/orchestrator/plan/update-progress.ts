@@ -134,7 +134,7 @@ class Tally implements UpdateProgress {
   #readSlot(slot: Slot): void {
     const verdict = verdictOn(this.#ctx, slot, this.#update, this.#plan);
     const handover = verdict ? undefined : handoverOf(this.#ctx, slot, this.#plan);
-    // A handover by something else counts as part of the update only if it takes too long.
+    // A replacement that this update did not start counts as part of it only if it takes too long.
     const judged = verdict ?? (handover?.failure ? handover : undefined);
     if (judged) this.#count(judged, 1);
     else if (isOutOfDate(this.#ctx, slot)) this.waiting.add(slot);

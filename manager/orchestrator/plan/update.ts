@@ -62,7 +62,7 @@ function begin(ctx: ServiceContext, slots: SortedSlots, draft: Draft): ServiceCo
   const asked =
     status?.state === UpdateStatusState.UPDATING ||
     status?.state === UpdateStatusState.ROLLBACK_STARTED;
-  // A service without slots gets some only when nothing is held back any more: the update has to end.
+  // A service without slots gets new ones only when nothing is held back, so the update has to end.
   const isStuck =
     ctx.heldBack !== undefined && slots.all.length + (slots.resting ?? []).length === 0;
   if (!asked && !isStuck && !isAnyOutOfDate(ctx, slots)) return undefined;
@@ -83,7 +83,7 @@ function decisiveFailure(
   options: UpdateOptions,
 ): UpdateFailure | undefined {
   if (options.failureAction === UpdateConfigFailureAction.CONTINUE) return undefined;
-  // In a release in steps, the tasks that had to be replaced so far count.
+  // A stepwise release counts only the tasks that had to be replaced so far.
   const tried = Math.min(total, Math.max(1, goal));
   if (failures.length === 0 || failures.length / tried <= options.maxFailureRatio) return undefined;
   // Makes the result independent of the order of the slots if several failed at the same time.
@@ -126,7 +126,7 @@ function giveUp(ctx: ServiceContext, text: string, options: UpdateOptions, draft
   }
 }
 
-/** Why the release fails now because of its deadline; undefined if it has time. */
+/** The failure message if the release has missed its deadline; otherwise undefined. */
 function missedDeadline(
   { service, now, timeline }: ServiceContext,
   draft: Draft,
@@ -194,7 +194,7 @@ function beginSlots(
 ): void {
   draft.awaitRunning();
   let free = Math.min(parallelism - busy, due);
-  // In most steps no place is free. Sorting thousands of slots is only worth it if some are begun.
+  // In most steps no slot can begin. Sorting thousands of slots is worthwhile only if one can.
   if (free <= 0) return;
   const update = runningUpdate(ctx.service);
   for (const slot of waiting.inOrder()) {
@@ -202,12 +202,12 @@ function beginSlots(
     for (const old of slot.wanted)
       if (!startFirst || !keeps(slot, old)) draft.end(slot, old, TaskState.SHUTDOWN);
     placeTask(ctx, slot, draft, updateOrigin(update));
-    // If nothing ever happens to the task, no event leads to another look.
+    // If the task never changes, no event triggers another plan.
     draft.wake(ctx.now + deadlineMs);
   }
 }
 
-/** Whether `task` runs on until its successor does. Of two that replace each other, only the running one does. */
+/** Whether `task` keeps running until its successor runs. Of a task and its replacement, only the running one does. */
 function keeps({ wanted }: Slot, task: Task): boolean {
   return wanted.length === 1 || stateOf(task) === TaskState.RUNNING;
 }

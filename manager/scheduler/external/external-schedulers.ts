@@ -13,10 +13,10 @@ import type { Store } from "../../store/store.ts";
 import { Offers } from "./offers.ts";
 import { PlacementQueue } from "./placement-queue.ts";
 
-/** Most external schedulers connected at once. */
+/** Maximum number of connected external schedulers. */
 const LISTENERS_MAX = 64;
 
-/** Most placements in one call. */
+/** Maximum number of placements in one call. */
 const PLACEMENTS_MAX = 1_000;
 
 /**

@@ -16,7 +16,7 @@ import { NodeInfo } from "../node-info.ts";
 import { Pace } from "../pace.ts";
 import { nodeOffer, pendingTask } from "./offer.ts";
 
-/** Most tasks and nodes in one message, well below the message limit of a connection. */
+/** Maximum number of tasks and nodes in one message, well below the message limit of a connection. */
 const ITEMS_PER_MESSAGE_MAX = 1_000;
 
 /** Changes within this time are sent together. */

@@ -12,7 +12,7 @@ import type { NodeInfo } from "../node-info.ts";
 import type { Placer } from "../placer.ts";
 import { judge } from "../verdict.ts";
 
-/** Most placements that may wait for the scheduler's loop. */
+/** Maximum number of placements queued for the scheduler's loop. */
 const WAITING_MAX = 10_000;
 
 /** A placement whose caller waits for the result. */

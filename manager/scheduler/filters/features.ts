@@ -7,7 +7,7 @@ import type { Task } from "../../../proto/generated.ts";
 import type { NodeInfo } from "../node-info.ts";
 import { nameOf, nodes, type Filter } from "./filter.ts";
 
-/** What each feature is for, for people. */
+/** Human-readable purpose of each feature. */
 const PURPOSES = {
   "native-networks": "non-overlay networks",
   "port-addresses": "ports on certain addresses",

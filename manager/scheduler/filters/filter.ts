@@ -4,14 +4,14 @@ import type { NodeInfo } from "../node-info.ts";
 /** Whether a node may take one more task of a group. */
 export type Check = (node: NodeInfo) => boolean;
 
-/** One requirement of a task that a node does not meet, described for people. */
+/** A human-readable description of one requirement of a task that a node does not meet. */
 export interface Shortage {
   readonly what: string;
   readonly needed: string;
   readonly available: string;
   /** The change that would help, in the imperative: `free 1GiB of memory on node n1`. */
   readonly change: string;
-  /** Size of that change: for an amount its share of what is needed, 0 to 1; otherwise 1 or 2. */
+  /** Size of that change: for an amount, its fraction of the requirement, 0 to 1; otherwise 1 or 2. */
   readonly cost: number;
 }
 

@@ -7,7 +7,7 @@ function portText(port: string): string {
   return `${number}/${PROTOCOLS[Number(protocol)] ?? protocol}`;
 }
 
-/** By their numbers in PortProtocol. */
+/** Indexed by PortProtocol number. */
 const PROTOCOLS: readonly string[] = ["tcp", "udp", "sctp"];
 
 /** Accepts nodes on which no other task publishes the same host port. */

@@ -76,7 +76,7 @@ function missing(want: Want, info: NodeInfo): readonly Shortage[] {
   if (needed === 0 || needed <= free) return [];
   const left = Math.max(0, free);
   const share = (needed - left) / needed;
-  // If the whole node has too little, stopping tasks does not help.
+  // If the node's total capacity is too small, stopping tasks does not help.
   const isTooSmall = needed > total;
   const change = isTooSmall ? changeOfSize(want, info) : `free ${text(needed - free)} of ${what}`;
   return [

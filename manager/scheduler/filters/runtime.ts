@@ -24,7 +24,7 @@ export const runtimeFilter: Filter = {
     const needed = runtimeOf(task);
     const offered = info.node.description?.runtimes ?? [];
     if (needed === undefined || offered.includes(needed)) return [];
-    // The filter for engines has named the cause.
+    // The engine condition filter already reports the cause.
     if (needed === "docker" && hasEngineFailed(info.node)) return [];
     const change = `make the runtime ${needed} available on node ${nameOf(info)}`;
     return [{ what: "runtime", needed, available: offered.join(", "), change, cost: 2 }];

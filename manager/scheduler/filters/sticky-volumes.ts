@@ -9,7 +9,7 @@ function isElsewhere({ volumeNodeId, spec }: Task, { id, facts }: NodeInfo): boo
   return facts.isMember(volumeNodeId) || (facts.waitsForVolumes() && hasLocalVolume(spec));
 }
 
-/** Accepts only the node that holds the volumes of a replica. Once that is removed, the cluster's volume policy decides. */
+/** Accepts only the node with a replica's volumes. Once that node is removed, the cluster's volume policy decides. */
 export const stickyVolumeFilter: Filter = {
   name: "sticky-volumes",
   about: "node",

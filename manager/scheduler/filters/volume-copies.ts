@@ -4,7 +4,7 @@ import { VolumeWait, type Task, type VolumeCopy } from "../../../proto/generated
 import type { NodeInfo } from "../node-info.ts";
 import { nameOf, nodes, type Filter } from "./filter.ts";
 
-/** Refuses the nodes on which the task would mount a copy that `isBarred`. */
+/** Refuses nodes on which the task would mount a copy for which `isBarred` is true. */
 function copyFilter(
   name: string,
   isBarred: (copy: VolumeCopy) => boolean,
@@ -41,7 +41,7 @@ export const outdatedCopyFilter: Filter = copyFilter("outdated-volume", isOutdat
     `remove the old copy of volume ${name} from node ${node}, or use it: swarm volume choose ${name} --node ${node}`,
 });
 
-/** No task starts on a copy while an operation depends on it staying as it is. */
+/** No task starts on a copy while an operation needs it to stay unchanged. */
 export const lockedCopyFilter: Filter = copyFilter("locked-volume", ({ isLocked }) => isLocked, {
   available: "a move or restore",
   change: ({ name }, node) => `wait for the command that works on volume ${name} on node ${node}`,
@@ -63,7 +63,7 @@ function waitFilter(name: keyof typeof VolumeWait, available: string, change: st
 
 const CHOOSE = `see "swarm volume ls", then "swarm volume choose"`;
 
-/** Each refuses all nodes for the tasks that the orchestrator lets wait for that reason. */
+/** One filter per volume wait reason. It refuses all nodes for tasks that the orchestrator holds for that reason. */
 export const volumeWaitFilters: readonly Filter[] = [
   waitFilter(
     "UNCLEAR",

@@ -20,7 +20,7 @@ export interface Move {
 export interface MoveOptions {
   /** Strategy of services that do not name one. */
   readonly defaultStrategy: PlacementStrategy;
-  /** Most moves to plan. */
+  /** Maximum number of moves to plan. */
   readonly movesMax: number;
   /** Whether tasks may be moved to a node, in addition to the filters. */
   readonly mayTake: (info: NodeInfo) => boolean;

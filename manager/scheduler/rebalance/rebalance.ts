@@ -11,7 +11,7 @@ import { defaultStrategyOf } from "../strategies/index.ts";
 import { movableTasks, isMovable } from "./candidates.ts";
 import { chooseMoves, type Move, type MoveOptions } from "./choose-moves.ts";
 
-/** Most tasks marked in one transaction, so that applying it does not block the event loop for long. */
+/** Maximum number of tasks marked per transaction, so that applying it does not block the event loop for long. */
 const MOVES_PER_TRANSACTION_MAX = 128;
 
 interface Modules {

@@ -10,11 +10,11 @@ export interface Rated {
   readonly info: NodeInfo;
   /** One key for each preference: the branch of the node. Nodes of one leaf have the same last key. */
   readonly branches: readonly string[];
-  /** Smaller is better. The first number counts most. */
+  /** Smaller is better. Compared lexicographically. */
   readonly rank: readonly number[];
 }
 
-/** How much better one node is than another: negative = better. The first number counts most. */
+/** How much better one node is than another: negative = better. Compared lexicographically. */
 export type Difference = readonly number[];
 
 /**
@@ -55,7 +55,7 @@ export class Suitability {
     }
   }
 
-  /** Compares `to` with `from`, which was rated without one of the service's tasks there. */
+  /** Compares `to` with `from`, which was rated with one of the service's tasks removed. */
   compare(from: Rated, to: Rated): Difference {
     const byBranch = from.branches.map((here, level) => {
       const there = to.branches[level] ?? "";

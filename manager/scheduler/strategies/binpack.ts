@@ -33,7 +33,7 @@ function open(nodes: readonly NodeInfo[], group: Group): Picker {
   };
 }
 
-/** Shares with a smaller difference count as equal. */
+/** Resolution of utilisation: smaller differences count as equal. */
 const UTILIZATION_STEPS = 1e9;
 
 /** The fullest node first, so that emptier ones become empty. */

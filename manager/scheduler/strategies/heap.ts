@@ -20,7 +20,7 @@ export class IndexHeap {
     return this.#size === 0 ? -1 : (this.#items[0] as number);
   }
 
-  /** Restores the order after the first item should come later than before. */
+  /** Restores the heap order after the first item's priority has decreased. */
   settle(): void {
     this.#down(0);
   }
