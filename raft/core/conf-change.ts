@@ -8,7 +8,7 @@ export class ConfChangeError extends Error {
 /** A new configuration, and the ids whose old progress must not be carried over. */
 export interface ConfResult {
   readonly config: ConfState;
-  /** Ids that left and came back within the change: they start from nothing. */
+  /** Ids that were removed and added again within the change: their progress is reset. */
   readonly restarted: ReadonlySet<Id>;
 }
 

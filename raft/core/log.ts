@@ -95,9 +95,9 @@ export class RaftLog {
   }
 
   /**
-   * Takes a leader's `entries` that follow (prevIndex, prevTerm). Existing entries that agree
-   * stay; the first conflict and all above are replaced (Raft §5.3). Answers the index up to
-   * which the log now agrees with the leader's, or null when it lacks the previous entry.
+   * Takes a leader's `entries` that follow (prevIndex, prevTerm). Existing entries that agree stay; the first conflict
+   * and all above are replaced (Raft §5.3). Returns the index up to which the log now agrees with the leader's, or null
+   * when it lacks the previous entry.
    */
   merge(prevIndex: number, prevTerm: number, entries: readonly Entry[]): number | null {
     if (this.term(prevIndex) !== prevTerm) return null;
@@ -158,7 +158,7 @@ export class RaftLog {
   acceptApplying(index: number, bytes: number, allowUnstable: boolean): void {
     this.applying = index;
     this.#applyingBytes += bytes;
-    // A batch that was cut short by the limit also means: wait until some of it is applied.
+    // A batch that was truncated by the limit also pauses applying until some of it is applied.
     this.#applyingPaused =
       this.#applyingBytes >= this.#maxApplyingBytes || index < this.#appliableTo(allowUnstable);
   }

@@ -65,7 +65,7 @@ export class Progress {
   }
 
   becomeProbe(): void {
-    // After a delivered snapshot, probing continues behind it, whatever was known before.
+    // After a delivered snapshot, probing continues after its index, whatever was known before.
     const next = this.state === "snapshot" ? this.pendingSnapshot + 1 : 0;
     this.#enter("probe");
     this.next = Math.max(this.match + 1, next);

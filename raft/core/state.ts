@@ -49,7 +49,7 @@ export class RaftState {
   heartbeatElapsed = 0;
   /** Drawn from [T, 2T) whenever a role starts. */
   electionTimeout = 0;
-  /** Ticks since the last message of a leader, whatever the role; see `promisedToLeader`. */
+  /** Ticks since the last message from a leader, in any role; see `promisedToLeader`. */
   contactElapsed: number;
 
   /** Target of a leadership transfer, on a leader; 0 = none. */
@@ -125,9 +125,9 @@ export class RaftState {
   }
 
   /**
-   * Whether this member still owes its leader a promise not to elect another one (Raft §6). With leases, the
-   * promise lasts for a full timeout after the last contact, whatever happens here in between: the leader may be
-   * serving reads on the strength of it.
+   * Whether this member still owes its leader a promise not to elect another one (Raft §6). With leases, the promise
+   * lasts for a full timeout after the last contact, whatever happens here in between: the leader may be serving reads
+   * that rely on it.
    */
   get promisedToLeader(): boolean {
     const { checkQuorum, electionTicks, readMode } = this.config;

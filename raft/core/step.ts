@@ -38,11 +38,11 @@ export function stepMessage(s: RaftState, m: Message): StepResult {
   return dispatch(s, m);
 }
 
-/** Whether to handle a message of a higher term. Adopts the term where that is due. */
+/** Whether to handle a message of a higher term. Adopts the term if required. */
 function admitHigherTerm(s: RaftState, m: Message): boolean {
   const asksForVote = m.type === "MsgVote" || m.type === "MsgPreVote";
   if (asksForVote && !m.forced && s.promisedToLeader) return false;
-  // A pre-vote request, and a grant of one, carry a term that no member has reached yet.
+  // A pre-vote request and its grant carry a term that no member has reached yet.
   if (m.type === "MsgPreVote" || (m.type === "MsgPreVoteResp" && !m.reject)) return true;
   const fromLeader = m.type === "MsgApp" || m.type === "MsgHeartbeat" || m.type === "MsgSnap";
   becomeFollower(s, m.term, fromLeader ? m.from : 0);

@@ -6,7 +6,7 @@ import type { Id } from "./types.ts";
 
 /** Tells `to` to campaign at once (Raft §3.10). */
 export function sendTimeoutNow(s: RaftState, to: Id): void {
-  // Whenever this message arrives, voters will disregard their promise to this leader.
+  // Whenever this message arrives, voters will ignore their promise to this leader.
   s.lease.void();
   s.send(s.message("MsgTimeoutNow", to));
 }

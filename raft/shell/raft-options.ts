@@ -23,10 +23,10 @@ export const RAFT_TIMES = { tickMs: 100, electionTicks: 10, pingTimeoutMs: 3_000
 export interface RaftOptions {
   /** The directory of Raft's state; created with mode 0700. */
   readonly stateDir: string;
-  /** A file on the same disk that holds space for the time when the disk is full. @default none */
+  /** A file on the same disk that reserves space for when the disk is full. @default none */
   readonly reserveFile?: string;
   readonly clusterId: string;
-  /** Without `id`, the member that starts a group draws one. */
+  /** Without `id`, the member that starts a group picks a random one. */
   readonly self: { readonly nodeId: string; readonly id?: number };
   /** `host:port` of the peer port; port 0 lets the system choose, see `RaftNode.addr`. */
   readonly listenAddr: string;

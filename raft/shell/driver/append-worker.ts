@@ -13,7 +13,7 @@ export interface AppendModules {
 
 /** The driver's functions that the worker uses. */
 export interface AppendHooks {
-  /** Delivers responses whose cause is durable, in order. */
+  /** Delivers, in order, the responses whose writes are durable. */
   deliver(messages: readonly Message[]): void;
   /** Returns the description of a received snapshot, to be stored with the log. */
   describe(snapshot: SnapshotMeta): SnapshotPoint;

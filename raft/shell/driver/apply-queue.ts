@@ -88,7 +88,7 @@ export class ApplyQueue {
     for (const { data } of message.entries) this.#unacknowledgedBytes += data.length;
     const through = { index: last.index, term: last.term };
     this.#pending.push({ through: last.index, message });
-    // Only proposers are answered when the host applies their entries; all others wait for the acknowledgement.
+    // The host answers proposers as it applies their entries; everything else waits for the acknowledgement.
     const prompt =
       entries.length < message.entries.length ||
       this.#unacknowledgedBytes > UNACKNOWLEDGED_BYTES_MAX;

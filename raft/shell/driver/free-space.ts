@@ -8,7 +8,7 @@ import { portError, type PortError } from "./port.ts";
  */
 export const FREE_BYTES_LOW = 64 * 1024 * 1024;
 
-/** Proposals are accepted again from this much free space on. */
+/** Proposals are accepted again once this much space is free. */
 export const FREE_BYTES_ENOUGH = 96 * 1024 * 1024;
 
 /** The reserve leaves this much free, so that it does not keep a small disk below {@link FREE_BYTES_ENOUGH}. */

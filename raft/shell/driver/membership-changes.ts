@@ -145,8 +145,8 @@ export class MembershipChanges {
     const status = this.#modules.core.status();
     this.#mustLead(status);
     this.#mustBePossible({ type: "remove", id });
-    // Followers may learn last that the change is committed. If this node led and stopped by then, they could lack
-    // the quorum of the old configuration.
+    // Followers may be the last to learn that the change is committed. If this node were leader and had stopped by
+    // then, they could lack a quorum of the old configuration.
     if (id === status.id) {
       await this.transfer(0);
       this.#mustLead(this.#modules.core.status());

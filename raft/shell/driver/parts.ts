@@ -62,7 +62,7 @@ export interface DriverModules {
 export interface DriverHooks {
   /** Delivers messages that a storage worker has released, in order. */
   readonly deliver: (messages: readonly Message[]) => void;
-  /** Puts a received snapshot into force. */
+  /** Installs a received snapshot. */
   readonly install: (meta: SnapshotMeta) => Promise<void>;
   readonly applyConfChange: (entry: Entry) => void;
   /** Passes a message to the core that did not arrive on the message stream. */

@@ -222,7 +222,7 @@ export class RaftDriver {
       if (message.to === APPEND_THREAD) this.#append.push(message, outgoing.length > 0);
       else if (message.to === APPLY_THREAD) apply.push(message);
     }
-    // On a leader, proposers wait for committed entries; on a follower, the leader's answer comes first.
+    // On a leader, proposers wait for committed entries; on a follower, the answer to the leader is sent first.
     if (this.#leaderTerm !== 0) this.#modules.port.flush();
     this.#outbox.send(outgoing);
     reads.settle(ready.reads, ready.failedReads);

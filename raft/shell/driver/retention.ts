@@ -1,8 +1,8 @@
 import type { Status } from "../../core/types.ts";
 
 /**
- * A leader keeps up to this many times `keepEntries` for members that follow more slowly than it takes snapshots.
- * If they were sent a snapshot each time, they would start over and never catch up.
+ * A leader keeps up to this many times `keepEntries` for members that replicate more slowly than it takes snapshots. If
+ * they were sent a snapshot each time, they would start over and never catch up.
  */
 const KEEP_FOR_SLOW = 10;
 

@@ -18,10 +18,10 @@ const APPLY_SLICE_MS = 5;
 /** Maximum number of entries applied between two checks of the clock. */
 const APPLY_SLICE_ENTRIES = 32;
 
-/** The same limit in bytes: one entry may change hundreds of objects, and a few of these take long. */
+/** The slice limit in bytes: one entry may change hundreds of objects, and a few such entries take long. */
 const APPLY_SLICE_BYTES = 32 << 10;
 
-/** How long an acknowledgement waits for another message to the driver that it can accompany. */
+/** How long an acknowledgement waits to be piggybacked on another message to the driver. */
 const ACKNOWLEDGE_MS = 10;
 
 /** Modules that {@link Applier} uses. */

@@ -176,7 +176,7 @@ export class RaftHost implements RaftNode {
     return this.#calls.start((id) => this.#post({ kind: "call", id, call }), signal);
   }
 
-  /** Passes on a setting. While the member stops, entries are still applied and may change settings: no effect. */
+  /** Passes on a setting. Does nothing while the member stops, when applied entries may still change settings. */
   #tell(message: Parameters<HostPort["post"]>[0]): void {
     if (!this.#stopping) this.#post(message);
   }

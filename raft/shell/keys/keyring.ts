@@ -114,7 +114,7 @@ export function saveKeyring(
 }
 
 /**
- * Erases data keys that no stored data needs any more. `cipher` has already decrypted all stored data but `rest`,
+ * Erases data keys that no stored data needs any more. `cipher` has already decrypted all stored data except `rest`,
  * which is read only if there is more than one key.
  */
 export async function retireKeys(

@@ -11,19 +11,19 @@ const RESERVE_BYTES_MAX = 32 * MIB;
 /** The reserve on a small disk. */
 const RESERVE_BYTES_MIN = 8 * MIB;
 
-/** Most bytes that one call of {@link DiskReserve.grow} writes, because it blocks its thread. */
+/** Maximum number of bytes that one call of {@link DiskReserve.grow} writes, because it blocks its thread. */
 const GROWTH_BYTES_MAX = 8 * MIB;
 
-/** Space for one attempt of work that can be repeated. */
+/** Space released for one attempt of repeatable work. */
 const STEP_BYTES = 4 * MIB;
 
-/** What a log store needs to know of its disk. */
+/** The log store's view of the disk reserve. */
 export interface Reserve {
   /** Whether the database may run out of space if it is written to. */
   isTight(): boolean;
   /**
-   * Runs `work`. If space is tight, it gets the reserve, and what it leaves is reserved again.
-   * @param isRepeatable whether it may run again after it has thrown `exhausted`
+   * Runs `work`. If space is tight, the reserve is released for it, and the space left afterwards is reserved again.
+   * @param isRepeatable whether `work` may run again after it has thrown `exhausted`
    */
   lend<T>(work: () => Promise<T>, isRepeatable?: boolean): Promise<T>;
 }
@@ -49,12 +49,12 @@ export class DiskReserve implements Reserve {
       return await this.#attempt(work, held, isRepeatable ? STEP_BYTES : held);
     } finally {
       this.#isLent = false;
-      // At once: whatever has filled the disk may still be writing.
+      // Reserve it again at once: whatever filled the disk may still be writing.
       this.#add(held - this.#heldBytes());
     }
   }
 
-  /** Takes a step towards the full size. Beyond the minimum, it leaves `spareBytes` free. */
+  /** Grows the reserve by one step. Beyond the minimum size, it leaves `spareBytes` free. */
   grow(spareBytes: number): void {
     const held = this.#heldBytes();
     if (held >= RESERVE_BYTES_MAX || this.#isLent || this.isTight()) return;
@@ -62,7 +62,7 @@ export class DiskReserve implements Reserve {
     this.#add(Math.min(wanted, RESERVE_BYTES_MAX - held, GROWTH_BYTES_MAX));
   }
 
-  /** Frees one step after another, so that another writer that is faster than `work` does not get all at once. */
+  /** Releases the reserve in steps, so that another writer that is faster than `work` cannot take all of it. */
   async #attempt<T>(work: () => Promise<T>, held: number, step: number): Promise<T> {
     const left = Math.max(0, held - step);
     truncateSync(this.#path, left);
@@ -79,7 +79,7 @@ export class DiskReserve implements Reserve {
     try {
       appendFileSync(this.#path, Buffer.alloc(bytes), { mode: 0o600 });
     } catch (error) {
-      // What fitted stays reserved. Other faults of the disk are reported by the writes of the log.
+      // The part that fitted stays reserved. Other disk errors are reported by the log's writes.
       if (!isErrnoException(error)) throw error;
     }
   }

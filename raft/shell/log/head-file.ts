@@ -36,9 +36,9 @@ export class HeadFile {
   }
 
   /**
-   * Writes an encoded head into the slot of its sequence number. It always survives a crash of the process; with
-   * `sync` it also survives a power failure. A new term or vote needs that. After plain appends, an older anchor
-   * only detects less.
+   * Writes an encoded head into the slot of its sequence number. It always survives a crash of the process; with `sync`
+   * it also survives a power failure. A new term or vote needs that. After plain appends, a stale anchor only weakens
+   * damage detection.
    */
   write(sequence: number, head: Uint8Array, sync: boolean): void {
     writeSync(this.#fd, head, 0, head.length, (sequence % 2) * SLOT_BYTES);

@@ -53,7 +53,7 @@ function extend(fd: number, size: number): number {
 export class Journal {
   readonly #fd: number;
   readonly #size: number;
-  /** The size with the overflow. */
+  /** The size including the overflow area. */
   readonly #fileSize: number;
   readonly #clock: Pick<Clock, "monotonic">;
   #at = 0;

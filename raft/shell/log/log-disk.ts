@@ -19,7 +19,7 @@ import { storageError, damaged } from "./storage-error.ts";
  */
 const JOURNAL_BYTES = 1024 * 1024;
 
-/** On a full disk the journal goes on for this many bytes. They are allocated in advance, so nothing else can take them. */
+/** On a full disk the journal can use this many extra bytes. They are preallocated, so nothing else can take them. */
 const OVERFLOW_BYTES = 3 * 1024 * 1024;
 
 /**
@@ -33,7 +33,7 @@ export interface LogDiskOptions {
   readonly directory: string;
   /** Size of the journal; 0 writes everything to the database. @default JOURNAL_BYTES */
   readonly journalBytes?: number;
-  /** Space for a full disk. With it, the journal has an overflow too. @default none */
+  /** Reserved space for a full disk. With it, the journal also has an overflow area. @default none */
   readonly reserve?: Reserve | undefined;
   /** @default systemClock */
   readonly clock?: Pick<Clock, "monotonic">;

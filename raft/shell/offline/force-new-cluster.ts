@@ -16,7 +16,7 @@ export interface Forced {
   readonly removed: readonly number[];
   /** Index of the last entry that was kept. */
   readonly lastIndex: number;
-  /** The damage from which on the log was dropped, or null. */
+  /** The damage at which the log was truncated, or null. */
   readonly damage: string | null;
   /** The directory of the previous state, which is unchanged. */
   readonly replaced: string;

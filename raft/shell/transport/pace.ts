@@ -12,7 +12,7 @@ const SECOND_MS = 1000;
 export class Pace {
   readonly #bytesPerSecond: number;
   readonly #clock: Clock;
-  /** When the bytes spent so far are paid off, monotonic ms. */
+  /** When the bytes counted so far will have been sent at the allowed rate, monotonic ms. */
   #paidAt = -Infinity;
 
   constructor(bytesPerSecond: number, clock: Clock) {

@@ -144,7 +144,7 @@ export class PeerServer {
     });
   }
 
-  /** A peer ended a stream. That is reported unless it has opened another one since. */
+  /** A peer ended a stream. This is reported unless the peer has opened another stream since. */
   #gone(stream: Accepted): void {
     if (!this.#accepted.delete(stream)) return;
     const { from } = stream;
