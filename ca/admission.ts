@@ -29,12 +29,12 @@ interface Asker {
 /** The clocks of two managers may differ by this much without making a short-lived token invalid. */
 const AHEAD_MS_MAX = 60_000;
 
-/** Why a token admits no more nodes; undefined while it still does. */
+/** Why a token no longer admits nodes; undefined while it is usable. */
 export function spentBy({ spec, uses, meta }: JoinToken, now: number): string | undefined {
   const { expiresAtMs = 0, usesMax = 0 } = spec ?? {};
   if (expiresAtMs !== 0 && now >= expiresAtMs)
     return `expired at ${new Date(expiresAtMs).toISOString()}`;
-  // Otherwise a token for an hour, made while a clock was a year ahead, would be valid for a year.
+  // Otherwise a one-hour token created while a clock was a year ahead would be valid for a year.
   const createdAtMs = meta?.createdAtMs ?? 0;
   if (expiresAtMs !== 0 && createdAtMs - now > Math.max(expiresAtMs - createdAtMs, AHEAD_MS_MAX))
     return `was created at ${new Date(createdAtMs).toISOString()}, which is in the future by the leader's clock`;
@@ -44,7 +44,7 @@ export function spentBy({ spec, uses, meta }: JoinToken, now: number): string | 
 }
 
 /**
- * What a user-made token grants the asker.
+ * What a user-created token grants the joining node.
  * @throws SwarmError `failed-precondition` when it is used up or expired, or does not admit the asker's address
  */
 export function grantOf(token: JoinToken, { addr, now }: Asker): Grant {

@@ -13,7 +13,7 @@ export const TAG = {
   generalizedTime: 0x18,
   sequence: 0x30,
   set: 0x31,
-  /** Add the number of a context-specific element, primitive or constructed. */
+  /** Base tags of context-specific elements, primitive and constructed; add the element's number. */
   implicit: 0x80,
   explicit: 0xa0,
 } as const;
@@ -23,11 +23,11 @@ const LENGTH_OCTETS_MAX = 2;
 /** The first year that is written with four digits (RFC 5280 §4.1.2.5). */
 const GENERALIZED_FROM_YEAR = 2050;
 
-/** One element that was read. */
+/** One parsed element. */
 export interface Element {
   readonly tag: number;
   readonly content: Buffer;
-  /** With tag and length. */
+  /** The element including its tag and length. */
   readonly whole: Buffer;
 }
 
@@ -68,7 +68,7 @@ export function time(ms: number): Buffer {
     : element(TAG.generalizedTime, Buffer.from(digits));
 }
 
-/** The elements that follow each other in `bytes`. Throws unless they fill it exactly. */
+/** The consecutive elements in `bytes`. Throws unless they fill it exactly. */
 function elementsIn(bytes: Buffer): readonly Element[] {
   const found: Element[] = [];
   for (let at = 0; at < bytes.length;) {

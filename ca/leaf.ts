@@ -88,7 +88,7 @@ export function issuerNamesOf(ca: X509Certificate): IssuerNames {
 
 const VERSION_3 = element(TAG.explicit, element(TAG.integer, Uint8Array.of(2)));
 const CRITICAL = element(TAG.boolean, Uint8Array.of(0xff));
-/** The number of `dNSName` among the kinds of alternative names, and of `extensions` in a certificate. */
+/** The tag numbers of `dNSName` among the alternative names, and of `extensions` in a certificate. */
 const DNS_NAME = 2;
 const EXTENSIONS = 3;
 

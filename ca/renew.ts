@@ -54,7 +54,7 @@ export function renewalTime({ notBeforeMs, notAfterMs }: NodeIdentity, random: R
   return issuedMs + part * (notAfterMs - issuedMs);
 }
 
-/** The current task: renew on schedule, or now, repeatedly until the role is `role` (null: any). */
+/** The current order: renew on schedule, or renew now and repeat until the role is `role` (null: any). */
 type Order =
   | { readonly forced: false }
   | { readonly forced: true; readonly role: CertifiedRole | null };
@@ -95,8 +95,8 @@ export class CertificateRenewal {
   }
 
   /**
-   * Stops waiting for another role than `role`, which the node keeps: the cluster has taken back the change. What
-   * else {@link renewNow} was called for is still done.
+   * Stops waiting for a role change that the cluster has reverted; the node keeps `role`. Any other reason for which
+   * {@link renewNow} was called still applies.
    */
   keepRole(role: CertifiedRole): void {
     if (this.#order.forced && this.#order.role !== null && this.#order.role !== role)
@@ -105,7 +105,7 @@ export class CertificateRenewal {
 
   /**
    * Replaces the trusted roots by `roots` (PEM). For a node that learns of the end of a root rotation. It keeps its
-   * certificate, which also leads to the old root, so that nodes that still trust only that one accept it.
+   * certificate, which also chains to the old root, so that nodes that trust only the old root accept it.
    */
   trust(roots: string): void {
     const known = this.#modules.tls.material.roots;

@@ -21,8 +21,8 @@ const ROOT_VALIDITY_MS = 630_720_000_000;
 /** The validity of certificates starts this long before they are made, for nodes whose clocks are behind. */
 export const BACKDATE_MS = 3_600_000;
 /**
- * The same for roots. Nothing that a root has signed is valid before the root itself. If a leader with a clock that is
- * ahead made a root that starts in the future, no manager could connect to another until then.
+ * Backdating of roots. Nothing that a root has signed is valid before the root itself. If a leader whose clock is ahead
+ * created a root that starts in the future, no manager could connect to another until then.
  */
 const ROOT_BACKDATE_MS = 365 * 24 * BACKDATE_MS;
 /** Larger bundles are refused without parsing them. */
@@ -125,8 +125,8 @@ export async function createRoot({ clock, random }: CaModules): Promise<SigningR
 
 /**
  * Makes an intermediate with the name and key of `next`, signed by `current`. Through it, nodes that trust only the
- * current root can verify certificates signed with the next root's key. Used during a root rotation. It starts with the
- * current root, and expires with the first of the two.
+ * current root can verify certificates signed with the next root's key. Used during a root rotation. It is valid from
+ * the current root's start until either root expires.
  */
 export async function crossSign(
   current: SigningRoot,

@@ -58,7 +58,7 @@ function byReadiness(left: Node, right: Node): number {
 }
 
 /**
- * Whether a node was admitted but never registered and is gone: its join was cut short. It uses no certificate, and
+ * Whether a node was admitted but never registered and is gone: its join was interrupted. It uses no certificate, and
  * joins as a new node if it comes back.
  */
 function neverJoined({ description, status }: Node): boolean {

@@ -27,7 +27,7 @@ export async function signed(body: Buffer, key: KeyObject): Promise<Buffer> {
   return sequence(body, algorithmFor(key), bits(await promisify(sign)("sha256", body, key)));
 }
 
-/** An envelope that was read. */
+/** A parsed envelope. */
 export interface Signed {
   readonly body: Buffer;
   /** Whether the signature was made with the private key of `key`. Checked in another thread. */
