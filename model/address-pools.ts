@@ -16,7 +16,7 @@ export function bitsIn(pool: Subnet, cluster: Cluster | undefined): number {
   return Math.max(pool.bits, cluster?.subnetSize || DEFAULTS.subnetBits);
 }
 
-/** How many subnets of each pool are in use, at least in part, when `taken` are. */
+/** How many subnets of each pool overlap with `taken`, at least in part. */
 export function usageOfPools(
   cluster: Cluster | undefined,
   taken: readonly Subnet[],

@@ -19,8 +19,8 @@ export interface AddressSpace {
   /** Addresses that are never allocated: the gateway's and those reserved by the user. */
   readonly reserved: ReadonlySet<number>;
   /**
-   * The IPv6 addresses of the network, if it has any. With each address comes one: they are numbered alike, through
-   * all IPv4 subnets of the network in their order.
+   * The network's IPv6 addresses, if it has any. Each IPv4 address is paired with the IPv6 address of the same index,
+   * counted across all IPv4 subnets of the network in order.
    */
   readonly ipv6?: Ipv6Block;
 }
@@ -29,7 +29,7 @@ export interface AddressSpace {
 export interface Ipv6Block {
   /** CIDR. */
   readonly block: string;
-  /** The number in it that comes with the lowest address of the IPv4 subnet: the size of the earlier subnets. */
+  /** The index in the block of the IPv4 subnet's lowest address: the total size of the earlier subnets. */
   readonly offset: number;
   /** The prefix length of the subnet. */
   readonly bits: number;
@@ -38,7 +38,7 @@ export interface Ipv6Block {
 const IPV6_BITS = 128;
 const IPV4_BITS = 32;
 
-/** The address space of a subnet; undefined for IPv6, whose addresses follow from the IPv4 ones. */
+/** The address space of a subnet; undefined for IPv6, whose addresses are derived from the IPv4 ones. */
 export function addressSpace({
   subnet: cidr,
   range: part,
@@ -89,7 +89,7 @@ function withIpv6(
   return { ...space, reserved: new Set([...space.reserved, ...kept]), ipv6 };
 }
 
-/** Why an IPv6 subnet cannot have an address for each one of the IPv4 subnets; empty if it can. */
+/** Why an IPv6 subnet cannot provide an address for each address in the IPv4 subnets; empty if it can. */
 export function refusalOfIpv6(
   ipv4: readonly Pick<IpamConfig, "subnet">[],
   ipv6: IpamConfig,
@@ -106,13 +106,13 @@ function lengthOf(cidr: string): number {
   return Number(cidr.slice(cidr.indexOf("/") + 1));
 }
 
-/** The IPv6 address that comes with an IPv4 address, as CIDR; empty if the network has none. */
+/** The IPv6 address paired with an IPv4 address, as CIDR; empty if the network has no IPv6. */
 export function ipv6With(address: number, { subnet, ipv6 }: AddressSpace): string {
   if (!ipv6) return "";
   return `${ipv6At(ipv6.block, ipv6.offset + address - subnet.first)}/${ipv6.bits}`;
 }
 
-/** The IPv4 address with which an IPv6 address comes; undefined if it comes with none of the subnet. */
+/** The IPv4 address paired with an IPv6 address; undefined if that is not in this subnet. */
 export function addressWith(address: string, { subnet, ipv6 }: AddressSpace): number | undefined {
   const at = ipv6 && ipv6Number(ipv6.block, address);
   if (at === undefined || at < ipv6!.offset || at >= ipv6!.offset + sizeOf(subnet))
@@ -125,7 +125,7 @@ export function isGiven({ first, last, reserved }: AddressSpace, address: number
   return address >= first && address <= last && !reserved.has(address);
 }
 
-/** Whether nothing can have the address: it is reserved, or it is the network or broadcast address. */
+/** Whether the address cannot be assigned: it is reserved, or it is the network or broadcast address. */
 export function isReserved({ subnet, reserved }: AddressSpace, address: number): boolean {
   const last = subnet.first + sizeOf(subnet) - 1;
   return reserved.has(address) || address === subnet.first || address === last;

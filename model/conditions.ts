@@ -7,14 +7,14 @@ import { isLost } from "./task-state.ts";
 
 const NONE: readonly NodeCondition[] = [];
 
-/** The conditions that the node has reported last. A version before 0.4.0 reports only that it cannot write. */
+/** The node's last reported conditions. Versions before 0.4.0 report only that they cannot write. */
 export function conditionsOf(node: Node | undefined): readonly NodeCondition[] {
   const { conditions = NONE, diskTrouble = "" } = node?.description ?? {};
   if (conditions.length > 0 || diskTrouble === "") return conditions;
   return [make("NodeCondition", { type: "Disk", reason: "disk-failing", detail: diskTrouble })];
 }
 
-/** The conditions of a node that is ready. What another one has said last may no longer be true. */
+/** The conditions of a ready node. The last report of a node that is not ready may be outdated. */
 export function currentConditions(node: Node): readonly NodeCondition[] {
   return node.status?.state === NodeState.READY ? conditionsOf(node) : NONE;
 }
@@ -42,7 +42,7 @@ export function hasEngineFailed(node: Node | undefined): boolean {
   return conditionsOf(node).some(isAboutRuntime);
 }
 
-/** How long the brake holds the tasks of each node whose engine has failed; empty unless many have. */
+/** How long the brake delays replacing the tasks of each node with a failed engine; empty unless many have failed. */
 export function engineHolds(nodes: Iterable<Node>): ReadonlyMap<string, number> {
   const up = [...nodes].filter((node) => !isLost(node));
   const failed = up.filter(hasEngineFailed).map(({ id }) => id);

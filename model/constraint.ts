@@ -54,7 +54,7 @@ export function checkConstraints(texts: readonly string[], before: readonly stri
   }
 }
 
-/** The constraints of a placement are asked of every node, and parsed once. */
+/** Cache of parsed constraints, because each placement's constraints are checked against every node. */
 const compiled = new WeakMap<readonly string[], readonly ((node: Node) => boolean)[]>();
 
 /** Whether `node` meets all constraints of a placement. No node meets a constraint that cannot be parsed. */

@@ -1,11 +1,11 @@
 import type { Delivery } from "../proto/generated.ts";
 
-/** A receiver is failing after so many failed requests in a row. */
+/** A receiver counts as failing after this many consecutive failed requests. */
 export const FAILING_AFTER = 3;
 
 /**
- * The record of a receiver after a request that ended with `error`, which is empty for success. It is `before` itself
- * while a receiver keeps working or keeps failing alike, so that nothing needs to be written.
+ * A receiver's delivery record after a request that ended with `error` (empty for success). Returns `before` itself
+ * while the receiver keeps working or keeps failing the same way, so that nothing needs to be written.
  */
 export function deliveryAfter(before: Delivery | null, error: string, nowMs: number): Delivery {
   const failures = error === "" ? 0 : Math.min((before?.failures ?? 0) + 1, FAILING_AFTER);

@@ -12,7 +12,7 @@ import { replicasOf } from "./scale.ts";
 import { hasEnded, indexOf, isLost, isWanted, stateOf } from "./task-state.ts";
 import { isJob } from "./workload.ts";
 
-/** The part of the store that dependencies are judged by. */
+/** The part of the store that is needed to evaluate dependencies. */
 export interface DependencyView {
   readonly service: { named(name: string): Iterable<Service> };
   readonly task: { by(index: "service", key: string): Iterable<Task> };
@@ -57,7 +57,7 @@ function isHealthy(service: Service, tasks: readonly Task[]): boolean {
   return wanted.length >= least && wanted.every(runs);
 }
 
-/** The least number of slots that have to complete. */
+/** The minimum number of slots that have to complete. */
 function totalOf({ spec }: Service): number {
   return spec?.mode === "replicatedJob" ? spec.replicatedJob.totalCompletions : 1;
 }

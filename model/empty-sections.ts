@@ -8,8 +8,8 @@ function unlessNew<T>(section: T | null, before: T | null | undefined, empty: T)
 }
 
 /**
- * `spec` without the empty sections that Docker's client adds to every update. They mean the same as absent ones, but the
- * record of changes would list them. It cannot leave them out itself: managers of all versions must write the same lines.
+ * `spec` without the empty sections that Docker's client adds to every update. They equal absent ones, but the change
+ * record would list them. The record cannot filter them: managers of all versions must write the same lines.
  */
 export function withoutNewEmptySections(
   spec: ServiceSpec,

@@ -1,4 +1,4 @@
-/** How long tasks wait for a node that is away (docs/failures.md). */
+/** How long tasks wait for an unreachable node (docs/failures.md). */
 import { DEFAULTS } from "../lib/defaults.ts";
 import { NS_PER_MS } from "../lib/units.ts";
 import type { Cluster, Grace, Node, Service, TaskSpec } from "../proto/generated.ts";
@@ -37,7 +37,7 @@ export function gracesOf(cluster: Cluster | undefined): Graces {
   };
 }
 
-/** A task, or one that its service may get. */
+/** An existing task, or one that its service may create. */
 export interface GraceSubject {
   readonly service: Service;
   readonly spec: TaskSpec | null;
@@ -57,7 +57,7 @@ export function isBootAwaited(node: Node | undefined): boolean {
   return isShuttingDown(node) || (node?.status?.absence?.mayBeBooting ?? false);
 }
 
-/** Whether the task no longer waits for `node`, because that has been away for longer than its grace period. */
+/** Whether the task no longer waits for `node`, which has been unreachable for longer than the task's grace period. */
 export function isGivenUp(node: Node | undefined, task: GraceSubject, graces: Graces): boolean {
   if (!isLost(node)) return false;
   const absence = node?.status?.absence;

@@ -1,12 +1,12 @@
-/** Services that have run in another swarm before. */
+/** Services imported from another swarm. */
 import type { Service } from "../proto/generated.ts";
 
-/** The node that ran a slot of the service there; empty if none is known. */
+/** The node that ran a slot of the service in the source swarm; empty if unknown. */
 export function importedNode({ imported }: Service, slot: number): string {
   return imported?.slotNodes[slot - 1] ?? "";
 }
 
-/** The completions of a job whose current run has ended there; undefined for any other service. */
+/** The completions of a job whose current run ended in the source swarm; undefined for any other service. */
 export function importedCompletions({ imported, jobStatus }: Service): number | undefined {
   return jobStatus?.jobIteration?.index === 0 ? imported?.completions?.value : undefined;
 }

@@ -2,13 +2,13 @@ import type { Network, TaskSpec } from "../proto/generated.ts";
 import { isOverlay } from "./overlay.ts";
 
 /**
- * Label that the engine's network for a native network has besides `OVERLAY_LABEL`. It tells a bridge of swarm scope
- * from an overlay.
+ * Label on the engine's network for a native network, in addition to `OVERLAY_LABEL`. It distinguishes a swarm-scoped
+ * bridge from an overlay.
  */
 export const NATIVE_LABEL = "skep.network.native";
 
 /**
- * The native networks of a task: those of swarm scope that are no overlays, such as macvlan, ipvlan and bridge. Each
+ * The native networks of a task: swarm-scoped networks other than overlays, such as macvlan, ipvlan and bridge. Each
  * node's engine implements them with its own driver, and assigns their addresses.
  */
 export function nativeNetworksOf(
@@ -26,7 +26,7 @@ export function isOnLan({ spec }: Network): boolean {
   return ["macvlan", "ipvlan"].includes(spec?.driver?.name ?? "");
 }
 
-/** Why a process cannot be on a native network, for people. */
+/** The message that explains why a process cannot use a native network. */
 export function refusalOfProcess({ spec }: Network): string {
   const name = spec?.annotations?.name ?? "";
   return (

@@ -16,7 +16,7 @@ export function withKey(
   return [...keys, next].slice(-KEYS_MAX);
 }
 
-/** The key to send with: the newest but one, or the only one. */
+/** The key to send with: the second newest, or the only one. */
 export function sendingKey(keys: readonly EncryptionKey[]): EncryptionKey | undefined {
   return keys.at(-2) ?? keys.at(-1);
 }

@@ -1,8 +1,8 @@
 import type { Node } from "../proto/generated.ts";
 
 /**
- * Settings that an older version of swarmd would ignore instead of refusing them. A node names those that it knows in
- * its description, and gets no task with another one.
+ * Settings that an older version of swarmd would ignore instead of refusing. A node lists those that it supports in its
+ * description, and gets no task that needs any other.
  */
 export const NODE_FEATURES = [
   "native-networks",

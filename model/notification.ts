@@ -16,7 +16,7 @@ const SENDER_CHARS_MAX = 64;
 /** Who sends a notification. */
 export type Sender = Pick<Notification, "ClusterID" | "Manager">;
 
-/** Characters with a meaning in a chat, and what is shown instead. */
+/** Characters that are special in chat messages, and their replacements. */
 const STAND_INS: Readonly<Record<string, string>> = {
   "@": "(at)",
   "<": "‹",
@@ -33,7 +33,7 @@ const STAND_INS: Readonly<Record<string, string>> = {
   $: "＄",
 };
 
-/** One line in which nothing is a mention, a link, an emoji code or markup. No escape works in all three chats. */
+/** A single line without mentions, links, emoji codes or markup. No escape syntax works in all three chat systems. */
 export function inert(text: string): string {
   return (
     text
@@ -41,7 +41,7 @@ export function inert(text: string): string {
       .replaceAll(/[\p{C}\s]+/gu, " ")
       .replaceAll(" && ", "; ")
       .replaceAll(/[@<>&`*~[\]|\\#$]/g, (char) => STAND_INS[char] ?? "")
-      // Inside a word it is no emphasis, and the services of stacks have one.
+      // An underscore inside a word is not emphasis, and the names of stack services contain one.
       .replaceAll(/(?<![a-z\d])_|_(?![a-z\d])/gi, "＿")
       // Schemes of URLs, and emoji codes.
       .replaceAll(/:(?=\S)/g, "∶")

@@ -61,5 +61,5 @@ export const MTU_OPTION = "com.docker.network.driver.mtu";
  */
 export const OVERLAY_LABEL = "skep.network.id";
 
-/** The Docker Engine's bridge that gives containers on overlays their way out. The engine creates it if it is missing. */
+/** The Docker Engine's bridge for outbound traffic of containers on overlays. The engine creates it if missing. */
 export const GATEWAY_BRIDGE = "docker_gwbridge";

@@ -10,7 +10,7 @@ const ARCHITECTURES: Readonly<Record<string, string>> = {
   i686: "386",
 };
 
-/** The name that images have for an architecture, which a node reports as its kernel names it. */
+/** Converts the kernel's name of an architecture, as reported by nodes, to the name that images use. */
 export function architectureOf(name: string): string {
   return ARCHITECTURES[name] ?? name;
 }

@@ -19,7 +19,7 @@ export function shareAt(steps: Steps, at: number): number {
   return 0;
 }
 
-/** How many of `slots` places a share of `perCent` is: rounded up, so that the smallest share is one task. */
+/** The number of slots in a share of `perCent`, rounded up so that the smallest share is one task. */
 export function slotsOf(perCent: number, slots: number): number {
   return Math.ceil((perCent * slots) / 100);
 }
@@ -42,7 +42,7 @@ export function progressText(steps: Steps, at: number): string {
   return steps.length === 0 ? "update in progress" : `update in progress: ${what}`;
 }
 
-/** Whether something has to be asked before the release goes on. */
+/** Whether the release has gates to check before it continues. */
 export function hasGates({ gateCommand, gateMetric }: Release): boolean {
   return gateCommand !== "" || gateMetric !== null;
 }

@@ -1,6 +1,6 @@
 import type { PortConfig } from "../proto/generated.ts";
 
-/** Whether the port is published on certain addresses only. */
+/** Whether the port is published on specific addresses only. */
 export function isRestricted({ hostAddresses }: PortConfig): boolean {
   return hostAddresses.length > 0;
 }
@@ -12,7 +12,7 @@ export function hasRestrictedPort(
   return endpoint?.ports.some(isRestricted) ?? false;
 }
 
-/** An endpoint, its spec or a service on a map without such ports, for a node that would open them everywhere. */
+/** An endpoint, endpoint spec or mapped service without restricted ports, for a node that would bind all addresses. */
 export function withoutRestrictedPorts<T extends { readonly ports: readonly PortConfig[] }>(
   owner: T,
 ): T {

@@ -3,8 +3,8 @@ import type { Service, ServiceSpec } from "../proto/generated.ts";
 type Scaled = Pick<Service, "spec" | "loadScale">;
 
 /**
- * The service's specification with the number of tasks that it should have now. That is what its users have set, unless
- * the service is scaled by load. All who act on the number or show it take it from here.
+ * The service's specification with its current desired replica count: the user's setting, unless the service is
+ * autoscaled. All code that uses or shows the count takes it from here.
  */
 export function scaledSpec({ spec, loadScale }: Scaled): ServiceSpec | null {
   if (spec?.mode !== "replicated" || !spec.autoscale || !loadScale) return spec;
@@ -17,12 +17,12 @@ export function replicasOf(service: Scaled): number {
   return spec?.mode === "replicated" ? spec.replicated.replicas : 0;
 }
 
-/** Whether a user has stopped the service by scaling it to 0, where it stays. Its load may bring it there too. */
+/** Whether a user has scaled the service to 0. It stays there, unlike one that its load has scaled to 0. */
 export function isStopped(service: Scaled): boolean {
   return service.spec?.mode === "replicated" && replicasOf(service) === 0 && !service.loadScale;
 }
 
-/** Whether the connections to the service are a load that it is scaled by. */
+/** Whether the service scales on its connections. */
 export function countsConnections({ spec }: Pick<Service, "spec">): boolean {
   const { autoscale } = spec ?? {};
   if (!autoscale) return false;

@@ -16,7 +16,7 @@ import { hasEnded, stateOf } from "./task-state.ts";
 /** When something began and ended, milliseconds since the Unix epoch. */
 export type Times = Pick<Span, "startMs" | "endMs">;
 
-/** What the span of a request tells about it. */
+/** The attributes of a request's span. */
 export interface AnsweredRequest {
   readonly method: string;
   /** The path with the names of its parameters. */
@@ -28,7 +28,7 @@ export interface AnsweredRequest {
 const CONTROL = "control";
 const COMMIT = "commit";
 
-/** What happens to a task while it is in a state, until it leaves it. */
+/** The span name for the time that a task spends in each state. */
 const STEPS: ReadonlyMap<TaskState, string> = new Map([
   [TaskState.NEW, "allocate task"],
   [TaskState.PENDING, "schedule"],
@@ -81,7 +81,7 @@ export function requestSpan(
   };
 }
 
-/** The call of the leader's control API, which it may have been forwarded to: what it wrote, or why it failed. */
+/** The possibly forwarded call of the leader's control API: what it wrote, or why it failed. */
 export function controlSpan(
   traceparent: string,
   method: string,
@@ -118,7 +118,7 @@ export function allocateSpan(service: Service, times: Times): Span {
   };
 }
 
-/** From the orchestrator's plan, of which `task` is a part, until it is applied as `version` of the store. */
+/** From the orchestrator's plan that created `task` until the plan is applied as `version` of the store. */
 export function orchestrateSpan(task: Task, version: number, endMs: number): Span {
   const { serviceId, serviceAnnotations, status, traceparent } = task;
   return {
@@ -132,7 +132,7 @@ export function orchestrateSpan(task: Task, version: number, endMs: number): Spa
   };
 }
 
-/** The task from its creation until it runs, or has ended before. */
+/** From the task's creation until it runs, or ends without running. */
 export function taskSpan(task: Task): Span {
   const startMs = task.meta?.createdAtMs ?? 0;
   return {
@@ -147,7 +147,7 @@ export function taskSpan(task: Task): Span {
   };
 }
 
-/** The time in the state that `task` has left for `after`; undefined if it had run or ended before. */
+/** The time that `task` spent in the state before `after`; undefined if it had already run or ended. */
 export function stepSpan(task: Task, before: TaskStatus, after: TaskStatus): Span | undefined {
   const name = STEPS.get(before.state);
   if (name === undefined || before.state === after.state) return undefined;

@@ -1,4 +1,4 @@
-/** What a task keeps beyond its own life, and where. */
+/** The persistent data of a task, and where it is stored. */
 import { isLocalVolume } from "../lib/local-volume.ts";
 import {
   MountType,
@@ -15,7 +15,7 @@ function mounts(spec: MaybeSpec, test: (mount: Mount) => boolean): boolean {
   return workloadOf(spec)?.mounts.some(test) ?? false;
 }
 
-/** Whether the mount is a bind mount that may get data. A socket, such as the Docker Engine's, holds none. */
+/** Whether the mount is a bind mount that may receive data. A socket, such as the Docker Engine's, holds none. */
 export function isWritableBind({ type, readOnly, source }: Mount): boolean {
   return type === MountType.BIND && !readOnly && !source.endsWith(".sock");
 }

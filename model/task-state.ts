@@ -64,7 +64,7 @@ export function isLost(node: Node | undefined): boolean {
   return node === undefined || node.status?.state === NodeState.DOWN;
 }
 
-/** Whether the task replaces one on a lost node only if it runs before that node is back. */
+/** Whether the task is a stand-in: it replaces a task on a lost node only if it runs before that node is back. */
 export function isStandIn({ origin }: Task): boolean {
   return Boolean(origin?.standsInFor);
 }

@@ -18,7 +18,7 @@ const LIMITS = {
   characters: 4 << 20,
 };
 
-/** For the names of hosts and volumes, which the leader expands at every change of a task. A valid one needs far less. */
+/** Limits for host and volume names, which the leader expands on every change of a task. Valid names need far less. */
 export const NAME_LIMITS = { steps: 1_000, characters: 1_024 };
 
 function index(map: unknown, ...keys: readonly unknown[]): unknown {

@@ -1,7 +1,7 @@
 import { isDockersTmpfsOption } from "../lib/docker-api/tmpfs.ts";
 import { MountType, type Mount } from "../proto/generated.ts";
 
-/** The further options of a tmpfs, as `mount -o` takes them. */
+/** The additional options of a tmpfs, in the format of `mount -o`. */
 export function tmpfsOptionsOf({ tmpfs }: Mount): readonly string[] {
   return (tmpfs?.options ?? []).map(({ words }) => words.join("="));
 }

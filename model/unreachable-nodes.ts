@@ -1,23 +1,23 @@
 import { hasLostUnderlay, underlayOf } from "./overlay.ts";
 import { NodeState, type Node } from "../proto/generated.ts";
 
-/** Nodes that a message names; it counts the others. */
+/** Maximum number of nodes named in a message; the rest are counted. */
 const NAMED_MAX = 3;
 
-/** Weight of a report about a node that is known to receive nothing: more than that of one, less than of two. */
+/** Weight of a report about a node known to receive nothing: more than one ordinary report, less than two. */
 const DEAF_WEIGHT = 1.5;
 
-/** Two nodes between which packets of overlays are lost. */
+/** Two nodes between which overlay packets are lost. */
 interface BrokenPair {
   readonly ids: readonly [string, string];
-  /** The one whose packets arrive, so that the fault is where it receives; empty if that is not known. */
+  /** The node whose own packets arrive, so the fault is on its receiving side; empty if unknown. */
   readonly deaf: string;
 }
 
 /**
- * The nodes that others do not reach over the overlays, although the managers reach both, each with those others. A
- * fault of one node is reported by all that it should answer, and by itself of all of them: the nodes that explain the
- * most reports are named, and the others are not.
+ * Maps each node that is unreachable over overlays, although connected to the managers, to the nodes that cannot reach
+ * it. A faulty node is reported by all its peers and reports all of them, so only the nodes that explain the most
+ * reports are returned.
  */
 export function unreachableNodes(nodes: Iterable<Node>): ReadonlyMap<string, readonly string[]> {
   const pairs = brokenPairs(nodes);
@@ -40,7 +40,7 @@ export function unreachableNodes(nodes: Iterable<Node>): ReadonlyMap<string, rea
 
 function brokenPairs(nodes: Iterable<Node>): Map<string, BrokenPair> {
   const ready = new Map<string, Node>();
-  // A lost address explains the reports about its node and by it.
+  // A lost address explains the reports both about and from its node.
   for (const node of nodes)
     if (node.status?.state === NodeState.READY && !hasLostUnderlay(node)) ready.set(node.id, node);
   const pairs = new Map<string, BrokenPair>();
@@ -55,7 +55,7 @@ function brokenPairs(nodes: Iterable<Node>): Map<string, BrokenPair> {
   return pairs;
 }
 
-/** What is said of such a node. */
+/** The message about an unreachable node. */
 export function unreachableText(others: readonly string[], nameOf: (id: string) => string): string {
   const names = others.slice(0, NAMED_MAX).map(nameOf);
   const rest = others.length - names.length;
@@ -63,7 +63,7 @@ export function unreachableText(others: readonly string[], nameOf: (id: string) 
   return `no packets of overlay networks pass between it and ${all}`;
 }
 
-/** What is added for a node whose connection to the leader comes from another address than it advertises. */
+/** The NAT hint for a node that connects to the leader from another address than it advertises. */
 export function translationText(node: Node): string {
   const [advertised, seen] = [underlayOf(node), node.status?.addr ?? ""];
   if (seen === "" || seen === advertised) return "";

@@ -48,7 +48,7 @@ export function asksTheSame(a: Wanted, b: Wanted): boolean {
 /** Whether one task has to be replaced to match its service. */
 export interface IsDirty {
   (task: Task): boolean;
-  /** The same for all tasks with the same specification; undefined if it depends on the task. */
+  /** The result shared by all tasks with the same specification; undefined if it depends on the task. */
   readonly alike: (task: Task) => boolean | undefined;
 }
 

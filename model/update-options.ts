@@ -45,7 +45,7 @@ export function updateOptions(service: Service): UpdateOptions {
   const monitorMs = config?.monitorNs
     ? config.monitorNs.value / NS_PER_MS
     : DEFAULTS.updateMonitorMs;
-  // The first tasks of a release in steps are watched until it ends: that is what the steps are for.
+  // The first tasks of a stepwise release are monitored until it ends, which is the purpose of the steps.
   const isInSteps = (releaseOf(service)?.release.steps.length ?? 0) > 0;
   return {
     parallelism: parallelism === 0 ? Infinity : parallelism,

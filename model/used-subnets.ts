@@ -15,7 +15,7 @@ function used(cidr: string, user: string): readonly UsedSubnet[] {
 }
 
 const NONE: readonly UsedSubnet[] = [];
-/** The subnets of each description, as the scheduler asks for them for each task. */
+/** Caches the subnets of each description, because the scheduler needs them for each task. */
 const read = new WeakMap<NodeDescription, readonly UsedSubnet[]>();
 
 function subnetsOfNode({ id, description }: Node): readonly UsedSubnet[] {
@@ -37,8 +37,8 @@ export function subnetsOfNodes(nodes: Iterable<Node>): readonly UsedSubnet[] {
 }
 
 /**
- * Why an overlay cannot be created on a node: something else there uses some of its addresses, and would lose them.
- * Empty if nothing does, or the node already has the overlay.
+ * Why an overlay cannot be created on a node: its subnet conflicts with addresses in use there. Empty if there is no
+ * conflict, or the node already has the overlay.
  */
 export function clashOf(network: Network, node: Node): string {
   if (node.attachments.some(({ networkId }) => networkId === network.id)) return "";
@@ -59,8 +59,8 @@ interface UsedBlock {
 }
 
 /**
- * What uses some addresses of the subnet `cidr` on one of `nodes`, apart from the cluster's networks; undefined if
- * nothing does.
+ * The first use on one of `nodes` that overlaps with the subnet `cidr`, apart from the cluster's networks; undefined if
+ * there is none.
  */
 export function userOnNodes(cidr: string, nodes: Iterable<Node>): UsedBlock | undefined {
   const subnet = parseSubnet(cidr);
@@ -76,7 +76,7 @@ export function userOnNodes(cidr: string, nodes: Iterable<Node>): UsedBlock | un
   return undefined;
 }
 
-/** Whether two blocks overlap, given each with the blocks around it. */
+/** Whether two blocks overlap. Each is given together with its enclosing blocks. */
 function areNested(one: readonly string[], other: readonly string[]): boolean {
   return one.includes(other.at(-1) ?? "") || other.includes(one.at(-1) ?? "");
 }

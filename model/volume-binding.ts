@@ -1,4 +1,4 @@
-/** Whether the next task of a replica has to run on the node with its data, may leave that, or has to wait. */
+/** Whether a replica's next task must run on the node with its data, may run elsewhere, or has to wait. */
 import {
   VolumePolicy,
   VolumeWait,
@@ -16,7 +16,7 @@ import { isDrained, type NodeLookup } from "./task-state.ts";
 import { isDeleted } from "./volume-copies.ts";
 import { lastUsed, type Location } from "./volume-location.ts";
 
-/** What decides where the tasks of a service find their data. */
+/** The inputs that determine where a service's tasks find their data. */
 export interface DataContext {
   readonly service: Service;
   readonly cluster: Cluster | undefined;
@@ -65,7 +65,7 @@ export function waitsFor(ctx: DataContext, host: Node): boolean {
   return !ctx.isGivenUp(host.id, spec);
 }
 
-/** The binding of a slot that has not run yet to its node in the swarm that it is imported from, if it waits for that. */
+/** The binding of an imported slot that has not run yet to its original node, if the slot waits for that node. */
 export function importedBinding(ctx: DataContext, slot: number): Binding | undefined {
   const node = ctx.node(importedNode(ctx.service, slot));
   return node && waitsFor(ctx, node) ? { ...UNBOUND, volumeNodeId: node.id } : undefined;
@@ -77,7 +77,7 @@ function leaving(copy: VolumeCopy | undefined): LeftVolumes | null {
 
 /**
  * The binding of a replica whose volumes are at `locations`; undefined if none of them has a copy yet.
- * @param mayLeave whether it has waited in vain for room on the node with its data
+ * @param mayLeave whether it has given up waiting for room on the node with its data
  */
 export function bindingTo(
   ctx: DataContext,
@@ -91,7 +91,7 @@ export function bindingTo(
   const main = locations.find((one) => (own ? one.own === own : one.found.length === 1));
   if (!main) return undefined;
   const other = main.found.length === 1 ? main.found[0] : undefined;
-  // A copy that was left behind is older, so only the default policy settles for it.
+  // A copy that was left behind is older, so only the default policy accepts it.
   const spare = other === main.left && own && mustWait(ctx) ? undefined : other;
   const exists = (copy: VolumeCopy): boolean =>
     !isDeleted(copy) && ctx.node(copy.nodeId) !== undefined;

@@ -55,7 +55,7 @@ export function claimOf({ claims }: VolumeCopy, replica: Replica): VolumeClaim |
   return claims.find((claim) => isSameReplica(claim, replica));
 }
 
-/** The claims of the replicas that go on with this copy. */
+/** The claims of the replicas that still use this copy. */
 export function activeClaims({ claims }: VolumeCopy): readonly VolumeClaim[] {
   return claims.filter(({ hasLeft }) => !hasLeft);
 }
@@ -70,13 +70,13 @@ export function isDeleted({ lostAtMs, isPresent, isEmpty }: VolumeCopy): boolean
   return lostAtMs > 0 && (!isPresent || isEmpty);
 }
 
-/** Whether there may be files in the copy, on its node's disk. A replica may have written some since the node's report. */
+/** Whether the copy may have files on its node's disk. A replica may have written some since the node's report. */
 export function holdsData(copy: VolumeCopy): boolean {
   if (copy.isRemote || isDeleted(copy)) return false;
   return copy.claims.length > 0 || !copy.isEmpty;
 }
 
-/** Whether a global service uses the copy, so that each node has data of its own under that name. */
+/** Whether a global service uses the copy, so that each node has independent data under that name. */
 export function isNodeOwn({ claims }: VolumeCopy): boolean {
   return claims.some(({ slot }) => slot === 0);
 }
@@ -92,7 +92,7 @@ export function withClaims(copy: VolumeCopy, claims: readonly VolumeClaim[]): Vo
   };
 }
 
-/** Whether `source` names the copy for the task, if that runs on the copy's node. */
+/** Whether `source` resolves to the copy when the task runs on the copy's node. */
 export function namesCopy(
   source: string,
   task: Task,

@@ -26,11 +26,11 @@ import {
 
 /** What the records say about one volume of a replica. */
 export interface Location {
-  /** The copy that it has used last. */
+  /** The copy that the replica used last. */
   readonly own: VolumeCopy | undefined;
-  /** A copy that it has left behind. */
+  /** A copy that the replica has left behind. */
   readonly left: VolumeCopy | undefined;
-  /** The copy to start on if it has none, or cannot get to its own. If there are several, nobody can tell which. */
+  /** The copy to start on if the replica has none, or cannot reach its own. Several copies mean an ambiguous choice. */
   readonly found: readonly VolumeCopy[];
 }
 
@@ -40,7 +40,7 @@ export function slotCount(service: Service): number {
   return spec?.mode === "replicatedJob" ? spec.replicatedJob.totalCompletions : replicasOf(service);
 }
 
-/** Those of `copies` that pass the test, or else all. */
+/** The `copies` that pass the test, or all of them if none does. */
 function preferring(
   copies: readonly VolumeCopy[],
   test: (copy: VolumeCopy) => boolean,
@@ -57,7 +57,7 @@ export function lastUsed(copies: readonly VolumeCopy[]): VolumeCopy | undefined 
 export class Locator {
   readonly #service: Service;
   readonly #lookup: VolumeLookup;
-  /** By source: the copies that the replicas which share that name may take, one each. */
+  /** By source: the copies available to the replicas that share that name, one for each. */
   readonly #free = new Map<string, readonly VolumeCopy[]>();
 
   constructor(service: Service, lookup: VolumeLookup) {
@@ -107,7 +107,7 @@ export class Locator {
     );
   }
 
-  /** A copy that someone has put there, or that the services which shared `own` have gone on with. */
+  /** A replacement for `own`: a copy that a user has put there, or that the services sharing `own` have moved to. */
   #inPlaceOf(own: VolumeCopy, filled: readonly VolumeCopy[]): readonly VolumeCopy[] {
     const isRelated = (copy: VolumeCopy): boolean =>
       copy.claims.length === 0 || activeClaims(copy).some((claim) => claimOf(own, claim));
@@ -118,12 +118,12 @@ export class Locator {
     // Services that constraints keep apart have independent data under one name.
     const isOthers = (copy: VolumeCopy): boolean =>
       liveClaims(copy, this.#lookup).some((claim) => claim.service !== service);
-    // Whether they would allow a node that was removed is not known.
+    // It is unknown whether the constraints would allow a node that was removed.
     const isApart = (copy: VolumeCopy): boolean =>
       this.#lookup.node(copy.nodeId) !== undefined && !this.#fits(copy) && isOthers(copy);
     const meant = filled.filter((copy) => !isApart(copy));
     const found = preferring(meant, (copy) => this.#fits(copy));
-    // So have the replicas of one service, and any of their copies is as good as another.
+    // The replicas of one service also have independent data, and their copies are interchangeable.
     const isOfReplicas = (found[0]?.claims ?? []).some((first) =>
       found.every((copy) => activeClaims(copy).some((claim) => claim.service === first.service)),
     );
@@ -131,7 +131,7 @@ export class Locator {
     return isOfReplicas && last ? [last] : found;
   }
 
-  /** The slots without a copy take those that none of the service's replicas has, in order. */
+  /** Slots without a copy take, in order, the copies that no replica of the service uses. */
   #oneOfFree(source: string, task: Task): readonly VolumeCopy[] {
     const { service } = replicaOfTask(task);
     const free =

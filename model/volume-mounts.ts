@@ -22,17 +22,17 @@ export function volumeSources(spec: TaskSpec | null | undefined): readonly strin
   return found;
 }
 
-/** Whether the source names another volume for each slot. */
+/** Whether the source resolves to a different volume for each slot. */
 export function isPerSlot(source: string): boolean {
   return source.includes(".Task.");
 }
 
-/** Whether the source names another volume on each node. */
+/** Whether the source resolves to a different volume on each node. */
 export function isPerNode(source: string): boolean {
   return source.includes(".Node.");
 }
 
-/** Whether a template may give that name: the text before its first action and after its last one must fit. */
+/** Whether a template may expand to that name: the text before its first and after its last action must match. */
 export function mayExpandTo(source: string, name: string): boolean {
   const first = source.indexOf("{{");
   if (first < 0) return false;
@@ -40,12 +40,12 @@ export function mayExpandTo(source: string, name: string): boolean {
   return name.startsWith(source.slice(0, first)) && name.endsWith(tail);
 }
 
-/** The runtime that has the volumes of such a task. */
+/** The runtime that holds the volumes of a task with this spec. */
 export function volumeRuntime(spec: TaskSpec | null | undefined): string {
   return spec?.runtime === "process" ? "process" : "docker";
 }
 
-/** What templates know of a node. `known` stands in for one that was removed. */
+/** The node's fields for templates. `known` is the fallback for a node that was removed. */
 export function nodeScopeOf(
   node: Node | undefined,
   known: Pick<NodeScope, "nodeId" | "hostname"> = { nodeId: "", hostname: "" },
@@ -60,7 +60,7 @@ export function nodeScopeOf(
   };
 }
 
-/** The volume that `source` names for the task on that node. A template that fails names none: the node rejects the task. */
+/** The volume that `source` resolves to for the task on that node; none if expansion fails (the task is rejected). */
 export function volumeAt(source: string, task: Task, node: NodeScope): VolumeName {
   const runtime = volumeRuntime(task.spec);
   if (!source.includes("{{")) return { runtime, name: source };
@@ -80,7 +80,7 @@ export function volumesOf(task: Task, node: Node): readonly VolumeName[] {
   return [...new Map(all.map((one) => [one.name, one])).values()].filter(({ name }) => name !== "");
 }
 
-/** A task as the service would create it in `slot`, as far as templates and placement can tell. */
+/** A task as the service would create it in `slot`, with the fields that templates and placement need. */
 export function replicaOf(service: Service, slot: number, spec = service.spec): Task {
   return make("Task", {
     serviceId: service.id,

@@ -1,4 +1,4 @@
-/** How far a task has come with its local volumes, and how much of that their records include. */
+/** A task's progress in using its local volumes, and how much of it the volume records include. */
 import { TaskState, VolumeUse, type Task } from "../proto/generated.ts";
 import { leftVolumesOf } from "./task-data.ts";
 import { hasEnded, isStandIn, isWanted, stateOf } from "./task-state.ts";
@@ -12,13 +12,13 @@ export function hasStarted({ status }: Task): boolean {
   return state === TaskState.FAILED || (state > TaskState.RUNNING && Boolean(container));
 }
 
-/** Whether the task was to go on without its replica's data, and could not be started. */
+/** Whether the task was meant to start without its replica's data, but failed to start. */
 export function hasLeftInVain(task: Task): boolean {
   const isBoundHere = task.volumeNodeId === task.nodeId;
   return task.status?.neverRan === true && !isBoundHere && leftVolumesOf(task) !== null;
 }
 
-/** What the records should include by now. A stand-in counts only when it has taken over, or never will. */
+/** What the records should include by now. A stand-in counts only once it has taken over, or never will. */
 export function volumeUseOf(task: Task): VolumeUse {
   if (task.nodeId === "" || volumeSources(task.spec).length === 0) return VolumeUse.NONE;
   if (hasEnded(task)) return VolumeUse.ENDED;
@@ -28,8 +28,8 @@ export function volumeUseOf(task: Task): VolumeUse {
 }
 
 /**
- * Whether the records include what the task says about the place of its data. They do a moment after each change, and
- * never while some manager cannot store them.
+ * Whether the records reflect the task's data location. They catch up shortly after each change, but never while some
+ * manager cannot store them.
  */
 export function isRecorded(task: Task): boolean {
   const telling = hasLeftInVain(task) ? VolumeUse.ENDED : VolumeUse.STARTED;
