@@ -96,7 +96,7 @@ export class RaftLog {
 
   /**
    * Takes a leader's `entries` that follow (prevIndex, prevTerm). Existing entries that agree stay; the first conflict
-   * and all above are replaced (Raft §5.3). Returns the index up to which the log now agrees with the leader's, or null
+   * and all above are replaced (Raft §5.3). Returns the last index that now matches the leader's log, or null
    * when it lacks the previous entry.
    */
   merge(prevIndex: number, prevTerm: number, entries: readonly Entry[]): number | null {
