@@ -2,21 +2,21 @@ import type { Http2Session } from "node:http2";
 import type { TLSSocket } from "node:tls";
 import type { ChannelInterface } from "@grpc/grpc-js";
 
-/** The private fields of grpc-js that lead from a call of a server to its connection. */
+/** The private fields of grpc-js that lead from a server call to its connection. */
 interface CallInside {
   readonly call: { readonly stream: { readonly session: Http2Session | undefined } };
 }
 
 /**
- * The connection that carries a call of a server; undefined once it is closed. grpc-js has no public way to it, and
- * converts the peer's whole certificate for each call that asks who is calling. Its version is pinned, and every test
+ * The connection that carries a server call; undefined once it is closed. grpc-js has no public API for it, and
+ * converts the peer's whole certificate for each call that asks for the caller. Its version is pinned, and every test
  * with a server fails if these fields change.
  */
 export function connectionOf(call: object): Http2Session | undefined {
   return (call as CallInside).call.stream.session;
 }
 
-/** The private fields of grpc-js that lead from a channel that is ready to its connection. */
+/** The private fields of grpc-js that lead from a ready channel to its connection. */
 interface ChannelInside {
   readonly internalChannel: {
     readonly currentPicker: {
@@ -28,8 +28,8 @@ interface ChannelInside {
 }
 
 /**
- * The connection of a client's channel in state READY. grpc-js has no public way to it, and cannot change the times of its
- * own pings. Every test with an agent fails if these fields change.
+ * The connection of a client's channel in state READY. grpc-js has no public API for it, and cannot change its own ping
+ * intervals. Every test with an agent fails if these fields change.
  */
 export function connectionOfChannel(channel: ChannelInterface): Http2Session {
   const { currentPicker } = (channel as unknown as ChannelInside).internalChannel;
@@ -50,7 +50,7 @@ export function verifiedCertificate(connection: Http2Session): Buffer | undefine
   return certificates.get(connection);
 }
 
-/** Bytes that may be under way to one receiver. HTTP/2's own 64 KiB would allow 3 MB/s over 20 ms. More would delay pings. */
+/** Bytes in flight to one receiver. HTTP/2's default of 64 KiB would allow 3 MB/s at 20 ms. More would delay pings. */
 export const WINDOW_BYTES = 1 << 20;
 
 /** Gives a server's connection {@link WINDOW_BYTES}, for which grpc-js has no option. */

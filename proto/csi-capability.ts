@@ -7,7 +7,7 @@ import {
   type VolumeAccessMode,
 } from "./generated.ts";
 
-/** The access modes for a single node. Plugins with SINGLE_NODE_MULTI_WRITER use other ones than the rest. */
+/** The single-node access modes. Plugins with SINGLE_NODE_MULTI_WRITER use different modes than other plugins. */
 function singleNode(sharing: Sharing, tellsWriters: boolean): Mode {
   if (sharing === Sharing.READ_ONLY) return Mode.SINGLE_NODE_READER_ONLY;
   if (!tellsWriters) return Mode.SINGLE_NODE_WRITER;

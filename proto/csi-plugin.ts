@@ -26,7 +26,7 @@ export interface CsiPluginOptions {
 
 /** The answers of a plugin's Identity service. */
 export interface CsiIdentity {
-  /** The plugin's own name and version, for people. */
+  /** The plugin's own name and version, for messages. */
   readonly title: string;
   /** Whether it has a Controller service. */
   readonly hasController: boolean;

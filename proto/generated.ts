@@ -96,7 +96,7 @@ export const AddressUse = {
 } as const;
 export type AddressUse = (typeof AddressUse)[keyof typeof AddressUse];
 
-/** Why swarmd is about to end. */
+/** Why swarmd is about to exit. */
 export const Departure = {
   NONE: 0,
   RESTART: 1,
@@ -297,7 +297,7 @@ export const ChangeKind = {
 } as const;
 export type ChangeKind = (typeof ChangeKind)[keyof typeof ChangeKind];
 
-/** Why a user has to look at a copy of a volume. */
+/** Why a copy of a volume needs a user's attention. */
 export const VolumeTrouble = {
   NONE: 0,
   LEFT: 1,
@@ -586,13 +586,13 @@ export interface ContainerStatus {
   readonly containerId: string;
   readonly pid: number;
   readonly exitCode: number;
-  /** Of a container that joined a network: its current name, then its aliases there and its host name. */
+  /** For a container that joined a network: its current name, then its aliases there and its host name. */
   readonly names: readonly string[];
-  /** Of a container that joined a network: it does not run, or does not exist yet. */
+  /** For a container that joined a network: it is not running, or does not exist yet. */
   readonly stopped: boolean;
   /** Volumes of the task that were created with another driver or other options than its spec has. */
   readonly outdatedVolumes: readonly string[];
-  /** Somebody has frozen it with `docker pause`. */
+  /** The container was paused with `docker pause`. */
   readonly paused: boolean;
 }
 
@@ -607,12 +607,12 @@ export interface TaskStatus {
   /** Node id of the manager that recorded the status, and the time. */
   readonly appliedBy: string;
   readonly appliedAtMs: number;
-  /** Of a pending task: the scheduler's filter that refuses most nodes. */
+  /** For a pending task: the scheduler's filter that refuses most nodes. */
   readonly refusingFilter: string;
   readonly interruption: Interruption;
   /** The runtime has refused to start the task, so its program has not run. */
   readonly neverRan: boolean;
-  /** Of a starting task without `container`. That one counts as proof that the task may have written to its volumes. */
+  /** For a starting task, instead of `container`, which would count as proof that it may have written to its volumes. */
   readonly createdContainerId: string;
 }
 
@@ -651,7 +651,7 @@ export interface UsedSubnet {
 export interface NodeNetworking {
   /** Whether its tasks can join overlays. */
   readonly overlays: boolean;
-  /** Why they cannot, for people. */
+  /** Human-readable reason why they cannot. */
   readonly lacks: string;
   /** Address ranges in use other than the overlays themselves. */
   readonly usedSubnets: readonly UsedSubnet[];
@@ -663,15 +663,15 @@ export interface NodeNetworking {
   readonly ipv6: boolean;
   /** Some of the nodes that do not answer this one on an overlay, although they should. By node id. */
   readonly silentPeers: readonly SilentPeer[];
-  /** Largest packet that the interface with this address carries, in bytes; 0 = unknown. */
+  /** MTU of the interface with this address, in bytes; 0 = unknown. */
   readonly mtu: number;
   /** Whether its tasks can join encrypted overlays. The node's relay carries their traffic to any other such node. */
   readonly encryption: boolean;
-  /** Why they cannot, for people. */
+  /** Human-readable reason why they cannot. */
   readonly lacksEncryption: string;
   /** Not empty if its kernel has ESP, which replaces the relay between two such nodes: a value that changes whenever the kernel has lost its keys. */
   readonly esp: string;
-  /** Packets of overlays that are not encrypted get to it best through the relays, too: swarmd does not run as root. */
+  /** Unencrypted overlay traffic should also reach it through the relays, because its swarmd does not run as root. */
   readonly relayed: boolean;
   /** Addresses that the node needs, and that its machine no longer has. */
   readonly lostAddresses: readonly LostAddress[];
@@ -698,18 +698,18 @@ export interface SilentPeer {
 export interface PortTrouble {
   /** As `8080/tcp`. */
   readonly port: string;
-  /** For people. */
+  /** Human-readable. */
   readonly reason: string;
 }
 
-/** Something that is wrong with a node, or that it cannot check. It does not change while its cause lasts. */
+/** A problem of a node, or something that it cannot check. The condition does not change while its cause lasts. */
 export interface NodeCondition {
   /** `type` and `reason` are listed in lib/node-conditions.ts. */
   readonly type: string;
   readonly reason: string;
   /** What it is about, such as a path; may be empty. */
   readonly subject: string;
-  /** Evidence for people, from the moment when it began. */
+  /** Human-readable evidence from the moment when the condition began. */
   readonly detail: string;
   /** By the node's clock. */
   readonly sinceMs: number;
@@ -736,16 +736,16 @@ export interface NodeDescription {
   readonly features: readonly string[];
   /** TCP ports of its HTTP API, metrics and dashboard, which no service may publish. */
   readonly ownPorts: readonly number[];
-  /** Set from the moment when swarmd announces its end until it registers again. */
+  /** Set from when swarmd announces its exit until it registers again. */
   readonly departure: Departure;
   readonly conditions: readonly NodeCondition[];
 }
 
-/** What the leader has concluded about a node that is away. */
+/** What the leader has concluded about an unreachable node. */
 export interface Absence {
-  /** For how long a node that is DOWN has been away, without the time in which no leader could have heard from it. Written when it passes the grace period of a service. */
+  /** How long a DOWN node has been unreachable, excluding time in which no leader could have heard from it. Written when it exceeds the grace period of a service. */
   readonly countedMs: number;
-  /** The node is not DOWN only because many others are silent too. */
+  /** The node would be DOWN, but is held because many others are silent too. */
   readonly held: boolean;
   /** No leader has seen the node since all managers were off, so it may still be booting. Also on a node that is not DOWN. */
   readonly mayBeBooting: boolean;
@@ -849,7 +849,7 @@ export interface ChangeProof {
   readonly lastVersion: number;
   /** Hash of the last line; the same on all managers with the same changes. */
   readonly hash: string;
-  /** Where the record was tampered with, for people; empty = nowhere. */
+  /** Human-readable location where the record was tampered with; empty = nowhere. */
   readonly broken: string;
 }
 
@@ -889,9 +889,9 @@ export interface ListFilter {
   readonly nodeIds: readonly string[];
   readonly desiredStates: readonly TaskState[];
   readonly upToDate: boolean;
-  /** Only tasks on another node than the local volumes of their slot. */
+  /** Only tasks that are not on the node with their slot's local volumes. */
   readonly leftVolumes: boolean;
-  /** Only the tasks of slots that need attention, and of at most 100 such slots for each service and cause. */
+  /** Only the tasks of slots that need attention, limited to 100 slots per service and cause. */
   readonly troubled: boolean;
   /** For services and tasks: container, process, attachment or a generic kind. */
   readonly runtimes: readonly string[];
@@ -948,7 +948,7 @@ export interface RemoveNodeRequest {
 export interface RemoveNodeResponse {}
 
 export interface EvictNodesRequest {
-  /** Nodes that are away, whose tasks are to be replaced now. Empty = release the nodes that are held because many are silent at once. */
+  /** Unreachable nodes whose tasks are to be replaced now. Empty = release the nodes that are held because many are silent at once. */
   readonly refs: readonly string[];
 }
 
@@ -999,7 +999,7 @@ export interface UpdateServiceRequest {
   readonly rollback: UpdateServiceRequestRollback;
   /** If `spec` has no registry_auth: take it from the previous spec instead of the current one. */
   readonly registryAuthFromPrevious: boolean;
-  /** Restore the revision with this number; `spec` is null then. 0 = no. */
+  /** Restore the revision with this number; `spec` is null then. 0 = none. */
   readonly rollbackTo: number;
 }
 
@@ -1041,7 +1041,7 @@ export interface ExplainTaskRequest {
   readonly node: string;
 }
 
-/** One requirement of a task that a node does not meet, in words. */
+/** A human-readable description of one requirement of a task that a node does not meet. */
 export interface Lack {
   /** Name of the filter that rejects the node. */
   readonly filter: string;
@@ -1060,7 +1060,7 @@ export interface NodeVerdict {
   /** Other active tasks on the node: of the same service, and in total. */
   readonly serviceTasks: number;
   readonly tasks: number;
-  /** The reasons of the conditions for which the node gets only tasks that fit nowhere else. */
+  /** The reasons of the conditions that make the node a last choice, used only for tasks that fit nowhere else. */
   readonly lastChoice: readonly string[];
 }
 
@@ -1074,9 +1074,9 @@ export interface ExplainTaskResponse {
   readonly nodes: readonly NodeVerdict[];
   /** The smallest change with which the task would fit on a node; empty when it fits already. */
   readonly smallestChange: string;
-  /** Nodes on which ports of the task's service cannot be reached, with the reasons, for people. */
+  /** Human-readable list of the nodes on which the ports of the task's service are unreachable, with the reasons. */
   readonly portTroubles: readonly string[];
-  /** What the task waits for, for people; empty if it does not wait. */
+  /** Human-readable description of what the task waits for; empty if it does not wait. */
   readonly waitsFor: string;
 }
 
@@ -1117,12 +1117,12 @@ export interface ExplainScaleRequest {
   readonly ref: string;
 }
 
-/** What a service's load would change now, and what it has changed. */
+/** How the autoscaler would scale a service now, and its past steps. */
 export interface ExplainScaleResponse {
-  /** How many tasks the service should have, and how many it would get now. */
+  /** The service's desired replica count, and the count that its load would give it now. */
   readonly replicas: number;
   readonly planned: number;
-  /** Why, for people. */
+  /** Human-readable reason. */
   readonly reason: string;
   /** The latest steps, newest last. */
   readonly steps: readonly ScaleStep[];
@@ -1133,12 +1133,12 @@ export interface ReportUsageRequest {
   readonly id: string;
 }
 
-/** What some tasks use at one time. */
+/** The resource usage of some tasks at one time. */
 export interface UsagePoint {
   readonly atMs: number;
   readonly cpus: number;
   readonly memoryBytes: number;
-  /** Tasks that have failed since the point before. */
+  /** Tasks that have failed since the previous point. */
   readonly failures: number;
 }
 
@@ -1154,7 +1154,7 @@ export interface LatestUsage {
   readonly point: UsagePoint | null;
 }
 
-/** What this leader has seen, oldest first. */
+/** The usage recorded by this leader, oldest first. */
 export interface ReportUsageResponse {
   readonly points: readonly UsagePoint[];
   readonly deployments: readonly Deployment[];
@@ -1316,7 +1316,7 @@ export interface CreateNetworkResponse {
 export interface UpdateNetworkRequest {
   /** Id, or exact name, or a prefix of the id. */
   readonly ref: string;
-  /** Subnets that the network gets in addition. Tasks get addresses from them when the earlier ones are full. */
+  /** Subnets to add to the network. Tasks get addresses from them when the earlier ones are full. */
   readonly addSubnets: readonly IpamConfig[];
 }
 
@@ -1324,7 +1324,7 @@ export interface UpdateNetworkResponse {
   readonly network: Network | null;
 }
 
-/** The containers outside services that run on a network on one node. */
+/** The standalone containers that run on a network on one node. */
 export interface RunningContainers {
   readonly nodeId: string;
   readonly containerIds: readonly string[];
@@ -1332,7 +1332,7 @@ export interface RunningContainers {
 
 export interface RemoveNetworkRequest {
   readonly ref: string;
-  /** What the caller has just seen on its node. It counts instead of that node's reports. */
+  /** The caller's current view of its node. It overrides that node's reports. */
   readonly running: RunningContainers | null;
 }
 
@@ -1736,13 +1736,13 @@ export interface Endpoint {
   readonly virtualIps: readonly VirtualIp[];
 }
 
-/** How far a release has come. */
+/** The progress of a release. */
 export interface ReleaseProgress {
   /** Index of the current step; the number of steps when the remaining tasks are being replaced. */
   readonly step: number;
   /** When that step began. */
   readonly stepSinceMs: number;
-  /** Since when the gates after that step are being judged; 0 = not yet. */
+  /** When the check of the gates after that step began; 0 = not yet. */
   readonly gatesSinceMs: number;
   /** Whether the release is paused by a step of its own, and not by a failure or a user. */
   readonly waits: boolean;
@@ -1750,10 +1750,10 @@ export interface ReleaseProgress {
 
 /** The latest result of a release's gates. Written only by the gates controller. */
 export interface GateReport {
-  /** gates_since_ms of the release that asked. */
+  /** gates_since_ms of the release that requested the check. */
   readonly gatesSinceMs: number;
   readonly verdict: GateReportVerdict;
-  /** For people; empty when the gates are open. */
+  /** Human-readable; empty when the gates are open. */
   readonly reason: string;
 }
 
@@ -1778,24 +1778,24 @@ export interface ServiceRevision {
   readonly timeMs: number;
   /** Null = unknown. */
   readonly askedBy: Asker | null;
-  /** An encoded ServiceSpec without registry credentials: it is kept often and rarely read. */
+  /** An encoded ServiceSpec without registry credentials. It stays encoded because many are stored and few are read. */
   readonly spec: Uint8Array;
   /** Names of the networks that the spec refers to by id. */
   readonly networks: { readonly [key: string]: string };
 }
 
-/** A change of the number of tasks by load. */
+/** A change of the replica count by the autoscaler. */
 export interface ScaleStep {
   readonly atMs: number;
   readonly before: number;
   readonly after: number;
-  /** For people. */
+  /** Human-readable. */
   readonly reason: string;
 }
 
-/** The number of tasks that a service has by load. Written only by the autoscaler; control clears it when a user scales the service. */
+/** The replica count of an autoscaled service. Written only by the autoscaler; control clears it when a user scales the service. */
 export interface LoadScale {
-  /** In place of spec.replicated.replicas. */
+  /** Overrides spec.replicated.replicas. */
   readonly replicas: number;
   /** The latest steps, newest last. */
   readonly steps: readonly ScaleStep[];
@@ -1827,7 +1827,7 @@ export interface Service {
   readonly holds: readonly SlotHold[];
   /** Null until spec.volume_backup was first due. Written only by manager/data. */
   readonly backupStatus: BackupStatus | null;
-  /** Whether `swarm run` has created it for one task. It is removed when its client has gone. */
+  /** Whether `swarm run` created the service for one task. It is removed when its client disconnects. */
   readonly isOneOff: boolean;
 }
 
@@ -1847,15 +1847,15 @@ export interface BackupStatus {
   readonly madeAtMs: number;
   /** The first warning of the latest attempt. */
   readonly warning: string;
-  /** Why one of its backups is only on the machine of its volume; empty if none is. */
+  /** Why one of its backups exists only on the volume's own machine; empty if all were copied. */
   readonly notCopied: string;
 }
 
-/** What a service has done in the swarm that it comes from. */
+/** A service's state in the swarm that it was imported from. */
 export interface Imported {
   /** The node that has run each slot, from slot 1 on; empty = unknown. The slot's first task goes there. */
   readonly slotNodes: readonly string[];
-  /** For a job whose run has ended there, the number of its completions. It runs again only when it is updated. */
+  /** For a job whose run ended in that swarm, the number of its completions. It runs again only when it is updated. */
   readonly completions: OptionalInt64 | null;
 }
 
@@ -1867,7 +1867,7 @@ export interface TaskOrigin {
   readonly restarts: number;
   /** Number of consecutive failures soon after the start; the back-off grows with them. */
   readonly quickFailures: number;
-  /** Why the task exists or waits, for people; empty for the first task of a slot. */
+  /** Human-readable reason why the task exists or waits; empty for the first task of a slot. */
   readonly reason: string;
   /** started_at_ms of the update that created the task; 0 = none. */
   readonly updateStartedAtMs: number;
@@ -1881,9 +1881,9 @@ export interface TaskOrigin {
   /** Number of restarts after failures within the restart policy's window, and the used part of the window. Back-off time is not counted: a crash loop would outlast any window. */
   readonly windowRestarts: number;
   readonly windowUsedMs: number;
-  /** The task on a lost node that this one replaces if it runs before that node is back. Cleared when it has done so. */
+  /** The task on a lost node that this one replaces if it runs before that node is back. Cleared once it has taken over. */
   readonly standsInFor: string;
-  /** The node with the slot's local volumes, if the task or one that it restarts was allowed to run elsewhere. */
+  /** The node with the slot's local volumes, if this task or one that it restarts was allowed to run elsewhere. */
   readonly leftVolumes: LeftVolumes | null;
   /** Whether a dependency of the service has delayed its start. */
   readonly held: boolean;
@@ -1906,7 +1906,7 @@ export interface TaskMove {
 export interface MoveRefusal {
   /** requested_at_ms of the move. */
   readonly requestedAtMs: number;
-  /** For people. */
+  /** Human-readable. */
   readonly reason: string;
 }
 
@@ -1941,25 +1941,25 @@ export interface Task {
   readonly stopGracePeriodNs: OptionalInt64 | null;
   /** Whether the task finds no node only because the task that it replaces still has the slot, port or memory that it needs. Written by the scheduler. */
   readonly blockedByPredecessor: boolean;
-  /** That of the service, if the task was created for its spec and not to replace one that failed or had to move. Written only by the orchestrator. */
+  /** The service's traceparent, if the task was created for its spec and not to replace a failed or moved task. Written only by the orchestrator. */
   readonly traceparent: string;
   /** Its non-overlay networks, which the node's engine creates. Not stored: the dispatcher adds them to the assignment. */
   readonly nativeNetworks: readonly Network[];
-  /** How much of its life the records of its local volumes include. Written only by manager/data, with those records. */
+  /** How much of the task's life cycle its volume records include. Written only by manager/data, with those records. */
   readonly volumeUse: VolumeUse;
   /** Why no node may take it. Written only by the orchestrator, when it creates the task. */
   readonly volumeWait: VolumeWait;
-  /** Takes the place of its time of creation in the order of its slot. Only set if an earlier task there has a later time, because a clock was ahead. Written only by the orchestrator, when it creates the task. */
+  /** Overrides the creation time for ordering tasks within a slot. Only set if an earlier task in the slot has a later time, because a clock was ahead. Written only by the orchestrator, when it creates the task. */
   readonly orderMs: number;
 }
 
 /** A replica whose data is in a copy of a volume. */
 export interface VolumeClaim {
-  /** The name, so that the claim holds for a service that is removed and created again. */
+  /** The service's name, so that the claim survives removing and recreating the service. */
   readonly service: string;
   /** 0 in a global service. */
   readonly slot: number;
-  /** Whether the replica has gone on with another copy, and no user has chosen between the two. */
+  /** Whether the replica has continued on another copy, and no user has chosen between the two. */
   readonly hasLeft: boolean;
 }
 
@@ -1968,13 +1968,13 @@ export interface KeptImage {
   /** The reference in the service's spec. */
   readonly id: string;
   readonly meta: Meta | null;
-  /** What the reference meant when a node last had it. */
+  /** The image id that the reference resolved to when a node last had it. */
   readonly imageId: string;
   /** Up to two nodes that have it, or had it when they last answered. Empty = it is lost. */
   readonly nodeIds: readonly string[];
   /** Why a second node did not get it. */
   readonly error: string;
-  /** When it was last given the name in the reference, by the clock of the node where that happened. */
+  /** When it was last tagged with the name in the reference, by the clock of the node that tagged it. */
   readonly taggedAtMs: number;
 }
 
@@ -1990,18 +1990,18 @@ export interface VolumeCopy {
   readonly hostname: string;
   readonly state: VolumeCopyState;
   readonly claims: readonly VolumeClaim[];
-  /** The stack, or else the service, that has used it first. */
+  /** The stack, or otherwise the service, that used it first. */
   readonly owner: string;
-  /** The same in all copies and backups that descend from each other. Data that begins empty gets a new one. */
+  /** Lineage id, shared by all copies and backups derived from the same data. An empty new volume gets a new one. */
   readonly dataId: string;
-  /** When a task last started or ended on it; 0 = none is known to have. */
+  /** When a task last started or ended on it; 0 = never, as far as is known. */
   readonly lastUsedAtMs: number;
   /** From the latest report of its node. A copy that a task is about to create is not present yet. */
   readonly isPresent: boolean;
   readonly isEmpty: boolean;
   /** Whether its data is on a file server, in memory or with a plugin. */
   readonly isRemote: boolean;
-  /** When it was found to be deleted although a service needed it; 0 = never, or a user has accepted that. */
+  /** When it was found deleted although a service needed it; 0 = never, or a user has accepted the loss. */
   readonly lostAtMs: number;
   /** Whether an operation keeps new tasks away from it. */
   readonly isLocked: boolean;
@@ -2025,7 +2025,7 @@ export interface JoinTokens {
   readonly manager: string;
 }
 
-/** A join token made by a user, in addition to the cluster's own two (JoinTokens). It becomes invalid with the root whose digest it contains. */
+/** A join token created by a user, in addition to the cluster's own two (JoinTokens). It becomes invalid when the root whose digest it contains is replaced. */
 export interface JoinToken {
   readonly id: string;
   readonly meta: Meta | null;
@@ -2076,7 +2076,7 @@ export interface Receiver {
   readonly host: string;
   /** The findings that were queued as new, and not yet as resolved. Written only by the leader's notifier. */
   readonly open: readonly ReportedFinding[];
-  /** What it has not accepted yet, the oldest first. Written only by the leader's notifier. */
+  /** The findings that the receiver has not accepted yet, oldest first. Written only by the leader's notifier. */
   readonly queue: readonly ReportedFinding[];
   /** Null = nothing was sent yet. */
   readonly delivery: Delivery | null;
@@ -2102,7 +2102,7 @@ export interface EncryptionKey {
   readonly subsystem: string;
   readonly algorithm: string;
   readonly key: Uint8Array;
-  /** When it was made, in milliseconds since the epoch, but always later than the key before. */
+  /** When the key was created, in milliseconds since the epoch, but always later than the previous key. */
   readonly lamportTime: number;
 }
 
@@ -2484,14 +2484,14 @@ export interface MetricGate {
   readonly limit: number;
 }
 
-/** What an update does beyond replacing task after task. Rollbacks ignore it. */
+/** The steps, gates and deadline of an update. Rollbacks ignore them. */
 export interface Release {
   /** After the last one, the remaining tasks are replaced. Empty = all in one go. */
   readonly steps: readonly ReleaseStep[];
   /** Runs in a new task and has to succeed before the release goes on. Split into words as a shell does; empty = none. */
   readonly gateCommand: string;
   readonly gateMetric: MetricGate | null;
-  /** How long the whole release may take; 0 = any time. */
+  /** How long the whole release may take; 0 = unlimited. */
   readonly deadlineNs: number;
 }
 
@@ -2532,7 +2532,7 @@ export interface ServiceDependency {
 export interface ScaleMetric {
   /** Read by GET from the leading manager, as in MetricGate. */
   readonly url: string;
-  /** The service needs one task for each time that the value contains this number. */
+  /** The service needs one task for each multiple of this number in the metric's value. */
   readonly perTask: number;
 }
 
@@ -2540,13 +2540,13 @@ export interface ScaleMetric {
 export interface Autoscale {
   readonly replicasMin: number;
   readonly replicasMax: number;
-  /** How much of its CPU limit a task should use on average; without a limit, of one CPU. 0 = any. */
+  /** Target average usage of a task's CPU limit, or of one CPU without a limit. 0 = any. */
   readonly cpuPerCent: number;
-  /** How much of its memory limit a task should use on average. 0 = any. */
+  /** Target average usage of a task's memory limit. 0 = any. */
   readonly memoryPerCent: number;
   /** Explain the steps without making them. */
   readonly dryRun: boolean;
-  /** How long fewer tasks must have been enough before some are taken away; 0 = five minutes. */
+  /** How long fewer tasks must have been enough before scaling down; 0 = five minutes. */
   readonly coolDownNs: number;
   /** Null = none. */
   readonly metric: ScaleMetric | null;
@@ -2554,7 +2554,7 @@ export interface Autoscale {
   readonly connectionsPerTask: number;
 }
 
-/** How long a node may be away. */
+/** How long a node may be unreachable. */
 export interface Grace {
   readonly durationNs: number;
   /** Instead of a duration. */
@@ -2577,7 +2577,7 @@ export type ServiceSpec = {
   readonly clientPolicy: ClientPolicy | null;
   /** Null = only users scale the service. */
   readonly autoscale: Autoscale | null;
-  /** How long a node may be silent before the service's tasks on it are replaced. Null = as the cluster says. */
+  /** How long a node may be silent before the service's tasks on it are replaced. Null = the cluster's setting. */
   readonly replaceAfter: Grace | null;
   /** Null = its local volumes are not backed up on a schedule. */
   readonly volumeBackup: VolumeBackup | null;
@@ -2659,7 +2659,7 @@ export interface EncryptionConfig {
   readonly autoLockManagers: boolean;
 }
 
-/** How long nodes may be away before their tasks are replaced. Null = the default (model/graces.ts). */
+/** How long nodes may be unreachable before their tasks are replaced. Null = the default (model/graces.ts). */
 export interface NodeGraces {
   /** For one of several replicas that keep no data. */
   readonly stateless: Grace | null;
@@ -2811,13 +2811,13 @@ export interface NodeImage {
   readonly layers: readonly string[];
   /** Added by the leader. */
   readonly nodeId: string;
-  /** With containerd's image store: the digest of its configuration, which is its id in the classic store. A node reports its engine's id as `id`. The leader puts this one there, and the engine's into `engine_id`. */
+  /** With containerd's image store: the digest of the image's configuration, which is its id in the classic store. A node reports its engine's id as `id`. The leader moves that to `engine_id`, and sets `id` to this digest. */
   readonly configId: string;
   readonly engineId: string;
 }
 
 export interface VolumeName {
-  /** `docker` or `process`: each runtime has its own volumes. Empty in a user's request = whichever has the name. */
+  /** `docker` or `process`: each runtime has its own volumes. Empty in a user's request = the runtime with that volume. */
   readonly runtime: string;
   readonly name: string;
 }
@@ -2835,12 +2835,12 @@ export interface VolumeUser {
 /** A volume on one node. */
 export interface NodeVolume {
   readonly volume: VolumeName | null;
-  /** Disk space that it takes; -1 = not measured. */
+  /** Disk usage; -1 = not measured. */
   readonly sizeBytes: number;
   readonly labels: { readonly [key: string]: string };
   /** Whether it is a directory on the node's disk, and not a file system or a volume of a plugin. */
   readonly isLocal: boolean;
-  /** Whether a container that runs, or is about to, has it. That may be one outside the swarm. */
+  /** Whether a running or starting container mounts it. The container may be outside the swarm. */
   readonly isMounted: boolean;
   /** As in VolumeCopy. */
   readonly isEmpty: boolean;
@@ -2859,9 +2859,9 @@ export interface NodeVolume {
   readonly isUnlisted: boolean;
   readonly trouble: VolumeTrouble;
   readonly pruneClass: PruneClass;
-  /** From the node: whether a stopped container outside the swarm has it. */
+  /** From the node: whether a stopped container outside the swarm mounts it. */
   readonly hasStoppedContainer: boolean;
-  /** Of an anonymous volume: the task whose container has it, and where. Empty if it is not a task's. */
+  /** For an anonymous volume: the task whose container mounts it, and where. Empty if it belongs to no task. */
   readonly taskId: string;
   readonly target: string;
 }
@@ -2886,16 +2886,16 @@ export interface ListVolumesWork {
 /** Sends an image as `docker save` writes it. */
 export interface SaveImageWork {
   readonly image: NodeImage | null;
-  /** That many of the lowest layers are left out. */
+  /** Number of lowest layers to omit. */
   readonly knownLayers: number;
 }
 
-/** The node answers with `known_layers`, takes the archive and answers with the image. If it has the image, it only gives that answer. */
+/** The node answers with `known_layers`, receives the archive and answers with the image. If it already has the image, it sends only the last answer. */
 export interface LoadImageWork {
   readonly image: NodeImage | null;
   /** The image's name with its tag. */
   readonly name: string;
-  /** Whether a user has sent it: the name is moved to the image, and the node keeps it unless `is_built`. */
+  /** Whether a user has pushed it: the name is moved to the image, and the node keeps it unless `is_built`. */
   readonly isPushed: boolean;
   /** Whether it comes from a build, on this node or by `stack deploy --build`: the node tags it as a copy, and removes it when the swarm no longer needs it. */
   readonly isBuilt: boolean;
@@ -2909,26 +2909,26 @@ export interface VolumeWork {
   readonly neededBytes: number;
   /** Whether data in the volume may be replaced. */
   readonly overwrite: boolean;
-  /** SEND and EXPORT fail while a container has the volume. */
+  /** SEND and EXPORT fail while a container mounts the volume. */
   readonly mustRest: boolean;
-  /** PREPARE: the new data begins as a copy of what the volume has, so that only differences are sent. */
+  /** PREPARE: the new data starts as a copy of the volume's current data, so that only differences are sent. */
   readonly seed: boolean;
-  /** COMMIT: the old data is an earlier state of the new, and is deleted once that is in place. */
+  /** COMMIT: the old data is an earlier state of the new data, and is deleted once the new data is in place. */
   readonly dropReplaced: boolean;
 }
 
-/** The file of a scheduled backup on one node. Of a file that Skep 0.3.0 wrote, only the id and size are known. */
+/** The file of a scheduled backup on one node. For a file written by Skep 0.3.0, only the id and size are known. */
 export interface StoredBackup {
   /** `SERVICE.SLOT/VOLUME/TIME.tar`, with `.enc` if it is encrypted. */
   readonly id: string;
   readonly sizeBytes: number;
-  /** The copy that it was made of. The lineage is empty if the cluster kept no records then. */
+  /** The copy that was backed up. The lineage is empty if the cluster kept no records then. */
   readonly runtime: string;
   readonly dataId: string;
   readonly sourceNodeId: string;
   readonly sourceHostname: string;
   readonly isEmpty: boolean;
-  /** Of the file, in hexadecimal. */
+  /** Checksum of the file, in hexadecimal. */
   readonly sha256: string;
   /** The node that has the file. Added by the leader. */
   readonly nodeId: string;
@@ -2943,7 +2943,7 @@ export interface BackupFileWork {
   readonly service: string;
 }
 
-/** What the leader asks of one node. */
+/** A request from the leader to one node. */
 export type NodeWork = {
 
 } & ({ readonly kind: "listImages"; readonly listImages: ListImagesWork } | { readonly kind: "saveImage"; readonly saveImage: SaveImageWork } | { readonly kind: "loadImage"; readonly loadImage: LoadImageWork } | { readonly kind: "listVolumes"; readonly listVolumes: ListVolumesWork } | { readonly kind: "volume"; readonly volume: VolumeWork } | { readonly kind: "backupFile"; readonly backupFile: BackupFileWork } | { readonly kind?: undefined });
@@ -2966,7 +2966,7 @@ export interface MoveWork {
   /** Empty = the suitable node with the fewest tasks. */
   readonly node: string;
   readonly overwrite: boolean;
-  /** Whether to go on although data other than that of bind mounts cannot be copied. */
+  /** Whether to continue even if data other than bind mounts cannot be copied. */
   readonly leaveData: boolean;
 }
 
@@ -2975,9 +2975,9 @@ export interface PlanMovesWork {
   /** As in MoveWork; empty = everything on `node`. */
   readonly service: string;
   readonly slot: number;
-  /** The target of the replica, or else the node that is to be emptied. */
+  /** The replica's target node, or otherwise the node to be emptied. */
   readonly node: string;
-  /** For a node: what a drain leaves if nothing is moved first. The node is not asked. */
+  /** For a node: report what a drain leaves behind if nothing is moved first. The node is not contacted. */
   readonly withoutData: boolean;
 }
 
@@ -2991,11 +2991,11 @@ export interface PlannedMove {
 
 /** Data that stays on its node. */
 export interface LeftData {
-  /** docs/api.md lists them. */
+  /** One of the kinds listed in docs/api.md. */
   readonly kind: string;
   /** The name of a volume, the source of a bind mount, or the target of an anonymous volume. */
   readonly name: string;
-  /** Whose data it is; empty = of no service. The slot is 0 in a global service. */
+  /** The service that owns the data; empty = none. The slot is 0 in a global service. */
   readonly serviceName: string;
   readonly slot: number;
   /** With the kind `blocked`: why the replica cannot be moved. */
@@ -3019,7 +3019,7 @@ export interface UserVolumeWork {
   /** Restore: whether data may be replaced, and the size of the archive if it is known. */
   readonly overwrite: boolean;
   readonly sizeBytes: number;
-  /** Removal: also if an existing service needs the data, or if only a record is left. */
+  /** Removal: even if an existing service needs the data, or if only a record is left. */
   readonly force: boolean;
   /** Removal: unless KEPT, only if the copy still has this class, or is outdated. */
   readonly pruneClass: PruneClass;
@@ -3029,15 +3029,15 @@ export interface UserVolumeWork {
 export interface ChooseVolumeWork {
   readonly volume: VolumeName | null;
   readonly node: string;
-  /** The replica that is to use it. Empty = those that have used it, or else those of the only other copy in use. */
+  /** The replica that should use it. Empty = its previous users, or otherwise those of the only other copy in use. */
   readonly service: string;
   readonly slot: number;
-  /** Whether the node need not have the volume: the replicas then start without data. */
+  /** Whether the volume may be missing on the node: the replicas then start without data. */
   readonly empty: boolean;
 }
 
 export interface ListBackupsWork {
-  /** Empty = of all volumes. */
+  /** Empty = backups of all volumes. */
   readonly volume: string;
 }
 
@@ -3048,18 +3048,18 @@ export interface StoredBackupWork {
   readonly node: string;
 }
 
-/** Restores the volumes of a node that is down or was removed from their latest backups, and starts their replicas on them. */
+/** Restores the volumes of a down or removed node from their latest backups, and starts their replicas on them. */
 export interface RecoverWork {
   readonly node: string;
-  /** The node that gets them; empty = any that suits. */
+  /** The target node; empty = any suitable node. */
   readonly to: string;
   /** Whether replicas start although only some of their volumes have backups. */
   readonly partial: boolean;
-  /** Of encrypted backups; empty = the leader's. */
+  /** For encrypted backups; empty = the leader's passphrase. */
   readonly passphrase: string;
 }
 
-/** What a user asks of the leader. */
+/** A request from a user to the leader. */
 export type SwarmWork = {
 
 } & ({ readonly kind: "listImages"; readonly listImages: ListImagesWork } | { readonly kind: "pushImage"; readonly pushImage: PushImageWork } | { readonly kind: "listVolumes"; readonly listVolumes: ListVolumesWork } | { readonly kind: "move"; readonly move: MoveWork } | { readonly kind: "backup"; readonly backup: UserVolumeWork } | { readonly kind: "restore"; readonly restore: UserVolumeWork } | { readonly kind: "removeVolume"; readonly removeVolume: UserVolumeWork } | { readonly kind: "chooseVolume"; readonly chooseVolume: ChooseVolumeWork } | { readonly kind: "listBackups"; readonly listBackups: ListBackupsWork } | { readonly kind: "readBackup"; readonly readBackup: StoredBackupWork } | { readonly kind: "removeBackup"; readonly removeBackup: StoredBackupWork } | { readonly kind: "recover"; readonly recover: RecoverWork } | { readonly kind: "planMoves"; readonly planMoves: PlanMovesWork } | { readonly kind?: undefined });
@@ -3089,15 +3089,15 @@ export interface Inventory {
 
 /** What a long operation is doing. */
 export interface WorkProgress {
-  /** docs/api.md lists them. */
+  /** One of the steps listed in docs/api.md. */
   readonly step: string;
   /** The image, volume or replica, and the node's host name. */
   readonly subject: string;
   readonly node: string;
-  /** Bytes sent in this step so far, and about how many there may be; 0 = unknown. */
+  /** Bytes sent in this step so far, and the estimated total; 0 = unknown. */
   readonly doneBytes: number;
   readonly totalBytes: number;
-  /** For people, with the step `warning`. */
+  /** Human-readable text of the step `warning`. */
   readonly message: string;
   /** With the step `recovered`: the id of the backup, and its age. */
   readonly backup: string;
@@ -3112,7 +3112,7 @@ export interface ObtainImageRequest {
 }
 
 export interface ObtainImageResponse {
-  /** The image that the node has now; empty if no node could give it. */
+  /** The image that the node has now; empty if no node could provide it. */
   readonly id: string;
 }
 
@@ -3124,7 +3124,7 @@ export interface NeededVolumesRequest {
 /** A volume that is not removed without an explicit flag. */
 export interface NeededVolume {
   readonly name: string;
-  /** The replicas (`service.slot`) or services that need its data. Empty if only a move, backup or restore works on it. */
+  /** The replicas (`service.slot`) or services that need its data. Empty if only a move, backup or restore uses it. */
   readonly neededBy: readonly string[];
 }
 
@@ -3150,11 +3150,11 @@ export interface SessionRequest {
   readonly claim: SessionClaim | null;
 }
 
-/** Lets the leader tell a node that reconnects from a second machine with the same identity. */
+/** Lets the leader distinguish a reconnecting node from a second machine with the same identity. */
 export interface SessionClaim {
   /** The last session of this agent; empty after its start. */
   readonly lastSessionId: string;
-  /** The machine was refused as a clone before. It asks only so that it is reported. */
+  /** The machine was refused as a clone before. It reconnects only so that it is reported. */
   readonly isClone: boolean;
 }
 
@@ -3176,7 +3176,7 @@ export interface SessionMessage {
   readonly rootCa: string;
 }
 
-/** What a task uses, for scaling by load. */
+/** A task's resource usage, for autoscaling. */
 export interface LoadSample {
   readonly taskId: string;
   readonly atMs: number;
@@ -3185,16 +3185,16 @@ export interface LoadSample {
   readonly memoryBytes: number;
 }
 
-/** How many connections a node has led to the tasks of a service, through published ports and virtual addresses. */
+/** How many connections a node has routed to the tasks of a service, through published ports and virtual addresses. */
 export interface ServiceConnections {
   readonly serviceId: string;
-  /** Begins again at 0 now and then. */
+  /** May reset to 0. */
   readonly count: number;
 }
 
 /** The connections of the services that are counted (`OverlayService.counted`). */
 export interface ConnectionCounts {
-  /** Without those that have none. */
+  /** Omits services without connections. */
   readonly services: readonly ServiceConnections[];
   /** Services that the node cannot count. */
   readonly unknownServiceIds: readonly string[];
@@ -3203,7 +3203,7 @@ export interface ConnectionCounts {
 /** How a node's clock differs from the leader's. */
 export interface ClockOffset {
   readonly aheadMs: number;
-  /** In either direction: half of the round trip. */
+  /** Margin of error in either direction: half of the round trip. */
   readonly errorMs: number;
 }
 
@@ -3212,14 +3212,14 @@ export interface SwarmTime {
   readonly leaderMs: number;
   /** How far the clocks of most nodes are ahead of it. */
   readonly majorityAheadMs: number;
-  /** The nodes that have this time, and all whose clocks are known. */
+  /** Number of nodes that agree on this time, and of all nodes whose clocks are known. */
   readonly agreeing: number;
   readonly clocks: number;
 }
 
 export interface HeartbeatRequest {
   readonly sessionId: string;
-  /** What the tasks use that the last response named. */
+  /** Resource usage of the tasks named in the last response. */
   readonly samples: readonly LoadSample[];
   /** Null unless the last response asked for them. */
   readonly connections: ConnectionCounts | null;
@@ -3232,13 +3232,13 @@ export interface HeartbeatRequest {
 }
 
 export interface HeartbeatResponse {
-  /** When to send the next one. */
+  /** When to send the next heartbeat. */
   readonly periodNs: number;
-  /** Tasks to measure before the next one: for scaling by load, and for the charts. */
+  /** Tasks to measure before the next heartbeat, for autoscaling and the charts. */
   readonly measuredTaskIds: readonly string[];
   /** Whether to report connections too. */
   readonly countsConnections: boolean;
-  /** Over how much time the nodes are to spread their connections to the next leader. */
+  /** The period over which the nodes should spread their connections to the next leader. */
   readonly reconnectSpreadMs: number;
   readonly time: SwarmTime | null;
   /** The addresses of other machines that claim to be this node. */
@@ -3256,7 +3256,7 @@ export interface UpdateTaskStatusRequest {
 }
 
 export interface UpdateTaskStatusResponse {
-  /** For this long the node reports only what the managers may be waiting for: the leader gets many reports. */
+  /** For this long the node reports only states that the managers may be waiting for, to reduce the leader's load. */
   readonly holdProgressMs: number;
 }
 
@@ -3425,7 +3425,7 @@ export interface OverlaySubnet {
   readonly subnet: string;
   /** An address that no task, service or node has. */
   readonly gateway: string;
-  /** VXLAN network identifier of its own. Nodes only name interfaces after it. */
+  /** The subnet's own VXLAN network identifier. Nodes use it only to name interfaces. */
   readonly vni: number;
 }
 
@@ -3457,9 +3457,9 @@ export interface OverlayNode {
   readonly address: string;
   /** IP address of the node for the other nodes. */
   readonly underlay: string;
-  /** The managers have lost it: that it does not answer is no fault of the overlay. */
+  /** The managers have lost the node, so its silence is not a fault of the overlay. */
   readonly down: boolean;
-  /** Largest packet that the node's interface for them carries, in bytes; 0 = unknown. */
+  /** MTU of the node's underlay interface, in bytes; 0 = unknown. */
   readonly mtu: number;
   /** As in `NodeNetworking`. */
   readonly esp: string;
@@ -3481,9 +3481,9 @@ export interface OverlayTask {
   readonly address: string;
   /** Its own names. The first is `web.1.<task id>`, or the name of a container that joined the network. Its aliases, its host name and the short id of its container follow. */
   readonly names: readonly string[];
-  /** The task is healthy and should run: its service's address and names lead to it. A task that is to stop no longer serves, and keeps its address until it has ended. */
+  /** The task is healthy and should run, so its service's address and names route to it. A stopping task no longer serves, but keeps its address until it has ended. */
   readonly serves: boolean;
-  /** On a node without overlays: the node's own ports (published_port) that lead to the task's published ones (target_port). */
+  /** On a node without overlays: the node's own ports (published_port) that forward to the task's published ports (target_port). */
   readonly nodePorts: readonly PortConfig[];
   /** Version of the service's specification that it was created from. */
   readonly specVersion: number;
@@ -3493,7 +3493,7 @@ export interface OverlayTask {
   readonly ipv6: string;
   /** A container that joined the network and does not run: it keeps its address, but its names do not resolve. */
   readonly stopped: boolean;
-  /** It is to stop: a host name that it shares with other tasks leads to those. */
+  /** The task is stopping: a host name that it shares with other tasks resolves to those tasks. */
   readonly leaving: boolean;
   /** The short id of a container that joined the network, which is among `names`; empty until it is known. */
   readonly containerId: string;
@@ -3520,7 +3520,7 @@ export interface OverlayService {
   readonly clientPolicy: ClientPolicy | null;
   /** Its virtual IPv6 address; empty if it has none. */
   readonly virtualIpv6: string;
-  /** Nodes count the connections that they lead to it. */
+  /** Nodes count the connections that they route to the service. */
   readonly counted: boolean;
   /** Clients of its published TCP ports wait while no task serves. */
   readonly holdsClients: boolean;
@@ -3573,7 +3573,7 @@ export interface SettleRequest {
 }
 
 export interface SettleResponse {
-  /** Ids of nodes that had not confirmed it when time was up. */
+  /** Ids of nodes that had not confirmed it before the timeout. */
   readonly behind: readonly string[];
 }
 
@@ -3597,7 +3597,7 @@ export interface AttachResponse {
   readonly address: string;
   /** Its IPv6 address, as CIDR; empty if it has none. */
   readonly ipv6: string;
-  /** The task is that of another container with the address. It ends when no container has the address. */
+  /** The task belongs to another container with the same address. It ends when no container has the address. */
   readonly shared: boolean;
 }
 
@@ -3607,7 +3607,7 @@ export interface DetachRequest {
 
 export interface DetachResponse {}
 
-/** A fault of a node's networks, for people. */
+/** A human-readable fault of a node's networks. */
 export interface NetworkFinding {
   readonly level: FindingLevel;
   readonly cause: string;
@@ -3615,12 +3615,12 @@ export interface NetworkFinding {
   readonly evidence: string;
   /** The next command to run on the node; empty when there is nothing to do. */
   readonly next: string;
-  /** Those of the node's condition that it becomes if it lasts; empty if it becomes none. */
+  /** The reason and subject of the node condition that it becomes if it persists; empty if it becomes none. */
   readonly reason: string;
   readonly subject: string;
 }
 
-/** How another node answers over an overlay. */
+/** The result of probing another node over an overlay. */
 export interface PeerProbe {
   readonly nodeId: string;
   readonly network: string;
@@ -3638,7 +3638,7 @@ export interface PeerProbe {
 /** The state of a node's networks. */
 export interface NetworkReport {
   readonly findings: readonly NetworkFinding[];
-  /** What was checked and is fine. */
+  /** The checks that passed. */
   readonly well: readonly string[];
   /** A bounded selection of the other nodes. */
   readonly peers: readonly PeerProbe[];
@@ -3867,7 +3867,7 @@ export interface NetworksAsk {
   readonly fix: boolean;
 }
 
-/** Runs a command in a new task that is like those of a service. */
+/** Runs a command in a new task created from a service's spec. */
 export interface RunAsk {
   readonly service: string;
   readonly exec: ExecAsk | null;
@@ -4892,7 +4892,7 @@ export const ManagersService: RpcService<ManagersApi> = {
 /** Workers and managers, each only about itself. Answered by the leader. */
 export interface NetworkMapsApi {
   follow(request: AsyncIterable<FollowNetworksRequest>, call: Call): AsyncIterable<NetworkMapMessage>;
-  /** Returns when every node that uses the task's overlays has applied its address, names and readiness as of that version, or when the time for that is up. */
+  /** Returns when every node that uses the task's overlays has applied its address, names and readiness as of that version, or after a timeout. */
   settle(request: SettleRequest, call: Call): Promise<SettleResponse>;
   /** Connects a container of the node that is not a task to a network. Returns when the node is ready for it. */
   attach(request: AttachRequest, call: Call): Promise<AttachResponse>;
@@ -4938,7 +4938,7 @@ export const SchedulingService: RpcService<SchedulingApi> = {
   },
 };
 
-/** The names of these services and methods are on the wire, so they stay. */
+/** The names of these services and methods are part of the wire protocol, so they must not change. */
 export interface ReachApi {
   /** Managers. The first message is the request. */
   open(request: AsyncIterable<AccessInput>, call: Call): AsyncIterable<AccessOutput>;

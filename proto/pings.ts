@@ -1,20 +1,20 @@
 import type { Cancel, Clock } from "../lib/clock.ts";
 
-/** A manager pings a peer after this much silence, and gives it as long to answer: one that vanished is noticed within 4 s. */
+/** A manager pings a peer after this much silence and waits as long for a reply: a dead peer is noticed within 4 s. */
 const SILENCE_MIN_MS = 2_000;
-/** Many connections get more time: their pings would keep the manager busy, and so would a wave of reconnections. */
+/** Silence per connection: with many connections, pings or a wave of reconnections would keep the manager busy. */
 const SILENCE_MS_PER_CONNECTION = 10;
 const SILENCE_MAX_MS = 10_000;
 
-/** An agent's times in a small swarm. */
+/** An agent's ping times in a small swarm. */
 const AGENT_MIN: PingTimes = { silenceMs: 3_000, answerMs: 3_000 };
-/** Its times at most. The silence stays longer than a manager's, so that only one side pings. */
+/** An agent's maximum ping times. The silence stays longer than a manager's, so that only one side pings. */
 const AGENT_MAX: PingTimes = { silenceMs: 15_000, answerMs: 20_000 };
-/** Its times between those limits, as shares of the time that all nodes need to reconnect. */
+/** An agent's ping times between those limits, as fractions of the time that all nodes need to reconnect. */
 const AGENT_SILENCE_SHARE = 0.75;
 const AGENT_ANSWER_SHARE = 0.5;
 
-/** The answer is waited for in this many parts: a stall of this process uses up only one. */
+/** The wait for an answer is split into this many parts, so that a stall of this process uses up only one. */
 const ANSWER_PARTS = 4;
 
 /** After how much silence a peer is pinged, and how long it may take to answer. */
@@ -63,19 +63,19 @@ interface Peer {
   cancel: Cancel;
 }
 
-/** Closes the connections of peers that have vanished without a sign, as in a power cut. */
+/** Closes the connections of peers that have vanished silently, as in a power cut. */
 export class Pings {
   readonly #clock: Clock;
   readonly #times: (connections: number) => PingTimes;
   readonly #peers = new Map<Pinged, Peer>();
 
-  /** @param times is asked again before each wait, with the number of connections that are watched */
+  /** @param times called before each wait, with the number of watched connections */
   constructor(times: (connections: number) => PingTimes, clock: Clock) {
     this.#times = times;
     this.#clock = clock;
   }
 
-  /** Notes a sign of life. From its first one on, a connection is watched until it closes. */
+  /** Records activity on a connection. From its first activity on, a connection is watched until it closes. */
   heard(connection: Pinged): void {
     const heardAtMs = this.#clock.monotonic();
     const known = this.#peers.get(connection);
@@ -109,7 +109,7 @@ export class Pings {
     });
   }
 
-  /** Any sign of life since the ping at `pingedAtMs` will do: the answer may be queued behind other data. */
+  /** Any activity since the ping at `pingedAtMs` is enough: the answer may be queued behind other data. */
   #awaitSign(connection: Pinged, peer: Peer, pingedAtMs: number, partsLeft: number): void {
     const partMs = Math.ceil(this.#times(this.#peers.size).answerMs / ANSWER_PARTS);
     peer.cancel = this.#clock.after(partMs, () => {

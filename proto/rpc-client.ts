@@ -30,7 +30,7 @@ export const FORWARDED = {
   addr: "skep-forwarded-addr",
 } as const;
 
-/** The same for the person behind the call. These values may contain any characters. */
+/** Metadata keys for the person behind a forwarded call. These values may contain any characters. */
 export const FORWARDED_WORDS = {
   person: "skep-forwarded-person-bin",
   verb: "skep-forwarded-verb-bin",
@@ -49,7 +49,7 @@ export interface ClientOptions {
   readonly deadlineMs?: number;
   /** Interval of HTTP/2 pings, which detect a dead peer, milliseconds. 0 = no pings. @default 5000 */
   readonly keepaliveMs?: number;
-  /** Sends the pings instead, at times that can change. @default none */
+  /** Sends the pings instead, at adjustable intervals. @default none */
   readonly pings?: Pings | undefined;
   readonly now: () => number;
 }

@@ -18,9 +18,9 @@ export const BROADCAST_MESSAGES: ReadonlySet<string> = new Set(["NetworkMapMessa
 
 /** Maximum number of cached messages per type; the oldest are dropped first. */
 const KEPT_PER_TYPE_MAX = 2048;
-/** Longer messages are cached apart: V8 does not hash strings over 16 KiB by their contents. */
+/** Longer messages are cached separately: V8 does not hash strings over 16 KiB by their contents. */
 const KEPT_BYTES_MAX = 16 << 10;
-/** Each of them may have megabytes, so only those of the last few services are kept. */
+/** A long message may have megabytes, so only those of the last few services are kept. */
 const LONG_KEPT_MAX = 4;
 
 /** Makes `type` cache encoded and decoded messages from its first use on. Messages are immutable. */

@@ -94,7 +94,7 @@ export function unstorable(storable: string): readonly FieldKey[] {
 /** A field that is set in a message. */
 export interface FoundField {
   readonly key: FieldKey;
-  /** For people, as `ContainerSpec.ownEngineSocket`. */
+  /** Human-readable name, such as `ContainerSpec.ownEngineSocket`. */
   readonly name: string;
 }
 
