@@ -27,7 +27,7 @@ export function shapeOf({
     Labels: labels,
     Env: inOneOrder(Config.Env),
   };
-  // Skep also passes the grace period to the engine, for the case that the engine itself stops.
+  // Skep also passes the grace period to the engine, in case the engine itself stops.
   delete config["StopTimeout"];
   // The default host name of a container is its id.
   if (/^[0-9a-f]{12}$/.test(Config.Hostname)) config["Hostname"] = "";

@@ -28,9 +28,9 @@ export interface TestOverlay extends Partial<Pick<OverlayPatch, "tasks" | "servi
 
 /** The network driver of a {@link TestEngine}, without a swarmd: its fabric has no rules, and forwards nothing. */
 export interface EngineFabric {
-  /** Stands for the fabric. */
+  /** File that refers to the fabric. */
   readonly file: string;
-  /** Tells it these overlays; it keeps the others that it knows. */
+  /** Sends it these overlays; it keeps the others that it knows. */
   follow(...overlays: readonly TestOverlay[]): Promise<void>;
   /** Runs a command in the fabric; returns its output. */
   enter(command: string): string;
@@ -88,7 +88,7 @@ class FabricProcess implements EngineFabric {
     return log;
   }
 
-  /** Removes the fabric, which ends its keeper, and waits for the end of the process. */
+  /** Removes the fabric, which ends its keeper, and waits for the process to exit. */
   async remove(): Promise<void> {
     if (hasEnded(this.#process)) return;
     const exited = once(this.#process, "exit");
@@ -130,7 +130,7 @@ export function useFabric(engine: () => TestEngine): () => EngineFabric {
     await symlink(join(dir, SOCKET_NAME), join(engine().pluginDir, basename(DRIVER_SOCKET)));
   });
 
-  // This follows the hook of the engine, which needs its driver to remove containers.
+  // Runs after the engine's hook, because the engine needs its driver to remove containers.
   after(async function (this: Mocha.Context) {
     this.timeout(60_000);
     if (!fabric) return;

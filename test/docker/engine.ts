@@ -49,7 +49,7 @@ export interface TestEngine {
   log(): Promise<string>;
   /** Runs a command in the engine's network namespace; returns its output. */
   enter(command: string): string;
-  /** The words before a command that is to run in its network and mount namespaces, with the image's programs. */
+  /** Command prefix for running in its network and mount namespaces, with the image's programs. */
   inside(): readonly string[];
 }
 

@@ -90,15 +90,15 @@ export const SECURITY_TESTS: Readonly<Record<string, readonly (readonly [string,
     ],
     [
       "test/docker/network/encrypted-overlay.ts",
-      "carries connections and pings, of which the wire shows nothing",
+      "carries connections and pings without plain text on the wire",
     ],
     [
       "test/docker/network/encrypted-overlay.ts",
-      "sends nothing in plain text when its interfaces are changed by others",
+      "sends no plain text when its interfaces are changed externally",
     ],
     [
       "test/docker/network/encrypted-overlay.ts",
-      "takes nothing that was not encrypted, not even from its own nodes",
+      "rejects unencrypted packets, even from its own nodes",
     ],
     [
       "test/manager/scheduler/filters.test.ts",
@@ -110,19 +110,19 @@ export const SECURITY_TESTS: Readonly<Record<string, readonly (readonly [string,
     ],
     [
       "test/worker/network/encryption/relay.test.ts",
-      "take nothing from other nodes, of this cluster or another",
+      "reject packets from other nodes, of this cluster or another",
     ],
     [
       "test/worker/network/encryption/relay.test.ts",
-      "reach nothing but the overlays that the nodes share",
+      "reach only the overlays that both nodes share",
     ],
     [
       "test/docker/network/encrypted-overlay.ts",
-      "takes no packets from other users of a node, even if they may use low ports",
+      "rejects packets from other users of a node, even if they may bind privileged ports",
     ],
     [
       "test/docker/network/encrypted-overlay.ts",
-      "leads no packets to the port of a relay that has ended",
+      "routes no packets to the port of a relay that has exited",
     ],
     [
       "test/manager/dispatcher/dispatcher.test.ts",
@@ -130,7 +130,7 @@ export const SECURITY_TESTS: Readonly<Record<string, readonly (readonly [string,
     ],
     [
       "test/worker/network/encryption/esp-reconciler.test.ts",
-      "passes keys on standard input only, and keeps them out of errors",
+      "pass keys on standard input only, and keep them out of errors",
     ],
   ],
   Tasks: [
@@ -140,23 +140,20 @@ export const SECURITY_TESTS: Readonly<Record<string, readonly (readonly [string,
     ],
     [
       "test/worker/runtime/process/sandbox.test.ts",
-      "finds nothing of the host in its root, and cannot change the machine",
+      "sees no host files in its root, and cannot change the machine",
     ],
-    [
-      "test/worker/runtime/process/sandbox.test.ts",
-      "has the capabilities that it asks for, and never more",
-    ],
+    ["test/worker/runtime/process/sandbox.test.ts", "has only the requested capabilities"],
     [
       "test/worker/runtime/process/process-runtime.test.ts",
-      "runs as another user, who alone can read the secrets, where it is set apart",
+      "runs as another user, who alone can read the secrets, when sandboxed",
     ],
     [
       "test/worker/network/names/name-server.test.ts",
-      "refuses those who are no task on the overlay",
+      "refuses clients that are not tasks on the overlay",
     ],
     [
       "test/docker/network/kernel-plane.test.ts",
-      "lets no task get into another overlay by VXLAN packets of its own",
+      "prevents a task from entering another overlay with its own VXLAN packets",
     ],
     [
       "test/docker/network/kernel-plane.test.ts",

@@ -24,7 +24,7 @@ const clock: Clock = {
   },
 };
 
-/** Lets attempts follow each other until `holds`. */
+/** Runs attempts one after another until `holds` is true. */
 function afterAttempts(holds: () => boolean): Promise<unknown> {
   return eventually(() => {
     if (holds()) return true;
@@ -82,14 +82,14 @@ describe("a worker whose disk is full", () => {
 
   afterEach(() => fixture.remove());
 
-  it("says so of itself, and when it can store tasks again", async () => {
+  it("reports the full disk, and when it can store tasks again", async () => {
     leader.assign(task("new"));
     await eventually(() => leader.descriptions.at(-1)?.diskTrouble === FULL);
     disk.isFull = false;
     await afterAttempts(() => leader.descriptions.at(-1)?.diskTrouble === "");
   });
 
-  it("keeps its session, and tells how its tasks end", async () => {
+  it("keeps its session, and reports how its tasks end", async () => {
     machine.finish("old", 3);
     await reaches("old", TaskState.FAILED);
     leader.assign(task("new"));
@@ -97,7 +97,7 @@ describe("a worker whose disk is full", () => {
     assert.equal(leader.sessions, 1);
   });
 
-  it("lets new tasks wait and say why, and runs them when there is room", async () => {
+  it("holds new tasks with a reason, and runs them when space is freed", async () => {
     leader.assign(task("new"));
     await eventually(() => leader.statuses.get("new")?.err === FULL);
     assert.equal(leader.state("new"), TaskState.ASSIGNED);
@@ -107,7 +107,7 @@ describe("a worker whose disk is full", () => {
     assert.equal(leader.statuses.get("new")?.err, "");
   });
 
-  it("gives a new task up if there is still no room after some attempts", async () => {
+  it("abandons a new task if the disk is still full after several attempts", async () => {
     leader.assign(task("new"));
     await afterAttempts(() => leader.state("new") === TaskState.SHUTDOWN);
     const { interruption, err } = leader.statuses.get("new") ?? {};
@@ -115,7 +115,7 @@ describe("a worker whose disk is full", () => {
     assert.ok(!machine.steps.includes("prepare new"));
   });
 
-  it("still stops and removes what it is told to", async () => {
+  it("still stops and removes tasks on request", async () => {
     leader.want("old", TaskState.SHUTDOWN);
     await reaches("old", TaskState.SHUTDOWN);
     leader.unassign("old");
@@ -123,7 +123,7 @@ describe("a worker whose disk is full", () => {
     assert.equal(leader.sessions, 1);
   });
 
-  it("ends a waiting task that is not wanted any more, and forgets one that was taken away", async () => {
+  it("ends a waiting task that is no longer desired, and forgets an unassigned one", async () => {
     leader.assign(task("new"), task("other"));
     await eventually(() => leader.statuses.get("other")?.err === FULL);
     leader.want("new", TaskState.SHUTDOWN);

@@ -22,7 +22,7 @@ describe("the usage of a node's tasks", () => {
   };
   const known = (): Promise<TaskUsage> => Promise.resolve(USAGE);
 
-  it("is that of running tasks; those whose runtime fails count as unmeasured", async () => {
+  it("covers running tasks, and counts those whose runtime fails as unmeasured", async () => {
     const fails = (): Promise<TaskUsage> => Promise.reject(new SwarmError("unavailable", "down"));
     const runners = [
       aRunner("t1", known),
@@ -33,7 +33,7 @@ describe("the usage of a node's tasks", () => {
     assert.deepEqual([measured.map(({ task }) => task.id), unmeasured], [["t1"], 1]);
   });
 
-  it("is measured up to a number of tasks, a few at a time", async () => {
+  it("is measured for a limited number of tasks, a few at a time", async () => {
     let now = 0;
     let most = 0;
     const counted = async (): Promise<TaskUsage> => {
@@ -48,7 +48,7 @@ describe("the usage of a node's tasks", () => {
     assert.ok(most > 1 && most < 10, `${most} at a time`);
   });
 
-  it("is what is known when time is up", async () => {
+  it("returns partial results at the deadline", async () => {
     const late = new AbortController();
     const never = (ends: AbortSignal): Promise<TaskUsage> =>
       new Promise((_, reject) => {

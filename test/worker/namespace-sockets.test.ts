@@ -32,13 +32,13 @@ describe("sockets that a helper opens", () => {
   const sockets = new NamespaceSockets([], clock, () => ends++);
   after(() => sockets.close());
 
-  it("connect, and close their two directions separately", async () => {
+  it("connect, and support half-close", async () => {
     await using program = await serveTcp(host, shout);
     const socket = await sockets.connect({ host, port: program.port }, signal);
     assert.equal(await text(socket.end("hello")), "HELLO");
   });
 
-  it("lose nothing that the server sends at once, and can write after its end", async () => {
+  it("lose no data that the server sends immediately, and stay writable after its EOF", async () => {
     let heard = "";
     await using program = await serveTcp(host, (socket) =>
       socket.end("first").on("data", (data) => (heard += String(data))),
@@ -145,7 +145,7 @@ describe("sockets that a helper opens", () => {
       );
     });
 
-    it("carry a client's datagrams through one socket, also those that arrive before it", async () => {
+    it("carry a client's datagrams through one socket, including those that arrive before it is open", async () => {
       await using program = await serveUdp("0.0.0.0", (data) => data.toUpperCase());
       const port = await publish(PortProtocol.UDP, program.port);
       const client = createSocket("udp4");
@@ -161,7 +161,7 @@ describe("sockets that a helper opens", () => {
     });
   });
 
-  it("stay when the idle helper ends, and the next request starts another", async () => {
+  it("stay open when the idle helper exits, and the next request starts a new helper", async () => {
     const server = await sockets.listen({ host, port: 0 });
     try {
       server.on("connection", (socket) => socket.end("still here"));

@@ -3,7 +3,7 @@ import { execFile } from "node:child_process";
 import { join } from "node:path";
 import { promisify } from "node:util";
 
-/** What `call` returns or throws while no descriptor is free, and then when some are again. */
+/** What `call` returns or throws while no descriptor is free, and again once some are. */
 async function withoutAndWith(call: string): Promise<readonly string[]> {
   const script = `
     import { closeSync, openSync } from "node:fs";

@@ -96,7 +96,7 @@ describe("the description of a node", () => {
     await eventually(() => machine.looks >= before + times);
   };
 
-  it("is looked at every 20 seconds, and sent again when it has changed, in the same session", async () => {
+  it("is checked every 20 seconds, and resent in the same session when it has changed", async () => {
     await looked(3);
     assert.equal(leader.descriptions.length, 1);
     machine.labels = { ...machine.labels, disk: "ssd" };
@@ -107,7 +107,7 @@ describe("the description of a node", () => {
     assert.equal(leader.sessions, 1);
   });
 
-  it("is sent at once when what the node trusts has changed: a rotation waits for it", async () => {
+  it("is sent immediately when the node's trust roots change, because a rotation waits for it", async () => {
     waitMs = PERIOD_MS;
     await eventually(() => longWaits > 0);
     const before = leader.descriptions.length;
@@ -119,7 +119,7 @@ describe("the description of a node", () => {
     assert.equal(listeners.size, 0);
   });
 
-  it("names the CSI drivers of the node, and what they call it", () => {
+  it("lists the node's CSI drivers and their ids for the node", () => {
     const [info] = leader.descriptions[0]?.csiInfo ?? [];
     assert.deepEqual([info?.pluginName, info?.nodeId], [FAKE_DRIVER, "csi-node1"]);
   });

@@ -38,7 +38,7 @@ describe("worker", () => {
     assert.deepEqual(description?.runtimes, ["process"]);
   });
 
-  it("runs an assigned task to its end and reports where it is", async () => {
+  it("runs an assigned task to completion and reports its states", async () => {
     leader.assign(task("t1"));
     await reaches("t1", TaskState.RUNNING);
     assert.equal(leader.statuses.get("t1")?.container?.pid, 1);
@@ -48,7 +48,7 @@ describe("worker", () => {
     assert.equal(leader.statuses.get("t1")?.container?.exitCode, 3);
   });
 
-  it("kills an ended task that somebody starts again, and no task that is to run", async () => {
+  it("kills a terminated task that is restarted externally, but no task that should run", async () => {
     leader.assign(task("t1"), task("t2"));
     await reaches("t1", TaskState.RUNNING);
     await reaches("t2", TaskState.RUNNING);
@@ -77,7 +77,7 @@ describe("worker", () => {
     ["another machine, and removes its tasks", "10.0.0.8", []],
     ["the original's machine, and leaves the tasks alone", "10.0.0.7", ["t1"]],
   ] as const)
-    it(`stays a clone once it was refused as one on ${where}`, async () => {
+    it(`remains marked as a clone once it was rejected as one on ${where}`, async () => {
       leader.assign(task("t1"));
       await reaches("t1", TaskState.RUNNING);
       const refusal = cloneError("node1", addr, "10.0.0.7");
@@ -94,7 +94,7 @@ describe("worker", () => {
       await eventually(() => leader.claims.at(-1)?.isClone === true);
     });
 
-  it("prepares a task that is wanted ready and starts it when it is wanted running", async () => {
+  it("prepares a task with desired state ready, and starts it when that becomes running", async () => {
     leader.assign(task("t1", TaskState.READY));
     await reaches("t1", TaskState.READY);
     assert.deepEqual(machine.steps, ["prepare t1"]);
@@ -102,7 +102,7 @@ describe("worker", () => {
     await reaches("t1", TaskState.RUNNING);
   });
 
-  it("shuts a running task down and removes one that is assigned no more", async () => {
+  it("shuts a running task down and removes an unassigned one", async () => {
     leader.assign(task("t1"), task("t2"));
     await reaches("t1", TaskState.RUNNING);
     await reaches("t2", TaskState.RUNNING);
@@ -114,7 +114,7 @@ describe("worker", () => {
     await eventually(() => machine.tasks.size === 0);
   });
 
-  it("clears away what is to be removed without waiting for the managers to drop it", async () => {
+  it("cleans up a task marked for removal without waiting for it to be unassigned", async () => {
     leader.assign(task("t1"), task("t2"));
     await reaches("t1", TaskState.RUNNING);
     await reaches("t2", TaskState.RUNNING);
@@ -124,7 +124,7 @@ describe("worker", () => {
     assert.deepEqual(machine.running(), ["t2"]);
   });
 
-  it("removes on release what could not be cleared away before", async () => {
+  it("retries a failed cleanup when the task is unassigned", async () => {
     let left = 1;
     machine.hook = (step) => {
       if (step === "remove" && left-- > 0) throw new SwarmError("internal", "device busy");
@@ -139,7 +139,7 @@ describe("worker", () => {
     await eventually(() => machine.tasks.size === 0);
   });
 
-  it("breaks a preparation off when the task is to shut down", async () => {
+  it("aborts preparation when the task is to shut down", async () => {
     machine.hook = (step, _id, signal) =>
       step === "prepare"
         ? new Promise((_, reject) => signal.addEventListener("abort", () => reject(signal.reason)))
@@ -162,7 +162,7 @@ describe("worker", () => {
     assert.equal(leader.statuses.get("t2")?.err, "no such program");
   });
 
-  it("leaves the reason with a task that the managers ended before it came", async () => {
+  it("keeps the error of a task that the managers rejected before it arrived", async () => {
     const { REJECTED } = TaskState;
     const err = "assigned node no longer meets constraints";
     const status = make("TaskStatus", { state: REJECTED, message: "rejected", err });
@@ -173,7 +173,7 @@ describe("worker", () => {
     assert.equal(leader.statuses.get("t1")?.err, err);
   });
 
-  it("tries a step again after a temporary error and says why it waits", async () => {
+  it("retries a step after a temporary error and reports why it waits", async () => {
     let left = 1;
     machine.hook = (step) => {
       if (step === "start" && left-- > 0) throw new SwarmError("unavailable", "no memory now");
@@ -185,7 +185,7 @@ describe("worker", () => {
     assert.equal(leader.statuses.get("t1")?.err, "");
   });
 
-  it("waits for a task's secret until the managers have spoken, after a restart", async () => {
+  it("waits for the managers to resend a task's secret after a restart", async () => {
     const secrets = [make("SecretReference", { secretId: "s1" })];
     leader.secrets.set("s1", make("Secret", { id: "s1" }));
     machine.hook = (step) => {
@@ -203,7 +203,7 @@ describe("worker", () => {
     await reaches("t1", TaskState.RUNNING);
   });
 
-  it("rejects a task whose secret the managers do not have any more", async () => {
+  it("rejects a task whose secret no longer exists on the managers", async () => {
     await eventually(() => leader.sessions === 1);
     const secrets = [make("SecretReference", { secretId: "s1" })];
     leader.assign(processTask("t1", { command: ["true"], secrets }));
@@ -220,7 +220,7 @@ describe("worker", () => {
     assert.equal(leader.sessions, 1);
   });
 
-  it("goes on with running tasks after a restart, and starts none of them twice", async () => {
+  it("adopts running tasks after a restart, and starts none twice", async () => {
     leader.assign(task("t1"), task("t2"), task("t3", TaskState.READY));
     await reaches("t1", TaskState.RUNNING);
     await reaches("t2", TaskState.RUNNING);
@@ -236,7 +236,7 @@ describe("worker", () => {
     assert.deepEqual(machine.running(), ["t1"]);
   });
 
-  it("removes after a restart what was taken away meanwhile", async () => {
+  it("removes tasks after a restart that were unassigned meanwhile", async () => {
     leader.assign(task("t1"), task("t2"));
     await reaches("t1", TaskState.RUNNING);
     await reaches("t2", TaskState.RUNNING);
@@ -259,7 +259,7 @@ describe("worker", () => {
     assert.equal(machine.of("t1").starts, 1);
   });
 
-  it("goes to the leader that a manager names", async () => {
+  it("follows a manager's redirect to the leader", async () => {
     await fixture.stop();
     leader.dialled.length = 0;
     leader.refuse = (addr) =>
@@ -297,7 +297,7 @@ describe("worker", () => {
       await eventually(() => leader.sessions === before + 1);
     });
 
-  it("beats as often as the leader asks", async () => {
+  it("sends heartbeats at the interval that the leader sets", async () => {
     await eventually(() => leader.heartbeats >= 3);
   });
 
@@ -328,7 +328,7 @@ describe("worker", () => {
     );
   });
 
-  it("follows logs, of tasks that come later too, until the reader leaves", async () => {
+  it("follows logs, including those of later tasks, until the reader disconnects", async () => {
     leader.assign(task("t1"));
     await reaches("t1", TaskState.RUNNING);
     const subscription = make("SubscriptionMessage", {
@@ -351,7 +351,7 @@ describe("worker", () => {
     await eventually(() => machine.of("t2").grown.size === 0);
   });
 
-  it("waits for a runtime that is not there yet", async () => {
+  it("waits for a runtime that is not available yet", async () => {
     leader.assign(task("t1"));
     await reaches("t1", TaskState.RUNNING);
     await fixture.stop();
@@ -373,7 +373,7 @@ describe("worker", () => {
     assert.equal(machine.tasks.size, 0);
   });
 
-  it("gives no task time when the node leaves by force, not even one that is being stopped", async () => {
+  it("skips the grace period on a forced leave, even for a task that is already stopping", async () => {
     leader.assign(task("t1"), task("t2"));
     await reaches("t1", TaskState.RUNNING);
     await reaches("t2", TaskState.RUNNING);

@@ -51,7 +51,7 @@ describe("containers that docker run joins to an overlay", function () {
     return assert.fail(`docker ${args.join(" ")} succeeded`);
   }
 
-  it("have the address and the names that the cluster gave", async () => {
+  it("get the address and names assigned by the cluster", async () => {
     const options = ["--name", "db", "--network", "open", "--network-alias", "store"];
     await docker("run", "-d", ...options, IMAGE, "sleep", "1000");
     assert.deepEqual(rig.node.attachments, [
@@ -59,7 +59,7 @@ describe("containers that docker run joins to an overlay", function () {
     ]);
     const shown = await docker("inspect", "-f", "{{json .NetworkSettings.Networks}}", "db");
     const { open } = JSON.parse(shown);
-    // As in swarm mode, an overlay has no gateway: the way out is docker_gwbridge.
+    // As in swarm mode, an overlay has no gateway: external traffic goes through docker_gwbridge.
     assert.deepEqual([open.IPAddress, open.Gateway], ["10.0.1.9", ""]);
     const gateway = ["inspect", "-f", "{{(index .IPAM.Config 0).Gateway}}", "docker_gwbridge"];
     const routes = await docker("exec", "db", "busybox", "ip", "route");
@@ -75,7 +75,7 @@ describe("containers that docker run joins to an overlay", function () {
     assert.deepEqual(rig.node.detached, []);
   });
 
-  it("connect to it and leave it later", async () => {
+  it("can connect and disconnect later", async () => {
     await docker("run", "-d", "--name", "late", IMAGE, "sleep", "1000");
     assert.equal(rig.node.attachments.length, 0);
     await docker("network", "connect", "--alias", "x", "open", "late");
@@ -91,7 +91,7 @@ describe("containers that docker run joins to an overlay", function () {
     assert.match(await docker(...address), /no value/);
   });
 
-  it("get new settings there while they are stopped, and keep the old ones if those are refused", async () => {
+  it("accept new network settings while stopped, and keep the old ones if those are rejected", async () => {
     await docker("create", "--name", "db", "--network", "open", IMAGE, "sleep", "1000");
     const format =
       "{{with .NetworkSettings.Networks.open}}{{.Aliases}} {{.IPAMConfig.IPv4Address}}{{end}}";
@@ -106,7 +106,7 @@ describe("containers that docker run joins to an overlay", function () {
     await docker("exec", "db", "busybox", "ping", "-c1", "-W5", "10.0.1.2");
   });
 
-  it("have the interface name that they ask for, from their first instruction on", async () => {
+  it("have the requested interface name from the start", async () => {
     const named = (name: string): string => `com.docker.network.endpoint.ifname=${name}`;
     const script = "busybox ip -o addr show back0 && busybox ping -c1 -W5 10.0.1.2";
     const network = (name: string) => ["--network", `name=open,driver-opt=${named(name)}`];
@@ -123,7 +123,7 @@ describe("containers that docker run joins to an overlay", function () {
     }
   });
 
-  it("are refused in Docker's words, and give back what they got when they are not made", async () => {
+  it("are rejected with Docker's messages, and release their allocations if creation fails", async () => {
     const text =
       "Could not attach to network closed: rpc error: code = PermissionDenied desc = " +
       "network closed not manually attachable";
@@ -138,7 +138,7 @@ describe("containers that docker run joins to an overlay", function () {
     assert.deepEqual(rig.node.detached, ["task1"]);
   });
 
-  it("see one network, the swarm's", async () => {
+  it("see only the swarm's network", async () => {
     const spec = make("NetworkSpec", {
       annotations: make("Annotations", { name: "open" }),
       driver: { name: "overlay", options: {} },

@@ -69,7 +69,7 @@ describe("the stock docker CLI", function () {
     assert.match(await docker("version"), /Server: Skep/);
   });
 
-  it("runs a service through its life and waits for it to converge", async () => {
+  it("runs a service through its lifecycle and waits for it to converge", async () => {
     await docker("swarm", "init");
     await docker(
       "service",
@@ -116,7 +116,7 @@ describe("the stock docker CLI", function () {
     assert.match(await refused("service", "inspect", "web"), /no such service: web/i);
   });
 
-  it("runs processes as services of a label", async () => {
+  it("runs process services selected by a label", async () => {
     await docker("swarm", "init");
     await docker(
       "service",
@@ -228,7 +228,7 @@ describe("the stock docker CLI", function () {
     "replicated-job": ["--replicas", "5", "--max-concurrent", "2"],
     "global-job": [],
   }))
-    it(`waits for a new ${mode} service to its end`, async () => {
+    it(`waits for a new ${mode} service to complete`, async () => {
       await docker("swarm", "init");
       const said = await docker(
         "service",

@@ -119,7 +119,7 @@ const made = (container: ContainerInspectInfo): Shape => ({
 });
 
 /** The same service, run by Docker's swarm mode and by Skep on the same engine. */
-describe("a container is what Docker's swarm mode would make of its service", function () {
+describe("a service's container matches that of Docker's swarm mode", function () {
   this.timeout(60_000);
   const engine = useEngine({ version: REFERENCE });
   let dir = "";

@@ -21,7 +21,7 @@ const FILES = readdirSync(STACKS).filter((name) => name.endsWith(".yml"));
 const MERGED = [["shop-base.yml", "shop-production.yml"]];
 const KINDS = [...MERGED, ...FILES.filter((name) => !MERGED.flat().includes(name)).map((n) => [n])];
 
-/** What the files expect to be there. */
+/** The external objects that the files expect. */
 const EXTERNAL = [
   ["network", "create", "-d", "overlay", "shared-net"],
   ["network", "create", "-d", "overlay", "host-like"],
@@ -42,12 +42,12 @@ describe("a stack from a Compose file", function () {
   const swarm = (...args: readonly string[]): Promise<unknown> =>
     run(process.execPath, [SWARM, ...args], { env: { ...process.env, ...env } });
 
-  /** The specs of all services by their names, without what only `swarm stack` adds. */
+  /** The specs of all services by name, without the additions of `swarm stack`. */
   async function specs(): Promise<unknown> {
     const services = await call<readonly Service[]>(socket, "GET", "/services");
     const plain = services.map(({ Spec: { Name = "", Labels, ...spec } }) => {
       const { "skep.depends-on": _, ...labels } = Labels ?? {};
-      // Objects that were made anew have other ids.
+      // Recreated objects have new ids.
       const text = JSON.stringify({ ...spec, Labels: labels }).replaceAll(
         /"(SecretID|ConfigID|Target)":"[a-z0-9]{25}"/g,
         '"$1":"id"',
@@ -57,7 +57,7 @@ describe("a stack from a Compose file", function () {
     return Object.fromEntries(plain);
   }
 
-  /** What tasks are made from, by service. A task is replaced when any of it changes. */
+  /** The task templates, by service. A task is replaced when its template changes. */
   async function templates(): Promise<unknown> {
     const services = await call<readonly Service[]>(socket, "GET", "/services");
     return Object.fromEntries(services.map(({ Spec }) => [Spec.Name, Spec.TaskTemplate]));
@@ -86,7 +86,7 @@ describe("a stack from a Compose file", function () {
 
   assert.ok(FILES.length > MERGED.flat().length, `${STACKS} has the stack files`);
   for (const names of KINDS)
-    it(`is the same by "swarm stack" and by "docker stack": ${names.join(" and ")}`, async () => {
+    it(`is deployed identically by "swarm stack" and "docker stack": ${names.join(" and ")}`, async () => {
       const sources = names.flatMap((name) => ["-c", path.join(STACKS, name)]);
       const flags = [...sources, "--resolve-image", "never", "--detach", "app"];
       await swarm("stack", "deploy", ...flags);

@@ -35,14 +35,14 @@ describe("docs/hosts.md, on four machines with only Docker and sshd", function (
     );
   });
 
-  it("forms three managers that serve a page, with three commands", async () => {
+  it("sets up three managers that serve a page, with three commands", async () => {
     await page.next();
     assert.equal(await nodes(), MANAGERS);
     for (const n of [1, 2, 3]) await machine(4).run(`curl -fsS http://10.0.0.${n}:8080/`);
     assert.equal(await machine(1).run("swarm service ls --format '{{.Name}}'"), "web");
   });
 
-  it("reports every obstacle of every host, and changes nothing", async () => {
+  it("reports all problems on all hosts and changes nothing", async () => {
     await machine(4).run(
       "mv /usr/sbin/conntrack /root; docker swarm init --advertise-addr 10.0.0.4",
     );
@@ -58,7 +58,7 @@ describe("docs/hosts.md, on four machines with only Docker and sshd", function (
     await machine(4).run("mv /root/conntrack /usr/sbin; docker swarm leave --force");
   });
 
-  it("finds a firewall that drops overlay traffic, and succeeds when it is repeated", async () => {
+  it("detects a firewall that drops overlay traffic, and succeeds on a retry", async () => {
     const rule =
       "add table ip wall; add chain ip wall in { type filter hook input priority 0; }; add rule ip wall in udp dport 4789 drop";
     await machine(4).run(`nft '${rule}'`);
@@ -75,11 +75,11 @@ describe("docs/hosts.md, on four machines with only Docker and sshd", function (
     assert.doesNotMatch(await machine(1).run("swarm network ls"), /skep-check/);
   });
 
-  it("leaves nodes alone that run the version already", async () => {
+  it("skips nodes that already run the version", async () => {
     assert.match(await page.next(), /^Nodes upgraded: 0$/m);
   });
 
-  it("is used from another machine", async () => {
+  it("can be used from another machine", async () => {
     assert.match(await page.next(), /machine3[^]*web/);
     assert.deepEqual(page.left, []);
     assert.equal(

@@ -48,7 +48,7 @@ describe("docs/addresses.md, on three managers and a worker", function () {
     containers = await webContainers(site());
   });
 
-  it("follows a worker's detected address, and then its interface, with the same tasks", async () => {
+  it("follows changes of a worker's detected address and interface without replacing tasks", async () => {
     await readdress(4, 14);
     await untilPrints(machine(4), "swarm info", /Node Address: 10\.0\.0\.14$/m);
     await whole();
@@ -80,14 +80,14 @@ describe("docs/addresses.md, on three managers and a worker", function () {
     await whole();
   });
 
-  it("moves one manager", async () => {
+  it("changes the address of one manager", async () => {
     await readdress(3, 13);
     await untilDoctorSays(machine(3), /Next: swarm rejoin --advertise-addr 10\.0\.0\.13/);
     await page.next();
     await whole();
   });
 
-  it("moves all managers at once, and the worker finds them", async () => {
+  it("changes the addresses of all managers at once, and the worker reconnects", async () => {
     await Promise.all([1, 2, 3].map((n) => readdress(n, 20 + n)));
     assert.match(await page.next(), /no leader yet[^]*This node has moved/);
     await untilDoctorSays(machine(4), /swarm rejoin HOST:PORT/);

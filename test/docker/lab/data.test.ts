@@ -8,7 +8,7 @@ import { until } from "../../system/until.ts";
 
 const MB = 1 << 20;
 const MOVES = Number(process.env["SKEP_MOVES"] ?? 30);
-/** What `service move` prints as it goes on. A kill follows one of them. */
+/** The progress lines of `service move`. A kill follows one of them. */
 const STEPS = ["Copying volume", "Stopping", "Copying what", "Comparing", "Starting"];
 const VICTIMS = ["client", "leader", "source", "target", "source's power", "target's power"];
 
@@ -72,7 +72,7 @@ describe("images and data on machines without a registry", function () {
       assert.match(listed, /^shop-web:skep-\w{12} .* w1, w2$/m);
     });
 
-    it("sends a node with the classic store less than 10 MB after a change of 1 MB", async () => {
+    it("transfers less than 10 MB to a node with the classic store after a 1 MB change", async () => {
       const before = await received();
       await deploy("2");
       assert.deepEqual(await versions("shop_web"), ["2", "2", "2"]);
@@ -81,7 +81,7 @@ describe("images and data on machines without a registry", function () {
       process.stdout.write(`        ${sent.map((mb) => mb.toFixed(1)).join(" and ")} MB\n`);
     });
 
-    it("is found again by a rollback, also by a node that has lost it", async () => {
+    it("is available for a rollback, even on a node that has lost it", async () => {
       await lab.member("w1").host.run("docker container prune -f && docker image prune -af");
       await swarm(lab, "service", "rollback", "--quiet", "shop_web");
       assert.deepEqual(await versions("shop_web"), ["1", "1", "1"]);
@@ -132,7 +132,7 @@ describe("images and data on machines without a registry", function () {
       assert.match(unknown.err, /neither this machine nor a node has the image nowhere/);
     });
 
-    it("is a finding when all nodes have lost it, until it is built again", async () => {
+    it("is reported when all nodes have lost it, until it is rebuilt", async () => {
       const build = (version: string) =>
         m1().run(
           `printf 'FROM ${POSTGRES_IMAGE.name}\\nLABEL lost=${version}' | docker build -t lost -`,
@@ -183,7 +183,7 @@ describe("images and data on machines without a registry", function () {
 
     before(() => db.create(32));
 
-    it("stays where it is if the other disk is too small", async () => {
+    it("is not moved if the target disk is too small", async () => {
       const home = await db.home();
       const { disk } = lab.member(otherWorker(home)).host;
       disk.fill();

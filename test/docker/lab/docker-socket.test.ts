@@ -40,7 +40,7 @@ describe("Skep at Docker's socket", function () {
     await machine.run("docker swarm leave --force");
   });
 
-  it("refuses a unit that names the socket itself, and changes nothing", async () => {
+  it("refuses a unit that specifies the socket itself, and changes nothing", async () => {
     const dropIn = "/etc/systemd/system/swarmd.service.d/own.conf";
     machine.write(
       dropIn,
@@ -73,7 +73,7 @@ describe("Skep at Docker's socket", function () {
     assert.equal(await machine.run(`echo piped | docker run --rm -i ${IMAGE} cat`), "piped");
   });
 
-  it("stays the same file, also for a container, when swarmd restarts, is killed or is upgraded", async () => {
+  it("keeps the same socket file, also in a container, when swarmd restarts, is killed or is upgraded", async () => {
     const mounts = ["/usr", "/lib", "/lib64", "/var/run/docker.sock"].map(
       (path) => `-v ${path}:${path}`,
     );
@@ -97,7 +97,7 @@ describe("Skep at Docker's socket", function () {
     await untilWorks(FROM_CONTAINER);
   });
 
-  it("leads to the engine while swarmd is down, but not to the engine's swarm mode", async () => {
+  it("forwards to the engine while swarmd is down, except swarm mode requests", async () => {
     await machine.run("systemctl stop swarmd");
     assert.equal(await machine.run("docker ps --format '{{.Names}}'"), "tool");
     assert.equal(await machine.run("echo piped | docker exec -i tool cat"), "piped");
@@ -114,7 +114,7 @@ describe("Skep at Docker's socket", function () {
   });
 
   for (const command of ["install --docker-socket=false", "uninstall"])
-    it(`gives the socket back with swarm ${command}`, async () => {
+    it(`returns the socket to Docker on swarm ${command}`, async () => {
       await machine.run("swarm install --docker-socket");
       const pid = await enginePid();
       await machine.run(`swarm ${command}`);

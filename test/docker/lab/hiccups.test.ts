@@ -80,7 +80,7 @@ describe("machines that restart or reboot", function () {
     }
   });
 
-  it("keeps a task with a volume through a cut that outlasts the stateless tasks", async () => {
+  it("keeps a task with a volume through a partition in which stateless tasks are replaced", async () => {
     const before = await lab.containers("db");
     const { swarmd } = await until("a follower is known", async () => {
       const nodes = await cluster.list();

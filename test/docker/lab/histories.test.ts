@@ -7,7 +7,7 @@ import { SEED } from "../../seed.ts";
 
 const HISTORIES = Number(process.env["SKEP_MACHINE_HISTORIES"] ?? 30);
 
-/** How often each must have succeeded in 30 histories. */
+/** Minimum number of successes of each kind in 30 histories. */
 const PER_THIRTY_MIN = [
   ["row", 500],
   ["move", 2],

@@ -34,13 +34,13 @@ describe("the doctor's facts about a real host", function () {
     assert.ok(conntrack && conntrack.count > 0 && conntrack.max > conntrack.count);
   });
 
-  it("show that a restart of nftables has removed the engine's chains, until the engine restarts", async () => {
+  it("detect that an nftables restart removed the engine's chains, until the engine restarts", async () => {
     assert.deepEqual(await lostAfter("true"), []);
     assert.deepEqual(await lostAfter("systemctl restart nftables"), ["nat", "filter"]);
     assert.deepEqual(await lostAfter("systemctl restart docker"), []);
   });
 
-  it("miss no chains of an engine that is told to make none", async () => {
+  it("report no missing chains when the engine has iptables disabled", async () => {
     machine.write("/etc/docker/daemon.json", '{ "iptables": false }');
     assert.deepEqual(await lostAfter("systemctl restart docker && nft flush ruleset"), []);
   });

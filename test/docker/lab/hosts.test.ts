@@ -9,7 +9,7 @@ import { until, type SystemTask } from "../../system/cluster.ts";
 const HEARTBEAT_NS = 1e9;
 const PROGRAM = ["sh", "-c", 'trap "exit 0" TERM; sleep 100000 & wait'];
 const REPLICAS = 6;
-/** Longest time until a change has settled: a busy machine takes seconds to start a container. */
+/** Maximum time until a change has settled: a busy machine takes seconds to start a container. */
 const SETTLE_MS = 90_000;
 
 /** Three managers and two workers, each a host with its own engine, that run containers. */
@@ -97,7 +97,7 @@ describe("hosts with an engine each", function () {
     );
   });
 
-  it("drain: moves a worker's tasks away, and nothing of them stays", async () => {
+  it("drain: moves a worker's tasks away and leaves nothing behind", async () => {
     await cluster.changeNode(lab.member("w1").swarmd, { Availability: "drain" });
     const id = await nodeId("w1");
     await until("w1 is empty", async () => {
@@ -113,7 +113,7 @@ describe("hosts with an engine each", function () {
     });
   });
 
-  it("a cut link: tasks run elsewhere, and the lost ones end when it heals", async () => {
+  it("a cut link: tasks are rescheduled, and the old ones stop when the link is restored", async () => {
     await lab.cut("w1");
     const id = await nodeId("w1");
     await until(
@@ -129,7 +129,7 @@ describe("hosts with an engine each", function () {
     await settled();
   });
 
-  it("a frozen host: the same", async () => {
+  it("a frozen host: tasks are rescheduled, and the cluster converges when it resumes", async () => {
     lab.freeze("w2");
     const id = await nodeId("w2");
     try {
@@ -163,7 +163,7 @@ describe("hosts with an engine each", function () {
     "is killed": (host: Machine) => host.stopService("docker", "SIGKILL"),
   };
   for (const [how, end] of Object.entries(ends))
-    it(`an engine that ${how} under the agent: its tasks are replaced, none is doubled`, async () => {
+    it(`an engine that ${how} under the agent: its tasks are replaced without duplicates`, async () => {
       await spread(how);
       const { host, swarmd } = lab.member("w2");
       const pid = await swarmd.pid();
@@ -173,7 +173,7 @@ describe("hosts with an engine each", function () {
       assert.equal(await swarmd.pid(), pid, "swarmd lives through it");
     });
 
-  it("a full disk: what runs goes on, what comes waits, and all is well with room again", async () => {
+  it("a full disk: running tasks continue, new tasks wait, and the node recovers when space is freed", async () => {
     const { host, swarmd } = lab.member("w2");
     const pid = await swarmd.pid();
     await spread("4");

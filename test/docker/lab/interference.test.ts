@@ -29,7 +29,7 @@ describe("the clients of a manager", function () {
   });
 
   for (const signal of ["TERM", "KILL"])
-    it(`fail when SIG${signal} to swarmd cuts their streams, and need not repeat the next request`, async () => {
+    it(`fail when SIG${signal} to swarmd cuts their streams, and their next request succeeds without a retry`, async () => {
       const id = await host().run("docker ps -q --filter name=web");
       await host().run(
         `rm -f out.*; docker exec ${id} busybox dd if=/dev/zero of=/big bs=1M count=30`,
@@ -61,7 +61,7 @@ describe("the clients of a manager", function () {
       );
     });
 
-  it("get prompt answers about the swarm while the engine hangs, and are told what is missing", async () => {
+  it("get prompt swarm responses while the engine hangs, with a note of what is missing", async () => {
     const missing = /Docker Engine.*(does not answer|hangs|unknown)/s;
     const both = (command: string, says = /^/) =>
       ["swarm", DOCKER].map(

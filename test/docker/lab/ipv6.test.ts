@@ -45,7 +45,7 @@ describe("a cluster with IPv6 addresses only", function () {
       assert.ok(Math.abs(count - share) <= share / 2, `uneven: ${counts.join(", ")}`);
   };
 
-  it("has names with addresses of both versions, and connects them on every host", async () => {
+  it("resolves names to IPv4 and IPv6 addresses, and connects to them on every host", async () => {
     const tasks = await cluster.running("who", whos.length);
     const [one] = whos;
     assert.ok(one);

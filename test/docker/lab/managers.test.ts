@@ -7,14 +7,14 @@ const PROGRAM = ["sh", "-c", 'trap "exit 0" TERM; sleep 100000 & wait'];
 const REPLICAS = 4;
 /** Replicas that are added while each manager is down, to check that changes are accepted. */
 const STEP = 2;
-/** Longest time without a new leader; generous for a busy machine. */
+/** Maximum time without a new leader; generous for a busy machine. */
 const FAIL_OVER_MS = 90_000;
 
 /**
  * Whatever happens to the leader's host, services are not affected: another manager leads, changes are accepted, no
  * container is replaced, and the host takes part again when it is back.
  */
-describe("hosts of managers, under a running service", function () {
+describe("failures of manager hosts while a service runs", function () {
   this.timeout(400_000);
   const lab = useLab({ managers: 3, workers: 2 });
   const { cluster } = lab;

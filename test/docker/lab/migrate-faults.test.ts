@@ -16,7 +16,7 @@ services:
 volumes: { data: {} }
 `;
 
-describe("a move of a manager and a worker, with what can go wrong", function () {
+describe("migration of a manager and a worker, with faults", function () {
   this.timeout(600_000);
   this.bail(true);
   const site = useSite();
@@ -77,7 +77,7 @@ describe("a move of a manager and a worker, with what can go wrong", function ()
     await inside(m1, "boss", "echo mine >/data/rows; echo anonymous >/scratch/rows");
   });
 
-  it("names both copies of a stopped service's volume, and binds it to none", async () => {
+  it("reports both copies of a stopped service's volume, and binds the service to neither", async () => {
     const plan = await m1.run("swarm migrate plan");
     assert.match(plan, /^archive +0 +archive \(copies on machine1, machine2\)$/m);
     assert.match(plan, /^db +1 +db on machine2 \(other copies on machine1\)$/m);
@@ -126,7 +126,7 @@ describe("a move of a manager and a worker, with what can go wrong", function ()
     assert.equal(await inside(m2, "db", "cat /data/rows"), "new");
   });
 
-  it("exports built images, and goes on past a service that does not start", async () => {
+  it("exports built images, and continues after a service fails to start", async () => {
     await m2.run("mkdir /srv/files");
     await create(
       "swarm",

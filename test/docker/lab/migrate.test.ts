@@ -94,7 +94,7 @@ describe("docs/migrating.md, on three managers of which one has the package", fu
     assert.notEqual((await swarm.last.try("command -v swarm")).code, 0);
   });
 
-  it("moves everything to Skep, and leaves no secret in a file or a log", async () => {
+  it("migrates everything to Skep, and leaves no secret in a file or a log", async () => {
     await page.next();
     await assertOnSkep(swarm, original);
     for (const machine of swarm.machines) {
@@ -118,7 +118,7 @@ describe("docs/migrating.md, on three managers of which one has the package", fu
     assert.match(await swarm.first.run("swarm migrate run --yes"), /^Nothing to move/);
   });
 
-  it("names what Docker cannot do, and changes nothing then", async () => {
+  it("reports features that Docker lacks, and then changes nothing", async () => {
     await swarm.first.run(
       "swarm service create -d --name lone --replicas 0 --runtime process -- true",
     );
@@ -128,7 +128,7 @@ describe("docs/migrating.md, on three managers of which one has the package", fu
     await swarm.first.run("swarm service rm lone");
   });
 
-  it("goes back to Docker", async () => {
+  it("migrates back to Docker", async () => {
     await page.next();
     await assertOnDocker(swarm, backInDocker(original));
     assert.deepEqual(page.left, []);
@@ -136,7 +136,7 @@ describe("docs/migrating.md, on three managers of which one has the package", fu
 });
 
 for (const size of [1, 3])
-  describe(`an interrupted move of ${size === 1 ? "one machine" : "a manager and two workers"}`, function () {
+  describe(`an interrupted migration of ${size === 1 ? "one machine" : "a manager and two workers"}`, function () {
     this.timeout(LIMIT_MS);
     this.bail(true);
     const site = useSite();
@@ -151,7 +151,7 @@ for (const size of [1, 3])
       original = await swarm.read("docker");
     });
 
-    it("is undone without a restart while it prepares", async () => {
+    it("is undone during preparation without a restart", async () => {
       const containers = (): Promise<string> => swarm.last.run("docker ps -qf name=shop_ | sort");
       const running = await containers();
       await interrupt("Checking the services");
@@ -171,7 +171,7 @@ for (const size of [1, 3])
       await assertOnSkep(swarm, original);
     });
 
-    it("goes back to Docker with a kill at every step", async () => {
+    it("migrates back to Docker despite a kill at every step", async () => {
       await killedAtEveryStep(swarm.first, "swarm migrate export --yes", 10);
       await assertOnDocker(swarm, backInDocker(original));
     });

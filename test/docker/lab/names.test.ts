@@ -7,7 +7,7 @@ import { IMAGE } from "../busybox-image.ts";
 const SLEEP = [IMAGE, "sleep", "1000"];
 const FIXED = "10.9.0.77";
 
-/** What one container is told about the tasks and containers on the overlays `shop` and `back`. */
+/** Name resolution in one container for the tasks and containers on the overlays `shop` and `back`. */
 describe("the names of tasks and containers", function () {
   this.timeout(300_000);
   const lab = useLab({ managers: 1, workers: 0 });
@@ -27,7 +27,7 @@ describe("the names of tasks and containers", function () {
     return [...said.matchAll(/^Address: ([\d.]+)$/gm)].map(([, address = ""]) => address);
   }
 
-  /** Waits until each of the names leads to exactly these addresses. */
+  /** Waits until each of the names resolves to exactly these addresses. */
   async function lead(names: readonly string[], ...addresses: readonly string[]): Promise<void> {
     const leads = (name: string): Promise<boolean> =>
       until(`${name} leads to [${addresses.join()}]`, async () => {
@@ -55,7 +55,7 @@ describe("the names of tasks and containers", function () {
     await overlayLab.remove("peer", "bare", "app");
   });
 
-  it("follow a container's stop, start, new name and disconnection", async () => {
+  it("follow a container's stop, start, rename and disconnection", async () => {
     const options = "--name plain --hostname host --network shop --network-alias alias";
     const id = (await docker(`run -d ${options}`, ...SLEEP)).slice(0, 12);
     const address = await addressOf(id);
@@ -78,7 +78,7 @@ describe("the names of tasks and containers", function () {
     await docker("rm -f other");
   });
 
-  it("lead to the successor of a container with a fixed address, on both of its networks", async () => {
+  it("resolve to the successor of a container with a fixed address, on both of its networks", async () => {
     await serve("--name db --network back", ...SLEEP);
     const create = async (name: string): Promise<string> => {
       const id = await docker(`create --name ${name} --network shop --ip ${FIXED}`, ...SLEEP);
@@ -116,7 +116,7 @@ describe("the names of tasks and containers", function () {
     await overlayLab.remove("db");
   });
 
-  it("include an alias that a created container gets on a network that it has already", async () => {
+  it("include an alias added to a created container on a network that it has already joined", async () => {
     await docker(`create --name made --network shop --ip ${FIXED}`, ...SLEEP);
     await docker(`network connect --alias first --ip ${FIXED} shop made`);
     await docker("start made");
@@ -129,7 +129,7 @@ describe("the names of tasks and containers", function () {
     await docker("rm -f made");
   });
 
-  it("go with their network, which only running containers keep", async () => {
+  it("are removed with their network, which only running containers keep in use", async () => {
     await docker("network create -d overlay --attachable brief");
     await docker(`run --name ended --network brief ${IMAGE} true`);
     await docker("run -d --name busy --network brief", ...SLEEP);
@@ -143,7 +143,7 @@ describe("the names of tasks and containers", function () {
     await docker("rm ended");
   });
 
-  it("lead to the replacement of a task whose container was disconnected", async () => {
+  it("resolve to the replacement of a task whose container was disconnected", async () => {
     await serve("--name web --network shop --network back", ...SLEEP);
     const { host } = lab.member("m1");
     const ways = {

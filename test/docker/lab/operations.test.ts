@@ -92,7 +92,7 @@ describe("docs/operations.md, on machines with ufw and without Node.js", functio
     addresses.set(name, address);
   }
 
-  /** Does what a line of the page says: a command as it is written, or an event in a comment. */
+  /** Executes a line of the page: a command verbatim, or an event described in a comment. */
   async function follow(line: string): Promise<void> {
     const [, prompt, command = ""] = /^ {4}(\w+)# (.+)$/.exec(line) ?? [];
     const [, event, ...words] = /^<!-- (\w+): (\S+) ?(\S*) -->$/.exec(line) ?? [];
@@ -155,7 +155,7 @@ describe("docs/operations.md, on machines with ufw and without Node.js", functio
     });
   }
 
-  it("has the sections that this test knows, and has restarted swarmd for the upgrade", () => {
+  it("has the expected sections, and restarted swarmd for the upgrade", () => {
     for (const title of UNDISTURBED) assert.ok(PAGE.includes(`\n## ${title}\n`), title);
     assert.equal(
       swarm

@@ -134,7 +134,7 @@ describe("docs/https.md, with Caddy, Traefik and a local ACME server", function 
     assert.deepEqual(await statusesDuringUpdate("edge_web"), ["200", "502"]);
   });
 
-  it("Traefik finds services as a plain container, which Docker Compose has started", async () => {
+  it("Traefik discovers services when it runs as a plain Docker Compose container", async () => {
     manager.write("/root/plain/compose.yml", PLAIN);
     await manager.run("cd plain; /opt/proxies/docker-compose up --detach");
     await served(`curl -s -m 3 -o /dev/null -w '%{http_code}\\n' http://${DOMAIN}:8000/`);

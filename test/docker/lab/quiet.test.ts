@@ -11,7 +11,7 @@ import { program } from "./truth/observer.ts";
 
 const MINUTES = Number(process.env["SKEP_QUIET_MINUTES"] ?? 30);
 const REPLICAS = 6;
-/** Longer than every period at which a node looks at itself. */
+/** Longer than every period of a node's self-checks. */
 const IDLE_MS = 70_000;
 const RECEIVER = `require("http").createServer((q, a) => q.on("end", () => a.end()).pipe(process.stdout, { end: false })).listen(9000, "127.0.0.1")`;
 

@@ -17,7 +17,7 @@ describe("a stack with an image from a registry that needs a login", function ()
     return /sha256:\w+/.exec(out)![0];
   }
 
-  it("runs what was pushed last", async () => {
+  it("runs the most recently pushed image", async () => {
     const { host } = lab.member("m1");
     const { username, password } = REGISTRY;
     await host.run(

@@ -4,7 +4,7 @@ import type { Machine } from "../../lab/machine.ts";
 import { REGISTRY } from "../../lab/site-services.ts";
 import { useSite } from "../../lab/site.ts";
 
-/** What other suites rely on: if the lab were more lenient than a real site, they would pass for no good reason. */
+/** The properties that other suites rely on: a lab more lenient than a real site would let them pass wrongly. */
 describe("a machine of the lab", function () {
   this.timeout(300_000);
   const site = useSite();
@@ -19,7 +19,7 @@ describe("a machine of the lab", function () {
     assert.equal(await machine.run("systemctl --failed --no-legend"), "");
   });
 
-  it("resolves the registry's name through systemd-resolved, and no name of the Internet", async () => {
+  it("resolves the registry's name through systemd-resolved, but no Internet names", async () => {
     assert.match(await machine.run("cat /etc/resolv.conf"), /^nameserver 127\.0\.0\.53$/m);
     const [address] = (await machine.run(`getent hosts ${REGISTRY.host}`)).split(" ");
     assert.equal(address, site().lan.gateway);
@@ -34,7 +34,7 @@ describe("a machine of the lab", function () {
     assert.match(await machine.run(`docker push ${host}/busybox`), /digest: sha256:/);
   });
 
-  it("keeps its disk over a power cut, but not its memory or its kernel's networks", async () => {
+  it("keeps its disk across a power cut, but not its memory or kernel network state", async () => {
     await machine.run("touch /root/kept /run/lost && ip link add lost type bridge");
     await machine.powerOff();
     await machine.boot();

@@ -50,7 +50,7 @@ describe("docs/tunnels.md, with wireguard-go, ufw and two machines behind NAT", 
     return printed;
   }
 
-  /** The machine's packets leave from another address and port, and only answers come in. */
+  /** Puts the machine behind NAT: its packets leave from another address and port, and only replies come in. */
   const hide = (n: number, outer: number): Promise<string> =>
     machine(n)
       .run(`ip address add 203.0.113.${outer}/24 dev eth0 && nft 'add table ip router; flush table ip router;
@@ -75,7 +75,7 @@ describe("docs/tunnels.md, with wireguard-go, ufw and two machines behind NAT", 
     for (const n of [2, 3]) await hide(n, 100 + n);
   });
 
-  it("forms a swarm in the tunnel, whose doctors find no fault", async () => {
+  it("forms a swarm over the tunnel, and the doctor finds no problems", async () => {
     const keys = await follow();
     const [hub, spoke] = [nextBlock(), nextBlock()];
     for (const n of ALL) {
@@ -97,7 +97,7 @@ describe("docs/tunnels.md, with wireguard-go, ufw and two machines behind NAT", 
     assert.deepEqual(blocks, []);
   });
 
-  it("carries large answers through published ports and overlays, although fragments are dropped", async () => {
+  it("carries large responses through published ports and overlays, although fragments are dropped", async () => {
     for (const one of site().machines) await one.run(DROP_FRAGMENTS);
     const url = `http://203.0.113.1:${WEB_PORT}/big?[1-3]`;
     const [program = "", ...args] = site().outside(
@@ -115,7 +115,7 @@ describe("docs/tunnels.md, with wireguard-go, ufw and two machines behind NAT", 
     }
   });
 
-  it("keeps its tasks when NAT gives a machine another outer address", async () => {
+  it("keeps its tasks when NAT changes a machine's external address", async () => {
     const before = await webContainers(site());
     await hide(2, 202);
     await machine(2).run("ip address del 203.0.113.102/24 dev eth0");

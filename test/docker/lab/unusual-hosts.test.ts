@@ -20,7 +20,7 @@ const HOLD_DPKG = `mkdir -p /tmp/slow/DEBIAN && cd /tmp/slow &&
   chmod 755 . DEBIAN DEBIAN/postinst && dpkg-deb --build . /tmp/slow.deb &&
   systemd-run dpkg --install /tmp/slow.deb && until [ -e /tmp/held ]; do sleep 0.1; done`;
 
-describe("a host that is set up in unusual ways", function () {
+describe("a host with an unusual configuration", function () {
   this.timeout(300_000);
   const site = useSite(LAN);
   const manager = (): Machine => site().machine("machine1");
@@ -61,7 +61,7 @@ describe("a host that is set up in unusual ways", function () {
     await showMounts();
   });
 
-  it("is added although tcsh greets and dpkg is busy", async () => {
+  it("is added although tcsh prints a greeting and dpkg is busy", async () => {
     await host().run(HOLD_DPKG);
     const { code, out, err } = await manager().try("swarm node add --package skep_*.deb 10.0.0.2");
     assert.equal(code, 0, err);
@@ -74,7 +74,7 @@ describe("a host that is set up in unusual ways", function () {
     assert.doesNotMatch(await doctor(), PRIVATE);
   });
 
-  it("gives secrets their owners with userns-remap", async () => {
+  it("sets the correct owners of secrets with userns-remap", async () => {
     const secret = "--secret source=key,uid=70,gid=71,mode=0400 --user 70";
     await manager().run(`echo value | swarm secret create key - &&
       swarm service create --name app ${ON_HOST} ${secret} --entrypoint busybox nginx:1.26 sleep 1000`);

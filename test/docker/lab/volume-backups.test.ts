@@ -19,7 +19,7 @@ describe("docs/volume-backups.md, with a PostgreSQL on three machines", function
   const unused = new Set(blocks);
   const report = (text: string): void => void process.stdout.write(`        ${text}\n`);
 
-  /** Runs the block that has `words`. `lost` stands for the worker that it names. Resolves to all that it prints. */
+  /** Runs the block that contains `words`. `lost` replaces the worker that it names. Resolves to its whole output. */
   async function example(words: string, lost = ""): Promise<string> {
     const block = blocks.find((text) => text.includes(words)) ?? assert.fail(words);
     unused.delete(block);
@@ -53,7 +53,7 @@ describe("docs/volume-backups.md, with a PostgreSQL on three machines", function
     await db.ask("insert into written values (1)");
   });
 
-  it("backs it up by hand", async () => {
+  it("backs up the volume manually", async () => {
     assert.match(
       await example("pgdata-check"),
       /pgdata is complete[^]*pgdata-check on m1 is restored/,
@@ -61,7 +61,7 @@ describe("docs/volume-backups.md, with a PostgreSQL on three machines", function
     await m1().run("mkdir plain && tar -xf pgdata.tar -C plain && test $(ls -A plain) = pg");
   });
 
-  it("backs it up on a schedule, onto another machine", async () => {
+  it("backs up the volume to another machine on a schedule", async () => {
     await swarm(
       lab,
       "service",
@@ -81,7 +81,7 @@ describe("docs/volume-backups.md, with a PostgreSQL on three machines", function
     await mustHaveRows();
   });
 
-  it("runs it again after one command when its node is destroyed", async () => {
+  it("recovers the database with one command after its node is destroyed", async () => {
     const lost = await db.home();
     await db.ask("insert into written values (2)");
     await lab.kill(lost);
@@ -106,7 +106,7 @@ describe("docs/volume-backups.md, with a PostgreSQL on three machines", function
     assert.match(await example("restic init"), /pgdata is complete/);
   });
 
-  it("runs it again when the whole cluster is lost", async () => {
+  it("recovers the database after the whole cluster is lost", async () => {
     const last = await db.home();
     const worker = lab.member(last).host;
     await worker.run("swarm leave --force && docker container prune -f && docker volume rm pgdata");

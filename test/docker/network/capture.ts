@@ -19,7 +19,7 @@ while True:
 
 /**
  * The frames on a network while `act` runs, as a namespace with an interface on it sees them.
- * @param namespace its name, or a file that stands for it
+ * @param namespace its name, or a file that refers to it
  */
 export async function capture(
   namespace: string,

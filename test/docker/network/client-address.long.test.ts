@@ -15,9 +15,9 @@ import { needOverlays, NetworkFixture, TASK_PORT, type Peer } from "./fixture.ts
 
 /** Port on which every task answers with the address of its client. */
 const SEEN_PORT = 81;
-/** Port on which a task answers with what it is sent first. */
+/** Port on which a task echoes the first data that it receives. */
 const ECHO_PORT = 82;
-/** Published ports that lead there: of a service on two overlays, and of one that is only on `ingress`. */
+/** Published ports for those ports: of a service on two overlays, and of one that is only on `ingress`. */
 const PORTS = { web: { tcp: 8080, udp: 5353 }, dns: { tcp: 8053, udp: 53 } } as const;
 
 const local = make("ClientPolicy", { externalPolicy: ClientPolicyExternalPolicy.LOCAL });
@@ -47,7 +47,7 @@ describe("the client's address, on three hosts", () => {
     fixture = await NetworkFixture.open(3);
     for (const [node, { address, namespace }] of fixture.hosts.entries()) {
       for (const overlay of [red, ingress]) overlay.node(node, address);
-      // Some distributions have it: answers have to come through the interface of the way back.
+      // Some distributions enable this: replies must arrive on the interface of the reverse path.
       await fixture.run(namespace, "sysctl", "-qw", "net.ipv4.conf.all.rp_filter=1");
     }
     red.service("web", { virtualIp: red.address(10) });
@@ -77,8 +77,8 @@ describe("the client's address, on three hosts", () => {
 
   after(() => fixture?.close());
 
-  describe("where the kernel leads the client", () => {
-    it("is kept from a virtual address to tasks on any host", async () => {
+  describe("when the kernel routes the connection", () => {
+    it("is preserved through a virtual address to tasks on any host", async () => {
       const vip = { protocol: "tcp", address: red.address(10), port: SEEN_PORT } as const;
       const seen = await peer("client0").call("ask", { ...vip, times: 30 });
       assert.deepEqual(seen, { [red.address(30)]: 30 });
@@ -92,7 +92,7 @@ describe("the client's address, on three hosts", () => {
       ["dns", "tcp"],
       ["dns", "udp"],
     ] as const)
-      it(`is kept by published ${protocol} ports of ${id}, which lead to a host's own tasks`, async () => {
+      it(`is preserved by published ${protocol} ports of ${id}, which route to local tasks`, async () => {
         const asked = { protocol, port: PORTS[id][protocol], times: 1 };
         const [address, , none] = fixture.hosts.map((host) => host.address);
         for (const [who, from, to, expected] of [
@@ -110,18 +110,18 @@ describe("the client's address, on three hosts", () => {
         }
       });
 
-    it("is replaced for a UDP program that may answer from another address", async () => {
+    it("is masqueraded for a UDP program that may reply from another address", async () => {
       const { address } = fixture.host(0);
       const asked = { protocol: "udp", address, port: PORTS.web.udp, times: 4 } as const;
       assert.deepEqual(await fixture.outsider.call("ask", asked), { [ingress.address(1)]: 4 });
     });
   });
 
-  describe("in any case", () => {
+  describe("with any routing", () => {
     const ask = (from: Peer, address: string, port: number, times = 1): Promise<Answers> =>
       from.call("ask", { protocol: "tcp", address, port, times });
 
-    it("is in the header that a service asks for, from IPv6 clients too", async () => {
+    it("is sent in the PROXY header if the service requests it, also for IPv6 clients", async () => {
       const ports = [make("PortConfig", { publishedPort: 8_025, targetPort: ECHO_PORT })];
       ingress.service("dns", { ports, clientPolicy: withHeader });
       await fixture.tell(red, ingress);
@@ -143,7 +143,7 @@ describe("the client's address, on three hosts", () => {
       assert.deepEqual(await ask(fixture.outsider, own!.address, 8_025), { ECONNREFUSED: 1 });
     });
 
-    it("decides which task a client gets, whichever host it asks", async () => {
+    it("selects the same task for a client on every host", async () => {
       const ports = [make("PortConfig", { publishedPort: 8_000, targetPort: TASK_PORT })];
       // The switch has all these addresses.
       const clients = Array.from({ length: 20 }, (_, at) => fixture.lan.address(150 + at));
@@ -178,7 +178,7 @@ describe("the client's address, on three hosts", () => {
       ingress.service("web", { ports, clientPolicy: local });
     });
 
-    it("leads to the host's own tasks in turn, and to none that drains", async () => {
+    it("routes to local tasks round-robin, skipping draining ones", async () => {
       await fixture.tell(red, ingress);
       const names = (host: number): Promise<Answers> =>
         ask(fixture.outsider, fixture.host(host).address, 8_000, 10);

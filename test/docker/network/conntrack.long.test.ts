@@ -16,7 +16,7 @@ describe("deleting the tracked connections of tasks", () => {
     execFileSync("nsenter", [`--net=/run/netns/${lan.switch}`, "conntrack", ...line.split(" ")], {
       stdio: "pipe",
     }).toString();
-  /** The entry of a connection from `port` of the client 1 to the node 2, which has led it to `task`. */
+  /** The entry of a connection from `port` of client 1 to node 2, which has routed it to `task`. */
   const track = (net: string, port: number, task: number, kind = "tcp --state TIME_WAIT") =>
     conntrack(
       `-I -t 100 -s ${net}1 -d ${net}2 -r ${net}${task} -q ${net}2 -p ${kind} --sport ${port} --dport 80 --reply-port-src 8000 --reply-port-dst ${port}`,
@@ -43,7 +43,7 @@ describe("deleting the tracked connections of tasks", () => {
     [IPV4, "10.0.0.", "icmp --icmp-type 8 --icmp-code 0 --icmp-id 1004"],
     [IPV6, "fd00::", "icmpv6 --icmpv6-type 128 --icmpv6-code 0 --icmpv6-id 1004"],
   ] as const)
-    it(`leaves those of other tasks: ${family.tracked}`, async () => {
+    it(`keeps the connections of other tasks: ${family.tracked}`, async () => {
       track(net, 1001, 11, "tcp --state ESTABLISHED");
       track(net, 1002, 12, "udp");
       track(net, 1003, 13, "tcp --state ESTABLISHED");
@@ -53,7 +53,7 @@ describe("deleting the tracked connections of tasks", () => {
       assert.deepEqual(ports(family.tracked), [1003]);
     });
 
-  it("counts the open and the closed ones of each task", async () => {
+  it("counts open and closed connections per task", async () => {
     track("10.0.0.", 1001, 11);
     track("10.0.0.", 1002, 11, "tcp --state ESTABLISHED");
     track("10.0.0.", 1003, 11, "tcp --state ESTABLISHED");
@@ -72,7 +72,7 @@ describe("deleting the tracked connections of tasks", () => {
     );
   });
 
-  it("leaves closed ones, whose client may use its port again at any time", async () => {
+  it("keeps closed connections, because the client may reuse its port at any time", async () => {
     track("10.0.0.", 1001, 11);
     track("10.0.0.", 1002, 11, "tcp --state CLOSE");
     track("10.0.0.", 1003, 11, "tcp --state ESTABLISHED");

@@ -10,7 +10,7 @@ const HOSTS = [0, 1];
 const PORT = 8_080;
 const EVENLY = { web0: 5, web1: 5 };
 
-describe("the kernel's data plane, on hosts that disturb it", () => {
+describe("the kernel data plane, on hosts that interfere with it", () => {
   let fixture: NetworkFixture;
   let client: Peer;
   const red = new WrittenOverlay(1);
@@ -56,7 +56,7 @@ describe("the kernel's data plane, on hosts that disturb it", () => {
   after(() => fixture?.close());
 
   // The size of the table can only be set for the whole machine.
-  it("needs no entry of the host's connection table for traffic between tasks", async () => {
+  it("uses no host conntrack entries for traffic between tasks", async () => {
     await onHost("conntrack -F");
     assert.equal(await client.call("lookUp", "web"), vip.address);
     assert.deepEqual(await client.call("ask", { ...vip, times: 10 }), EVENLY);
@@ -67,7 +67,7 @@ describe("the kernel's data plane, on hosts that disturb it", () => {
     assert.doesNotMatch(entries, /dport=4789/);
   });
 
-  it("is complete where the table of iptables has rules that only nft can read", async () => {
+  it("is fully configured when the iptables table has rules that only nft can read", async () => {
     const rule = "ct state vmap { established : accept, invalid : drop }";
     const chain = `chain FORWARD { type filter hook forward priority 0; ${rule}; }`;
     await onHost(`nft 'table ip filter { ${chain}; }'`);
@@ -81,7 +81,7 @@ describe("the kernel's data plane, on hosts that disturb it", () => {
     assert.match(await onHost("nft list table ip filter; nft delete table ip filter"), /vmap/);
   });
 
-  it("answers names and carries traffic while swarmd is gone, and after its start", async () => {
+  it("resolves names and carries traffic while swarmd is down, and after it restarts", async () => {
     const held = await client.call("hold", remote);
     await fixture.host(0).plane.kill();
     await checkTraffic();

@@ -9,7 +9,7 @@ const NEVER_MS = 3_600_000;
 const HOSTS = [0, 1];
 const VXLAN_IN = ["INPUT", "-p", "udp", "-m", "udp", "--dport", "4789", "-j", "DROP"];
 
-describe("the doctor of a node's networks, on two hosts", () => {
+describe("a node's network doctor, on two hosts", () => {
   let fixture: NetworkFixture;
   const red = new WrittenOverlay(1);
 
@@ -41,11 +41,11 @@ describe("the doctor of a node's networks, on two hosts", () => {
     );
   };
 
-  it("finds nothing where all is well, and measures the way to the other node", async () => {
+  it("finds no problems on a healthy network, and measures the path to the other node", async () => {
     for (const host of HOSTS) await isWell(host);
   });
 
-  it("counts answers that arrived while it was held up", async () => {
+  it("counts replies that arrived while it was stalled", async () => {
     const probes = { address: "10.0.1.2", times: 50 };
     assert.equal(await fixture.host(0).plane.call("probeWhileBlocked", probes), probes.times);
   });
@@ -94,7 +94,7 @@ describe("the doctor of a node's networks, on two hosts", () => {
       "found nothing, expected -i skep0 -j ACCEPT",
     ],
   ] as const)
-    it(`finds ${what}, and repairs it when told to`, async () => {
+    it(`finds ${what}, and repairs it on request`, async () => {
       await (where === "host"
         ? on(0, "sh", "-c", command)
         : fixture.inFabric(0, "sh", "-c", command));
@@ -112,7 +112,7 @@ describe("the doctor of a node's networks, on two hosts", () => {
       assert.ok(await fixture.pings("task0", red.address(21)));
     });
 
-  it("finds a task of a service that has lost its address, and no container that is stopped", async () => {
+  it("reports a service task that has lost its address, but not a stopped container", async () => {
     red.task("stopped", { node: 0, address: 31 });
     red.service("web", {}).task("lost", { node: 0, address: 30, serviceId: "web" });
     await fixture.tell(red);
@@ -122,7 +122,7 @@ describe("the doctor of a node's networks, on two hosts", () => {
     await fixture.tell(red);
   });
 
-  it("finds nothing in a firewall that forwards nothing, which packets between tasks do not pass", async () => {
+  it("ignores a firewall that blocks forwarding, because task traffic bypasses it", async () => {
     const chain = "chain forward { type filter hook forward priority -10; policy drop; }";
     await on(0, "nft", `table inet wall { ${chain}; }`);
     assert.ok(await fixture.pings("task0", red.address(21)));
@@ -130,7 +130,7 @@ describe("the doctor of a node's networks, on two hosts", () => {
     await on(0, "nft", "delete table inet wall");
   });
 
-  it("tells a firewall that drops VXLAN one way from both ends", async () => {
+  it("detects a one-way VXLAN block from both ends", async () => {
     for (const host of HOSTS) await fixture.host(host).plane.call("watch", undefined);
     await on(0, "iptables", "-A", ...VXLAN_IN);
     const silent = (host: number) => fixture.host(host).plane.call("silentPeers", undefined);
@@ -157,8 +157,8 @@ describe("the doctor of a node's networks, on two hosts", () => {
     for (const host of HOSTS) await isWell(host);
   });
 
-  it("finds the size that passes where a link has a smaller MTU, and the command that adapts to it", async () => {
-    // The port also takes a VLAN tag of four bytes. A switch that filters packets would take them apart.
+  it("finds the path MTU over a narrower link, and suggests the command to adapt to it", async () => {
+    // The port also takes a VLAN tag of four bytes. A switch that filters packets would fragment them.
     const filter = "/proc/sys/net/bridge/bridge-nf-call-iptables";
     const narrow = `ip link set port1 mtu 1396; test ! -e ${filter} || echo 0 > ${filter}`;
     await fixture.run(fixture.lan.switch, "sh", "-c", narrow);

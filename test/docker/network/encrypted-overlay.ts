@@ -24,7 +24,7 @@ const UDP = 17;
 const TCP = 6;
 const ICMP = 1;
 const ESP = 50;
-/** Where a frame has its protocol and its port, by its type: IPv4, IPv6. */
+/** Offsets of a frame's protocol and port, by its type: IPv4, IPv6. */
 const PLACES: Readonly<Record<number, readonly [number, number]>> = {
   0x0800: [23, 36],
   0x86dd: [20, 56],
@@ -58,7 +58,7 @@ function to(frames: readonly Buffer[], protocol: number, port?: number): readonl
   });
 }
 
-/** What an encrypted overlay has to do, whichever way its packets are encrypted. */
+/** The requirements for an encrypted overlay, whichever way its packets are encrypted. */
 export function encryptedOverlaySuite(way: "relay" | "esp", families: LanFamilies): void {
   let fixture: NetworkFixture;
   const secret = new WrittenOverlay(5, {
@@ -95,7 +95,7 @@ export function encryptedOverlaySuite(way: "relay" | "esp", families: LanFamilie
     assert.deepEqual(answers, { [`${name}1`]: 20 });
   };
 
-  it("carries connections and pings, of which the wire shows nothing", async () => {
+  it("carries connections and pings without plain text on the wire", async () => {
     const seen = async (overlay: WrittenOverlay, name: string): Promise<readonly Buffer[]> => {
       const frames = await capture(fixture.lan.switch, async () => {
         await ask(overlay, name);
@@ -109,7 +109,7 @@ export function encryptedOverlaySuite(way: "relay" | "esp", families: LanFamilie
     assert.deepEqual(await seen(secret, "secret"), []);
   });
 
-  it("carries much data unchanged, over IPv4 and IPv6, and when the nodes' link loses packets", async () => {
+  it("carries bulk data intact over IPv4 and IPv6, also with packet loss between nodes", async () => {
     await tasks.get("secret1")!.call("serve", { port: ECHO_PORT, echoes: true });
     const exchange = async (address: string): Promise<void> => {
       const target = { protocol: "tcp", address, port: ECHO_PORT, bytes: MUCH } as const;
@@ -122,12 +122,12 @@ export function encryptedOverlaySuite(way: "relay" | "esp", families: LanFamilie
     await fixture.lan.hearAgain(1);
   });
 
-  it("carries packets of any size that are no part of a connection", async () => {
+  it("carries connectionless packets of any size", async () => {
     for (const size of [0, 1, 1_000, 1_400, 9_000, 60_000])
       assert.ok(await fixture.pings("secret0", secret.address(21), size), `${size} bytes`);
   });
 
-  it("sends nothing in plain text when its interfaces are changed by others", async () => {
+  it("sends no plain text when its interfaces are changed externally", async () => {
     const { namespace } = fixture.host(0);
     const vxlan = `ovvx${secret.network.vni}`;
     const mac = macOf(secret.address(2));
@@ -141,7 +141,7 @@ export function encryptedOverlaySuite(way: "relay" | "esp", families: LanFamilie
     await eventually("it works again", () => fixture.pings("secret0", secret.address(21)));
   });
 
-  it("takes nothing that was not encrypted, not even from its own nodes", async () => {
+  it("rejects unencrypted packets, even from its own nodes", async () => {
     const from = (...command: readonly string[]): Promise<string> =>
       fixture.run(fixture.lan.switch, ...command);
     /** Whether a packet that the test wraps in VXLAN itself gets to the task's interfaces. */
@@ -174,14 +174,14 @@ export function encryptedOverlaySuite(way: "relay" | "esp", families: LanFamilie
     assert.ok(!(await arrives(secret, PORT)));
   });
 
-  it("has nothing to repair while nobody changes it", async () => {
+  it("makes no repairs unless it is changed externally", async () => {
     const { plane } = fixture.host(1);
     await plane.call("examine", { isRepair: true });
     assert.equal(await plane.call("mended", undefined), 0);
   });
 
   if (way === "esp")
-    it("loses nothing while its keys change, one node after the other", async () => {
+    it("loses no packets during node-by-node key rotation", async () => {
       const states = (node: number): Promise<string> =>
         fixture.run(
           fixture.host(node).namespace,
@@ -257,7 +257,7 @@ export function encryptedOverlaySuite(way: "relay" | "esp", families: LanFamilie
         await answers();
       });
 
-    it("sends nothing in plain text without its rules, nor without its interface too", () =>
+    it("sends no plain text when its rules are deleted, or its interface as well", () =>
       unattended(async () => {
         for (const harm of [
           "nft flush ruleset",
@@ -271,7 +271,7 @@ export function encryptedOverlaySuite(way: "relay" | "esp", families: LanFamilie
         }
       }));
 
-    it("carries packets again that another firewall tracked while its table was gone", async () => {
+    it("resumes carrying packets that another firewall tracked while its table was missing", async () => {
       await unattended(async () => {
         const chain = "chain out { type nat hook output priority 0; tcp dport 9 redirect; }";
         await on(0, `nft flush ruleset; conntrack -F; nft 'table inet other { ${chain}; }'`);
@@ -282,7 +282,7 @@ export function encryptedOverlaySuite(way: "relay" | "esp", families: LanFamilie
       await on(0, "nft delete table inet other");
     });
 
-    it("takes no packets from other users of a node, even if they may use low ports", async () => {
+    it("rejects packets from other users of a node, even if they may bind privileged ports", async () => {
       /** Whether a frame for `node`, which a user of host 0 sends, gets to that node's VXLAN interface. */
       const arrives = async (
         uid: number,
@@ -321,7 +321,7 @@ export function encryptedOverlaySuite(way: "relay" | "esp", families: LanFamilie
       }
     });
 
-    it("leads no packets to the port of a relay that has ended", () =>
+    it("routes no packets to the port of a relay that has exited", () =>
       unattended(async (relay) => {
         const isLed = async (): Promise<boolean> => {
           const frames = await capture(fixture.host(0).namespace, () =>
@@ -345,7 +345,7 @@ export function encryptedOverlaySuite(way: "relay" | "esp", families: LanFamilie
       await answers();
     });
 
-    it("needs no more of a firewall than its TCP port and the loopback interface", async () => {
+    it("needs only its TCP port and the loopback interface open in a firewall", async () => {
       const rules =
         `ct state established,related accept; iifname "lo" accept; ` +
         `meta l4proto ipv6-icmp accept; tcp dport ${PORT} accept;`;
@@ -356,7 +356,7 @@ export function encryptedOverlaySuite(way: "relay" | "esp", families: LanFamilie
     });
   }
 
-  it("leaves nothing when it is no longer used", async () => {
+  it("cleans up when it is no longer used", async () => {
     const show = (node: number, script: string): Promise<string> =>
       fixture.run(fixture.host(node).namespace, "sh", "-c", script);
     await fixture.tell(plain);
@@ -375,7 +375,7 @@ export function encryptedOverlaySuite(way: "relay" | "esp", families: LanFamilie
   });
 
   if (way === "relay")
-    it("ends its relay with the data plane, and leads nothing to a program that takes the port", async () => {
+    it("stops its relay with the data plane, and routes nothing to a program that takes the port", async () => {
       const { namespace, plane } = fixture.host(0);
       const show = (...command: readonly string[]): Promise<string> =>
         fixture.run(namespace, ...command);

@@ -11,7 +11,7 @@ const PORTS = { swarm: 8080, engine: 9090 } as const;
 const ten = { protocol: "tcp", times: 10 } as const;
 const EVENLY = { web0: 5, web1: 5 };
 const NOBODY = { timeout: 1 };
-/** The addresses of the host and of its container on the engine's network that leads containers out. */
+/** The addresses of the host and of its container on the engine network that provides external access. */
 const [GATEWAY, CONTAINER] = ["172.18.0.1", "172.18.0.2"];
 const GATEWAY_NETWORK: EngineNetwork = {
   bridge: "docker_gwbridge",
@@ -36,7 +36,7 @@ for (const backend of FIREWALL_BACKENDS)
       await fixture.run(fixture.host(node).namespace, "sh", "-c", script);
     };
 
-    /** Published ports and the processes' way out need these rules, which come back with the next comparison. */
+    /** Published ports and outbound traffic of processes need these rules, which the next comparison restores. */
     const untilForwarded = async (): Promise<void> => {
       for (const { namespace } of backend === "iptables" ? fixture.hosts : [])
         await eventually("the plane has added its rules", async () =>
@@ -52,7 +52,7 @@ for (const backend of FIREWALL_BACKENDS)
         ["inner", inner],
       ] as const)
         tasks.set(`${name}${node}`, await fixture.start(`${name}${node}`, ...on));
-      // The tasks of `web` get their way out as containers do; the others as processes.
+      // The tasks of `web` get external access as containers do; the others as processes do.
       const { bridge } = GATEWAY_NETWORK;
       const container = fixture.namespaceOf(`web${node}`);
       const onHost = `
@@ -70,7 +70,7 @@ for (const backend of FIREWALL_BACKENDS)
     const ask = (task: string, target: { address: string; port: number; times?: number }) =>
       tasks.get(task)!.call("ask", { ...ten, ...target });
 
-    /** One of each way through the data plane, and of each that has to stay closed. */
+    /** Checks one example of each path through the data plane, and of each path that must stay closed. */
     const checkTraffic = async (): Promise<void> => {
       const { lan, outsider } = fixture;
       const [one, other] = HOSTS.map((node) => fixture.host(node).address) as [string, string];
@@ -134,14 +134,14 @@ for (const backend of FIREWALL_BACKENDS)
 
     after(() => fixture?.close());
 
-    it("carry what they should, and nothing else", checkTraffic);
+    it("carry only permitted traffic", checkTraffic);
 
-    it("do so after a restart of the engine", async () => {
+    it("still work after an engine restart", async () => {
       for (const node of HOSTS) await startEngine(node);
       await checkTraffic();
     });
 
-    it("do so after a reload of the host's firewall, when the engine adds its rules again", async () => {
+    it("still work after a host firewall reload, when the engine adds its rules again", async () => {
       const empty = "printf '*filter\\nCOMMIT\\n*nat\\nCOMMIT\\n' | iptables-restore";
       for (const node of HOSTS) {
         await fixture.run(fixture.host(node).namespace, "sh", "-c", empty);
@@ -152,7 +152,7 @@ for (const backend of FIREWALL_BACKENDS)
       await checkTraffic();
     });
 
-    it("do so after the whole ruleset was flushed", async () => {
+    it("still work after the whole ruleset is flushed", async () => {
       for (const node of HOSTS) {
         const { namespace, plane } = fixture.host(node);
         const before = await plane.call("mended", undefined);
@@ -166,7 +166,7 @@ for (const backend of FIREWALL_BACKENDS)
       await checkTraffic();
     });
 
-    it("do so after a reboot, where the engine starts first", async () => {
+    it("still work after a reboot in which the engine starts first", async () => {
       for (const name of ["web", "client", "blue", "inner"]) await fixture.kill(`${name}0`);
       await fixture.run(fixture.host(0).namespace, "ip", "link", "del", GATEWAY_NETWORK.bridge);
       await fixture.reboot(0, () => startEngine(0));

@@ -1,6 +1,6 @@
 /**
  * The firewall rules that Docker Engine 28.2 and later keeps for its bridge networks, so that the data plane can be
- * tried under them without such an engine. Written after moby 29 (`daemon/libnetwork/drivers/bridge/internal/iptabler`
+ * tried under them without such an engine. Modelled on moby 29 (`daemon/libnetwork/drivers/bridge/internal/iptabler`
  * and `…/nftabler`), for networks with the default gateway mode, `nat`.
  */
 

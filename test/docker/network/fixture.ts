@@ -158,8 +158,7 @@ export class NetworkFixture {
   }
 
   /**
-   * Starts a host again whose tasks have ended, as after a loss of its power: the kernel has nothing of the overlays
-   * any more.
+   * Restarts a host whose tasks have ended, as after a power loss: the kernel no longer has any overlay state.
    * @param startEngine runs before the data plane
    */
   async reboot(number: number, startEngine: () => Promise<void>): Promise<void> {
@@ -197,7 +196,7 @@ export class NetworkFixture {
     return stdout;
   }
 
-  /** A file that stands for the fabric of a host. */
+  /** A file that refers to the fabric of a host. */
   async fabricOf(number: number): Promise<string> {
     return (await this.host(number).plane.call("fabric", undefined)).namespace;
   }

@@ -37,7 +37,7 @@ describe("the fabric's process without overlays", function () {
     return needOverlays(this);
   });
 
-  it("ends by itself, but not while a swarmd is setting up the first one", async () => {
+  it("exits by itself, except while a swarmd is setting up the first overlay", async () => {
     await using needed = await start();
     void needed.client.ended(new AbortController().signal);
     // It is started later, so its time runs out later.

@@ -65,7 +65,7 @@ describe("the kernel's data plane, with IPv6", () => {
 
   after(() => fixture?.close());
 
-  it("connects tasks on any two hosts, by both versions", async () => {
+  it("connects tasks on any two hosts over IPv4 and IPv6", async () => {
     for (const from of HOSTS)
       for (const to of HOSTS)
         for (const address of [red.address(20 + to), red.ipv6(20 + to)]) {
@@ -83,7 +83,7 @@ describe("the kernel's data plane, with IPv6", () => {
     assert.deepEqual(await client(1).call("ask", empty), { ECONNREFUSED: 1 });
   });
 
-  it("answers published ports on every host, for clients of both versions", async () => {
+  it("answers published ports on every host, for IPv4 and IPv6 clients", async () => {
     for (const { address, ipv6 } of fixture.hosts)
       for (const to of [address, ipv6])
         for (const protocol of ["tcp", "udp"] as const) {
@@ -97,7 +97,7 @@ describe("the kernel's data plane, with IPv6", () => {
     }
   });
 
-  it("keeps the client's address where a host leads to its own tasks only", async () => {
+  it("preserves the client's address when a host routes only to local tasks", async () => {
     const clientPolicy = make("ClientPolicy", { externalPolicy: ClientPolicyExternalPolicy.LOCAL });
     const ports = [make("PortConfig", { publishedPort: 8_081, targetPort: SEEN_PORT })];
     ingress.service("seen", { ports, clientPolicy });
@@ -112,7 +112,7 @@ describe("the kernel's data plane, with IPv6", () => {
     ingress.services.delete("seen");
   });
 
-  it("keeps overlays apart, and internal ones from everything", async () => {
+  it("isolates overlays from each other, and internal ones from everything", async () => {
     const reached = async (from: Peer, address: string): Promise<boolean> => {
       const target = { protocol: "tcp", address, port: TASK_PORT, ...once } as const;
       const [answer = ""] = Object.keys(await from.call("ask", target));
@@ -126,7 +126,7 @@ describe("the kernel's data plane, with IPv6", () => {
     assert.ok(!(await reached(client(4), world)), "inner reaches the world");
   });
 
-  it("leads to an address at once when it has moved to another host", async () => {
+  it("routes to an address immediately after it moves to another host", async () => {
     const target = { protocol: "tcp", address: red.ipv6(MOVING), port: TASK_PORT } as const;
     await followMovingTask(fixture, overlays, [client(1), client(2)], target);
   });
@@ -176,7 +176,7 @@ describe("the kernel's data plane, with IPv6", () => {
     assert.equal(await client(1).call("say", { id }), "ECONNRESET");
   });
 
-  it("has found nothing to repair", async () => {
+  it("needed no repairs", async () => {
     for (const { plane } of fixture.hosts) {
       await plane.call("examine", { isRepair: true });
       assert.deepEqual(await plane.call("repairs", undefined), []);

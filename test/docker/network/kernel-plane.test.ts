@@ -79,12 +79,12 @@ describe("the kernel's data plane, on three hosts", () => {
       assert.deepEqual(answers, { web0: 100, web1: 100, web2: 100 });
     });
 
-    it("leads a task to itself when it calls its own service", async () => {
+    it("routes a task to itself when it calls its own service", async () => {
       assert.deepEqual(await webs[0]!.call("ask", { ...vip, ...thirty }), EVENLY);
     });
 
     for (const protocol of ["tcp", "udp"] as const)
-      it(`answers published ${protocol} ports on every host, whoever asks`, async () => {
+      it(`answers published ${protocol} ports on every host, for any client`, async () => {
         const asked = { protocol, port: WEB[protocol], ...thirty };
         for (const { address, peer } of fixture.hosts)
           for (const [who, from, to] of [
@@ -100,8 +100,8 @@ describe("the kernel's data plane, on three hosts", () => {
       });
   });
 
-  describe("in any case", () => {
-    it("refuses at once what no task serves", async () => {
+  describe("with tasks in any state", () => {
+    it("refuses connections immediately when no task serves", async () => {
       const once = { protocol: "tcp", times: 1 } as const;
       const refused = { ECONNREFUSED: 1 };
       const empty = { ...once, address: red.address(11), port: TASK_PORT };
@@ -112,7 +112,7 @@ describe("the kernel's data plane, on three hosts", () => {
       assert.deepEqual(await fixture.host(0).peer.call("ask", port), refused);
     });
 
-    it("keeps overlays apart, and the inner ones from everything", async () => {
+    it("isolates overlays from each other, and internal ones from everything", async () => {
       assert.ok(await fixture.pings("blue0", blue.address(21)));
       assert.ok(await fixture.pings("inner0", inner.address(21)));
       const outside = fixture.lan.address(-10);
@@ -137,7 +137,7 @@ describe("the kernel's data plane, on three hosts", () => {
       assert.deepEqual(answers, { timeout: 1 });
     });
 
-    it("hides no machine from the host, nor from tasks that are not on the overlay with its address", async () => {
+    it("does not shadow an external machine with an overlay address, for the host or for tasks off that overlay", async () => {
       // The node's own addresses on ingress and on another overlay, and that of a task there.
       const addresses = [ingress.address(1), blue.address(1), blue.address(20)];
       const onSwitch = (line: string) => fixture.run(fixture.lan.switch, "sh", "-ec", line);
@@ -168,7 +168,7 @@ describe("the kernel's data plane, on three hosts", () => {
       }
     });
 
-    it("lets no task get into another overlay by VXLAN packets of its own", async () => {
+    it("prevents a task from entering another overlay with its own VXLAN packets", async () => {
       const inTask = (line: string): Promise<string> =>
         fixture.run(fixture.namespaceOf("client0"), "sh", "-ec", line);
       const [here, there] = [fixture.host(0).address, fixture.host(1).address];
@@ -216,7 +216,7 @@ describe("the kernel's data plane, on three hosts", () => {
       }
     });
 
-    it("leads a published port to a port of a node that has no overlays", async () => {
+    it("routes a published port to a port of a node that has no overlays", async () => {
       const address = fixture.lan.address(-10);
       await fixture.outsider.call("serve", { name: "apart", port: 30_001 });
       const nodePorts = [make("PortConfig", { targetPort: 80, publishedPort: 30_001 })];
@@ -239,7 +239,7 @@ describe("the kernel's data plane, on three hosts", () => {
       }
     });
 
-    it("lets nobody outside route into an overlay", async () => {
+    it("blocks external routing into an overlay", async () => {
       const way = [`${red.address(0)}/24`, "via", fixture.host(0).address];
       await fixture.run(fixture.lan.switch, "ip", "route", "add", ...way);
       const target = {
@@ -252,7 +252,7 @@ describe("the kernel's data plane, on three hosts", () => {
       await fixture.run(fixture.lan.switch, "ip", "route", "del", ...way);
     });
 
-    it("gives the new task of a release its share of the connections, not that of one in three", async () => {
+    it("gives a release's new task its configured share of connections, not one third", async () => {
       const release = make("OverlayRelease", { perCent: 10, lastGoodVersion: 7 });
       const services = [red, ingress].map(
         (overlay) => [overlay, overlay.services.get("web")!] as const,
@@ -272,7 +272,7 @@ describe("the kernel's data plane, on three hosts", () => {
       assert.deepEqual(await client(1).call("ask", { ...vip, ...thirty }), EVENLY);
     });
 
-    it("counts the connections to a service, also while its tasks change, if it is asked to", async () => {
+    it("counts a service's connections on request, also while its tasks change", async () => {
       const { plane, address } = fixture.host(1);
       const counted = async () => (await plane.call("connections", undefined)).get("web");
       assert.equal(await counted(), undefined);
@@ -300,7 +300,7 @@ describe("the kernel's data plane, on three hosts", () => {
       assert.equal(await plane.call("mended", undefined), mended);
     });
 
-    it("holds clients of a published port until a task serves, if it is asked to", async () => {
+    it("holds clients of a published port until a task serves, if configured", async () => {
       const { plane, address, peer } = fixture.host(0);
       const ports = [make("PortConfig", { publishedPort: 8_082, targetPort: TASK_PORT })];
       ingress.service("late", { ports, holdsClients: true });
@@ -346,15 +346,15 @@ describe("the kernel's data plane, on three hosts", () => {
       await eventually("the host is back", () => fixture.pings("client1", red.address(22)));
     });
 
-    it("resets connections that it has forgotten, instead of choosing tasks for them", async () => {
+    it("resets connections whose conntrack entry is lost, instead of balancing them again", async () => {
       const held = [];
       while (held.length < HOSTS.length) held.push(await client(1).call("hold", vip));
       await fixture.inFabric(1, "conntrack", "-F");
-      // In this order, each would have its own task's turn.
+      // In this order, round-robin would pick each connection's own task.
       for (const one of held) assert.equal(await client(1).call("say", one), "ECONNRESET");
     });
 
-    it("leaves a draining task its connections and resets those of one that is gone", async () => {
+    it("keeps the connections of a draining task and resets those of a removed one", async () => {
       const held = await Promise.all(HOSTS.map(() => client(1).call("hold", vip)));
       const { id } = held.find(({ name }) => name === "web2")!;
       const web2 = { node: 2, address: 22, serviceId: "web" };
@@ -393,7 +393,7 @@ describe("the kernel's data plane, on three hosts", () => {
       await fixture.tell(...overlays);
     });
 
-    it("forgets every connection to a task that is gone, also while others of them end", async () => {
+    it("deletes all tracked connections to a removed task, even while some are closing", async () => {
       const gone = red.address(45);
       red.task("gone", { node: 1, address: 45 });
       await fixture.tell(...overlays);
@@ -425,12 +425,12 @@ describe("the kernel's data plane, on three hosts", () => {
       }
     });
 
-    it("leads to an address at once when it has moved to another host", async () => {
+    it("routes to an address immediately after it moves to another host", async () => {
       const target = { protocol: "tcp", address: red.address(MOVING), port: TASK_PORT } as const;
       await followMovingTask(fixture, overlays, [client(1), client(2)], target);
     });
 
-    it("loses nothing while the Docker Engine moves its jump to DOCKER-USER", async () => {
+    it("loses no traffic while the Docker Engine moves its jump to DOCKER-USER", async () => {
       const { namespace, address } = fixture.host(0);
       const iptables = (rule: string) =>
         fixture.run(namespace, "iptables", "-w", ...rule.split(" "));
@@ -453,7 +453,7 @@ describe("the kernel's data plane, on three hosts", () => {
       await iptables("-P FORWARD ACCEPT");
     });
 
-    it("mends what others have changed", async () => {
+    it("repairs external changes", async () => {
       const { namespace, plane } = fixture.host(0);
       const onHost = (...command: string[]) => fixture.run(namespace, ...command);
       const inFabric = (...command: string[]) => fixture.inFabric(0, ...command);

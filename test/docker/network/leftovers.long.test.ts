@@ -11,7 +11,7 @@ const ROUNDS = 50;
 /** Much shorter than the life of a tracked connection. */
 const END_MS = 10_000;
 
-/** Everything that a data plane could have left on a host. */
+/** All state that a data plane could have left on a host. */
 const TRACES = [
   ["nft", "list", "ruleset"],
   ["ip", "-brief", "link"],
@@ -63,7 +63,7 @@ describe("the kernel's data plane, on a host", () => {
     assert.equal(await fixture.run(namespace, ...forwarding), "0\n");
   });
 
-  it("acknowledges what the kernel has refused when it is mended, or after a while", async () => {
+  it("acknowledges a change that the kernel rejected once it is repaired, or after a timeout", async () => {
     const { namespace, address, plane } = fixture.host(0);
     // The kernel allows only one VXLAN interface per id, so the node's own is created when this one is gone.
     const take = async (id: string): Promise<void> => {
@@ -101,7 +101,7 @@ describe("the kernel's data plane, on a host", () => {
     await fixture.tell();
   });
 
-  it("counts a repair that the kernel has refused at first", async () => {
+  it("counts a repair that the kernel rejected at first", async () => {
     const { address, plane } = fixture.host(0);
     await fixture.tell(new WrittenOverlay(1).node(0, address));
     // Under another name, the interface still holds the overlay's id.
@@ -115,7 +115,7 @@ describe("the kernel's data plane, on a host", () => {
     await fixture.tell();
   });
 
-  it("mends a rule that others have replaced by another", async () => {
+  it("repairs a rule that was replaced externally", async () => {
     const { address, plane } = fixture.host(0);
     await fixture.tell(new WrittenOverlay(1).node(0, address));
     const list = (): Promise<string> =>
@@ -132,7 +132,7 @@ describe("the kernel's data plane, on a host", () => {
     await fixture.tell();
   });
 
-  it("keeps a published port from other programs, and answers it by IPv6 too", async () => {
+  it("reserves a published port against other programs, and also answers it over IPv6", async () => {
     const { address, peer } = fixture.host(0);
     const overlay = new WrittenOverlay(0, { ingress: true }).node(0, address);
     const ports = [make("PortConfig", { targetPort: TASK_PORT, publishedPort: 8_080 })];
@@ -148,7 +148,7 @@ describe("the kernel's data plane, on a host", () => {
     await fixture.tell();
   });
 
-  it("leaves nothing of an overlay with IPv6", async () => {
+  it("fully cleans up an IPv6 overlay", async () => {
     const before = await traces();
     const { address, ipv6, peer, plane } = fixture.host(0);
     const dual = (number: number, fields: object): WrittenOverlay => {
@@ -172,7 +172,7 @@ describe("the kernel's data plane, on a host", () => {
     await nothingIsLeft(before);
   });
 
-  it(`leaves nothing of ${SERVICES} services that came and went ${ROUNDS} times`, async () => {
+  it(`leaves nothing behind after creating and removing ${SERVICES} services ${ROUNDS} times`, async () => {
     const before = await traces();
     const overlay = new WrittenOverlay(1).node(0, fixture.host(0).address);
     const ingress = new WrittenOverlay(0, { ingress: true }).node(0, fixture.host(0).address);

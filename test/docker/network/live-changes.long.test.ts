@@ -19,7 +19,7 @@ describe("overlays that change while tasks run on them", () => {
   const start = async (id: string, ...on: readonly WrittenOverlay[]): Promise<void> => {
     peers.set(id, await fixture.start(id, ...on));
   };
-  /** Who answers a task at an address. */
+  /** Which task answers a client task at an address. */
   const ask = (from: string, address: string, times = 1) =>
     peers.get(from)!.call("ask", { protocol: "tcp", address, port: TASK_PORT, times });
   const reaches = (from: string, to: string, address: string): Promise<boolean> =>
@@ -44,7 +44,7 @@ describe("overlays that change while tasks run on them", () => {
 
   after(() => fixture?.close());
 
-  it("connect the tasks of an added subnet with the others, and interrupt nothing", async () => {
+  it("connect the tasks of an added subnet without interrupting traffic", async () => {
     const target = { protocol: "tcp", address: red.address(21), port: TASK_PORT } as const;
     const { id } = await peers.get("old0")!.call("hold", target);
     red.grow(9).service("new", { virtualIp: red.address(10, ADDED) });
@@ -70,7 +70,7 @@ describe("overlays that change while tasks run on them", () => {
     assert.equal(await peers.get("old0")!.call("say", { id }), "still there");
   });
 
-  it("lead from every subnet to virtual addresses in any", async () => {
+  it("route from every subnet to virtual addresses in any subnet", async () => {
     const evenly = { new0: 5, new1: 5 };
     for (const from of ["old0", "old1", "new0", "new1"])
       assert.deepEqual(await ask(from, red.address(10, ADDED), 10), evenly, from);
@@ -81,7 +81,7 @@ describe("overlays that change while tasks run on them", () => {
       assert.deepEqual(await ask(from, red.address(11), 4), { old0: 4 }, from);
   });
 
-  it("stay apart in the added subnets too", async () => {
+  it("stay isolated in the added subnets too", async () => {
     const apart = [
       ["hidden0", red.address(30, ADDED)],
       ["hidden-new0", red.address(31, ADDED)],
@@ -97,7 +97,7 @@ describe("overlays that change while tasks run on them", () => {
     assert.ok(await fixture.pings("new0", fixture.lan.address(-10)), "a task reaches the world");
   });
 
-  it("have the MTU that all of their nodes can carry, or the one that their creator chose", async () => {
+  it("use an MTU that all their nodes support, or the configured one", async () => {
     const become = (task: string, ...mtus: readonly number[]) =>
       eventually(`${task} has an MTU of ${mtus.join()}`, async () =>
         isDeepStrictEqual(await fixture.mtusOf(task), mtus),
@@ -117,7 +117,7 @@ describe("overlays that change while tasks run on them", () => {
     assert.deepEqual(await ask("old0", red.address(21)), { old1: 1 });
   });
 
-  it("have found nothing to repair", async () => {
+  it("needed no repairs", async () => {
     for (const { plane } of fixture.hosts) {
       await plane.call("examine", { isRepair: true });
       assert.deepEqual(await plane.call("repairs", undefined), []);

@@ -7,7 +7,7 @@ import type { Target } from "./peer-program.ts";
 export const MOVING = 40;
 
 /**
- * Lets a task move from host to host. Whoever asks for `target`, its address, must reach it at once.
+ * Moves a task from host to host. Clients of `target`, its address, must reach it at once.
  * @param askers tasks on other hosts
  */
 export async function followMovingTask(

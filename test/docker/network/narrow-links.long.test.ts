@@ -73,7 +73,7 @@ for (const underlay of ["address", "ipv6"] as const)
       assert.deepEqual(await fixture.mtusOf("client"), [NARROW, NARROW]);
     });
 
-    it("carry packets of any size that are no part of a connection", async () => {
+    it("carry connectionless packets of any size", async () => {
       const carries = async (address: string): Promise<void> => {
         // The first packet that is too large teaches its sender the MTU.
         for (const size of [1_100, 1_232, 1_252, 9_000])
@@ -89,7 +89,7 @@ for (const underlay of ["address", "ipv6"] as const)
 
     if (underlay === "address")
       it("carry large IPv6 packets in fragments", async () => {
-        // No router makes fragments on this link, so the sender has to.
+        // No router fragments packets on this link, so the sender has to.
         await fixture.run(
           fixture.host(0).namespace,
           "ip",
@@ -102,13 +102,13 @@ for (const underlay of ["address", "ipv6"] as const)
         assert.ok(await fixture.pings("server", plain.ipv6(20), 9_000));
       });
 
-    it("carry much data between tasks and through published ports, although fragments are dropped", async () => {
+    it("carry bulk data between tasks and through published ports, although fragments are dropped", async () => {
       for (const { namespace } of fixture.hosts)
         await fixture.run(namespace, "nft", DROP_FRAGMENTS);
       for (const exchange of exchanges) await exchange();
     });
 
-    it("have no fault that the doctor finds", async () => {
+    it("pass the doctor's checks", async () => {
       for (const { plane } of fixture.hosts) {
         const { findings } = await plane.call("examine", { isRepair: false });
         assert.deepEqual(findings, []);

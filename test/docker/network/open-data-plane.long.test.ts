@@ -37,7 +37,7 @@ describe("the data plane of a node", () => {
     await programs?.remove();
   });
 
-  it("is the kernel where that can be, and names the address ranges in use", async () => {
+  it("uses the kernel when possible, and reports the address ranges in use", async () => {
     const { overlays, lacks, usedSubnets } = await described(start());
     assert.deepEqual({ overlays, lacks }, { overlays: true, lacks: "" });
     assert.deepEqual(
@@ -46,7 +46,7 @@ describe("the data plane of a node", () => {
     );
   });
 
-  it("belongs to one swarmd a network namespace, and the other says which one has it", async () => {
+  it("allows one swarmd per network namespace, and a second one reports the owner", async () => {
     await described(start());
     const second = start();
     const { overlays, lacks } = await described(second);
@@ -66,7 +66,7 @@ describe("the data plane of a node", () => {
     assert.equal((await described(node)).lacks, "");
   });
 
-  it("is the next one's when the first is gone", async () => {
+  it("can be taken over after the first swarmd exits", async () => {
     const first = start();
     await described(first);
     await first.kill();

@@ -46,7 +46,7 @@ export interface PlaneSettings {
   readonly reconcileMs?: number | undefined;
 }
 
-/** With it, every tool runs out of time. */
+/** A clock with which every tool times out. */
 const IMPATIENT: Clock = {
   ...systemClock,
   after(_ms, fire) {
@@ -128,7 +128,7 @@ const calls = {
     );
   },
 
-  /** What the fabric's process says of itself. */
+  /** The status reported by the fabric's process. */
   async fabric(): Promise<{ readonly namespace: string; readonly pid: number }> {
     const { namespace, run } = await client!.call("hello", null);
     return { namespace, pid: Number.parseInt(run, 10) };

@@ -54,7 +54,7 @@ describe("a port that is published on certain addresses, in the kernel", () => {
       assert.equal(await ask(fixture.outsider, address), CLOSED, address);
   });
 
-  it("answers at the addresses of an interface, of both versions", async () => {
+  it("answers at an interface's IPv4 and IPv6 addresses", async () => {
     await publish("eth0");
     for (const from of [fixture.outsider, host.peer])
       for (const address of [host.address, host.ipv6])
@@ -63,7 +63,7 @@ describe("a port that is published on certain addresses, in the kernel", () => {
       assert.equal(await ask(host.peer, address), CLOSED, address);
   });
 
-  it("follows an address that comes to the interface, and moves to another, without counting repairs", async () => {
+  it("follows an address that is added to the interface and moved to another, without counting repairs", async () => {
     const address = fixture.lan.address(100);
     const mended = await host.plane.call("mended", undefined);
     const becomes = (answers: string): Promise<boolean> =>

@@ -175,16 +175,16 @@ describe("a node without root", function () {
     }
   });
 
-  it("gives its tasks the rights of its user, and no more", async () => {
+  it("gives its tasks only the privileges of its user", async () => {
     const { out } = await inTask("on-user", "sh", "-c", "id -u; grep CapEff /proc/self/status");
     assert.equal(out, `${NOBODY}\nCapEff:\t0000000000000000\n`);
   });
 
-  it("answers published ports, its own and those of others", allPortsAnswer);
+  it("answers published ports for local and remote tasks", allPortsAnswer);
 
   it("answers a UDP port in host mode", hostPortsAnswer);
 
-  it("takes its networks over after a restart", async () => {
+  it("adopts its networks after a restart", async () => {
     const [before] = await findMarked(namespaceDir());
     assert.ok(before);
     await user.stop("SIGKILL");

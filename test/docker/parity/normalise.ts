@@ -1,6 +1,6 @@
 import type { WireReply } from "./http.ts";
 
-/** Values that differ from engine to engine, by their name in both. */
+/** Values that differ between the engines, by a name common to both. */
 export type Learned = Map<string, string>;
 
 /** A reply without everything that may differ between two engines. */

@@ -18,7 +18,7 @@ export interface Step {
   readonly compare?: "all" | "fields" | "nothing";
   /** Why Skep answers differently on purpose, and with which status. */
   readonly differs?: { readonly status: number; readonly why: string };
-  /** Skep's text, where both refuse the request and Docker uses other words. */
+  /** Skep's message, if both reject the request and Docker words it differently. */
   readonly says?: string;
   /** Names of fields that only Skep's reply has, at any depth. The request is repeated until it has them. */
   readonly adds?: readonly string[];

@@ -11,7 +11,7 @@ import { run } from "../../raft/shell/log-store-compliance.ts";
 
 const ENTRY_BYTES = 100_000;
 
-describe("a log store with a reserve, on a disk without a free byte", function () {
+describe("a log store with a reserve, on a completely full disk", function () {
   this.timeout(30_000);
   let disk: LabDisk | undefined;
 
@@ -26,7 +26,7 @@ describe("a log store with a reserve, on a disk without a free byte", function (
     await rm(disk.path, { recursive: true });
   });
 
-  it("writes, opens again, and has all that it acknowledged when the reserve is used up", async () => {
+  it("writes and reopens, and keeps all acknowledged entries when the reserve is used up", async () => {
     assert.ok(disk);
     const reserve = new DiskReserve(join(disk.path, "reserve"));
     const options = { directory: join(disk.path, "raft"), reserve };

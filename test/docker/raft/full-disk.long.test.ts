@@ -13,10 +13,10 @@ const run = promisify(execFile);
 
 const MIB = 1024 * 1024;
 
-/** Free space that a member needs to accept changes, and more. */
+/** More than the free space that a member needs to accept changes. */
 const DISK_BYTES = 128 * MIB;
 
-/** Free space that is left for the log of a member that is to run out of disk. */
+/** Free space left for the log of a member that is meant to run out of disk. */
 const REST_BYTES = MIB;
 
 const WAIT_MS = 60_000;
@@ -61,7 +61,7 @@ describe("a Raft member on a disk that is full", function () {
   const member = (): TestMember => group.members[1] as TestMember;
   const others = (): TestMember[] => group.members.filter((one) => one !== member());
 
-  it("gives leadership away, ends when it cannot write, and comes back without a loss", async () => {
+  it("transfers leadership, exits when it cannot write, and restarts without data loss", async () => {
     await propose("before");
     const leader = await group.leader();
     if (leader !== member()) await leader.node.transferLeadership(group.signal, member().node.id);
@@ -73,7 +73,7 @@ describe("a Raft member on a disk that is full", function () {
       WAIT_MS,
     );
 
-    // It follows as long as it can, and ends with the reason when its log cannot grow.
+    // It follows as long as it can, and exits with the reason when its log cannot grow.
     const ended = member()
       .node.closed()
       .then(

@@ -20,7 +20,7 @@ const RANGES = {
   "20.10": ["1.41", "1.12"],
 } as const;
 
-/** Skep's part speaks newer versions than any of the engines, and the docker command up to 1.51. */
+/** Skep's API supports newer versions than any of the engines, and the docker command supports up to 1.51. */
 describe("clients of several API versions at once", function () {
   this.timeout(120_000);
   const engine = useEngine();
@@ -41,13 +41,13 @@ describe("clients of several API versions at once", function () {
     await cluster.remove();
   });
 
-  /** Runs the docker command, which agrees on a version with the server unless it is told one. */
+  /** Runs the docker command, which negotiates a version with the server unless one is given. */
   const docker = (version: string, ...args: readonly string[]): Promise<string> =>
     runDocker(`unix://${manager.socket}`, args, { env: { DOCKER_API_VERSION: version } });
   const client = (version?: string): Docker =>
     new Docker({ socketPath: manager.socket, ...(version && { version }) });
 
-  /** The container of a service's only task, as soon as it suits. */
+  /** The container of a service's only task, as soon as it matches the condition. */
   const container = (
     service: string,
     suits: (found: ContainerInspectInfo) => boolean,
@@ -61,7 +61,7 @@ describe("clients of several API versions at once", function () {
       return undefined;
     });
 
-  it("the docker command agrees on the engine's version, and may insist on a newer one", async () => {
+  it("the docker command negotiates the engine's version, and can force a newer one", async () => {
     const told = "{{.Client.APIVersion}} {{.Server.APIVersion}} {{.Server.MinAPIVersion}}";
     const [newest, oldest] = RANGES[ENGINE];
     for (const version of ["", "1.50"])
@@ -73,12 +73,12 @@ describe("clients of several API versions at once", function () {
     await assert.rejects(docker("1.45", ...create, IMAGE), /requires API version 1.46/);
     await docker("1.50", ...create, "--name", "newer", IMAGE, "sleep", "1000");
     await container("newer", ({ HostConfig }) => HostConfig.OomScoreAdj === 5);
-    // What is the engine's, it answers in its own version.
+    // The engine answers its own routes in its own version.
     assert.match(await docker("1.50", "ps", "--format", "{{.Names}}"), /^newer\.1\./);
     await docker("1.50", "service", "rm", "newer");
   });
 
-  it("swap and swappiness reach the container, and an older client's update leaves them", async () => {
+  it("swap and swappiness reach the container, and an older client's update preserves them", async () => {
     const swap = ["--limit-memory", "64m", "--memory-swap", "32m", "--memory-swappiness", "7"];
     const own = ["-d", "--no-resolve-image", "--stop-grace-period", "0s", "--name", "swaps"];
     const made = await manager.swarm("service", "create", ...own, ...swap, IMAGE, "sleep", "1000");
@@ -96,7 +96,7 @@ describe("clients of several API versions at once", function () {
     const isLimited = ({ HostConfig }: ContainerInspectInfo): boolean =>
       HostConfig.Memory === 64 * MIB &&
       HostConfig.MemorySwap === (kernel.SwapLimit ? 96 * MIB : -1) &&
-      // The kernel's second version of control groups has no swappiness.
+      // cgroup v2 has no swappiness.
       HostConfig.MemorySwappiness === (kernel.CgroupVersion === "1" ? 7 : null);
     await container("swaps", isLimited);
     await docker("", "service", "update", "-d", "--no-resolve-image", "--env-add", "A=1", "swaps");
@@ -109,7 +109,7 @@ describe("clients of several API versions at once", function () {
     await manager.swarm("service", "rm", "swaps");
   });
 
-  it("dockerode gets the form of the version that it names, and all forms without one", async () => {
+  it("dockerode gets the format of the version that it requests, and all formats without a version", async () => {
     const fields = async (version?: string) => Object.keys((await client(version).df()) as object);
     assert.ok((await fields("v1.41")).includes("Images"));
     assert.ok(!(await fields("v1.41")).includes("ImageUsage"));

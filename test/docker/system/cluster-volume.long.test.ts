@@ -26,7 +26,7 @@ describe("a cluster volume of a CSI plugin, under containers", function () {
     await cluster.remove();
   });
 
-  it("is made, goes where its service goes, and is drained and deleted with nothing left", async () => {
+  it("is created, follows its service, and is drained and deleted cleanly", async () => {
     await scenario.described();
     const volumeId = await scenario.make();
     await scenario.run("web", "w1", true, shape);

@@ -80,7 +80,7 @@ describe("a swarm that runs containers", function () {
     for (const line of lines) assert.match(line, /^web\.\d\.\w+ hushnode=(m1|w1) 400$/);
   });
 
-  it("every object reads alike through dockerode and the docker command", async () => {
+  it("dockerode and the docker command return the same objects", async () => {
     const client = new Docker({ socketPath: manager.socket });
     const inspect = async (...what: readonly string[]): Promise<unknown> =>
       (JSON.parse(await docker(...what)) as unknown[])[0];
@@ -109,7 +109,7 @@ describe("a swarm that runs containers", function () {
     assert.match(await docker("info"), /Swarm: active/);
   });
 
-  it("a swarmd that was killed finds its containers again", async () => {
+  it("a killed swarmd adopts its containers after a restart", async () => {
     const before = await containerOf();
     const worker = cluster.node("w1");
     await worker.stop("SIGKILL");

@@ -118,7 +118,7 @@ describe("the Compose keys that docker stack ignores, on an engine", function ()
     assert.equal(await inside("plain", "stat -c %F /made"), "directory");
   });
 
-  it("take that away in a deployment without the flag, which says so and leaves other services alone", async () => {
+  it("are revoked by a deployment without the flag, which reports that and leaves other services unchanged", async () => {
     const { Id } = await containerOf("plain");
     const said = await deploy(FILE.replaceAll(/network_mode: \w+/g, "networks: [bridge]"));
     assert.match(said, /Service app_powerful loses access to its nodes: privileged\./);

@@ -9,7 +9,7 @@ import { SystemCluster, until } from "../../system/cluster.ts";
 import type { SwarmProcess } from "../../system/swarm-process.ts";
 import { IMAGE, missingForEngines, useEngine } from "../engine.ts";
 
-/** Fills the disk, and then takes what becomes free about as fast as a very busy log. */
+/** Fills the disk, and then consumes freed space about as fast as a very busy log. */
 const FILLER =
   "exec 2>/dev/null >/big; cat /dev/zero; while true; do head -c 500000 /dev/zero; sleep 0.02; done";
 
@@ -101,7 +101,7 @@ for (const count of [1, 3])
     });
 
     for (const signal of ["SIGTERM", "SIGKILL"] as const)
-      it(`remove its service after ${signal} and a new start`, async () => {
+      it(`remove its service after ${signal} and a restart`, async () => {
         await fill(signal);
         for (const node of managers) await node.stop(signal);
         for (const node of managers) node.start();

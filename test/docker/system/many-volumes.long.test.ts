@@ -7,7 +7,7 @@ import { useEngine } from "../engine.ts";
 
 const VOLUMES = 10_000;
 const CREATED_AT_ONCE = 50;
-/** Longer than the longest pause between two looks of a node at its volumes. */
+/** Longer than the maximum interval between a node's volume scans. */
 const IDLE_MS = 130_000;
 
 describe(`${VOLUMES} volumes of a real engine`, function () {

@@ -6,7 +6,7 @@ import { IMAGE, useEngine } from "../engine.ts";
 
 const SERVICE = "service create -d -q --no-resolve-image --stop-grace-period 0s";
 
-describe("networks of swarm scope that are no overlays", function () {
+describe("swarm-scoped networks that are not overlays", function () {
   this.timeout(120_000);
   const engine = useEngine();
   const cluster = new SystemCluster();
@@ -60,7 +60,7 @@ describe("networks of swarm scope that are no overlays", function () {
     assert.match(members, /^printer\.1\.\w+,$/);
   });
 
-  it("take other containers only if they are attachable, and go with their last user", async () => {
+  it("accept standalone containers only if attachable, and are removed with their last user", async () => {
     await assert.rejects(docker(`run --network own ${IMAGE} true`), /not manually attachable/);
     await docker("service rm printer");
     await Promise.all([gone("lan"), gone("own")]);
@@ -72,7 +72,7 @@ describe("networks of swarm scope that are no overlays", function () {
     await gone("lan");
   });
 
-  it("may have the driver ipvlan, and settings of their own", async () => {
+  it("support the ipvlan driver and their own settings", async () => {
     const settings = "--subnet 198.51.100.0/24 --aux-address router=198.51.100.2 -o parent=lan1";
     await docker(`network create -d ipvlan --scope swarm --attachable ${settings} flat`);
     // Not started: some kernels have no ipvlan.
@@ -85,7 +85,7 @@ describe("networks of swarm scope that are no overlays", function () {
     await docker("rm flat");
   });
 
-  it("refuse processes, ports that the engine would ignore, and settings beside --config-from", async () => {
+  it("reject processes, ports that the engine would ignore, and settings combined with --config-from", async () => {
     await assert.rejects(
       docker(`${SERVICE} --network lan -p mode=host,target=80 ${IMAGE}`),
       /port 80 cannot be published in host mode/,

@@ -55,7 +55,7 @@ describe("the volume of a stopped replica, and Docker's commands", function () {
       assert.equal(await volumes(), "data");
     });
 
-  it("refuses bad filters, as the engine does", async () => {
+  it("rejects invalid filters, as the engine does", async () => {
     for (const filter of ["all=maybe", "all=true --filter until=1h", "all=1 --filter all=0"])
       for (const run of [direct, docker])
         await assert.rejects(run(`volume prune --force --filter ${filter}`), /invalid filter/);

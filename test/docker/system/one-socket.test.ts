@@ -34,7 +34,7 @@ describe("the docker command on swarmd's socket", function () {
     assert.equal(await fed("from outside\n", "run", "-i", "--rm", IMAGE, "cat"), "from outside");
   });
 
-  it("executes commands in them and ends with their status", async () => {
+  it("executes commands in containers and exits with their status", async () => {
     await docker("run", "-d", "--name", "c1", IMAGE, "sleep", "300");
     assert.equal(await docker("exec", "c1", "echo", "inside"), "inside");
     assert.equal(await fed("abc", "exec", "-i", "c1", "cat"), "abc");
@@ -43,7 +43,7 @@ describe("the docker command on swarmd's socket", function () {
     await docker("rm", "-f", "c1");
   });
 
-  it("finds services where there is no container of the name, and lists both networks", async () => {
+  it("falls back to a service when no container has the name, and lists both networks", async () => {
     await docker("service", "create", "-d", "-q", "--no-resolve-image", "--name", "web", IMAGE);
     assert.equal(await docker("inspect", "--format", "{{.Spec.Name}}", "web"), "web");
     const networks = await docker("network", "ls", "--format", "{{.Name}} {{.Scope}}");

@@ -93,7 +93,7 @@ describe("Prometheus", function () {
       for (const system of SYSTEMS) await serve(sockets[system]);
       const discover = (host: string, role: string, more = ""): string =>
         `dockerswarm_sd_configs: [{ host: "${host}", role: ${role}, refresh_interval: 1s${more} }]`;
-      // What is dropped is listed and never asked for anything.
+      // Dropped targets are listed but never scraped.
       const compared = SYSTEMS.flatMap((system) =>
         Object.keys(ROLES).map(
           (role) => `  - job_name: ${system}-${role}
@@ -142,7 +142,7 @@ ${compared.join("\n")}
     };
 
     for (const [role, count] of Object.entries(ROLES))
-      it(`finds the same ${role} in both`, async () => {
+      it(`discovers the same ${role} in both`, async () => {
         await until(`both swarms have the same ${role}`, async () => {
           const { droppedTargets } = await ask<Targets>("/targets?state=dropped");
           const [docker, skep] = SYSTEMS.map((system) =>
@@ -158,7 +158,7 @@ ${compared.join("\n")}
         });
       });
 
-    it("scrapes the nodes that it finds over TLS, and answers every query of the board", async () => {
+    it("scrapes discovered nodes over TLS, and answers every dashboard query", async () => {
       await until("swarmd is scraped", async () => {
         const { activeTargets } = await ask<Targets>("/targets?state=active");
         const [found] = activeTargets;

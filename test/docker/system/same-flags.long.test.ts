@@ -77,7 +77,7 @@ const LOOK =
   "for f in /run/secrets/key /run/secrets/db/key /opt/key /settings /etc/s.conf /template; " +
   "do stat -c '%n %a %u:%g' $f; cat $f; echo; touch $f || echo no; done 2>&1; exec sleep 1000";
 
-/** What Docker's swarm mode and Skep make of the same command, on one engine and with one client. */
+/** Compares the results of the same command in Docker's swarm mode and in Skep, on one engine and with one client. */
 describe("the same flags give the same container as Docker's swarm mode", function () {
   this.timeout(LIMIT_MS);
   const engine = useEngine({ version: REFERENCE, flags: RESOURCES });
@@ -149,7 +149,7 @@ describe("the same flags give the same container as Docker's swarm mode", functi
       Promise.resolve(isOver(one) ? shapeOf(one) : undefined),
     );
 
-  it("and the node is described as there", async () => {
+  it("and the same node description", async () => {
     const described = async (host: string): Promise<Shape> => {
       const text = await docker(
         host,
@@ -171,19 +171,19 @@ describe("the same flags give the same container as Docker's swarm mode", functi
   });
 
   for (const name of Object.keys(FLAGS))
-    it(`about ${name}`, async () => {
+    it(`for ${name}`, async () => {
       const [theirs, ours] = await Promise.all(sides.map((host) => shape(host, name)));
       assert.deepEqual(ours, theirs);
     });
 
-  it("about ports of the host", async () => {
+  it("for host ports", async () => {
     const shapes: Shape[] = [];
     // One after the other, because only one can have the port.
     for (const host of sides) shapes.push(await shape(host, "ports", PORTS));
     assert.deepEqual(shapes[1], shapes[0]);
   });
 
-  it("about secrets and configs, which the task finds as files", async () => {
+  it("for secrets and configs mounted as files", async () => {
     const look = (host: string): Promise<string> =>
       container(host, ["files", FILES, ["sh", "-c", LOOK]], async ({ Id: id }) => {
         const log = await engine().docker.getContainer(id).logs({ stdout: true });

@@ -39,7 +39,7 @@ describe("the logs of containers", function () {
     return engine().docker.getContainer(`${name}.1.${ID}`).inspect();
   }
 
-  it("are limited by default, which the service does not show, and are followed across a rotation", async () => {
+  it("are limited by default without changing the service spec, and are followed across a rotation", async () => {
     const lines = 3_000;
     const script = `until [ -e /go ]; do echo waits; sleep 0.2; done; seq ${lines} | sed "s/$/ $(printf %08000d 0)/"; echo end; sleep 99`;
     const { Id, HostConfig } = await ran("loud", script, "running");
@@ -68,7 +68,7 @@ describe("the logs of containers", function () {
     }
   });
 
-  it("keep the options of a service, also without the name of a driver", async () => {
+  it("keep a service's log options, even without a driver name", async () => {
     const Options = { "max-size": "1g" };
     const { HostConfig } = await ran("own", "true", "complete", { LogDriver: { Options } });
     assert.deepEqual(HostConfig.LogConfig?.Config, Options);
@@ -94,7 +94,7 @@ describe("the logs of containers", function () {
     assert.match((await manager.swarm("task", "why", "short")).out, /Its last output:\n {2}why\n/);
   });
 
-  it("keep the options that the engine has after a restart", async () => {
+  it("keep the engine's log options as they are after a restart", async () => {
     engineFlags.push("--log-opt=max-size=3g");
     await engine().restart();
     const { HostConfig } = await ran("later", "true", "complete");

@@ -66,7 +66,7 @@ describe("a container that mounts the engine's socket", function () {
     return { sees, container: engine().docker.getContainer(containerId) };
   }
 
-  it("finds the swarm's API there, also that of a later swarmd", async () => {
+  it("reaches the swarm API through it, also after swarmd restarts", async () => {
     const { sees, container } = await found({});
     await sees(path, 1);
     api.close();
@@ -76,7 +76,7 @@ describe("a container that mounts the engine's socket", function () {
     await sees(path, 2);
   });
 
-  it("does so in an image whose /var/run leads to /run", async () => {
+  it("reaches the swarm API in an image whose /var/run links to /run", async () => {
     const Cmd = ["sh", "-c", "busybox mkdir /var && busybox ln -s /run /var/run"];
     const maker = await engine().docker.createContainer({ Image: IMAGE, Cmd });
     await maker.start();
@@ -86,13 +86,13 @@ describe("a container that mounts the engine's socket", function () {
     await sees(path, 1);
   });
 
-  it("does so when nothing can be written in it, or something lies above", async () => {
+  it("reaches the swarm API with a read-only root, or a mount on a parent directory", async () => {
     await (await found({ readOnly: true })).sees(path, 1);
     const above = make("Mount", { type: MountType.TMPFS, target: "/run" });
     await (await found({ mounts: [above] })).sees(path, 1);
   });
 
-  it("finds the engine alone where that is asked for", async () => {
+  it("reaches only the engine if so configured", async () => {
     const { sees } = await found({ ownEngineSocket: true });
     await sees(engine().host.slice("unix://".length), 1);
   });

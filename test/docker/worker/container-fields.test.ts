@@ -65,7 +65,7 @@ describe("a container's fields", function () {
     return engine().docker.getContainer(id).inspect();
   }
 
-  it("command and arguments are entrypoint and command", async () => {
+  it("command and arguments map to entrypoint and command", async () => {
     const found = await inspected(
       await started({ command: ["sh", "-c"], args: ["sleep 99", "x"] }),
     );
@@ -116,7 +116,7 @@ describe("a container's fields", function () {
     assert.equal((host as { Isolation?: string }).Isolation, "default");
   });
 
-  it("a privileged container is one for the engine too, and others are not", async () => {
+  it("only a privileged task gets a privileged container", async () => {
     for (const privileged of [true, false]) {
       // Not started: that takes capabilities that a CI machine may lack.
       await container({ privileged }).prepare(signal);
@@ -145,7 +145,7 @@ describe("a container's fields", function () {
     assert.deepEqual(await linesOf(controller), ["stdout node1/service1 web-3 here"]);
   });
 
-  it("a templated config has the environment as the container has it", async () => {
+  it("a templated config sees the container's environment", async () => {
     const templating = make("Driver", { name: "golang" });
     const data = Buffer.from(`node: {{ env "NODE" }}, none: {{ env "NOPE" }}.\n`);
     const spec = make("ConfigSpec", { data, templating });
@@ -158,7 +158,7 @@ describe("a container's fields", function () {
     assert.deepEqual(await linesOf(controller), [`stdout node: ${NODE.hostname}, none: .`]);
   });
 
-  it("a cluster volume is a bind of the place where the node has published it", async () => {
+  it("a cluster volume is a bind mount of the path where the node published it", async () => {
     const path = join(dir, "published");
     const volumes = [{ id: "v1", source: "data", target: "/data" }];
     const mounts = [
@@ -176,7 +176,7 @@ describe("a container's fields", function () {
     assert.deepEqual(lines, ["stdout of the volume"]);
   });
 
-  it("a part of a volume is mounted, or refused where the engine would mount all of it", async () => {
+  it("a volume subpath is mounted, or rejected if the engine would mount the whole volume", async () => {
     const volume = make("MountVolumeOptions", { subpath: "part" });
     const mount = { type: MountType.VOLUME, source: "parts", target: "/data" };
     const whole = await started({
@@ -197,7 +197,7 @@ describe("a container's fields", function () {
       });
   });
 
-  describe("a container that takes more memory than it may", () => {
+  describe("a container that exceeds its memory limit", () => {
     const GREEDY = "x=12345678; while :; do x=$x$x; done";
 
     async function endOf(script: string): Promise<ReturnType<typeof exited>> {
@@ -213,17 +213,17 @@ describe("a container's fields", function () {
       return exited(await controller.wait(signal));
     }
 
-    it("is said to have", async () => {
+    it("is reported as out of memory", async () => {
       assert.equal((await endOf(GREEDY)).err, "task: non-zero exit (137): out of memory");
     });
 
-    it("has done its work all the same when only a process that it started was ended for it", async () => {
+    it("still completes if only a child process was OOM-killed", async () => {
       const { state, err } = await endOf(`sh -c '${GREEDY}'; exit 0`);
       assert.deepEqual({ state, err }, { state: TaskState.COMPLETE, err: "" });
     });
   });
 
-  it("ports of the host are bound and told of as they are, also those that the engine chose", async () => {
+  it("host ports are bound and reported, including those that the engine chose", async () => {
     const port = (targetPort: number, protocol: PortProtocol): PortConfig =>
       make("PortConfig", { targetPort, protocol, publishMode: PublishMode.HOST });
     const ports = [port(80, PortProtocol.TCP), port(53, PortProtocol.UDP)];
@@ -249,7 +249,7 @@ describe("a container's fields", function () {
     );
   });
 
-  it("a port of the host that is taken fails the task with the engine's reason", async () => {
+  it("a host port in use fails the task with the engine's reason", async () => {
     const ports = [
       make("PortConfig", { targetPort: 80, publishedPort: 18_080, publishMode: PublishMode.HOST }),
     ];

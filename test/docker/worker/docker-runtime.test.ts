@@ -85,12 +85,12 @@ describe("docker runtime", function () {
     assert.ok(description.plugins.some(({ type, name }) => type === "Volume" && name === "local"));
   });
 
-  it("runs a container and tells how it ended", async () => {
+  it("runs a container and reports how it exited", async () => {
     assert.deepEqual(await (await run("exit 0")).wait(signal), { code: 0, error: "" });
     assert.deepEqual(await (await run("exit 3")).wait(signal), { code: 3, error: "" });
   });
 
-  it("gives it name, labels, environment, directory, user and hostname of the spec", async () => {
+  it("applies the spec's name, labels, environment, directory, user and hostname", async () => {
     const controller = await run("echo $A $(pwd) $(id -u):$(id -g) $(hostname); sleep 1000", {
       env: ["A={{.Task.Name}}"],
       dir: "/tmp",
@@ -142,14 +142,14 @@ describe("docker runtime", function () {
     assert.deepEqual(await output(await run("ls /data", { mounts })), ["stdout row"]);
   });
 
-  it("says which task has an anonymous volume, and where", async () => {
+  it("reports the task and location of an anonymous volume", async () => {
     await run("sleep 1000", { mounts: [make("Mount", { type: MountType.VOLUME, target: "/a" })] });
     const volumes = (await runtime.data?.volumes[0]?.list("", signal)) ?? [];
     const mounts = volumes.flatMap(({ mount }) => mount ?? []);
     assert.deepEqual(mounts, [{ taskId: `t${number}`, target: "/a" }]);
   });
 
-  it("limits, mounts and protects as the spec says", async () => {
+  it("applies the spec's limits, mounts and security options", async () => {
     const controller = await run(
       "sleep 1000",
       {
@@ -193,7 +193,7 @@ describe("docker runtime", function () {
     assert.equal((config as { StopSignal?: string }).StopSignal, "SIGUSR1");
   });
 
-  it("does nothing when asked to prepare or start again", async () => {
+  it("ignores a repeated prepare or start", async () => {
     const controller = await run("sleep 1000");
     const before = await controller.facts(signal);
     await controller.prepare(signal);
@@ -212,7 +212,7 @@ describe("docker runtime", function () {
     assert.equal((await stubborn.wait(signal)).code, 137);
   });
 
-  it("removes the container, and does not mind that there is none", async () => {
+  it("removes the container, and succeeds if there is none", async () => {
     const controller = await run("sleep 1000", { stopGracePeriodNs: { value: 0 } });
     await controller.remove(signal);
     assert.equal(await controller.facts(signal), null);
@@ -220,7 +220,7 @@ describe("docker runtime", function () {
     await controller.shutdown(signal);
   });
 
-  it("waits without asking again and again, and sees the end at once", async () => {
+  it("waits without polling, and detects the exit immediately", async () => {
     const controller = await run("sleep 1000");
     const ended = controller.wait(signal);
     const { containerId } = (await controller.facts(signal)) ?? { containerId: "" };
@@ -251,7 +251,7 @@ describe("docker runtime", function () {
     await start;
   });
 
-  it("fails when it gets unhealthy, whatever it exits with", async () => {
+  it("fails when it becomes unhealthy, regardless of its exit code", async () => {
     const healthcheck = make("HealthConfig", {
       test: ["CMD-SHELL", "echo is it well?; cat /tmp/bad || exit 0; exit 1"],
       intervalNs: 100e6,
@@ -274,7 +274,7 @@ describe("docker runtime", function () {
     assert.deepEqual(told, [[error, true]], "it still runs when that is told");
   });
 
-  it("is well until its check says otherwise, also when it is paused, committed or ends", async () => {
+  it("stays healthy until its health check fails, even when it is paused, committed or exits", async () => {
     const healthcheck = make("HealthConfig", {
       test: ["CMD-SHELL", "true"],
       intervalNs: 100e6,
@@ -297,7 +297,7 @@ describe("docker runtime", function () {
     for (const end of [ended, taken]) assert.deepEqual(await end, { code: 0, error: "" });
   });
 
-  it("tells why it never got healthy: by what the check printed, its exit code or the time", async () => {
+  it("reports why it never became healthy: the check's output, exit code or timeout", async () => {
     const cases = [
       ["echo sick >&2; exit 3", 30e9, /^dockerexec: unhealthy container: sick$/],
       ["exit 3", 30e9, /^dockerexec: unhealthy container: its health check exited with 3$/],
@@ -319,7 +319,7 @@ describe("docker runtime", function () {
     }
   });
 
-  it("gives secrets and configs as files of their own mode and owner", async () => {
+  it("mounts secrets and configs as files with the specified mode and owner", async () => {
     const spec = make("SecretSpec", { data: Buffer.from("pass") });
     const files: TaskFiles = {
       ...noFiles,
@@ -361,7 +361,7 @@ describe("docker runtime", function () {
     assert.deepEqual(await output(terminal), ["stdout tty"]);
   });
 
-  it("reads long lines whole, with what the log driver was told to add", async () => {
+  it("reads long lines whole, with the log driver's extra attributes", async () => {
     const options = { labels: "colour", env: "SIZE" };
     const controller = await run(
       "head -c 40000 /dev/zero; echo; echo short",
@@ -380,7 +380,7 @@ describe("docker runtime", function () {
     ]);
   });
 
-  it("follows the log of a container that is still to be started", async () => {
+  it("follows the log of a container that has not started yet", async () => {
     const controller = container({ command: ["sh", "-c", "echo one"] });
     const lines = linesOf(controller, { follow: true });
     await controller.prepare(signal);
@@ -388,7 +388,7 @@ describe("docker runtime", function () {
     assert.deepEqual(await lines, ["stdout one"]);
   });
 
-  it("goes on with known containers after a restart and removes all others of its node", async () => {
+  it("adopts known containers after a restart and removes the node's other containers", async () => {
     const kept = await run("sleep 1000");
     const keptId = `t${number}`;
     const lost = await run("sleep 1000");
@@ -406,7 +406,7 @@ describe("docker runtime", function () {
     assert.equal((await again.wait(signal)).code, 137);
   });
 
-  it("rejects an image that is nowhere to be had", async () => {
+  it("rejects an image that cannot be found", async () => {
     const controller = container({ image: "localhost:1/nope:1", command: ["true"] });
     await assert.rejects(controller.prepare(signal), (error) => {
       assert.ok(isSwarmError(error, "not-found"));
@@ -431,7 +431,7 @@ describe("docker runtime", function () {
     });
   }
 
-  it("does not start without the source of a bind", async () => {
+  it("does not start if the source of a bind mount is missing", async () => {
     const mounts = [make("Mount", { type: MountType.BIND, source: `${dir}/no`, target: "/x" })];
     await assert.rejects(run("true", { mounts }), /bind source path does not exist/);
   });
@@ -443,7 +443,7 @@ describe("docker runtime", function () {
     );
   });
 
-  it("names its container before the start and the first health check, and has the exit code of a refused start", async () => {
+  it("reports its container before the start and the first health check, and the exit code of a refused start", async () => {
     const prepared = async (spec: Fields<ContainerSpec>): Promise<TaskController> => {
       const task = containerTask(`t${++number}`, { image: IMAGE, ...spec });
       const controller = runtime.controller(task, noFiles);
@@ -462,7 +462,7 @@ describe("docker runtime", function () {
     const missing = await prepared({ command: ["no-such-program"] });
     await assert.rejects(missing.start(signal), saysNeverRan);
     assert.equal((await missing.facts(signal))?.exitCode, 127);
-    // After a shutdown, facts would count as proof that it has run.
+    // After a shutdown, runtime facts would count as proof that the task has run.
     await missing.shutdown(signal);
     assert.equal(await missing.facts(signal), null);
   });
@@ -479,7 +479,7 @@ describe("docker runtime", function () {
     assert.equal((await (await run("exit 4")).wait(signal)).code, 4);
   });
 
-  it("takes no container for its own that only has the name", async () => {
+  it("does not adopt a container that merely has the same name", async () => {
     const name = `web.3.t${number + 1}`;
     const other = await engine().docker.createContainer({ name, Image: IMAGE, Cmd: ["true"] });
     await assert.rejects(run("exit 0"), {
@@ -491,7 +491,7 @@ describe("docker runtime", function () {
     await other.remove();
   });
 
-  it("is taken by choice `auto`, next to the process runtime", async () => {
+  it("is selected by `auto`, along with the process runtime", async () => {
     const both = await openRuntime(
       {
         choice: "auto",

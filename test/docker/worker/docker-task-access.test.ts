@@ -13,7 +13,7 @@ import { IMAGE, useEngine } from "../engine.ts";
 const PORT = 8080;
 const { signal } = new AbortController();
 
-describe("ways into a task that is a container", function () {
+describe("access to a container task", function () {
   this.timeout(60_000);
   const engine = useEngine();
   let dir: string;
@@ -46,7 +46,7 @@ describe("ways into a task that is a container", function () {
 
   itCanBeReached(() => ({ start: run, stty: "busybox stty" }));
 
-  it("connects to a port that only the container sees, many times over", async () => {
+  it("connects repeatedly to a port that is reachable only inside the container", async () => {
     const controller = await run(`exec busybox nc -ll -p ${PORT} -e cat`);
     const echo = async (text: string): Promise<string> => {
       const socket = await controller.taskAccess().dial(PORT, signal);
@@ -62,7 +62,7 @@ describe("ways into a task that is a container", function () {
       ),
     );
     const texts = Array.from({ length: 10 }, (_, i) => `text ${i}`);
-    // One after another: this small server lets only one connection wait.
+    // Sequential, because this small server has a backlog of one connection.
     for (const text of texts) assert.equal(await echo(text), text);
     await assert.rejects(controller.taskAccess().dial(1, signal), { code: "unavailable" });
   });

@@ -17,7 +17,7 @@ describe("a container that is shut down while it starts", function () {
   const engine = useEngine();
 
   for (const step of ["prepare", "start"] as const) {
-    it(`does not run when its ${step} was broken off`, async () => {
+    it(`does not run when its ${step} was aborted`, async () => {
       const dir = await mkdtemp(join(tmpdir(), "skep-docker-"));
       const runtime = await openEngineRuntime(engine().host, dir);
       await using _ = { [Symbol.asyncDispose]: () => runtime.close() };

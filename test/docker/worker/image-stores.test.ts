@@ -103,7 +103,7 @@ describe("images on both stores of Docker Engine", function () {
   const send = async (from: Node, to: Node, id: string) =>
     receive(to, id, await from.store.save(id, signal));
 
-  it("has the id of its configuration on both, in both directions", async () => {
+  it("uses the configuration digest as the id on both stores, in both directions", async () => {
     const { indexId, configId } = await built("one");
     const [a, b] = [nodeOn(containerd()), nodeOn(classic())];
     const own = await a.find("shop:1");
@@ -119,7 +119,7 @@ describe("images on both stores of Docker Engine", function () {
     );
   });
 
-  it("keeps that id when it is built again unchanged, and is found by it without a name", async () => {
+  it("keeps the id after an unchanged rebuild, and is found by id without a name", async () => {
     const [first, second] = [await built("two", 1), await built("two", 2)];
     assert.notEqual(first.indexId, second.indexId);
     assert.equal((await nodeOn(containerd()).find("shop:1"))?.configId, first.configId);
@@ -128,13 +128,13 @@ describe("images on both stores of Docker Engine", function () {
     assert.deepEqual([unnamed?.configId, unnamed?.tags], [first.configId, []]);
   });
 
-  it("is identified by its archive where containerd's files cannot be read", async () => {
+  it("is identified by its archive when containerd's files are unreadable", async () => {
     const { configId, indexId } = await built("four");
     const node = nodeOn(containerd(), { contentDirs: () => [] });
     assert.equal((await node.find(`shop:1@${configId}`))?.id, indexId);
   });
 
-  it("is sent and found again by the digest of its index, which 0.3.0 pinned", async () => {
+  it("is transferred and found by its index digest, which 0.3.0 pinned", async () => {
     const { configId, indexId } = await built("five");
     await send(nodeOn(containerd()), nodeOn(classic()), indexId);
     for (const [engine, id] of [
@@ -147,7 +147,7 @@ describe("images on both stores of Docker Engine", function () {
 
   for (const [name, engine] of Object.entries({ classic, containerd }))
     describe(`the ${name} store`, () => {
-      it("refuses another image than the expected one", async () => {
+      it("rejects an image other than the expected one", async () => {
         const node = nodeOn(engine());
         const { configId, indexId } = build(layer(), "expected");
         for (const id of [configId, indexId]) {
@@ -156,7 +156,7 @@ describe("images on both stores of Docker Engine", function () {
         }
       });
 
-      it("refuses an image whose layer is not that of its configuration", async () => {
+      it("rejects an image whose layer does not match its configuration", async () => {
         const node = nodeOn(engine());
         const { archive, configId } = build(layer(), "broken", 1, sha(Buffer.from("other")));
         await assert.rejects(receive(node, configId, archive), /the engine refused the image/);

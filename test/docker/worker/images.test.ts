@@ -74,7 +74,7 @@ describe("images of tasks", function () {
   }
 
   describe("are pulled", () => {
-    it("by tag, and asked for again by each later task, as a tag may move", async () => {
+    it("by tag again for each later task, because a tag may move", async () => {
       const first = registry.push("app", "1", "one");
       const image = `${registry.host}/app:1`;
       assert.equal(await usedBy(await prepared(image)), first.id);
@@ -82,7 +82,7 @@ describe("images of tasks", function () {
       assert.equal(await usedBy(await prepared(image)), second.id);
     });
 
-    it("once for tasks that ask at a time", async () => {
+    it("once for concurrent tasks", async () => {
       registry.push("app", "1", "one");
       await Promise.all(Array.from({ length: 8 }, () => prepared(`${registry.host}/app:1`)));
       const manifests = registry.asked.filter((asked) => asked === "app:1");
@@ -90,7 +90,7 @@ describe("images of tasks", function () {
       assert.ok(manifests.length > 0 && manifests.length <= 2, registry.asked.join());
     });
 
-    it("by digest, and never asked for again", async () => {
+    it("by digest only once", async () => {
       const { digest, id } = registry.push("app", "1", "one");
       const image = `${registry.host}/app:1@${digest}`;
       assert.equal(await usedBy(await prepared(image)), id);
@@ -101,7 +101,7 @@ describe("images of tasks", function () {
       assert.equal(registry.asked.length, asked);
     });
 
-    it("not at all where the node prefers what is here, or the image is named by its id", async () => {
+    it("not at all if the node prefers local images, or the image is specified by id", async () => {
       const { id } = registry.push("app", "1", "one");
       await prepared(`${registry.host}/app:1`);
       const asked = registry.asked.length;
@@ -133,14 +133,14 @@ describe("images of tasks", function () {
       }
     });
 
-    it("or the one that is here runs, where that fails", async () => {
+    it("or the local image is used if the pull fails", async () => {
       const { id } = registry.push("app", "1", "one");
       await prepared(`${registry.host}/app:1`);
       registry.broken = true;
       assert.equal(await usedBy(await prepared(`${registry.host}/app:1`)), id);
     });
 
-    it("or the task is rejected with the registry's reason, which is not asked again at once", async () => {
+    it("or the task is rejected with the registry's reason, without an immediate retry", async () => {
       const image = `${registry.host}/nope:1`;
       const refused = async (): Promise<unknown> => {
         try {
@@ -161,7 +161,7 @@ describe("images of tasks", function () {
       assert.equal(registry.asked.length, asked, "the registry is left alone for a while");
     });
 
-    it("no further when the only task that wants them is shut down", async () => {
+    it("only until the last task that needs them is shut down", async () => {
       using link = linked(signal);
       registry.push("app", "1", "one");
       registry.hold = true;
@@ -197,7 +197,7 @@ describe("images of tasks", function () {
       return collectImages(rules, modules, signal);
     }
 
-    it("when no container has needed them for their time", async () => {
+    it("when no container has used them for the retention period", async () => {
       const { id } = registry.push("app", "1", "one");
       const image = `${registry.host}/app:1`;
       const controller = await prepared(image);
@@ -210,7 +210,7 @@ describe("images of tasks", function () {
       assert.deepEqual(await collect(16 * DAY_MS), []);
     });
 
-    it("sooner while the disk is too full, the one unused longest first", async () => {
+    it("sooner while the disk is too full, least recently used first", async () => {
       const old = registry.push("app", "1", "old");
       const { digest, id } = registry.push("app", "2", "new");
       await (await prepared(`${registry.host}/app:1`)).remove(signal);
@@ -221,7 +221,7 @@ describe("images of tasks", function () {
       assert.deepEqual([await idOf(old.id), await idOf(id)], [null, null]);
     });
 
-    it("also those whose tag has moved on", async () => {
+    it("even if their tag has moved to another image", async () => {
       const image = `${registry.host}/app:1`;
       const old = registry.push("app", "1", "old");
       await (await prepared(image)).remove(signal);
@@ -255,7 +255,7 @@ describe("images of tasks", function () {
         return id;
       }
 
-      it("only when the leader says that nothing needs them, and never the newest", async () => {
+      it("only when the leader reports them unused, and never the newest", async () => {
         const [old, needed, newest] = [
           await pushed("shop:1", true),
           await pushed("shop:1", true),
@@ -281,7 +281,7 @@ describe("images of tasks", function () {
       });
     });
 
-    it("never those that somebody else has pulled, or has given a name", async () => {
+    it("never if someone else pulled or tagged them", async () => {
       const theirs = registry.push("theirs", "1", "theirs");
       const image = `${registry.host}/theirs:1`;
       const stream = await engine().docker.pull(image);

@@ -45,7 +45,7 @@ function overlay(name: string, third: number, more: Fields<OverlayNetwork> = {})
 const BACK = overlay("back", 1, { internal: true });
 const FRONT = overlay("front", 2);
 const INGRESS = overlay("ingress", 3, { ingress: true, subnets: ["10.9.3.0/24", "fd09:3::/64"] });
-/** It has IPv6 and a further subnet. */
+/** It has IPv6 and an additional subnet. */
 const LARGE = overlay("large", 4, {
   subnets: ["10.9.4.0/24", "10.9.5.0/24", "fd09:4::/64"],
   ipv4Subnets: [4, 5].map((third) =>
@@ -166,7 +166,7 @@ describe("containers on overlays", function () {
     assert.equal(fabric().takeLog(), "");
   });
 
-  it("have their addresses, and a way out by docker_gwbridge unless all networks are internal", async () => {
+  it("get their addresses, and external access through docker_gwbridge unless all networks are internal", async () => {
     const look = "busybox ip -o link; busybox ip -o -4 addr; busybox ip route";
     const [output, inner] = await Promise.all([
       outputOf([on(BACK, "10.9.1.7"), on(FRONT, "10.9.2.8")], `${look}; ${ping("10.9.2.2")}`),
@@ -184,7 +184,7 @@ describe("containers on overlays", function () {
     assert.doesNotMatch(inner, /^default /m);
   });
 
-  it("ask the engine's address for names, with the search domains and options of the service", async () => {
+  it("use the engine's DNS address, with the service's search domains and options", async () => {
     const script = "busybox grep '^[a-z]' /etc/resolv.conf";
     const dnsConfig = { nameservers: ["192.0.2.1"], search: ["a.test"], options: ["ndots:2"] };
     const [plain, own] = await Promise.all([
@@ -200,7 +200,7 @@ describe("containers on overlays", function () {
     ]);
   });
 
-  it("get the overlay's names by UDP and TCP from their first instruction on", async () => {
+  it("resolve overlay names over UDP and TCP from the start", async () => {
     const [udp, tcp] = await Promise.all([
       outputOf([on(FRONT, "10.9.2.8")], askByUdp("db")),
       outputOf([on(FRONT, "10.9.2.9")], askByTcp("db")),
@@ -209,7 +209,7 @@ describe("containers on overlays", function () {
     assert.deepEqual(addressesIn(tcp), [DB.virtualIp], tcp);
   });
 
-  it("get other names from the engine, which knows those on its own networks", async () => {
+  it("resolve other names through the engine, including those on its own networks", async () => {
     const { docker } = engine();
     const IPAM = { Config: [{ Subnet: "10.8.0.0/24" }] };
     const own = await docker.createNetwork({ Name: "own", IPAM });
@@ -268,7 +268,7 @@ describe("containers on overlays", function () {
     }
   });
 
-  it("reach each other by IPv4 and IPv6, also from a further subnet", async () => {
+  it("reach each other over IPv4 and IPv6, also from an additional subnet", async () => {
     const [first, further] = [
       on(LARGE, "10.9.4.7", "fd09:4::7"),
       on(LARGE, "10.9.5.8", "fd09:4::8"),
@@ -309,7 +309,7 @@ describe("containers on overlays", function () {
     assert.match(output, /10\.9\.5\.0\/24 dev data/);
   });
 
-  it("are on the ingress network without a network of the engine, unless they need one for a way out", async () => {
+  it("join the ingress network without an engine network, unless they need one for external access", async () => {
     const script = (host: number): string =>
       `busybox ip -o -4 addr; busybox ip route; busybox ip route get 192.0.2.1 from 10.9.3.${host}
        ${soon("busybox ip -o -6 addr | busybox grep fd09")}; busybox sed 's/^/hosts /' /etc/hosts`;
@@ -344,7 +344,7 @@ describe("containers on overlays", function () {
     isPublished(inner, 9);
   });
 
-  it("share one network of the engine, which goes with the last of them", async () => {
+  it("share one engine network, which is removed with the last container", async () => {
     const tasks = [5, 6, 7, 8].map((host) =>
       controller({ interfaces: [on(FRONT, `10.9.2.${host}`)] }, { command: ["sleep", "1000"] }),
     );
@@ -364,7 +364,7 @@ describe("containers on overlays", function () {
     assert.deepEqual(fabric().links(), []);
   });
 
-  it("are found again by the next swarmd, and their network with them", async () => {
+  it("are adopted with their network after swarmd restarts", async () => {
     const interfaces = [on(FRONT, "10.9.2.5")];
     const spec = { image: IMAGE, command: ["sleep", "1000"], ...AT_ONCE };
     const task = containerTask("found", spec, { networks: attachmentsOf(interfaces) });
@@ -383,7 +383,7 @@ describe("containers on overlays", function () {
     assert.deepEqual(await engineNetworks(), []);
   });
 
-  it("are made again if the engine ended before it had saved their addresses", async () => {
+  it("are recreated if the engine exited before saving their addresses", async () => {
     const { docker } = engine();
     const command = ["busybox", "ip", "-o", "-4", "addr", "show"];
     const task = controller({ interfaces: [on(FRONT, "10.9.2.5")] }, { command });
@@ -394,7 +394,7 @@ describe("containers on overlays", function () {
       filters,
     });
     await task.prepare(signal);
-    // A whole container is kept.
+    // A fully created container is kept.
     const { Name, Config, HostConfig } = await docker.getContainer(Id).inspect();
     await docker.getContainer(Id).remove();
     await docker.createContainer({ name: Name, ...Config, HostConfig });
@@ -426,7 +426,7 @@ describe("containers on overlays", function () {
     return { attachment, container, over };
   };
 
-  it("that are no tasks keep their address and the network until they leave it", async () => {
+  it("that are standalone keep their address and the network until they disconnect", async () => {
     const { attachment, container, over } = await attach("attached", on(FRONT, "10.9.2.5"));
     let isOver = false;
     void over.then(() => {
@@ -448,7 +448,7 @@ describe("containers on overlays", function () {
     assert.deepEqual(await engineNetworks(), []);
   });
 
-  it("that are no tasks are seen to come and go on a node with nothing else", async () => {
+  it("that are standalone are seen to join and leave on an otherwise idle node", async () => {
     const { attachment, container, over } = await attach("quick", on(FRONT, "10.9.2.5"));
     // This also holds for a container that has never started.
     await eventually(async () => (await attachment.facts(signal))?.containerId === container.id);
@@ -465,7 +465,7 @@ describe("containers on overlays", function () {
     await second.container.remove({ force: true });
   });
 
-  it("get a new network when the node has another address, or the engine has lost it", async () => {
+  it("get a new network when the node's address changes or the engine loses the network", async () => {
     await outputOf([on(FRONT, "10.9.2.5")], "true");
     const place = { ...FRONT, address: "10.9.2.3" };
     await fabric().follow({ place });
@@ -478,7 +478,7 @@ describe("containers on overlays", function () {
     assert.equal((await engineNetworks()).length, 1);
   });
 
-  it("are refused with the reason where the engine has such a network of its own", async () => {
+  it("are rejected with the reason if the engine has a conflicting network of its own", async () => {
     const { docker } = engine();
     const taken = await docker.createNetwork({ Name: "front" });
     const front = controller({ interfaces: [on(FRONT, "10.9.2.5")] });
@@ -501,7 +501,7 @@ describe("containers on overlays", function () {
     await wide.remove();
   });
 
-  it("are published on a port of the node where it has no overlays", async () => {
+  it("are published on a node port if the node has no overlays", async () => {
     const port = (
       targetPort: number,
       publishedPort: number,

@@ -13,7 +13,7 @@ describe("a container with a port in host mode on an interface", function () {
   this.timeout(60_000);
   const engine = useEngine();
 
-  it("has it on the interface's addresses, and ends when the node has others", async () => {
+  it("binds the interface's addresses, and stops when they change", async () => {
     let addresses = ["127.0.0.2", "::1"];
     const interfaces = () => ({
       eth1: addresses.map((address) => ({ address }) as NetworkInterfaceInfo),

@@ -9,7 +9,7 @@ import { skipWhere } from "../../skip-where.ts";
 import { taskOf } from "../../worker/runtime/tasks.ts";
 
 describe("a task store whose disk fills up", () => {
-  it("names the cause at every attempt, and goes on when there is room", async function () {
+  it("reports the cause on every attempt, and recovers when space is freed", async function () {
     skipWhere(this, process.getuid?.() === 0 ? "" : "mounts need root");
     const disk = new LabDisk(await mkdtemp(join(tmpdir(), "skep-store-")));
     disk.install(4);

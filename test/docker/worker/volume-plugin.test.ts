@@ -59,7 +59,7 @@ describe("volumes of a volume plugin", function () {
     return (await controller.wait(signal)).code;
   };
 
-  it("are made with the options of the mount, templates expanded, and outlive their task", async () => {
+  it("are created with the mount's options, templates expanded, and outlive their task", async () => {
     const first = container("echo kept > /data/3/file");
     assert.equal(await end(first), 0);
     await first.remove(signal);
@@ -73,7 +73,7 @@ describe("volumes of a volume plugin", function () {
     assert.equal(plugin.calls.filter((call) => call === "Create data-3").length, 1);
   });
 
-  it("go with their task where they have no name", async () => {
+  it("are removed with their task if anonymous", async () => {
     const controller = container("true", "");
     assert.equal(await end(controller), 0);
     assert.equal(plugin.volumes.size, 1);
@@ -88,7 +88,7 @@ describe("volumes of a volume plugin", function () {
     await assert.rejects(controller.start(signal), /the disk is on fire/);
   });
 
-  it("show in the description of the node, for the scheduler to go by", async () => {
+  it("are listed in the node description for the scheduler", async () => {
     await end(container("true"));
     const { plugins } = await runtime.describe(signal);
     assert.ok(plugins.some(({ type, name }) => type === "Volume" && name === DRIVER));

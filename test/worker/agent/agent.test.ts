@@ -17,8 +17,8 @@ const CALLER = { nodeId: "node1", role: "worker", clusterId: "cluster1", addr: "
 /** Timers never fire by themselves. */
 const clock: Clock = { ...systemClock, after: () => () => {} };
 
-describe("a node that the managers do not know by its certificate", () => {
-  it("turns to them again as soon as it has another", async () => {
+describe("a node whose certificate the managers reject", () => {
+  it("reconnects as soon as it has a new certificate", async () => {
     const dir = await mkdtemp(join(tmpdir(), "skep-agent-"));
     const leader = new FakeDispatcher();
     leader.refuse = () => new SwarmError("unauthenticated", "the certificate has expired");

@@ -52,7 +52,7 @@ const change = fc.tuple(
 );
 
 describe("assignments", () => {
-  it("follow any sequence of changes that loses nothing", () => {
+  it("follow any gap-free sequence of changes", () => {
     fc.assert(
       fc.property(fc.array(fc.array(change)), (batches) => {
         const leader = new Leader();
@@ -72,7 +72,7 @@ describe("assignments", () => {
     );
   });
 
-  it("notice a lost message by its place", () => {
+  it("detect a lost message by its sequence position", () => {
     const leader = new Leader();
     const assignments = new Assignments();
     assignments.apply(leader.message(Type.COMPLETE, []));
@@ -84,7 +84,7 @@ describe("assignments", () => {
     );
   });
 
-  it("notice a lost change by the hash, and are whole again after the complete set", () => {
+  it("detect a lost change by the hash, and recover with the complete set", () => {
     const leader = new Leader();
     const assignments = new Assignments();
     assignments.apply(leader.message(Type.COMPLETE, []));
@@ -105,7 +105,7 @@ describe("assignments", () => {
     );
   });
 
-  it("keep secrets and configs until they are taken away", () => {
+  it("keep secrets and configs until they are removed", () => {
     const assignments = new Assignments();
     const of = (type: Type, action: Action, ...items: Assignment[]) =>
       make("AssignmentsMessage", {

@@ -22,7 +22,7 @@ const facts = (pid: number, exitCode = 0): TaskFacts => ({
   networkNamespace: "",
 });
 
-/** The reports of a task that is wanted in the states `desired`, one after the other. */
+/** The reports of a task whose desired state goes through `desired` in order. */
 async function reportsOf(
   steps: Partial<TaskController>,
   ...desired: readonly TaskState[]
@@ -75,7 +75,7 @@ const READY = ["ready", [], false];
 const STARTING = ["starting", ["c1", 0, 0], true];
 
 describe("the container in a task's status", () => {
-  it("is there in every report of a starting task, and has its exit code if it never becomes healthy", async () => {
+  it("is included in every report of a starting task, with its exit code if it never becomes healthy", async () => {
     const start: TaskController["start"] = async (_, onFacts) => {
       await onFacts?.(facts(42));
       throw new SwarmError("failed-precondition", "task: non-zero exit (7)");
@@ -89,7 +89,7 @@ describe("the container in a task's status", () => {
     ]);
   });
 
-  it("does not make the volumes of a task count as used that was shut down before it ran", async () => {
+  it("does not mark volumes as used if the task was shut down before it ran", async () => {
     const reports = await reportsOf({ start: forever }, TaskState.RUNNING, TaskState.SHUTDOWN);
     assert.deepEqual(seen(reports), [READY, STARTING, ["shutdown", [], false]]);
     // Managers of 0.3.0 take this field as proof of a start in every state.
@@ -99,7 +99,7 @@ describe("the container in a task's status", () => {
     );
   });
 
-  it("makes them count as used if the container ran, even if somebody has removed it since", async () => {
+  it("marks volumes as used if the container ran, even if it has since been removed", async () => {
     const start: TaskController["start"] = async (signal, onFacts) => {
       await onFacts?.(facts(42));
       await forever(signal);
@@ -108,7 +108,7 @@ describe("the container in a task's status", () => {
     assert.deepEqual(seen(reports).at(-1), ["shutdown", ["c1", 42, 0], true]);
   });
 
-  it("does not make them count as used if the engine has refused the start", async () => {
+  it("does not mark volumes as used if the engine refused the start", async () => {
     const start = () => Promise.reject(new SwarmError("invalid", "no", { details: NEVER_RAN }));
     const steps = { start, facts: () => Promise.resolve(facts(0, 127)) };
     const reports = await reportsOf(steps, TaskState.RUNNING);
@@ -120,7 +120,7 @@ describe("the container in a task's status", () => {
     assert.deepEqual(seen(await reportsOf({ prepare })), [["rejected", [], false]]);
   });
 
-  it("does not hold back a failure if the runtime no longer answers", async () => {
+  it("does not delay a failure report if the runtime stops responding", async () => {
     const start = () => Promise.reject(new SwarmError("failed-precondition", "unhealthy"));
     const reports = await reportsOf({ start, facts: forever }, TaskState.RUNNING);
     assert.deepEqual(seen(reports).at(-1), ["failed", ["c1", 0, 0], true]);

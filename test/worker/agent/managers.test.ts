@@ -16,7 +16,7 @@ function shares(list: ManagerList, except = ""): Map<string, number> {
 }
 
 describe("manager list", () => {
-  it("picks all alike at first", () => {
+  it("initially picks all managers equally often", () => {
     const counts = shares(new ManagerList(["a", "b", "c"]));
     for (const addr of ["a", "b", "c"]) {
       const count = counts.get(addr) ?? 0;
@@ -24,7 +24,7 @@ describe("manager list", () => {
     }
   });
 
-  it("prefers one that works, but never gives up one that failed", () => {
+  it("prefers a working manager, but never drops a failed one", () => {
     const list = new ManagerList(["good", "bad"]);
     for (let i = 0; i < 5; i++) {
       list.observe("good", true);
@@ -34,12 +34,12 @@ describe("manager list", () => {
     assert.ok(bad > 0 && bad < DRAWS / 5, `the bad one was picked ${bad} times`);
   });
 
-  it("does not pick the one that has just failed unless there is no other", () => {
+  it("avoids the manager that just failed unless there is no other", () => {
     assert.deepEqual([...shares(new ManagerList(["a", "b"]), "a").keys()], ["b"]);
     assert.deepEqual([...shares(new ManagerList(["a"]), "a").keys()], ["a"]);
   });
 
-  it("goes to one that a person names at once, and keeps the others", () => {
+  it("picks a manually added manager immediately, and keeps the others", () => {
     const list = new ManagerList(["a", "b"]);
     let told = 0;
     const release = list.onAdded(() => told++);
@@ -50,7 +50,7 @@ describe("manager list", () => {
     assert.deepEqual([...shares(list).keys()].toSorted(), ["a", "b", "c", "d"]);
   });
 
-  it("takes over the managers' own list, and keeps what it learnt", () => {
+  it("adopts the list sent by the managers, and keeps what it has learnt", () => {
     const list = new ManagerList(["a", "b"]);
     for (let i = 0; i < 5; i++) list.observe("a", false);
     const weight = 10;

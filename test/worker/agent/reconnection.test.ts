@@ -27,14 +27,14 @@ describe("an agent's next attempt to register", () => {
     );
   });
 
-  it("asks the same leader first in a large swarm, and is spread out only if that one is gone", () => {
+  it("tries the same leader first in a large swarm, and is staggered only if that leader is gone", () => {
     const next = inSwarm(15_000);
     assert.deepEqual(next(MINUTE_MS, BROKEN), [1_000, true]);
     assert.deepEqual(next(0, BROKEN), [15_000, false]);
     assert.deepEqual(next(0, REDIRECTED), [0, false]);
   });
 
-  it("asks the same leader again after a short session, but not twice in a row", () => {
+  it("tries the same leader again after a short session, but not twice in a row", () => {
     const next = inSwarm(15_000);
     for (let failures = 0; failures < 10; failures++) next(0, BROKEN);
     assert.deepEqual(next(200, BROKEN), [1_000, true]);
@@ -51,7 +51,7 @@ describe("an agent's next attempt to register", () => {
     assert.deepEqual(inSwarm(0)(0, late), [100, false]);
   });
 
-  it("is spread out at once when the leader has stepped down", () => {
+  it("is staggered immediately when the leader has stepped down", () => {
     assert.deepEqual(inSwarm(15_000)(MINUTE_MS, STEPPED_DOWN), [15_000, false]);
   });
 });

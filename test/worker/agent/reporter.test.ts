@@ -37,7 +37,7 @@ function open(earlyMs = 0) {
 }
 
 describe("reporter", () => {
-  it("holds progress back for a busy leader, but nothing that somebody waits for", async () => {
+  it("delays progress reports for a busy leader, but not failures or awaited statuses", async () => {
     const { clock, reporter, calls, stop } = open();
     reporter.holdProgress(5_000);
     for (const id of ["a", "b"]) reporter.report(task(id), status(TaskState.STARTING));
@@ -60,7 +60,7 @@ describe("reporter", () => {
     await stop();
   });
 
-  it("reports at once what comes after a pause, and together what comes soon after", async () => {
+  it("reports immediately after an idle period, and batches what follows soon after", async () => {
     const { clock, reporter, calls, stop } = open();
     reporter.report(task("a"), status(TaskState.STARTING));
     await clock.advance(0);
@@ -81,7 +81,7 @@ describe("reporter", () => {
     await stop();
   });
 
-  it("says when the managers have heard the latest of a task, and gives up after a while", async () => {
+  it("signals when the managers have acknowledged a task's latest status, with a timeout", async () => {
     const { clock, reporter, calls, stop } = open();
     const signal = new AbortController().signal;
     let heard = 0;
@@ -106,7 +106,7 @@ describe("reporter", () => {
     await late;
   });
 
-  it("lets tasks on their way to run gather for longer, until the last one runs", async () => {
+  it("batches starting tasks for longer, until the last one runs", async () => {
     const { clock, reporter, calls, stop } = open();
     reporter.report(task("a"), status(TaskState.ACCEPTED));
     await clock.advance(0);
@@ -128,7 +128,7 @@ describe("reporter", () => {
     await stop();
   });
 
-  it("waits for no task that has come as far as it may, or is gone", async () => {
+  it("does not wait for tasks that have reached their desired state or are gone", async () => {
     const { clock, reporter, calls, stop } = open();
     reporter.report(task("a", TaskState.READY), status(TaskState.READY));
     reporter.report(task("b"), status(TaskState.STARTING));
@@ -142,7 +142,7 @@ describe("reporter", () => {
     await stop();
   });
 
-  it("tells at once of an end that is missed, and of others together", async () => {
+  it("reports a shutdown immediately, but batches those of removed tasks", async () => {
     const { clock, reporter, calls, stop } = open();
     reporter.report(task("a", TaskState.REMOVE), status(TaskState.SHUTDOWN));
     await clock.advance(60);
@@ -158,7 +158,7 @@ describe("reporter", () => {
     await stop();
   });
 
-  it("says no more of a task that is forgotten, and ends while it gathers", async () => {
+  it("stops reporting a forgotten task, and can be stopped while batching", async () => {
     const { clock, reporter, calls, stop } = open();
     reporter.report(task("a"), status(TaskState.RUNNING));
     await clock.advance(0);
@@ -171,7 +171,7 @@ describe("reporter", () => {
     await stop();
   });
 
-  it("reports what has gathered also where timers fire a moment too early", async () => {
+  it("flushes a batch even if timers fire slightly early", async () => {
     const { clock, reporter, calls, stop } = open(0.5);
     reporter.report(task("a"), status(TaskState.ACCEPTED));
     await clock.advance(0);
@@ -181,7 +181,7 @@ describe("reporter", () => {
     await stop();
   });
 
-  it("ends while it gathers, and nothing has come", async () => {
+  it("can be stopped while waiting with an empty batch", async () => {
     const { clock, reporter, stop } = open();
     reporter.report(task("a"), status(TaskState.RUNNING));
     await clock.advance(100);
@@ -189,7 +189,7 @@ describe("reporter", () => {
     assert.equal(clock.pending, 0);
   });
 
-  it("keeps for the next session what a call that failed did not bring", async () => {
+  it("resends the statuses of a failed call in the next session", async () => {
     const clock = new SimClock();
     const reporter = new Reporter(clock);
     const { signal } = new AbortController();

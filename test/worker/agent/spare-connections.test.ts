@@ -27,7 +27,7 @@ describe("an agent's spare connections", () => {
     assert.equal(keeping(false)(true, 61_000), false);
   });
 
-  it("connects anew if nobody has named that manager", () => {
+  it("opens a new connection if that manager was not named as the leader", () => {
     assert.equal(keeping(false)(false, 7_000), false);
   });
 });

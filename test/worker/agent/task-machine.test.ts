@@ -34,21 +34,21 @@ function follow(start: TaskState, desired: TaskState): { state: TaskState; messa
 }
 
 describe("task machine", () => {
-  it("takes a new task through every state to its end", () => {
+  it("takes a new task through every state to completion", () => {
     assert.deepEqual(follow(TaskState.ASSIGNED, TaskState.RUNNING), {
       state: TaskState.COMPLETE,
       messages: ["accepted", "preparing", "prepared", "starting", "started", "finished"],
     });
   });
 
-  it("prepares a task that is wanted ready, and does not start it", () => {
+  it("prepares but does not start a task whose desired state is ready", () => {
     assert.deepEqual(follow(TaskState.ASSIGNED, TaskState.READY), {
       state: TaskState.READY,
       messages: ["accepted", "preparing", "prepared"],
     });
   });
 
-  it("shuts a task down from any state that is not an end", () => {
+  it("shuts a task down from any non-terminal state", () => {
     for (const state of [TaskState.ASSIGNED, TaskState.PREPARING, TaskState.RUNNING]) {
       for (const desired of [TaskState.SHUTDOWN, TaskState.REMOVE]) {
         assert.deepEqual(follow(state, desired), {
@@ -59,7 +59,7 @@ describe("task machine", () => {
     }
   });
 
-  it("leaves an ended task alone", () => {
+  it("leaves a terminated task alone", () => {
     const ended = [TaskState.COMPLETE, TaskState.SHUTDOWN, TaskState.FAILED, TaskState.REJECTED];
     fc.assert(
       fc.property(
@@ -70,14 +70,14 @@ describe("task machine", () => {
     );
   });
 
-  it("lets nothing of a task go but of one that has ended and is to be removed", () => {
+  it("cleans up only terminated tasks whose desired state is remove", () => {
     assert.ok(isClearable(TaskState.SHUTDOWN, TaskState.REMOVE));
     assert.ok(isClearable(TaskState.FAILED, TaskState.REMOVE));
     assert.ok(!isClearable(TaskState.RUNNING, TaskState.REMOVE));
     assert.ok(!isClearable(TaskState.FAILED, TaskState.SHUTDOWN));
   });
 
-  it("always comes to rest, and never goes back", () => {
+  it("always reaches a stable state, and never moves backwards", () => {
     const states = Object.values(TaskState);
     fc.assert(
       fc.property(fc.constantFrom(...states), fc.constantFrom(...states), (state, desired) => {
@@ -86,7 +86,7 @@ describe("task machine", () => {
     );
   });
 
-  it("waits for a job's task though it is wanted complete", () => {
+  it("waits for a job's task although its desired state is complete", () => {
     assert.equal(nextStep(TaskState.RUNNING, TaskState.COMPLETE).kind, "wait");
   });
 
@@ -104,13 +104,13 @@ describe("task machine", () => {
     assert.equal(at(TaskState.RUNNING).state, TaskState.FAILED);
   });
 
-  it("keeps the state on a temporary error and says why", () => {
+  it("keeps the state on a temporary error and reports the reason", () => {
     const error = new SwarmError("unavailable", "engine is away");
     const now = { state: TaskState.PREPARING, message: "preparing", err: "" };
     assert.deepEqual(failed(now, error), { ...now, err: "engine is away", retry: true });
   });
 
-  it("takes any status but a clean zero for a failure", () => {
+  it("treats any exit other than a clean zero as a failure", () => {
     assert.equal(exited({ code: 0, error: "" }).state, TaskState.COMPLETE);
     assert.equal(exited({ code: 3, error: "" }).err, "task: non-zero exit (3)");
     const unhealthy = exited({ code: 0, error: "unhealthy container" });
@@ -123,7 +123,7 @@ describe("a task whose program is not at fault", () => {
   const at = (state: TaskState) => ({ state, message: "", err: "" });
   const later = new SwarmError("unavailable", "the volume is not published yet");
 
-  it("is given up if it makes no progress before it runs, and never while it runs", () => {
+  it("is abandoned if it stalls before running, but never while running", () => {
     assert.equal(failed(at(TaskState.PREPARING), later, STALL_MS - 1).retry, true);
     const { state, interruption } = failed(at(TaskState.PREPARING), later, STALL_MS);
     assert.deepEqual([state, interruption], [TaskState.REJECTED, Interruption.STALLED]);
@@ -132,7 +132,7 @@ describe("a task whose program is not at fault", () => {
     assert.equal(failed(at(TaskState.RUNNING), late, STALL_MS).retry, true);
   });
 
-  it("has not failed if its node has ended it, unless it is a job that must not run twice", () => {
+  it("does not count as failed if its node stopped it, unless it is a job that must not run twice", () => {
     const to = failed(at(TaskState.RUNNING), interrupted(Interruption.NODE, "stopped"));
     const spec = make("TaskSpec", {
       restart: make("RestartPolicy", { condition: RestartPolicyCondition.NONE }),

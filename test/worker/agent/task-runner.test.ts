@@ -13,7 +13,7 @@ import { FakeRuntime } from "../../fakes/runtime.ts";
 import { SimClock } from "../../fakes/sim-clock.ts";
 
 describe("a task's runner", () => {
-  it("asks whether others know of a task before it starts and before it stops, if it has an address", async () => {
+  it("waits for other nodes to learn of a task with an address before starting and before stopping it", async () => {
     const runtime = new FakeRuntime();
     const status = make("TaskStatus", { state: TaskState.ASSIGNED });
     const none = () => assert.fail("the task has none");
@@ -59,7 +59,7 @@ describe("a task's runner", () => {
     assert.deepEqual(without, ["prepare", "start", "shutdown"]);
   });
 
-  it("says that a task is well again that it could not stop for being unhealthy", async () => {
+  it("reports an unhealthy task as healthy again if it recovers before it could be stopped", async () => {
     const clock = new SimClock();
     const none = () => assert.fail("the task has none");
     const files = { secret: none, config: none, volume: none };
@@ -112,7 +112,7 @@ describe("a task's runner", () => {
     assert.deepEqual(joined, [TaskState.PREPARING, TaskState.STARTING]);
   });
 
-  it("tells the log once a minute of a step that fails again and again, and at once when it ends", async () => {
+  it("logs a repeatedly failing step once a minute, and immediately when it ends", async () => {
     const clock = new SimClock();
     const runtime = new FakeRuntime();
     const warnings: string[] = [];
@@ -192,7 +192,7 @@ describe("a running task that loses its link to an overlay", () => {
     assert.ok(err.includes(LOSS), err);
   });
 
-  it("is stopped at the next notice if the first attempt fails", async () => {
+  it("is stopped at the next notification if the first attempt fails", async () => {
     const { runtime, lose, end } = await running();
     runtime.hook = () => {
       throw new SwarmError("unavailable", "the engine is not there");
@@ -204,7 +204,7 @@ describe("a running task that loses its link to an overlay", () => {
     assert.equal((await end()).state, TaskState.FAILED);
   });
 
-  it("keeps its own result if it has ended, which the runtime has not reported yet", async () => {
+  it("keeps its own result if it has already exited but the runtime has not reported that yet", async () => {
     const { runtime, lose, end } = await running();
     runtime.of("t1").exit = { code: 0, error: "" };
     await lose();

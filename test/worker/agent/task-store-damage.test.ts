@@ -30,7 +30,7 @@ const DAY: readonly (readonly TaskChange[])[] = [
   [{ kind: "task", task: taskOf("c") }, status("b", TaskState.FAILED)],
 ];
 
-describe("a task store after a loss of power", function () {
+describe("a task store after a power loss", function () {
   let dir: string;
   /** The content after each write, from the empty store on. */
   let history: State[];
@@ -78,7 +78,7 @@ describe("a task store after a loss of power", function () {
 
   afterEach(() => fs.rmSync(dir, { recursive: true }));
 
-  it("holds exactly what was written whole, wherever its log is cut off", async () => {
+  it("holds exactly the complete writes, wherever its log is truncated", async () => {
     const log = fileOf(/\.log$/);
     const edges = sizes.flatMap((size) => [size - 1, size, size + 1]);
     const isThere = (bytes: number): boolean => bytes >= 0 && bytes <= (sizes.at(-1) ?? 0);
@@ -91,7 +91,7 @@ describe("a task store after a loss of power", function () {
     }
   });
 
-  it("opens before what is garbage at the end of its log, and can be written again", async () => {
+  it("ignores garbage at the end of its log, and accepts writes again", async () => {
     const log = fileOf(/\.log$/);
     const size = fs.statSync(join(path("whole"), log)).size;
     const tail = fc.uint8Array({ minLength: 1, maxLength: 200 });
@@ -111,7 +111,7 @@ describe("a task store after a loss of power", function () {
   });
 
   for (const pattern of [/^CURRENT$/, /^MANIFEST/])
-    it(`begins empty where ${pattern.source} is damaged, and puts the rest aside`, async () => {
+    it(`starts empty if ${pattern.source} is damaged, and moves the old files aside`, async () => {
       const name = fileOf(pattern);
       const size = fs.statSync(join(path("whole"), name)).size;
       for (const bytes of [0, Math.floor(size / 2), size - 1]) {

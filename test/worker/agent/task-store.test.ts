@@ -30,7 +30,7 @@ describe("task store", () => {
     await rm(dir, { recursive: true });
   });
 
-  it("gives back tasks with the local status, or the assigned one where there is none", async () => {
+  it("returns tasks with their local status, falling back to the assigned status", async () => {
     await store.save([
       { kind: "task", task: taskOf("t1") },
       { kind: "task", task: taskOf("t2") },
@@ -48,7 +48,7 @@ describe("task store", () => {
     assert.deepEqual(assigned[0]?.task, taskOf("t1"));
   });
 
-  it("remembers whose removal is not finished, and forgets what was removed", async () => {
+  it("remembers unfinished removals, and forgets removed tasks", async () => {
     for (const id of ["t1", "t2"]) await store.save([{ kind: "task", task: taskOf(id) }]);
     await store.save([
       { kind: "unassigned", taskId: "t1" },
@@ -59,7 +59,7 @@ describe("task store", () => {
     assert.deepEqual(await store.load(), { assigned: [], unassigned: ["t1"] });
   });
 
-  it("keeps the order of saves that are under way together", async () => {
+  it("preserves the order of concurrent saves", async () => {
     const states = [TaskState.ACCEPTED, TaskState.PREPARING, TaskState.READY, TaskState.RUNNING];
     await Promise.all([
       store.save([{ kind: "task", task: taskOf("t1") }]),

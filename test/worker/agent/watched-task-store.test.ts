@@ -3,8 +3,8 @@ import { SwarmError } from "../../../lib/errors.ts";
 import { WatchedTaskStore } from "../../../worker/agent/watched-task-store.ts";
 import { SimClock } from "../../fakes/sim-clock.ts";
 
-describe("a task store that is watched", () => {
-  it("tells once that its disk takes no writes, whatever file each attempt fails at, and once that it does", async () => {
+describe("a watched task store", () => {
+  it("reports a write failure once, whichever file fails, and the recovery once", async () => {
     let failure = "";
     const told: string[] = [];
     const store = new WatchedTaskStore(
@@ -27,7 +27,7 @@ describe("a task store that is watched", () => {
     assert.deepEqual(told, ["000005.ldb: no space", ""]);
   });
 
-  it("takes a write that does not end for one that has failed", async () => {
+  it("treats a hanging write as failed", async () => {
     const clock = new SimClock();
     const told: string[] = [];
     const never = (): Promise<never> => new Promise(() => {});

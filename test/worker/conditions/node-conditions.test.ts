@@ -47,7 +47,7 @@ describe("the conditions of a machine", () => {
     assert.equal(clock.pending, 0);
   });
 
-  it("do not change while free space moves around a limit", async () => {
+  it("do not change while free space fluctuates around a threshold", async () => {
     let round = 0;
     look = async () => disk(GIB + round++);
     await clock.advance(20_000);
@@ -60,7 +60,7 @@ describe("the conditions of a machine", () => {
     assert.deepEqual(conditions.list, []);
   });
 
-  it("leave out a short peak, but not a full disk", async () => {
+  it("ignore a short spike, but not a full disk", async () => {
     memory = 0;
     await clock.advance(9_000);
     memory = GIB;
@@ -71,14 +71,14 @@ describe("the conditions of a machine", () => {
     assert.deepEqual(news, ["disk-full/,inodes-exhausted/"]);
   });
 
-  it("name a lack of memory or inodes that lasts", async () => {
+  it("report a sustained shortage of memory or inodes", async () => {
     memory = 0;
     look = async () => disk(10 * GIB, 20_000);
     await clock.advance(20_000);
     assert.equal(news.at(-1), "inode-pressure/,memory-pressure");
   });
 
-  it("take a file system without a limit of inodes for healthy", async () => {
+  it("treat a file system without an inode limit as healthy", async () => {
     look = async () => ({ ...disk(10 * GIB), inodes: { free: 0, total: 0 } });
     await clock.advance(60_000);
     assert.deepEqual(news, []);
@@ -90,13 +90,13 @@ describe("the conditions of a machine", () => {
     ["cannot be seen", "/engine", () => failure("ENOENT"), ["disk-unknown/engine"]],
     ["need not exist", "/engine/volumes", () => failure("ENOENT"), []],
   ] as const)
-    it(`tell of a directory that ${what}`, async () => {
+    it(`report a directory that ${what}`, async () => {
       look = async (asked) => (asked === path ? answer() : disk(10 * GIB));
       await clock.advance(60_000);
       assert.deepEqual(news, expected);
     });
 
-  it("hold one that flaps", async () => {
+  it("keep a flapping condition raised", async () => {
     for (let round = 0; round < 20; round++) {
       conditions.observe("runtime", round % 2 === 0 ? [{ reason: "engine-down" }] : []);
       await clock.advance(3_000);

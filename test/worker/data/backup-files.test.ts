@@ -49,20 +49,20 @@ describe("the backups that a node keeps", () => {
     assert.deepEqual(await open().list(""), []);
   });
 
-  it("are not read as sound after they have changed", async () => {
+  it("fail verification after they have been modified", async () => {
     await write("new");
     fs.writeFileSync(file(ID), "now");
     await assert.rejects(text(open().read(ID)), /is damaged/);
   });
 
-  it("are never replaced, though a node that shares the directory may write the same", async () => {
+  it("are never overwritten, but an identical write to a shared directory succeeds", async () => {
     await write("new");
     await write("new");
     await assert.rejects(write("other"), { code: "exists" });
     assert.equal(await text(open().read(ID)), "new");
   });
 
-  it("leave nothing when their input fails", async () => {
+  it("leave no files when their input fails", async () => {
     async function* cut(): AsyncIterable<Uint8Array> {
       yield Buffer.from("half");
       throw new Error("cut off");
@@ -76,7 +76,7 @@ describe("the backups that a node keeps", () => {
     await assert.rejects(open().mustHaveRoom(bavail * bsize - (128 << 20)), /must stay free/);
   });
 
-  it("have no ID that leads out of their directory", async () => {
+  it("reject IDs that would escape their directory", async () => {
     const id = "db.1/../20260102T030405Z.tar";
     await assert.rejects(write("new", id), { code: "invalid" });
     await assert.rejects(text(open().read(id)), { code: "invalid" });

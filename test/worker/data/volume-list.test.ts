@@ -18,7 +18,7 @@ describe("the id of a listed volume", () => {
   });
   afterEach(() => fs.rmSync(root, { recursive: true }));
 
-  it("is the same in lists that are made at once, and on a copy of the disk", async () => {
+  it("is the same in concurrent listings, and on a copy of the disk", async () => {
     const ids = await Promise.all([idOn(), idOn()]);
     fs.cpSync(path.join(root, "disk"), path.join(root, "copy"), {
       recursive: true,

@@ -9,7 +9,7 @@ const { signal } = new AbortController();
 const line = (bytes: number) => make("LogMessage", { data: new Uint8Array(bytes) });
 
 describe("line queue", () => {
-  it("gives lines in order, in batches, and then nothing", async () => {
+  it("returns lines in order and in batches until it is empty", async () => {
     const queue = new LineQueue();
     const lines = Array.from({ length: 600 }, (_, i) => line(i));
     for (const each of lines) await queue.put(each, signal);
@@ -24,7 +24,7 @@ describe("line queue", () => {
     assert.deepEqual(taken.flat(), lines);
   });
 
-  it("makes those wait who add more than fits, until somebody takes", async () => {
+  it("blocks producers when full, until a consumer reads", async () => {
     const queue = new LineQueue();
     await queue.put(line((1 << 20) - 100), signal);
     let added = false;
@@ -37,7 +37,7 @@ describe("line queue", () => {
     await put;
   });
 
-  it("makes those wait who add many lines without content", async () => {
+  it("blocks producers that add many empty lines", async () => {
     const queue = new LineQueue();
     let added = 0;
     const adding = (async () => {
@@ -50,7 +50,7 @@ describe("line queue", () => {
     await adding;
   });
 
-  it("tells warnings at once, with or without lines", async () => {
+  it("delivers warnings immediately, with or without lines", async () => {
     const queue = new LineQueue();
     const taken = queue.take(signal);
     queue.warn("one is missing");
@@ -62,7 +62,7 @@ describe("line queue", () => {
     assert.equal(await queue.take(signal), null);
   });
 
-  it("lets both sides go when they are not wanted any more", async () => {
+  it("releases producers and consumers when they are aborted", async () => {
     const queue = new LineQueue();
     const leave = new AbortController();
     const taken = queue.take(leave.signal);

@@ -7,7 +7,7 @@ import { SimClock } from "../../fakes/sim-clock.ts";
 const PROMISED = 10e6;
 
 describe("the rate of a task's log", () => {
-  it("lets a task through that writes ten megabytes a second in bursts", async () => {
+  it("does not throttle a task that writes 10 MB/s in bursts", async () => {
     const clock = new SimClock();
     const rate = new LineRate(clock);
     for (let second = 0; second < 5; second++) {
@@ -16,7 +16,7 @@ describe("the rate of a task's log", () => {
     }
   });
 
-  it("never passes more than its rate and a second's worth before", async () => {
+  it("never exceeds its rate plus a one-second burst", async () => {
     const step = fc.record({ pauseMs: fc.nat(3_000), bytes: fc.nat(40_000_000) });
     await fc.assert(
       fc.asyncProperty(fc.array(step, { maxLength: 30 }), async (steps) => {

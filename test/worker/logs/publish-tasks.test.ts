@@ -57,7 +57,7 @@ describe("publishing logs", () => {
   const texts = (): string[] =>
     published.flatMap(({ messages }) => messages.map(({ data }) => String(data)));
 
-  it("says that it is done, even when nothing is selected", async () => {
+  it("reports completion even when nothing is selected", async () => {
     hold("t1", { serviceId: "other" });
     await publish();
     assert.deepEqual(
@@ -66,7 +66,7 @@ describe("publishing logs", () => {
     );
   });
 
-  it("keeps to the stream and the number of lines that were asked for", async () => {
+  it("returns only the requested stream and number of lines", async () => {
     hold("t1");
     for (let i = 0; i < 5; i++) machine.print("t1", `o${i}`);
     machine.print("t1", "e", "stderr");
@@ -77,7 +77,7 @@ describe("publishing logs", () => {
     assert.deepEqual(texts(), ["o4", "e"]);
   });
 
-  it("goes on with a task where it was read before, whatever the tail", async () => {
+  it("resumes a task from its last read position, ignoring the tail option", async () => {
     hold("t1");
     hold("t2");
     for (const text of ["a", "b", "c"]) for (const id of ["t1", "t2"]) machine.print(id, text + id);
@@ -85,7 +85,7 @@ describe("publishing logs", () => {
     assert.deepEqual(texts().sort(), ["bt2", "ct1", "ct2"]);
   });
 
-  it("warns of a task whose log cannot be read, and gives the others", async () => {
+  it("warns about a task whose log is unreadable, and returns the other logs", async () => {
     hold("t1");
     hold("t2");
     machine.print("t2", "fine");
@@ -100,7 +100,7 @@ describe("publishing logs", () => {
     assert.deepEqual(warnings, ["logs of task t1 could not be read: the file is damaged"]);
   });
 
-  it("names a task with its attributes, and a time, once for all lines that share them", () => {
+  it("sends a task's attributes and a timestamp once for all lines that share them", () => {
     const [one, other] = ["t1", "t2"].map((taskId) => make("LogContext", { taskId }));
     const line = (context: typeof one = one, timestamp = "then") =>
       make("LogMessage", { context: context ?? null, timestamp });
@@ -130,14 +130,14 @@ describe("publishing logs", () => {
     );
   });
 
-  it("lets a task send ten megabytes a second and more, within a bound", async () => {
+  it("lets a task send 10 MB/s or more, up to a limit", async () => {
     hold("t1");
     const text = "x".repeat(100_000);
     for (let i = 0; i < 700; i++) machine.print("t1", text);
     const done = publish();
     await eventually(() => texts().length >= 167);
     const megabytes = (): number => texts().length / 10;
-    // The saved-up rate, then one second's worth.
+    // The burst allowance, then one second's worth.
     assert.ok(megabytes() <= 17, `${megabytes()} MB at once`);
     await clock.advance(1_000);
     assert.ok(megabytes() > 32 && megabytes() <= 34, `${megabytes()} MB after a second`);

@@ -25,7 +25,7 @@ async function delayOf(
 }
 
 describe("the start of a task for which clients are held", () => {
-  it("concerns the published TCP ports of a service that holds clients", () => {
+  it("applies to the published TCP ports of a service that holds clients", () => {
     const ingress = new IngressMap();
     ingress.service("web", 8080);
     const web = ingress.services.get("web")!;
@@ -39,7 +39,7 @@ describe("the start of a task for which clients are held", () => {
     assert.deepEqual(heldPorts(task, ingress.maps), [80]);
   });
 
-  it("lasts until the task listens on all of them", async () => {
+  it("waits until the task listens on all of those ports", async () => {
     const at = (ms: number) => [...(ms >= 20_000 ? [80] : []), ...(ms >= 21_000 ? [443] : [])];
     assert.equal(await delayOf([80, 443], at), 21_000);
   });
@@ -48,7 +48,7 @@ describe("the start of a task for which clients are held", () => {
     assert.equal(await delayOf([80, 443], () => [80]), OTHER_PORTS_MAX_MS);
   });
 
-  it("lasts no longer than a client is held", async () => {
+  it("waits no longer than the hold timeout", async () => {
     assert.equal(await delayOf([80], () => []), HOLD_MAX_MS);
   });
 

@@ -6,7 +6,7 @@ const tasksOf = (count: number): readonly string[] =>
 const assigned = (tasks: readonly string[]): readonly string[] => assignBuckets(tasks, (id) => id);
 
 describe("the buckets of client addresses", () => {
-  it("are those that the kernel finds", () => {
+  it("match those that the kernel computes", () => {
     // As `jhash ip saddr mod 512 seed 0x5357` puts them into a set.
     const known = { "127.0.0.1": 0xb8, "127.1.2.3": 0x16a, "127.200.13.77": 0x1ff };
     for (const [address, bucket] of Object.entries(known)) {
@@ -17,13 +17,13 @@ describe("the buckets of client addresses", () => {
       assert.ok(bucketOf(address) >= 0 && bucketOf(address) < BUCKETS);
   });
 
-  it("belong to the same tasks on every node, in whatever order it knows them", () => {
+  it("map to the same tasks on every node, regardless of task order", () => {
     const tasks = tasksOf(5);
     assert.deepEqual(assigned(tasks.toReversed()), assigned(tasks));
     assert.deepEqual(assigned([]), []);
   });
 
-  it("move only from a task that is gone, or to a new one", () => {
+  it("move only from a removed task or to a new one", () => {
     for (const count of [1, 2, 7, 30]) {
       const few = assigned(tasksOf(count));
       const more = assigned(tasksOf(count + 1));
@@ -33,7 +33,7 @@ describe("the buckets of client addresses", () => {
     }
   });
 
-  it("are about evenly shared, and by turns where a task has several", () => {
+  it("are distributed about evenly, weighted by each task's number of turns", () => {
     for (const count of [2, 3, 10, 40]) {
       const buckets = assigned(tasksOf(count));
       assert.equal(new Set(buckets).size, count, "each task has some");

@@ -38,17 +38,17 @@ async function drained(table: Table, addresses = ["10.0.0.5"]) {
 }
 
 describe("a container that is about to stop", () => {
-  it("does not wait without open connections, nor if its clients keep theirs", async () => {
+  it("does not wait if it has no open connections or its clients keep theirs open", async () => {
     assert.deepEqual(await drained(() => [500, 0]), { times: [0], passes: 1 });
     assert.deepEqual(await drained(() => [0, 20]), { times: [0], passes: 1 });
   });
 
-  it("waits while its connections become fewer", async () => {
+  it("waits while its connection count falls", async () => {
     const { times } = await drained((ms) => [1, 3 - Math.floor(ms / 1_600)]);
     assert.deepEqual(times, [4_800]);
   });
 
-  it("gives up on those that last, also while others come and go", async () => {
+  it("stops waiting for long-lived connections, even while others open and close", async () => {
     const { times } = await drained((ms) => [1, ms < 1_000 ? 9 : 2 + (ms % 1_000)]);
     assert.deepEqual(times, [1_000 + LASTING_MS]);
   });
@@ -57,7 +57,7 @@ describe("a container that is about to stop", () => {
     assert.deepEqual((await drained((ms) => [1, 100_000 - ms])).times, [DRAIN_MAX_MS]);
   });
 
-  it("shares a pass over the table with others, but not their wait", async () => {
+  it("shares a conntrack scan with other containers, but waits independently", async () => {
     const table: Table = (ms, address) => [1, address === "10.0.0.5" && ms === 0 ? 1 : 0];
     const result = await drained(table, ["10.0.0.5", "10.0.0.6"]);
     assert.deepEqual(result, { times: [200, 0], passes: 2 });

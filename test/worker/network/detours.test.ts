@@ -23,8 +23,8 @@ const changed = ({ deltas }: RoutedMaps): readonly string[] =>
     changes.flatMap((one) => (one.item === "task" ? `${one.task.taskId} ${one.task.serves}` : [])),
   );
 
-describe("detours around nodes that do not answer", () => {
-  it("avoid a node's tasks, except the only one of a service, until it answers again", () => {
+describe("detours around unreachable nodes", () => {
+  it("avoid a node's tasks until it responds again, except a service's only task", () => {
     const [detours, overlay] = [new Detours("n0"), cluster()];
     const during = route(detours, overlay, "n2");
     assert.deepEqual(serving(during), ["web0", "web1", "db"]);
@@ -46,7 +46,7 @@ describe("detours around nodes that do not answer", () => {
     assert.deepEqual(changed(route(detours, overlay, "n2")), ["web2 true"]);
   });
 
-  it("avoid a node that has lost its address without probes, and that node all others", () => {
+  it("avoid a node that has lost its address without probing, and that node avoids all others", () => {
     const overlay = cluster().node(2, "192.0.2.3", { addressLost: true });
     assert.deepEqual(serving(route(new Detours("n0"), overlay)), ["web0", "web1", "db"]);
     assert.deepEqual(serving(route(new Detours("n2"), overlay)), ["web2", "db"]);

@@ -57,7 +57,7 @@ function found(...args: Parameters<typeof diagnose>): readonly string[] {
 }
 
 describe("the diagnosis of a node's networks", () => {
-  it("lists what was checked where nothing is wrong", () => {
+  it("lists the checks performed when nothing is wrong", () => {
     const { findings, well, peers } = diagnose({});
     assert.deepEqual(findings, []);
     assert.deepEqual(well, [
@@ -80,14 +80,14 @@ describe("the diagnosis of a node's networks", () => {
     });
   });
 
-  it("says of a node without overlays only why it has none", () => {
+  it("reports only the reason when a node has no overlays", () => {
     const nowhere = { overlays: [], measured: [] };
     assert.deepEqual(diagnose({}, nowhere).well, ["no overlay is in use here"]);
     const lacks = { lacks: "install nftables" };
     assert.deepEqual(diagnose(lacks, nowhere).well, ["no overlays here: install nftables"]);
   });
 
-  it("tells what is still wrong from what was mended", () => {
+  it("distinguishes remaining problems from repaired ones", () => {
     const cause =
       "the neighbour entry 10.0.1.2 dev ovvx4097 is missing: this node and its tasks do not reach that address";
     const next = "swarm network doctor n0 --fix";
@@ -109,7 +109,7 @@ describe("the diagnosis of a node's networks", () => {
     assert.match(lines[10] ?? "", /^0 490 more like these/);
   });
 
-  it("names the program that keeps changing an entry, but not one change", () => {
+  it("names the program that keeps changing an entry, but not after a single change", () => {
     const mending = (minutes: number) => {
       return { atMs: NOW - minutes * MINUTE_MS, names: [NEIGHBOUR.name] };
     };
@@ -121,7 +121,7 @@ describe("the diagnosis of a node's networks", () => {
     assert.equal(often[0].level, FindingLevel.WARNING);
   });
 
-  it("tells a node that does not hear this one from one that is not heard", () => {
+  it("distinguishes outbound from inbound packet loss to a node", () => {
     const [deaf] = diagnose({}, { measured: [SILENT], isHeard: () => true }).findings;
     assert.match(deaf?.evidence ?? "", /its own packets arrive, so those sent to it are lost/);
     const [silent] = diagnose({}, { measured: [SILENT] }).findings;
@@ -129,7 +129,7 @@ describe("the diagnosis of a node's networks", () => {
     assert.equal(silent?.next, "ufw allow 4789/udp");
   });
 
-  it("names a node once, with the networks over which it does not answer", () => {
+  it("reports an unreachable node once, with the affected networks", () => {
     const blue = { ...SILENT, path: { ...SILENT.path, network: "blue" } };
     const { findings, well } = diagnose({}, { measured: [SILENT, blue] });
     assert.deepEqual(
@@ -139,7 +139,7 @@ describe("the diagnosis of a node's networks", () => {
     assert.ok(!well.join().includes("paths to other nodes"));
   });
 
-  it("names what firewalls must allow for the networks over which a node does not answer", () => {
+  it("lists the firewall rules needed for the networks on which a node is unreachable", () => {
     const blue = { ...RED, network: "blue", needs: ["4790/udp", "esp"] };
     const silent = { ...SILENT, path: { ...SILENT.path, network: "blue" } };
     const { findings } = diagnose({}, { overlays: [RED, blue], measured: [measured(), silent] });
@@ -148,7 +148,7 @@ describe("the diagnosis of a node's networks", () => {
     assert.equal(findings[0]?.next, "ufw allow 4790/udp && ufw allow proto esp from any");
   });
 
-  it("finds small MTUs, loss, silent name servers and ports with a fault", () => {
+  it("finds small MTUs, packet loss, unresponsive name servers and faulty ports", () => {
     assert.deepEqual(found({}, { measured: [measured({ mtu: 1_350 })] }), [
       "0 large packets to node n1 are lost: a link has a smaller MTU than this node's: ip link set dev eth0 mtu 1400",
     ]);

@@ -30,7 +30,7 @@ describe("network maps, from the leader to the nodes", () => {
   const stateOf = (id: string): TaskState =>
     swarm.store.view.task.get(id)?.status?.state ?? TaskState.NEW;
 
-  it("lets the others know of a task before it starts, and that it stops before it does", async () => {
+  it("announces a task to other nodes before it starts and before it stops", async () => {
     const [n1, n2] = [await swarm.node("n1"), await swarm.node("n2")];
     await Promise.all([n1.start(), n2.start()]);
     const seen: unknown[] = [];
@@ -55,7 +55,7 @@ describe("network maps, from the leader to the nodes", () => {
     );
   });
 
-  it("lets the others know that a task is unhealthy before it is stopped for that", async () => {
+  it("announces an unhealthy task to other nodes before stopping it", async () => {
     const [n1, n2] = [await swarm.node("n1"), await swarm.node("n2")];
     await Promise.all([n1.start(), n2.start()]);
     await swarm.store.update((tx) => tx.create("task", taskOn("t1", "n1", 1)));
@@ -71,7 +71,7 @@ describe("network maps, from the leader to the nodes", () => {
     assert.deepEqual(told, [[TaskState.RUNNING, "its health check exited with 1", false]]);
   });
 
-  it("goes on under another leader, and takes nothing down for it", async () => {
+  it("continues under a new leader without tearing anything down", async () => {
     const [n1, n2] = [await swarm.node("n1"), await swarm.node("n2")];
     await Promise.all([n1.start(), n2.start()]);
     await swarm.store.update((tx) => tx.create("task", taskOn("t1", "n1", 1)));
@@ -83,7 +83,7 @@ describe("network maps, from the leader to the nodes", () => {
     await eventually("t2 runs", () => stateOf("t2") === TaskState.RUNNING);
   });
 
-  it("holds after a restart of a node without a manager, until the node leaves", async () => {
+  it("persists across a node restart without a manager, until the node leaves", async () => {
     const n1 = await swarm.node("n1");
     await n1.start();
     await swarm.store.update((tx) => tx.create("task", taskOn("t1", "n1", 1)));
@@ -97,7 +97,7 @@ describe("network maps, from the leader to the nodes", () => {
     assert.equal(plane.isCleared, true);
   });
 
-  it("has the node's networks looked at when its engine is in touch again", async () => {
+  it("checks the node's networks when its engine reconnects", async () => {
     const n1 = await swarm.node("n1");
     await n1.start();
     await eventually("the node listens", () => n1.machine.engineListeners.size === 1);
@@ -107,7 +107,7 @@ describe("network maps, from the leader to the nodes", () => {
     assert.equal(n1.machine.engineListeners.size, 0);
   });
 
-  it("is no trouble where the leader has none", async () => {
+  it("runs tasks under a leader that serves no maps", async () => {
     const old = await SwarmFixture.open({ hasMaps: false });
     try {
       await old.store.update((tx) => {

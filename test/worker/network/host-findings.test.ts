@@ -69,7 +69,7 @@ describe("the doctor's findings about the host", () => {
     }
   }
 
-  it("names the tables that have lost the engine's chains, and the command", async () => {
+  it("names the tables that have lost the engine's chains, and the command to fix them", async () => {
     for (const [outputs, tables] of [
       [{}, "tables nat and filter"],
       [legacy("-P FORWARD ACCEPT\n"), "tables nat and filter"],
@@ -92,18 +92,18 @@ describe("the doctor's findings about the host", () => {
     "is in another network namespace": { "ip link show dev docker0": undefined },
     "has rules that this user cannot read": { [CHAINS]: undefined },
   }))
-    it(`has none for an engine that ${what}`, async () => {
+    it(`reports nothing for an engine that ${what}`, async () => {
       assert.deepEqual(await findings(outputs), []);
     });
 
-  it("has none for an engine that leaves the firewall alone, and without an engine", async () => {
+  it("reports nothing if the engine does not manage the firewall, or there is no engine", async () => {
     assert.deepEqual(await findings({}, ""), []);
     assert.deepEqual(await findings({}, `unix://${dir}/none.sock`), []);
     masquerades = false;
     assert.deepEqual(await findings({}), []);
   });
 
-  it("warns of a conntrack table above 90 %, and calls a full one broken", async () => {
+  it("warns about a conntrack table above 90 %, and reports a full one as broken", async () => {
     const at = async (count: number, max: number): Promise<readonly unknown[]> =>
       (await findings({ [USE]: `${count}\n${max}\n` }, "")).flatMap(({ level, next }) => [
         level,

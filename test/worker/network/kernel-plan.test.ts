@@ -63,7 +63,7 @@ function devices(overlay: WrittenOverlay): Devices {
   return wantedDevices(seen(overlay), UNDERLAY);
 }
 
-describe("the plan of an overlay with a node whose swarmd does not run as root", () => {
+describe("the plan of an overlay with a rootless node", () => {
   const overlay = web().node(1, "192.168.0.11", { relayed: true });
   const waysOf = (local: LocalOverlay | null): readonly string[] => {
     assert.ok(local);
@@ -72,7 +72,7 @@ describe("the plan of an overlay with a node whose swarmd does not run as root",
   };
   const direct = "fdb replace 02:42:0a:00:01:02 dev ovvx4097 self dst 192.168.0.11";
 
-  it("reaches it through the relay", () => {
+  it("reaches that node through the relay", () => {
     const local = localOverlay(overlay, SELF, true);
     assert.deepEqual(waysOf(local), [
       "fdb replace 02:42:0a:00:01:02 dev ovvx4097 self dst 127.255.255.255 port 4 permanent",
@@ -80,13 +80,13 @@ describe("the plan of an overlay with a node whose swarmd does not run as root",
     assert.deepEqual([local?.isRelayed, local?.relayPort, local?.vxlanPort], [true, 4790, 4789]);
   });
 
-  it("reaches it as any other node where there is no relay", () => {
+  it("reaches that node like any other if there is no relay", () => {
     const local = localOverlay(overlay, SELF);
     assert.deepEqual(waysOf(local), [`${direct} permanent`]);
     assert.equal(local?.isRelayed, false);
   });
 
-  it("has the relay on that node itself, for what others send", () => {
+  it("uses the relay on the rootless node itself for incoming traffic", () => {
     const local = localOverlay(overlay, "n1", true);
     assert.equal(local?.isRelayed, true);
     assert.deepEqual(waysOf(local), [
@@ -107,7 +107,7 @@ function dual(): WrittenOverlay {
 }
 
 describe("the plan of an overlay with IPv6", () => {
-  it("reaches nodes at addresses of its own version, and knows the IPv6 addresses on them", () => {
+  it("reaches nodes over its own IP version, and knows the IPv6 addresses on them", () => {
     const { created, ip, bridge } = planDevices(devices(dual()), NOTHING);
     assert.deepEqual(created, [
       ["ovvx4097", "type vxlan id 4097 local 2001:db8::10 dstport 4789 nolearning noudpcsum"],
@@ -126,7 +126,7 @@ describe("the plan of an overlay with IPv6", () => {
     ]);
   });
 
-  it("has rules in the table of each version, and none for IPv6 where there is no such address", () => {
+  it("has rules in the IPv4 and IPv6 tables, and no IPv6 rules without an IPv6 address", () => {
     const commands = (overlay: WrittenOverlay, family: Family): string => {
       const after = overlayRules(seen(overlay), family);
       return planRules(undefined, after, family).commands.join("\n");
@@ -147,7 +147,7 @@ describe("the plan of an overlay with IPv6", () => {
 });
 
 describe("the plan of an overlay's interfaces", () => {
-  it("makes a VXLAN interface, with the paths to other nodes", () => {
+  it("creates a VXLAN interface with the paths to other nodes", () => {
     const { created, ip, bridge } = planDevices(devices(web()), NOTHING);
     assert.deepEqual(created, [
       ["ovvx4097", "type vxlan id 4097 local 192.168.0.10 dstport 4789 nolearning noudpcsum"],
@@ -163,12 +163,12 @@ describe("the plan of an overlay's interfaces", () => {
     ]);
   });
 
-  it("adds a route for a further subnet", () => {
+  it("adds a route for an additional subnet", () => {
     const { ip } = planDevices(devices(web().grow(7)), devices(web()));
     assert.deepEqual(ip, ["route replace 10.0.7.0/24 dev ovvx4097 src 10.0.1.1 proto 83"]);
   });
 
-  it("is empty when nothing has changed, and one line when one task has", () => {
+  it("is empty when nothing has changed, and has one line when one task has changed", () => {
     const before = devices(web());
     assert.deepEqual(planDevices(devices(web()), before).ip, []);
     const after = devices(web().task("web.2", { node: 0, address: 21, serviceId: "web" }));
@@ -185,7 +185,7 @@ describe("the plan of an overlay's interfaces", () => {
     ]);
   });
 
-  it("puts back the neighbours of an interface that gets new settings, which cost it them", () => {
+  it("restores the neighbour entries that reconfiguring an interface deletes", () => {
     const narrow = wantedDevices(seen(web()), { ...UNDERLAY, mtu: 1_450 });
     const { ip, differences } = planDevices(narrow, devices(web()));
     assert.deepEqual(ip, [
@@ -199,7 +199,7 @@ describe("the plan of an overlay's interfaces", () => {
     );
   });
 
-  it("makes an interface anew whose kind of VXLAN is another", () => {
+  it("recreates an interface whose VXLAN type differs", () => {
     const { deleted, created } = planDevices(devices(web({ vxlanPort: 4_790 })), devices(web()));
     assert.deepEqual(deleted, ["ovvx4097"]);
     assert.deepEqual(created, [
@@ -207,14 +207,14 @@ describe("the plan of an overlay's interfaces", () => {
     ]);
   });
 
-  it("takes interfaces away with all that they hold", () => {
+  it("removes interfaces with all their entries", () => {
     const { deleted, ip, bridge } = planDevices(NOTHING, devices(web()));
     assert.deepEqual([deleted, ip, bridge], [["ovvx4097"], [], []]);
   });
 });
 
 describe("the plan of the fabric's nft table", () => {
-  it("leads a virtual address to the tasks that serve, one after the other", () => {
+  it("routes a virtual address to the serving tasks round-robin", () => {
     assert.deepEqual(planRules(undefined, overlayRules(seen(web()))).commands, [
       "add chain ip skep service-4097-10.0.1.10",
       "add rule ip skep service-4097-10.0.1.10 dnat to numgen inc mod 2 map { 0 : 10.0.1.20, 1 : 10.0.1.21 }",
@@ -256,7 +256,7 @@ describe("the plan of the fabric's nft table", () => {
     );
   });
 
-  it("leads to the node's own tasks alone, by the client's address or not at all, as a service asks", () => {
+  it("routes to local tasks only, by client address or not at all, as the service specifies", () => {
     const ports = [
       make("PortConfig", { targetPort: 80, publishedPort: 8_080 }),
       make("PortConfig", { targetPort: 53, publishedPort: 53, protocol: PortProtocol.UDP }),
@@ -298,7 +298,7 @@ describe("the plan of the fabric's nft table", () => {
     ]);
   });
 
-  it("writes a chain's rules as one block where nft takes that", () => {
+  it("writes a chain's rules as one block if nft supports that", () => {
     const one = web().task("web.2", { node: 1, address: 21, serviceId: "web", serves: false });
     const [before, after] = [one, web()].map((overlay) => overlayRules(seen(overlay)));
     assert.deepEqual(planRules(before, after, IPV4, "block").commands, [
@@ -307,7 +307,7 @@ describe("the plan of the fabric's nft table", () => {
     ]);
   });
 
-  it("empties the chain of a service that is gone, to be deleted later", () => {
+  it("empties the chain of a removed service, to be deleted later", () => {
     const overlay = web();
     const before = overlayRules(seen(overlay));
     overlay.services.clear();
@@ -321,7 +321,7 @@ describe("the plan of the fabric's nft table", () => {
     });
   });
 
-  it("counts the connections to a service for as long as they are asked for", () => {
+  it("counts a service's connections only while that is requested", () => {
     const overlay = web();
     const before = overlayRules(seen(overlay));
     const service = overlay.services.get("web")!;
@@ -346,7 +346,7 @@ describe("the plan of the fabric's nft table", () => {
     });
   });
 
-  it("has nothing of what people named", () => {
+  it("contains no user-supplied names", () => {
     const name = "x; flush ruleset #";
     const overlay = web({ name }).service("web", { name, aliases: [name], virtualIp: name });
     const text = planRules(undefined, overlayRules(seen(overlay))).commands.join("\n");
@@ -364,14 +364,14 @@ describe("the plan of the host's nft table", () => {
     return setsOf(HOST_TABLE.rulesOf(seen(ingress.service(id, service)), family));
   };
 
-  it("leads published ports into the fabric, and has nothing of other overlays", () => {
+  it("routes published ports into the fabric, and ignores other overlays", () => {
     const ports = [http, udp(53), { ...udp(54), publishMode: PublishMode.HOST }];
     for (const family of [IPV4, IPV6])
       assert.deepEqual(setsFor("web", { ports }, family), { forwarded: ["6 . 8080", "17 . 53"] });
     assert.deepEqual(setsOf(HOST_TABLE.rulesOf(seen(web().service("web", { ports })), IPV4)), {});
   });
 
-  it("refuses those without a task, except port 53 and those that swarmd may take", () => {
+  it("rejects ports without a task, except port 53 and those that swarmd may bind", () => {
     const ports = [http, udp(53), udp(5_353)];
     assert.deepEqual(setsFor("idle", { ports }), { refused: ["6 . 8080", "17 . 5353"] });
     assert.deepEqual(setsFor("idle", { ports }, IPV6), { refused: ["17 . 5353"] });
@@ -384,7 +384,7 @@ describe("the plan of the host's nft table", () => {
     });
   });
 
-  it("leads a restricted port there only at the node's addresses that it names", () => {
+  it("routes a restricted port only at the specified node addresses", () => {
     const at = (...hostAddresses: readonly string[]) => ({ ports: [{ ...http, hostAddresses }] });
     assert.deepEqual(setsFor("web", at("127.0.0.1")), { "forwarded-at": ["127.0.0.1 . 6 . 8080"] });
     assert.deepEqual(setsFor("web", at("127.0.0.1"), IPV6), {});
@@ -392,7 +392,7 @@ describe("the plan of the host's nft table", () => {
     assert.deepEqual(setsFor("idle", at("127.0.0.1")), {});
   });
 
-  it("lets peers alone send VXLAN, and knows the port of encrypted overlays", () => {
+  it("accepts VXLAN only from peers, and includes the port of encrypted overlays", () => {
     const overlays = [web(), web({ options: { encrypted: "" } })].map(seen);
     assert.deepEqual(setsOf(HOST_TABLE.commonRules?.(overlays, IPV4)), {
       "vxlan-ports": ["4789", "4790"],
@@ -402,12 +402,12 @@ describe("the plan of the host's nft table", () => {
   });
 });
 
-describe("what a host's iptables are told", () => {
+describe("the plan of a host's iptables rules", () => {
   const own = ["-i skep0 -j ACCEPT", "-o skep0 -j ACCEPT"];
   const text = (lines: readonly string[]): readonly string[] =>
     planIptables(lines.join("\n"), true).map((words) => words.join(" "));
 
-  it("is nothing where all is let through", () => {
+  it("is empty if all traffic is accepted", () => {
     assert.deepEqual(text(["-P INPUT ACCEPT", "-P FORWARD ACCEPT", "-P OUTPUT ACCEPT"]), []);
   });
 
@@ -431,14 +431,14 @@ describe("what a host's iptables are told", () => {
     assert.deepEqual(text([...there, "-A FORWARD -j DOCKER-USER"]), []);
   });
 
-  it("stands in the forward chain where there is no engine", () => {
+  it("uses the forward chain if there is no engine", () => {
     assert.deepEqual(
       text(["-P FORWARD DROP"]),
       own.map((rule) => `-A FORWARD ${rule}`),
     );
   });
 
-  it("is nothing where only the host itself is closed", () => {
+  it("is empty if only the INPUT chain drops traffic", () => {
     assert.deepEqual(text(["-P INPUT DROP", "-P FORWARD ACCEPT"]), []);
   });
 
@@ -469,7 +469,7 @@ describe("what a host's iptables are told", () => {
     ["DROP", REJECT],
     ["ACCEPT", `-m comment --comment "all \\"others\\"" ${REJECT}`],
   ] as const)
-    it(`comes before a last rule that lets nothing through: ${policy}, ${last}`, () => {
+    it(`comes before a final rule that blocks everything: ${policy}, ${last}`, () => {
       const lines = [
         `-P INPUT ${policy}`,
         `-P FORWARD ${policy}`,
@@ -483,7 +483,7 @@ describe("what a host's iptables are told", () => {
       );
     });
 
-  it("is moved from behind such a rule, and stays before it", () => {
+  it("is moved ahead of a final blocking rule, and stays there", () => {
     const behind = [`-A FORWARD ${REJECT}`, ...own.map((rule) => `-A FORWARD ${rule}`)];
     assert.deepEqual(text(["-P FORWARD DROP", ...behind]), [
       ...own.map((rule) => `-D FORWARD ${rule}`),
@@ -493,11 +493,11 @@ describe("what a host's iptables are told", () => {
     assert.deepEqual(text(["-P FORWARD ACCEPT", ...before]), []);
   });
 
-  it("is nothing where a last rule lets all through", () => {
+  it("is empty if a final rule accepts everything", () => {
     assert.deepEqual(text(["-P FORWARD DROP", "-A FORWARD -j ACCEPT"]), []);
   });
 
-  it("is taken back when no overlay is left", () => {
+  it("is removed when no overlay is left", () => {
     const lines = ["-P FORWARD DROP", ...own.map((rule) => `-A FORWARD ${rule}`)];
     assert.deepEqual(
       planIptables(lines.join("\n"), false).map((words) => words.join(" ")),
@@ -506,8 +506,8 @@ describe("what a host's iptables are told", () => {
   });
 });
 
-describe("what a node says of itself and its tasks", () => {
-  it("names the address ranges in use by who uses them, without the overlays", () => {
+describe("a node's network information about itself and its tasks", () => {
+  it("lists the address ranges in use with their users, excluding overlays", () => {
     const routes = [
       { dst: "default", dev: "eth0" },
       { dst: "192.168.0.0/24", dev: "eth0" },
@@ -580,7 +580,7 @@ describe("what a node says of itself and its tasks", () => {
     ]);
   });
 
-  it("gives it that on ingress last, with the UDP ports that are published there", () => {
+  it("puts the ingress interface last, with its published UDP ports", () => {
     const maps = new Map([
       ["net1", web({ ingress: true })],
       ["net2", new WrittenOverlay(2).node(0, "192.168.0.10").grow(7)],

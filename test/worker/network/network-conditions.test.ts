@@ -48,12 +48,12 @@ describe("the conditions of a node's networks", () => {
   });
   afterEach(() => stop());
 
-  it("cost one examination a minute while all is well", async () => {
+  it("cost one check a minute while healthy", async () => {
     await clock.advance(600_000);
     assert.deepEqual([host.examinations, reasons()], [10, []]);
   });
 
-  it("begin within 20 s after a flush that swarmd has noticed, and end within 10 s of the repair", async () => {
+  it("are raised within 20 s of a flush that swarmd noticed, and cleared within 10 s of the repair", async () => {
     Object.assign(host, { lost: ["nat", "filter"], mended: 3 });
     await clock.advance(20_000);
     assert.deepEqual(reasons(), ["firewall-rules-lost"]);
@@ -62,7 +62,7 @@ describe("the conditions of a node's networks", () => {
     assert.deepEqual(reasons(), []);
   });
 
-  it("leave out what only one examination finds", async () => {
+  it("ignore a problem that only one check finds", async () => {
     conditions.onNews(() => assert.fail("a condition was raised"));
     host.lost = ["nat"];
     await clock.advance(60_000);
@@ -71,7 +71,7 @@ describe("the conditions of a node's networks", () => {
     assert.deepEqual([host.examinations, reasons()], [3, []]);
   });
 
-  it("are unknown while the node cannot be examined", async () => {
+  it("are unknown while the node cannot be checked", async () => {
     host.hangs = true;
     await clock.advance(120_000);
     assert.deepEqual(reasons(), ["network-unknown"]);

@@ -9,7 +9,7 @@ import { SimClock } from "../../fakes/sim-clock.ts";
 
 /**
  * Answers like `nft`, and notes its process id and every command. The file `cli` says how it is built. Like readline,
- * it then breaks the repeated line at the width of the terminal.
+ * it then wraps the echoed line at the width of the terminal.
  */
 const PROGRAM = `#!/bin/sh
 cd "$(dirname "$0")" || exit
@@ -68,7 +68,7 @@ describe("the long-running nft", () => {
     ["readline", "prompts and lines"],
     ["prompt", "prompts"],
   ] as const)
-    it(`gets each transaction as one line, and goes on after an error, if it prints ${prints}`, async () => {
+    it(`gets each transaction as one line, and continues after an error, if it prints ${prints}`, async () => {
       await buildWith(cli);
       const long = `add ${"x".repeat(16_380)}`;
       await shell.run(["add one", "add two"]);
@@ -80,7 +80,7 @@ describe("the long-running nft", () => {
       assert.equal((await linesOf("started")).length, 1);
     });
 
-  it("is tried only once if nft has no interactive mode, and every transaction is a file", async () => {
+  it("is tried only once if nft has no interactive mode, after which transactions use files", async () => {
     await buildWith("no");
     await shell.run(["add one", "add two"]);
     await assert.rejects(shell.run(["refused"]), { code: "unavailable", message: /refused$/ });
@@ -88,7 +88,7 @@ describe("the long-running nft", () => {
     assert.equal((await linesOf("started")).length, 1);
   });
 
-  it("runs where the tools run, and says why it cannot get there", async () => {
+  it("runs in the tools' namespace, and reports why it cannot enter it", async () => {
     shell = new NftShell(new Tools(clock, ["env", "PLACE=fabric"]), clock, program);
     await shell.run(["add one"]);
     assert.deepEqual(await linesOf("place"), ["fabric"]);
@@ -98,7 +98,7 @@ describe("the long-running nft", () => {
     });
   });
 
-  it("is replaced when it has ended", async () => {
+  it("is replaced when it has exited", async () => {
     await assert.rejects(shell.run(["die"]), { code: "unavailable", message: /nft ended: out of/ });
     await shell.run(["add one"]);
     assert.equal((await linesOf("started")).length, 2);
@@ -121,7 +121,7 @@ describe("the long-running nft", () => {
     await eventually("the first one ends", async () => (await linesOf("ended")).length === 1);
   });
 
-  it("ends when it is not needed for a while", async () => {
+  it("exits after an idle period", async () => {
     await shell.run(["add one"]);
     shell.rest();
     assert.deepEqual(await linesOf("ended"), []);

@@ -43,7 +43,7 @@ function open(plane = new FakeDataPlane(), savedMaps = new MemoryMaps()) {
 }
 
 describe("a node's networks", () => {
-  it("let a task join when the node has its own address there, and it is in force", async () => {
+  it("let a task join once the node's own address on the network is applied", async () => {
     const { clock, plane, network } = open();
     let isJoined = false;
     const joined = network.join(task, never).then((result) => {
@@ -64,7 +64,7 @@ describe("a node's networks", () => {
     await network.close();
   });
 
-  it("say after a while what a task waits for", async () => {
+  it("report what a task is waiting for after a delay", async () => {
     const { clock, network } = open();
     const reasonOf = async (): Promise<string> => {
       const failed = network.join(task, never).then(
@@ -82,7 +82,7 @@ describe("a node's networks", () => {
     await network.close();
   });
 
-  it("need no address where the data plane has no overlays", async () => {
+  it("need no address if the data plane has no overlays", async () => {
     const plane = new FakeDataPlane();
     plane.networking = make("NodeNetworking", { overlays: false, lacks: "root" });
     const { network } = open(plane);
@@ -91,7 +91,7 @@ describe("a node's networks", () => {
     await network.close();
   });
 
-  it("are written once for what comes within a second, and taken up by the next run", async () => {
+  it("are saved once for all changes within a second, and loaded after a restart", async () => {
     const { clock, savedMaps, network } = open();
     let writes = 0;
     const save = savedMaps.save.bind(savedMaps);
@@ -113,7 +113,7 @@ describe("a node's networks", () => {
     assert.equal(savedMaps.saved, undefined);
   });
 
-  it("let a task go on when no leader says that the others know of it", async () => {
+  it("let a task continue when no leader confirms that other nodes know of it", async () => {
     const { clock, network } = open();
     let isOver = false;
     const wait = (): Promise<void> => {
@@ -158,7 +158,7 @@ describe("the file of a node's network maps", () => {
 
   afterEach(() => rm(dir, { recursive: true }));
 
-  it("gives back what was written, and is the owner's only", async () => {
+  it("returns what was written, and is accessible only to its owner", async () => {
     assert.equal(await file.load(), undefined);
     await file.save(mapWith("10.1.2.1/16"));
     assert.deepEqual(await file.load(), mapWith("10.1.2.1/16"));
@@ -166,7 +166,7 @@ describe("the file of a node's network maps", () => {
     assert.deepEqual(warnings, []);
   });
 
-  it("is told of and ignored when it is damaged, or of a later version", async () => {
+  it("is reported and ignored if it is damaged or from a later version", async () => {
     await file.save(mapWith("10.1.2.1/16"));
     const content = await readFile(path);
     const damaged = Buffer.from(content);

@@ -85,7 +85,7 @@ describe("a data plane's copy of an overlay", () => {
   }
 
   for (const ingress of [false, true])
-    it(`tells parts that differ as the whole does, on ${ingress ? "ingress" : "an overlay"}`, () => {
+    it(`yields the same commands incrementally as a full comparison, on ${ingress ? "ingress" : "an overlay"}`, () => {
       const random = new SeededRandom("copy");
       const map = new WrittenOverlay(1, { ingress }).node(0, "192.168.0.9");
       const copy = new OverlayCopy(map, SELF);
@@ -102,7 +102,7 @@ describe("a data plane's copy of an overlay", () => {
       assert.ok(found > STEPS, "most changes lead to commands");
     });
 
-  it("tells of the changed task's service alone, however many there are", () => {
+  it("reports only the changed task's service, however many services there are", () => {
     const map = new WrittenOverlay(1).node(0, "192.168.0.10").node(1, "192.168.0.11");
     for (let at = 0; at < 50; at++)
       map
@@ -116,7 +116,7 @@ describe("a data plane's copy of an overlay", () => {
     assert.deepEqual([...(after?.map.services.keys() ?? [])], ["s7"]);
   });
 
-  it("has to be made anew when the node's own address changes, or the network does", () => {
+  it("must be rebuilt when the node's own address or the network changes", () => {
     const map = new WrittenOverlay(1).node(0, "192.168.0.10");
     const copy = new OverlayCopy(map, SELF);
     const about = { removed: false, version: 2 };

@@ -38,7 +38,7 @@ const message = (fields: Partial<NetworkMapMessage>): NetworkMapMessage =>
 const isLagged = (error: unknown): boolean => isSwarmError(error, "lagged");
 
 describe("the maps that a node holds", () => {
-  it("follow changes, and take out what went", () => {
+  it("apply changes and removals", () => {
     const overlays = new Overlays();
     overlays.apply(message({ complete: true, updates: [whole("a", task("t1", 1))] }));
     const changes = [task("t2", 2), task("t1", 2, true)];
@@ -55,7 +55,7 @@ describe("the maps that a node holds", () => {
     assert.deepEqual([...overlays.maps.get("a")!.tasks.keys()], ["t2"]);
   });
 
-  it("notice a change that was lost, by its place and by the hash", () => {
+  it("detect a lost change by its sequence position and by the hash", () => {
     const overlays = new Overlays();
     overlays.apply(message({ complete: true, updates: [whole("a")] }));
     const place = { networkId: "a", appliesTo: 2, resultsIn: 3 };
@@ -67,7 +67,7 @@ describe("the maps that a node holds", () => {
     assert.throws(() => overlays.apply(message({ updates: [unknown] })), isLagged);
   });
 
-  it("tell of an overlay that went, also when the rest of that message did not fit", () => {
+  it("report a removed overlay even if the rest of that message was rejected", () => {
     const overlays = new Overlays();
     overlays.apply(message({ complete: true, updates: [whole("a"), whole("b")] }));
     const wrong = make("OverlayUpdate", { networkId: "b", appliesTo: 7 });
@@ -83,7 +83,7 @@ describe("the maps that a node holds", () => {
     assert.deepEqual([...overlays.maps.keys()], ["b"]);
   });
 
-  it("lead to the same when they are told again", () => {
+  it("round-trip through a message", () => {
     const overlays = new Overlays();
     overlays.apply(message({ complete: true, updates: [whole("a", task("t1", 1)), whole("b")] }));
     const again = new Overlays();

@@ -34,7 +34,7 @@ const NARROW: PathAnswer = { isAnswered: true, isWide: false, isHeard: true };
 const WELL: PathAnswer = { isAnswered: true, isWide: true, isHeard: true };
 
 describe("the choice of the nodes that a node probes", () => {
-  it("is all of them in a small cluster, over each overlay in turn", () => {
+  it("includes all nodes in a small cluster, over each overlay in turn", () => {
     const watch = new PathWatch(idOf(0));
     const all = overlays(4, 0, "red", "blue");
     const chosen = [0, 1].map((round) => watch.choose(all, round));
@@ -45,7 +45,7 @@ describe("the choice of the nodes that a node probes", () => {
   });
 
   for (const count of [10, 57, 1_000])
-    it(`costs each of ${count} nodes the same, and comes round to every pair from both ends`, () => {
+    it(`costs each of ${count} nodes the same, and eventually covers every pair in both directions`, () => {
       const watches = [0, 1, 5].map((node) => ({ node, watch: new PathWatch(idOf(node)) }));
       const met = new Map(watches.map(({ node }) => [node, new Set<string>()]));
       const rounds = Math.ceil(count / PEERS_PER_ROUND) + 1;
@@ -69,7 +69,7 @@ describe("the choice of the nodes that a node probes", () => {
       for (const ids of met.values()) assert.equal(ids.size, count - 1);
     });
 
-  it("includes those that did not answer, until they have left the overlay", () => {
+  it("includes unresponsive nodes until they leave the overlay", () => {
     const watch = new PathWatch(idOf(0));
     const all = overlays(100);
     const [first] = watch.choose(all, 0);
@@ -89,7 +89,7 @@ describe("the choice of the nodes that a node probes", () => {
   });
 });
 
-describe("the judgement of a path", () => {
+describe("the status of a path", () => {
   let watch: PathWatch;
   let path: Path;
   beforeEach(() => {
@@ -99,7 +99,7 @@ describe("the judgement of a path", () => {
   const note = (answer: PathAnswer, times = ROUNDS): readonly boolean[] =>
     Array.from({ length: times }, () => watch.note(path, answer));
 
-  it("changes when several rounds agree, and then once", () => {
+  it("changes once, after several rounds agree", () => {
     assert.deepEqual(note(SILENT, ROUNDS - 1), [false, false]);
     assert.deepEqual(watch.silentPeers(), []);
     assert.deepEqual(note(WELL, 1), [false]);
@@ -109,14 +109,14 @@ describe("the judgement of a path", () => {
     assert.deepEqual(watch.silentPeers(), []);
   });
 
-  it("tells a path that is narrow from one without an answer", () => {
+  it("distinguishes a small MTU from an unresponsive path", () => {
     note(NARROW);
     assert.deepEqual([watch.in("narrow").length, watch.silentPeers().length], [1, 0]);
     note(SILENT);
     assert.deepEqual([watch.in("narrow").length, watch.silentPeers().length], [0, 1]);
   });
 
-  it("remembers that the other node was heard, because not every round hears it", () => {
+  it("remembers probes received from the other node, because not every round receives one", () => {
     note(SILENT);
     note({ ...SILENT, isHeard: true }, 1);
     note(SILENT, 1);

@@ -17,25 +17,25 @@ const LOOPBACK = "127.0.0.1";
 
 const { signal } = new AbortController();
 
-describe("the data plane of a node that others reach at an address", () => {
+describe("the data plane of a node, by advertised address", () => {
   const at = async (address: string, plane: FakeDataPlane, manager = "192.0.2.9:2377") => {
     const modules = { clock: new SimClock(), random: new SeededRandom("at"), log: silentLog };
     return planeAt({ address, managers: [manager] }, "n1", { ...modules, plane }, signal);
   };
 
-  it("has overlays at an IPv4 address, and where none is named", async () => {
+  it("has overlays with an IPv4 address, or with none specified", async () => {
     const plane = new FakeDataPlane();
     for (const address of ["192.0.2.1", ""]) assert.equal(await at(address, plane), plane);
     assert.equal(plane.isCleared, false);
   });
 
-  it("has overlays at an IPv6 address if the managers are at such addresses too", async () => {
+  it("has overlays with an IPv6 address if the managers also use IPv6", async () => {
     const plane = new FakeDataPlane();
     assert.equal(await at("2001:db8::1", plane, "[2001:db8::9]:2377"), plane);
     assert.equal(plane.isCleared, false);
   });
 
-  it("has none at an IPv6 address if a manager is at an IPv4 address, and says what to do", async () => {
+  it("has no overlays with an IPv6 address if a manager uses IPv4, and suggests a fix", async () => {
     const plane = new FakeDataPlane();
     const { overlays, lacks } = await (await at("2001:db8::1", plane)).describe(signal);
     assert.equal(overlays, false);
@@ -43,7 +43,7 @@ describe("the data plane of a node that others reach at an address", () => {
     assert.equal(plane.isCleared, true, "nothing is left of an earlier run");
   });
 
-  it("gives its ports back when its worker is closed, to the next one in the same process", async () => {
+  it("releases its ports when its worker closes, for the next worker in the same process", async () => {
     const address = "2001:db8::1";
     const port = await reservePort();
     const { message } = new IngressMap().node("node1", address).service("web", port);

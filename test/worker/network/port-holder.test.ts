@@ -42,7 +42,7 @@ describe("the published ports of a node with overlays", () => {
   });
   after(() => tools.close());
 
-  it("are no other program's, until they are published no more", async () => {
+  it("are reserved against other programs until they are unpublished", async () => {
     const port = await reservePort();
     await publish(port);
     await assert.rejects(
@@ -56,7 +56,7 @@ describe("the published ports of a node with overlays", () => {
     assert.deepEqual(warnings, []);
   });
 
-  it("are told of once where another program has one, by its name, and held when it has gone", async () => {
+  it("are reported once, with the program's name, if in use, and reserved when it exits", async () => {
     const program = await serveTcp("0.0.0.0", () => {});
     const { port } = program;
     await publish(port);
@@ -75,7 +75,7 @@ describe("the published ports of a node with overlays", () => {
     assert.deepEqual(troubles.list(), []);
   });
 
-  it("cost nothing for each time that another program has one", async () => {
+  it("leak no file descriptors while another program holds a port", async () => {
     const squatter = createSocket("udp4").bind(0);
     await once(squatter, "listening");
     const { port } = squatter.address();

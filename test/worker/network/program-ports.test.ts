@@ -6,7 +6,7 @@ import { IngressMap } from "./ingress-map.ts";
 const PORT = { protocol: PortProtocol.TCP, port: 8_080 };
 const TOLD = 40_001;
 
-describe("ports that are left to programs of the node", () => {
+describe("ports that are left to programs on the node", () => {
   let ingress: IngressMap;
   let listened: Set<number>;
   let programs: ProgramPorts;
@@ -35,7 +35,7 @@ describe("ports that are left to programs of the node", () => {
     );
   });
 
-  it("are their targets, from before they start until they listen or have ended", () => {
+  it("are the programs' target ports, from before they start until they listen or exit", () => {
     assert.equal(isAwaited(), false);
     start("a");
     assert.equal(isAwaited(), true);
@@ -50,7 +50,7 @@ describe("ports that are left to programs of the node", () => {
     assert.equal(programs.isOwn(PORT), true);
   });
 
-  it("are left no longer to one whose task has ended before any map named it", () => {
+  it("are reclaimed from a program whose task ended before it appeared in any map", () => {
     programs.follow(ingress);
     const ports = ingress.services.get("web")?.ports ?? [];
     programs.begin({ id: "a", serviceId: "web" }, ports);
@@ -64,13 +64,13 @@ describe("ports that are left to programs of the node", () => {
     assert.equal(isAwaited(), true, "one that is named may be slow");
   });
 
-  it("are no others, nor those of another protocol", () => {
+  it("exclude other ports and other protocols", () => {
     start("a");
     assert.equal(programs.isAwaited({ ...PORT, port: 80 }, true), false);
     assert.equal(programs.isAwaited({ ...PORT, protocol: PortProtocol.UDP }, true), false);
   });
 
-  it("are none where tasks elsewhere heed PORT, until one fails here that may not", () => {
+  it("are not left if remote tasks honour PORT, until a local task fails that may not honour it", () => {
     ingress.task("far", "web", "you", TOLD);
     start("a");
     assert.equal(isAwaited(), false, "who comes here is passed on to the other node meanwhile");
@@ -79,7 +79,7 @@ describe("ports that are left to programs of the node", () => {
     assert.equal(isAwaited(), true);
   });
 
-  it("are awaited from a program that may be slow, though swarmd passes on what it was told", () => {
+  it("stay reserved for a slow program, although swarmd forwards the port that it was assigned", () => {
     start("a");
     ingress.task("a", "web", "me", TOLD);
     programs.follow(ingress);

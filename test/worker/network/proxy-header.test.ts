@@ -33,7 +33,7 @@ describe("the PROXY protocol header", () => {
     );
   });
 
-  it("is recognised in both versions, and nothing else is", () => {
+  it("is recognised in both versions, without false positives", () => {
     for (const version of [V1, V2]) assert.ok(hasProxyHeader(proxyHeader(version, client, server)));
     for (const text of ["", "GET / HTTP/1.1\r\n", "PROXIES ", "PROXY"])
       assert.ok(!hasProxyHeader(Buffer.from(text)), text);

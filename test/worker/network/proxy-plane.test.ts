@@ -65,14 +65,14 @@ describe("the proxy of a node without overlays", () => {
     assert.deepEqual({ overlays, lacks }, { overlays: false, lacks: "it is not root" });
   });
 
-  it("gives a task a port of the node for each that every node publishes", () => {
+  it("gives a task a node port for each ingress port", () => {
     const published = make("PortConfig", { targetPort: 80, publishedPort: 8080 });
     const own = { ...published, publishMode: PublishMode.HOST };
     const task = make("Task", { endpoint: make("Endpoint", { ports: [published, own] }) });
     assert.deepEqual(plane.join(task), { interfaces: [], nodePorts: [published] });
   });
 
-  it("gives each task that serves its turn", async () => {
+  it("balances across serving tasks round-robin", async () => {
     await using a = await serveTcp(HERE, (socket) => socket.end("a"));
     await using b = await serveTcp(THERE, (socket) => socket.end("b"));
     await using idle = await serveTcp(THERE, (socket) => socket.end("idle"));
@@ -101,7 +101,7 @@ describe("the proxy of a node without overlays", () => {
     assert.deepEqual([...(await plane.connections())], [["web", 3]]);
   });
 
-  it("holds clients until a task serves, if the service asks for it, and refuses them in the end", async () => {
+  it("holds clients until a task serves, if configured, and refuses them after the timeout", async () => {
     const clock = new SimClock();
     await plane.close();
     plane = open(clock);
@@ -132,7 +132,7 @@ describe("the proxy of a node without overlays", () => {
     assert.equal(await stopped, "");
   });
 
-  it("hands on the end of one direction while the other goes on", async () => {
+  it("forwards a half-close while the other direction continues", async () => {
     await using program = await serveTcp(THERE, (socket) => {
       const heard: Buffer[] = [];
       socket.on("data", (data) => heard.push(data));
@@ -143,7 +143,7 @@ describe("the proxy of a node without overlays", () => {
     assert.equal(await ask(HERE, port, "all of it"), "heard all of it");
   });
 
-  it("carries much, no faster than it is taken, and changes nothing", async () => {
+  it("carries bulk data intact, with backpressure", async () => {
     const block = Buffer.from(new SeededRandom("data").bytes(1 << 20));
     const blocks = 32;
     let taken = 0;
@@ -168,7 +168,7 @@ describe("the proxy of a node without overlays", () => {
     assert.ok(before < blocks, "the program had to wait for the client");
   });
 
-  it("asks the next task when one refuses, and closes the connection when there is none", async () => {
+  it("tries the next task when one refuses, and closes the connection when none is left", async () => {
     await using program = await serveTcp(THERE, (socket) => socket.end("up"));
     const deaf = await reservePort();
     ingress.task("deaf", "web", "here", deaf).task("up", "web", "there", program.port);
@@ -200,7 +200,7 @@ describe("the proxy of a node without overlays", () => {
     });
   }
 
-  it("begins with the header that the service asks for, unless another node has sent it", async () => {
+  it("sends the configured PROXY header first, unless another node has sent it", async () => {
     await using program = await serveTcp(THERE, (socket) => socket.pipe(socket));
     ingress.task("a", "web", "there", program.port);
     const clientPolicy = make("ClientPolicy", { proxyProtocol: ClientPolicyProxyProtocol.V1 });
@@ -210,14 +210,14 @@ describe("the proxy of a node without overlays", () => {
     assert.equal(own.exec(await ask(HERE, port, "hello"))?.[1], "hello");
     const forwarded = `PROXY TCP4 192.0.2.1 ${THERE} 1234 ${port}\r\nhello`;
     assert.equal(await ask(HERE, port, forwarded), forwarded);
-    // A client that waits for the server to begin is no other node.
+    // A client that waits for the server to speak first is not another node.
     const silent = await dial(HERE, port);
     const [header] = (await once(silent, "data")) as [Buffer];
     assert.match(header.toString(), own);
     silent.destroy();
   });
 
-  it("refuses at once where it may only lead to its own tasks and has none", async () => {
+  it("refuses immediately if restricted to local tasks and there are none", async () => {
     await using mine = await serveTcp(HERE, (socket) => socket.end("mine"));
     await using other = await serveTcp(THERE, (socket) => socket.end("other"));
     ingress.task("mine", "web", "here", mine.port).task("other", "web", "there", other.port);
@@ -230,7 +230,7 @@ describe("the proxy of a node without overlays", () => {
     await assert.rejects(ask(HERE, port), /ECONNREFUSED/);
   });
 
-  it("leaves a task that is to stop what it has, and gives it nothing new", async () => {
+  it("keeps a draining task's connections, and sends it no new ones", async () => {
     await using old = await serveTcp(HERE, (socket) => socket.pipe(socket));
     await using young = await serveTcp(THERE, (socket) => socket.end("young"));
     ingress.task("old", "web", "here", old.port);
@@ -247,7 +247,7 @@ describe("the proxy of a node without overlays", () => {
     client.destroy();
   });
 
-  it("answers no more where a service has gone", async () => {
+  it("stops answering when a service is removed", async () => {
     await using program = await serveTcp(HERE, (socket) => socket.end("up"));
     ingress.task("a", "web", "here", program.port);
     await follow();
@@ -257,7 +257,7 @@ describe("the proxy of a node without overlays", () => {
     await assert.rejects(ask(HERE, port), /ECONNREFUSED/);
   });
 
-  it("tells of a port that is taken, serves the others, and takes it when it is free", async () => {
+  it("reports a port in use, serves the others, and binds it when it is free", async () => {
     const other = await reservePort();
     await using program = await serveTcp(THERE, (socket) => socket.end("up"));
     const squatter = await serveTcp(HERE, (socket) => socket.end("mine"), port);
@@ -277,7 +277,7 @@ describe("the proxy of a node without overlays", () => {
     assert.equal(lines.filter((line) => line.includes("does not serve")).length, 1);
   });
 
-  describe("beside a process whose target is the published port", () => {
+  describe("with a process whose target is the published port", () => {
     const joinAt = (state: TaskState, taskId: string): void => {
       const ports = ingress.services.get("web")?.ports ?? [];
       const endpoint = make("Endpoint", { ports });
@@ -295,7 +295,7 @@ describe("the proxy of a node without overlays", () => {
       start("a");
     });
 
-    it("leaves the port to a program that listens there, and takes it again after", async () => {
+    it("yields the port to a program that listens on it, and reclaims it afterwards", async () => {
       await follow();
       await assert.rejects(ask(HERE, port), /ECONNREFUSED/, "its program may be slow");
       const program = await serveTcp(HERE, (socket) => socket.end("mine"), port);
@@ -312,7 +312,7 @@ describe("the proxy of a node without overlays", () => {
       assert.doesNotMatch(lines.join(""), /does not answer/);
     });
 
-    it("leaves the port to a program of another node of the same machine", async () => {
+    it("yields the port to a program of another node on the same machine", async () => {
       await using told = await serveTcp(THERE, (socket) => socket.end("told"));
       ingress.service("api", port, PortProtocol.TCP, port);
       ingress.services.delete("web");
@@ -325,7 +325,7 @@ describe("the proxy of a node without overlays", () => {
       assert.equal(await ask(HERE, port), "told");
     });
 
-    it("keeps the port where programs of the service listen where PORT says", async () => {
+    it("keeps the port if the service's programs listen on PORT", async () => {
       await using told = await serveTcp(HERE, (socket) => socket.end("told"));
       ingress.task("a", "web", "here", told.port);
       await follow();
@@ -346,7 +346,7 @@ describe("the proxy of a node without overlays", () => {
   });
 
   for (const name of ["TCP", "UDP"] as const)
-    it(`sends no client round between two nodes whose programs have ended, over ${name}`, async () => {
+    it(`does not loop a client between two nodes whose programs have exited, over ${name}`, async () => {
       const protocol = PortProtocol[name];
       plane = open(systemClock, 10);
       const other = open(systemClock, 10, "there");
@@ -368,7 +368,7 @@ describe("the proxy of a node without overlays", () => {
       }
     });
 
-  it("turns away what is beyond its bound, and says so", async () => {
+  it("rejects clients beyond its limit, and reports that", async () => {
     plane = open(systemClock, 2);
     await using program = await serveTcp(THERE, (socket) => socket.write("hello"));
     ingress.task("a", "web", "there", program.port);
@@ -385,7 +385,7 @@ describe("the proxy of a node without overlays", () => {
     for (const client of [...clients, fourth]) client.destroy();
   });
 
-  it("listens at every address where others reach the node from elsewhere", async () => {
+  it("listens on all addresses if the node is reached from other machines", async () => {
     await using program = await serveTcp(THERE, (socket) => socket.end("up"));
     ingress.node("here", "192.0.2.1").task("a", "web", "there", program.port);
     await follow();
@@ -411,7 +411,7 @@ describe("the proxy of a node without overlays", () => {
       ingress.tasks.set(id, { ...task, nodePorts });
     };
 
-    it("listens only there, and follows the node's addresses", async () => {
+    it("listens only on those addresses, and follows address changes", async () => {
       const clock = new SimClock();
       let address = FIRST;
       const interfaces = () => ({ eth1: [{ address } as NetworkInterfaceInfo] });
@@ -431,7 +431,7 @@ describe("the proxy of a node without overlays", () => {
       await assert.rejects(ask(FIRST, port), /ECONNREFUSED/);
     });
 
-    it("leads to no other node, and says so", async () => {
+    it("forwards to no other node, and reports that", async () => {
       restrict(FIRST);
       privateTask("a", "there", 1);
       ingress.node("kernel", "127.0.70.3", "10.0.0.2/24").task("b", "web", "kernel");
@@ -487,7 +487,7 @@ describe("the proxy of a node without overlays", () => {
       assert.equal(await exchange("1"), "all");
     });
 
-    it("lives with a datagram from port 0, where no answer can go", async function () {
+    it("survives a datagram from port 0, which cannot be answered", async function () {
       const heard: string[] = [];
       await using a = await serveUdp(HERE, (text) => {
         heard.push(text);
@@ -500,7 +500,7 @@ describe("the proxy of a node without overlays", () => {
       assert.deepEqual(heard, ["somebody"]);
     });
 
-    it("sends what a task refused to the next one", async () => {
+    it("resends a datagram that a task refused to the next task", async () => {
       await using up = await serveUdp(THERE, (text) => `up ${text}`);
       const deaf = await reservePort();
       ingress.task("deaf", "web", "here", deaf).task("up", "web", "there", up.port);
@@ -510,7 +510,7 @@ describe("the proxy of a node without overlays", () => {
       clients[1]?.close();
     });
 
-    it("finds another task when the client's has ended", async () => {
+    it("picks another task when the client's task has ended", async () => {
       await using a = await serveUdp(HERE, () => "a");
       await using b = await serveUdp(THERE, () => "b");
       ingress.task("a", "web", "here", a.port);
@@ -524,7 +524,7 @@ describe("the proxy of a node without overlays", () => {
       assert.equal(await exchange("3"), "b");
     });
 
-    it("forgets a client that has been silent for long", async () => {
+    it("expires an idle client", async () => {
       const clock = new SimClock();
       plane = open(clock);
       await using a = await serveUdp(HERE, () => "a");

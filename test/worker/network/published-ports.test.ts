@@ -18,30 +18,30 @@ describe("the published ports of a node without overlays", () => {
       ({ taskId, host, port }) => `${taskId} ${host}:${port}`,
     );
 
-  it("lead to tasks at their nodes' own ports", () => {
+  it("route to tasks at their node ports", () => {
     const ingress = map().task("a", "web", "me", 40_001).task("b", "web", "you", 40_002);
     assert.deepEqual(targets(ingress), ["a 10.0.0.1:40001", "b 10.0.0.2:40002"]);
   });
 
-  it("lead to tasks on nodes with overlays at the published port itself", () => {
+  it("route to the published port itself for tasks on nodes with overlays", () => {
     const ingress = map().node("kernel", "10.0.0.3", "10.255.0.4/16").task("c", "web", "kernel");
     assert.deepEqual(targets(ingress), ["c 10.0.0.3:8080"]);
   });
 
-  it("never lead to themselves, nor to a task whose port is not known yet", () => {
+  it("never route to themselves, or to a task whose port is not known yet", () => {
     const ingress = map().task("a", "web", "me").task("b", "web", "you");
     assert.deepEqual(targets(ingress), []);
     assert.deepEqual(targets(ingress.node("me", "10.0.0.1", "10.255.0.2/16")), []);
   });
 
-  it("lead to no task that does not serve, of another service or of an unknown node", () => {
+  it("skip tasks that are not serving, belong to another service or run on an unknown node", () => {
     const ingress = map().service("other", 9090);
     ingress.task("a", "web", "me", 40_001, false).task("b", "other", "me", 40_002);
     ingress.task("c", "web", "gone", 40_003);
     assert.deepEqual(targets(ingress), []);
   });
 
-  it("lead to no loopback address from a node that others reach from elsewhere", () => {
+  it("never route to a loopback address on a node that is reached from other machines", () => {
     const ingress = map().node("you", "127.0.0.2").task("b", "web", "you", 40_002);
     assert.deepEqual(targets(ingress), []);
     assert.deepEqual(targets(ingress.node("me", "127.0.0.1")), ["b 127.0.0.2:40002"]);
@@ -61,7 +61,7 @@ describe("the published ports of a node without overlays", () => {
     assert.equal(taken.filter((id) => id === "new").length, 10);
   });
 
-  it("lead to the node's own tasks alone where the service wants that, and else are not there", () => {
+  it("route only to local tasks if the service requests that, and are closed without one", () => {
     const ingress = map().task("a", "web", "me", 40_001).task("b", "web", "you", 40_002);
     const clientPolicy = make("ClientPolicy", { externalPolicy: ClientPolicyExternalPolicy.LOCAL });
     ingress.services.set("web", { ...ingress.services.get("web")!, clientPolicy });
@@ -70,7 +70,7 @@ describe("the published ports of a node without overlays", () => {
     assert.equal(publishedPorts(ingress, "you", () => ({})).size, 1);
   });
 
-  it("lead a client to the same task on every node where the service wants that", () => {
+  it("route a client to the same task on every node if the service requests that", () => {
     const ingress = map().task("a", "web", "me", 40_001).task("b", "web", "you", 40_002);
     const sessionAffinity = ClientPolicySessionAffinity.CLIENT_ADDRESS;
     const clientPolicy = make("ClientPolicy", { sessionAffinity });
@@ -88,14 +88,14 @@ describe("the published ports of a node without overlays", () => {
     for (let at = 0; at < found.length; at += 2) assert.equal(found[at], found[at + 1]);
   });
 
-  it("tell TCP from UDP", () => {
+  it("distinguish TCP from UDP", () => {
     const ingress = map().service("dns", 8080, PortProtocol.UDP).task("a", "dns", "you", 40_001);
     const ports = publishedPorts(ingress, "me", () => ({}));
     assert.deepEqual([...ports.keys()], ["8080/tcp", "8080/udp"]);
     assert.equal(ports.get("8080/udp")?.targets.length, 1);
   });
 
-  it("lead a client that another node passed on to no port that may lead back here", () => {
+  it("never route a forwarded client to a port that could loop back", () => {
     const clients = ["192.0.2.9", "10.0.0.1", "10.0.0.2", "::ffff:10.0.0.2", "fe80::1%eth0"];
     const served = (ingress: IngressMap): readonly string[] => {
       const rotation = new Rotation(new SimClock(), 0);

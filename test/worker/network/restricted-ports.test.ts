@@ -36,7 +36,7 @@ function publishedOnEth1(publishedPort: number): OverlaysInUse {
 describe("a port on certain addresses of a node with overlays", () => {
   const troubles = new PortTroubles();
 
-  it("is held only there, and follows the node's addresses", async () => {
+  it("is held only on those addresses, and follows address changes", async () => {
     const tools = new Tools(systemClock);
     let interfaces = having(FIRST, "fd00::1");
     const holder = new PortHolder(tools, troubles, silentLog, () => interfaces);

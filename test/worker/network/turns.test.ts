@@ -15,8 +15,8 @@ const serviceAt = (perCent: number) =>
 const shareOf = (turns: readonly OverlayTask[]): number =>
   turns.filter(({ specVersion }) => specVersion > LAST_GOOD).length / turns.length;
 
-describe("turns of a service's tasks", () => {
-  it("give the new tasks of a release about its share, however few tasks there are", () => {
+describe("round-robin turns of a service's tasks", () => {
+  it("give a release's new tasks roughly its traffic share, however few tasks there are", () => {
     const turns = turnsOf(serviceAt(10), tasksOf(1, 1));
     assert.equal(turns.length, 10);
     assert.equal(shareOf(turns), 0.1);
@@ -32,7 +32,7 @@ describe("turns of a service's tasks", () => {
       }
   });
 
-  it("are one for each task while nothing is released, and when one version serves alone", () => {
+  it("are one per task outside a release, and when only one version serves", () => {
     const tasks = tasksOf(1, 2);
     assert.equal(turnsOf(make("OverlayService"), tasks), tasks);
     assert.equal(turnsOf(serviceAt(50), tasks), tasks, "a third is not above the share");

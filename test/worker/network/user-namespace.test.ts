@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { userNamespaceRefusal } from "../../../worker/network/rootless/user-namespace.ts";
 
-describe("a machine on which ordinary users may not make user namespaces", () => {
+describe("a machine that forbids unprivileged user namespaces", () => {
   const refusalWith = (settings: Readonly<Record<string, string>>): string =>
     userNamespaceRefusal("Operation not permitted", (path) => settings[path] ?? "");
 
-  it("is told the setting that allows them", () => {
+  it("gets an error that names the setting to change", () => {
     for (const [path, value, allowed] of [
       ["kernel/unprivileged_userns_clone", "0", "kernel.unprivileged_userns_clone=1"],
       [
@@ -22,7 +22,7 @@ describe("a machine on which ordinary users may not make user namespaces", () =>
       );
   });
 
-  it("is told to run swarmd as root where no setting is known to forbid them", () => {
+  it("gets advice to run swarmd as root if no known setting is the cause", () => {
     const settings = { "kernel/unprivileged_userns_clone": "1", "user/max_user_namespaces": "9" };
     assert.match(refusalWith(settings), /\(Operation not permitted\): run swarmd as root$/);
   });

@@ -15,11 +15,11 @@ const TABLE = `
    1: 00000000000000000000000001000000:0CEB 00000000000000000000000000000000:0000 0A 0:0 0:0 0 0 0 15`;
 
 describe("a published port that no program listens on", () => {
-  it("is told from one that a program listens on for others", () => {
+  it("is distinguished from a port with an externally reachable listener", () => {
     assert.deepEqual(listenedPorts(TABLE), new Set([80, 3306]));
   });
 
-  it("is told of while the task runs, until its program listens", async () => {
+  it("is reported while the task runs, until its program listens", async () => {
     const clock = new SimClock();
     const troubles = new PortTroubles();
     const stopped = new AbortController();

@@ -18,7 +18,7 @@ const named = (kind: string, value: string): GenericResource => ({
 const RW = "rwm";
 
 describe("the devices of a task", () => {
-  it("are paths, paths under another name, and CDI names", () => {
+  it("can be paths, renamed paths and CDI names", () => {
     const asked = ["/dev/a", "/dev/a:/dev/b", "/dev/c:/dev/d:r", "vendor.com/class=x"];
     assert.deepEqual(taskDevices(asked, []), {
       nodes: [
@@ -31,7 +31,7 @@ describe("the devices of a task", () => {
     });
   });
 
-  it("come with named generic resources that are devices, and with no other", () => {
+  it("include only those named generic resources that are devices", () => {
     const assigned = [
       named("fpga", "/dev/fpga0"),
       named("nvidia.com/gpu", "0"),
@@ -47,11 +47,11 @@ describe("the devices of a task", () => {
   });
 
   for (const text of ["/etc/passwd", "/dev/../etc/x", "/dev/a:b", "/dev/a:/dev/b:xyz", "a=b", ""])
-    it(`are refused when they are none: "${text}"`, () => {
+    it(`are rejected if invalid: "${text}"`, () => {
       assert.throws(() => taskDevices([text], []), /invalid device/);
     });
 
-  it("are what the engine is asked for", () => {
+  it("are passed to the engine", () => {
     const devices = ["/dev/a:/dev/b:r", "vendor.com/class=x"];
     const task = containerTask(
       "t1",
@@ -70,7 +70,7 @@ describe("the devices of a task", () => {
     ]);
   });
 
-  it("are looked for on the node before a process starts", () => {
+  it("are checked on the node before a process starts", () => {
     const plan = (device: string) =>
       planProcess(processTask("t1", { command: ["true"], devices: [device] }), {}, []);
     assert.deepEqual(plan("/dev/null").devices, [
@@ -81,7 +81,7 @@ describe("the devices of a task", () => {
     assert.throws(() => plan("nobody.example/none=0"), /is not described on this node/);
   });
 
-  it("are told in variables, as swarm mode names them", () => {
+  it("are exposed in environment variables with swarm mode's names", () => {
     const assignedGenericResources = [named("NVIDIA-GPU", "a"), named("NVIDIA-GPU", "b")];
     const task = processTask("t1", { command: ["true"] }, { assignedGenericResources });
     assert.equal(planProcess(task, {}, []).env["DOCKER_RESOURCE_NVIDIA_GPU"], "a,b");
@@ -121,7 +121,7 @@ describe("CDI specifications of a node", () => {
     assert.throws(() => cdiEdits(["vendor.com/class=1"], found), /is not described/);
   });
 
-  it("do without files that cannot be read, and name them", () => {
+  it("skip and report unreadable files", () => {
     const devices = [{ name: "0" }];
     writeFileSync(
       join(dir, "a", "good.json"),
@@ -165,7 +165,7 @@ devices:
       assert.deepEqual(deviceGroups, [44]);
     });
 
-    it("need no program that fits a root file system, where that is the node's", () => {
+    it("skip createContainer hooks unless the process has its own root file system", () => {
       assert.equal(plan(hook("createContainer")).devices.length, 1);
       assert.throws(() => plan(hook("createContainer"), "/srv/root"), {
         code: "failed-precondition",
@@ -173,7 +173,7 @@ devices:
       });
     });
 
-    it("refuse a process where another program is to be run for it", () => {
+    it("reject a process that needs another hook to run", () => {
       assert.throws(() => plan(hook("createRuntime")), /run the service as containers$/);
     });
   });

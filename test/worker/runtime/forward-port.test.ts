@@ -9,8 +9,8 @@ import { sendFromPortZero } from "../network/port-zero.ts";
 
 const HERE = "127.0.0.1";
 
-describe("a port of the node that is passed on", () => {
-  it("lives with a datagram from port 0", async function () {
+describe("a forwarded node port", () => {
+  it("survives a datagram from port 0", async function () {
     const heard: string[] = [];
     await using task = await serveUdp(HERE, (text) => {
       heard.push(text);

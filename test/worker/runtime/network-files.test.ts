@@ -16,12 +16,12 @@ function files(spec: Fields<ProcessSpec>, node = NODE) {
 }
 
 describe("the network files of a process", () => {
-  it("are the node's when nothing is said, or nothing in it", () => {
+  it("are the node's files if the configuration is absent or empty", () => {
     assert.deepEqual(files({}), {});
     assert.deepEqual(files({ dnsConfig: make("DnsConfig") }), {});
   });
 
-  it("name its hosts behind the node's, one name a line", () => {
+  it("list its extra hosts after the node's, one name per line", () => {
     const hosts = ["10.1.1.1 db db.example", "fe80::1  gateway"];
     const lines = "10.1.1.1\tdb\n10.1.1.1\tdb.example\nfe80::1\tgateway\n";
     assert.deepEqual(files({ hosts }), { "/etc/hosts": `127.0.0.1 localhost\n${lines}` });
@@ -30,7 +30,7 @@ describe("the network files of a process", () => {
     });
   });
 
-  it("keep what the node says of each part of the DNS configuration that is not given", () => {
+  it("keep the node's value for each unspecified DNS setting", () => {
     const dns = (config: Parameters<typeof make<"DnsConfig">>[1]): string | undefined =>
       files({ dnsConfig: make("DnsConfig", config) })["/etc/resolv.conf"];
     assert.equal(
@@ -64,7 +64,7 @@ describe("the network files of a process on overlays", () => {
   const own = (spec: Fields<ProcessSpec>, hostname = "", node = NODE) =>
     overlayFiles(make("ProcessSpec", spec), hostname, first, (path) => node[path] ?? "");
 
-  it("name the node's name server alone, whomever it is to ask", () => {
+  it("list only the node's name server, whatever the upstream servers are", () => {
     const dnsConfig = make("DnsConfig", { nameservers: ["9.9.9.9"], search: ["own.example"] });
     assert.equal(
       own({ dnsConfig })["/etc/resolv.conf"],
@@ -72,7 +72,7 @@ describe("the network files of a process on overlays", () => {
     );
   });
 
-  it("ask for plain names as they are first, unless the task's spec wants it otherwise", () => {
+  it("try unqualified names as given first, unless the task's spec overrides that", () => {
     const said = (options: readonly string[]) =>
       own({ dnsConfig: make("DnsConfig", { options }) }, "", {})["/etc/resolv.conf"];
     assert.equal(said([]), "nameserver 127.0.0.11\noptions ndots:0\n");
@@ -80,7 +80,7 @@ describe("the network files of a process on overlays", () => {
     assert.equal(said(["ndots:3"]), "nameserver 127.0.0.11\noptions ndots:3\n");
   });
 
-  it("know localhost, the hosts asked for, and the task by a host name of its own", () => {
+  it("list localhost, the extra hosts and the task's own host name", () => {
     const localhost = "127.0.0.1\tlocalhost\n::1\tlocalhost ip6-localhost ip6-loopback\n";
     assert.equal(own({})["/etc/hosts"], localhost);
     assert.equal(

@@ -86,7 +86,7 @@ describe("the runtimes of a node", () => {
 
   afterEach(() => rm(dir, { recursive: true }));
 
-  it("are processes alone where no engine answers", async () => {
+  it("include only the process runtime if no engine responds", async () => {
     for (const choice of ["auto", "process"] as const) {
       const runtime = await open(choice);
       assert.deepEqual((await runtime.describe(signal)).runtimes, ["process"]);
@@ -94,11 +94,11 @@ describe("the runtimes of a node", () => {
     }
   });
 
-  it("are refused when an engine is asked for and does not answer", async () => {
+  it("fail to open if a required engine does not respond", async () => {
     await assert.rejects(open("docker"), (error) => isSwarmError(error, "unavailable"));
   });
 
-  it("are those of the engine that was named, whatever the environment says", async () => {
+  it("use the specified engine, regardless of the environment", async () => {
     const engine = await engineAt(socket());
     const variables = {
       DOCKER_HOST: "tcp://127.0.0.1:1",
@@ -124,7 +124,7 @@ describe("the runtimes of a node", () => {
       ["docker", "process"],
     ],
   ] as const)
-    it(`are ${runtimes.join(" and ")} where the engine refuses ${forbidden.join(" and ")}`, async () => {
+    it(`are ${runtimes.join(" and ")} if the engine refuses ${forbidden.join(" and ")}`, async () => {
       const engine = await engineAt(socket(), () => false, forbidden);
       const runtime = await open("auto");
       await runtime.adopt(new Set(), signal);
@@ -133,7 +133,7 @@ describe("the runtimes of a node", () => {
       await shut(engine);
     });
 
-  it("wait for an engine that was here, however it is chosen: its containers may run", async () => {
+  it("wait for a previously used engine, however it is selected, because its containers may be running", async () => {
     const before = await engineAt(socket());
     const first = await open("auto");
     assert.deepEqual((await first.describe(signal)).runtimes, ["docker", "process"]);
@@ -168,7 +168,7 @@ describe("the runtimes of a node", () => {
     await shut(engine);
   });
 
-  it("reject a container where there is no engine, and say what to do", () => {
+  it("reject a container if there is no engine, and suggest a fix", () => {
     const set = new RuntimeSet({ container: null, process: new FakeRuntime() }, silentLog);
     assert.throws(
       () => set.controller(containerTask("t1", { image: "nginx" }), noFiles),
@@ -182,7 +182,7 @@ describe("the runtimes of a node", () => {
     );
   });
 
-  it("take each task to the runtime of its kind", async () => {
+  it("dispatch each task to the runtime for its kind", async () => {
     const container = new FakeRuntime();
     const process = new FakeRuntime();
     const set = new RuntimeSet({ container, process }, silentLog);
@@ -194,7 +194,7 @@ describe("the runtimes of a node", () => {
     assert.deepEqual([...container.running(), ...process.running()], ["t2"]);
   });
 
-  it("describe the machine as the engine sees it, and offer both", async () => {
+  it("describe the machine as the engine sees it, and offer both runtimes", async () => {
     const engine = new FakeRuntime();
     const process = new FakeRuntime();
     process.labels = { a: "process", b: "process" };

@@ -50,7 +50,7 @@ describe("a container's port on certain addresses", () => {
     assert.deepEqual(boundWith(), {});
   });
 
-  it("has its port of the node on 127.0.0.1, unless the target is also published on all", () => {
+  it("binds its node port on 127.0.0.1, unless the target is also published on all addresses", () => {
     const inner = { ...ON_ETH1, publishMode: PublishMode.INGRESS };
     const hostOf = (...nodePorts: readonly PortConfig[]): string | undefined =>
       portBindings(make("Task"), nodePorts, having)["80/tcp"]?.[0]?.HostIp;
@@ -78,7 +78,7 @@ describe("a process's port on certain addresses", () => {
   });
   afterEach(() => rm(dir, { recursive: true }));
 
-  it("is forwarded only there, and follows the node's addresses", async () => {
+  it("is forwarded only on those addresses, and follows address changes", async () => {
     await using program = await serveTcp("127.0.0.1", (socket) => socket.end("up"));
     let interfaces = having(FIRST);
     const ports = new TaskPorts(dir, {

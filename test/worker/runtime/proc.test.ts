@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { findMarked, WORKER_MARK } from "../../../worker/runtime/proc.ts";
 
 describe("the search for a worker's processes", () => {
-  it("finds one that is replacing its program", async () => {
+  it("finds a process in the middle of an exec", async () => {
     const worker = `proc-test-${process.pid}`;
     const again = 'exec /bin/sh -c "$0" "$0"';
     const env = { [WORKER_MARK]: worker };

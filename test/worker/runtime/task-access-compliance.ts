@@ -70,7 +70,7 @@ export function itCanBeReached(subject: () => AccessSubject): void {
     );
   });
 
-  it("feeds a command and tells it the end of its input", async () => {
+  it("sends input and EOF to a command", async () => {
     await start();
     const session = await exec(["cat"], { stdin: true });
     session.input.write("one ");
@@ -79,14 +79,14 @@ export function itCanBeReached(subject: () => AccessSubject): void {
     assert.equal((await finish(await exec(["cat"]))).out, "", "without input it reads the end");
   });
 
-  it("tells by the exit status what there is no such command for", async () => {
+  it("exits with 127 for a missing command, 126 for a non-executable one and 137 after SIGKILL", async () => {
     await start();
     assert.equal((await finish(await exec(["nosuch"]))).code, 127);
     assert.equal((await finish(await exec(["/tmp"]))).code, 126);
     assert.equal((await shell("kill -9 $$")).code, 137);
   });
 
-  it("gives a command a terminal of the size that is wanted", async () => {
+  it("gives a command a terminal of the requested size", async () => {
     await start();
     const terminal = { rows: 50, columns: 132 };
     const { stty } = subject();
@@ -158,7 +158,7 @@ export function itCanBeReached(subject: () => AccessSubject): void {
     assert.ok(after.cpuNs >= before.cpuNs && after.atMs >= before.atMs);
   });
 
-  it("reads output only as fast as it is taken", async () => {
+  it("applies backpressure to output", async () => {
     await start();
     const session = await exec(["sh", "-c", "while :; do echo 0123456789abcdef; done"]);
     const chunks = session.output[Symbol.asyncIterator]();

@@ -6,7 +6,7 @@ import { make } from "../../../proto/codec.ts";
 import { TaskFileDir } from "../../../worker/runtime/task-files.ts";
 
 describe("the files of a task", () => {
-  it("have the modes that the service names, whatever the umask, and never the setuid bit", () => {
+  it("have the modes that the service specifies, regardless of the umask, and never the setuid bit", () => {
     const dir = mkdtempSync(join(tmpdir(), "skep-files-"));
     const umask = process.umask(0o077);
     try {

@@ -23,7 +23,7 @@ const [first, updated] = [make("Task"), after({ updateStartedAtMs: 1 })];
 const restarted = after({ updateStartedAtMs: 1, restarts: 1 });
 
 describe("the options of an existing volume", () => {
-  it("are outdated if a task asks for others, or its stack no longer has any", () => {
+  it("are outdated if a task requests different ones, or its stack no longer sets any", () => {
     assert.equal(isOutdated(at("/old"), at("/new")), true);
     assert.equal(isOutdated(plain, at("/new")), true);
     assert.equal(isOutdated(plain, { ...plain, driver: "disks" }), true);

@@ -91,7 +91,7 @@ describe("the replacement of a volume's data", () => {
     assert.deepEqual(contents(), ["newest", OLD, NEW]);
   });
 
-  it("keeps nothing of an empty volume, or of an earlier state of the same data", async () => {
+  it("keeps no copy of an empty volume, or of an earlier state of the same data", async () => {
     assert.deepEqual(await step({ step: Step.COMMIT, overwrite: true, dropReplaced: true }), []);
     for (const file of NEW.split(",")) fs.rmSync(join(pathOf("db"), file));
     await fill("db.skep-incoming", "newest");

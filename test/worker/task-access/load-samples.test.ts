@@ -18,8 +18,8 @@ const USAGE: TaskUsage = {
   blockWrittenBytes: null,
 };
 
-describe("samples of the load", () => {
-  it("hold what was asked for and can be measured, once", async () => {
+describe("load samples", () => {
+  it("contain each requested, measurable value once", async () => {
     const runner = (id: string, usage: () => Promise<TaskUsage>): [string, TaskRunner] => {
       const controller = () => ({ taskAccess: () => ({ usage }) });
       const status = make("TaskStatus", { state: TaskState.RUNNING });

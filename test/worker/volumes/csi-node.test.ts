@@ -36,7 +36,7 @@ const REQUEST = {
   targetPath: "/s/target",
 };
 
-describe("the node's half of a CSI plugin", () => {
+describe("the node service of a CSI plugin", () => {
   let fixture: CsiFixture;
   let storage: CsiStorage;
   let plugin: FakeCsiPlugin;
@@ -58,7 +58,7 @@ describe("the node's half of a CSI plugin", () => {
   };
   const methods = (): readonly string[] => plugin.requests.map(({ method }) => method);
 
-  it("tells the plugin all that the specification has a field for", async () => {
+  it("sends the plugin every field of the specification", async () => {
     const node = [Ability.STAGE_UNSTAGE_VOLUME, Ability.SINGLE_NODE_MULTI_WRITER];
     plugin.abilities = { ...plugin.abilities, node };
     await life();
@@ -88,7 +88,7 @@ describe("the node's half of a CSI plugin", () => {
     ]);
   });
 
-  it("tells one that stages nothing of no staging", async () => {
+  it("skips staging for a plugin that does not support it", async () => {
     plugin.abilities = { ...plugin.abilities, node: [] };
     const accessMode = make("VolumeAccessMode", { sharing: Sharing.READ_ONLY });
     const volume = { ...REQUEST.volume, accessMode };
@@ -101,7 +101,7 @@ describe("the node's half of a CSI plugin", () => {
     assert.equal(request["readonly"], true);
   });
 
-  it("describes the node as the plugin knows it, by the plugin's name in the swarm", async () => {
+  it("reports the plugin's node information under the plugin's name in the swarm", async () => {
     plugin.segments = { zone: "a", rack: "7" };
     const backend = storage.node("n1");
     assert.deepEqual(await driver.nodeGetInfo(signal), {
@@ -111,7 +111,7 @@ describe("the node's half of a CSI plugin", () => {
     });
   });
 
-  it("is left out of the description while it is away or hangs, which is noted once", async () => {
+  it("is omitted from the description while it is down or hangs, which is logged once", async () => {
     const warnings: unknown[] = [];
     const log = { ...silentLog, warn: (fields: unknown) => void warnings.push(fields) };
     const hanging = { ...storage.node("n1"), nodeGetInfo: () => new Promise<never>(() => {}) };
@@ -139,7 +139,7 @@ describe("the node's half of a CSI plugin", () => {
     assert.ok(warnings.some((one) => (one as typeof stuck).driver === "disks"));
   });
 
-  it("hides secrets in the reasons of failures", async () => {
+  it("redacts secrets in error messages", async () => {
     plugin.crash();
     const node = {
       ...storage.node("n1"),

@@ -54,7 +54,7 @@ export function addressScenario(overlayLab: OverlayLab): void {
         assert.ok(Math.abs(count - share) < share / 2, answers.join(", "));
     });
 
-    it("a task reaches its own service's address, itself behind it too", async () => {
+    it("a task reaches its own service's virtual address, even when it is the backend", async () => {
       const [one] = await lab.containers("who");
       assert.ok(one);
       const { hosts } = await allAnswered(overlayLab.sendFrom(one, { targets: [WHO], count: 30 }));
@@ -74,7 +74,7 @@ export function addressScenario(overlayLab: OverlayLab): void {
       assert.equal(Object.keys(hosts).length, 3);
     });
 
-    it("a process is found and reached as a container is", async () => {
+    it("a process is resolved and reached like a container", async () => {
       const constraints = ["node.hostname==m1"];
       await overlayLab.create("bare", { networks: [YARD], isProcess: true, constraints });
       await cluster.running("bare", 1);
@@ -107,7 +107,7 @@ export function addressScenario(overlayLab: OverlayLab): void {
       await overlayLab.remove("rooted");
     });
 
-    it("names have the same answer on every node, and a short time to live (moby/moby#28836)", async () => {
+    it("names resolve identically on every node, with a short TTL (moby/moby#28836)", async () => {
       const tasks = await cluster.running("who", 3);
       const [service] = (await cluster.service("who")).Endpoint?.VirtualIPs ?? [];
       const expected = {
@@ -123,7 +123,7 @@ export function addressScenario(overlayLab: OverlayLab): void {
       }
     });
 
-    it("a service without a virtual address is known by the addresses of its tasks", async () => {
+    it("a service without a virtual address resolves to the addresses of its tasks", async () => {
       const endpoint = { Mode: "dnsrr" };
       await overlayLab.serve("round", { networks: [YARD], replicas: 3, endpoint });
       const wanted = (await cluster.running("round", 3)).flatMap(addressesOf).toSorted();
@@ -139,7 +139,7 @@ export function addressScenario(overlayLab: OverlayLab): void {
       await overlayLab.remove("round");
     });
 
-    it("names of the world outside are asked of the task's own resolvers", async () => {
+    it("external names are forwarded to the task's own resolvers", async () => {
       const endWorld = overlayLab.serveOutside("resolver", OUTSIDE_ADDRESS);
       try {
         const networks = [YARD];
@@ -178,7 +178,7 @@ export function addressScenario(overlayLab: OverlayLab): void {
       await overlayLab.remove("mover");
     });
 
-    it("an address never leads to another service's task (moby/moby#26733)", async () => {
+    it("an address never routes to another service's task (moby/moby#26733)", async () => {
       const blue = (replicas: number) => ({ networks: [YARD], replicas, command: IDLE });
       await overlayLab.serve("blue", blue(2));
       const visitor = overlayLab.sendFrom(asker("w1"), {
@@ -187,7 +187,7 @@ export function addressScenario(overlayLab: OverlayLab): void {
         parallel: 2,
       });
       try {
-        // Addresses are returned and assigned again.
+        // Addresses are released and reassigned.
         for (const replicas of [6, 1, 5, 2]) {
           await overlayLab.change("blue", blue(replicas));
           await lab.settled("blue", replicas);
@@ -199,7 +199,7 @@ export function addressScenario(overlayLab: OverlayLab): void {
       await lab.cleared("blue");
     });
 
-    it("a container of `docker run --network` finds the services, and they find it", async () => {
+    it("a container of `docker run --network` and services resolve each other", async () => {
       const options = ["--detach", "--rm", "--name", "guest", "--network", YARD];
       const command = ["skep-app:test", "node", "/app/whoami.js"];
       const id = await overlayLab.docker(["run", ...options, ...command], "m2");
@@ -216,7 +216,7 @@ export function addressScenario(overlayLab: OverlayLab): void {
       }
     });
 
-    it("the client's address is kept by ports in host mode (moby/moby#25526)", async () => {
+    it("host-mode ports preserve the client's address (moby/moby#25526)", async () => {
       const Ports = [
         { Protocol: "tcp", TargetPort: WHOAMI_PORT, PublishedPort: 8070, PublishMode: "host" },
       ];
@@ -233,7 +233,7 @@ export function addressScenario(overlayLab: OverlayLab): void {
       await overlayLab.remove("door");
     });
 
-    it("the client's address is kept by the nodes of a service's tasks, and no request is lost", async () => {
+    it("nodes that run a service's tasks preserve the client's address, and no request is lost", async () => {
       const gate = (resolver: string) => ({
         networks: [YARD],
         replicas: 2,
@@ -265,7 +265,7 @@ export function addressScenario(overlayLab: OverlayLab): void {
       await overlayLab.remove("gate");
     });
 
-    it("datagrams reach a published port by every node", async () => {
+    it("datagrams reach a published port through every node", async () => {
       const Ports = [{ Protocol: "udp", TargetPort: WHOAMI_PORT, PublishedPort: 8053 }];
       await overlayLab.serve("radio", { networks: [YARD], replicas: 2, endpoint: { Ports } });
       const targets = lab.members.map(({ swarmd }) => `${swarmd.address}:8053`);
@@ -277,7 +277,7 @@ export function addressScenario(overlayLab: OverlayLab): void {
       await overlayLab.remove("radio");
     });
 
-    it("a full network gets a further subnet while its tasks serve", async () => {
+    it("a full network gets an additional subnet while its tasks serve", async () => {
       // The containers' default route leads to the other network.
       const [small, networks] = ["zoo", [YARD, "zoo"]];
       await overlayLab.network(small, { IPAM: { Config: [{ Subnet: "10.200.0.0/29" }] } });
@@ -315,7 +315,7 @@ export function addressScenario(overlayLab: OverlayLab): void {
       await overlayLab.removeNetwork(small);
     });
 
-    it("an internal network has its services, and nothing of the world outside", async () => {
+    it("an internal network reaches its services, but nothing external", async () => {
       const endWorld = overlayLab.serveOutside("whoami");
       const targets = [`${lab.outsider}:${WHOAMI_PORT}`];
       try {

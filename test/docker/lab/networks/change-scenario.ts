@@ -5,7 +5,7 @@ import type { Failure } from "../../../lab/app/visits.ts";
 import { summaryOf, WHOAMI_PORT, type OverlayLab } from "../../../lab/overlay-lab.ts";
 import { until } from "../../../system/cluster.ts";
 
-/** How long everything changes, and the time from one request to the next: releases are measured with 60 and 1. */
+/** Duration of the changes, and the interval between requests: releases are measured with 60 and 1. */
 const MINUTES = Number(process.env["SKEP_CHANGE_MINUTES"] ?? 5);
 const REQUEST_EVERY_MS = Number(process.env["SKEP_REQUEST_EVERY_MS"] ?? 5);
 const SEED = process.env["SKEP_CHANGE_SEED"] ?? "fen";
@@ -15,15 +15,15 @@ const WEB = "water";
 const REPLICAS = [4, 6, 8] as const;
 /** Other services on the same network. */
 const OTHERS = ["frog", "heron", "newt"] as const;
-/** Requests that were under way when a task was killed, and those until every node knows that it is gone. */
+/** Requests in flight when a task was killed, and those sent until every node knows that it is gone. */
 const BEFORE_MS = 1_000;
 const GONE_MS = 4_000;
 /** Enough for the requests to the killed tasks of an hour. */
 const FAILURES_MAX = 500_000;
 const PARALLEL = 2_000;
-/** Longest time for a change on a busy machine. */
+/** Maximum time for a change on a busy machine. */
 const CHANGE_MS = 120_000;
-/** The same for each task of an update, which first waits for its connections. */
+/** The same limit for each task of an update, which first drains its connections. */
 const REPLACE_MS = 30_000;
 
 /** Services, nodes and engines change and fail in random order while an outside client asks a published port. */
@@ -31,7 +31,7 @@ export function changeScenario(overlayLab: OverlayLab): void {
   const { lab } = overlayLab;
   const { cluster } = lab;
 
-  it(`${MINUTES} minutes of changes lose no request that did not go to a killed task`, async function () {
+  it(`${MINUTES} minutes of changes lose only requests to killed tasks`, async function () {
     this.timeout(MINUTES * 60_000 + 5 * CHANGE_MS);
     const random = new SeededRandom(SEED);
     const pick = <T>(items: readonly T[]): T => items[random.uint32() % items.length] as T;
@@ -130,7 +130,7 @@ export function changeScenario(overlayLab: OverlayLab): void {
 
     await overlayLab.network(NETWORK);
     await overlayLab.serve(WEB, { networks: [NETWORK], endpoint, replicas });
-    // Nobody asks a host that is down.
+    // No requests are sent to a host that is down.
     const targets = ["m1", "m2", "m3"].map((name) => `${lab.member(name).swarmd.address}:${PORT}`);
     const visitor = overlayLab.sendFromOutside({
       targets,
@@ -162,7 +162,7 @@ export function changeScenario(overlayLab: OverlayLab): void {
       );
     }
     const { out } = await (await cluster.manager()).swarm("network", "doctor");
-    // What was repaired meanwhile is still listed, and that engines keep changing it.
+    // Past repairs are still listed, as is the finding that engines keep changing those entries.
     assert.doesNotMatch(out, /^ *broken /m, out);
     const lost = visitor.failures.filter(isLost);
     assert.equal(lost.length, 0, summaryOf(lost));

@@ -9,7 +9,7 @@ import { IDLE } from "./address-scenario.ts";
 const SERVICES = Number(process.env["SKEP_CHURN_SERVICES"] ?? 8);
 const ROUNDS = Number(process.env["SKEP_CHURN_ROUNDS"] ?? 2);
 const FIRST_PORT = 9000;
-/** Longest time for the services of a round to start or to end, per service. */
+/** Maximum time for the services of a round to start or to end, per service. */
 const SERVICE_MS = 30_000;
 /**
  * Of 8 addresses, two are the subnet's network and broadcast address, one is the gateway's, one belongs to the node
@@ -17,7 +17,7 @@ const SERVICE_MS = 30_000;
  */
 const TINY = { IPAM: { Config: [{ Subnet: "10.199.7.0/29" }] } };
 const MARSH = "10.198.";
-/** Fewer than all services of all rounds need, so that addresses must be returned. */
+/** Fewer addresses than all services of all rounds need, so that addresses must be released. */
 const MARSH_IPAM = { IPAM: { Config: [{ Subnet: `${MARSH}0.0/16` }] } };
 
 /** Services that are gone must leave nothing behind. */
@@ -25,8 +25,8 @@ export function churnScenario(overlayLab: OverlayLab): void {
   const { lab } = overlayLab;
   const { cluster } = lab;
 
-  describe("addresses and what leads to them", () => {
-    it("a pool that runs out says so on the task, and goes on when an address is free (moby/moby#43052)", async () => {
+  describe("addresses and their routes", () => {
+    it("an exhausted pool is reported on the task, which continues when an address is free (moby/moby#43052)", async () => {
       const constraints = ["node.hostname==m1"];
       const tiny = (replicas: number) => ({
         networks: ["tiny"],
@@ -54,7 +54,7 @@ export function churnScenario(overlayLab: OverlayLab): void {
       await overlayLab.removeNetwork("tiny");
     });
 
-    it(`${SERVICES} services that come and go ${ROUNDS} times leave nothing in any kernel`, async function () {
+    it(`creating and removing ${SERVICES} services ${ROUNDS} times leaves no kernel state`, async function () {
       const limit = SERVICES * SERVICE_MS;
       this.timeout(ROUNDS * 4 * limit);
       const names = Array.from({ length: SERVICES }, (_, i) => `reed-${i}`);

@@ -19,7 +19,7 @@ const GONE_MS = 4_000;
 /** Requests to send during a fault. */
 const REQUESTS = 1_000;
 const PARALLEL = 4;
-/** Longest time until the cluster has recovered on a busy machine. */
+/** Maximum time until the cluster has recovered on a busy machine. */
 const WHOLE_MS = 120_000;
 /** Rounds in which the leader is lost while services are created and addresses assigned. */
 const ELECTIONS = 2;
@@ -93,7 +93,7 @@ export function faultScenario(overlayLab: OverlayLab): void {
     }
   };
 
-  describe("traffic, when something fails", () => {
+  describe("traffic during failures", () => {
     before(async () => {
       const Ports = [{ Protocol: "tcp", TargetPort: WHOAMI_PORT, PublishedPort: PORT }];
       await overlayLab.network(FARM);
@@ -119,7 +119,7 @@ export function faultScenario(overlayLab: OverlayLab): void {
       await isWhole();
     });
 
-    it("a firewall in the way: other nodes say who does not answer, and which port to open", async () => {
+    it("a blocking firewall: other nodes report the unreachable node and the port to open", async () => {
       const { host, swarmd } = lab.member("w1");
       const rule = "INPUT -p udp -m udp --dport 4789 -j DROP";
       const manager = await cluster.manager();
@@ -135,7 +135,7 @@ export function faultScenario(overlayLab: OverlayLab): void {
       assert.match((await swarmd.swarm("network", "doctor")).out, /^ok /);
     });
 
-    it("a swarmd that was killed while services changed finds the present state", async () => {
+    it("a swarmd that was killed while services changed catches up", async () => {
       const { swarmd } = lab.member("w1");
       await swarmd.stop("SIGKILL");
       await overlayLab.serve("late", { networks: [FARM], constraints: ["node.role==manager"] });
@@ -149,14 +149,14 @@ export function faultScenario(overlayLab: OverlayLab): void {
       await overlayLab.remove("late");
     });
 
-    it("an engine that was killed: its node takes part again", async () => {
+    it("a killed engine: its node recovers", async () => {
       const { host } = lab.member("w1");
       await host.stopService("docker", "SIGKILL");
       await host.startService("docker");
       await isWhole();
     });
 
-    it("a link that is cut: nobody is led to that host, and all is as before when it heals", async () => {
+    it("a cut link: no traffic is routed to that host, and routing recovers with the link", async () => {
       await lab.cut("w1");
       try {
         await until("its task is given up", async () => {
@@ -182,7 +182,7 @@ export function faultScenario(overlayLab: OverlayLab): void {
       await isWhole();
     });
 
-    it("no address is handed out twice when the leader changes meanwhile (moby/moby#33795)", async () => {
+    it("no address is allocated twice across a leader change (moby/moby#33795)", async () => {
       const names: string[] = [];
       for (let election = 1; election <= ELECTIONS; election++) {
         const leader = await cluster.leader();

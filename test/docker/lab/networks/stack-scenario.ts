@@ -10,9 +10,9 @@ const SERVICES = { proxy: 2, page: 2, redis: 1 } as const;
 const PORT = 8080;
 /** Minimum number of requests during a change. */
 const REQUESTS = 5_000;
-/** Requests under way at once. */
+/** Concurrent requests. */
 const PARALLEL = 8;
-/** Longest time that a change may take on a busy machine. */
+/** Maximum time that a change may take on a busy machine. */
 const CHANGE_MS = 120_000;
 
 /** A typical application: a proxy, a page, and Redis on its own network. */

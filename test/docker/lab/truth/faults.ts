@@ -14,13 +14,13 @@ export interface Fault {
   readonly needsNewTask?: true;
   /** Seconds from the cause until everything that Skep reports is true, and the services work. */
   readonly within: number;
-  /** What becomes of the only replica of a service. @default it may run on any node */
+  /** The expected fate of a service's only replica. @default it may run on any node */
   readonly replica?: "stays" | "moves";
   /** The code of the finding about w1. @default none: Skep repairs it */
   readonly finding?: string;
-  /** If only a person can remove the cause: what the finding's command shows of it. */
+  /** If only an operator can remove the cause: the expected output of the finding's command. */
   readonly shows?: RegExp;
-  /** What that person does. It follows the finding's command, and must not be needed without `shows`. */
+  /** The operator's fix. It runs after the finding's command, and must not be needed without `shows`. */
   readonly remove?: Action;
   /** Undoes `prepare`. */
   readonly cleanUp?: Action;
@@ -35,7 +35,7 @@ const NO_TYPO = `rm ${DAEMON_JSON}; ${RESTART}`;
 const SOLO = "$(docker ps -q --filter name=solo)";
 const signal = (name: string, unit: string): string =>
   `kill -${name} $(systemctl show --value --property MainPID ${unit})`;
-/** Leaves so many KiB on the disk. */
+/** Fills the disk until this many KiB are left. */
 const fill = (leftKiB: number): string =>
   `mkdir -p /var/lib/docker/hog; fallocate -l $(($(df --output=avail /var/lib/docker | tail -1) - ${leftKiB}))K /var/lib/docker/hog/file`;
 const CLOCK_SETTING = "/run/systemd/system/swarmd.service.d/clock.conf";

@@ -1,4 +1,4 @@
-/** What really runs, found without Skep and without the engine: in the process lists, and by HTTP from outside. */
+/** Observes what really runs, without Skep or the engine: through process lists, and by HTTP from outside. */
 import type { Lab } from "../../../lab/lab.ts";
 import type { Machine } from "../../../lab/machine.ts";
 import { run } from "../../../system/swarm-process.ts";

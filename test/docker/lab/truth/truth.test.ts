@@ -10,7 +10,7 @@ import { answers, PORT, program, servers, serversOn } from "./observer.ts";
 const ROWS = FAULTS.filter(({ isInGate }) => isInGate || process.env["SKEP_FAULTS"] === "all");
 /** The time from a repair until no finding remains. */
 const REPAIRED_MS = 60_000;
-/** For how long the truth must hold. Some faults take a moment to show. */
+/** How long the reports must stay correct. Some faults take a moment to show. */
 const LASTS_MS = 6_000;
 const WEB_REPLICAS = 2;
 
@@ -87,7 +87,7 @@ describe("what Skep reports after a fault of a machine", function () {
     return found;
   }
 
-  /** Runs the command of a finding where it says; returns its output. Advice in words is left to the row. */
+  /** Runs a finding's command on the machine that it names; returns its output. The row handles prose advice. */
   async function follow({ Next }: Finding): Promise<string> {
     const [, node = "m1", command = ""] = /^(?:on ([\w.]+): )?(.*)$/.exec(Next) ?? [];
     // The machines have no clock of their own to set.
@@ -101,7 +101,7 @@ describe("what Skep reports after a fault of a machine", function () {
   this.bail(true);
 
   for (const fault of ROWS)
-    it(`${fault.name}: true within ${fault.within} s`, async () => {
+    it(`${fault.name}: reported correctly within ${fault.within} s`, async () => {
       await act(fault.prepare);
       await deploy();
       await act(fault.cause);

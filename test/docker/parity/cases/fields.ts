@@ -17,7 +17,7 @@ const SPEC = {
 /** Values of a wrong type, or out of range, for most fields. */
 const VALUES = [null, "x", -1];
 
-/** Values with which no task could start, or whose meaning would be a guess: Docker takes them. */
+/** Values with which no task could start, or whose meaning would be a guess. Docker accepts them. */
 const REFUSED: readonly RegExp[] = [
   /Ulimits\.0\.(Name null|Name "x"|Soft -1|Hard null)$/,
   /(StopGracePeriod|SizeBytes|Pids|ResourceSpec\.Value) -1$/,

@@ -2,7 +2,7 @@ import { IMAGE } from "../../engine.ts";
 import { filtered, get, post, type Step } from "../step.ts";
 
 const STATE = "the state of the node is checked before the types of the fields";
-/** Paths that a member of a swarm is refused anyway, and the status. */
+/** Paths that are rejected anyway on a member of a swarm, with the status. */
 const REFUSED: Readonly<Record<string, number>> = {
   "/swarm/init": 503,
   "/swarm/join": 503,
@@ -26,7 +26,7 @@ const READERS = [
   "/swarm/unlock",
 ];
 
-/** Bodies that are no JSON object, or whose fields have a wrong type. */
+/** Bodies that are not a JSON object, or whose fields have a wrong type. */
 export const BODIES: readonly Step[] = READERS.flatMap((path) => [
   ...["{", "[]", "5", '"x"', '{"Name": "x"', "\u0000", "nonsense"].map((body) => post(path, body)),
   post(
@@ -147,7 +147,7 @@ const update = (kind: string, version: string): Step =>
     TaskTemplate: { ContainerSpec: { Image: IMAGE } },
   });
 
-/** Versions of objects that are no number, and flags that are no boolean. */
+/** Object versions that are not numbers, and flags that are not booleans. */
 export const QUERIES: readonly Step[] = [
   ...["services/nope", "nodes/nope", "secrets/nope", "configs/nope", "swarm"].flatMap((kind) =>
     ["", "-1", "1e3", "0x1", "%201", "99999999999999999999"].map((version) =>

@@ -81,7 +81,7 @@ export function payloads(kind: "secret" | "config"): readonly Step[] {
 }
 
 const network = (more: object): Step => post("/networks/create", { Driver: "overlay", ...more });
-/** A network that both refuse, Skep with `says`. */
+/** A network that both reject; `says` is Skep's message. */
 const refused = (more: object, says: string): Step => ({ ...network(more), says });
 const pool = (...Config: readonly object[]): object => ({ Name: "s", IPAM: { Config } });
 const onNetwork = (name: string, target: string): Step =>

@@ -1,7 +1,7 @@
 import { IMAGE } from "../../engine.ts";
 import { del, filtered, get, post, type Step } from "../step.ts";
 
-/** Every version that Docker Engine 28 speaks. */
+/** Every API version that Docker Engine 28 supports. */
 const VERSIONS = Array.from({ length: 28 }, (_, index) => `1.${24 + index}`);
 
 /** Fields that some of the versions have, and later ones that none of them has. */
@@ -34,7 +34,7 @@ function inVersion(version: string): readonly Step[] {
   const template = { Name: "tmpl", Data: "eA==", Templating: { Name: "golang" } };
   return [
     get(`${at}/_ping`),
-    // Skep names the fields that it ignores, and Docker an image that it cannot pin.
+    // Skep warns about the fields that it ignores, and Docker about an image that it cannot pin.
     post(`${at}/services/create`, web, { compare: "nothing" }),
     get(`${at}/services/web`),
     get(`${at}/services?status=true`),
@@ -70,7 +70,7 @@ export const EACH_VERSION: readonly Step[] = VERSIONS.flatMap(inVersion);
 
 const NEWER = { status: 200, why: "the swarm's part speaks newer versions than the engine" };
 
-/** Versions that the engine does not speak, and other forms of a version. */
+/** Versions that the engine does not support, and other ways to write a version. */
 export const OTHER_VERSIONS: readonly Step[] = [
   ...[
     "1.0",

@@ -27,7 +27,7 @@ const there: EspPeer = {
 const SELECTOR = "src 10.77.0.11/32 dst 10.77.0.12/32 proto udp dport 4790 dir out";
 
 describe("ESP between two nodes", () => {
-  it("is set up by these commands", () => {
+  it("is set up with the expected commands", () => {
     // The SPIs and keys are HKDF-SHA-256 (RFC 5869), computed with another implementation.
     const settings = "reqid 21328 mode transport replay-window 128 flag esn aead rfc4106(gcm(aes))";
     assert.deepEqual(espAdditions(wantedEsp(here, [key(1)]), NOTHING), [
@@ -40,7 +40,7 @@ describe("ESP between two nodes", () => {
     ]);
   });
 
-  it("has the same keys on both, one for each direction", () => {
+  it("uses the same keys on both nodes, one per direction", () => {
     const keys = [key(1), key(2), key(3)];
     const [one, other] = [wantedEsp(here, keys), wantedEsp(there, keys)];
     const shared = [...one.associations].filter(([id]) => other.associations.has(id));
@@ -65,7 +65,7 @@ describe("ESP between two nodes", () => {
     }
   });
 
-  it("is blocked while there is no key, never plain", () => {
+  it("blocks traffic while there is no key, and never sends plain text", () => {
     assert.deepEqual(espAdditions(wantedEsp(here, []), NOTHING), [
       `xfrm policy update ${SELECTOR} action block`,
     ]);
@@ -83,7 +83,7 @@ describe("ESP between two nodes", () => {
     assert.deepEqual([...espAdditions(after, after), ...espRemovals(after, after)], []);
   });
 
-  it("is read back from what the kernel's tool prints, without what belongs to others", () => {
+  it("is parsed from the kernel tool's output, ignoring unrelated entries", () => {
     const [[id = ""] = []] = wantedEsp(here, [key(1)]).associations;
     const [rule] = wantedEsp(here, [key(1)]).policies.values();
     const [, from, to, spi] = /^src (\S+) dst (\S+) proto esp spi (\S+)/.exec(id) ?? [];

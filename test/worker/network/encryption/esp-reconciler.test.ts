@@ -7,7 +7,7 @@ import { Tools, type ToolResult } from "../../../../worker/network/kernel/tools.
 import { SimClock } from "../../../fakes/sim-clock.ts";
 import { WrittenOverlay } from "../../../fakes/written-overlay.ts";
 
-/** Stands for a kernel with ESP: remembers associations and policies, and prints them like `ip xfrm`. */
+/** A fake kernel with ESP: remembers associations and policies, and prints them like `ip xfrm`. */
 class Kernel extends Tools {
   readonly states = new Set<string>();
   readonly policies = new Map<string, string>();
@@ -99,7 +99,7 @@ describe("keys and policies of ESP in the kernel", () => {
     assert.equal(kernel.states.size, 2);
   });
 
-  it("passes keys on standard input only, and keeps them out of errors", async () => {
+  it("pass keys on standard input only, and keep them out of errors", async () => {
     const kernel = new Kernel();
     kernel.isBroken = true;
     const esp = new EspReconciler(kernel, true);
@@ -113,7 +113,7 @@ describe("keys and policies of ESP in the kernel", () => {
     for (const command of kernel.commands) assert.doesNotMatch(command, /0x/);
   });
 
-  it("are no concern of a kernel without ESP", async () => {
+  it("are not touched on a kernel without ESP", async () => {
     const kernel = new Kernel();
     await new EspReconciler(kernel, false).reconcile(new Map());
     assert.deepEqual(kernel.commands, []);

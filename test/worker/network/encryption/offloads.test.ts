@@ -40,7 +40,7 @@ function pseudoHeader(datagram: Buffer, { ipBytes, protocol }: Kind): Buffer {
   return Buffer.concat([datagram.subarray(IP + from, IP + to), rest]);
 }
 
-/** A datagram as the kernel leaves it to a network card. */
+/** A datagram as the kernel hands it to a network card, with offloads still pending. */
 function unfinished(kind: Kind, payload: Buffer): Buffer {
   const { ipBytes, protocol } = kind;
   const datagram = Buffer.concat([Buffer.alloc(payloadAt(kind)), payload]);
@@ -75,8 +75,8 @@ function payloadOf(datagram: Buffer, kind: Kind): Buffer {
   return datagram.subarray(payloadAt(kind));
 }
 
-describe("what the kernel leaves to a network card", () => {
-  it("includes checksums, which are finished once", () => {
+describe("emulation of network card offloads", () => {
+  it("completes checksums exactly once", () => {
     fc.assert(
       fc.property(KINDS, fc.uint8Array({ maxLength: 99 }), (kind, bytes) => {
         const [done, ...more] = finish(unfinished(kind, Buffer.from(bytes)), MTU);
@@ -86,7 +86,7 @@ describe("what the kernel leaves to a network card", () => {
     );
   });
 
-  it("includes cutting TCP, but not UDP", () => {
+  it("segments TCP, but not UDP", () => {
     const payload = Buffer.from(Array.from({ length: 60_001 }, (_, at) => at % 251));
     for (const ipBytes of [20, 40, 48] as const) {
       const kind = { ipBytes, protocol: TCP } as const;
@@ -103,7 +103,7 @@ describe("what the kernel leaves to a network card", () => {
     }
   });
 
-  it("is nothing in a damaged packet, nor in a fragment", () => {
+  it("leaves damaged packets and fragments unchanged", () => {
     const kind = { ipBytes: 20, protocol: UDP } as const;
     const [done] = finish(unfinished(kind, Buffer.from("data")), MTU);
     const fragment = unfinished(kind, Buffer.from("data")).fill(0x20, IP + 6, IP + 7);
@@ -111,7 +111,7 @@ describe("what the kernel leaves to a network card", () => {
       assert.deepEqual(finish(Buffer.from(datagram), MTU), [datagram]);
   });
 
-  it("is done without an error, whatever the headers say", () => {
+  it("never throws, whatever the headers contain", () => {
     const changes = fc.array(fc.tuple(fc.nat(100), fc.nat(255)), { maxLength: 6 });
     fc.assert(
       fc.property(KINDS, changes, fc.nat(200), fc.nat(400), (kind, all, length, mtu) => {

@@ -5,7 +5,7 @@ import { PacketStream, wrap } from "../../../../worker/network/kernel/encryption
 const PORT = 4790;
 const UDP_HEADER = "9cc512b6003e0000";
 
-/** Pings on overlay 4101 as a relay of 0.2.0 sent them, and the outer headers with which it takes them. */
+/** Pings on overlay 4101 as a relay of 0.2.0 sent them, and the outer headers with which it accepts them. */
 const SAMPLES = [
   {
     isIpv6: false,
@@ -32,7 +32,7 @@ describe("packets between relays", () => {
     }
   });
 
-  it("come out of a stream whole, however it was cut", () => {
+  it("are reassembled from a stream, however it was split", () => {
     const sizes = fc.array(fc.nat(3_000), { minLength: 1, maxLength: 9 });
     fc.assert(
       fc.property(sizes, fc.array(fc.nat(9_000)), fc.boolean(), (all, cuts, isIpv6) => {
@@ -46,7 +46,7 @@ describe("packets between relays", () => {
     );
   });
 
-  it("are nothing but IP", () => {
+  it("must be IP packets", () => {
     for (const bytes of [
       Buffer.alloc(40, 0x50),
       Buffer.alloc(40).fill(0x45, 0, 1),

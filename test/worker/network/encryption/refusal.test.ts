@@ -33,7 +33,7 @@ class Host extends Tools {
 }
 
 describe("a node that cannot encrypt", () => {
-  it("reports what it lacks", async () => {
+  it("reports the missing prerequisites", async () => {
     const lacks = async (lacking: string) =>
       encryptionCapabilities(new Host(lacking), [IPV4, IPV6]);
     assert.match((await lacks("veth")).lacksEncryption, /`modprobe -a veth .* \(no such thing\)$/);

@@ -15,12 +15,12 @@ function start(script: string, clock: SimClock): RelayProcess {
 }
 
 describe("the relay's process", () => {
-  it("names its ports if it ends while it starts", async () => {
+  it("names its ports in the error if it exits during startup", async () => {
     const { ready } = start("exit 1", new SimClock());
     await assert.rejects(ready, /it ended with status 1\): it needs TCP port 4790/);
   });
 
-  it("does not blame the ports if it is too slow", async () => {
+  it("does not blame the ports for a slow startup", async () => {
     const clock = new SimClock();
     const { ready } = start("exec sleep 60", clock);
     await Promise.all([

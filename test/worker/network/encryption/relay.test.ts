@@ -92,7 +92,7 @@ describe("relays of encrypted overlays", () => {
   const receives = (node: Node, count: number): Promise<boolean> =>
     eventually(`${count} packets`, () => node.numbers.length === count);
 
-  it("carry packets to the node of their MAC", async () => {
+  it("deliver packets to the node that owns the destination MAC", async () => {
     one.relay.follow([overlayOf([TWO])]);
     two.relay.follow([overlayOf([ONE])]);
     for (const number of [1, 2, 3]) one.relay.send(packet(TWO.address, number));
@@ -103,7 +103,7 @@ describe("relays of encrypted overlays", () => {
     await receives(one, 1);
   });
 
-  it("change to another connection, with other keys, without losing a packet", async () => {
+  it("switch to a new connection with new keys without losing a packet", async () => {
     one.relay.follow([overlayOf([TWO])]);
     two.relay.follow([overlayOf([ONE])]);
     let sent = 0;
@@ -129,7 +129,7 @@ describe("relays of encrypted overlays", () => {
     );
   });
 
-  it("take nothing from other nodes, of this cluster or another", async () => {
+  it("reject packets from other nodes, of this cluster or another", async () => {
     one.relay.follow([overlayOf([TWO])]);
     one.relay.send(packet(TWO.address, 1));
     await eventually("it is refused", () => one.reached.length > 0);
@@ -151,7 +151,7 @@ describe("relays of encrypted overlays", () => {
     assert.deepEqual(two.numbers, []);
   });
 
-  it("send nothing to a node that is not the one they mean", async () => {
+  it("send nothing to a node with an unexpected identity", async () => {
     const other = { nodeId: "other", address: TWO.address };
     one.relay.follow([overlayOf([other])]);
     two.relay.follow([overlayOf([ONE])]);
@@ -161,7 +161,7 @@ describe("relays of encrypted overlays", () => {
     assert.deepEqual(two.numbers, []);
   });
 
-  it("reach nothing but the overlays that the nodes share", async () => {
+  it("reach only the overlays that both nodes share", async () => {
     one.relay.follow([1, 2, 3, 4].map((vni) => overlayOf([TWO], vni, vni === 4 ? 4789 : 4790)));
     two.relay.follow([overlayOf([], 2), overlayOf([ONE], 3, 4789), overlayOf([ONE], 4, 4789)]);
     for (const vni of [1, 2, 3, 4]) one.relay.send(packet(TWO.address, vni, 60, vni));
@@ -169,7 +169,7 @@ describe("relays of encrypted overlays", () => {
     assert.deepEqual([two.numbers, two.ports], [[4], [4789]]);
   });
 
-  it("go on after bad packets, from their own node or another", async () => {
+  it("keep working after malformed packets, local or remote", async () => {
     one.relay.follow([overlayOf([TWO])]);
     two.relay.follow([overlayOf([ONE])]);
     const socket = connect({
@@ -195,7 +195,7 @@ describe("relays of encrypted overlays", () => {
     assert.deepEqual(two.numbers, [1, 2]);
   });
 
-  it("drop whole packets, and keep few, while a node takes none", async () => {
+  it("drop whole packets and buffer few while a node is not reading", async () => {
     const [size, count] = [50_000, 500];
     one.relay.follow([overlayOf([TWO])]);
     two.relay.follow([overlayOf([ONE])]);
@@ -217,7 +217,7 @@ describe("relays of encrypted overlays", () => {
     assert.ok(numbers.length < count / 2);
   });
 
-  it("find a node again that was restarted", async () => {
+  it("reconnect to a restarted node", async () => {
     one.relay.follow([overlayOf([TWO])]);
     two.relay.follow([overlayOf([ONE])]);
     one.relay.send(packet(TWO.address, 1));

@@ -30,7 +30,7 @@ const ENDPOINT: Endpoint = {
   links: ["se0123456789ab", "se0123456789abi"],
 };
 
-/** What the task at {@link ASKER} is told: addresses, or the kind of answer. */
+/** The reply to the task at {@link ASKER}: addresses, or the kind of answer. */
 function resolve({ directory }: KnownOverlays, name: string, type = "A"): string {
   const asker = directory.asker(ASKER);
   if (!asker) return "refused";
@@ -54,7 +54,7 @@ describe("the fabric's process", () => {
   const openEndpoints = (fabric = "boot 1 0") =>
     new Endpoints(new StateFile(join(dir, "endpoints.json"), log), fabric);
 
-  describe("and the overlays that swarmd tells it", () => {
+  describe("and the overlays that swarmd sends it", () => {
     let map: WrittenOverlay;
     let copy: OverlayCopy;
     let process: { readonly run: string; readonly known: KnownOverlays };
@@ -73,7 +73,7 @@ describe("the fabric's process", () => {
       return true;
     };
     const inUse = (): OverlaysInUse => new Map([["net1", copy.local ?? assert.fail()]]);
-    /** Passes on what has changed of a task or a service in `map`. */
+    /** Passes on the changes of a task or a service in `map`. */
     const tell = (id: string, item: "task" | "service" = "task"): Promise<void> => {
       const about = { removed: false, version: 2 };
       const changed = copy.follow(map, [
@@ -103,7 +103,7 @@ describe("the fabric's process", () => {
       sent = [];
     });
 
-    it("gets only what has changed", async () => {
+    it("receives only changes", async () => {
       assert.equal(resolve(process.known, "tasks.web"), TWO);
       await addTask();
       assert.equal(resolve(process.known, "tasks.web"), THREE);
@@ -125,7 +125,7 @@ describe("the fabric's process", () => {
       );
     });
 
-    it("forgets a service's earlier name, and a service that is gone", async () => {
+    it("forgets a renamed service's old name, and a removed service", async () => {
       map.service("web", { name: "shop", virtualIp: "10.0.1.10" });
       await tell("web", "service");
       const found = () => ["web", "shop"].map((name) => resolve(process.known, name));
@@ -151,7 +151,7 @@ describe("the fabric's process", () => {
           );
       });
 
-    it("answers from its file after a crash, and then gets everything again", async () => {
+    it("answers from its file after a crash, and then receives the full state", async () => {
       await addTask();
       process = { run: "second", known: openOverlays() };
       assert.equal(resolve(process.known, "tasks.web"), TWO);
@@ -159,14 +159,14 @@ describe("the fabric's process", () => {
       assert.equal(resolve(process.known, "tasks.web"), THREE);
     });
 
-    it("gets everything with the first change after a restart without its file", async () => {
+    it("receives the full state with the first change after a restart without its file", async () => {
       rmSync(join(dir, "overlays.json"));
       process = { run: "second", known: openOverlays() };
       await addTask();
       assert.equal(resolve(process.known, "tasks.web"), THREE);
     });
 
-    it("gets everything after a call that failed, and when the MTU changes", async () => {
+    it("receives the full state after a failed call, and when the MTU changes", async () => {
       isBroken = true;
       await assert.rejects(addTask(), /no answer/);
       isBroken = false;
@@ -177,7 +177,7 @@ describe("the fabric's process", () => {
       assert.equal(process.known.placeOf(ASKER)?.mtu, 1_400);
     });
 
-    it("stores changed names within a second, and when it ends", async () => {
+    it("saves changed names within a second, and on exit", async () => {
       await addTask();
       await clock.advance(1_000);
       assert.equal(resolve(openOverlays(), "tasks.web"), THREE);
@@ -187,7 +187,7 @@ describe("the fabric's process", () => {
       assert.equal(resolve(openOverlays(), "tasks.web"), TWO);
     });
 
-    it("keeps a task's resolvers from before it is in the maps until it has left them", async () => {
+    it("keeps a task's resolvers from before it enters the maps until it leaves them", async () => {
       process.known.setResolvers("w3", ["192.0.2.53"]);
       await names.reconcile(inUse());
       await addTask();
@@ -202,7 +202,7 @@ describe("the fabric's process", () => {
   });
 
   describe("and the engine's endpoints", () => {
-    it("has those of its predecessor, unless that had another fabric", () => {
+    it("inherits the endpoints of the previous process, unless that used another fabric", () => {
       const endpoints = openEndpoints();
       for (const id of ["gone", ENDPOINT.id]) endpoints.put({ ...ENDPOINT, id });
       endpoints.delete("gone");
@@ -210,7 +210,7 @@ describe("the fabric's process", () => {
       assert.deepEqual(openEndpoints("boot 2 0").all, []);
     });
 
-    it("knows a container by an address with which it has joined last", () => {
+    it("maps an address to the container that joined with it most recently", () => {
       const endpoints = openEndpoints();
       for (const [id, address, sandbox] of [
         ["earlier", ASKER, "old"],
@@ -227,7 +227,7 @@ describe("the fabric's process", () => {
 
   describe("and its files", () => {
     // Running containers depend on these after an upgrade: the copies are never written again.
-    it("goes on from those of format 1", () => {
+    it("reads files of format 1", () => {
       cpSync(join(import.meta.dirname, "format-1"), dir, { recursive: true });
       const known = openOverlays();
       assert.deepEqual(
@@ -264,7 +264,7 @@ describe("the fabric's process", () => {
         "a file has an unknown format",
       ],
     ] as const)
-      it(`starts without those that are ${what}, says so, and replaces them`, () => {
+      it(`ignores files that are ${what}, reports that, and replaces them`, () => {
         for (const name of ["overlays.json", "endpoints.json"])
           writeFileSync(join(dir, name), content);
         const [known, endpoints] = [openOverlays(), openEndpoints()];
@@ -278,7 +278,7 @@ describe("the fabric's process", () => {
         assert.deepEqual(logged, [warning, warning]);
       });
 
-    it("finds the endpoints that stay without a container", () => {
+    it("finds abandoned endpoints that have no container", () => {
       const endpoints = openEndpoints();
       const abandoned = () =>
         endpoints.abandoned(({ sandbox }) => sandbox !== "").map(({ id }) => id);
@@ -292,7 +292,7 @@ describe("the fabric's process", () => {
       assert.deepEqual(abandoned(), ["left", "rejoins"]);
     });
 
-    it("goes on from its memory while they cannot be written, and says so once", () => {
+    it("continues from memory while the files are unwritable, and reports that once", () => {
       const endpoints = new Endpoints(
         new StateFile(join(dir, "missing", "endpoints.json"), log),
         "",

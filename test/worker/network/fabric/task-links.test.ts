@@ -38,7 +38,7 @@ function seen(overlay: WrittenOverlay): LocalOverlay {
   return localOverlay(overlay.node(0, "192.168.0.10"), "n0") ?? assert.fail();
 }
 
-describe("an endpoint that the engine asks the driver for", () => {
+describe("an endpoint that the engine requests from the driver", () => {
   const id = "0123456789abcdef";
   const given = { Address: "10.0.1.9/24" };
   const request = { EndpointID: id, Interface: given };
@@ -48,7 +48,7 @@ describe("an endpoint that the engine asks the driver for", () => {
     Options: { "skep.ingress": value },
   });
 
-  it("has the addresses without their prefix lengths, and its place on ingress", () => {
+  it("has its addresses without prefix lengths, and its ingress settings", () => {
     const plain = {
       id,
       address: "10.0.1.9",
@@ -67,7 +67,7 @@ describe("an endpoint that the engine asks the driver for", () => {
     );
   });
 
-  it("is refused unless its id and addresses are nothing else", () => {
+  it("is rejected if its id or addresses are malformed", () => {
     const malformed: readonly DriverRequest[] = [
       {},
       { EndpointID: id, Interface: null },
@@ -85,7 +85,7 @@ describe("an endpoint that the engine asks the driver for", () => {
       assert.throws(() => readEndpoint(one), { code: "invalid" }, JSON.stringify(one));
   });
 
-  it("is refused with an ingress option that no task has", () => {
+  it("is rejected with an invalid ingress option", () => {
     const changed = [
       { address: "10.0.0.9 up" },
       { address: ["10.0.0.9"] },
@@ -103,7 +103,7 @@ describe("an endpoint that the engine asks the driver for", () => {
 });
 
 describe("the routes of a container's interface", () => {
-  it("lead to the overlay's other subnets", () => {
+  it("cover the overlay's other subnets", () => {
     assert.deepEqual(staticRoutes(JOINED), []);
     const further = {
       ...JOINED,
@@ -119,7 +119,7 @@ describe("the routes of a container's interface", () => {
     ["fd00:1::/61", "fd00:1::/62", "fd00:1:0:4::/62"],
     ["fd00:1::100/120", "fd00:1::100/121", "fd00:1::180/121"],
   ] as const)
-    it(`lead both halves of ${subnet} through the node`, () => {
+    it(`send both halves of ${subnet} through the node`, () => {
       assert.deepEqual(staticRoutes({ ...JOINED, ipv6: { ...IPV6_SIDE, subnet } }), [
         { Destination: "fd00:1::1/128", RouteType: 1 },
         ...halves.map((Destination) => ({ Destination, RouteType: 0, NextHop: "fd00:1::1" })),
@@ -137,7 +137,7 @@ describe("the commands for a task's interface on ingress", () => {
     assert.deepEqual(rangesOf(65_533, 65_534, 65_535), ["65533-65534"]);
   });
 
-  it("have only the rule for its address without such ports, and nothing for an IP version that it lacks", () => {
+  it("have only the address rule without UDP ports, and nothing for a missing IP version", () => {
     assert.deepEqual(commandsFor().match(/^rule .*/gm), [
       "rule add pref 83 from 10.0.1.9 lookup 83",
     ]);
@@ -145,10 +145,10 @@ describe("the commands for a task's interface on ingress", () => {
   });
 });
 
-describe("the links of running tasks that have to change", () => {
+describe("the links of running tasks that need an update", () => {
   const fit = { ifname: "se1", group: "4097", mtu: 1_450, ifalias: "subnets=1" };
 
-  it("are those with another MTU, or without an added subnet", () => {
+  it("are those with a different MTU or a missing added subnet", () => {
     const narrow = { ...fit, ifname: "si2", mtu: 1_400 };
     assert.deepEqual(
       unfitLinks([fit, narrow], [seen(new WrittenOverlay(1))], () => 1_450),
@@ -164,7 +164,7 @@ describe("the links of running tasks that have to change", () => {
     );
   });
 
-  it("are never the empty entries that older versions of ip print, nor links of others", () => {
+  it("exclude the empty entries that older versions of ip print, and unrelated links", () => {
     const shown = [
       {},
       { ...fit, ifname: "uplink" },
@@ -183,7 +183,7 @@ describe("the links of running tasks that have to change", () => {
 describe("tasks without a link", () => {
   const lost = (taskId: string, address = "10.0.1.20") => ({ taskId, network: "net1", address });
 
-  it("are the node's serving tasks of services that have no route through one", async () => {
+  it("are the node's serving service tasks that have no route through a link", async () => {
     const routes = [
       { dst: "10.0.1.20", dev: "se1" },
       { dst: "10.0.1.21", dev: "ovvx4097" },
@@ -206,7 +206,7 @@ describe("tasks without a link", () => {
     ]);
   });
 
-  it("count only after a while, each from when it was first seen", async () => {
+  it("are reported only after a delay, counted from when each was first seen", async () => {
     const tasks = new LostTasks();
     let notices = 0;
     const found = tasks.found.wait(new AbortController().signal).then(() => notices++);
@@ -221,7 +221,7 @@ describe("tasks without a link", () => {
     assert.deepEqual(tasks.all, [lost("b")]);
   });
 
-  it("begin anew if they had one in between", () => {
+  it("restart the delay if they had a link in between", () => {
     const tasks = new LostTasks();
     tasks.note([lost("a")], 0);
     assert.equal(tasks.note([], 1), false);

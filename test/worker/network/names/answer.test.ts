@@ -59,13 +59,13 @@ function ask(directory: Directory, name: string, type = "A"): Answer {
 
 const to = (...addresses: readonly string[]): Answer => ({ kind: "addresses", addresses });
 const named = (name: string): Answer => ({ kind: "name", name });
-/** The name that stands for an address of `fd00:1::/64`, given its last four digits. */
+/** The reverse DNS name of an address in `fd00:1::/64`, given its last four digits. */
 const reverse = (last: string): string =>
   `fd000001${"0".repeat(20)}${last}`.split("").toReversed().join(".").concat(".ip6.arpa");
 const NONE: Answer = { kind: "none" };
 const FOREIGN: Answer = { kind: "foreign" };
 
-describe("what a task is told of a name", () => {
+describe("name resolution for a task", () => {
   const cases: readonly (readonly [what: string, name: string, type: string, said: Answer])[] = [
     ["a service has its virtual address", "web", "A", to("10.0.1.2")],
     ["an alias leads where its service's name does", "www", "A", to("10.0.1.2")],
@@ -108,7 +108,7 @@ describe("what a task is told of a name", () => {
       assert.deepEqual(ask(directoryOf(overlays()), name, type), said);
     });
 
-  it("looks on all networks of a container that is no service's", () => {
+  it("searches all networks of a standalone container", () => {
     const nodeId = "n1";
     const [front, back, others] = ["front", "back", "others"].map((name) => {
       const overlay = new OverlayFixture({ name });
@@ -126,7 +126,7 @@ describe("what a task is told of a name", () => {
     );
   });
 
-  it("knows such a container by its id while only one map has its new name", () => {
+  it("identifies a standalone container by id while only one map has its new name", () => {
     const staged = ["old", "new"].map((name) => {
       const overlay = new OverlayFixture({ name });
       overlay.task(name, { address: ASKER, names: [name, "0123abcd"], containerId: "0123abcd" });
@@ -152,7 +152,7 @@ describe("what a task is told of a name", () => {
     ["a container that asks", stopped, { ...stopped, taskId: "asker", address: ASKER }, to(ASKER)],
   ];
   for (const [what, old, next, said] of shared)
-    it(`a shared name leads to ${what}`, () => {
+    it(`a shared name resolves to ${what}`, () => {
       const overlay = new OverlayFixture({ name: "Backend" });
       overlay.task("asker", { address: ASKER });
       const common = { serviceId: "s", names: ["own", "Peer-1"] };
@@ -161,7 +161,7 @@ describe("what a task is told of a name", () => {
       assert.deepEqual(ask(directoryOf([overlay]), "peer-1"), said);
     });
 
-  it("finds a task by a host name that its service has too, before it serves", () => {
+  it("resolves a host name shared with the service to the task, before it serves", () => {
     const overlay = new OverlayFixture({ name: "Backend" });
     overlay.task("asker", { address: ASKER });
     overlay.service("etcd1", {});
@@ -170,7 +170,7 @@ describe("what a task is told of a name", () => {
     assert.deepEqual(ask(directoryOf([overlay]), "tasks.etcd1"), to());
   });
 
-  it("knows a task by each of its addresses, and nobody by others", () => {
+  it("identifies a task by each of its addresses, and by no others", () => {
     const directory = directoryOf(overlays());
     for (const address of [ASKER, "10.0.2.9", "10.0.0.9"])
       assert.equal(directory.asker(address)?.taskId, "asker");
@@ -178,7 +178,7 @@ describe("what a task is told of a name", () => {
       assert.equal(directory.asker(address), undefined);
   });
 
-  it("looks on networks that lead outside first, then by their names", () => {
+  it("searches non-internal networks first, then in name order", () => {
     const staged = ["c", "b", "a"].map((name) => {
       const overlay = new OverlayFixture({ name, internal: name === "a" });
       overlay.service("s", { name: "web", virtualIp: `10.0.0.${name.charCodeAt(0)}` });
@@ -193,7 +193,7 @@ describe("what a task is told of a name", () => {
   });
 });
 
-describe("names that are kept by what changes", () => {
+describe("an incrementally updated name index", () => {
   const id = fc.constantFrom("1", "2", "3", "4");
   const name = fc.constantFrom("web", "Web", "db", "tasks.web", "x");
   const address = fc.constantFrom("10.0.1.1", "10.0.1.2", "10.0.1.3");
@@ -221,7 +221,7 @@ describe("names that are kept by what changes", () => {
     return overlay[change.what](change.id);
   }
 
-  it("are those of an index built anew", () => {
+  it("matches an index built from scratch", () => {
     const questions = ["web", "db", "x", "tasks.web", "tasks.db", "tasks.tasks.web", "web.net"];
     const reverse = ["1", "2", "3", "4"].map((last) => `${last}.1.0.10.in-addr.arpa`);
     fc.assert(
@@ -246,7 +246,7 @@ describe("names that are kept by what changes", () => {
     );
   });
 
-  it("go with their overlay", () => {
+  it("drops the names of a removed overlay", () => {
     const staged = overlays();
     const directory = directoryOf(staged);
     const admin = staged.find(({ network }) => network.name === "admin")!;

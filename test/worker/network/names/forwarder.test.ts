@@ -12,7 +12,7 @@ import { mapsOf, OverlayFixture } from "./overlay-fixture.ts";
 const SERVFAIL = 2;
 const TRUNCATED = dnsPacket.TRUNCATED_RESPONSE;
 
-describe("names that the overlays do not have", () => {
+describe("queries for names outside the overlays", () => {
   const clock = new SimClock();
   const given = new Map<string, readonly string[]>();
   let directory: string;
@@ -61,7 +61,7 @@ describe("names that the overlays do not have", () => {
   const question = (name: string): Buffer =>
     dnsPacket.encode({ type: "query", id: 7, questions: [{ type: "A", name }] });
 
-  it("are asked of the node's resolvers, once and as they are", async () => {
+  it("are forwarded to the node's resolvers once, unchanged", async () => {
     await nodeUses(await setUp(says("192.0.2.1")));
     assert.deepEqual(await fixture.resolver().resolve4("example.com", { ttl: true }), [
       { address: "192.0.2.1", ttl: 77 },
@@ -70,7 +70,7 @@ describe("names that the overlays do not have", () => {
     assert.deepEqual(resolvers[0]?.asked, ["example.com", "printer"]);
   });
 
-  it("are answered byte for byte as the resolver did, but for the id", async () => {
+  it("return the resolver's response byte for byte, except for the id", async () => {
     let said = Buffer.alloc(0);
     const strange: Say = (query) => {
       const answer = addressFor(query, "192.0.2.1", dnsPacket.AUTHENTIC_DATA);
@@ -83,7 +83,7 @@ describe("names that the overlays do not have", () => {
     assert.deepEqual(response.subarray(2), said.subarray(2));
   });
 
-  it("are asked with ids and from ports that nobody can foresee", async () => {
+  it("use unpredictable ids and source ports", async () => {
     await nodeUses(await setUp(says("192.0.2.1")));
     for (let count = 0; count < 8; count++) await fixture.send(question("example.com"));
     const [resolver] = resolvers;
@@ -91,7 +91,7 @@ describe("names that the overlays do not have", () => {
     assert(new Set(resolver?.ports).size > 4);
   });
 
-  it("go to the next resolver when one is silent", async () => {
+  it("go to the next resolver when one does not respond", async () => {
     await nodeUses(await setUp(silent, says("192.0.2.2")));
     const found = fixture.resolver().resolve4("example.com");
     await eventually("the first was asked", () => resolvers[0]?.asked.length === 1);
@@ -100,20 +100,20 @@ describe("names that the overlays do not have", () => {
     assert.deepEqual(await found, ["192.0.2.2"]);
   });
 
-  it("go to the next resolver at once when one is not there, or of no help", async () => {
+  it("go to the next resolver immediately when one is down or cannot answer", async () => {
     const [helpless = "", helpful = ""] = await setUp(says("", SERVFAIL), says("192.0.2.2"));
     await nodeUses([fixture.addresses.at(250), helpless, helpful]);
     assert.deepEqual(await fixture.resolver().resolve4("example.com"), ["192.0.2.2"]);
     assert.equal(resolvers[0]?.asked.length, 1);
   });
 
-  it("go to the next resolver when there is no way to one", async () => {
+  it("go to the next resolver when one is unreachable", async () => {
     const [good = ""] = await setUp(says("192.0.2.1"));
     await nodeUses(["fe80::1%nowhere", good]);
     assert.deepEqual(await fixture.resolver().resolve4("example.com"), ["192.0.2.1"]);
   });
 
-  it("fail when no resolver speaks, within the time that clients wait", async () => {
+  it("fail before clients time out when no resolver responds", async () => {
     await nodeUses(await setUp(silent));
     const response = fixture.send(question("example.com"));
     await eventually("it was asked", () => resolvers[0]?.asked.length === 1);
@@ -125,7 +125,7 @@ describe("names that the overlays do not have", () => {
     await assert.rejects(fixture.resolver().resolve4("example.com"), { code: "ESERVFAIL" });
   });
 
-  it("are not answered by what does not fit the question", async () => {
+  it("ignore responses that do not match the question", async () => {
     const careless: Say = (query) => {
       const otherId = addressFor(query, "198.51.100.1");
       otherId.writeUInt16BE(otherId.readUInt16BE(0) ^ 1, 0);
@@ -138,7 +138,7 @@ describe("names that the overlays do not have", () => {
     assert.deepEqual(await fixture.resolver().resolve4("example.com"), ["192.0.2.1"]);
   });
 
-  it("are asked by TCP when the answer is long, and the asker has room for it", async () => {
+  it("are retried over TCP when the answer is long and the client can accept it", async () => {
     const long: Say = (query, isStream) => [
       isStream ? addressFor(query, "192.0.2.1") : addressFor(query, "", TRUNCATED),
     ];
@@ -148,7 +148,7 @@ describe("names that the overlays do not have", () => {
     assert.equal(resolvers[0]?.asked.length, 3);
   });
 
-  it("go to the resolvers that the task was given", async () => {
+  it("go to the task's configured resolvers", async () => {
     const [, own = ""] = await setUp(says("192.0.2.1"), says("192.0.2.2"));
     await nodeUses([fixture.addresses.at(201)]);
     given.set("asker", [own]);
@@ -164,7 +164,7 @@ describe("names that the overlays do not have", () => {
     assert.deepEqual(await fixture.resolver().resolve4("example.com"), ["192.0.2.2"]);
   });
 
-  it("do not exist for a task that is on internal networks only", async () => {
+  it("find no name for a task that is on internal networks only", async () => {
     await nodeUses(await setUp(says("192.0.2.1")));
     const { overlay, addresses } = fixture;
     const inside = new OverlayFixture({ name: "inside", internal: true });
@@ -179,7 +179,7 @@ describe("names that the overlays do not have", () => {
     assert.deepEqual(await open.resolve4("example.com"), ["192.0.2.1"]);
   });
 
-  it("may wait in bounded numbers, and one task does not use up another's share", async () => {
+  it("are limited in number while pending, with a separate quota per task", async () => {
     const slow: Say = (query) => (query.includes("slow") ? [] : [addressFor(query, "192.0.2.1")]);
     await nodeUses(await setUp(slow));
     const { overlay, addresses } = fixture;
@@ -195,7 +195,7 @@ describe("names that the overlays do not have", () => {
     assert.deepEqual(await fixture.resolver().resolve4("example.com"), ["192.0.2.1"]);
   });
 
-  it("are given up when the server closes", async () => {
+  it("are cancelled when the server closes", async () => {
     await nodeUses(await setUp(silent));
     const lost = fixture.resolver();
     const found = assert.rejects(lost.resolve4("example.com"));

@@ -38,7 +38,7 @@ describe("the name server of a node", () => {
 
   afterEach(() => fixture.close());
 
-  it("answers a task's questions for names", async () => {
+  it("answers a task's queries", async () => {
     const { addresses } = fixture;
     const resolver = fixture.resolver();
     assert.deepEqual(await resolver.resolve4("web", { ttl: true }), [
@@ -52,7 +52,7 @@ describe("the name server of a node", () => {
     await assert.rejects(resolver.reverse(addresses.at(99)), { code: "ENOTFOUND" });
   });
 
-  it("refuses those who are no task on the overlay", async () => {
+  it("refuses clients that are not tasks on the overlay", async () => {
     const [address, { server }] = [fixture.addresses.at(77), fixture];
     assert.equal(server.heardAt(address), 0);
     const stranger = fixture.resolver(address);
@@ -63,7 +63,7 @@ describe("the name server of a node", () => {
     await assert.rejects(other.resolve4("example.com"), { code: "EREFUSED" });
   });
 
-  it("tells what has changed at once", async () => {
+  it("reflects changes immediately", async () => {
     const { overlay, addresses } = fixture;
     const resolver = fixture.resolver();
     const changes = [
@@ -75,7 +75,7 @@ describe("the name server of a node", () => {
     assert.deepEqual(tasks.toSorted(), [addresses.at(12), addresses.at(13)]);
   });
 
-  it("takes turns with the order of addresses", async () => {
+  it("rotates the order of addresses", async () => {
     const resolver = fixture.resolver();
     const firsts = new Set<string | undefined>();
     await eventually("each task came first", async () => {
@@ -84,7 +84,7 @@ describe("the name server of a node", () => {
     });
   });
 
-  it("gives the addresses of a service with 5,000 tasks by TCP, as many as fit", async () => {
+  it("returns as many addresses as fit over TCP for a service with 5,000 tasks", async () => {
     const { overlay } = fixture;
     const changes = Array.from({ length: 5_000 }, (_, at) =>
       overlay.task(`many-${at}`, {
@@ -100,7 +100,7 @@ describe("the name server of a node", () => {
     assert.equal(new Set(found).size, found.length);
   });
 
-  it("gives those who do not come again by TCP what fits, and says that there is more", async () => {
+  it("fills a UDP response to its size limit and sets the truncation flag", async () => {
     const { overlay, addresses } = fixture;
     const changes = Array.from({ length: 90 }, (_, at) =>
       overlay.task(`many-${at}`, { serviceId: "web", address: addresses.at(150 + at) }),
@@ -115,14 +115,14 @@ describe("the name server of a node", () => {
     assert.equal(dnsPacket.decode(longer).additionals?.[0]?.type, "OPT");
   });
 
-  it("returns the question as it was spelt", async () => {
+  it("echoes the question with its original spelling", async () => {
     const response = dnsPacket.decode(await fixture.send(question("tAsKs.wEb")));
     assert.equal(response.questions?.[0]?.name, "tAsKs.wEb");
     assert.equal(response.answers?.[0]?.name, "tAsKs.wEb");
     assert(response.flag_aa && !response.flag_tc);
   });
 
-  it("answers several questions on one connection, and ends one that makes no sense", async () => {
+  it("answers several queries on one connection, and closes a connection that sends garbage", async () => {
     const socket = connect({
       host: fixture.addresses.at(1),
       port: fixture.port,
@@ -140,7 +140,7 @@ describe("the name server of a node", () => {
     assert.equal(bytes, 3 * (ask.length + 16));
   });
 
-  it("lives with whatever it is sent", async () => {
+  it("survives arbitrary input", async () => {
     const valid = question("web");
     const damaged = fc
       .tuple(fc.nat(valid.length - 1), fc.nat(255), fc.nat(valid.length))
@@ -157,7 +157,7 @@ describe("the name server of a node", () => {
     await fc.assert(
       fc.asyncProperty(fc.oneof(damaged, noise), async (message) => {
         await send(message, 0, message.length, fixture.port, fixture.addresses.at(1));
-        await systemClock.turn(); // the server is in this process, and is to read it
+        await systemClock.turn(); // the server is in this process, and must read it
       }),
       { numRuns: 2_000 },
     );
@@ -165,7 +165,7 @@ describe("the name server of a node", () => {
     assert.deepEqual(await fixture.resolver().resolve4("web"), [fixture.addresses.at(100)]);
   });
 
-  it("lives with a question from port 0, where no answer can go", async function () {
+  it("survives a query from port 0, which cannot be answered", async function () {
     await sendFromPortZero(this, question("web"), {
       address: fixture.addresses.at(1),
       port: fixture.port,
@@ -173,7 +173,7 @@ describe("the name server of a node", () => {
     assert.deepEqual(await fixture.resolver().resolve4("web"), [fixture.addresses.at(100)]);
   });
 
-  it("says what is wrong with a question", async () => {
+  it("returns an error code for an invalid query", async () => {
     const rcode = async (message: Buffer): Promise<number> =>
       (await fixture.send(message))[3]! & 15;
     const two = [
@@ -247,20 +247,20 @@ describe("the queries of a container", () => {
   const resolve = (name: string): Promise<string[]> =>
     fixture.resolver(at(own[0] ?? 0)).resolve4(name);
 
-  it("are answered from the overlays that it has joined, before the maps know it", async () => {
+  it("are answered from the overlays that it has joined, before it appears in the maps", async () => {
     own = [50, 150];
     assert.deepEqual([await resolve("web"), await resolve("db")], [[at(100)], [at(200)]]);
     assert.deepEqual(asked, []);
   });
 
-  it("go to the engine's resolver in it for other names, and for those of other overlays", async () => {
+  it("go to the container's engine resolver for other names, including those of other overlays", async () => {
     own = [50];
     assert.deepEqual(await resolve("db"), ["192.0.2.1"]);
     assert.deepEqual(asked, [`db ${at(50)}:53 udp`]);
     await assert.rejects(resolve("broken.example"), { code: "ESERVFAIL" });
   });
 
-  it("go there by TCP if the response is too long for UDP", async () => {
+  it("go to the engine's resolver over TCP if the response is too long for UDP", async () => {
     own = [50];
     const socket = connect({ host: at(1), port: fixture.port, localAddress: at(50) });
     socket.end(dnsPacket.streamEncode({ id: 1, questions: [{ type: "A", name: "long.example" }] }));
@@ -272,11 +272,11 @@ describe("the queries of a container", () => {
     );
   });
 
-  it("find no other names if it is a service's task on internal overlays only", async () => {
+  it("resolve no other names for a service task that is on internal overlays only", async () => {
     own = [130];
     await assert.rejects(resolve("example.com"), { code: "ENOTFOUND" });
     assert.deepEqual(asked, []);
-    // The first is also on an overlay that leads outside; the second may be on networks of the engine.
+    // The first is also on a non-internal overlay; the second may be on engine networks.
     for (own of [[130, 50], [131]]) assert.deepEqual(await resolve("example.com"), ["192.0.2.1"]);
   });
 });

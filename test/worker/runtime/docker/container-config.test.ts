@@ -24,14 +24,14 @@ const host = (spec: Fields<ContainerSpec>, fields: Fields<Task> = {}) =>
   created(spec, fields).HostConfig ?? {};
 
 describe("container configuration", () => {
-  it("maps command to entrypoint and args to command, and leaves the image's own otherwise", () => {
+  it("maps command to entrypoint and args to command, and otherwise keeps the image's defaults", () => {
     const full = created({ command: ["sh", "-c"], args: ["true"] });
     assert.deepEqual([full.Entrypoint, full.Cmd], [["sh", "-c"], ["true"]]);
     const bare = created({});
     assert.equal("Entrypoint" in bare || "Cmd" in bare || "StopSignal" in bare, false);
   });
 
-  it("is on the node's own network that the task names, and else on the engine's choice", () => {
+  it("uses the node-local network that the task specifies, or else the engine's default", () => {
     const on = (nodeNetwork: string) => {
       const networks = [make("NetworkAttachmentConfig", { target: "n", nodeNetwork })];
       const { spec } = containerTask("t", { image: "nginx:1" });
@@ -45,7 +45,7 @@ describe("container configuration", () => {
     assert.equal(created({}, { slot: 0 }).name, "web.node1.task1");
   });
 
-  it("lets the task's labels win over the spec's, and swarm mode's over both", () => {
+  it("gives task labels precedence over the spec's, and swarm mode's over both", () => {
     const labels = { a: "spec", b: "spec", "com.docker.swarm.task.id": "spec" };
     const annotations = make("Annotations", { labels: { b: "task" } });
     const found = created({ labels }, { annotations }).Labels ?? {};
@@ -54,7 +54,7 @@ describe("container configuration", () => {
     assert.equal(found["com.docker.swarm.task.id"], "task1");
   });
 
-  it("expands values of the environment and names assigned resources", () => {
+  it("expands environment values and lists assigned resources", () => {
     const { Env: env } = created(
       { env: ["A={{.Task.Slot}}=x", "UNSET"] },
       {
@@ -73,7 +73,7 @@ describe("container configuration", () => {
     ]);
   });
 
-  it("limits what is limited; swap is memory plus swap", () => {
+  it("sets only the specified limits; swap is memory plus swap", () => {
     const limits = make("Resources", { nanoCpus: 5e8, memoryBytes: 1 << 20, pids: 7 });
     const reservations = make("Resources", { memoryBytes: 1 << 30 });
     const resources = make("ResourceRequirements", {
@@ -177,7 +177,7 @@ describe("container configuration", () => {
     ]);
   });
 
-  it("puts secrets below /run/secrets unless their target says where, and configs at theirs", () => {
+  it("mounts secrets under /run/secrets unless the target is absolute, and configs at their targets", () => {
     const task = containerTask("task1", { image: "nginx:1" });
     const place = (kind: "secret" | "config", name: string) => ({
       file: { kind, target: make("FileTarget", { name }), data: new Uint8Array() },
@@ -224,7 +224,7 @@ describe("container configuration", () => {
     assert.equal(graceSeconds(make("ContainerSpec")), 10);
   });
 
-  it("refuses other kinds of task, no image, and templates of unknown fields", () => {
+  it("rejects other task kinds, a missing image, and templates with unknown fields", () => {
     const refuses = (act: () => unknown, code: "invalid" | "failed-precondition") =>
       assert.throws(act, (error) => isSwarmError(error, code));
     const process = processTask("t", { command: ["true"] });

@@ -29,7 +29,7 @@ function open(kept: readonly object[], hasLiveRestore = false, pid = 0) {
   };
 }
 
-describe("the end of a container", () => {
+describe("the exit of a container", () => {
   const others = Array.from({ length: 256 }, () => event("die", "c2"));
   for (const [what, kept, code, hasLiveRestore, expected] of [
     ["the engine has been restarted since", [event("die", "c2")], 0, false, true],
@@ -41,11 +41,11 @@ describe("the end of a container", () => {
     ["it outlived the engine", [], 0, true, false],
     ["the power has failed", [], 255, true, true],
   ] as const)
-    it(`is ${expected ? "the engine's" : "its own"} if swarmd was away and ${what}`, async () => {
+    it(`is attributed to ${expected ? "the engine" : "the container"} if swarmd was down and ${what}`, async () => {
       assert.equal(await open(kept, hasLiveRestore).end.isByEngine(ended(code), signal), expected);
     });
 
-  it("is its own while events arrive, unless it only obeys a stop signal", async () => {
+  it("is attributed to the container while events arrive, unless it only obeyed a stop signal", async () => {
     const { end } = open([]);
     end.notEnded();
     assert.equal(await end.isByEngine(ended(0), signal), false);
@@ -54,14 +54,14 @@ describe("the end of a container", () => {
     assert.equal(await end.isByEngine(ended(137), signal), false);
   });
 
-  it("is the engine's if that has crashed and kills it when it is back", async () => {
+  it("is attributed to the engine if that crashed and kills the container on restart", async () => {
     const { end, events } = open([event("kill"), event("die")]);
     end.notEnded();
     events.connections++;
     assert.equal(await end.isByEngine(ended(143), signal), true);
   });
 
-  it("is assumed after a wait if the engine is down and the process cannot be seen, but not if it hangs", () => {
+  it("is assumed after a wait if the engine is down and the process is not visible, but not if the engine hangs", () => {
     const { end, health } = open([], false, process.pid);
     assert.equal(end.loss(), undefined);
     health.awayMs = ENGINE_WAIT_MS;

@@ -24,7 +24,7 @@ const on = (name: string, isInternal = false): TaskInterface => ({
 describe("a container's networks", () => {
   const joined = { interfaces: [on("back", true), on("front"), on("more")], nodePorts: [] };
 
-  it("are all in its creation where the engine takes several", () => {
+  it("are all passed at creation if the engine accepts several", () => {
     const task = containerTask("t1", { image: "i" });
     const [old, several] = [43, 44].map((minor) => containerNetworks(task, joined, minor));
     assert.deepEqual(Object.keys(old?.created ?? {}), ["back"]);
@@ -38,7 +38,7 @@ describe("a container's networks", () => {
     assert.deepEqual(several.connected, {});
   });
 
-  it("come beside the node's own network that the service names", () => {
+  it("are added alongside the node-local network that the service specifies", () => {
     const { spec } = containerTask("t1", { image: "i" });
     const networks = [make("NetworkAttachmentConfig", { target: "b", nodeNetwork: "bridge" })];
     const task = containerTask("t1", {}, { spec: spec && { ...spec, networks } });
@@ -48,7 +48,7 @@ describe("a container's networks", () => {
     assert.equal(Object.keys(found.connected).length, 3);
   });
 
-  it("have the node's driver, and are replaced when they do not serve", () => {
+  it("use the node's driver, and are replaced when unusable", () => {
     const wanted = engineNetwork(on("front"));
     const fits = (found: object): boolean =>
       isFitting(found as Parameters<typeof isFitting>[0], wanted);
@@ -74,7 +74,7 @@ describe("a container's networks", () => {
       );
     };
 
-    it("have ingress as an option of the first one that leads outside", () => {
+    it("carry ingress as an option of the first non-internal network", () => {
       assert.deepEqual(optionsOn([...joined.interfaces, ingress]), {
         back: undefined,
         front: option,
@@ -82,7 +82,7 @@ describe("a container's networks", () => {
       });
     });
 
-    it("include ingress if no other one leads outside", () => {
+    it("include ingress if all others are internal", () => {
       assert.deepEqual(optionsOn([ingress]), { ingress: option });
       assert.deepEqual(optionsOn([on("back", true), ingress]), {
         back: undefined,
@@ -90,7 +90,7 @@ describe("a container's networks", () => {
       });
     });
 
-    it("never take that option from the service", () => {
+    it("never take the ingress option from the service", () => {
       const asked = { "skep.ingress": '{"address":"10.0.0.66","ipv6":"","udpPorts":[]}', own: "1" };
       assert.deepEqual(optionsOn([on("front")], asked), { front: { own: "1" } });
       assert.deepEqual(optionsOn([on("front"), on("more"), ingress], asked), {

@@ -15,14 +15,14 @@ const INFO = {
   Plugins: { Volume: ["local", "nfs:latest"], Network: ["bridge"], Log: ["json-file"] },
 };
 
-describe("what an engine says of itself", () => {
+describe("an engine's description", () => {
   const managed = (Name: string, Enabled: boolean, ...Types: readonly string[]) => ({
     Name,
     Enabled,
     Config: { Interface: { Types } },
   });
 
-  it("is the node's platform, labels and resources", () => {
+  it("provides the node's platform, labels and resources", () => {
     const { resources, labels, os, architecture } = toDescription(INFO, []);
     assert.deepEqual(labels, { tier: "front", plain: "" });
     assert.deepEqual([os, architecture], ["linux", "x86_64"]);
@@ -33,7 +33,7 @@ describe("what an engine says of itself", () => {
     );
   });
 
-  it("has the plugins that were installed, each once, and those that are enabled only", () => {
+  it("lists each installed, enabled plugin once", () => {
     const { plugins } = toDescription(INFO, [
       managed("loki:latest", true, "docker.logdriver/1.0"),
       managed("nfs:latest", true, "docker.volumedriver/1.0"),

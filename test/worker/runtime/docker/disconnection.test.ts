@@ -15,7 +15,7 @@ function endpoints(names: readonly Name[]): Endpoints {
   return Object.fromEntries(all);
 }
 
-/** The network named as lost by a task with a published port and the overlays `wanted`; empty if none is. */
+/** The network reported as lost for a task with a published port and the overlays `wanted`; empty if none. */
 function lost(wanted: readonly Name[], mode: string, now: Endpoints, earlier = now): string {
   const networks = wanted.map((name) => make("NetworkAttachmentConfig", { target: `id-${name}` }));
   const given = (["ingress", ...wanted] as const).map((name) => on(`id-${name}`, ADDRESSES[name]));
@@ -25,25 +25,25 @@ function lost(wanted: readonly Name[], mode: string, now: Endpoints, earlier = n
   return /network (.*);/.exec(reason)?.[1] ?? reason;
 }
 
-describe("a task's container counts as disconnected", () => {
+describe("disconnection of a task's container", () => {
   const both = ["front", "back"] as const;
 
-  it("not for lack of the ingress network beside overlays, nor on a node without overlays", () => {
+  it("is not reported for a missing ingress network alongside overlays, or on a node without overlays", () => {
     assert.equal(lost(both, "front", endpoints(both)), "");
     assert.equal(lost([], "bridge", {}), "");
   });
 
-  it("from its main network, also if that is the ingress network", () => {
+  it("is reported for its main network, even if that is the ingress network", () => {
     assert.equal(lost(both, "front", endpoints(["back"])), "front");
     assert.equal(lost([], "ingress", {}), "ingress");
   });
 
-  it("from another overlay, which is named by its id if the container was never seen on it", () => {
+  it("is reported for another overlay, by id if the container was never seen on it", () => {
     assert.equal(lost(both, "front", endpoints(["front"]), endpoints(both)), "back");
     assert.equal(lost(both, "front", endpoints(["front"])), "id-back");
   });
 
-  it("if it was connected again with another address", () => {
+  it("is reported if the container was reconnected with another address", () => {
     const now = { front: endpoints(["back"])["back"]! };
     assert.equal(lost(["front"], "front", now, endpoints(["front"])), "front");
   });

@@ -61,7 +61,7 @@ describe("a container's controller", () => {
   });
   afterEach(() => rm(directory, { recursive: true, force: true }));
 
-  it("has a container deleted once, also when whoever asked first has given up", async () => {
+  it("deletes a container once, even if the first caller has aborted", async () => {
     const first = new AbortController();
     const given = controller.remove(first.signal);
     while (deletions === 0) await Promise.resolve();
@@ -74,7 +74,7 @@ describe("a container's controller", () => {
     assert.equal(deletions, 1);
   });
 
-  it("traces how long its image takes, below the preparation of the task", async () => {
+  it("traces the image step as a child span of the task's preparation", async () => {
     const spans: Span[] = [];
     const clock = new SimClock();
     const ensure = (): Promise<void> => clock.advance(40);

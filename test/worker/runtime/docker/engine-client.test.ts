@@ -6,14 +6,14 @@ const errno = (code: string): Error => Object.assign(new Error(`connect ${code}`
 const status = (statusCode: number): Error => Object.assign(new Error("no"), { statusCode });
 
 describe("an error of the engine's client", () => {
-  it("is temporary when it is about the way there", () => {
+  it("is temporary if it is a connection error", () => {
     for (const code of ["EAGAIN", "EMFILE", "ENFILE", "EHOSTUNREACH", "ENETUNREACH", "ECONNRESET"])
       assert.equal(fromEngine(errno(code)).code, "unavailable", code);
     assert.equal(fromEngine(errno("HPE_INVALID_CONSTANT")).code, "unavailable");
     assert.equal(fromEngine(errno("ERR_INVALID_ARG_TYPE")).code, "internal");
   });
 
-  it("means what the answer's status says", () => {
+  it("is classified by the response status", () => {
     const cases: readonly (readonly [number, ErrorCode])[] = [
       [403, "denied"],
       [404, "not-found"],
@@ -25,7 +25,7 @@ describe("an error of the engine's client", () => {
     for (const [number, code] of cases) assert.equal(fromEngine(status(number)).code, code);
   });
 
-  it("is known for the engine's own shortage", () => {
+  it("is recognised when the engine runs out of resources", () => {
     const said = (text: string): SwarmError => new SwarmError("internal", text);
     assert.ok(isShortage(said("open /var/lib/docker/x: too many open files")));
     assert.ok(!isShortage(said("no such file or directory")));

@@ -14,7 +14,7 @@ import { SimClock } from "../../../fakes/sim-clock.ts";
 
 const isStalled = (error: unknown): boolean => interruptionOf(error) === Interruption.STALLED;
 
-describe("requests to an engine that does not finish them", () => {
+describe("engine requests that never finish", () => {
   const server = createServer();
   const { signal } = new AbortController();
   let clock: SimClock;
@@ -38,7 +38,7 @@ describe("requests to an engine that does not finish them", () => {
     ["a stop, after its grace period", 780, () => docker.getContainer("c").stop({ t: 600 })],
     ["an export", 3_600, () => docker.getImage("a/b").get()],
   ] as const)
-    it(`end at their deadline, and are closed: ${what}`, async () => {
+    it(`time out and are closed: ${what}`, async () => {
       const refused = assert.rejects(
         call(),
         (error: Error) => isStalled(error) && error.message.endsWith(` ${seconds} s`),
@@ -60,7 +60,7 @@ describe("requests to an engine that does not finish them", () => {
     return { done, response, say, activity };
   }
 
-  it("include a pull that only repeats itself", async () => {
+  it("include a pull that repeats the same progress", async () => {
     const { done, response, say } = await pull();
     await say("Downloading", 1);
     await clock.advance(100_000);
@@ -74,7 +74,7 @@ describe("requests to an engine that does not finish them", () => {
     await assert.rejects(done, isStalled);
   });
 
-  it("include no pull that is slow, or queued behind a slow one", async () => {
+  it("exclude a slow pull, and one queued behind it", async () => {
     const { done, response, say, activity } = await pull();
     await say("Waiting");
     for (let minute = 0; minute < 10; minute++) {

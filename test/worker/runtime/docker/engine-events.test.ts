@@ -8,7 +8,7 @@ import { SimClock } from "../../../fakes/sim-clock.ts";
 const REFUSED = Object.assign(new Error("connect ECONNREFUSED"), { code: "ECONNREFUSED" });
 
 describe("events of an engine", () => {
-  it("tells the log once of an engine that is away, and again of the next time", async () => {
+  it("logs an engine outage once, and the next outage again", async () => {
     const clock = new SimClock();
     const warnings: string[] = [];
     const log = pino({ level: "warn" }, { write: (line) => void warnings.push(line) });

@@ -52,7 +52,7 @@ describe("an engine's health", () => {
     ["refuses connections", refused],
     ["is behind systemd's socket", never],
   ] as const)
-    it(`is down within 3 s if it ${how}, until its first answer`, async () => {
+    it(`is down within 3 s if it ${how}, until its first response`, async () => {
       engine.ping = engine.info = ping;
       events.cut();
       await clock.advance(1_000);
@@ -66,7 +66,7 @@ describe("an engine's health", () => {
       assert.deepEqual(reasons, ["engine-down", undefined]);
     });
 
-  it("hangs after two pings without an answer, but not after one", async () => {
+  it("is hanging after two unanswered pings, but not after one", async () => {
     engine.ping = () => {
       engine.ping = answers;
       return never();
@@ -78,7 +78,7 @@ describe("an engine's health", () => {
     assert.deepEqual(reasons, ["engine-hung"]);
   });
 
-  it("hangs if it answers only pings, but not if it is slow", async () => {
+  it("is hanging if it answers only pings, but not if it is slow", async () => {
     engine.info = () => new Promise((resolve) => clock.after(25_000, () => resolve({})));
     await clock.advance(120_000);
     assert.deepEqual(reasons, []);
@@ -87,7 +87,7 @@ describe("an engine's health", () => {
     assert.deepEqual(reasons, ["engine-hung"]);
   });
 
-  it("is failing from a test container that fails until one that works", async () => {
+  it("is failing from a failed test container until a successful one", async () => {
     assert.deepEqual(await Promise.all([health.isFailing(), health.isFailing()]), [false, false]);
     engine.failure = "runc is missing";
     assert.deepEqual([await health.isFailing(), probes], [false, 1]);
@@ -99,7 +99,7 @@ describe("an engine's health", () => {
     assert.deepEqual(reasons, ["engine-failing", undefined]);
   });
 
-  it("ends guarded work only while it is away", async () => {
+  it("aborts guarded work only while the engine is down", async () => {
     const lost = new SwarmError("failed-precondition", "lost");
     let result: unknown;
     health
@@ -125,7 +125,7 @@ describe("an engine's health", () => {
     );
   });
 
-  it("knows where the engine stores things", () => {
+  it("knows the engine's storage directories", () => {
     assert.deepEqual(health.storage, [
       "/data",
       "/data/volumes",

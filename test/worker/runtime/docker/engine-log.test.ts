@@ -28,7 +28,7 @@ const shown = (lines: readonly LogLine[]): string[] =>
   lines.map((line) => `${line.timestamp} ${line.stream} ${Buffer.from(line.data).toString()}`);
 
 describe("an engine's log", () => {
-  it("gives each line its time, its stream and what its driver adds, however it is cut", async () => {
+  it("parses each line's time, stream and driver attributes, however the input is split", async () => {
     const whole = Buffer.concat([
       frame(STDOUT, `${THEN} colour=light+green,a%2Cb=c%3Dd one line\n`),
       frame(STDERR, `${LATER} colour=light+green,a%2Cb=c%3Dd \n`),
@@ -51,7 +51,7 @@ describe("an engine's log", () => {
     );
   });
 
-  it("never takes the engine's own errors for lines of the task", async () => {
+  it("never mistakes the engine's own errors for task output", async () => {
     const whole = Buffer.concat([
       frame(STDOUT, `${THEN}  one\n`),
       frame(SYSTEM_ERROR, "Error grabbing logs: invalid character\n"),
@@ -59,7 +59,7 @@ describe("an engine's log", () => {
     await assert.rejects(linesOf(whole), /could not read the log: Error grabbing logs: invalid/);
   });
 
-  it("puts together what the driver has cut, the streams apart", async () => {
+  it("reassembles lines that the driver has split, per stream", async () => {
     const whole = Buffer.concat([
       frame(STDOUT, `${THEN}  a long`),
       frame(STDERR, `${LATER}  between\n`),
@@ -73,7 +73,7 @@ describe("an engine's log", () => {
     ]);
   });
 
-  it("gives a line without an end in pieces of a bounded length", async () => {
+  it("splits an unterminated line into bounded pieces", async () => {
     const piece = "x".repeat(16_384);
     const framed = Buffer.concat(
       Array.from({ length: 40 }, () => frame(STDOUT, `${THEN}  ${piece}`)),

@@ -63,7 +63,7 @@ describe("a container's secret", () => {
   });
   afterEach(() => fs.rmSync(dir, { recursive: true }));
 
-  it("gets the container's SELinux label only on an engine that uses those", async () => {
+  it("gets the container's SELinux label only if the engine uses SELinux", async () => {
     await prepare({ SecurityOptions: ["name=seccomp,profile=builtin"] });
     assert.ok(!fs.existsSync(join(dir, "labelled")));
     await prepare({ SecurityOptions: ["name=selinux"] });
@@ -86,7 +86,7 @@ describe("a container's secret", () => {
     };
     const DockerRootDir = "/var/lib/docker/100000.200000";
 
-    it("has the owner that the service names, plus the engine's remapping", async () => {
+    it("has the owner that the service specifies, offset by the engine's user remapping", async () => {
       await prepare({ DockerRootDir, SecurityOptions: null });
       assert.equal(ownerOf(secret()), "70:71:400");
       await prepare({ DockerRootDir, SecurityOptions: ["name=userns"] });

@@ -13,9 +13,9 @@ import { SimClock } from "../../../fakes/sim-clock.ts";
 
 const DAY_MS = 86_400_000;
 
-describe("the collector of images", () => {
+describe("the image garbage collector", () => {
   for (const days of [-365, 365])
-    it(`keeps the age of an image when the clock is set by ${days} days`, async () => {
+    it(`keeps the age of an image when the clock jumps by ${days} days`, async () => {
       const dir = await mkdtemp(join(tmpdir(), "skep-collector-"));
       const clock = new SimClock();
       const records = new ImageRecords(join(dir, "images.json"), silentLog);

@@ -6,7 +6,7 @@ const DEFAULT = { Type: "" };
 const json = (Config: Record<string, string> = {}) => ({ Type: "json-file", Config });
 
 describe("the limit of a task's log", () => {
-  it("is added for json-file, whoever has chosen that", () => {
+  it("is added for json-file, whether the service or the engine chose that driver", () => {
     assert.deepEqual(missingLimit(DEFAULT, json()), LIMIT);
     assert.deepEqual(
       missingLimit(json({ tag: "x" }), { Type: "local", Config: { "max-size": "1g" } }),

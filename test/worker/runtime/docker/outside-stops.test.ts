@@ -46,8 +46,8 @@ function watch(more: Partial<WatchedContainer> = {}) {
   return { clock, reasons, cancel, signal, loseEngine };
 }
 
-describe("a container that somebody else stops", () => {
-  it("is noticed by its stop signal, and not by one that reloads it", () => {
+describe("a container that is stopped externally", () => {
+  it("is detected by its stop signal, but not by a reload signal", () => {
     const { reasons, signal } = watch({
       fatal: fatalSignals({ Config: { StopSignal: "SIGQUIT" } }),
     });
@@ -68,7 +68,7 @@ describe("a container that somebody else stops", () => {
     assert.deepEqual(reasons, [STOPPING, ""]);
   });
 
-  it("is noticed by the end of its process while the engine sends no events", async () => {
+  it("is detected by its process exit while the engine sends no events", async () => {
     const child = spawn("sleep", ["1000"]);
     const { clock, reasons, cancel, loseEngine } = watch({
       pid: child.pid,

@@ -64,7 +64,7 @@ const BACKEND: TaskInterface = {
   isInternal: false,
 };
 
-describe("the engine's networks of overlays", () => {
+describe("the engine networks for overlays", () => {
   const { signal } = new AbortController();
   let engine: NetworksOfEngine;
   let overlays: OverlayNetworks;
@@ -75,7 +75,7 @@ describe("the engine's networks of overlays", () => {
     overlays = new OverlayNetworks({ docker, clock: systemClock, log: silentLog }, signal);
   });
 
-  it("are there while tasks have them", async () => {
+  it("exist while tasks use them", async () => {
     await overlays.hold("t1", [BACKEND], signal);
     await overlays.hold("t2", [BACKEND], signal);
     await overlays.release("t1", signal);
@@ -84,7 +84,7 @@ describe("the engine's networks of overlays", () => {
     assert.deepEqual(engine.names, []);
   });
 
-  it("are one for each subnet, also for tasks that come together", async () => {
+  it("are created once per subnet, even for concurrent tasks", async () => {
     const added = { ...BACKEND, networkName: "backend.2", subnet: "10.0.2.0/24" };
     await Promise.all([
       overlays.hold("t1", [BACKEND], signal),
@@ -93,14 +93,14 @@ describe("the engine's networks of overlays", () => {
     assert.deepEqual(engine.names, ["backend", "backend.2"]);
   });
 
-  it("never are the user's own, which stay", async () => {
+  it("never include the user's own networks, which are kept", async () => {
     await engine.createNetwork({ Name: "backend" });
     await assert.rejects(overlays.hold("t1", [BACKEND], signal), /another network with that name/);
     await overlays.release("t1", signal);
     assert.deepEqual(engine.names, ["backend"]);
   });
 
-  it("go after a task, too, that came while the last one's was being removed", async () => {
+  it("are also removed after a task that arrived during the previous removal", async () => {
     await overlays.hold("t1", [BACKEND], signal);
     let held: Promise<unknown> = Promise.resolve();
     engine.onRemoval = () => {

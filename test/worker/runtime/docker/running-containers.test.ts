@@ -7,7 +7,7 @@ import type { EventListener } from "../../../../worker/runtime/docker/engine-eve
 import { watchRunning } from "../../../../worker/runtime/docker/running-containers.ts";
 
 describe("the running containers of a node", () => {
-  it("are told by their start events, and listed when events may have been missed", async () => {
+  it("are reported from start events, and listed when events may have been missed", async () => {
     const listeners = new Set<EventListener>();
     const subscribe = (_: string, listener: EventListener) => {
       listeners.add(listener);

@@ -10,7 +10,7 @@ const { signal } = new AbortController();
 /** How many containers one CPU allows at once. */
 const ROOMS = 5;
 
-describe("stops", () => {
+describe("the container stop queue", () => {
   let clock: SimClock;
   let stops: Stops;
   let listeners: Map<string, EventListener>;
@@ -38,7 +38,7 @@ describe("stops", () => {
     stops = new Stops(1, { clock, events: { subscribe } });
   });
 
-  it("stops a few at a time, and the next when one has stopped", async () => {
+  it("stops a few containers at a time, and the next when one has stopped", async () => {
     const waiting = all(ROOMS + 2);
     await setImmediate();
     assert.equal(begun().length, ROOMS);
@@ -56,7 +56,7 @@ describe("stops", () => {
     assert.equal(listeners.size, 0);
   });
 
-  it("keeps none waiting for another's grace period", async () => {
+  it("does not make a container wait for another's grace period", async () => {
     const waiting = all(ROOMS + 1);
     await clock.advance(1_000);
     assert.equal(begun().length, ROOMS, "an engine that has not sent the signals is busy");
@@ -67,7 +67,7 @@ describe("stops", () => {
     await Promise.all(waiting);
   });
 
-  it("gives an engine time to clear away what has ended, but not for ever", async () => {
+  it("gives the engine a limited time to clean up exited containers", async () => {
     const waiting = all(ROOMS + 1);
     await setImmediate();
     for (const [id, listener] of listeners) listener("die", id);
@@ -79,7 +79,7 @@ describe("stops", () => {
     await Promise.all(waiting);
   });
 
-  it("fails as the stop fails, and goes on with the next", async () => {
+  it("propagates a failed stop, and continues with the next", async () => {
     const [first, ...others] = all(ROOMS + 1);
     await setImmediate();
     under.get("t0")?.reject(new SwarmError("not-found", "no such container"));
@@ -90,7 +90,7 @@ describe("stops", () => {
     await Promise.all(others);
   });
 
-  it("lets go who does not want to stop any more", async () => {
+  it("releases a caller that aborts", async () => {
     const leave = new AbortController();
     const waiting = all(ROOMS);
     const left = stop("late", leave.signal);

@@ -16,7 +16,7 @@ async function sent(ApiVersion: string, ...words: readonly string[]): Promise<un
 }
 
 describe("a tmpfs of a container", () => {
-  it("is given as with docker run --tmpfs if the engine would refuse or ignore an option", async () => {
+  it("is passed like docker run --tmpfs if the engine would reject or ignore an option", async () => {
     assert.deepEqual(await sent("1.46", "exec"), [1, undefined]);
     assert.deepEqual(await sent("1.45", "exec"), [
       0,

@@ -27,7 +27,7 @@ const CONTROLLERS: readonly Controller[] = ["cpu", "memory", "pids"];
  * controllers in version 1 offers none of those that tasks need here, but groups are created, delegated to, joined
  * and removed in the same way.
  */
-describe("control groups of version 2, as the kernel has them", () => {
+describe("cgroups v2 on the real kernel", () => {
   let dir: string;
   let holder: ChildProcess;
   let root: string;
@@ -87,8 +87,8 @@ describe("control groups of version 2, as the kernel has them", () => {
     assert.equal(openCgroups({ root, name })?.version, "v2");
   });
 
-  it("refuse a limit that they do not offer, by the name of its controller", function () {
-    // Nothing is wrong with a machine that offers all controllers, so this is no error in CI.
+  it("reject an unsupported limit and name its controller", function () {
+    // A machine that offers all controllers is valid, so this skip is not an error in CI.
     if (CONTROLLERS.every((one) => offered.includes(one))) this.skip();
     const groups = openCgroups({ root, name });
     assert.ok(groups);
@@ -103,7 +103,7 @@ describe("control groups of version 2, as the kernel has them", () => {
     assert.deepEqual(groups.tasks(), []);
   });
 
-  it("hand a controller down, are joined, and are removed when nobody is in them", async () => {
+  it("delegate a controller, can be joined, and are removed when empty", async () => {
     const [controller = ""] = offered;
     const version = {
       ...V2,
@@ -129,7 +129,7 @@ describe("control groups of version 2, as the kernel has them", () => {
     assert.deepEqual(groups.tasks(), []);
   });
 
-  it("tell what is in the way where a group with processes is to hand a controller down", async function () {
+  it("explain why a group with processes cannot delegate a controller", async function () {
     const [controller = ""] = offered;
     skipWhere(this, controller === "" ? "the kernel has all its controllers in version 1" : "");
     const groups = new Cgroups({ root, name }, { ...V2, enable: () => true, settings: oneFile });

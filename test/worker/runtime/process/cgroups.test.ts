@@ -44,7 +44,7 @@ describe("control groups of tasks", () => {
 
   const read = (path: string): string => readFileSync(join(root, path), "utf8");
 
-  it("v1: each hierarchy has the limits that are its own", () => {
+  it("v1: each hierarchy gets its own limits", () => {
     const groups = openV1();
     assert.equal(groups.version, "v1");
     const joined = groups.create("t1", toLimits(REQUIREMENTS, null));
@@ -59,14 +59,14 @@ describe("control groups of tasks", () => {
     );
   });
 
-  it("v1: a task is kept to its devices", () => {
+  it("v1: a task is restricted to its devices", () => {
     const groups = openV1();
     groups.create("t1", toLimits(null, ["c 1:3 rwm"]));
     assert.equal(read("devices/skep/w1/t1/devices.deny"), "a");
     assert.equal(read("devices/skep/w1/t1/devices.allow"), "c 1:3 rwm");
   });
 
-  it("v2: one group has all limits, and every group above passes the controllers on", () => {
+  it("v2: one group has all limits, and every ancestor delegates the controllers", () => {
     const groups = openV2();
     assert.equal(groups.version, "v2");
     const joined = groups.create("t1", toLimits(REQUIREMENTS, ["c 1:3 rwm"]));
@@ -80,7 +80,7 @@ describe("control groups of tasks", () => {
     assert.deepEqual(joined, [join(root, "skep/w1/t1/cgroup.procs")]);
   });
 
-  it("swap is what the task asks for, or without end", () => {
+  it("swap is limited as requested, or unlimited", () => {
     const swap = (value: number) => toLimits({ ...REQUIREMENTS, swapBytes: { value } }, null);
     const v1 = openV1();
     v1.create("t1", swap(1 << 20));
@@ -94,7 +94,7 @@ describe("control groups of tasks", () => {
     assert.equal(read("skep/w1/t2/memory.swap.max"), "max");
   });
 
-  it("swappiness is set where the kernel has it for a group, else refused", () => {
+  it("swappiness is set if the kernel supports it per group, and rejected otherwise", () => {
     const limits = toLimits({ ...REQUIREMENTS, memorySwappiness: { value: 7 } }, null);
     const v1 = openV1();
     v1.create("t1", limits);
@@ -115,7 +115,7 @@ describe("control groups of tasks", () => {
     assert.throws(() => openV2("cpu memory").create("t1", limits), /no pids controller/);
   });
 
-  it("what the kernel ended for lack of memory is counted", () => {
+  it("OOM kills are counted", () => {
     const v1 = openV1();
     v1.create("t1", toLimits(REQUIREMENTS, null));
     assert.equal(v1.oomKills("t1"), 0);
@@ -139,17 +139,17 @@ describe("control groups of tasks", () => {
     assert.deepEqual(groups.tasks(), ["t2"]);
   });
 
-  it("a group that is in use is an error to be tried again", () => {
+  it("a busy group causes a retryable error", () => {
     const groups = openV1();
     groups.create("t1", toLimits(REQUIREMENTS, null));
-    // The file stands for a process in the group: the directory cannot be removed.
+    // The file simulates a process in the group: the directory cannot be removed.
     assert.throws(
       () => groups.remove("t1"),
       (error) => isSwarmError(error, "unavailable"),
     );
   });
 
-  it("there are none where nothing may be written, and none for a task without limits", () => {
+  it("no groups are created without write access, or for a task without limits", () => {
     assert.equal(openCgroups({ root: join(root, "nowhere"), name: "w1" }), null);
     assert.equal(isLimited(toLimits(null, null)), false);
     assert.equal(isLimited(toLimits(REQUIREMENTS, null)), true);

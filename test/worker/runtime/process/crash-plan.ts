@@ -6,7 +6,7 @@ import { noFiles, processTask } from "../tasks.ts";
 /** What the worker to be killed does. */
 export interface CrashPlan {
   readonly dir: string;
-  /** Whether the task is in a sandbox; it then uses one of everything that a sandbox offers. */
+  /** Whether the task is in a sandbox; it then uses every sandbox feature. */
   readonly sandbox: boolean;
   /** Limit of the task's processes; 0 = none. */
   readonly pids: number;

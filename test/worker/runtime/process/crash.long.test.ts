@@ -26,7 +26,7 @@ const ENTRIES = {
     new URL("../../../../worker/runtime/process/launch-entry.ts", import.meta.url),
   ),
 };
-/** Longest wait for a step of the killed worker. */
+/** Maximum wait for a step of the killed worker. */
 const STEP_MAX_MS = 30_000;
 const signal = new AbortController().signal;
 
@@ -48,7 +48,7 @@ function running(command: string): readonly number[] {
 
 /** Polls without a pause: the steps of a start follow each other faster than a timer. */
 for (const sandbox of [true, false])
-  describe(`a kill -9 of swarmd, ${sandbox ? "tasks in sandboxes" : "tasks without"}`, () => {
+  describe(`a kill -9 of swarmd, ${sandbox ? "tasks in sandboxes" : "tasks without sandboxes"}`, () => {
     let programs: string;
     let dir: string;
     let runtime: Runtime | null;
@@ -190,7 +190,7 @@ for (const sandbox of [true, false])
     };
 
     for (const [step, isThere] of Object.entries(steps)) {
-      it(`while a task starts (${step}) has it run once, and nothing left of it`, async () => {
+      it(`during a task's start (${step}) runs it once and leaves nothing behind`, async () => {
         start(`exec ${idle}`);
         await untilStep(step, isThere);
         await kill();
@@ -203,7 +203,7 @@ for (const sandbox of [true, false])
 
       // Without a sandbox, only processes can be left.
       if (!sandbox) continue;
-      it(`while a task starts that is known no more (${step}) leaves nothing`, async () => {
+      it(`during the start of a task that is later unknown (${step}) leaves nothing behind`, async () => {
         start(`exec ${idle}`);
         await untilStep(step, isThere);
         await kill();
@@ -212,7 +212,7 @@ for (const sandbox of [true, false])
       });
     }
 
-    it("has no second one started by what starts processes for it, however late", async () => {
+    it("does not let a delayed launcher start a duplicate process", async () => {
       start(`exec ${idle}`);
       await untilStep("a launch process", () => launcher() > 0);
       const late = launcher();
@@ -233,7 +233,7 @@ for (const sandbox of [true, false])
     };
 
     for (const [step, isThere] of Object.entries(stops))
-      it(`while a task is removed (${step}) leaves nothing of it`, async () => {
+      it(`during a task's removal (${step}) leaves nothing behind`, async () => {
         start(
           `trap ": > ${file("heard")}" TERM; : > ${file("deaf")}; ${idle} & while :; do wait; done`,
         );
@@ -249,7 +249,7 @@ for (const sandbox of [true, false])
         await assertNothingLeft();
       });
 
-    it("ends a health check that hangs, and no other process of the task", async () => {
+    it("ends a hanging health check, but no other process of the task", async () => {
       start(`exec ${idle}`, ["CMD", ...`${idle}1`.split(" ")]);
       await untilStep("a probe", () => running(`${idle}1`).length > 0);
       await kill();
@@ -257,7 +257,7 @@ for (const sandbox of [true, false])
       assert.deepEqual([running(`${idle}1`).length, running(idle).length], [0, 1]);
     });
 
-    it("keeps a task's log and its exit status to come", async () => {
+    it("preserves a task's log and its later exit status", async () => {
       const flag = file("go");
       start(`echo before; until [ -e ${flag} ]; do sleep 0.02; done; echo after; exit 6`);
       await said("started");
@@ -269,7 +269,7 @@ for (const sandbox of [true, false])
       assert.deepEqual(await linesOf(controller), ["stdout before", "stdout after"]);
     });
 
-    it("leaves a task that the next swarmd stops as it is told", async () => {
+    it("leaves a task that the next swarmd can stop as configured", async () => {
       start(`exec ${idle}`);
       await said("started");
       await kill();
@@ -278,7 +278,7 @@ for (const sandbox of [true, false])
       assert.equal((await controller.wait(signal)).code, 143);
     });
 
-    it("of what starts processes for it, or of a task's outermost process, leaves nothing", async () => {
+    it("and of its launcher, then of a task's outermost process, leaves nothing behind", async () => {
       start(`exec ${idle}`);
       await said("started");
       process.kill(launcher(), "SIGKILL");

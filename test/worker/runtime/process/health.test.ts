@@ -22,13 +22,13 @@ describe("health of a process", () => {
     });
   });
 
-  it("is off without a test and with NONE", () => {
+  it("is disabled without a test or with NONE", () => {
     assert.equal(toHealthCheck(null), null);
     assert.equal(toHealthCheck(make("HealthConfig")), null);
     assert.equal(toHealthCheck(make("HealthConfig", { test: ["NONE"] })), null);
   });
 
-  it("is unhealthy exactly after so many failures in a row", () => {
+  it("is unhealthy after exactly the configured number of consecutive failures", () => {
     fc.assert(
       fc.property(fc.array(fc.boolean()), (probes) => {
         let health = STARTING;

@@ -3,7 +3,7 @@ import { spawnSync } from "node:child_process";
 import { plainStart } from "../../../../worker/runtime/process/isolation.ts";
 
 describe("a program without a sandbox", () => {
-  it("finds the variables that it was given, and no others of ours", () => {
+  it("gets its configured variables, and none of swarmd's others", () => {
     const env = { PATH: "/usr/bin:/bin", skep: "mine", code: "7" };
     const program = { command: ["/usr/bin/env"], env, cwd: "/", ulimits: [] };
     const { argv, env: given } = plainStart(program, { MARK: "x" });

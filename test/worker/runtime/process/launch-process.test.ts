@@ -19,7 +19,7 @@ function parentOf(pid: number): number {
   return Number(stat.slice(stat.lastIndexOf(")") + 2).split(" ")[1]);
 }
 
-describe("process runtime that starts tasks from a process of its own", () => {
+describe("process runtime with a separate launcher process", () => {
   let dir: string;
   let runtime: Runtime;
 
@@ -65,7 +65,7 @@ describe("process runtime that starts tasks from a process of its own", () => {
     return parentOf((await controller.facts(signal))?.pid ?? 0);
   }
 
-  it("hears how they end, and why one never ran", async () => {
+  it("learns how tasks exit, and why one never ran", async () => {
     const ends = await start("t1", "echo said; exit 7");
     assert.equal((await ends.wait(signal)).code, 7);
     assert.deepEqual(await linesOf(ends), ["stdout said"]);
@@ -75,7 +75,7 @@ describe("process runtime that starts tasks from a process of its own", () => {
     await assert.rejects(missing.start(signal), /executable "\/no\/such" not found/);
   });
 
-  it("goes on when that process dies: what runs is kept, what is new starts from another", async () => {
+  it("survives the launcher's death: running tasks are kept, and new ones use a new launcher", async () => {
     const kept = await start("t1", "exec sleep 1000");
     const starter = await starterOf(kept);
     assert.notEqual(starter, process.pid);
@@ -89,7 +89,7 @@ describe("process runtime that starts tasks from a process of its own", () => {
     assert.equal((await next.wait(signal)).code, 143);
   });
 
-  it("closes while that process has hung up but not yet exited", async () => {
+  it("closes while the launcher has disconnected but not yet exited", async () => {
     const task = await start("t1", "exec sleep 1000");
     const starter = await starterOf(task);
     await task.shutdown(signal);
@@ -97,7 +97,7 @@ describe("process runtime that starts tasks from a process of its own", () => {
     assert.equal(existsSync(`/proc/${starter}`), false);
   });
 
-  it("says why that process cannot be started, and tries again for the next task", async () => {
+  it("reports why the launcher cannot start, and retries for the next task", async () => {
     const { execPath } = process;
     process.execPath = join(dir, "uninstalled-node");
     try {

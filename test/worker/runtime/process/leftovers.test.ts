@@ -30,7 +30,7 @@ function count(command: string): number {
 }
 
 for (const sandbox of [true, false])
-  describe(`what a task leaves behind ${sandbox ? "in a sandbox" : "without a sandbox"}`, () => {
+  describe(`a task's leftover processes ${sandbox ? "in a sandbox" : "without a sandbox"}`, () => {
     let dir: string;
     let runtime: Runtime;
     /** A duration that no other sleep on this machine has. */
@@ -69,14 +69,14 @@ for (const sandbox of [true, false])
 
     const daemon = (): string => `setsid sleep ${time} & sleep 0.01; (setsid sleep ${time} &)`;
 
-    it("ends with it when it is stopped, daemons too", async () => {
+    it("are killed when the task is stopped, including daemons", async () => {
       const controller = await run(`${daemon()}; exec sleep ${time}`);
       await eventually(() => count(`sleep ${time}`) === 3);
       await controller.shutdown(signal);
       assert.equal(count(`sleep ${time}`), 0);
     });
 
-    it("ends with it when it ends by itself, before it is told", async () => {
+    it("are killed when the task exits, before the exit is reported", async () => {
       const controller = await run(
         `${daemon()}; until [ -e ${dir}/go ]; do sleep 0.01; done; exit 3`,
       );
@@ -86,7 +86,7 @@ for (const sandbox of [true, false])
       assert.equal(count(`sleep ${time}`), 0);
     });
 
-    it("is found by its group though it has dropped its environment", async () => {
+    it("are found by their group even if they have cleared their environment", async () => {
       await run(`env -i sleep ${time} & exec sleep ${time}`);
       await eventually(() => count(`sleep ${time}`) === 2);
       await runtime.close();
@@ -96,7 +96,7 @@ for (const sandbox of [true, false])
       await eventually(() => count(`sleep ${time}`) === 0);
     });
 
-    it("is nothing, however many it makes, and however deaf they are", async () => {
+    it("are all killed, however many there are and whichever signals they ignore", async () => {
       const bomb = `trap "" TERM INT HUP; for i in 1 2 3 4 5 6 7 8; do setsid sh -c 'trap "" TERM; ${[
         `setsid sleep ${time} &`,
         `sleep ${time} &`,

@@ -76,7 +76,7 @@ describeInOwnNetwork(
       rmSync(dir, { recursive: true });
     });
 
-    it("has an interface for each, the default route by the first that leads outside", async () => {
+    it("has an interface per overlay, and a default route through the first non-internal one", async () => {
       await namespaces.open(TASK, [face(1, { isInternal: true }), face(2)]);
       const found = JSON.parse(await inside("ip", "-json", "addr")) as readonly Link[];
       assert.deepEqual(
@@ -106,7 +106,7 @@ describeInOwnNetwork(
       );
     });
 
-    it("asks the node at 127.0.0.11, with its own address as the source", async () => {
+    it("sends DNS queries to the node at 127.0.0.11, with its own address as the source", async () => {
       const path = await namespaces.open(TASK, [face(1), face(2)]);
       const node = new NamespaceSockets(fabric.enter, systemClock);
       const task = new NamespaceSockets(enterNetwork(path), systemClock);
@@ -122,7 +122,7 @@ describeInOwnNetwork(
       }
     });
 
-    it("uses the ingress network only for answers to clients of published ports", async () => {
+    it("uses the ingress network only for replies to clients of published ports", async () => {
       await namespaces.open(TASK, [face(1), face(2, { ingress: { udpPorts: [53] } })]);
       const deviceFor = async (packet: string): Promise<string | undefined> =>
         /dev (\S+)/.exec(await inside("ip route get", packet))?.[1];
@@ -132,17 +132,17 @@ describeInOwnNetwork(
       assert.equal(await deviceFor("10.1.0.9 ipproto 17 sport 53"), "eth0");
     });
 
-    it("has loopback alone when it is on none", async () => {
+    it("has only loopback when it is on no overlay", async () => {
       await namespaces.open(TASK, []);
       assert.match(await inside("ip", "-oneline", "link"), /^1: lo: <LOOPBACK,UP,LOWER_UP>.*\n$/);
     });
 
-    it("has no default route where every network is internal", async () => {
+    it("has no default route if every network is internal", async () => {
       await namespaces.open(TASK, [face(1, { isInternal: true })]);
       assert.doesNotMatch(await inside("ip", "route"), /default/);
     });
 
-    it("is joined once, however often that is asked, and a restarted swarmd completes its links", async () => {
+    it("is joined only once despite repeated requests, and a restarted swarmd completes its links", async () => {
       const interfaces = [face(1), face(2, { ingress: { udpPorts: [53] } })];
       await namespaces.open(TASK, interfaces);
       const links = async () => (await own()).map(({ ifindex, group }) => [ifindex, group]);
@@ -152,7 +152,7 @@ describeInOwnNetwork(
       assert.deepEqual([await links(), await inside("ip rule")], [before, rules]);
     });
 
-    it("leaves at once when told, and nothing on the node when it ends", async () => {
+    it("disconnects immediately on request, and leaves nothing on the node when it ends", async () => {
       await namespaces.open(TASK, [face(1), face(2)]);
       await namespaces.leave(TASK);
       assert.deepEqual(await own(), []);
@@ -161,7 +161,7 @@ describeInOwnNetwork(
       await eventually(async () => (await own()).length === 0);
     });
 
-    it("is told to try again while the fabric is missing", async () => {
+    it("gets a retryable error while the fabric is missing", async () => {
       await assert.rejects(namespaces.open(TASK, [face(1, { fabric: "/run/netns/gone" })]), {
         code: "unavailable",
         message: /overlays are not set up at the moment: .*gone.*swarm network doctor"$/,

@@ -99,7 +99,7 @@ describeInOwnNetwork("a process on an overlay", import.meta.url, sandboxRefusal,
     return linesOf(controller, { follow: true });
   }
 
-  it("finds its name server, the hosts asked for and its host name, and the node keeps its own", async () => {
+  it("gets its own name server, extra hosts and host name, without changing the node's", async () => {
     const files = ["/etc/hosts", "/etc/resolv.conf"];
     const before = files.map((path) => readFileSync(path, "utf8"));
     const lines = await output({
@@ -128,7 +128,7 @@ describeInOwnNetwork("a process on an overlay", import.meta.url, sandboxRefusal,
     );
   });
 
-  it("asks no name service of the node behind the name server's back", async () => {
+  it("does not bypass its name server through the node's name services", async () => {
     const script = `for (const path of process.argv.slice(1))
       require("net").connect(path).on("error", ({ code }) => console.log(code)).pipe(process.stdout);`;
     const command = [process.execPath, "-e", script, ...NAME_SERVICE_SOCKETS];
@@ -174,7 +174,7 @@ describeInOwnNetwork("a process on an overlay", import.meta.url, sandboxRefusal,
       assert.ok(NAME_SERVICE_SOCKETS.every((path) => statSync(path).isFile()));
     }
 
-    it("keeps those that it has written to, also behind a link and after a restart of swarmd", async () => {
+    it("keeps the files that it has written to, also behind a symlink and after a restart of swarmd", async () => {
       const controller = await start({ command });
       await keepsFiles(controller, replace("/etc/resolv.conf"));
       const stub = "/run/systemd/resolve/stub-resolv.conf";
@@ -190,7 +190,7 @@ describeInOwnNetwork("a process on an overlay", import.meta.url, sandboxRefusal,
       await waiting;
     });
 
-    it("keeps them on a node without root", async () => {
+    it("keeps its files on a rootless node", async () => {
       const setUp = "echo && exec cat";
       const keeper = spawn("unshare", ["--user", "--map-root-user", "--net", "sh", "-c", setUp]);
       try {
@@ -211,7 +211,7 @@ describeInOwnNetwork("a process on an overlay", import.meta.url, sandboxRefusal,
     });
   });
 
-  it("may listen on any port as any user, is checked and reached there, and leaves nothing", async () => {
+  it("can listen on any port as any user, is health-checked and reached there, and leaves nothing behind", async () => {
     const client =
       'require("net").connect(80, "127.0.0.1").on("error", () => process.exit(1)).resume()';
     const check = { test: ["CMD", process.execPath, "-e", client], intervalNs: 20e6, retries: 500 };
@@ -246,7 +246,7 @@ describeInOwnNetwork("a process on an overlay", import.meta.url, sandboxRefusal,
         echo.send(String(data).toUpperCase(), port, address));`;
     const command = [process.execPath, "-e", script];
 
-    it("tells its program of ports in ingress mode alone: their targets are its own", async () => {
+    it("gets PORT variables only for ingress ports, set to their target ports", async () => {
       const web = make("PortConfig", { targetPort: 8_000, publishedPort: 80 });
       const endpoint = endpointOf(onHost(81, 0, PortProtocol.TCP), web);
       const tell = 'echo "$PORT ${PORT_8000} ${PORT_81:-}"';
@@ -281,7 +281,7 @@ describeInOwnNetwork("a process on an overlay", import.meta.url, sandboxRefusal,
       return said;
     }
 
-    it("answers there by TCP and UDP, also after a restart of swarmd, and not after its end", async () => {
+    it("answers over TCP and UDP, also after a restart of swarmd, but not after it exits", async () => {
       const endpoint = endpointOf(
         onHost(80, 8_080, PortProtocol.TCP),
         onHost(53, 0, PortProtocol.UDP),
@@ -311,7 +311,7 @@ describeInOwnNetwork("a process on an overlay", import.meta.url, sandboxRefusal,
       await assert.rejects(connected(8_080), { code: "ECONNREFUSED" });
     });
 
-    it("answers there by TCP and UDP on a node without root", async () => {
+    it("answers over TCP and UDP on a rootless node", async () => {
       const keeper = spawn("unshare", [
         "--user",
         "--map-root-user",
@@ -342,7 +342,7 @@ describeInOwnNetwork("a process on an overlay", import.meta.url, sandboxRefusal,
       }
     });
 
-    it("is refused a port that another program has, and told how to find it", async () => {
+    it("is rejected if another program holds the port, with a hint on finding that program", async () => {
       const other = createServer().listen(8_080);
       await once(other, "listening");
       const endpoint = endpointOf(onHost(80, 8_080, PortProtocol.TCP));
@@ -356,7 +356,7 @@ describeInOwnNetwork("a process on an overlay", import.meta.url, sandboxRefusal,
     });
   });
 
-  it("gives its address back when it cannot be prepared, started or kept healthy", async () => {
+  it("releases its address if preparation, start or the health check fails", async () => {
     const sick = make("HealthConfig", { test: ["CMD", "false"], intervalNs: 10e6, retries: 1 });
     for (const spec of [
       { command: ["true"], user: "nobody-of-that-name" },

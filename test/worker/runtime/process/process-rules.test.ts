@@ -22,7 +22,7 @@ import { processTask } from "../tasks.ts";
 describe("capabilities of a process", () => {
   const names = (set: string): readonly string[] => set.split(",").slice(1);
 
-  it("are Docker's when nothing is said", () => {
+  it("default to Docker's", () => {
     assert.equal(names(boundingSet([], [])).length, 14);
     assert.ok(!boundingSet([], []).includes("sys_admin"));
   });
@@ -34,7 +34,7 @@ describe("capabilities of a process", () => {
     assert.equal(boundingSet(["ALL"], ["SYS_ADMIN"]), "+all,-sys_admin");
   });
 
-  it("have names that no shell can misread", () => {
+  it("have shell-safe names", () => {
     assert.throws(
       () => boundingSet(["a,+b"], []),
       (error) => isSwarmError(error, "invalid"),
@@ -43,7 +43,7 @@ describe("capabilities of a process", () => {
 });
 
 describe("ulimits of a process", () => {
-  it("are prlimit's options", () => {
+  it("map to prlimit options", () => {
     const limits = [
       make("Ulimit", { name: "nofile", soft: 10, hard: 20 }),
       make("Ulimit", { name: "core", soft: -1, hard: -1 }),
@@ -51,19 +51,19 @@ describe("ulimits of a process", () => {
     assert.deepEqual(ulimitOptions(limits), ["--nofile=10:20", "--core=unlimited:unlimited"]);
   });
 
-  it("are refused when nobody knows them", () => {
+  it("are rejected if unknown", () => {
     const limits = [make("Ulimit", { name: "nothing", soft: 1, hard: 1 })];
     assert.throws(() => ulimitOptions(limits), /invalid ulimit type/);
   });
 
-  it("stand in for a memory limit where there are no control groups", () => {
+  it("substitute for a memory limit if there are no control groups", () => {
     assert.deepEqual(memoryUlimit(0), []);
     assert.deepEqual(memoryUlimit(4096), ["--data=4096:4096"]);
   });
 });
 
 describe("sysctls of a process", () => {
-  it("are files of a namespace", () => {
+  it("map to files of a namespace", () => {
     const files = sysctlFiles({ "kernel.shmmax": "1", "net.core.somaxconn": "9" }, true);
     assert.deepEqual(files, [
       { path: "/proc/sys/kernel/shmmax", value: "1" },
@@ -72,11 +72,11 @@ describe("sysctls of a process", () => {
   });
 
   for (const name of ["kernel.panic", "vm.swappiness", "net../../kernel.panic", "fs.mqueue.a b"])
-    it(`are refused when they are the machine's: ${name}`, () => {
+    it(`are rejected if they are host-wide: ${name}`, () => {
       assert.throws(() => sysctlFiles({ [name]: "1" }, true), /not in a separate kernel namespace/);
     });
 
-  it("of the network need a network of the task's own", () => {
+  it("for networking require the task's own network namespace", () => {
     assert.throws(
       () => sysctlFiles({ "net.core.somaxconn": "9" }, false),
       /attach it to a network/,
@@ -94,7 +94,7 @@ describe("a path in a root file system", () => {
 
   afterEach(() => rmSync(dir, { recursive: true }));
 
-  it("never leads out, whatever links are on the way", () => {
+  it("never escapes the root through symlinks", () => {
     const root = join(dir, "root");
     symlinkSync("/etc", join(root, "absolute"));
     symlinkSync("../../../..", join(root, "up"));
@@ -114,7 +114,7 @@ describe("a path in a root file system", () => {
     );
   });
 
-  it("is refused when links go in a circle", () => {
+  it("is rejected on a symlink loop", () => {
     const root = join(dir, "root");
     symlinkSync("b", join(root, "a"));
     symlinkSync("a", join(root, "b"));
@@ -139,7 +139,7 @@ describe("the network of a process", () => {
     return planProcess(on, {}, []).ownNetwork;
   };
 
-  it("is its node's, unless it is on one of the cluster", () => {
+  it("is the host network, unless it joins a cluster network", () => {
     assert.deepEqual([planned(), planned("host"), planned("")], [false, false, true]);
   });
 
@@ -161,7 +161,7 @@ describe("a node without namespaces", () => {
     ["a DNS configuration of its own", { dnsConfig: make("DnsConfig", { search: ["lan"] }) }],
   ] as const;
   for (const [what, spec] of asked)
-    it(`refuses ${what} and says what would help`, () => {
+    it(`rejects ${what} and suggests a fix`, () => {
       const task = processTask("t1", { command: ["true"], ...spec });
       assert.throws(
         () => refuseWithoutSandbox(task, "swarmd does not run as root"),
@@ -173,7 +173,7 @@ describe("a node without namespaces", () => {
       );
     });
 
-  it("refuses a task that is on an overlay, and names it", () => {
+  it("rejects a task on an overlay, and names the overlay", () => {
     const task = processTask("t1", { command: ["true"] });
     const interfaces = [{ networkName: "back" } as TaskInterface];
     assert.throws(
@@ -182,7 +182,7 @@ describe("a node without namespaces", () => {
     );
   });
 
-  it("refuses a limit for swap and a swappiness", () => {
+  it("rejects a swap limit and swappiness", () => {
     const { spec, ...task } = processTask("t1", { command: ["true"] });
     for (const field of ["swapBytes", "memorySwappiness"]) {
       const resources = make("ResourceRequirements", { [field]: { value: 0 } });
@@ -191,7 +191,7 @@ describe("a node without namespaces", () => {
     }
   });
 
-  it("takes a plain process", () => {
+  it("accepts a plain process", () => {
     refuseWithoutSandbox(processTask("t1", { command: ["true"] }), "no reason");
   });
 });

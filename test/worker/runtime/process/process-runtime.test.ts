@@ -100,7 +100,7 @@ for (const sandbox of [true, false])
       assert.deepEqual(await output(controller), ["stdout web@host-a|{{.Kept}}|/tmp||path"]);
     });
 
-    it("lets the event loop turn while it starts many", async () => {
+    it("does not block the event loop while starting many tasks", async () => {
       const count = 20;
       let turns = 0;
       let busy = true;
@@ -114,7 +114,7 @@ for (const sandbox of [true, false])
       assert.ok(turns >= count / 2, `${turns} turns for ${count} starts`);
     });
 
-    it("has namespaces of its own, or none", async () => {
+    it("gives a task its own namespaces only in a sandbox", async () => {
       const names = ["mnt", "uts", "ipc", "pid"];
       const links = names.map((name) => `/proc/self/ns/${name}`);
       const lines = await output(await run("t1", "readlink", ...links));
@@ -123,7 +123,7 @@ for (const sandbox of [true, false])
         assert.equal(line !== `stdout ${readlinkSync(links[i] ?? "")}`, sandbox, line);
     });
 
-    it("tells how a program ended", async () => {
+    it("reports how a program exited", async () => {
       assert.equal((await (await run("t0", "true")).wait(signal)).code, 0);
       assert.equal((await (await run("t3", "sh", "-c", "exit 3")).wait(signal)).code, 3);
       const killed = await run("t9", "sh", "-c", "kill -9 $$");
@@ -166,7 +166,7 @@ for (const sandbox of [true, false])
       assert.equal(stat?.session, stat?.group);
     });
 
-    it("does nothing when asked to start again", async () => {
+    it("ignores a repeated start", async () => {
       const controller = await run("t1", "sleep", "1000");
       const before = await controller.facts(signal);
       await controller.start(signal);
@@ -210,13 +210,13 @@ for (const sandbox of [true, false])
       await eventually(() => !runs("sleep 1001"));
     });
 
-    it("leaves no process of a group whose leader has ended", async () => {
+    it("leaves no process in a group whose leader has exited", async () => {
       const controller = await run("t1", "sh", "-c", "sleep 1002 & echo up");
       await output(controller);
       await eventually(() => !runs("sleep 1002"));
     });
 
-    it("goes on with a task after a restart, and knows its status though it was away", async () => {
+    it("adopts a task after a restart, and still gets its exit status", async () => {
       const flag = join(dir, "go");
       const controller = await run(
         "t1",
@@ -236,7 +236,7 @@ for (const sandbox of [true, false])
       assert.deepEqual(await linesOf(again, { follow: true }), ["stdout one", "stdout two"]);
     });
 
-    it("ends what it does not know at start, and deletes its files", async () => {
+    it("kills unknown tasks at startup, and deletes their files", async () => {
       const controller = await run("t1", "sleep", "1000");
       const pid = (await controller.facts(signal))?.pid ?? 0;
       await runtime.close();
@@ -248,7 +248,7 @@ for (const sandbox of [true, false])
       started.splice(0);
     });
 
-    it("takes over a process whose record was not written any more", async () => {
+    it("adopts a process whose record was never written", async () => {
       const controller = await run("t1", "sleep", "1000");
       const pid = (await controller.facts(signal))?.pid;
       await rm(join(dir, "records", "t1.json"));
@@ -260,7 +260,7 @@ for (const sandbox of [true, false])
       assert.equal((await again.facts(signal))?.pid, pid);
     });
 
-    it("ends commands that an earlier swarmd ran in a task, and does not take them for it", async () => {
+    it("kills exec commands left by an earlier swarmd, and does not mistake them for the task", async () => {
       const controller = await run("t1", "sleep", "1000");
       const pid = (await controller.facts(signal))?.pid ?? 0;
       // A process shows no environment while the kernel loads its program.
@@ -302,7 +302,7 @@ for (const sandbox of [true, false])
       assert.equal(await mine.wait(signal), 143);
     });
 
-    it("does not take another process for the task's when its pid was used again", async () => {
+    it("does not mistake a process with a reused pid for the task", async () => {
       const stranger = spawn("sleep", ["1000"]);
       await (await run("t1", "true")).wait(signal);
       await runtime.close();
@@ -337,7 +337,7 @@ for (const sandbox of [true, false])
       await start;
     });
 
-    it("has the ordinary limits of a program, and not those of swarmd", async () => {
+    it("has ordinary resource limits, not those of swarmd", async () => {
       const score = "/proc/self/oom_score_adj";
       const before = readFileSync(score, "utf8");
       try {
@@ -350,7 +350,7 @@ for (const sandbox of [true, false])
       assert.deepEqual(lines, ["stdout 1024", `stdout ${Math.max(0, Number(before))}`]);
     });
 
-    it("fails to start when it gets unhealthy or ends before it is healthy", async () => {
+    it("fails to start when it becomes unhealthy or exits before it is healthy", async () => {
       const check = (script: string, more: object = {}) => ({
         command: ["sleep", "1000"],
         healthcheck: { ...healthOf(script, 2), ...more },
@@ -374,7 +374,7 @@ for (const sandbox of [true, false])
       }
     });
 
-    it("fails when it gets unhealthy later, whatever it exits with", async () => {
+    it("fails when it becomes unhealthy later, regardless of its exit code", async () => {
       const flag = join(dir, "sick");
       const script = 'trap "exit 0" TERM; while :; do sleep 0.01; done';
       const healthcheck = healthOf(`echo is it?; test ! -e ${flag}`, 1);
@@ -392,7 +392,7 @@ for (const sandbox of [true, false])
       assert.deepEqual(told, [[error, true]], "it still runs when that is told");
     });
 
-    it("gives secrets and configs as files of their own mode, and deletes them", async () => {
+    it("provides secrets and configs as files with the specified mode, and deletes them", async () => {
       const spec = make("SecretSpec", { data: Buffer.from("pa{{.Task.Slot}}ss") });
       const templated = { ...spec, templating: make("Driver", { name: "golang" }) };
       const files: TaskFiles = {
@@ -428,7 +428,7 @@ for (const sandbox of [true, false])
 
     // Without a sandbox, all tasks run as swarmd's user.
     if (sandbox)
-      it("runs as another user, who alone can read the secrets, where it is set apart", async () => {
+      it("runs as another user, who alone can read the secrets, when sandboxed", async () => {
         const target = make("FileTarget", {
           name: "a",
           mode: 0o400,
@@ -450,7 +450,7 @@ for (const sandbox of [true, false])
         assert.deepEqual(await linesOf(controller), ["stdout nobody:nogroup pass"]);
       });
 
-    it("waits for a secret that has not come yet", async () => {
+    it("waits for a secret that has not arrived yet", async () => {
       const secrets = [
         make("SecretReference", { secretId: "s1", file: make("FileTarget", { name: "a" }) }),
       ];
@@ -477,13 +477,13 @@ for (const sandbox of [true, false])
       });
     }
 
-    it("fails to start a program that is not there", async () => {
+    it("fails to start a missing program", async () => {
       const controller = runtime.controller(processTask("t1", { command: ["nope-nope"] }), noFiles);
       await controller.prepare(signal);
       await assert.rejects(controller.start(signal), /executable "nope-nope" not found in \$PATH/);
     });
 
-    it("does not blame the search path for a path that leads nowhere", async () => {
+    it("does not blame PATH for an explicit path that does not exist", async () => {
       const controller = runtime.controller(processTask("t1", { command: ["/no/pe"] }), noFiles);
       await controller.prepare(signal);
       await assert.rejects(controller.start(signal), /executable "\/no\/pe" not found$/);

@@ -74,7 +74,7 @@ describe("table of processes", () => {
     return { record, started: Promise.resolve(), ended };
   }
 
-  it("signals nobody who has a task's pid by now, neither to stop it nor to clear up", async () => {
+  it("never signals a process that has reused a task's pid, on stop or on cleanup", async () => {
     const stranger = await sleeper();
     let end: (code: number) => void = () => {};
     const ended = new Promise<number>((resolve) => (end = resolve));
@@ -88,7 +88,7 @@ describe("table of processes", () => {
     await assertRuns(stranger);
   });
 
-  it("leaves alone who has the pid of a process that was adopted and is gone", async () => {
+  it("leaves alone a process that has reused the pid of an adopted process", async () => {
     const stranger = await sleeper();
     launcher.answer = async () => launchedAs(stranger, 1, Promise.resolve(null));
     await table.start("t1", LINE, OUTPUT);
@@ -97,7 +97,7 @@ describe("table of processes", () => {
     await assertRuns(stranger);
   });
 
-  it("goes on with a process that nobody can tell any more whether its program runs", async () => {
+  it("keeps tracking a process whose start is never confirmed", async () => {
     const child = await sleeper();
     const { startTime = 0 } = readStat(child.pid ?? 0) ?? {};
     launcher.answer = async () => ({
@@ -110,7 +110,7 @@ describe("table of processes", () => {
     assert.equal((await table.ended("t1")).code, 137);
   });
 
-  it("starts nothing twice when a start that was given up shows only later", async () => {
+  it("starts no duplicate when an abandoned start appears later", async () => {
     launcher.answer = () => Promise.reject(new SwarmError("aborted", "the launcher has died"));
     await assert.rejects(table.start("t1", LINE, OUTPUT), (error) =>
       isSwarmError(error, "aborted"),
@@ -120,14 +120,14 @@ describe("table of processes", () => {
     assert.deepEqual([table.pid("t1"), launcher.launches], [late.pid, 1]);
   });
 
-  it("takes a record that a loss of power has cut off for that of an ended process", async () => {
+  it("treats a record truncated by a power loss as an exited process", async () => {
     writeFileSync(join(dir, "records", "t1.json"), "");
     writeFileSync(join(dir, "records", "t2.json"), '{"taskId":"t2","pi');
     assert.deepEqual(await table.adopt(new Set(["t1"])), ["t2"]);
     assert.equal((await table.ended("t1")).code, 137);
   });
 
-  it("ends first, at its start, what served a swarmd that has died", async () => {
+  it("first kills the helpers of a dead swarmd at startup", async () => {
     const helper = await sleeper({ [WORKER_MARK]: dir });
     const others = await sleeper({ [WORKER_MARK]: `${dir}-other` });
     const exit = once(helper, "exit");

@@ -14,7 +14,7 @@ import { eventually } from "../wait.ts";
 const NODE = { nodeId: "node1", hostname: "host-a", architecture: "x86_64", os: "linux" };
 const { signal } = new AbortController();
 
-describe("ways into a task of processes", () => {
+describe("access to a process task", () => {
   let dir: string;
   let runtime: Runtime;
   let number = 0;
@@ -43,7 +43,7 @@ describe("ways into a task of processes", () => {
 
   itCanBeReached(() => ({ start: (script) => run("sh", "-c", script), stty: "stty" }));
 
-  it("connects to a port of the task, each direction ending by itself", async () => {
+  it("connects to a port of the task, with half-close in each direction", async () => {
     const file = join(dir, "port");
     const script = `
       const server = require("net").createServer({ allowHalfOpen: true }, (socket) => {

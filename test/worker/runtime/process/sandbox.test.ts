@@ -35,7 +35,7 @@ function makeImage(dir: string): void {
   writeFileSync(join(dir, "etc/passwd"), "root:x:0:0::/:/bin/sh\nguest:x:77:78::/:/bin/sh\n");
   writeFileSync(join(dir, "etc/group"), "root:x:0:\nguests:x:78:\nfriends:x:79:guest\n");
   writeFileSync(join(dir, "data/seed"), "seed\n");
-  // This link leads out of the image unless it is resolved inside.
+  // This symlink escapes the image unless it is resolved inside it.
   symlinkSync("/etc", join(dir, "out"));
 }
 
@@ -108,7 +108,7 @@ describe("a process in a sandbox", () => {
     return start(script, {}, { spec });
   }
 
-  it("is told apart by labels of the node", async () => {
+  it("is advertised in the node's labels", async () => {
     const { labels } = await runtime.describe(signal);
     assert.equal(labels["skep.process.isolation"], "namespaces");
     assert.match(labels["skep.process.limits"] ?? "", /^cgroup-v[12]$|^none$/);
@@ -127,7 +127,7 @@ describe("a process in a sandbox", () => {
   });
 
   for (const place of ["the node's files", "a root of its own"])
-    it(`finds its own hosts and DNS servers among ${place}, and nobody else does`, async () => {
+    it(`gets its own hosts and DNS servers in ${place}, invisible to others`, async () => {
       const before = ["/etc/hosts", "/etc/resolv.conf"].map((path) => readFileSync(path, "utf8"));
       const lines = await run(
         "echo begins; cat /etc/hosts /etc/resolv.conf; echo more >>/etc/hosts",
@@ -143,7 +143,7 @@ describe("a process in a sandbox", () => {
       assert.deepEqual(after, before);
     });
 
-  it("has the files of a directory as its root, and changes them for itself only", async () => {
+  it("uses a directory as its root, and its changes stay private", async () => {
     const spec = { rootFs: image };
     const lines = await run("ls /; touch /new; ls /out/passwd", spec);
     for (const name of ["data", "dev", "/out/passwd"]) assert.ok(lines.includes(`stdout ${name}`));
@@ -152,7 +152,7 @@ describe("a process in a sandbox", () => {
     assert.deepEqual(await run("ls /new 2>/dev/null; echo $?", spec), ["stdout 2"]);
   });
 
-  it("has the files of a tar file as its root, unpacked once", async () => {
+  it("uses a tar file as its root, unpacked once", async () => {
     const tar = join(dir, "image.tar");
     execFileSync("tar", ["-C", image, "-cf", tar, "."]);
     const spec = { rootFs: tar };
@@ -164,13 +164,13 @@ describe("a process in a sandbox", () => {
     assert.equal(readdirSync(join(dir, "state/images")).length, 0);
   });
 
-  it("finds nothing of the host in its root, and cannot change the machine", async () => {
+  it("sees no host files in its root, and cannot change the machine", async () => {
     const script = "ls -A /dev/.host; ls /dev/vda /dev/sda /home; echo 1 > /proc/sys/vm/swappiness";
     const lines = await run(`(${script}) 2>/dev/null; echo $?`, { rootFs: image });
     assert.deepEqual(lines, ["stdout 2"]);
   });
 
-  it("cannot write to a read-only root, but to what is mounted there", async () => {
+  it("cannot write to a read-only root, but can write to its mounts", async () => {
     const mounts = [make("Mount", { type: MountType.TMPFS, target: "/fresh/dir" })];
     const script = "touch /x 2>/dev/null; echo $?; touch /fresh/dir/x; echo $?";
     assert.deepEqual(await run(script, { rootFs: image, readOnly: true, mounts }), [
@@ -180,7 +180,7 @@ describe("a process in a sandbox", () => {
     await assert.rejects(start("true", { readOnly: true }), /needs a root file system/);
   });
 
-  it("is a user of its root's own, with that user's groups and those it asks for", async () => {
+  it("runs as a user defined in its root, with that user's groups and the requested ones", async () => {
     const spec = { rootFs: image, user: "guest", groups: ["80"] };
     assert.deepEqual(await run("id -u; id -g; id -G", spec), [
       "stdout 77",
@@ -190,7 +190,7 @@ describe("a process in a sandbox", () => {
     await assert.rejects(start("true", { rootFs: image, user: "daemon" }), /unable to find user/);
   });
 
-  it("has the capabilities that it asks for, and never more", async () => {
+  it("has only the requested capabilities", async () => {
     const script =
       "while read -r a b; do case $a in CapEff:|NoNewPrivs:) echo $a $b;; esac; done < /proc/self/status";
     assert.deepEqual(await run(script), [
@@ -215,7 +215,7 @@ describe("a process in a sandbox", () => {
     assert.equal(readFileSync("/proc/sys/kernel/msgmax", "utf8"), before);
   });
 
-  it("has a network of its own with nothing but loopback, told by a path, when it is on one", async () => {
+  it("gets its own loopback-only network namespace, reported by path, when it is on a network", async () => {
     const networks = [make("NetworkAttachmentConfig", { target: "net1" })];
     const process = make("ProcessSpec", { command: ["sleep", "1000"] });
     const spec = make("TaskSpec", { runtime: "process", process, networks });
@@ -231,7 +231,7 @@ describe("a process in a sandbox", () => {
     assert.equal((await (await start("true")).facts(signal))?.networkNamespace, "");
   });
 
-  it("keeps a named volume for the next task, begun with what the root has there", async () => {
+  it("keeps a named volume for the next task, initialised from the root's content", async () => {
     const mount = (fields: Fields<Mount>) => [
       make("Mount", { type: MountType.VOLUME, source: "data-{{.Task.Slot}}", ...fields }),
     ];
@@ -243,7 +243,7 @@ describe("a process in a sandbox", () => {
     assert.equal(existsSync(join(dir, "state/volumes/data-3/_data/more")), true);
   });
 
-  it("loses a volume without a name with the task", async () => {
+  it("removes an anonymous volume with the task", async () => {
     const mounts = [make("Mount", { type: MountType.VOLUME, target: "/data" })];
     const controller = await start("echo x > /data/x", { rootFs: image, mounts });
     await controller.wait(signal);
@@ -253,7 +253,7 @@ describe("a process in a sandbox", () => {
     assert.deepEqual(readdirSync(join(dir, "state/roots")), []);
   });
 
-  it("begins volumes with what the root has there, named or not, but for those with nocopy", async () => {
+  it("initialises named and anonymous volumes from the root's content, unless nocopy is set", async () => {
     const volumes = [
       { target: "/data" },
       { target: "/data", source: "filled" },
@@ -268,7 +268,7 @@ describe("a process in a sandbox", () => {
     assert.deepEqual(found, [["stdout seed"], ["stdout seed"], [], []]);
   });
 
-  it("makes a volume with labels and options, templates expanded, named or not", async () => {
+  it("creates named and anonymous volumes with labels and options, templates expanded", async () => {
     const options = make("MountVolumeOptions", {
       labels: { of: "{{.Service.Name}}" },
       driver: make("Driver", {
@@ -294,7 +294,7 @@ describe("a process in a sandbox", () => {
     });
   });
 
-  it("gets a part of a volume, and never what is outside of it", async () => {
+  it("mounts a volume subpath, and nothing outside it", async () => {
     const mount = (subpath: string) => ({
       rootFs: image,
       mounts: [
@@ -374,7 +374,7 @@ describe("a process in a sandbox", () => {
     );
   });
 
-  it("has what CDI describes of its devices, asked for by name or come as a GPU by its id", async () => {
+  it("gets the CDI configuration of devices requested by name or assigned as GPUs by id", async () => {
     const library = join(dir, "library");
     writeFileSync(library, "of the driver\n");
     mkdirSync(join(dir, "cdi"));
@@ -442,7 +442,7 @@ describe("a process in a sandbox", () => {
     assert.ok(lines.filter((line) => line.includes("LD_PRELOAD cannot")).length <= 1, lines.join());
   });
 
-  it("checks its health inside, as its own user", async () => {
+  it("runs its health check inside the sandbox, as the task's user", async () => {
     const healthcheck = make("HealthConfig", {
       test: ["CMD-SHELL", "test $(id -u) = 77 && cat /proc/1/comm && touch /tmp/checked"],
       intervalNs: 20e6,
@@ -460,7 +460,7 @@ describe("a process in a sandbox", () => {
       skipWhere(this, openCgroups({ name: "probe" }) ? "" : "no control groups can be made here");
     });
 
-    it("is ended by the kernel when it wants too much memory, and says so", async () => {
+    it("is OOM-killed when it exceeds its memory limit, and reports that", async () => {
       const controller = await startLimited("tail /dev/zero; exit 9", { memoryBytes: 16 << 20 });
       assert.deepEqual(await controller.wait(signal), { code: 9, error: "out of memory" });
     });

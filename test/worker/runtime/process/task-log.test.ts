@@ -26,7 +26,7 @@ describe("task log", () => {
   const open = (bytesMax = 1 << 20): TaskLog =>
     new TaskLog({ dir, taskId: "t1", bytesMax }, { clock, log: silentLog });
 
-  /** Writes as the task would, at a time after the start, and has the log observe it then. */
+  /** Writes as the task would, at a time after the start, and makes the log observe the write. */
   async function write(text: string, atMs: number, stream: "stdout" | "stderr" = "stdout") {
     await clock.advance(EPOCH + atMs - clock.now());
     appendFileSync(log.path(stream), text);
@@ -51,7 +51,7 @@ describe("task log", () => {
     await rm(dir, { recursive: true });
   });
 
-  it("gives each line the time at which it was seen, in the order of both streams", async () => {
+  it("timestamps each line when it was seen, and keeps the order across both streams", async () => {
     await write("a\nb\n", 10);
     await write("x\n", 20, "stderr");
     await write("c\nunfinished", 30);
@@ -75,7 +75,7 @@ describe("task log", () => {
     assert.equal((await read({ tail: 100 })).length, 20);
   });
 
-  it("gives the last lines of a log of many marks their times", async () => {
+  it("timestamps the last lines of a log with many marks", async () => {
     const lines = 2_500;
     for (let i = 0; i < lines; i++) await write(`o${i}\n`, i);
     for (const tail of [1, 2, 1_500]) {
@@ -87,7 +87,7 @@ describe("task log", () => {
     }
   });
 
-  it("gives nothing older than asked for", async () => {
+  it("returns no lines older than requested", async () => {
     await write("a\n", 10);
     await write("b\n", 20);
     await write("c\n", 30);
@@ -103,14 +103,14 @@ describe("task log", () => {
     assert.equal((await read()).length, 501);
   });
 
-  it("gives a line without an end in pieces", async () => {
+  it("splits an unterminated line into pieces", async () => {
     await write("y".repeat(150_000), 10);
     const pieces = await read();
     assert.equal(pieces.length, 3);
     assert.equal(pieces.map((piece) => piece.slice("10 stdout ".length)).join("").length, 150_000);
   });
 
-  it("knows the times again after a restart; what came meanwhile is new", async () => {
+  it("keeps timestamps across a restart, and treats lines written meanwhile as new", async () => {
     await write("a\n", 10);
     appendFileSync(log.path("stdout"), "b\n");
     log.close();
@@ -119,7 +119,7 @@ describe("task log", () => {
     assert.deepEqual(await read(), ["10 stdout a", "50 stdout b"]);
   });
 
-  it("cuts the oldest off when there is too much, and keeps whole lines", async () => {
+  it("drops the oldest lines when over the limit, and keeps whole lines", async () => {
     log.close();
     log = open(8_192);
     for (let i = 0; i < 40; i++)
@@ -157,7 +157,7 @@ describe("task log", () => {
     assert.deepEqual(lines, ["a", "half line", "end"]);
   });
 
-  it("lets a follower go when it leaves", async () => {
+  it("releases a follower that disconnects", async () => {
     const leave = new AbortController();
     const done = (async () => {
       for await (const _ of readLog(log, { ...ALL, follow: true }, () => true, leave.signal))
@@ -188,7 +188,7 @@ describe("task log", () => {
     );
   });
 
-  it("marks a busy log at most once in its window", async () => {
+  it("marks a busy log at most once per window", async () => {
     let marks = 0;
     log.listen(() => marks++);
     for (let i = 0; i < 50; i++) {

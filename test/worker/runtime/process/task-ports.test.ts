@@ -44,7 +44,7 @@ async function ask(port: number): Promise<string> {
 const published = (targetPort: number, protocol: PortProtocol = PortProtocol.TCP): PortConfig =>
   make("PortConfig", { targetPort, protocol, publishedPort: 80 });
 
-describe("ports of the node that lead to a process", () => {
+describe("node ports that route to a process", () => {
   let dir: string;
   let runtime: Runtime;
   const started: TaskController[] = [];
@@ -82,7 +82,7 @@ describe("ports of the node that lead to a process", () => {
   const portsOf = async (controller: TaskController): Promise<readonly PortConfig[]> =>
     (await controller.facts(signal))?.ports ?? [];
 
-  it("are noticed before the runtime is open, as long as the task runs", async () => {
+  it("are detected before the runtime opens, as long as the task runs", async () => {
     assert.equal(hasPortsOnNode(dir), false);
     const controller = await start([published(await reservePort())], ["sleep", "600"]);
     assert.equal(hasPortsOnNode(dir), true);
@@ -90,7 +90,7 @@ describe("ports of the node that lead to a process", () => {
     assert.equal(hasPortsOnNode(dir), false);
   });
 
-  it("are told to its program: the first as PORT, each by its target, one for TCP and UDP", async () => {
+  it("are passed to the program: the first as PORT, each by its target, one shared by TCP and UDP", async () => {
     const wanted = [published(8_080), published(53), published(53, PortProtocol.UDP)];
     const script = 'echo "$PORT $PORT_8080 $PORT_53"; exec sleep 1000';
     const controller = await start(wanted, ["sh", "-c", script]);
@@ -109,7 +109,7 @@ describe("ports of the node that lead to a process", () => {
     assert.deepEqual(await linesOf(controller), [`stdout ${web} ${web} ${dns}`]);
   });
 
-  it("are those on which it listens, whether it was told or knows its own", async () => {
+  it("are those on which the process listens, whether assigned or its own", async () => {
     const told = await start(
       [published(8_080)],
       ["sh", "-c", `exec "${process.execPath}" -e '${SERVER}' $PORT`],
@@ -125,7 +125,7 @@ describe("ports of the node that lead to a process", () => {
     assert.equal(await ask(own), `at ${own}`);
   });
 
-  it("lead to it though it listens late, on a port of its own; and the same ones after a restart", async () => {
+  it("reach a process that listens late on its own port, and stay the same after a restart", async () => {
     const own = await reservePort();
     const file = join(dir, "go");
     const controller = await start(
@@ -151,7 +151,7 @@ describe("ports of the node that lead to a process", () => {
     assert.equal(await ask(port?.publishedPort ?? 0), "");
   });
 
-  it("do not take the place of what the user says", async () => {
+  it("do not override the user's variables", async () => {
     const script = 'echo "$PORT ${PORT_80:+told}"';
     const controller = await start([published(80)], ["sh", "-c", script], ["PORT=mine"]);
     await controller.wait(signal);

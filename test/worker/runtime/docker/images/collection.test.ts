@@ -13,18 +13,18 @@ describe("images that may be removed", () => {
       nowMs,
     ).map(({ image: { id }, isExpired }) => `${id} ${isExpired ? "must" : "may"}`);
 
-  it("are those of more than ten minutes ago, the one unused longest first", () => {
+  it("are those unused for over ten minutes, least recently used first", () => {
     assert.deepEqual(at(9 * MINUTE_MS, 60 * MINUTE_MS), []);
     assert.deepEqual(at(10 * MINUTE_MS, 60 * MINUTE_MS), ["old may"]);
     assert.deepEqual(at(60 * MINUTE_MS, 60 * MINUTE_MS), ["old must", "young may"]);
   });
 
-  it("are none of the last ten minutes, however short images are to be kept", () => {
+  it("exclude those used in the last ten minutes, however short the retention period", () => {
     assert.deepEqual(at(9 * MINUTE_MS, MINUTE_MS), []);
     assert.deepEqual(at(12 * MINUTE_MS, MINUTE_MS), ["old must"]);
   });
 
-  it("are none that have a container", () => {
+  it("exclude those that have a container", () => {
     assert.deepEqual(at(60 * MINUTE_MS, MINUTE_MS, ["old"]), ["young must"]);
   });
 });

@@ -19,7 +19,7 @@ describe("the list of pulled images", () => {
     assert.deepEqual(open().all(), [{ id: "a", references: ["app:1"], usedAtMs: 7 }]);
   });
 
-  it("lets a tag name one image only: that which was pulled last", () => {
+  it("maps a tag only to the most recently pulled image", () => {
     const records = open();
     records.pulled("a", "app:1", 1);
     records.pulled("a", "app:2", 2);
@@ -30,7 +30,7 @@ describe("the list of pulled images", () => {
     ]);
   });
 
-  it("notes the use of what it holds, and of nothing else", () => {
+  it("records use only for listed images", () => {
     const records = open();
     records.pulled("a", "app:1", 1);
     for (const id of ["a", "b"]) records.used(id, 9);
@@ -38,20 +38,20 @@ describe("the list of pulled images", () => {
     assert.deepEqual(open().all(), [{ id: "a", references: ["app:1"], usedAtMs: 9 }]);
   });
 
-  it("lists built images where an older version does not look for images to remove", () => {
+  it("stores built images where an older version's garbage collector does not look", () => {
     open().built("a", "app:skep-0123456789ab", 1);
     open().pulled("a", "app:1", 2);
     assert.equal(open().get("a")?.isBuilt, true);
     assert.deepEqual(JSON.parse(readFileSync(join(dir, "images.json"), "utf8")).images, []);
   });
 
-  it("starts anew where its file is damaged or gone: no image is taken for ours by mistake", () => {
+  it("starts empty if its file is damaged or missing, so no image is mistaken for Skep's", () => {
     open().pulled("a", "app:1", 1);
     writeFileSync(join(dir, "images.json"), '{"images": [{"id"');
     assert.deepEqual(open().all(), []);
   });
 
-  it("is bounded, and then forgets what was unused longest", () => {
+  it("is bounded, and evicts the least recently used entry", () => {
     const records = open();
     for (let i = 0; i < 1_005; i++) records.pulled(`i${i}`, `app:${i}`, i);
     assert.equal(records.all().length, 1_000);

@@ -14,14 +14,14 @@ function neededWithoutLeader(tags: string[], digests: string[]) {
   return store.needed(new AbortController().signal);
 }
 
-describe("the images that a prune spares while the leader cannot be asked", () => {
+describe("the images that a prune keeps while the leader is unreachable", () => {
   const digests = ["shop@sha256:2"];
 
   it("are none if all were pulled", async () => {
     assert.deepEqual(await neededWithoutLeader(["shop:1"], digests), []);
   });
 
-  it("are not known if one was built, even if it was pushed to a registry after a service pinned it", async () => {
+  it("are unknown if one was built, even if it was pushed to a registry after a service pinned it", async () => {
     await assert.rejects(neededWithoutLeader(["shop:1"], []), /no leader/);
     await assert.rejects(
       neededWithoutLeader(["shop:1", "shop:skep-111111111111"], digests),

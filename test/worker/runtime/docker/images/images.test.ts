@@ -13,7 +13,7 @@ import { Images } from "../../../../../worker/runtime/docker/images/images.ts";
 const { signal } = new AbortController();
 const ID = `sha256:${"a".repeat(64)}`;
 
-describe("images that are here", () => {
+describe("local images", () => {
   let dir: string;
   let server: http.Server;
   let questions: string[];
@@ -51,14 +51,14 @@ describe("images that are here", () => {
 
   const ensure = () => images.ensure(ID, "", signal);
 
-  it("are looked for once by tasks that ask at a time, and again by a later one", async () => {
+  it("are looked up once for concurrent tasks, and again for a later task", async () => {
     await Promise.all([ensure(), ensure(), ensure()]);
     assert.equal(questions.length, 1);
     await ensure();
     assert.equal(questions.length, 2);
   });
 
-  it("are still found by those who wait when the one that asked first has left", async () => {
+  it("are still found by waiting tasks when the first caller has aborted", async () => {
     const leave = new AbortController();
     const first = images.ensure(ID, "", leave.signal);
     const second = ensure();

@@ -5,8 +5,8 @@ import { isPinned, PullFailures } from "../../../../../worker/runtime/docker/ima
 const HEX = "0123456789abcdef".repeat(4);
 const ID = `sha256:${HEX}`;
 
-describe("rules of pulling", () => {
-  it("tell what names one content for ever from a tag, which may move", () => {
+describe("pull rules", () => {
+  it("distinguish immutable references from tags", () => {
     const pinned = [`app@${ID}`, `registry:5000/team/app:1@${ID}`, ID, HEX, HEX.slice(0, 12)];
     for (const image of pinned) assert.equal(isPinned(image, ID), true, image);
     // "deadbeef" may also name a repository: only the id of a local image decides.
@@ -14,7 +14,7 @@ describe("rules of pulling", () => {
       assert.equal(isPinned(image, ID), false, image);
   });
 
-  it("leave a registry alone after a failure, longer with each, up to a minute", () => {
+  it("back off from a registry after each failure, up to a minute", () => {
     const failures = new PullFailures();
     const error = new SwarmError("not-found", "no");
     let now = 0;
@@ -30,7 +30,7 @@ describe("rules of pulling", () => {
     assert.equal(failures.refusal("a", now + 5_000), null, "a success makes it good");
   });
 
-  it("remember a bounded number of failures, the latest", () => {
+  it("remember only a bounded number of recent failures", () => {
     const failures = new PullFailures();
     const error = new SwarmError("not-found", "no");
     for (let i = 0; i < 2_000; i++) failures.failed(String(i), error, 0);
