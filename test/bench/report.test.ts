@@ -4,13 +4,13 @@ import { closedLoop } from "../../bench/load.ts";
 import { median, percentile, resultOf, toTable } from "../../bench/report.ts";
 
 describe("a benchmark's report", () => {
-  it("takes the middle of the rounds", () => {
+  it("reports the median of the rounds", () => {
     assert.equal(median([9, 1, 5]), 5);
     assert.equal(median([]), null);
     assert.equal(percentile([1, 2, 3, 4], 99), 4);
   });
 
-  it("is above one where we are ahead, whichever way is better", () => {
+  it("gives a ratio above 1 when Skep is ahead, whether higher or lower is better", () => {
     const shape = { case: "c", unit: "x" };
     const more = resultOf({ ...shape, better: "higher", ours: [20], peer: [10] });
     const less = resultOf({ ...shape, better: "lower", ours: [10], peer: [20] });
@@ -18,13 +18,13 @@ describe("a benchmark's report", () => {
     assert.equal(less.ratio, 2);
   });
 
-  it("compares each round with the peer's of the same time", () => {
+  it("compares each round with the peer's matching round", () => {
     const rounds = { ours: [100, 10, 60], peer: [50, 5, 30] };
     const result = resultOf({ case: "c", unit: "x", better: "higher", ...rounds });
     assert.deepEqual([result.ours, result.peer, result.ratio], [60, 30, 2]);
   });
 
-  it("has null, and never a guess, where a peer is not installed", () => {
+  it("reports null when a peer is not installed", () => {
     const result = resultOf({ case: "c", unit: "x", better: "lower", ours: [1.23456] });
     assert.deepEqual(result, {
       case: "c",
@@ -39,7 +39,7 @@ describe("a benchmark's report", () => {
 });
 
 describe("a closed loop", () => {
-  it("keeps as many operations under way as it was told", async () => {
+  it("keeps the configured number of operations in flight", async () => {
     let running = 0;
     let most = 0;
     let now = 0;

@@ -22,7 +22,7 @@ function runHere(): readonly Blocks[] {
     .map(([, page = "", words = ""]) => ({ page, words }));
 }
 
-/** The blocks that are meant, each with its place as `PAGE:LINE`. */
+/** The matching blocks, each with its position as `PAGE:LINE`. */
 function resolve({
   page,
   words,
@@ -32,7 +32,7 @@ function resolve({
 }
 
 describe("the code blocks of the documents", () => {
-  it("are each run by a test, or listed as no example", () => {
+  it("are each run by a test, or listed as not an example", () => {
     const known = [...runHere(), ...RUN_ELSEWHERE, ...DEVELOPER_COMMANDS, ...DIAGRAMS];
     const places = new Set(known.flatMap(resolve).map(({ place }) => place));
     const all = filesLike("*.md").flatMap((page) => resolve({ page }));
@@ -49,7 +49,7 @@ describe("the code blocks of the documents", () => {
       assert.ok(read(test).includes(path.basename(page)), `${test} does not read ${page}`);
   });
 
-  it("with commands for developers have no command of the product, and only scripts that exist", () => {
+  it("with developer commands use no product commands, and only existing scripts", () => {
     const { scripts } = JSON.parse(read("package.json")) as { scripts: Record<string, string> };
     for (const { place, text } of DEVELOPER_COMMANDS.flatMap(resolve)) {
       assert.doesNotMatch(text, /^(?:npx )?(?:swarmd?|docker) /m, place);

@@ -1,4 +1,4 @@
-/** What the examples take for granted: machines with Skep, images, programs and certificates. */
+/** The prerequisites of the examples: machines with Skep, images, programs and certificates. */
 import assert from "node:assert/strict";
 import fs from "node:fs";
 import { sleep, systemClock } from "../../lib/clock.ts";
@@ -6,7 +6,7 @@ import type { Machine } from "../lab/machine.ts";
 import type { Site, SiteOptions } from "../lab/site.ts";
 import { ROOT } from "./blocks.ts";
 
-/** The LAN of the documents: the first machine is 10.0.0.1. It has no way out. */
+/** The LAN of the documents: the first machine is 10.0.0.1. It has no Internet access. */
 export const LAN: SiteOptions = { layout: { subnet: "10.0.0", gateway: 254, firstHost: 1 } };
 /** Timeout of a test or hook, milliseconds. */
 export const TEST_LIMIT_MS = 300_000;

@@ -11,7 +11,7 @@ const wanted = process.argv.slice(2).map(engineOf);
 for (const engine of wanted.length > 0 ? wanted : [ENGINE]) {
   const version = buildImage(engine);
   console.log(version);
-  // Packages of Debian's testing suite move on.
+  // Packages of Debian's testing suite change over time.
   if (!version.includes(` ${engine}.`))
     console.error(`warning: the tests expect Engine ${engine}; update test/lab/image.ts`);
 }

@@ -14,7 +14,7 @@ import type { Machine } from "./machine.ts";
 const RSYNC = "/usr/bin/rsync";
 const POSTGRES_ROOT = "/usr/lib/postgresql";
 const DISK_MEGABYTES = 5_000;
-/** Each writer has that many numbers of its own. */
+/** Size of each writer's own range of numbers. */
 const WRITES_MAX = 1_000_000;
 const PORT = 5432;
 /** About the size of one row of the ballast. */
@@ -26,7 +26,7 @@ function postgresDirectory(): string {
 
 const program = (name: string): string => path.join(postgresDirectory(), "bin", name);
 
-/** Gives a machine that is on the `rsync` of this one. */
+/** Copies this machine's `rsync` to a running lab machine. */
 export async function addRsync(machine: Machine): Promise<void> {
   await machine.copy([RSYNC], "/usr/local/bin");
   for (const library of await librariesOf(RSYNC))
@@ -103,7 +103,7 @@ export class Postgres {
     await this.ask("checkpoint");
   }
 
-  /** The result of a statement, as soon as the server takes it. */
+  /** The result of a statement, as soon as the server accepts it. */
   ask(statement: string): Promise<string> {
     const [file = "", ...args] = this.#psql("-c", statement);
     const attempt = async (): Promise<string> =>

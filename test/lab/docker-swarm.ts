@@ -89,7 +89,7 @@ export interface Application {
   readonly pages: readonly string[];
 }
 
-/** Without ids, and without what only says that a field is empty. */
+/** Without ids and empty fields. */
 function comparable(value: unknown): unknown {
   if (typeof value === "string") return value.replaceAll(/\b[a-z0-9]{25}\b/g, "ID") || undefined;
   if (typeof value !== "object" || value === null) return value || undefined;

@@ -48,7 +48,7 @@ export function engineOf(version: string): Engine {
   throw new Error(`no image has Docker Engine ${version}: use ${Object.keys(SUITES).join(", ")}`);
 }
 
-/** The image's root directory, which nothing may change. Another list of packages gives another directory. */
+/** The image's root directory, which must not be modified. A different package list gives a different directory. */
 export function imageRoot(engine: Engine = ENGINE): string {
   const hash = createHash("sha256").update(packagesOf(engine)).digest("hex").slice(0, 8);
   return path.join(IMAGES, `${SUITES[engine].name}-${hash}`);
@@ -90,7 +90,7 @@ export function debianMirror(): string {
   return execFileSync("apt-get", query, { encoding: "utf8" }).split("\n")[0] ?? "";
 }
 
-/** Does what an installer would, and removes what debootstrap took over from this machine. */
+/** Does what an installer would, and removes what debootstrap copied from this machine. */
 function finish(root: string): void {
   const script = `
     systemctl --quiet enable systemd-networkd systemd-resolved

@@ -8,7 +8,7 @@ import type { Machine } from "./machine.ts";
 
 const ROOT = path.join(import.meta.dirname, "..", "..");
 
-/** Where `swarm install` has swarmd listen. */
+/** The socket on which swarmd listens after `swarm install`. */
 export const SWARM_SOCKET = "/run/swarm/swarm.sock";
 
 /** By checkout. */

@@ -24,9 +24,9 @@ async function isRunning(container: Docker.Container): Promise<boolean> {
 
 /** Image of the engines' containers, unless a suite chooses another. */
 const BUSYBOX_ALONE: LabImage = { name: IMAGE, make: makeBusyboxTar };
-/** Longest time until a change has settled: a busy machine takes seconds to start a container. */
+/** Maximum time until a change has settled: a busy machine takes seconds to start a container. */
 const SETTLE_MS = 90_000;
-/** Longest wait for running tasks before everything is checked again. */
+/** Maximum wait for running tasks before everything is checked again. */
 const GLANCE_MS = 1_000;
 
 /** An image that every engine of a lab has. */
@@ -34,7 +34,7 @@ export interface LabImage {
   readonly name: string;
   /** Creates its files below a directory; resolves to the tar file. */
   readonly make: (dir: string) => Promise<string>;
-  /** Gives a machine what its processes need of those files. */
+  /** Installs on a machine those of the files that its processes need. */
   readonly equip?: (machine: Machine, dir: string) => Promise<void>;
 }
 
@@ -201,7 +201,7 @@ export class Lab {
   }
 }
 
-/** Like `Promise.all`, but fails only when nothing is under way any more, so that the machines can be removed. */
+/** Like `Promise.all`, but rejects only after all promises have settled, so that the machines can be removed. */
 async function allSettled(jobs: readonly Promise<void>[]): Promise<void> {
   await Promise.allSettled(jobs);
   await Promise.all(jobs);

@@ -62,7 +62,7 @@ export class Lan {
     return this.#hosts.length;
   }
 
-  /** The switch's own address. It forwards nothing, so the LAN has no way out. */
+  /** The switch's own address. It forwards nothing, so the LAN is isolated. */
   get gateway(): string {
     const { subnet, gateway } = this.#layout;
     return this.#families.ipv4 ? `${subnet}.${gateway}` : `${SUBNET_IPV6}${gateway}`;

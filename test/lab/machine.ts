@@ -12,7 +12,7 @@ import { LabDisk } from "./disk.ts";
 import { imageStoreOf, imageRoot } from "./image.ts";
 import type { Lan } from "./lan.ts";
 
-/** Longest time until systemd runs, and longest silence of the engine in a request, milliseconds. */
+/** Maximum time until systemd runs, and longest silence of the engine in a request, milliseconds. */
 const ANSWER_MS = 120_000;
 /** More than swarmd may delay a shutdown. */
 const SHUTDOWN_MS = 150_000;
@@ -100,7 +100,7 @@ export class Machine {
     return this.#init !== undefined && !this.#isFrozen;
   }
 
-  /** Path, on this machine, of a file on its disk; also while it is off. Absolute links lead out of the disk. */
+  /** Path, on this machine, of a file on its disk; also while it is off. Absolute symlinks escape the disk. */
   file(name: string): string {
     return path.join(this.#dir, "root", name);
   }
@@ -116,7 +116,7 @@ export class Machine {
     fs.writeFileSync(this.file(name), content);
   }
 
-  /** Shows a directory of this machine at `directory` on its disk, read-only. Call it before the boot. */
+  /** Mounts a directory of this machine at `directory` on its disk, read-only. Call it before the boot. */
   share(source: string, directory: string): void {
     fs.mkdirSync(this.file(directory), { recursive: true });
     execFileSync("mount", ["--bind", "--read-only", source, this.file(directory)]);
@@ -187,7 +187,7 @@ export class Machine {
     await this.powerOff();
   }
 
-  /** Stops all its processes, or lets them continue. Its kernel keeps forwarding packets. */
+  /** Freezes or resumes all its processes. Its kernel keeps forwarding packets. */
   setFrozen(isFrozen: boolean): void {
     this.#cgroup.setFrozen(isFrozen);
     this.#isFrozen = isFrozen;

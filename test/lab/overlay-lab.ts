@@ -18,7 +18,7 @@ const run = promisify(execFile);
 /** Port of `app/whoami.ts`. */
 export const WHOAMI_PORT = 8000;
 const WHOAMI = ["node", `${SCRIPTS}/whoami.js`];
-/** Longest time that a command may take: busy machines need seconds to start Node. */
+/** Maximum time that a command may take: busy machines need seconds to start Node. */
 const COMMAND_LIMIT_MS = 120_000;
 const SECOND_NS = 1e9;
 const FAILURES_SHOWN = 10;
@@ -137,7 +137,7 @@ export class OverlayLab {
     return Visitor.send(this.lab.within(from, "node", `${SCRIPTS}/visitor.js`), visits);
   }
 
-  /** Starts a visitor outside the cluster. It stands for another machine, so it does not wait for the hosts' work. */
+  /** Starts a visitor outside the cluster. It represents another machine, so it does not wait for the hosts' work. */
   sendFromOutside(visits: Partial<Visits>): Visitor {
     return Visitor.send(
       this.lab.outside("nice", "-n", "-15", process.execPath, this.#script("visitor")),

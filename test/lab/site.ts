@@ -17,7 +17,7 @@ export interface SiteOptions {
   readonly layout?: LanLayout;
 }
 
-/** Machines on a LAN that has a DNS server, a registry and no way out. */
+/** Machines on an isolated LAN that has a DNS server and a registry. */
 export class Site {
   readonly machines: Machine[] = [];
   /** A directory for the files of tests, which is removed with the site. */

@@ -8,7 +8,7 @@ import type { Site } from "./site.ts";
 /** From Debian's package `openssh-client`. The machines' image has only the server. */
 const SSH = "/usr/bin/ssh";
 
-/** ssh refuses another version of OpenSSL than it was built with, so it gets this machine's. */
+/** ssh rejects any OpenSSL version but the one it was built with, so it gets this machine's. */
 const HOME = "/usr/local/lib/ssh";
 const WRAPPER = `#!/bin/sh\nLD_LIBRARY_PATH=${HOME} exec ${HOME}/ssh "$@"\n`;
 

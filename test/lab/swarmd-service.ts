@@ -6,7 +6,7 @@ import type { Machine } from "./machine.ts";
 
 const UNIT = "swarmd";
 
-/** Has the swarmd that will be installed on a machine wait `factor` times as long for slow nodes. */
+/** Makes the swarmd that will be installed on a machine wait `factor` times as long for slow nodes. */
 export function widenTimeouts(machine: Machine, factor: number): void {
   const dropIn = `[Service]\nEnvironment=SKEP_TIMEOUT_FACTOR=${factor}\n`;
   machine.write(`/etc/systemd/system/${UNIT}.service.d/timeouts.conf`, dropIn);

@@ -4,7 +4,7 @@ import { createInterface } from "node:readline";
 import { systemClock } from "../../lib/clock.ts";
 import type { Failure, Tally, Visits } from "./app/visits.ts";
 
-/** Longest wait for a visitor that has been told to end. */
+/** Maximum wait for a visitor that has been told to end. */
 const END_MS = 90_000;
 
 const ONE_REQUEST: Omit<Visits, "targets"> = {
@@ -43,7 +43,7 @@ export class Visitor {
 
   /** Lets it end as soon as it has sent the minimum number of requests; resolves to the result. */
   async tally(): Promise<Tally> {
-    // Data as well as the end, which `docker exec` passes on by a separate call.
+    // Sends data as well as EOF, which `docker exec` forwards in a separate call.
     this.#process.stdin?.end("\n");
     const cancel = systemClock.after(END_MS, () => this.#process.kill("SIGKILL"));
     const [code] = (await this.#closed) as [number | null];

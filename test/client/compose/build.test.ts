@@ -13,14 +13,14 @@ describe("build in a Compose file", () => {
     assert.equal(load("{ build: ., image: shop:1 }").builds?.[0]?.image, "shop:1");
   });
 
-  it("is suggested for a service that has no image without it", () => {
+  it("is suggested for a service that has a build section but no image", () => {
     assert.throws(
       () => loadText("services:\n  web: { build: . }\n"),
       /needs an image: .*stack deploy --build/,
     );
   });
 
-  it("keeps the values of arguments out of the command line, unless they would change docker", () => {
+  it("keeps build argument values off the command line, unless the variable would affect docker itself", () => {
     const args = "[TOKEN, UNSET, A=b, DOCKER_HOST=x]";
     const [build] = load(`{ build: { dockerfile: Other, target: last, args: ${args} } }`).builds!;
     assert.deepEqual(build?.variables, { TOKEN: "secret", A: "b" });
@@ -33,13 +33,13 @@ describe("build in a Compose file", () => {
     ]);
   });
 
-  it("refuses what it cannot pass on", () => {
+  it("rejects unsupported build options", () => {
     assert.throws(() => load("{ build: { secrets: [a] } }"), /secrets.*does not support/);
     assert.throws(() => load("{ build: { platforms: [a, b] } }"), /for one platform/);
     assert.throws(() => load("{ build: { contxt: . } }"), /contxt/);
   });
 
-  it("is only a warning without --build", () => {
+  it("only causes a warning without --build", () => {
     const { warnings } = loadText("services:\n  web: { image: a, build: { secrets: [a] } }\n");
     assert.match(JSON.stringify(warnings), /stack deploy --build/);
   });

@@ -20,7 +20,7 @@ const REFUSED = "refused";
 type Project = Readonly<Record<string, string>>;
 const MERGED = ["one.yml", "two.yml"];
 
-/** What is compared of a service. */
+/** The compared fields of a service. */
 interface Meaning {
   readonly user: string;
   readonly env: readonly string[];
@@ -171,7 +171,7 @@ const services = (file: string) =>
     .tuple(service(`db${file}`, FROM_FILE), service(`web${file}`, "db", FROM_FILE))
     .map(([db, web]) => `services:\n  db: ${db}\n  web: ${web}\n`);
 
-describe("Compose files, beside Docker Compose", function () {
+describe("Compose files, compared with Docker Compose", function () {
   this.timeout(RUNS * 2_000);
 
   before(function () {
@@ -191,7 +191,7 @@ describe("Compose files, beside Docker Compose", function () {
     assert.ok(accepted > RUNS / 2, `Compose accepted only ${accepted} of ${RUNS} projects`);
   }
 
-  it("reads .env and replaces variables alike", () => {
+  it("reads .env and interpolates variables identically", () => {
     agree(
       fc.tuple(dotEnv, template).map(([env, text]) => {
         const labels = { text, ...Object.fromEntries(NAMES.map((n) => [n, `\${${n}-unset}`])) };
@@ -203,7 +203,7 @@ describe("Compose files, beside Docker Compose", function () {
     );
   });
 
-  it("extends, merges, resets and overrides alike", () => {
+  it("extends, merges, resets and overrides identically", () => {
     agree(
       fc.record({
         "one.yml": services("1"),

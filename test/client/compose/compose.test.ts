@@ -41,13 +41,13 @@ describe("variables in a Compose file", () => {
       assert.equal(containerOf(service(`hostname: '${given}'`), { variables }).Hostname, wanted);
     });
 
-  it("warns of one that is not set, and not of a default that is not used", () => {
+  it("warns about an unset variable, but not about one in an unused default", () => {
     assert.deepEqual(warnings(service("hostname: a${NONE}\nuser: ${SET:-$NONE}"), { variables }), [
       "4:15 the variable NONE is not set: it is replaced with an empty string",
     ]);
   });
 
-  it("refuses a file without one that it requires, in the file's words", () => {
+  it("rejects a missing required variable with the file's error message", () => {
     assert.equal(
       refusal(service("hostname: ${NONE:?name the host}")),
       "compose.yml:4:15: the variable NONE is required: name the host",
@@ -58,7 +58,7 @@ describe("variables in a Compose file", () => {
     );
   });
 
-  it("come from .env where the caller has none", () => {
+  it("fall back to .env when unset in the environment", () => {
     const files = {
       "/project/.env": "A=1\nB='$A' # c\nC=\"x\\ty\"\nexport D=${A}2\n\n# E=1\nSET=no",
     };
@@ -74,7 +74,7 @@ describe("variables in a Compose file", () => {
 });
 
 describe("values of a Compose file", () => {
-  it("keep their meaning, or say what becomes of them", () => {
+  it("follow YAML's types, with a warning when that changes the text", () => {
     const text = service(
       "environment:\n  A: 1.10\n  B: yes\n  C: 0777\n  D: '0777'\n  E: 1e3\n  F: 2024-01-01",
     );
@@ -90,20 +90,20 @@ describe("values of a Compose file", () => {
     assert.equal(warnings(text).length, 3);
   });
 
-  it("are yes and no wherever something is switched", () => {
+  it("accept yes and no for every boolean", () => {
     for (const word of ["yes", "on", "true", "True", '"true"'])
       assert.equal(containerOf(service(`read_only: ${word}`)).ReadOnly, true);
     assert.equal(containerOf(service("init: off")).Init, false);
     assert.match(refusal(service("init: maybe")), /4:5: .*init: "maybe" is neither true nor false/);
   });
 
-  it("are ports, though YAML once read 22:22 as a number", () => {
+  it("treat 22:22 as a port mapping, not as a YAML 1.1 number", () => {
     const { services } = loadText(service("ports: [22:22, 53:53/udp]"));
     const ports = services[0]?.EndpointSpec?.Ports?.map((port) => port.PublishedPort);
     assert.deepEqual(ports, [22, 53]);
   });
 
-  it("are file modes in octal, or decimal numbers as for Docker, with a warning", () => {
+  it("read file modes as octal, or as decimal like Docker with a warning", () => {
     const withMode = (mode: string): string =>
       service(`configs: [{ source: c, mode: ${mode} }]`, "configs: { c: { content: x } }");
     for (const mode of ["0440", "0o440", '"0440"', '"440"', "288"]) {
@@ -127,15 +127,15 @@ describe("values of a Compose file", () => {
   });
 });
 
-describe("files as people save them", () => {
+describe("the text of Compose files", () => {
   const text = service("hostname: ünï");
 
-  it("may have a byte-order mark and the line ends of Windows", () => {
+  it("may have a byte-order mark and CRLF line endings", () => {
     const saved = `\uFEFF${text.replaceAll("\n", "\r\n")}`;
     assert.equal(containerOf(saved).Hostname, "ünï");
   });
 
-  it("are refused with the cause if they cannot be read correctly", () => {
+  it("is rejected with the cause if it cannot be read correctly", () => {
     assert.match(
       refusal("services:\n\tweb:\n"),
       /2:1: YAML must be indented with spaces, not tabs/,
@@ -148,7 +148,7 @@ describe("files as people save them", () => {
     assert.match(refusal(service("hostname: *none")), /no anchor|Unresolved alias/);
   });
 
-  it("may not name more values than a machine can hold", () => {
+  it("is rejected if its aliases expand to too many values", () => {
     const lines = Array.from({ length: 12 }, (_, i) =>
       i === 0 ? "x-0: &a0 [1,2,3,4,5,6,7,8,9]" : `x-${i}: &a${i} [${`*a${i - 1},`.repeat(9)}]`,
     );
@@ -166,7 +166,7 @@ describe("several files", () => {
     volumes: ["data:/data"]
 volumes: { data: , other: }`;
 
-  it("are merged: fields and entries by their keys, commands as a whole", () => {
+  it("merge fields and entries by key, and replace commands whole", () => {
     const over = `services:
   web:
     image: nginx:2
@@ -190,7 +190,7 @@ volumes: { data: , other: }`;
     );
   });
 
-  it("can take a field back, or replace it whole", () => {
+  it("can reset or override a field", () => {
     const over = "services: { web: { environment: !reset null, ports: !override ['90:90'] } }";
     const [web] = loadText(base, { merged: [over] }).services;
     assert.equal(web?.TaskTemplate.ContainerSpec?.Env, undefined);
@@ -200,7 +200,7 @@ volumes: { data: , other: }`;
     );
   });
 
-  it("include others, and extend their services, each with paths of its own", () => {
+  it("support include and extends, with paths relative to each file", () => {
     const files = {
       "/project/db/compose.yml":
         "services: { db: { image: pg, volumes: ['./init:/init'], env_file: db.env } }",
@@ -222,7 +222,7 @@ services:
 });
 
 describe("a stack", () => {
-  it("has the services of the profiles that are asked for", () => {
+  it("contains the services of the selected profiles", () => {
     const text = "services: { a: { image: x }, b: { image: x, profiles: [debug] } }";
     const names = (profiles: readonly string[]) =>
       loadText(text, { profiles }).services.map(({ Name }) => Name);
@@ -240,7 +240,7 @@ describe("a stack", () => {
     assert.match(refusal(service("depends_on: [none]")), /there is no service none/);
   });
 
-  it("has the secrets and configs that files, variables and the file itself hold", () => {
+  it("takes secrets and configs from files, variables and inline content", () => {
     const text = service(
       "secrets: [a, b]\nconfigs: [c]",
       `secrets:
@@ -259,7 +259,7 @@ configs:
     assert.match(refusal(text, { files }), /the variable TOKEN is not set/);
   });
 
-  it("names what a swarm ignores, and what to write instead", () => {
+  it("reports keys that a swarm ignores, and their replacements", () => {
     assert.deepEqual(
       warnings(service("container_name: x\nprivileged: true\nvolumes: ['/a:/b:ro,z']")),
       [
@@ -270,7 +270,7 @@ configs:
     );
   });
 
-  it("publishes ports on the addresses that it names", () => {
+  it("publishes ports on the specified addresses", () => {
     const ports = [
       "'127.0.0.1:8080:80'",
       "'[::1]:8080:80'",
@@ -294,7 +294,7 @@ configs:
     assert.match(refusal(service("ports: ['lo:80:80', '80:81']")), /80\/tcp is published twice/);
   });
 
-  it("needs a name that can stand before those of its services", () => {
+  it("requires a name that is a valid prefix for service names", () => {
     assert.match(refusal(service(""), { stack: "a/b" }), /"a\/b" is not a valid name for a stack/);
     assert.match(refusal(service(""), { stack: "" }), /the stack needs a name/);
     assert.equal(loadText(`name: own\n${service("")}`, { stack: "" }).name, "own");

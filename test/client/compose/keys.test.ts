@@ -22,7 +22,7 @@ const reserving = (device: string): string =>
   `deploy: { resources: { reservations: { devices: [${device}] } } }`;
 
 describe("the Compose keys that docker stack ignores", () => {
-  it("name an interface, unless the engine gives such names itself", () => {
+  it("set an interface name, unless the engine assigns such names itself", () => {
     const named = (name: string) => load(`networks: { back: { interface_name: ${name} } }`);
     assert.deepEqual(named("data").spec.TaskTemplate.Networks?.[0]?.DriverOpts, {
       "com.docker.network.endpoint.ifname": "data",
@@ -122,7 +122,7 @@ describe("the Compose keys that docker stack ignores", () => {
     }
   });
 
-  it("give way to the setting that took effect while they were ignored", () => {
+  it("yield to an equivalent setting that docker stack supports", () => {
     const winners = {
       "mem_limit: 8m": "deploy: { resources: { limits: { memory: 9m } } }",
       "scale: 2": "deploy: { mode: global }",
@@ -152,7 +152,7 @@ describe("the Compose keys that docker stack ignores", () => {
     );
   });
 
-  it("do not stop a deployment with a wrong value, unless the flag asks for them", () => {
+  it("do not fail a deployment on an invalid value, unless the flag enables them", () => {
     const ordinary = [
       "mem_limit: ''",
       "mem_limit: 512",
@@ -186,7 +186,7 @@ describe("the Compose keys that docker stack ignores", () => {
     for (const keys of privileged) assert.throws(() => load(keys, true), { code: "invalid" }, keys);
   });
 
-  it("publish no ports on the node's network, and never open one that is limited to an address", () => {
+  it("publish no ports on the host network, and never expose a port that is restricted to an address", () => {
     const { spec, warnings } = load("network_mode: host, ports: ['80:80']", true);
     assert.deepEqual(spec.EndpointSpec, {});
     assert.match(warnings, /ports: has no effect with network_mode: host/);

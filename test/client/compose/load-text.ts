@@ -11,7 +11,7 @@ interface LoadTextOptions {
   readonly allowPrivileged?: boolean;
 }
 
-/** Loads Compose files from memory: the first one, and others that are merged into it or lie beside it. */
+/** Loads Compose files from memory: the first one, and others that are merged into it or stored next to it. */
 export function loadText(
   text: string,
   {

@@ -19,7 +19,7 @@ interface Reads {
   readonly wanted: unknown;
 }
 
-/** Cases of the Compose specification and of the loader that goes with it, in files of our own. */
+/** Cases from the Compose specification and its reference loader, rewritten as our own files. */
 const READS: readonly Reads[] = [
   {
     title: "reads .env as Compose does",
@@ -367,7 +367,7 @@ interface Refuses {
   readonly title: string;
   readonly text: string;
   readonly options?: Options;
-  /** With the line and the column of what is wrong. */
+  /** The expected error, with its line and column. */
   readonly why: RegExp;
 }
 

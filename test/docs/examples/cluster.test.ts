@@ -24,7 +24,7 @@ const shop = (image: string): string => `services:
       resources: { reservations: { cpus: "0.5", memory: 256M } }
 `;
 
-// One story: the last tests take the swarm apart.
+// The tests form one sequence: the last ones dismantle the swarm.
 describe("the examples for several machines", function () {
   this.timeout(TEST_LIMIT_MS);
   const site = useSite(LAN);
@@ -121,7 +121,7 @@ describe("the examples for several machines", function () {
     await m1.run(
       "swarm service create --detach --name web --replicas 3 --constraint node.labels.disk==ssd nginx:1.26",
     );
-    // An orderly stop would be announced, and the node not be down for minutes.
+    // A clean stop would be announced, and the node would not be marked down for minutes.
     await m3.run("systemctl kill --signal=KILL swarmd && systemctl stop swarmd");
     await untilPrints(m1, "swarm node ls", /machine3 +Down +Active +Unreachable/);
     const doctor = example("docs/troubleshooting.md", "$ swarm doctor");

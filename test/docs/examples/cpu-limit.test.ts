@@ -35,7 +35,7 @@ describe("the example of scaling by CPU", function () {
     return out;
   }
 
-  it("scaling.md: begins with the least number of tasks, and explains it", async () => {
+  it("scaling.md: starts with the minimum number of tasks, and explains why", async () => {
     const scaling = example("docs/scaling.md", "min=2,max=20,cpu=70%");
     await shell(scaling.next());
     await cluster.running("web", 2);

@@ -19,7 +19,7 @@ describe("the example of scaling to zero, with its cool-down", function () {
   const site = useSite(LAN);
   const example = useExamples();
 
-  it("scaling.md: ends the idle task, and answers the request that starts the next", async () => {
+  it("scaling.md: stops the idle task, and answers the request that starts the next", async () => {
     const m = await bootMachine(site(), "machine1");
     await Promise.all([m.run("swarm init"), addImage(m, "wiki", { delay: 2 })]);
     await m.run(example("docs/scaling.md", "min=0").next());

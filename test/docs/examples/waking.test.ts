@@ -4,7 +4,7 @@ import { useSite } from "../../lab/site.ts";
 import { useExamples } from "../example.ts";
 import { addImage, addMachine, get, LAN, TEST_LIMIT_MS, untilPrints } from "../setting.ts";
 
-/** A node of its own swarm, and the tasks that it can run. */
+/** A node in its own swarm, and the tasks that it can run. */
 interface Node {
   readonly plane: string;
   /** Starts the node. */
@@ -98,7 +98,7 @@ describe("the example of scaling to zero", function () {
     );
   });
 
-  it("networks.md: a look into the namespace of a node without root", async () => {
+  it("networks.md: inspecting the namespace of a rootless node", async () => {
     const look = example("docs/networks.md", "nsenter").next();
     const node = NODES.find(({ plane }) => plane === "rootless") as Node;
     assert.match(await (machines.get(node.plane) as Machine).run(on(node, look)), /^uplink@/m);

@@ -8,8 +8,8 @@ const REMEMBERED_MAX = 10_000;
 const usedPorts = new Set<number>();
 
 /**
- * A socket for datagrams to `address`, on a port that this program has not had before: a client with the port of an
- * earlier one would go on with that one's task.
+ * A socket for datagrams to `address`, on a port that this program has not used before: a client that reuses an earlier
+ * client's port would be routed to the same task.
  */
 export async function newUdpClient(address: string, from?: string): Promise<Socket> {
   if (usedPorts.size >= REMEMBERED_MAX) usedPorts.clear();

@@ -5,7 +5,7 @@ export interface Visits {
   readonly protocol: "http" | "udp";
   /** Minimum number of requests; it goes on until it is stopped. */
   readonly count: number;
-  /** Requests under way at once, each over its own connection. */
+  /** Concurrent requests, each over its own connection. */
   readonly parallel: number;
   /** Time from the start of a request to that of the next, milliseconds; 0 = none. */
   readonly everyMs: number;
