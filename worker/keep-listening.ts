@@ -4,7 +4,7 @@ import type { Logger } from "../lib/log.ts";
 
 /** Delay before connecting again to a broker that went away. */
 const RETRY_MS = 500;
-/** Delay before asking again a manager that does not know the service. */
+/** Retry delay for a manager that does not implement the service. */
 const UNIMPLEMENTED_RETRY_MS = 60_000;
 
 export interface ListeningModules {
@@ -16,7 +16,7 @@ export interface ListeningModules {
  * Listens to a broker of the managers until `signal` aborts. Calls `listen` again whenever it ends or fails, so
  * that such an error never ends the session.
  *
- * @param what what has ended, for the log
+ * @param what name of the stream, for the log
  */
 export async function keepListening(
   what: string,

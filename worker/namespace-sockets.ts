@@ -9,7 +9,7 @@ import type { Destination, Sockets } from "./sockets.ts";
 
 /** How long an idle helper is kept, milliseconds. */
 const HELPER_IDLE_MS = 30_000;
-/** Time after which the helper gives up a connection that is not answered, milliseconds. */
+/** Timeout of the helper's connection attempts, milliseconds. */
 const CONNECT_MAX_MS = 10_000;
 /** Sockets that may be requested at once. */
 const WAITING_MAX = 10_000;
@@ -62,7 +62,7 @@ export class NamespaceSockets implements Sockets {
   #cancelIdle: Cancel = () => {};
 
   /**
-   * @param enter the words before a command that is to run in the namespace
+   * @param enter command prefix for running in the namespace
    * @param onIdle called when the helper has ended
    */
   constructor(enter: readonly string[], clock: Clock, onIdle: () => void = () => {}) {
@@ -95,7 +95,7 @@ export class NamespaceSockets implements Sockets {
     return this.#open({ kind: "listen", host, port });
   }
 
-  /** Ends the helper unless a socket is still awaited. For callers that need no further one soon. */
+  /** Stops the helper unless a socket request is pending. For callers that will not need another socket soon. */
   rest(): void {
     if (this.#waiting.size === 0) this.close();
   }

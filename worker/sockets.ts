@@ -10,7 +10,7 @@ export interface Destination {
 
 /** Opens sockets in one network namespace. A socket stays in the namespace in which it was opened. */
 export interface Sockets {
-  /** Resolves with a connection whose two directions end separately. Throws the system error, or the signal's reason. */
+  /** Resolves with a connection that supports half-close. Throws the system error, or the signal's reason. */
   connect(to: Destination, signal: AbortSignal): Promise<Socket>;
   /** A UDP socket that can send. */
   udp(type: SocketType): Promise<Datagrams>;

@@ -130,7 +130,7 @@ export class Worker {
   readonly #csiInfo: CsiInfo;
   readonly #announcement: Announcement;
   readonly #cloneMark: CloneMark;
-  /** The description that was made last. */
+  /** The most recent description. */
   #described: NodeDescription | undefined;
   #tasks: TaskSet | undefined;
   /** The networks of this run. */
@@ -140,7 +140,7 @@ export class Worker {
   #volumesLeft: readonly VolumeAssignment[] = [];
   /** Errors in CDI specifications that were logged last. */
   #cdiTold = "";
-  /** Since when there has been no session, on the monotonic clock; undefined while there is one, and before the first attempt. */
+  /** Monotonic time at which the session was lost; undefined while there is one, and before the first attempt. */
   #disconnectedAtMs: number | undefined;
 
   constructor(
@@ -162,7 +162,7 @@ export class Worker {
     this.#csiInfo = new CsiInfo({ ...modules, drivers: modules.csi ?? NO_DRIVERS });
   }
 
-  /** Whether the leader has refused this machine because another one is the same node. */
+  /** Whether the leader has rejected this machine because another machine has the same node identity. */
   get isClone(): boolean {
     return this.#cloneMark.isSet;
   }
@@ -190,8 +190,8 @@ export class Worker {
   }
 
   /**
-   * Takes over the tasks of an earlier run and serves the managers until `signal` aborts. Tasks keep running after
-   * that. Throws only errors that the node cannot recover from.
+   * Adopts the tasks of an earlier run and serves the managers until `signal` aborts. Tasks keep running after that.
+   * Throws only errors that the node cannot recover from.
    */
   async run(signal: AbortSignal): Promise<void> {
     const scope = new Scope(signal);
@@ -286,7 +286,7 @@ export class Worker {
   }
 
   /**
-   * Tells the leader that this worker is about to end. Before a shutdown it also waits until its tasks have moved or
+   * Tells the leader that this worker is about to exit. Before a shutdown it also waits until its tasks have moved or
    * stopped. Both waits are limited.
    */
   async depart(departure: Departure, signal: AbortSignal): Promise<void> {
@@ -312,14 +312,14 @@ export class Worker {
     return this.#managers?.addrs ?? this.#options.managers;
   }
 
-  /** What the running tasks of this node use; see {@link measureTasks}. */
+  /** The resource usage of this node's running tasks; see {@link measureTasks}. */
   measureTasks(signal: AbortSignal): Promise<MeasuredTasks> {
     return measureTasks(this.#tasks?.runners() ?? [], signal);
   }
 
   /**
-   * Removes every task of this node and everything that is left of them, for a node that leaves. `graceNs` replaces
-   * the tasks' own grace periods.
+   * Removes every task of this node and all their resources, for a node that leaves. `graceNs` replaces the tasks' own
+   * grace periods.
    */
   async clear(signal: AbortSignal, graceNs?: number): Promise<void> {
     const assignments = new Assignments();
@@ -398,8 +398,8 @@ export class Worker {
   }
 
   /**
-   * A whole description waits for the engine for seconds. When that has just failed, the last one is used instead: the
-   * managers must know of the failure when they replace the tasks that have ended with it.
+   * A full description waits seconds for the engine. If the engine has just failed, the last description is used
+   * instead: the managers must know of the failure when they replace the tasks that ended with it.
    */
   async #describeSoon(network: NodeNetwork, signal: AbortSignal): Promise<NodeDescription> {
     const last = this.#described;

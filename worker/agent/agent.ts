@@ -38,12 +38,12 @@ export interface AgentModules extends Omit<SessionModules, "onMessage" | "onSpre
   readonly onManagers: (addrs: readonly string[]) => void;
 }
 
-/** Gives up the node's identity and its tasks for good, if `error` refuses this machine as a clone. Returns whether it does. */
+/** Permanently drops the node's identity and tasks if `error` rejects it as a clone. Returns whether it did. */
 async function yieldIfClone(error: unknown, { cloneMark, tasks }: AgentModules): Promise<boolean> {
   const refusal = cloneRefusalOf(error);
   if (!refusal) return false;
   cloneMark?.set();
-  // A copy on the same machine has found the original's own processes and containers.
+  // A clone on the same machine has adopted the original's processes and containers, so it must not remove them.
   if (refusal.addr !== refusal.holderAddr && tasks.runners().length > 0)
     await tasks.apply({ complete: true, updated: [], removed: [], volumes: [] });
   return true;
@@ -65,7 +65,7 @@ export async function runAgent(
   const pings = new Pings(() => agentPingTimes(reconnection.spreadMs), clock);
   using spare = new SpareConnections();
   let addr = managers.pick(random);
-  /** The leader that the last manager has named. */
+  /** The leader address reported by the last manager. */
   let leader = "";
   let lastSessionId = "";
   for (;;) {
@@ -101,7 +101,7 @@ export async function runAgent(
       signal.throwIfAborted();
       if (!isSwarmError(error) || isRemovedNodeError(error)) throw error;
       if (await yieldIfClone(error, modules)) {
-        // The leader reports a clone when it asks as one.
+        // Retry at once to register as a clone, which makes the leader report it.
         if (claim.isClone || !modules.cloneMark) await sleep(clock, CLONE_RETRY_MS, signal);
         continue;
       }
@@ -123,7 +123,7 @@ export async function runAgent(
         await sleep(clock, waitMs, turn.signal);
       } catch {
         signal.throwIfAborted();
-        // They were made with the old certificate.
+        // The spare connections use the old certificate.
         spare.close();
         addr = managers.pick(random, addr);
       } finally {

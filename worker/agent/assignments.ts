@@ -39,8 +39,8 @@ export class Assignments {
   }
 
   /**
-   * Whether the managers have assigned the task since this agent started. If so, its secrets and configs came with
-   * it; those that are missing no longer exist.
+   * Whether the managers have assigned the task since this agent started. If so, its secrets and configs were sent with
+   * it, and any missing ones no longer exist.
    */
   has(taskId: string): boolean {
     return this.#versions.has(taskId);

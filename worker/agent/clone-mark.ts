@@ -32,7 +32,7 @@ export class CloneMark {
     return this.#isSet;
   }
 
-  /** Sets the mark; only until swarmd ends if the disk cannot be written. */
+  /** Sets the mark. If the disk is not writable, it lasts only until swarmd exits. */
   set(): void {
     if (this.#isSet) return;
     this.#raise();

@@ -1,25 +1,25 @@
 import { sleep, type Clock } from "../../lib/clock.ts";
 import { Departure, type SessionMessage } from "../../proto/generated.ts";
 
-/** How long the leader may take to confirm an announcement. One of version 0.2.0 never does. */
+/** Timeout for the leader to confirm an announcement. A 0.2.0 leader never confirms. */
 const CONFIRMATION_MAX_MS = 4_000;
 
-/** How long a machine holds its shutdown back for its tasks. swarmd.service allows that and the stop after it. */
+/** Maximum time a shutdown waits for the node's tasks. swarmd.service allows for this plus the stop itself. */
 const VACATING_MAX_MS = 90_000;
 
-/** How long it does so without a leader, which alone can move them. */
+/** Maximum time it waits without a leader, since only the leader can move tasks. */
 const LEADERLESS_MAX_MS = 10_000;
 
 /** Interval between two checks, milliseconds. */
 const CHECK_MS = 10;
 
-/** Tells the leader that swarmd is about to end, and why. The node's description carries that. */
+/** Tells the leader, through the node description, that swarmd is about to exit and why. */
 export class Announcement {
   readonly #clock: Clock;
   readonly #listeners = new Set<() => void>();
   #departure: Departure = Departure.NONE;
   #confirmed: Departure = Departure.NONE;
-  /** Since when the node has had no session, monotonic; undefined while it has one. */
+  /** Monotonic time at which the node lost its session; undefined while it has one. */
   #aloneSinceMs: number | undefined = -Infinity;
 
   constructor(clock: Clock) {
@@ -36,7 +36,7 @@ export class Announcement {
     return () => this.#listeners.delete(listener);
   }
 
-  /** Takes a message of the leader. */
+  /** Handles a message from the leader. */
   observe({ node }: SessionMessage): void {
     this.#aloneSinceMs = undefined;
     this.#confirmed = node?.description?.departure ?? Departure.NONE;
@@ -55,7 +55,7 @@ export class Announcement {
     return this.#until(() => this.#confirmed === departure, limits, signal);
   }
 
-  /** Waits while the leader moves and stops the node's tasks. Returns whether `isEmpty` holds in time. */
+  /** Waits while the leader moves and stops the node's tasks. Returns whether `isEmpty` became true in time. */
   untilVacated(isEmpty: () => boolean, signal: AbortSignal): Promise<boolean> {
     return this.#until(isEmpty, { maxMs: VACATING_MAX_MS, aloneMaxMs: LEADERLESS_MAX_MS }, signal);
   }

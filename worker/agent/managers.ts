@@ -10,7 +10,7 @@ import type { Random } from "../../lib/random.ts";
 export interface WeightedManager {
   /** Control address, `host:port`. */
   readonly addr: string;
-  /** A higher one is preferred; the managers send 10. */
+  /** Higher weights are preferred; the managers send 10. */
   readonly weight: number;
 }
 
@@ -18,7 +18,7 @@ export interface WeightedManager {
 const MANAGERS_FILE = "managers.json";
 /** Weight of an address that has not been used yet. */
 const WEIGHT_DEFAULT = 10;
-/** Smoothing factor of the moving average that is the weight. */
+/** Smoothing factor of the weight's moving average. */
 const SMOOTHING = 0.5;
 const OBSERVED_GOOD = 10;
 const OBSERVED_BAD = -10;
@@ -27,7 +27,7 @@ const WEIGHT_PER_DOUBLING = 5;
 
 /**
  * The managers that an agent knows, each with a weight that depends on earlier sessions: a manager that works is
- * preferred, one that failed is picked less often, and none is given up.
+ * preferred, one that failed is picked less often, and none is dropped.
  */
 export class ManagerList {
   #weights: Map<string, number>;

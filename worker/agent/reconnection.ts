@@ -6,11 +6,11 @@ const BACKOFF_STEP_MS = 100;
 const BACKOFF_MAX_MS = 2_000;
 /** Upper bound of the wait while the managers elect a leader, which takes about two seconds. */
 const ELECTION_WAIT_MS = 250;
-/** If a session that lasted this long breaks, the fault is probably not on this node … */
+/** If a session breaks after lasting this long, the fault is probably not on this node … */
 const STABLE_SESSION_MS = 1_000;
 /** … so the agent reconnects within this time: the leader has changed. */
 const RECONNECT_JITTER_MS = 50;
-/** In a large swarm, the agent asks the same leader again within this time, long before the node counts as down. */
+/** In a large swarm, the agent retries the same leader within this time, long before the node counts as down. */
 const SAME_LEADER_JITTER_MS = 1_000;
 /** After a timeout, the bound is at least this share of the spread: the leader may have more connections than it can accept. */
 const TIMEOUT_SPREAD_SHARE = 0.25;
@@ -25,24 +25,24 @@ export function leaderOf(error: unknown): string {
 /** The next attempt to register. */
 export interface Attempt {
   readonly waitMs: number;
-  /** Whether it goes to the same manager. Otherwise it goes to the leader that was named, or to any other. */
+  /** Whether to retry the same manager. Otherwise the reported leader, or any other manager, is tried. */
   readonly isSameManager: boolean;
 }
 
 /** Decides when and where an agent opens its next session. Pure. */
 export class Reconnection {
-  /** Over how much time the last leader has asked its nodes to spread their connections to the next one. */
+  /** Window over which the last leader asked its nodes to stagger their connections to the next leader. */
   spreadMs = 0;
   #boundMs = 0;
   #redirects = 0;
-  /** Whether the last attempt asked if the leader is still there. */
+  /** Whether the last attempt checked that the leader is still there. */
   #wasCheck = false;
 
   /** The attempt after a session that lasted `servedMs` and ended with `error`. */
   next(servedMs: number, error: SwarmError, random: Random): Attempt {
     const isStable = servedMs >= STABLE_SESSION_MS;
     const isLeaderGone = isStable || this.#wasCheck;
-    // If only this node's connection broke, it cannot afford to wait for the others: the leader counts its absence.
+    // If only this node's connection broke, it must not stagger its retry: the leader is timing its absence.
     const isCounted = isStable || (servedMs > 0 && !this.#wasCheck);
     this.#wasCheck = isCounted && this.spreadMs > 0 && error.code !== "not-leader";
     if (isStable) this.#boundMs = this.#redirects = 0;

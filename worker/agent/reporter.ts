@@ -6,29 +6,29 @@ import { Condition } from "../../lib/condition.ts";
 import { TaskState, type Task, type TaskStatus } from "../../proto/generated.ts";
 import type { TaskStatusUpdate } from "../../proto/generated.ts";
 
-/** Most statuses in one call. */
+/** Maximum statuses per call. */
 const REPORT_BATCH_MAX = 1_024;
 
-/** Shortest time between the starts of two calls: many starting tasks share a call. */
+/** Minimum interval between the starts of two calls, so that many starting tasks share a call. */
 const REPORT_PERIOD_MS = 50;
 
 /**
- * The same while nothing new is urgent, that is, only users who watch progress wait for it. Each call is a commit
- * of the managers, and a starting task goes through several states.
+ * Minimum interval while no new status is urgent, that is, only users watching progress wait for it. Each call causes a
+ * commit on the managers, and a starting task goes through several states.
  */
 const PROGRESS_PERIOD_MS = 250;
 
-/** Longest time that a caller waits until the managers know a task's status: they may be unreachable. */
+/** Maximum time that a caller waits until the managers know a task's status: they may be unreachable. */
 export const ACKNOWLEDGE_MAX_MS = 2_500;
 
-/** Whether a task is still on its way to RUNNING, or to its desired state before that. */
+/** Whether a task has yet to reach RUNNING, or its desired state if that is earlier. */
 function isStarting(state: TaskState, desired: TaskState): boolean {
   return state < TaskState.RUNNING && state < desired;
 }
 
 /**
- * Whether a task has ended that the managers must replace or wait for. The end of a task that is to be removed only
- * frees resources.
+ * Whether a task has ended and the managers must replace it or are waiting for it. The end of a task that is marked for
+ * removal only frees resources.
  */
 function needsReplacement(state: TaskState, desired: TaskState): boolean {
   return state > TaskState.RUNNING && desired < TaskState.REMOVE;
@@ -44,9 +44,8 @@ export type SendStatuses = (updates: readonly TaskStatusUpdate[]) => Promise<voi
 
 /**
  * Reports task statuses to the managers; only the latest status of each task counts. The first one is sent at once.
- * Further ones are batched while a call is under way and for a short time after it began. That time is longer
- * unless a task has ended that must be replaced, or the last starting task is running. Unacknowledged statuses are
- * sent again.
+ * Further ones are batched while a call is in progress and for a short time after it began. That time is longer unless
+ * a task has ended that must be replaced, or the last starting task is running. Unacknowledged statuses are sent again.
  */
 export class Reporter {
   readonly #clock: Clock;
@@ -56,11 +55,11 @@ export class Reporter {
   readonly #starting = new Set<string>();
   /** Tasks whose latest status the managers have not acknowledged. */
   readonly #unacknowledged = new Set<string>();
-  /** Struck when the managers have acknowledged statuses. */
+  /** Notified when the managers have acknowledged statuses. */
   readonly #acknowledged = new Condition();
   /** The managers may be waiting for a pending status. */
   #isUrgent = false;
-  /** The monotonic time before which only urgent statuses are sent. */
+  /** Until this monotonic time, only urgent statuses are sent. */
   #heldUntil = -Infinity;
 
   constructor(clock: Clock) {
@@ -84,12 +83,12 @@ export class Reporter {
     this.#wakeup.set();
   }
 
-  /** Sends only urgent statuses for that long, as a busy leader asks. */
+  /** Sends only urgent statuses for the given time, at the request of a busy leader. */
   holdProgress(ms: number): void {
     this.#heldUntil = this.#clock.monotonic() + ms;
   }
 
-  /** Drops the task: nothing more is reported of it. */
+  /** Stops reporting the task. */
   forget(taskId: string): void {
     this.#pending.delete(taskId);
     this.#starting.delete(taskId);

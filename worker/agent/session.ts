@@ -38,13 +38,13 @@ import type { TaskSet } from "./task-set.ts";
 
 /** How long a manager may take to accept a connection. */
 const CONNECT_TIMEOUT_MS = 5_000;
-/** How long a registration may wait for its turn at a busy leader. To give up would waste the TLS handshake. */
+/** How long a registration may queue at a busy leader. Giving up would waste the TLS handshake. */
 const ADMISSION_TIMEOUT_MS = 60_000;
-/** Timeout for a manager's answer. One that is gone is noticed sooner, by the connection's pings. */
+/** Timeout for a manager's response. The connection's pings detect a dead manager sooner. */
 const RPC_TIMEOUT_MS = 20_000;
 /** Delay of a heartbeat that is sent early because clients have begun to wait for a task, milliseconds. */
 const AWAITED_PAUSE_MS = 100;
-/** Delay before the assignments are requested again, in case they still do not fit. */
+/** Delay before the assignments are requested again, in case they are still inconsistent. */
 const REOPEN_DELAY_MS = 100;
 /**
  * Interval between comparisons of the node's description with the one that was sent. A change of the trusted roots
@@ -71,17 +71,17 @@ export interface SessionModules {
   readonly describe: (signal: AbortSignal) => Promise<NodeDescription>;
   /** Registers a listener for changes of the description that must be sent at once; returns the unsubscriber. */
   readonly onNews: (listener: () => void) => () => void;
-  /** Whether the node has announced its end, perhaps while it was registering. @default it has not */
+  /** Whether the node has announced its departure, possibly during registration. @default false */
   readonly isDeparting?: () => boolean;
   /** Called for every session message; the first one means that the node is registered. */
   readonly onMessage: (message: SessionMessage) => void;
-  /** What the agent says about itself when it registers. */
+  /** The agent's identity claim at registration. */
   readonly claim: SessionClaim;
   /** Called after each heartbeat with the addresses of this node's clones. @default none */
   readonly onClones?: (addrs: readonly string[]) => void;
-  /** Called with the time over which the nodes are to spread their connections to the next leader. */
+  /** Called with the window over which nodes should stagger their connections to the next leader. */
   readonly onSpread: (ms: number) => void;
-  /** Called with what is wrong with the node's clock, whenever a heartbeat tells. @default nothing */
+  /** Called with the node's clock problems whenever a heartbeat yields a measurement. @default nothing */
   readonly onClock?: (observations: readonly Observation[]) => void;
 }
 

@@ -1,6 +1,6 @@
 import type { AgentConnection } from "./session.ts";
 
-/** Longest time that a connection may wait for its TLS handshake with a busy leader. */
+/** Maximum time that a connection may wait for its TLS handshake with a busy leader. */
 const HANDSHAKE_MAX_MS = 60_000;
 
 /** A connection to a manager, and when it was opened on the monotonic clock. */
@@ -10,15 +10,15 @@ export interface Opened {
 }
 
 /**
- * Connections that have no session, by address: to managers that did not lead, and to those that had not finished the
- * handshake. A handshake is most of what a registration costs the leader, so none is repeated without need.
+ * Connections without a session, by address: to managers that were not the leader, and to those with an unfinished
+ * handshake. The handshake is most of a registration's cost for the leader, so it is not repeated needlessly.
  */
 export class SpareConnections implements Disposable {
   readonly #byAddr = new Map<string, Opened>();
 
   /**
-   * The connection to `addr`, if it is worth using. An unfinished one is only if another manager has just named that
-   * address as the leader's: otherwise the network may be at fault, and a new connection notices its repair sooner.
+   * The connection to `addr`, if worth reusing. One with an unfinished handshake is reused only if another manager has
+   * just reported `addr` as the leader: otherwise the network may be at fault, and a new connection recovers sooner.
    */
   take(addr: string, isNamed: boolean, nowMs: number): Opened | undefined {
     const opened = this.#byAddr.get(addr);

@@ -8,7 +8,7 @@ import {
 import { interruptionOf, saysNeverRan } from "../runtime/interruption.ts";
 import type { TaskExit } from "../runtime/runtime.ts";
 
-/** A task that does not run yet is given up when one step has failed again and again for so long. */
+/** A task that is not yet running is abandoned when one step has kept failing for this long. */
 export const STALL_MS = 120_000;
 
 /** The next step of a task. */
@@ -60,8 +60,8 @@ export function nextStep(actual: TaskState, desired: TaskState): Step {
 }
 
 /**
- * Whether everything of a task can be removed: it has ended, and the managers will drop it as soon as they know.
- * Waiting for that would keep its remains for two more commits and a message.
+ * Whether a task's resources can be removed: it has ended, and the managers will drop it as soon as they know. Waiting
+ * for that would keep the resources for two more commits and a message.
  */
 export function isClearable(actual: TaskState, desired: TaskState): boolean {
   return desired >= TaskState.REMOVE && actual >= TaskState.COMPLETE;
@@ -84,7 +84,7 @@ export function exited(exit: TaskExit): Progress {
 /** The result of a failed step. */
 export type Setback = Progress & { readonly retry: boolean };
 
-/** The state of a task that its node has ended. As it is not the task's own end, it is SHUTDOWN. */
+/** The state of a task that its node has stopped: SHUTDOWN, because the task did not exit by itself. */
 function endedByNode(error: unknown): Setback {
   const ended = progress(TaskState.SHUTDOWN, "interrupted", messageOf(error));
   return { ...ended, interruption: Interruption.NODE, retry: false };

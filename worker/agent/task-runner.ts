@@ -36,14 +36,14 @@ import type { StoredTask } from "./task-store.ts";
 const STEP_RETRY_MS = 1_000;
 /** Interval between warnings about a step that keeps failing: there may be a thousand such tasks. */
 const STEP_WARN_PERIOD_MS = 60_000;
-/** Longest wait for the exit code of a task that has failed to start. */
+/** Maximum wait for the exit code of a task that has failed to start. */
 const LAST_FACTS_MS = 2_000;
 
 type Work = Exclude<Step["kind"], "none" | "advance">;
 
 /**
- * The container in a status without new facts. It tells the managers that a task which was shut down may have run, so
- * one that was only created is named only after a failure or an interruption.
+ * The container of a status without new runtime facts. It tells the managers that a task that was shut down may have
+ * run, so a container that was only created is included only after a failure or an interruption.
  */
 function containerAfter(before: TaskStatus, to: Progress): TaskStatus["container"] {
   const { state, interruption = Interruption.NONE } = to;
@@ -62,7 +62,7 @@ export interface RunnerModules {
     NodeNetwork,
     "join" | "untilListening" | "settle" | "beforeStop" | "untilLost"
   >;
-  /** Time that the task gets to stop. @default its own grace period */
+  /** Stop grace period. @default the one in the task's spec */
   readonly graceNs?: number | undefined;
   readonly clock: Clock;
   readonly log: Logger;
@@ -84,15 +84,15 @@ export class TaskRunner {
   #task: Task;
   #status: TaskStatus;
   #controller: TaskController | null = null;
-  /** The remains of the ended task were removed, or that failed: it is retried when the task is released. */
+  /** Cleanup of the ended task was attempted. If it failed, it is retried when the task is released. */
   #isCleared = false;
   #current: { readonly kind: Work; readonly link: Linked } | null = null;
   #warnedAt = -Infinity;
-  /** Since when the step that leaves this state has been failing, monotonic. */
+  /** Monotonic time since which the step out of this state has been failing. */
   #failing: { readonly state: TaskState; readonly sinceMs: number } | undefined;
-  /** Nothing of the task can still start or run, although it was interrupted. */
+  /** No part of the task can still start or run, even though it was interrupted. */
   #isStopped = false;
-  /** The task was seen running since it was last known to be stopped. Somebody else may have started it again. */
+  /** The task was seen running after it was last known to be stopped. It may have been restarted externally. */
   #mayBeRevived = false;
 
   constructor({ task, status }: StoredTask, modules: RunnerModules) {
@@ -109,7 +109,7 @@ export class TaskRunner {
     return this.#status;
   }
 
-  /** Time that the task gets to stop; undefined = what its spec says. */
+  /** The task's stop grace period; undefined = the one in its spec. */
   get graceNs(): number | undefined {
     return this.#modules.graceNs ?? this.#task.stopGracePeriodNs?.value;
   }
@@ -137,8 +137,8 @@ export class TaskRunner {
   }
 
   /**
-   * Takes over a new version of the task. Its spec never changes, and a lower desired state is ignored. The current
-   * step is cancelled if it no longer leads to the desired state.
+   * Accepts a new version of the task. Its spec never changes, and a lower desired state is ignored. The current step
+   * is cancelled if it no longer leads to the desired state.
    */
   update(task: Task): void {
     const desiredState = Math.max(task.desiredState, this.#task.desiredState) as TaskState;
@@ -154,13 +154,13 @@ export class TaskRunner {
     this.#wakeup.set();
   }
 
-  /** Records why the task cannot go on yet; returns its new status. */
+  /** Records why the task cannot proceed yet; returns its new status. */
   note(err: string): TaskStatus {
     this.#status = { ...this.#status, err, timestampMs: this.#modules.clock.now() };
     return this.#status;
   }
 
-  /** Ends the task, which has not begun, because the node cannot run it. */
+  /** Ends a task that has not started, because the node cannot run it. */
   giveUp(error: unknown): Promise<void> {
     this.#isStopped = true;
     return this.#record(failed(this.#status, error), null);
@@ -182,7 +182,7 @@ export class TaskRunner {
     }
   }
 
-  /** Returns when the desired state may have changed. Removes the remains of a task that is no longer needed. */
+  /** Returns when the desired state may have changed. Cleans up a task that is no longer needed. */
   async #idle(signal: AbortSignal): Promise<void> {
     if (this.#status.interruption !== Interruption.NONE && !this.#isStopped)
       return this.#stopRemains(signal);
@@ -205,7 +205,7 @@ export class TaskRunner {
     }
   }
 
-  /** An engine that recovers may still carry out the start of a task that was given up. */
+  /** A recovering engine may still carry out the start of an abandoned task. */
   async #stopRemains(signal: AbortSignal): Promise<void> {
     try {
       await this.controller().shutdown(signal, this.graceNs);
@@ -218,7 +218,7 @@ export class TaskRunner {
     }
   }
 
-  /** It gets no time to stop: its successor may be writing to the same volumes. */
+  /** No grace period: the task's successor may be writing to the same volumes. */
   async #stopRevived(signal: AbortSignal): Promise<void> {
     this.#mayBeRevived = false;
     try {
@@ -243,7 +243,7 @@ export class TaskRunner {
     return nextStep(this.#status.state, this.#task.desiredState);
   }
 
-  /** Skips states that are left at once, to save a write and a report for each. */
+  /** Skips transient states, to save a write and a report for each. */
   #skipStates(to: Progress): Progress {
     const next = nextStep(to.state, this.#task.desiredState);
     return next.kind === "advance" ? this.#skipStates(next.to) : to;
@@ -291,7 +291,7 @@ export class TaskRunner {
     }
   }
 
-  /** Returns when the task has ended. One that has lost its place on an overlay is stopped, so that it is replaced. */
+  /** Returns when the task has ended. A task that has lost an overlay attachment is stopped to be replaced. */
   async #wait(controller: TaskController, signal: AbortSignal): Promise<TaskExit> {
     using watch = linked(signal);
     let loss = "";
@@ -309,7 +309,7 @@ export class TaskRunner {
         await stopWhenLost();
       }
     };
-    // It fails only when the watch ends.
+    // Rejects only when the watch ends.
     const watching = overlaysOf(this.#task).length > 0 && stopWhenLost().catch(() => {});
     try {
       const exit = await controller.wait(
@@ -357,7 +357,7 @@ export class TaskRunner {
     }
   }
 
-  /** The facts of a task that has failed; null if the runtime does not tell them soon. */
+  /** The runtime facts of a failed task; null if the runtime does not return them in time. */
   async #lastFacts(signal: AbortSignal): Promise<TaskFacts | null> {
     const late = new SwarmError("deadline", "the runtime does not answer");
     using limit = deadline(this.#modules.clock, LAST_FACTS_MS, signal, late);
@@ -411,7 +411,7 @@ export class TaskRunner {
     await this.#modules.record(this.#task, this.#status);
   }
 
-  /** Writes the step that has led from the status `before` to the present one. */
+  /** Traces the step from the status `before` to the current one. */
   #trace(before: TaskStatus): void {
     const { tracer } = this.#modules;
     if (!tracer || this.#task.traceparent === "") return;

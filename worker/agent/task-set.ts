@@ -46,13 +46,13 @@ export interface TaskSetModules {
     NodeNetwork,
     "join" | "untilListening" | "settle" | "beforeStop" | "untilLost"
   >;
-  /** Time that every task gets to stop. @default its own grace period */
+  /** Stop grace period for every task. @default the one in each task's spec */
   readonly graceNs?: number | undefined;
 }
 
 /** Interval between attempts to store a new task on a disk that cannot be written. */
 const SAVE_RETRY_MS = 5_000;
-/** After so many of them the task is given up, so that another node takes it. */
+/** After this many attempts the task is abandoned, so that another node takes it. */
 const SAVE_ATTEMPTS_MAX = 3;
 
 /** A task of this node, with the scope of its loop. */
@@ -89,8 +89,8 @@ function allowedFiles({ spec }: Task): ReadonlySet<string> {
 }
 
 /**
- * The first status of a task on this node: the reason why it was pending no longer holds. A task that the managers
- * have already ended keeps its reason.
+ * The first status of a task on this node: its pending reason no longer applies. A task that the managers have already
+ * ended keeps its reason.
  */
 function firstStatus({ status }: Task): TaskStatus {
   const known = status ?? make("TaskStatus");
@@ -125,8 +125,8 @@ export class TaskSet {
   }
 
   /**
-   * Applies an assignments message. If the disk cannot be written, tasks that run go on and can be stopped, and
-   * only new tasks wait: one that was started without a record could be started twice.
+   * Applies an assignments message. If the disk is not writable, running tasks continue and can be stopped. Only new
+   * tasks wait, because a task started without a record could be started twice.
    */
   async apply({ complete, updated, removed, volumes }: TaskChanges): Promise<void> {
     const gone = new Set(removed);
@@ -174,7 +174,7 @@ export class TaskSet {
     for (const { task, status } of this.runners()) this.#modules.reporter.report(task, status);
   }
 
-  /** Removes every task and waits until nothing is left of any. */
+  /** Removes every task and waits until all are cleaned up. */
   async clear(): Promise<void> {
     await this.apply({ complete: true, updated: [], removed: [], volumes: [] });
     await this.#scope.join();
@@ -222,8 +222,8 @@ export class TaskSet {
   }
 
   /**
-   * Returns when the task is on disk, or is to be stopped anyway, or was given up. Meanwhile its status shows the reason for the
-   * wait.
+   * Returns when the task is on disk, must be stopped anyway, or was abandoned. Meanwhile its status shows the reason
+   * for the wait.
    */
   async #untilSaved(runner: TaskRunner, signal: AbortSignal): Promise<void> {
     const { store, reporter, clock } = this.#modules;

@@ -18,7 +18,7 @@ export interface StoredTask {
 export type TaskChange =
   | { readonly kind: "task"; readonly task: Task }
   | { readonly kind: "status"; readonly taskId: string; readonly status: TaskStatus }
-  /** The task is no longer assigned, but its remains are not removed yet. */
+  /** The task is no longer assigned, but has not been cleaned up yet. */
   | { readonly kind: "unassigned"; readonly taskId: string }
   | { readonly kind: "removed"; readonly taskId: string };
 
@@ -34,7 +34,7 @@ export interface TaskStore {
   close(): Promise<void>;
 }
 
-/** File in the database's directory with its format, so that an older version does not open a newer one. */
+/** Format file in the database directory; keeps an older version from opening a newer database. */
 const FORMAT_FILE = "format.json";
 /** How the format of a task store is read. */
 export const TASK_STORE_FORMAT: FileFormat = {
@@ -146,7 +146,7 @@ class LevelTaskStore implements TaskStore {
   }
 }
 
-/** Without the file, the format is the first one, so it does no harm if the disk has no room for it. */
+/** A missing file means the first format, so a full disk does no harm here. */
 async function sayFormat(dir: string): Promise<void> {
   const text = `${JSON.stringify({ version: FIRST_FORMAT })}\n`;
   try {
@@ -205,8 +205,8 @@ async function loadCopy(dir: string): Promise<Awaited<ReturnType<TaskStore["load
 }
 
 /**
- * A task store whose disk could not be written when it was opened, which the database needs. It returns the stored
- * tasks, refuses changes with the reason, and opens the database as soon as the disk can be written.
+ * A task store whose disk was not writable at startup, so the database could not be opened. It returns the stored
+ * tasks, rejects changes with the reason, and opens the database as soon as the disk is writable.
  */
 class UnopenedTaskStore implements TaskStore {
   readonly #dir: string;

@@ -6,9 +6,9 @@ import type { TaskChange, TaskStore } from "./task-store.ts";
 
 /** Interval between attempts to write to a disk that could not be written, milliseconds. */
 const TRY_AGAIN_MS = 5_000;
-/** A write that takes longer has failed. */
+/** A write that takes longer counts as failed. */
 const SAVE_TIMEOUT_MS = 30_000;
-/** Id of no task: removing it tests the disk and changes nothing. */
+/** An unused task id: removing it tests the disk and changes nothing. */
 const NO_TASK = "";
 
 /** A task store that knows whether its disk can be written: a node that cannot store tasks should get none. */
@@ -18,7 +18,7 @@ export class WatchedTaskStore implements TaskStore {
   readonly #onTrouble: (trouble: string) => void;
   #trouble = "";
 
-  /** `onTrouble` is told why changes cannot be stored, and gets an empty text when they can again. */
+  /** `onTrouble` receives the reason why changes cannot be stored, and an empty string on recovery. */
   constructor(store: TaskStore, clock: Clock, onTrouble: (trouble: string) => void) {
     this.#store = store;
     this.#clock = clock;
@@ -49,8 +49,8 @@ export class WatchedTaskStore implements TaskStore {
   }
 
   /**
-   * Tests the disk once at the start, and then at an interval while it cannot be written. On a node without new
-   * tasks nothing else would.
+   * Tests the disk at startup, and then periodically while it is not writable. On a node without new tasks, no other
+   * write would detect the recovery.
    */
   async watch(signal: AbortSignal): Promise<void> {
     for (let isFirst = true; ; isFirst = false) {

@@ -2,13 +2,13 @@ import { CLOCK_SKEW_MS_MAX, skewText } from "../../lib/node-conditions.ts";
 import type { ClockOffset, SwarmTime } from "../../proto/generated.ts";
 import type { Observation } from "./damper.ts";
 
-/** After a step of the leader's clock, the time of the majority is outdated for fewer heartbeats than this. */
+/** After the leader's clock jumps, the majority's time is outdated for fewer heartbeats than this. */
 const HEARTBEATS_MIN = 4;
 
-/** A skew ends below this, so that one near the limit does not come and go. */
+/** A skew is cleared below this value, so that one near the limit does not flap. */
 const RECOVERED_MS = 0.8 * CLOCK_SKEW_MS_MAX;
 
-/** One heartbeat, as the node has timed it. */
+/** One heartbeat, as timed by the node. */
 export interface RoundTrip {
   /** By the node's wall clock. */
   readonly sentAtMs: number;
@@ -32,7 +32,7 @@ export class ClockWatch {
   offset: ClockOffset | null = null;
   #skewed = 0;
 
-  /** Returns what is wrong with the clock; undefined if this heartbeat does not tell. An older leader sends no time. */
+  /** Returns the clock's problems; undefined if this heartbeat is inconclusive. An older leader sends no time. */
   measure(
     time: SwarmTime | null,
     { sentAtMs, tookMs }: RoundTrip,

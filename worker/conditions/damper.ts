@@ -9,9 +9,9 @@ export const FLAP_HOLD_MS = 10_000;
 /** Something that is wrong with the node right now. */
 export interface Observation {
   readonly reason: ConditionReason;
-  /** What it is about, such as a path or an address. With the reason, it identifies the condition. @default none */
+  /** The affected object, such as a path or an address. With the reason, it identifies the condition. @default none */
   readonly subject?: string;
-  /** Evidence for people. That of the moment when the condition is raised is kept. @default none */
+  /** Human-readable evidence. The value at the time the condition is raised is kept. @default none */
   readonly detail?: string;
 }
 
@@ -49,12 +49,12 @@ export class Damper {
       .map(([, { observation }]) => observation);
   }
 
-  /** When {@link update} changes something without a new observation; Infinity if never. */
+  /** When {@link update} will next change something without a new observation; Infinity if never. */
   get dueAtMs(): number {
     return Math.min(...[...this.#entries.values()].map(dueAtMs));
   }
 
-  /** Takes everything that is observed now. */
+  /** Takes the complete set of current observations. */
   update(observations: readonly Observation[], nowMs: number): void {
     const observed = new Map(observations.map((one) => [keyOf(one), one]));
     for (const [key, observation] of observed) {

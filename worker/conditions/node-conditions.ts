@@ -5,10 +5,10 @@ import { make } from "../../proto/codec.ts";
 import type { NodeCondition } from "../../proto/generated.ts";
 import { Damper, keyOf, type Observation } from "./damper.ts";
 
-/** Most conditions that a node reports. */
+/** Maximum number of conditions that a node reports. */
 const CONDITIONS_MAX = 32;
 
-/** Longest evidence of a condition, in characters. */
+/** Maximum length of a condition's evidence, in characters. */
 const DETAIL_LENGTH_MAX = 400;
 
 export interface NodeConditionsModules {
@@ -33,7 +33,7 @@ export class NodeConditions {
     return [...this.#raised.values()];
   }
 
-  /** Takes everything that `source` finds wrong now. That holds until its next call. */
+  /** Records all problems that `source` currently finds. They apply until its next call. */
   observe(source: string, observations: readonly Observation[]): void {
     this.#sources.set(source, observations);
     this.#settle();

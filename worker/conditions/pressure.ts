@@ -1,4 +1,4 @@
-/** When a disk or the memory counts as scarce. Pure. */
+/** Thresholds for disk and memory pressure. Pure. */
 import { formatBytes } from "../../lib/units.ts";
 import type { ConditionReason } from "../../lib/node-conditions.ts";
 import { keyOf, type Observation } from "./damper.ts";
@@ -8,7 +8,7 @@ const MIB = 2 ** 20;
 /** A condition ends when this multiple of its limit is free. */
 const RECOVERY_FACTOR = 1.2;
 
-/** How much there is of something. A total of 0 means that it is not limited. */
+/** The capacity of a resource. A total of 0 means unlimited. */
 export interface Supply {
   readonly free: number;
   readonly total: number;
@@ -21,7 +21,7 @@ export interface DiskState {
   readonly inodes: Supply;
 }
 
-/** Less than this share, and less than this amount. */
+/** A threshold: less than this share, and less than this amount. */
 interface Limit {
   readonly reason: ConditionReason;
   readonly share: number;
@@ -54,7 +54,7 @@ function scarcity(
   return found ? [{ reason: found.reason, subject, detail }] : [];
 }
 
-/** What the disk is short of. `before` is what the last look has found. */
+/** The disk's shortages. `before` is the result of the previous check. */
 export function diskPressure(
   { mountPoint: subject, bytes, inodes }: DiskState,
   before: readonly Observation[],

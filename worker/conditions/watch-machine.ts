@@ -1,4 +1,4 @@
-/** Looks at the machine's disks and memory. */
+/** Monitors the machine's disks and memory. */
 import { access, constants, readFile, realpath, stat, statfs } from "node:fs/promises";
 import { dirname } from "node:path";
 import { abortable } from "../../lib/abort.ts";
@@ -9,13 +9,13 @@ import type { Observation } from "./damper.ts";
 import type { NodeConditions } from "./node-conditions.ts";
 import { diskPressure, memoryPressure, type DiskState, type Supply } from "./pressure.ts";
 
-/** Interval between two looks. */
+/** Interval between checks. */
 const PERIOD_MS = 5_000;
 
-/** A file system that does not answer for so long has failed. */
+/** A file system that does not respond for this long counts as failed. */
 const DISK_TIMEOUT_MS = 30_000;
 
-/** What can be read of a machine. */
+/** Source of a machine's disk and memory statistics. */
 export interface Machine {
   /** The file system of a directory. Rejects with the system's error, `EROFS` if it is read-only. */
   disk(path: string): Promise<DiskState>;
@@ -57,18 +57,18 @@ export interface WatchMachineModules {
   readonly machine: Machine;
   readonly conditions: Pick<NodeConditions, "observe">;
   readonly clock: Clock;
-  /** The directories to look at, in groups. All but the first of a group are optional. */
+  /** The directories to check, in groups. All but the first of a group are optional. */
   readonly paths: () => readonly (readonly string[])[];
 }
 
-/** Reports what the machine is short of, until `signal` aborts. */
+/** Reports the machine's resource shortages until `signal` aborts. */
 export async function watchMachine(
   { machine, conditions, clock, paths }: WatchMachineModules,
   signal: AbortSignal,
 ): Promise<void> {
   let before: readonly Observation[] = [];
   const look = async (path: string, isOptional: boolean): Promise<readonly Observation[]> => {
-    // The call is awaited all the same: each one that hangs would occupy a thread.
+    // The call is still awaited: every further hanging call would occupy a thread.
     const cancel = clock.after(DISK_TIMEOUT_MS, () => {
       const hung = { reason: "disk-failing", subject: path, detail: "it does not answer" } as const;
       conditions.observe("machine", [...before, hung]);
@@ -90,7 +90,7 @@ export async function watchMachine(
       for (const [at, path] of group.entries()) {
         const more = await look(path, at > 0);
         found.push(...more);
-        // The directories below it would only say the same.
+        // Its subdirectories would only report the same failure.
         if (at === 0 && more.some(({ reason }) => /^disk-(failing|unknown)$/.test(reason))) break;
       }
     }

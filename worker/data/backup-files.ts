@@ -1,6 +1,6 @@
 /**
  * The scheduled backups that this node keeps, mostly of other nodes' volumes. An archive is `volumes/ID`, as in Skep
- * 0.3.0. `volume-index/ID.json` says what it is a backup of, and has its checksum.
+ * 0.3.0. `volume-index/ID.json` holds its origin and checksum.
  */
 import { createHash } from "node:crypto";
 import { createReadStream, existsSync } from "node:fs";
@@ -18,9 +18,9 @@ import type { StoredBackup } from "../../proto/generated.ts";
 import type { BackupStore } from "../runtime/node-data.ts";
 
 const INDEX_FORMAT = 1;
-/** What stays free on the disk of the state directory, for Raft's log and for tasks: a share of it, within limits. */
+/** Space kept free on the state directory's disk for the Raft log and tasks: a share of the disk, within limits. */
 const RESERVE = { share: 0.1, bytesMin: 256 << 20, bytesMax: 5 * 2 ** 30 };
-/** The free space is looked at again after this many bytes. */
+/** Free space is checked again after this many bytes. */
 const LOOK_EVERY_BYTES = 16 << 20;
 
 export interface BackupFilesOptions {
@@ -50,7 +50,7 @@ async function sha256Of(chunks: AsyncIterable<Uint8Array>): Promise<string> {
   return hash.digest("hex");
 }
 
-/** What the index says about a backup; nothing about one of Skep 0.3.0. */
+/** A backup's index entry; none for a backup made by Skep 0.3.0. */
 async function describe(dir: string, id: string): Promise<StoredBackup> {
   const index = (await readFile(indexIn(dir, id), "utf8")
     .then((json) => JSON.parse(json))
@@ -91,7 +91,7 @@ export class BackupFiles implements BackupStore {
   readonly #stateDir: string;
   /** Where new backups go. */
   readonly #dir: string;
-  /** Those from before `--backup-dir` was given can still be read. */
+  /** Backups from before `--backup-dir` was set remain readable. */
   readonly #dirs: readonly string[];
   readonly #modules: ProvedFileModules;
 
@@ -143,7 +143,7 @@ export class BackupFiles implements BackupStore {
       const sha256 = await sha256Of(written);
       if (sha256 !== hash.digest("hex"))
         throw new SwarmError("aborted", `${path} differs from what was written: check the disk`);
-      // Before the archive gets its name, so that it is never listed without its origin.
+      // Written before the archive gets its final name, so that it is never listed without its origin.
       const { runtime, dataId, sourceNodeId, sourceHostname, isEmpty } = backup;
       const facts = { runtime, dataId, sourceNodeId, sourceHostname, isEmpty, sha256 };
       await replaceFile(index, `${JSON.stringify({ version: INDEX_FORMAT, ...facts })}\n`);
@@ -174,7 +174,7 @@ export class BackupFiles implements BackupStore {
     }
   }
 
-  /** Nodes may share a directory, in which the other one has just written this backup. */
+  /** Nodes may share a directory, so another node may have just written the same backup. */
   async #mustBeSame(id: string, content: AsyncIterable<Uint8Array>): Promise<void> {
     if ((await sha256Of(content)) !== (await describe(this.#dir, id)).sha256)
       throw new SwarmError("exists", `there is another backup ${id} already`);

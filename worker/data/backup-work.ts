@@ -7,7 +7,7 @@ import {
 } from "../../proto/generated.ts";
 import type { BackupStore } from "../runtime/node-data.ts";
 
-/** Most backups in one message. */
+/** Maximum backups per message. */
 const LISTED_AT_ONCE = 1_000;
 
 async function* listing(store: BackupStore, service: string): AsyncIterable<AccessOutput> {
@@ -19,7 +19,7 @@ async function* listing(store: BackupStore, service: string): AsyncIterable<Acce
   }
 }
 
-/** Does what the leader asks about the backups on this node. */
+/** Handles the leader's requests for the backups on this node. */
 export async function* backupOutputs(
   work: BackupFileWork,
   store: BackupStore | undefined,

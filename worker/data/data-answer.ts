@@ -87,7 +87,7 @@ async function* outputsOf(
   }
 }
 
-/** The answer to the leader's request about images or volumes. Input that is cut off never looks complete. */
+/** The response to the leader's request about images or volumes. Truncated input is never treated as complete. */
 export function dataAnswer(work: NodeWork, modules: DataModules, signal: AbortSignal): Answer {
   const input = new PassThrough({ highWaterMark: CHUNK_BYTES }).on("error", () => {});
   const release = onAbort(signal, () => input.destroy(signal.reason as Error));
@@ -100,7 +100,7 @@ export function dataAnswer(work: NodeWork, modules: DataModules, signal: AbortSi
         const code = isErrnoException(error, "ENOSPC") ? "exhausted" : "failed-precondition";
         throw new SwarmError(code, messageOf(error), { cause: error });
       } finally {
-        // Nobody reads on, and the leader must not wait for that.
+        // The input has no reader any more, so the leader must not block on it.
         input.destroy();
       }
     },

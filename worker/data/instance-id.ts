@@ -1,7 +1,7 @@
 /**
- * Tells a volume from an earlier one of the same name. The id is the target of a symbolic link beside the data directory:
- * that is created in one step, goes when the volume is deleted, and stays when its data is replaced or the engine's
- * directory is copied to another disk. The engine's `CreatedAt` changes in both of those cases.
+ * Distinguishes a volume from an earlier one of the same name. The id is the target of a symlink next to the data
+ * directory. The link is created atomically, is deleted with the volume, and survives replacing the data or copying the
+ * engine's directory to another disk. The engine's `CreatedAt` changes in both of those cases.
  */
 import { randomUUID } from "node:crypto";
 import { readlink, symlink } from "node:fs/promises";
@@ -27,7 +27,7 @@ async function readOrCreate(link: string, isEmpty: boolean): Promise<string> {
   return readlink(link);
 }
 
-/** The id of the volume with the data directory `path`, which gets one if it has none. Empty if that is not possible. */
+/** The id of the volume with the data directory `path`, assigned on first use. Empty if that fails. */
 export async function instanceIdOf(path: string, isEmpty: boolean): Promise<string> {
   if (path === "") return "";
   try {

@@ -8,9 +8,9 @@ import { isErrnoException } from "../../lib/errno.ts";
 import { SwarmError } from "../../lib/errors.ts";
 import { runTool, startTool } from "./tool.ts";
 
-/** Files have vanished while they were copied, as they do while their task runs. */
+/** Exit code: files vanished during the copy, which is normal while their task runs. */
 const VANISHED = 24;
-/** Some files were not copied. While their task runs that may pass; the comparison at the end finds it otherwise. */
+/** Exit code: some files were not copied. May be transient while the task runs; the final comparison catches it. */
 const PARTIAL = 23;
 
 /** Owners, modes, times, links, devices, extended attributes, ACLs and holes are kept. Times are compared exactly. */
@@ -26,12 +26,12 @@ const PASSES = {
   repair: ["--checksum"],
 } as const;
 
-/** Instead of SSH, rsync runs this: it connects rsync to descriptor 3, and ends when the other side does. */
+/** Remote shell command in place of SSH: connects rsync to descriptor 3, and exits when the other side does. */
 const TRANSPORT = "sh -c 'exec 4<&0; cat <&4 >&3 & exec cat <&3'";
 
 /**
- * Offers `path` as a daemon does, so that the other node can neither write nor read anything else. As root it works in a
- * chroot, out of which no link leads that a running task may create.
+ * Exports `path` as an rsync daemon module, so that the other node cannot write, or read anything else. As root it uses
+ * a chroot, which prevents escapes through symlinks that a running task may create.
  */
 function configOf(path: string): string {
   const asRoot =
@@ -39,7 +39,7 @@ function configOf(path: string): string {
   return `log file = /dev/null\nreverse lookup = no\n[volume]\npath = ${path}\nread only = yes\nnumeric ids = yes\nmunge symlinks = no\n${asRoot}\n`;
 }
 
-/** Sends the directory `path`. Takes the receiver's bytes, and yields those for it. */
+/** Sends the directory `path`. Reads the receiver's bytes, and yields the bytes to send to it. */
 export async function* send(
   path: string,
   input: Readable,
@@ -75,7 +75,7 @@ export async function* receive(
   try {
     if (link) yield* chunksOf(input.pipe(link));
   } catch (error) {
-    // rsync has ended with input left unread. Its exit code says more.
+    // rsync exited with unread input. Its exit code is more informative.
     if (!isErrnoException(error, "ECONNRESET", "EPIPE")) throw error;
   }
   await tool.ended(pass === "copy" ? [0, VANISHED, PARTIAL] : [0]);
@@ -86,6 +86,6 @@ export async function* receive(
 /** Fills the directory `to` from `from`, both on this node, as the basis for {@link receive}. */
 export async function copyLocally(from: string, to: string, signal: AbortSignal): Promise<void> {
   await runTool(["rsync", ...EXACT.split(" "), `${from}/`, `${to}/`], signal, [0, PARTIAL]);
-  // A later run would not separate hard links that are equal files by then. It does create missing ones.
+  // A later run would not split hard links whose contents already match, but it does create missing links.
   await runTool(["find", to, "-type", "f", "-links", "+1", "-delete"], signal);
 }

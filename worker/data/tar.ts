@@ -8,10 +8,10 @@ import { runTool, startTool } from "./tool.ts";
 const EXACT = ["--numeric-owner", "--acls", "--xattrs", "--xattrs-include=*"];
 /** Some files have changed while they were read. */
 const CHANGED = 1;
-/** An archive ends with two blocks of zeros. tar does not miss them if it is cut off between two files. */
+/** An archive ends with two blocks of zeros. tar does not notice their absence after a cut between two files. */
 const END_BYTES = 1024;
 
-/** Other programs of that name lack the options, and BusyBox reports that with the exit code for changed files. */
+/** Other tar implementations lack the options, and BusyBox reports that with the exit code for changed files. */
 async function mustBeGnu(signal: AbortSignal): Promise<void> {
   if ((await runTool(["tar", "--version"], signal, [0, CHANGED])).includes("GNU tar")) return;
   throw new SwarmError("failed-precondition", "its tar is not GNU tar: install that there");

@@ -15,7 +15,7 @@ import { runTool } from "./tool.ts";
 
 /** du could not read a file: it has vanished meanwhile. */
 const DU_INCOMPLETE = 1;
-/** The pause between two looks for changes; it is longer if a look takes more than a hundredth of it. */
+/** Pause between scans for changes; extended so that scanning takes at most 1 % of the time. */
 const LOOK_PERIOD_MS = 10_000;
 const PAUSE_PER_LOOK = 100;
 const LOOK_PERIOD_MAX_MS = 120_000;

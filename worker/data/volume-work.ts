@@ -19,7 +19,7 @@ import { copyLocally, receive, send } from "./rsync.ts";
 import { pack, unpack } from "./tar.ts";
 import { runTool } from "./tool.ts";
 
-/** The volume that collects the new data of another one has this after that one's name. */
+/** Name suffix of the volume that receives another volume's new data. */
 const INCOMING = ".skep-incoming";
 /** Space that has to stay free besides the data, which may grow while it is copied. */
 const SPARE_BYTES = 64 << 20;
@@ -129,7 +129,7 @@ export class VolumeStep {
     if (this.#work.seed) await this.#seed(incoming, bavail * bsize - SPARE_BYTES);
   }
 
-  /** Begins with a copy of what the volume has, if that fits, so that only differences have to be sent. */
+  /** Seeds the transfer with a copy of the volume's data, if it fits, so that only differences are sent. */
   async #seed(incoming: string, roomBytes: number): Promise<void> {
     const [found] = await this.#store.list(this.#name, this.#signal);
     if (!found || !hasEntries(found.path)) return;
@@ -143,7 +143,7 @@ export class VolumeStep {
   ): AsyncIterable<AccessOutput> {
     const path = await this.#pathOf(this.#incoming);
     yield* dataOf(receive({ path, pass }, input, this.#signal));
-    // After each run, so that little is left to write while the task is stopped.
+    // Sync after each run, so that little is left to write while the task is stopped.
     if (pass !== "compare") await this.#sync(path);
   }
 
@@ -161,7 +161,7 @@ export class VolumeStep {
     await runTool(["sync", "-f", path], this.#signal);
   }
 
-  /** Gives the volume the new data. Lists the volume that has its old data now, if there is one. */
+  /** Replaces the volume's data with the new data. Lists the volume that now holds the old data, if any. */
   async #commit(): Promise<AccessOutput> {
     const incoming = await this.#pathOf(this.#incoming);
     await this.#sync(incoming);

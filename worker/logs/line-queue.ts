@@ -1,7 +1,7 @@
 import { BoundedQueue } from "../../lib/bounded-queue.ts";
 import type { LogMessage } from "../../proto/generated.ts";
 
-/** Bytes of log lines that wait for a slow reader before the tasks' logs are read no further. */
+/** Maximum bytes queued for a slow reader before reading of the tasks' logs pauses. */
 const QUEUE_BYTES_MAX = 1 << 20;
 /** Cost counted for a line besides its bytes, so that empty lines are not free. */
 const LINE_OVERHEAD_BYTES = 64;
@@ -15,7 +15,7 @@ export interface LineBatch {
   readonly warning: string;
 }
 
-/** The lines of several tasks on their way into one stream, with warnings about what is missing. */
+/** Queue that merges the lines of several tasks into one stream, with warnings about missing lines. */
 export class LineQueue {
   readonly #queue = new BoundedQueue<LogMessage | string>(QUEUE_BYTES_MAX, (item) =>
     typeof item === "string" ? LINE_OVERHEAD_BYTES : item.data.length + LINE_OVERHEAD_BYTES,
@@ -31,7 +31,7 @@ export class LineQueue {
     this.#queue.add(warning);
   }
 
-  /** Ends the queue after what is in it. */
+  /** Ends the queue once its contents have been read. */
   end(): void {
     this.#queue.end();
   }

@@ -1,13 +1,13 @@
 import type { Clock } from "../../lib/clock.ts";
 
 /**
- * Most bytes per second that one task's log sends to one reader. Every line costs CPU time of the leader, so one
- * task must not take all of it. Ten megabytes per second, which are to come through without delay, fit comfortably.
+ * Maximum bytes per second from one task's log to one reader. Every line costs CPU time on the leader, so one task must
+ * not use all of it. The limit is well above 10 MB/s, which must pass without delay.
  */
 export const TASK_BYTES_PER_SECOND_MAX = 16 << 20;
 /** Unused rate is saved up for at most this long. */
 const UNUSED_SECONDS_MAX = 1;
-/** Shortest wait: timers are no more precise, and a wait after each line would cost more than the line. */
+/** Minimum wait: timers are not more precise, and waiting after each line would cost more than the line. */
 const WAIT_MS_MIN = 10;
 
 /** A token bucket that passes {@link TASK_BYTES_PER_SECOND_MAX}. */

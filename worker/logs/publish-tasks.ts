@@ -102,7 +102,7 @@ export async function* publishTasks(
   }
 }
 
-/** The lines without the context, attributes and timestamp that equal those of the line before. */
+/** The lines, omitting the context, attributes and timestamp where they repeat those of the previous line. */
 export function withoutRepeats(lines: readonly LogMessage[]): readonly LogMessage[] {
   return lines.map((line, i) => {
     const before = lines[i - 1];
@@ -112,7 +112,7 @@ export function withoutRepeats(lines: readonly LogMessage[]): readonly LogMessag
   });
 }
 
-/** See `LogRead`. A task that is being removed loses its log as intended. */
+/** See `LogRead`. For a task that is being removed, a missing log is expected. */
 function endOf({ task, status }: TaskRunner): number | undefined {
   const { state, container, timestampMs } = status;
   const hasRun = state === TaskState.FAILED || Boolean(container?.containerId);

@@ -9,7 +9,7 @@ import type { LogBrokerApi, SubscriptionMessage } from "../../proto/generated.ts
 import { keepListening } from "../keep-listening.ts";
 import { publishTasks, type LogTasks } from "./publish-tasks.ts";
 
-/** Most subscriptions served at once; further ones are refused with a warning to their reader. */
+/** Maximum concurrent subscriptions; further ones are rejected with a warning to their reader. */
 const SUBSCRIPTIONS_MAX = 64;
 
 export interface PublisherOptions {

@@ -6,7 +6,7 @@ import { HOLD_MAX_MS } from "./proxy/held-clients.ts";
 
 /** Interval between checks whether a starting task listens, milliseconds. */
 const CHECK_MS = 100;
-/** Time that a program has for its other ports once it listens on one, milliseconds: it may not use them all. */
+/** Time allowed for a program's other ports once it listens on one, milliseconds: it may not use them all. */
 export const OTHER_PORTS_MAX_MS = 3_000;
 
 /** The target ports of a task for which nodes hold clients while no task of its service serves. */

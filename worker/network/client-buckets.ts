@@ -1,18 +1,18 @@
 import { isIPv4 } from "node:net";
 
 /**
- * Number of groups that client addresses are divided into; all clients of a group have the same task. More groups
- * would spread them more evenly over many tasks, in larger rules.
+ * Number of buckets for client addresses; all clients in a bucket go to the same task. More buckets would spread
+ * clients more evenly over many tasks, but make the rules larger.
  */
 export const BUCKETS = 512;
 
-/** Start value of the hash over addresses; the same on every node. */
+/** Seed of the address hash; the same on every node. */
 export const BUCKET_SEED = 0x5357;
 
 /**
- * Assigns each bucket to one of `turns`, by rendezvous hashing: every node finds the same assignment, in whatever
- * order it knows the tasks. A task that is added takes over some buckets of each other one; of the buckets of a
- * removed one, each other task gets some. No others move.
+ * Assigns each bucket to one of `turns` by rendezvous hashing, so every node computes the same assignment regardless of
+ * task order. A new task takes some buckets from each other task, and a removed task's buckets are spread over the
+ * others. No other buckets move.
  * @param idOf the turn's task; a task with several turns gets more buckets
  */
 export function assignBuckets<T>(turns: readonly T[], idOf: (turn: T) => string): readonly T[] {
@@ -24,7 +24,7 @@ export function assignBuckets<T>(turns: readonly T[], idOf: (turn: T) => string)
     const name = `${id} ${count}`;
     return { turn, name, seed: hashText(name) };
   });
-  // Decides between equal hashes.
+  // Tie-breaker for equal hashes.
   candidates.sort((a, b) => (a.name < b.name ? -1 : 1));
   const [first, ...others] = candidates;
   if (!first) return [];

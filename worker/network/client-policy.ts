@@ -21,7 +21,7 @@ export function isSticky({ clientPolicy }: WithPolicy): boolean {
 
 /**
  * Whether swarmd itself answers the published port: the kernel can neither write a header nor hold clients until a task
- * serves. It still leads to the tasks where there is no header.
+ * serves. Without a header, the kernel still routes to serving tasks.
  */
 export function isRelayed(
   service: WithPolicy & Pick<OverlayService, "holdsClients">,

@@ -18,31 +18,31 @@ export interface NetworkCounts {
   readonly unreachable: number;
   /** Kernel entries that other programs had changed and that were restored. */
   readonly mended: number;
-  /** Published ports that clients cannot reach through this node as they should. */
+  /** Published ports that clients cannot properly reach through this node. */
   readonly portTroubles: number;
 }
 
-/** The ways from this node to others over one overlay. */
+/** The paths from this node to the others over one overlay. */
 export interface OverlayPaths {
   readonly networkId: string;
   readonly network: string;
   /** This node's own address on the overlay. */
   readonly address: string;
-  /** The largest IP packet that it should carry in one piece, bytes. */
+  /** The largest IP packet that the overlay should carry unfragmented, bytes. */
   readonly mtu: number;
-  /** What the node adds to such a packet, bytes. */
+  /** Encapsulation overhead per packet, bytes. */
   readonly overhead: number;
   /** The interface through which the other nodes are reached. */
   readonly device: string;
   /** What firewalls must allow between the nodes: `4789/udp`, `esp`. */
   readonly needs: readonly string[];
-  /** The other nodes that the managers have not lost, by node id. */
+  /** The other nodes that the managers do not consider down, by node id. */
   readonly peers: ReadonlyMap<string, { readonly address: string; readonly underlay: string }>;
   /** The addresses that nodes advertise but no longer have, by node id. There are no paths from or to these nodes. */
   readonly lostAddresses?: ReadonlyMap<string, string>;
 }
 
-/** Entries of other programs that were found and repaired at the same time. */
+/** Entries that other programs had changed, found and repaired in one pass. */
 export interface Mending {
   readonly atMs: number;
   readonly names: readonly string[];
@@ -53,7 +53,7 @@ export interface Inspection {
   /** Why the node has no overlays; empty if it can have them. */
   readonly lacks: string;
   readonly found: readonly Difference[];
-  /** Those that are still there after a repair; all, if there was none. */
+  /** Differences that remain after a repair; all of them if no repair was made. */
   readonly left: readonly Difference[];
   /** Why the last change failed; empty if it did not. */
   readonly failure: string;
@@ -64,7 +64,7 @@ export interface Inspection {
   readonly hosts: readonly { readonly place: string; readonly facts: HostFacts }[];
 }
 
-/** Of a node that configures nothing. */
+/** The inspection result of a node that configures nothing. */
 export const NOTHING_FOUND: Inspection = {
   lacks: "",
   found: [],
@@ -83,23 +83,23 @@ export interface DataPlane {
   readonly heldClients: Pick<HeldClients, "serviceIds" | "begun">;
   /** Tasks that have lost an interface while they ran. @default tasks have none that they could lose */
   readonly lostTasks?: Pick<LostTasks, "all" | "found">;
-  /** Whether the engine hides the mounts that the plane needs; asked anew after `review`. Never rejects. @default false */
+  /** Whether the engine hides mounts that the plane needs; rechecked after `review`. Never rejects. @default false */
   hasPrivateEngine?(): Promise<boolean>;
   /**
-   * What the node supports of the cluster's networks; becomes part of the node's description. `address` is the one at
-   * which others reach the node, if that is known.
+   * The node's network capabilities, which become part of its description. `address` is the node's advertised address,
+   * if known.
    */
   describe(signal: AbortSignal, address?: string): Promise<NodeNetworking>;
   /**
-   * Configures the node as the maps say; resolves when the configuration is in force. One call at a time. The data
-   * plane itself retries what fails. The call waits for these retries only up to a deadline, so that one bad entry
-   * cannot block the others for ever.
+   * Configures the node according to the maps; resolves when the configuration is applied. One call at a time. The data
+   * plane retries failures itself. The call waits for those retries only until a deadline, so that one bad entry cannot
+   * block the others forever.
    */
   follow(maps: OverlayMaps, deltas: readonly OverlayDelta[]): Promise<void>;
   /** Takes the managers' keys for encrypted overlays. */
   useKeys(keys: readonly EncryptionKey[]): void;
   /**
-   * How many connections this node has led to each service that is counted, through published ports and virtual
+   * How many connections this node has routed to each service that is counted, through published ports and virtual
    * addresses. A count may begin again at 0. It is undefined if the node cannot count them.
    */
   connections(): Promise<ReadonlyMap<string, number | undefined>>;
@@ -107,7 +107,7 @@ export interface DataPlane {
   review(): void;
   /** The overlays in use here; empty on a node without overlays. */
   paths(): readonly OverlayPaths[];
-  /** When another node was last heard at this address on an overlay, on the monotonic clock; 0 = never. */
+  /** Monotonic time of the last packet from another node at this overlay address; 0 = never. */
   heardAt(address: string): number;
   /** Sends probes to addresses on the overlays. */
   readonly probe: SendProbes;
@@ -119,7 +119,7 @@ export interface DataPlane {
    */
   join(task: Task, maps: OverlayMaps): TaskNetwork | Promise<TaskNetwork>;
   /**
-   * Prepares the stop of a task that gets no new connections any more. Rejects only when `signal` aborts.
+   * Prepares to stop a task that no longer gets new connections. Rejects only when `signal` aborts.
    * @default nothing to do
    */
   beforeStop?(task: Task, signal: AbortSignal): Promise<void>;

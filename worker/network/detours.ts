@@ -16,8 +16,8 @@ export interface RoutedMaps {
 const NONE: ReadonlyMap<string, OverlayTask> = new Map();
 
 /**
- * Keeps new connections away from the nodes that this node cannot reach: their tasks do not serve here, unless their
- * service has no other task. Each node decides for itself, so an isolated one takes no traffic from the others. Pure.
+ * Keeps new connections away from unreachable nodes: their tasks count as not serving here, unless their service has no
+ * other task. Each node decides for itself, so an isolated node does not affect the others' traffic. Pure.
  */
 export class Detours {
   readonly #nodeId: string;
@@ -66,7 +66,7 @@ export class Detours {
   }
 }
 
-/** The tasks on those nodes that others can stand in for, as tasks that do not serve. */
+/** The tasks on those nodes for which other tasks can substitute, marked as not serving. */
 function avoidedTasks(
   { tasks }: Overlay,
   unreached: ReadonlySet<string>,

@@ -26,7 +26,7 @@ export interface FollowMapsModules {
 
 /**
  * Follows the leader's network maps for the length of a session, and lets the node's tasks ask that leader whether
- * other nodes know of them. An error never ends the session: if a map does not fit, the stream is reopened, and a
+ * other nodes know of them. An error never ends the session: if a map is inconsistent, the stream is reopened, and a
  * leader whose version has no maps is asked again only rarely.
  */
 export async function followMaps(
@@ -66,7 +66,7 @@ async function follow(
   }
 }
 
-/** The node's side of the stream: first its session, then the number of the last message that is in force. */
+/** The node's side of the stream: first its session, then the number of the last applied message. */
 class Acknowledged {
   readonly #sessionId: string;
   readonly #wakeup = new AutoResetEvent();

@@ -6,10 +6,10 @@ import { spawn } from "../../lib/spawn.ts";
 import { findMarked, readStat, textOf, WORKER_MARK, type ProcessStat } from "../runtime/proc.ts";
 import { TOOL_ENV } from "./kernel/tools.ts";
 
-/** Longest time until a process is ready, milliseconds, and the time between two checks. */
+/** Timeout for a process to become ready, milliseconds, and the interval between checks. */
 const START_MAX_MS = 20_000;
 const CHECK_MS = 10;
-/** Longest part of its output that goes into an error message, characters. */
+/** Maximum length of its output in an error message, characters. */
 const FAILURE_MAX = 300;
 
 /** The idle process that keeps the namespaces of `dir`, if there is one. */
@@ -23,7 +23,7 @@ function isKeeper(pid: number): boolean {
 
 /**
  * Starts an idle process that keeps namespaces while no other process is in them; or returns why that failed.
- * @param unshare the words before a command that is to run in new namespaces
+ * @param unshare command prefix for running in new namespaces
  */
 export async function startKeeper(
   unshare: readonly string[],
@@ -41,7 +41,7 @@ export function errorsFileOf(program: string, dir: string): string {
   return join(dir, `${basename(program)}.errors`);
 }
 
-/** A process that outlives the one that starts it. Its error output is in a file in `dir`, which also marks it. */
+/** A process that outlives its parent. Its error output goes to a file in `dir`, which also identifies it. */
 export class Detached {
   readonly #child: ChildProcess;
   readonly #errors: string;
@@ -68,7 +68,7 @@ export class Detached {
     return this.#child.pid ?? 0;
   }
 
-  /** Waits for `isReady`. Returns why it will not be, and then ends the process; empty if it is. */
+  /** Waits for `isReady`. Returns empty on success; on failure, kills the process and returns the reason. */
   async until(
     isReady: () => boolean | Promise<boolean>,
     clock: Clock,

@@ -7,7 +7,7 @@ import type { Logger } from "../../lib/log.ts";
 import { codec } from "../../proto/codec.ts";
 import type { NetworkMapMessage } from "../../proto/generated.ts";
 
-/** Raised when earlier versions could no longer read the file. */
+/** Incremented when earlier versions can no longer read the file. */
 const FORMAT = 1;
 /** First line of the file: its format and the SHA-256 hash of the rest. */
 const HEADER = /^skep network maps (\d+) ([0-9a-f]{64})\n/;

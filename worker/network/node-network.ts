@@ -27,11 +27,11 @@ import type { SavedMaps } from "./maps-file.ts";
 import { Overlays, type OverlayDelta, type OverlayMaps } from "./overlays.ts";
 import { Settling, type AskLeader } from "./settling.ts";
 
-/** Longest time that a task waits until its networks are set up on this node. */
+/** Maximum time that a task waits until its networks are set up on this node. */
 export const JOIN_MAX_MS = 30_000;
-/** Shortest time between two writes of the maps to disk. */
+/** Minimum interval between two writes of the maps to disk. */
 const SAVE_PERIOD_MS = 1_000;
-/** Share of the time that these may take: large maps are written less often. */
+/** Maximum share of time spent on these writes: large maps are written less often. */
 const SAVING_SHARE_MAX = 0.02;
 /** Messages that may wait while the data plane applies the previous one. */
 const WAITING_MAX = 16;
@@ -69,7 +69,7 @@ export class NodeNetwork {
   readonly #settling: Settling;
   readonly #detours: Detours;
   readonly #doctor: NetworkDoctor | undefined;
-  /** Struck when other maps are in force. */
+  /** Notified when new maps have been applied. */
   readonly #changed = new Condition();
   /** By network id, this node's own address there as configured in the data plane; empty if it has none. */
   #inForce: ReadonlyMap<string, string> = new Map();
@@ -129,13 +129,13 @@ export class NodeNetwork {
     return [...(this.#modules.plane?.heldClients.serviceIds ?? [])];
   }
 
-  /** Resolves when clients of another service than these begin to wait here. Rejects when `signal` aborts. */
+  /** Resolves when clients of a service other than these start waiting here. Rejects when `signal` aborts. */
   async untilAwaited(known: readonly string[], signal: AbortSignal): Promise<void> {
     const begun = this.#modules.plane?.heldClients.begun ?? new Condition();
     while (this.awaitedServiceIds.every((id) => known.includes(id))) await begun.wait(signal);
   }
 
-  /** How many connections this node has led to each service ({@link DataPlane.connections}). */
+  /** How many connections this node has routed to each service ({@link DataPlane.connections}). */
   connections(): Promise<ReadonlyMap<string, number | undefined>> {
     return this.#modules.plane?.connections() ?? Promise.resolve(new Map());
   }
@@ -152,7 +152,7 @@ export class NodeNetwork {
     );
   }
 
-  /** What the node supports of the cluster's networks; null if it takes no part in them. */
+  /** The node's network capabilities; null if it takes no part in the cluster's networks. */
   async describe(signal: AbortSignal, address?: string): Promise<NodeNetworking | null> {
     const { plane } = this.#modules;
     if (plane) this.#networking = await plane.describe(signal, address);
@@ -161,8 +161,8 @@ export class NodeNetwork {
   }
 
   /**
-   * Applies a message of the leader; resolves when the data plane has it in force. Throws `lagged` if the message
-   * does not build on the maps that are here.
+   * Applies a message of the leader; resolves when the data plane has applied it. Throws `lagged` if the message does
+   * not build on the maps that are here.
    */
   async take(message: NetworkMapMessage): Promise<void> {
     const { plane } = this.#modules;
@@ -255,7 +255,7 @@ export class NodeNetwork {
     this.#changed.notifyAll();
   }
 
-  /** Passes changes of the maps to the data plane, and those of the nodes that it has to avoid. */
+  /** Passes changes of the maps, and of the set of nodes to avoid, to the data plane. */
   async #follow(deltas: readonly OverlayDelta[], plane: DataPlane): Promise<void> {
     const silent = this.#doctor?.silentPaths() ?? [];
     const routed = this.#detours.route({ maps: this.#overlays.maps, deltas }, silent);
@@ -266,7 +266,7 @@ export class NodeNetwork {
     return maps.get(networkId)?.nodes.get(this.#nodeId)?.address ?? "";
   }
 
-  /** Why the task cannot join yet, for people; empty if it can. */
+  /** Human-readable reason why the task cannot join yet; empty if it can. */
   #missing(task: Task, needsAddress: boolean): string {
     const { maps } = this.#overlays;
     for (const id of overlaysOf(task)) {

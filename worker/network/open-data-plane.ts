@@ -17,10 +17,10 @@ export type DataPlaneChoice = "auto" | "kernel" | "proxy";
 
 export interface OpenDataPlaneOptions extends Omit<OpenKernelPlaneOptions, "openRootless"> {
   readonly choice: DataPlaneChoice;
-  /** A private directory for the networks of a node without root; created if missing. */
+  /** A private directory for the networks of a rootless node; created if missing. */
   readonly dir: string;
   readonly place: Place;
-  /** Why the tasks of a node without root cannot be on overlays, whatever its kernel allows; empty if they can. */
+  /** Why the tasks of a rootless node cannot be on overlays, whatever its kernel allows; empty if they can. */
   readonly obstacle: string;
 }
 
@@ -59,7 +59,7 @@ export async function openDataPlane(
   return new ProxyPlane({ nodeId, lacks: found }, modules);
 }
 
-/** The overlays of a node without root are in a user namespace. */
+/** The overlays of a rootless node are in a user namespace. */
 async function openRootless(
   { dir, place, obstacle, ...options }: OpenDataPlaneOptions,
   modules: DataPlaneModules,

@@ -20,7 +20,7 @@ export interface OpenKernelPlaneOptions {
   readonly dockerHost: string;
   /** A private directory for the fabric's process; created if missing. */
   readonly fabricDir: string;
-  /** Opens the namespaces that stand for the host on a node without root. @default the node has root */
+  /** Opens the namespaces that act as the host on a rootless node. @default the node has root */
   readonly openRootless?: () => Promise<RootlessHost>;
 }
 
@@ -53,7 +53,7 @@ export async function openKernelPlane(
     plane = await openPlane(options, rootless, { ...modules, tools, claim: { release } });
     return plane;
   } finally {
-    // Also after an error: otherwise the next attempt of this process would find the claim taken.
+    // Also on an error: otherwise this process's next attempt would find the claim taken.
     if (!plane) {
       tools.close();
       await release();
@@ -69,7 +69,7 @@ async function openPlane(
   const { tools, clock } = modules;
   const families = await supportedFamilies(tools);
   const able = await encryptionCapabilities(tools, families);
-  // Only TCP and UDP get from there to other nodes.
+  // Only TCP and UDP reach other nodes from a rootless namespace.
   const encryption = rootless ? { ...able, esp: "" } : able;
   const abilities = {
     overlays: true,

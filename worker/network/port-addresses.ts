@@ -46,8 +46,8 @@ function matching(wanted: string, interfaces: NodeInterfaces): readonly string[]
 }
 
 /**
- * Whether no other node can lead a port's clients to the task. So it is on a node without overlays if the task's port is
- * published on certain addresses only: the node's port that stands for it is then on 127.0.0.1.
+ * Whether other nodes are unable to route a port's clients to the task. That is the case on a node without overlays if
+ * the task's port is published on certain addresses only: its node port is then bound on 127.0.0.1.
  */
 export function isClosedToOthers({ nodePorts }: OverlayTask, port: PortConfig): boolean {
   return nodePorts.some(

@@ -1,10 +1,10 @@
 import { make } from "../../proto/codec.ts";
 import type { PortTrouble } from "../../proto/generated.ts";
 
-/** Most troubles that are reported to the managers; the log has all. */
+/** Maximum problems reported to the managers; the log has all of them. */
 const TOLD_MAX = 100;
 
-/** Published ports that clients cannot reach through this node as they should, and why. */
+/** Published ports that clients cannot properly reach through this node, with the reasons. */
 export class PortTroubles {
   /** By port, as `8080/tcp`, and kind of trouble. */
   readonly #reasons = new Map<string, { readonly port: string; readonly reason: string }>();
@@ -15,7 +15,7 @@ export class PortTroubles {
   }
 
   /**
-   * Records the reason, for people; an empty one clears the trouble. Returns whether anything changed.
+   * Records a human-readable reason; an empty one clears the problem. Returns whether anything changed.
    * @param kind `holder`: another program holds the port; `listening`: no task listens
    */
   note(port: string, reason: string, kind: "holder" | "listening" = "holder"): boolean {

@@ -6,8 +6,8 @@ import type { Logger } from "../../lib/log.ts";
 import type { SettleResponse, Task } from "../../proto/generated.ts";
 
 /**
- * Longest time that a task waits until other nodes know of it. Slightly longer than the leader's own limit, so that
- * the leader can answer which nodes are slow.
+ * Maximum time that a task waits until other nodes know of it. Slightly longer than the leader's own limit, so that the
+ * leader can answer which nodes are slow.
  */
 export const SETTLE_MAX_MS = 2_500;
 
@@ -19,7 +19,7 @@ export interface SettlingModules {
   readonly log: Logger;
 }
 
-/** Waits until other nodes know of a task, by asking the current leader, and for a limited time. */
+/** Waits a limited time until other nodes know of a task, by asking the current leader. */
 export class Settling {
   readonly #modules: SettlingModules;
   readonly #changed = new Condition();
@@ -39,8 +39,8 @@ export class Settling {
   }
 
   /**
-   * Returns when the other nodes know the task's current state, or after a timeout: a task must go on without a
-   * leader too.
+   * Returns when the other nodes know the task's current state, or after a timeout: a task must proceed even without a
+   * leader.
    */
   async settle(task: Task, signal: AbortSignal): Promise<void> {
     using link = deadline(this.#modules.clock, SETTLE_MAX_MS, signal);

@@ -1,15 +1,15 @@
 import type { OverlayService, OverlayTask } from "../../proto/generated.ts";
 
-/** Turns of a task with the smaller weight, at most. More would describe the share more precisely, in larger rules. */
+/** Maximum turns of the task with the smaller weight. More would be more precise, but make the rules larger. */
 const TURNS_MAX = 5;
 
-/** Turns of one task for each turn of another, at most. Reached only when most of the others do not serve. */
+/** Maximum ratio between the turns of two tasks. Reached only when most of the others are not serving. */
 const RATIO_MAX = 99;
 
 /** Tolerated deviation of the weights' ratio. */
 const RATIO_ERROR_MAX = 0.1;
 
-/** The smallest whole weights whose ratio is about `ratio`, which is larger than 1. */
+/** The smallest integer weights whose ratio is about `ratio`, which is larger than 1. */
 function weightsOf(ratio: number): readonly [one: number, other: number] {
   for (let one = 1; one < TURNS_MAX; one++) {
     const other = Math.round(one * ratio);
@@ -19,9 +19,9 @@ function weightsOf(ratio: number): readonly [one: number, other: number] {
 }
 
 /**
- * The serving tasks of a service in the order in which they get new connections. Usually each has one turn. While a
- * release gives the new specification a smaller share than that of its tasks, as with 10% of two replicas, the others
- * have more turns, so that the new tasks get about that share.
+ * The serving tasks of a service in the order in which they get new connections. Usually each has one turn. If a
+ * release's traffic share is below its share of the tasks, as with 10% and two replicas, the old tasks get more turns,
+ * so that the new ones receive about that share.
  */
 export function turnsOf(
   { release }: OverlayService,

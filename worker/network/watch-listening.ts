@@ -10,9 +10,7 @@ import type { PortTroubles } from "./port-troubles.ts";
 
 /** Interval between checks of tasks that were not yet seen to listen, milliseconds. */
 const LOOK_MS = 1_000;
-/**
- * Time that a program has until it must listen, milliseconds; less than a client waits for a service to be stable.
- */
+/** Time allowed for a program to start listening, milliseconds; less than a client waits for a stable service. */
 const START_MS = 3_000;
 /** Tasks that are checked in one round. */
 const TASKS_MAX = 100;
@@ -44,7 +42,7 @@ async function portsOf(pid: number): Promise<ReadonlySet<number> | null> {
 
 /** Whether the program of a task with published ports has had enough time to listen. */
 function isDue(task: Task, { state, timestampMs }: TaskStatus, nowMs: number): boolean {
-  // A start in the future was before the clock was set back.
+  // A start time in the future means that the clock was set back.
   const isUp = state === TaskState.RUNNING && Math.abs(nowMs - timestampMs) >= START_MS;
   return isUp && publishedPorts(task).length > 0;
 }
@@ -79,8 +77,8 @@ function reasonsOf(task: Task, ports: ReadonlySet<number> | null): ReadonlyMap<s
 }
 
 /**
- * Reports published ports that lead to a task in which nothing listens. Runs until `signal` aborts. A task that was
- * once seen to listen is not checked again.
+ * Reports published ports whose task is not listening. Runs until `signal` aborts. A task that was once seen to listen
+ * is not checked again.
  */
 export async function watchListening(
   running: RunningTasks,

@@ -12,7 +12,7 @@ export interface CdiHook {
   readonly path: string;
 }
 
-/** What a task gets together with a device. */
+/** The container edits that come with a device. */
 interface ContainerEdits {
   readonly env?: readonly string[];
   readonly deviceNodes?: readonly {

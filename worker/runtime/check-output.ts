@@ -1,4 +1,4 @@
-/** Longest output of a health check that a task's status quotes. */
+/** Maximum length of the health check output quoted in a task's status. */
 const OUTPUT_CHARS_MAX = 200;
 
 /** The output of a health check in one line; `otherwise` if there is none. */

@@ -8,15 +8,15 @@ import type { ForwardedPort } from "./forward-port.ts";
 export interface ForwardAddressesModules {
   readonly clock: Clock;
   readonly log: Logger;
-  /** The addresses at which the port is to be open now. */
+  /** The addresses at which the port should currently be open. */
   readonly addresses: () => readonly string[];
   /** Forwards the port at one of them. */
   readonly forward: (host: string) => Promise<ForwardedPort>;
 }
 
 /**
- * Forwards a port at certain addresses of this node, and follows their changes. Throws if another program has the port
- * at one of the first; later failures are logged, and tried again.
+ * Forwards a port at certain addresses of this node, and follows their changes. Throws if another program holds the
+ * port at one of the initial addresses; later failures are logged and retried.
  */
 export async function forwardAddresses(
   port: number,
@@ -41,7 +41,7 @@ export async function forwardAddresses(
     );
     if (isClosed) keep([]);
     for (const result of results)
-      // A new IPv6 address cannot be bound until the kernel has found no duplicate.
+      // A new IPv6 address cannot be bound until duplicate address detection has finished.
       if (result.status === "rejected" && !isErrnoException(result.reason, "EADDRNOTAVAIL"))
         throw result.reason;
   };

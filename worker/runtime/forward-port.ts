@@ -7,9 +7,9 @@ import { SwarmError } from "../../lib/errors.ts";
 import { PortProtocol } from "../../proto/generated.ts";
 import { localSockets, type Destination, type Sockets } from "../sockets.ts";
 
-/** Most connections forwarded at once for one port. */
+/** Maximum concurrent connections forwarded per port. */
 const CONNECTIONS_MAX = 4_096;
-/** Most UDP clients remembered at once for one port; a new one replaces the one that was silent longest. */
+/** Maximum UDP clients tracked per port; a new one evicts the one that has been idle longest. */
 const CLIENTS_MAX = 1_024;
 /** A UDP client is forgotten after one to two of these periods of silence. */
 const CLIENT_IDLE_MS = 60_000;
@@ -114,7 +114,7 @@ async function forwardDatagrams(
   const server = await (host === undefined
     ? bound(port)
     : bind(isIPv6(host) ? "udp6" : "udp4", port, host));
-  /** By address and port, the longest silent first. */
+  /** By address and port, longest idle first. */
   const clients = new Map<string, Client>();
   const forget = (name: string): void => {
     void clients.get(name)?.socket.then((socket) => socket?.close());

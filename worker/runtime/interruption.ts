@@ -2,7 +2,7 @@
 import { isSwarmError, SwarmError, type ErrorCode } from "../../lib/errors.ts";
 import { Interruption } from "../../proto/generated.ts";
 
-/** An error that says why the task cannot go on here. With a code that is retried, it ends only a task that does not run yet. */
+/** An error that says why the task cannot continue here. If retryable, it ends only a task that is not running yet. */
 export function interrupted(
   kind: Interruption,
   message: string,
@@ -17,7 +17,7 @@ export function interruptionOf(error: unknown): Interruption {
   return kind === undefined ? Interruption.NONE : (Number(kind) as Interruption);
 }
 
-/** The details of an error of a start after which the program is known not to have run. */
+/** Error details of a failed start after which the program is known not to have run. */
 export const NEVER_RAN = { neverRan: "true" } as const;
 
 /** Whether the error has the details {@link NEVER_RAN}. */

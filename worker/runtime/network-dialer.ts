@@ -44,7 +44,7 @@ export class NetworkDialer {
 
   /**
    * Opens sockets in the network namespace of a process. The result is for immediate use.
-   * @param enter the words before a command that is to run there
+   * @param enter command prefix for running there
    */
   socketsOf(
     pid: number,

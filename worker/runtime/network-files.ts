@@ -9,7 +9,7 @@ export const RESOLV_CONF = "/etc/resolv.conf";
 /** Where tasks on overlays send their DNS queries, as in Docker. */
 export const ENGINE_RESOLVER = "127.0.0.11";
 
-/** Content of the files that the task has of its own, by path; for the others it uses the node's. */
+/** Content of the task's own network files, by path; for the others it uses the node's. */
 export type NetworkFiles = Readonly<Partial<Record<typeof HOSTS | typeof RESOLV_CONF, string>>>;
 
 /**

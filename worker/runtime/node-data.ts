@@ -1,4 +1,4 @@
-/** What a runtime keeps beyond its tasks, and can give to other nodes. */
+/** Data that a runtime keeps beyond its tasks, and can transfer to other nodes. */
 import type { Readable } from "node:stream";
 import type {
   LoadImageWork,
@@ -7,7 +7,7 @@ import type {
   StoredBackup,
 } from "../../proto/generated.ts";
 
-/** Has the leader send this node the image of a task. Returns its id; empty if no node has it. */
+/** Asks the leader to transfer a task's image to this node. Returns its id; empty if no node has it. */
 export type ObtainImage = (request: ObtainImageRequest, signal: AbortSignal) => Promise<string>;
 
 /** Asks the leader for the ids of those images that nothing in the swarm refers to. */
@@ -17,15 +17,15 @@ export type FindUnneeded = (
 ) => Promise<readonly string[]>;
 
 export interface ImageStore {
-  /** All images, or the one that `reference` means here. */
+  /** All images, or the local one that `reference` refers to. */
   list(reference: string, signal: AbortSignal): Promise<readonly NodeImage[]>;
   /** The engine's ids of the images that no registry has and that the leader says are needed. */
   needed(signal: AbortSignal): Promise<readonly string[]>;
   /** The archive of an image. */
   save(id: string, signal: AbortSignal): Promise<Readable>;
-  /** How many of an image's lowest layers the archive for {@link load} may lack. */
+  /** How many of an image's lowest layers can be omitted from the archive for {@link load}. */
   countKnown(layers: readonly string[], signal: AbortSignal): Promise<number>;
-  /** Loads the archive, checks that it is the expected image, and names it. Without one, the image is there already. */
+  /** Loads the archive, verifies that it is the expected image, and tags it. Without an archive, only tags it. */
   load(work: LoadImageWork, archive: Readable | null, signal: AbortSignal): Promise<NodeImage>;
   /** Sets how missing images are obtained and unneeded ones are found, until the returned function is called. */
   usePeers(obtain: ObtainImage, findUnneeded?: FindUnneeded): () => void;
@@ -35,16 +35,16 @@ export interface StoredVolume {
   readonly name: string;
   /** The directory with its data; empty if it is a file system, or belongs to a plugin. */
   readonly path: string;
-  /** The directory of the node that it only refers to. That is backed up, but never written. */
+  /** The node directory that the volume is bound to. It is backed up, but never written. */
   readonly boundDir?: string;
   readonly labels: Readonly<Record<string, string>>;
-  /** Whether a container that runs, or is about to, has it. The leader knows that of tasks anyway. */
+  /** Whether a running or starting container uses it. For tasks, the leader knows that anyway. */
   readonly isMounted: boolean;
-  /** Whether a stopped container that is no task has it. @default false */
+  /** Whether a stopped standalone container uses it. @default false */
   readonly hasStoppedContainer?: boolean;
   /** Whether its data is on a file server, in memory or with a plugin. */
   readonly isRemote: boolean;
-  /** Of an anonymous volume of a task: that task, and where its container has it. */
+  /** For a task's anonymous volume: the task, and the mount target in its container. */
   readonly mount?: { readonly taskId: string; readonly target: string } | undefined;
 }
 
@@ -64,17 +64,17 @@ export interface VolumeStore {
 export interface BackupStore {
   /** Whether the operator has chosen their directory. */
   readonly isChosen: boolean;
-  /** Those of one service; empty = of all. */
+  /** The backups of one service; empty = all services. */
   list(service: string): Promise<readonly StoredBackup[]>;
   /** Throws `exhausted` unless that many bytes can be stored. */
   mustHaveRoom(bytes: number): Promise<void>;
-  /** Stores a backup durably, or nothing. */
+  /** Stores a backup durably and atomically. */
   write(
     backup: StoredBackup,
     content: AsyncIterable<Uint8Array>,
     signal: AbortSignal,
   ): Promise<void>;
-  /** The content of a backup. Throws at its end if it is not what was stored. */
+  /** The content of a backup. Throws at the end if it differs from what was stored. */
   read(id: string): AsyncIterable<Uint8Array>;
   /** Removes a backup if it exists. */
   remove(id: string): Promise<void>;

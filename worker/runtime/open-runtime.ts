@@ -35,7 +35,7 @@ export interface OpenRuntimeOptions {
   readonly node: Pick<NodeScope, "nodeId" | "hostname">;
 }
 
-/** The socket that programs use for an engine by default. */
+/** The default engine socket. */
 const USUAL_SOCKET = "/var/run/docker.sock";
 /** File with the address of the engine on which this node has run containers. */
 const ENGINE_NOTE = "engine";
@@ -44,7 +44,7 @@ const ENGINE_NOTE = "engine";
 const PROCESSES_DIR = "processes";
 
 /**
- * Why the tasks of a node without root cannot be on overlays, whatever its kernel allows; empty if they can. `dir` is the
+ * Why the tasks of a rootless node cannot be on overlays, whatever its kernel allows; empty if they can. `dir` is the
  * runtimes' directory.
  */
 export function overlayObstacle(runtime: Runtime, dir: string): string {

@@ -3,7 +3,7 @@ import { setImmediate } from "node:timers/promises";
 import { sleep, systemClock } from "../../lib/clock.ts";
 import { isErrnoException } from "../../lib/errno.ts";
 
-/** The fields of `/proc/<pid>/stat` that identify a process and place it among others. */
+/** The fields of `/proc/<pid>/stat` that identify a process and its relation to others. */
 export interface ProcessStat {
   readonly pid: number;
   /** One letter; `Z` is a zombie, `X` a dead process. */
@@ -28,10 +28,10 @@ export interface MarkedProcess extends ProcessStat {
 
 /** Processes examined before the event loop gets a turn. */
 const SCAN_SLICE = 64;
-/** Reads of the environment of a process that is replacing its program, and the pause after each. */
+/** Maximum reads of the environment of a process in `execve`, and the pause after each. */
 const ENVIRON_READS_MAX = 200;
 const ENVIRON_PAUSE_MS = 5;
-/** Most processes of one task that are listed: a larger tree is a fork bomb. */
+/** Maximum processes listed per task: a larger tree is a fork bomb. */
 const TREE_MAX = 10_000;
 
 /** Environment variables that tell which task, and which worker, a process belongs to. */
@@ -136,7 +136,7 @@ export async function findMarked(worker: string): Promise<readonly MarkedProcess
   return found;
 }
 
-/** Waits for a process that is in the middle of `execve`, which would otherwise pass for a stranger. */
+/** Waits for a process in the middle of `execve`, which would otherwise look like an unrelated process. */
 async function readEnviron(pid: string): Promise<string> {
   for (let read = 0; read < ENVIRON_READS_MAX; read++) {
     const text = unlessGone(() => readWhole(`/proc/${pid}/environ`), null);

@@ -46,7 +46,7 @@ export class RuntimeSet implements Runtime {
       this.#unlessRefused(runtime, () => runtime.describe(signal)),
     );
     const all = (await Promise.all(described)).filter((one) => one !== undefined);
-    // The engine's description takes precedence: it is what its users know.
+    // The engine's description takes precedence, because it is the one that users know.
     const [main, ...others] = all as [RuntimeDescription, ...RuntimeDescription[]];
     return {
       ...main,

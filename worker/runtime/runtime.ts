@@ -10,7 +10,7 @@ import type { Observation } from "../conditions/damper.ts";
 import type { NodeData } from "./node-data.ts";
 import type { TaskAccess } from "./task-access.ts";
 
-/** What a runtime offers. It becomes part of the node's description. */
+/** A runtime's capabilities. They become part of the node's description. */
 export interface RuntimeDescription {
   /** Names of the runtimes on offer: `docker`, `process`. */
   readonly runtimes: readonly string[];
@@ -38,13 +38,13 @@ export interface TaskFiles {
 /** A task's interface on an overlay: one end of a link whose other end is in the node's fabric. */
 export interface TaskInterface {
   readonly networkId: string;
-  /** Name for the engine: that of the network, with a number for each further subnet. */
+  /** Name for the engine: that of the network, with a number for each additional subnet. */
   readonly networkName: string;
-  /** File that stands for the fabric, the network namespace that has the node's overlays. */
+  /** File that refers to the fabric, the network namespace that has the node's overlays. */
   readonly fabric: string;
   /** The network's VXLAN id. */
   readonly vni: number;
-  /** CIDR of the network's addresses: the subnet that the task's own is from. */
+  /** CIDR of the subnet that contains the task's address. */
   readonly subnet: string;
   /** The network's other IPv4 subnets, which the task reaches through this interface too. */
   readonly otherSubnets: readonly string[];
@@ -52,7 +52,7 @@ export interface TaskInterface {
   readonly address: string;
   /** The node's own address on the network: the task's router and DNS server. */
   readonly gateway: string;
-  /** If that is in another subnet than the task: the address that is reserved for a gateway in the task's. */
+  /** If the gateway is in another subnet than the task: the reserved gateway address of the task's subnet. */
   readonly furtherGateway?: string;
   /** Its IPv6 address, if it has one. */
   readonly ipv6?: Ipv6Interface;
@@ -68,16 +68,14 @@ export interface Ipv6Interface extends Pick<TaskInterface, "subnet" | "address" 
 
 /** How a task is joined to the cluster's networks. */
 export interface TaskNetwork {
-  /** In the order of the task's networks, but that on the ingress network last. */
+  /** In the order of the task's networks, with the ingress interface last. */
   readonly interfaces: readonly TaskInterface[];
   /**
    * Published ports for a node without overlays: every node forwards them to a port of this node. The runtime picks
    * a port for each and lists it in {@link TaskFacts.ports}.
    */
   readonly nodePorts: readonly PortConfig[];
-  /**
-   * A process in the fabric of a node without root, and in its user namespace. @default the node has root
-   */
+  /** A process in the fabric of a rootless node, and in its user namespace. @default the node has root */
   readonly namespace?: number;
 }
 
@@ -110,8 +108,8 @@ export interface TaskExit {
 }
 
 /**
- * Called with the reason before a running task is stopped; the stop waits until it has resolved. An empty
- * reason says that the task runs on after all.
+ * Called with the reason before a running task is stopped; the stop waits until it has resolved. An empty reason means
+ * that the task keeps running after all.
  */
 export type BeforeStop = (reason: string) => Promise<void>;
 
@@ -124,13 +122,13 @@ export interface TaskFacts {
   readonly exitCode: number;
   /** The node's ports that were actually bound: published in host mode, or {@link TaskNetwork.nodePorts}. */
   readonly ports: readonly PortConfig[];
-  /** File that stands for the task's own network namespace; empty if it uses the node's. */
+  /** File that refers to the task's own network namespace; empty if it uses the node's. */
   readonly networkNamespace: string;
   /** Its volumes that were created with another driver or other options than its spec has. @default none */
   readonly outdatedVolumes?: readonly string[];
   /** Whether its processes are frozen. @default false */
   readonly isPaused?: boolean;
-  /** Of a container that is not a task: see `ContainerStatus`. */
+  /** For a standalone container: see `ContainerStatus`. */
   readonly attached?: { readonly names: readonly string[]; readonly stopped: boolean };
 }
 
@@ -186,13 +184,13 @@ export interface TaskController {
    */
   wait(signal: AbortSignal, beforeStop?: BeforeStop, onFacts?: OnFacts): Promise<TaskExit>;
   /**
-   * Sends the stop signal, waits for the grace period, then kills the task. Returns when nothing of it runs, also
-   * if nothing did. `graceNs` overrides the grace period of the spec; with 0 the task is killed at once.
+   * Sends the stop signal, waits for the grace period, then kills the task. Returns when no part of it is running, even
+   * if none was. `graceNs` overrides the grace period of the spec; with 0 the task is killed at once.
    */
   shutdown(signal: AbortSignal, graceNs?: number): Promise<void>;
   /** Shuts the task down and deletes everything that was kept for it. */
   remove(signal: AbortSignal, graceNs?: number): Promise<void>;
-  /** The current facts; null before the task was started, unless that was tried and has left an exit code. */
+  /** The current facts; null before the task was started, unless a failed start has left an exit code. */
   facts(signal: AbortSignal): Promise<TaskFacts | null>;
   /** The lines in the order they were recorded. Ends when no more will come; throws `not-found` if some are gone. */
   logs(read: LogRead, signal: AbortSignal): AsyncIterable<LogLine>;
@@ -200,9 +198,9 @@ export interface TaskController {
   taskAccess(): TaskAccess;
 }
 
-/** The state of what a runtime needs besides swarmd. */
+/** The health of a runtime's dependencies other than swarmd. */
 export interface RuntimeHealth {
-  /** Why it can run no new task; undefined if it can. */
+  /** Why it cannot run new tasks; undefined if it can. */
   readonly trouble: Observation | undefined;
   /** Where it keeps images and volumes: its main directory, and then others that may not exist. */
   readonly storage: readonly string[];
@@ -234,7 +232,7 @@ export interface Runtime {
    * unsubscriber. @default only controllers can start tasks
    */
   onRunning?(listener: (taskId: string) => void): () => void;
-  /** @default it needs nothing that can fail */
+  /** @default the runtime has no dependency that can fail */
   readonly health?: RuntimeHealth | undefined;
   /** Its images and volumes. @default none */
   readonly data?: NodeData;

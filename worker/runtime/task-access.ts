@@ -78,7 +78,7 @@ export interface TaskAccess {
    * unknown user or directory; a command that does not exist exits with 127.
    */
   exec(request: ExecRequest, signal: AbortSignal): Promise<ExecSession>;
-  /** Connects to the task's own program, which has waited for that. @default the runtime cannot */
+  /** Attaches to the task's main program, which has been waiting for a client. @default not supported */
   attach?(request: ExecRequest, signal: AbortSignal): Promise<ExecSession>;
   top(signal: AbortSignal): Promise<ProcessList>;
   usage(signal: AbortSignal): Promise<TaskUsage>;

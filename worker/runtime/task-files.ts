@@ -80,7 +80,7 @@ export function renderTaskFiles(request: TaskFileRequest, files: TaskFiles): rea
   });
 }
 
-/** Of a file's mode. No file of a task becomes setuid on the host. */
+/** Mask for a file's mode: a task's files must never be setuid on the host. */
 const PERMISSION_BITS = 0o777;
 
 /** A memory-backed file system that every Linux has. */

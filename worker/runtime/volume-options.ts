@@ -46,7 +46,7 @@ function isPlain({ driver, options }: VolumeSettings): boolean {
   return driver === "local" && Object.keys(options).length === 0;
 }
 
-/** A mount that names no driver or options takes the volume as it is, unless both come from a stack file. */
+/** A mount without driver or options accepts the volume as it is, unless both come from a stack file. */
 export function isOutdated(existing: VolumeSettings, wanted: VolumeSettings): boolean {
   if (isPlain(wanted))
     return STACK_LABEL in wanted.labels && STACK_LABEL in existing.labels && !isPlain(existing);
@@ -57,8 +57,8 @@ export function isOutdated(existing: VolumeSettings, wanted: VolumeSettings): bo
 }
 
 /**
- * Whether an outdated volume may be created anew for `task`. That must delete no data: the volume only refers to a
- * device, or `isEmpty`. A task that merely replaces one that has failed or moved keeps the volume that has worked so far.
+ * Whether an outdated volume may be recreated for `task`. That must not delete data, so the volume must only refer to a
+ * device, or be `isEmpty`. A task that merely replaces a failed or moved one keeps the volume that has worked so far.
  */
 export function mayRecreate(
   { origin }: Task,

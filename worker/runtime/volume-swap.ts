@@ -5,7 +5,7 @@
  *    data, and marks the swap as unfinished.
  * 2. That volume is created.
  * 3. The old data is renamed to the marker.
- * 4. The new data is renamed into its place. This decides the swap.
+ * 4. The new data is renamed into its place. This commits the swap.
  * 5. The marker is renamed to the data directory of the volume from step 2.
  *
  * The old data is never inside the incoming volume, and between 3 and 4 the volume has no data directory that a task
@@ -19,7 +19,7 @@ import { Limit } from "../../lib/limit.ts";
 import { incomingName, isReplacedName, replacedName } from "../../lib/local-volume.ts";
 import type { StoredVolume, VolumeStore } from "./node-data.ts";
 
-/** Names of replaced volumes differ by the second. */
+/** Names of replaced volumes have a resolution of one second. */
 const NAME_STEP_MS = 1_000;
 
 /** What a swap works on. */
@@ -36,7 +36,7 @@ interface Directory {
   readonly path: string;
 }
 
-/** A swap that is in progress must not be taken for an interrupted one. */
+/** A swap in progress must not be mistaken for an interrupted one. */
 const swaps = new Limit(1);
 
 /** Whether the directory exists and has an entry. */
@@ -56,7 +56,7 @@ function markersOf(path: string): readonly string[] {
   return names.filter(isReplacedName).map((name) => join(parent, name));
 }
 
-/** Gives a volume its old data back if a swap was interrupted before it was decided. Call it before mounting `path`. */
+/** Restores a volume's old data if a swap was interrupted before its commit. Call it before mounting `path`. */
 export function undoInterruptedSwap(path: string, disk: SwapModules["disk"] = fs): void {
   if (fs.existsSync(path)) return;
   const marker = markersOf(path).find(hasEntries);
@@ -97,7 +97,7 @@ export async function settleSwap(name: string, modules: SwapModules): Promise<vo
   if (path !== "") await swaps.run(() => settle(path, modules), modules.signal);
 }
 
-/** Lists volumes, after it has dealt with the swaps that a kill has interrupted. Those have an incoming volume. */
+/** Lists volumes after settling swaps that were interrupted by a kill. Those have an incoming volume. */
 export async function listSettled(
   name: string,
   modules: SwapModules,
@@ -138,7 +138,7 @@ async function swapKeeping(
   try {
     await store.create(kept, {}, signal);
     signal.throwIfAborted();
-    // Without a pause in between, in which a task could start.
+    // No pause between these steps, so that no task can start in between.
     disk.renameSync(path, marker);
     disk.renameSync(from, path);
     await syncPath(dirname(path));
@@ -149,7 +149,7 @@ async function swapKeeping(
 }
 
 /**
- * Makes the directory `from`, which is on the disk already, the data of `volume`.
+ * Makes the directory `from`, which is already flushed to disk, the data of `volume`.
  * @returns the name of the volume that has the old data now; empty if there was none
  */
 export function swapData(

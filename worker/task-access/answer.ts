@@ -9,7 +9,7 @@ import type { TaskAccess } from "../runtime/task-access.ts";
 export interface Answer {
   /** The output; ends when it is complete, throws if the request fails. Can be read once. */
   outputs(): AsyncIterable<AccessOutput>;
-  /** Takes input from the client; resolves when there is room for more. */
+  /** Accepts input from the client; resolves when there is room for more. */
   take(input: AccessInput): Promise<void>;
   /** Releases all resources and ends what was started for the request. */
   close(): Promise<void>;

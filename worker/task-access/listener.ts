@@ -11,7 +11,7 @@ import type { FindUnneeded, ObtainImage } from "../runtime/node-data.ts";
 import type { Answer, AnswerModules } from "./answer.ts";
 import { createAnswer, refusal } from "./create-answer.ts";
 
-/** Requests served at once; each connection of a port-forward is one. */
+/** Maximum concurrent requests; each connection of a port-forward counts as one. */
 const SESSIONS_MAX = 512;
 
 const BUSY = new SwarmError(

@@ -10,9 +10,9 @@ import { measureTasks } from "./measure-tasks.ts";
 /** How long the runtime may take to measure the tasks of one request. */
 const MEASURE_LIMIT_MS = 5_000;
 
-/** What heartbeats report of the load of services. */
+/** The service load reported in heartbeats. */
 type Measured = Pick<HeartbeatRequest, "samples" | "connections">;
-/** What the answers to heartbeats ask for. */
+/** The measurements requested in heartbeat responses. */
 type Asked = Pick<HeartbeatResponse, "measuredTaskIds" | "countsConnections">;
 
 const NOTHING: Measured = { samples: [], connections: null };
@@ -23,7 +23,7 @@ export interface LoadModules {
   readonly clock: Clock;
 }
 
-/** Measures the load that the managers ask for, between two heartbeats, which never wait for it. */
+/** Measures the requested load in the background between heartbeats, which never wait for it. */
 export class LoadSamples {
   readonly #modules: LoadModules;
   #isMeasuring = false;

@@ -3,18 +3,18 @@ import { TaskState, type Task } from "../../proto/generated.ts";
 import type { TaskRunner } from "../agent/task-runner.ts";
 import type { TaskUsage } from "../runtime/task-access.ts";
 
-/** Tasks that are measured, the first on the node: each may cost the Docker Engine two requests. */
+/** Maximum tasks measured, the node's first ones: each may cost the Docker Engine two requests. */
 export const MEASURED_MAX = 200;
 const AT_ONCE_MAX = 8;
 
-/** What the running tasks of a node use. */
+/** The resource usage of a node's running tasks. */
 export interface MeasuredTasks {
   readonly measured: readonly { readonly task: Task; readonly usage: TaskUsage }[];
   /** Running tasks beyond the limit, or whose runtime gave no answer before the signal aborted. */
   readonly unmeasured: number;
 }
 
-/** Asks the runtime what the running tasks use. Returns what is known when `signal` aborts. */
+/** Asks the runtime for the running tasks' resource usage. Returns partial results when `signal` aborts. */
 export async function measureTasks(
   runners: readonly TaskRunner[],
   signal: AbortSignal,

@@ -15,7 +15,7 @@ export interface CsiInfoModules {
   readonly drivers: NodeDrivers;
 }
 
-/** The node's description by its CSI drivers. */
+/** The node information reported by its CSI drivers. */
 export class CsiInfo {
   readonly #modules: CsiInfoModules;
   /** Why drivers did not answer the last call; each reason is logged once. */

@@ -30,7 +30,7 @@ export class CsiNode implements NodeDriver {
       pluginName: this.#plugin.name,
       nodeId: info.nodeId,
       maxVolumesPerNode: info.maxVolumesPerNode,
-      // Sorted, because a description that looks different is sent again.
+      // Sorted, because any change makes the node resend its description.
       accessibleTopology: Object.fromEntries(segments.toSorted(([a], [b]) => (a < b ? -1 : 1))),
     });
   }

@@ -61,7 +61,7 @@ interface Held {
   error: string;
   /** Backoff for the step that failed last. */
   backoff: Backoff;
-  /** Ends the wait after a failed step; called when something else is wanted. */
+  /** Ends the wait after a failed step; called when the desired state changes. */
   retry: (() => void) | null;
   readonly wakeup: AutoResetEvent;
 }
@@ -91,7 +91,7 @@ export class NodeVolumes {
     this.#scope = new Scope(signal);
   }
 
-  /** Takes over the volumes of an assignments message. */
+  /** Applies the volumes of an assignments message. */
   apply(changes: readonly VolumeChange[]): void {
     for (const { volume, isWanted } of changes) {
       const held = this.#held.get(volume.id);
@@ -218,7 +218,7 @@ export class NodeVolumes {
     try {
       await sleep(clock, backoffMs(held.backoff, failures - 1, random), link.signal);
     } catch (reason) {
-      // The managers want something else in the meantime.
+      // The desired state has changed in the meantime.
       if (!link.signal.aborted) throw reason;
     } finally {
       held.retry = null;

@@ -17,11 +17,11 @@ import type { Difference, KernelPart } from "../kernel/difference.ts";
 import { hostFindings } from "./host-findings.ts";
 import type { MeasuredPath } from "./measure-paths.ts";
 
-/** Findings of one kind that are listed one by one; a last one counts the others. */
+/** Maximum findings of one kind that are listed individually; one more finding counts the rest. */
 const LISTED_MAX = 10;
-/** Longest part of a value in a text, characters: rules can be long. */
+/** Maximum length of a value in a message, characters: rules can be long. */
 const VALUE_CHARS_MAX = 120;
-/** Others that change the same entry as often in this time are named, milliseconds. */
+/** An entry that is changed externally `RECENT_TIMES` times within this period is reported, milliseconds. */
 const RECENT_MS = 3_600_000;
 const RECENT_TIMES = 3;
 
@@ -54,7 +54,7 @@ const NOUNS: Readonly<Record<KernelPart, readonly [noun: string, consequence: st
   firewall: ["rule", "the host's firewall drops packets of tasks"],
 };
 
-/** What one check found, and its text in case it found nothing; empty when there was nothing to check. */
+/** The findings of one check, and its success message, which is empty if there was nothing to check. */
 interface Checked {
   readonly well: string;
   readonly findings: readonly NetworkFinding[];
@@ -62,7 +62,7 @@ interface Checked {
 
 const CHECKS = [drift, host, mounts, names, tasks, paths, ports, meddlers];
 
-/** Judges the facts. The most severe findings come first. */
+/** Evaluates the facts. The most severe findings come first. */
 export function diagnoseNetworks(facts: NetworkFacts): NetworkReport {
   const { overlays, measured } = facts;
   const { lacks } = facts.inspection;
@@ -91,7 +91,7 @@ function finding(
   return make("NetworkFinding", { level, cause, evidence, next });
 }
 
-/** Findings that become a condition of the node if they last. */
+/** Findings that become a node condition if they persist. */
 function asCondition(
   reason: ConditionReason,
   findings: readonly NetworkFinding[],
@@ -99,7 +99,7 @@ function asCondition(
   return findings.map((one) => ({ ...one, reason }));
 }
 
-/** A finding for each of the first ones, and one that counts the rest. */
+/** One finding for each of the first items, and one that counts the rest. */
 function listed<T>(all: readonly T[], each: (one: T) => NetworkFinding): readonly NetworkFinding[] {
   const first = all.slice(0, LISTED_MAX).map(each);
   const [{ level, next } = finding(FindingLevel.BROKEN, "", "")] = first;
@@ -244,7 +244,7 @@ function openingOf(needs: readonly string[]): string {
 
 type Paths = readonly [MeasuredPath, ...MeasuredPath[]];
 
-/** The paths to each node: what is wrong with one of them is usually wrong with all. */
+/** The paths grouped by node: a fault on one path to a node usually affects all of them. */
 function byNode(measured: readonly MeasuredPath[]): readonly Paths[] {
   const groups = new Map<string, Paths>();
   for (const one of measured) {
@@ -271,7 +271,7 @@ function ports({ portTroubles }: NetworkFacts): Checked {
   return { well: "published ports", findings };
 }
 
-/** Entries that others change again and again. */
+/** Entries that other programs change repeatedly. */
 function meddlers({ inspection, nowMs }: NetworkFacts): Checked {
   const times = new Map<string, number>();
   const recent = inspection.mendings.filter(({ atMs }) => atMs > nowMs - RECENT_MS);

@@ -2,7 +2,7 @@ import { get } from "node:http";
 import { json } from "node:stream/consumers";
 import type { Tools } from "../kernel/tools.ts";
 
-/** Longest wait for the engine's answer, milliseconds. */
+/** Maximum wait for the engine's answer, milliseconds. */
 const ENGINE_MS = 2_000;
 /** The tables of iptables in which the engine creates a chain `DOCKER` when it starts. */
 const ENGINE_TABLES = ["nat", "filter"] as const;
@@ -20,7 +20,7 @@ export interface ConntrackUse {
 
 /** What is known of a network namespace, apart from Skep's own interfaces and rules. */
 export interface HostFacts {
-  /** The tables that have lost the engine's chains. Empty if it makes none here, or if they cannot be read. */
+  /** The tables that have lost the engine's chains. Empty if the engine creates none here, or they are unreadable. */
   readonly lostEngineTables: readonly string[];
   /** Null if the kernel tracks no connections. */
   readonly conntrack: ConntrackUse | null;
@@ -36,7 +36,7 @@ export async function readHostFacts(
   signal: AbortSignal,
 ): Promise<HostFacts> {
   const bridge = await masqueradedBridge(dockerHost, signal);
-  // An engine may be in another network namespace, as one without root is.
+  // The engine may be in another network namespace, as a rootless engine is.
   const isHere =
     bridge !== "" && (await outputOf(tools, "ip", "link", "show", "dev", bridge)) !== null;
   return {
@@ -81,7 +81,7 @@ async function lostEngineTables(tools: Tools): Promise<readonly string[]> {
   return lost;
 }
 
-/** False if the chain is there, and if that is not known. */
+/** False if the chain exists, or if that cannot be determined. */
 async function lacksLegacyChain(tools: Tools, table: string): Promise<boolean> {
   // Listing a table that does not exist would create it.
   const tables = (await outputOf(tools, "cat", "/proc/net/ip_tables_names")) ?? "";

@@ -5,10 +5,10 @@ import type { HostFacts } from "./host-facts.ts";
 
 /** Share of a conntrack table above which it is nearly full. */
 const NEARLY_FULL = 0.9;
-/** Share from which it is full: entries expire all the time, so the count stays just below the limit. */
+/** Share at which it counts as full: entries expire constantly, so the count stays just below the limit. */
 const FULL = 0.99;
 
-/** Judges the facts of a network namespace. `place` names it in texts, as in "the host". */
+/** Evaluates the facts of a network namespace. `place` names it in messages, as in "the host". */
 export function hostFindings(facts: HostFacts, place: string): readonly NetworkFinding[] {
   return [...engineChains(facts), ...conntrackTable(facts, place)];
 }

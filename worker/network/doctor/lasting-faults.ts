@@ -2,20 +2,20 @@ import type { ConditionReason } from "../../../lib/node-conditions.ts";
 import type { NetworkFinding } from "../../../proto/generated.ts";
 import type { Observation } from "../../conditions/damper.ts";
 
-/** A fault that is gone sooner was part of a change, such as a task's start or a restart of the engine. */
+/** A fault that clears sooner was part of a change, such as a task's start or an engine restart. */
 const LASTS_MS = 5_000;
 
-/** Picks the findings that are conditions of the node: those with a reason that every examination has found for a while. Pure. */
+/** Selects the findings that become node conditions: those whose reason every check has found for a while. Pure. */
 export class LastingFaults {
   /** When each fault was first found, by its cause. */
   #sinceMs: ReadonlyMap<string, number> = new Map();
 
-  /** Whether the last examination has found such a fault, lasting or not. */
+  /** Whether the last check found such a fault, persistent or not. */
   get isSuspect(): boolean {
     return this.#sinceMs.size > 0;
   }
 
-  /** Takes the result of an examination at a monotonic time. Returns the first lasting fault of each kind. */
+  /** Records the result of a check at a monotonic time. Returns the first persistent fault of each kind. */
   take(findings: readonly NetworkFinding[], nowMs: number): readonly Observation[] {
     const faults = findings.filter(({ reason }) => reason !== "");
     const since = ({ cause }: NetworkFinding): number => this.#sinceMs.get(cause) ?? nowMs;

@@ -1,17 +1,17 @@
 import type { Path } from "./path-watch.ts";
 import { PROBE_BYTES_MIN, PROBES_MAX, type SendProbes } from "./probe.ts";
 
-/** Small probes for each path, from which latency and loss follow. */
+/** Number of small probes per path, used to measure latency and loss. */
 const TIMES = 5;
-/** Probes after which a path without any answer gets no more. */
+/** Number of probes after which a path without any reply is skipped. */
 const SILENT_TIMES = 3;
-/** How long a probe may be under way before it counts as lost, milliseconds. */
+/** Time after which a probe counts as lost, milliseconds. */
 export const WAIT_MS = 500;
-/** Sizes that are tried at once to find the largest that passes. */
+/** Number of sizes tried at once to find the path MTU. */
 const SIZES = 16;
-/** Copies of each of them, so that a lost one is not taken for a limit. */
+/** Probes per size, so that a lost packet is not mistaken for the limit. */
 const COPIES = 2;
-/** Paths that are searched at once. */
+/** Maximum paths searched concurrently. */
 const SEARCHED_MAX = PROBES_MAX / (SIZES * COPIES);
 
 /** The quality of a path. */
@@ -51,7 +51,7 @@ export async function measurePaths(
   });
 }
 
-/** The largest packet that passes on each path. */
+/** The path MTU of each path. */
 async function widthsOf(
   paths: readonly Path[],
   send: SendProbes,
@@ -71,14 +71,14 @@ async function widthsOf(
     const some = narrow.slice(0, SEARCHED_MAX);
     const found = await searchWidths(some, send, signal);
     for (const [at, path] of some.entries()) widths.set(path, found[at] ?? 0);
-    // Often one link is the reason for all of them.
+    // A single link often limits all of these paths.
     const rest = narrow.slice(SEARCHED_MAX);
     for (const path of await ofWidth(found[0] ?? 0, rest, send, signal))
       widths.set(path, found[0] ?? 0);
   }
 }
 
-/** The paths on which packets of `bytes` pass, and larger ones do not. */
+/** The paths whose MTU is exactly `bytes`. */
 async function ofWidth(
   bytes: number,
   paths: readonly Path[],
@@ -95,7 +95,7 @@ async function ofWidth(
   );
 }
 
-/** Narrows down the largest size between one that passes and one that does not. */
+/** Searches for the path MTU between a size that passes and one that does not. */
 async function searchWidths(
   paths: readonly Path[],
   send: SendProbes,
@@ -121,7 +121,7 @@ async function searchWidths(
   return ranges.map(({ passes }) => passes);
 }
 
-/** At most {@link SIZES} sizes, evenly between two others. */
+/** At most {@link SIZES} sizes, evenly spaced between two bounds. */
 function sizesBetween(passes: number, fails: number): readonly number[] {
   const step = Math.max(1, Math.ceil((fails - passes) / (SIZES + 1)));
   const sizes: number[] = [];

@@ -19,18 +19,18 @@ import { PROBE_BYTES_MIN, type SendProbes } from "./probe.ts";
 
 /** Time between two rounds of probes, milliseconds. */
 const ROUND_MS = 10_000;
-/** Rounds between two examinations of everything. */
+/** Probe rounds between two full checks. */
 const ROUNDS_PER_EXAMINATION = 6;
-/** Paths that one examination measures. */
+/** Maximum paths measured per check. */
 const MEASURED_MAX = 50;
-/** Examinations that may wait. */
+/** Maximum queued checks. */
 const WAITING_MAX = 8;
 
 /** Counts for metrics. */
 export interface DoctorCounts {
   /** Faults at the last examination. */
   readonly findings: number;
-  /** Paths to nodes that do not answer, although the managers have not lost them. */
+  /** Paths to nodes that do not answer although the managers do not consider them down. */
   readonly silentPaths: number;
   /** Paths on which large packets are lost. */
   readonly narrowPaths: number;
@@ -54,8 +54,7 @@ export interface NetworkDoctorModules {
 }
 
 /**
- * Examines the node's networks: by itself at an interval, and when somebody asks. In between it probes a few other
- * nodes in each round.
+ * Checks the node's networks, periodically and on request. Between checks it probes a few other nodes in each round.
  */
 export class NetworkDoctor {
   readonly #options: Required<NetworkDoctorOptions>;
@@ -102,7 +101,7 @@ export class NetworkDoctor {
     const { clock, log } = this.#modules;
     const { roundMs } = this.#options;
     for (let count = 1; ; count++) {
-      // All nodes count rounds by the clock, so that two nodes probe each other in the same one.
+      // Rounds are aligned to the wall clock, so that two nodes probe each other in the same round.
       await sleep(clock, roundMs - (clock.now() % roundMs), signal);
       try {
         await this.#round(Math.floor(clock.now() / roundMs), signal);
@@ -125,7 +124,7 @@ export class NetworkDoctor {
     return this.#turns.run(() => this.#examine(isRepair, signal));
   }
 
-  /** Whether to examine in every round. A program that has changed Skep's rules may have changed the engine's too. */
+  /** Whether to check in every round. A program that changed Skep's rules may have changed the engine's too. */
   #isInDoubt(): boolean {
     const isChanged = this.#modules.plane.counts.mended !== this.#mended;
     return isChanged || this.#lasting.isSuspect || this.#hasFailed;
@@ -185,7 +184,7 @@ export class NetworkDoctor {
     return new Set(own.filter((_, at) => answers[at] === undefined));
   }
 
-  /** The paths to measure: those in doubt, then others by chance. */
+  /** The paths to measure: suspect ones first, then others at random. */
   #selection(overlays: readonly OverlayPaths[]): readonly Path[] {
     const { random } = this.#modules;
     const all = overlays.flatMap((overlay) =>
@@ -221,7 +220,7 @@ export class NetworkDoctor {
     }
   }
 
-  /** Whether packets from there have arrived in this round or the last one. */
+  /** Whether packets from that node arrived in this round or the previous one. */
   #isHeard(address: string): boolean {
     const { plane, clock } = this.#modules;
     const at = plane.heardAt(address);

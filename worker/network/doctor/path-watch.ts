@@ -2,23 +2,23 @@ import type { SilentPeer } from "../../../proto/generated.ts";
 import type { OverlayPaths } from "../data-plane.ts";
 
 /**
- * Other nodes that are probed in each round, so that the cost is the same in a cluster of any size. In a larger one
- * every pair of nodes has its turn, and each node is probed by as many others.
+ * Number of other nodes probed per round, so that the cost does not depend on the cluster size. In a larger cluster
+ * every pair of nodes is probed eventually, and each node is probed by the same number of others.
  */
 export const PEERS_PER_ROUND = 8;
-/** Paths without an answer that are probed again in each round. */
+/** Maximum unresponsive paths that are probed again in each round. */
 const DOUBTED_PER_ROUND = 8;
-/** Paths without an answer that are remembered. */
+/** Maximum unresponsive paths that are remembered. */
 const DOUBTED_MAX = 1_000;
-/** Rounds in a row after which a path counts as broken, or as whole again. */
+/** Consecutive rounds after which a path counts as broken, or as healthy again. */
 export const ROUNDS = 3;
 /** Maximum number of unreachable nodes that are reported to the managers. */
 const TOLD_MAX = 20;
 
-/** The way to another node over an overlay. */
+/** The path to another node over an overlay. */
 export interface Path extends Omit<OverlayPaths, "peers"> {
   readonly nodeId: string;
-  /** The other node's address on the overlay, and the one that its packets go to. */
+  /** The other node's overlay address, and its underlay address. */
   readonly address: string;
   readonly underlay: string;
 }
@@ -34,24 +34,24 @@ export interface PathAnswer {
 
 interface Doubt {
   readonly path: Path;
-  /** Rounds in a row with the same answer, if that is not what the path counts as. */
+  /** Consecutive rounds with the same result, if that differs from the path's state. */
   readonly changes: number;
   readonly state: PathState;
-  /** The other node was heard since then. It does not change back, because nodes do not probe each other all the time. */
+  /** The other node has been heard since then. Never reset, because nodes do not probe each other in every round. */
   readonly isHeard: boolean;
 }
 
 export type PathState = "whole" | "narrow" | "silent";
 
-/** Identifies a path among all of this node. */
+/** Identifies a path among all paths of this node. */
 export function keyOf({ networkId, nodeId }: Pick<Path, "networkId" | "nodeId">): string {
   return `${networkId} ${nodeId}`;
 }
 
-/** Chooses which paths are probed, and judges them by several rounds: a single lost packet is no fault. */
+/** Chooses the paths to probe, and evaluates them over several rounds: a single lost packet is not a fault. */
 export class PathWatch {
   readonly #nodeId: string;
-  /** Paths that are not whole, or were not in the last round. The one that was probed last is the last. */
+  /** Paths that are unhealthy, or were in the last round; least recently probed first. */
   readonly #doubts = new Map<string, Doubt>();
 
   constructor(nodeId: string) {
@@ -59,8 +59,8 @@ export class PathWatch {
   }
 
   /**
-   * The paths to probe in a round. In a round with the same number two nodes choose each other, so that each notices
-   * whether it hears the other.
+   * The paths to probe in a round. Two nodes choose each other in the same round, so that each can tell whether it
+   * hears the other.
    */
   choose(overlays: readonly OverlayPaths[], round: number): readonly Path[] {
     this.#forget(overlays);
@@ -75,7 +75,7 @@ export class PathWatch {
     return [...chosen.values()];
   }
 
-  /** Takes the result of a round. Returns whether the path now counts as something else. */
+  /** Records the result of a round. Returns whether the path's state changed. */
   note(path: Path, { isAnswered, isWide, isHeard: isHeardNow }: PathAnswer): boolean {
     const key = keyOf(path);
     const before = this.#doubts.get(key);
@@ -102,7 +102,7 @@ export class PathWatch {
     return [...this.#doubts.values()].filter((one) => one.state === state).map(({ path }) => path);
   }
 
-  /** The nodes without an answer, for the managers. Changes only when several rounds agree. */
+  /** The unresponsive nodes, for the managers. Changes only when several rounds agree. */
   silentPeers(): readonly SilentPeer[] {
     const heard = new Map<string, boolean>();
     for (const { state, path, isHeard } of this.#doubts.values())
@@ -113,7 +113,7 @@ export class PathWatch {
       .slice(0, TOLD_MAX);
   }
 
-  /** Nodes that have left an overlay, or that the managers have lost, are no faults. */
+  /** Nodes that have left an overlay, or that the managers consider down, are not faults. */
   #forget(overlays: readonly OverlayPaths[]): void {
     const byId = new Map(overlays.map((overlay) => [overlay.networkId, overlay]));
     for (const [key, { path }] of this.#doubts) {
@@ -137,7 +137,7 @@ export class PathWatch {
   }
 }
 
-/** The path to a node over an overlay; undefined if it is not on it. */
+/** The path to a node over an overlay; undefined if the node is not on the overlay. */
 export function pathTo(nodeId: string, overlay: OverlayPaths | undefined): Path | undefined {
   const peer = overlay?.peers.get(nodeId);
   if (!overlay || !peer) return undefined;

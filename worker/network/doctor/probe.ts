@@ -5,14 +5,14 @@ import { sleep, type Clock } from "../../../lib/clock.ts";
 import type { Random } from "../../../lib/random.ts";
 import { isResponseTo } from "../names/core/message.ts";
 
-/** Port of the other nodes' name servers, which answer every query: firewalls are open for it, if for anything. */
+/** Port of the other nodes' name servers, which answer every query. It is the port least likely to be firewalled. */
 const PORT = 53;
 /** IPv4 and UDP headers. */
 const HEADER_BYTES = 28;
 /** Code of the EDNS padding option (RFC 7830). */
 const PADDING = 12 as const;
 const IDS = 2 ** 16;
-/** Probes that are sent at once. More would fill the buffers of sockets on the way. */
+/** Maximum probes sent at once. More would fill the socket buffers along the path. */
 export const PROBES_MAX = 256;
 
 /** A packet to another node. */
@@ -39,7 +39,7 @@ export type SendProbes = (
   signal: AbortSignal,
 ) => Promise<readonly (number | undefined)[]>;
 
-/** A query for a name that never exists (RFC 6761), padded. Nodes refuse queries of others than tasks. */
+/** A padded query for a name that never exists (RFC 6761). Nodes refuse queries that do not come from tasks. */
 function queryOf(id: number, padding: number): Buffer {
   const options = [{ code: PADDING, length: padding }];
   return dnsPacket.encode({
@@ -92,7 +92,7 @@ export async function sendProbes(
   try {
     for (const [at, { address }] of probes.entries()) send(socket, queries[at]!, address);
     await sleep(clock, waitMs, over.signal).catch(() => {}); // all are answered, or the caller has left
-    // After this process was held up, the timer fires before the answers that wait in the socket are read.
+    // After this process has stalled, the timer fires before the replies queued in the socket are read.
     for (;;) {
       const unanswered = left;
       if (unanswered > 0) await clock.turn();

@@ -6,7 +6,7 @@ import type { TaskInterface } from "../../runtime/runtime.ts";
 import type { Endpoint } from "./endpoints.ts";
 import { INGRESS_OPTION, type IngressOption } from "./protocol.ts";
 
-/** The fields in use of the engine's requests. */
+/** The fields that are used from the engine's requests. */
 export interface DriverRequest {
   readonly EndpointID?: string;
   readonly SandboxKey?: string;
@@ -80,7 +80,7 @@ function readIngress(text: string): IngressOption {
     if (areAddresses(address, ipv6) && udpPorts.every((port) => Number.isInteger(port) && port > 0))
       return { address, ipv6, udpPorts };
   } catch {
-    // It is refused below.
+    // Rejected below.
   }
   throw new SwarmError(
     "invalid",
@@ -97,7 +97,7 @@ export function staticRoutes({
   const onLink = (Destination: string): StaticRoute => ({ Destination, RouteType: ON_LINK });
   const routes = otherSubnets.map(onLink);
   if (!ipv6 || furtherGateway !== undefined) return routes;
-  // The two halves of the subnet win over the engine's route to it, so the container only ever looks for the node.
+  // The two half-subnet routes override the engine's route, so the container only resolves the node's address.
   const viaNode = halvesOf(ipv6.subnet).map((Destination): StaticRoute => {
     return { Destination, RouteType: VIA_NEXT_HOP, NextHop: ipv6.gateway };
   });

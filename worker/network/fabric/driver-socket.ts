@@ -11,7 +11,7 @@ export function unlinkDriver(socket: string): void {
   if (linkedDriver() === socket) rmSync(DRIVER_SOCKET);
 }
 
-/** Leads the engine to `socket`, unless another node's process is its driver. Returns why it does not; empty if it does. */
+/** Points the engine at `socket`, unless another node's process is its driver. Returns the obstacle, or empty. */
 export async function linkDriver(socket: string): Promise<string> {
   if (linkedDriver() === socket) return "";
   if (isSystemdSocket() || (await isListening(DRIVER_SOCKET)))
@@ -36,7 +36,7 @@ function isListening(path: string): Promise<boolean> {
   });
 }
 
-/** Whether systemd has the socket: swarmd only ever puts a symbolic link there. */
+/** Whether systemd owns the socket: swarmd only ever creates a symbolic link there. */
 export function isSystemdSocket(): boolean {
   try {
     return lstatSync(DRIVER_SOCKET).isSocket();

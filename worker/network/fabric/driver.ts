@@ -20,13 +20,13 @@ import {
 } from "./task-commands.ts";
 import { interfaceOn, type TaskAddresses } from "./task-interface.ts";
 
-/** Scripts that run at once. */
+/** Maximum concurrent scripts. */
 const SCRIPTS_MAX = 16;
-/** Longest wait for the engine to create a container's namespace or interface, milliseconds. */
+/** Maximum wait for the engine to create a container's namespace or interface, milliseconds. */
 export const ENGINE_MAX_MS = 120_000;
 /** Time between two checks for the namespace: the container's program may start soon after it exists. */
 const NAMESPACE_CHECK_MS = 2;
-/** Longest time between two checks for an interface, milliseconds. */
+/** Maximum time between two checks for an interface, milliseconds. */
 const INTERFACE_CHECK_MAX_MS = 250;
 /** A container's interface on the ingress network. */
 const INGRESS_DEVICE = "ingress";
@@ -62,14 +62,14 @@ interface ShownLink {
 
 /**
  * The Docker Engine's network driver for overlays: it connects containers with the fabric. It gives the engine no
- * gateway, so that the engine provides the way out and the ports in host mode itself, by `docker_gwbridge`.
+ * gateway, so that the engine provides external access and host-mode ports itself, through `docker_gwbridge`.
  */
 export class Driver {
   readonly #modules: DriverModules;
   readonly #scripts = new Limit(SCRIPTS_MAX);
-  /** The last change of each container's DNS rules that has not ended, by sandbox. */
+  /** The last pending change of each container's DNS rules, by sandbox. */
   readonly #naming = new Map<string, Promise<unknown>>();
-  /** What is still to be done for containers that have joined. */
+  /** Pending setup work for containers that have joined. */
   readonly #finishing = new Set<Promise<void>>();
 
   constructor(modules: DriverModules) {
@@ -100,7 +100,7 @@ export class Driver {
     await Promise.all(this.#finishing);
   }
 
-  /** Answers a call of the engine; undefined if the driver does not have it. */
+  /** Handles a call from the engine; undefined if the driver does not implement it. */
   async answer(call: string, request: DriverRequest): Promise<object | undefined> {
     const { endpoints, onEngine } = this.#modules;
     const id = request.EndpointID ?? "";
@@ -207,12 +207,12 @@ export class Driver {
         "unavailable",
         `no overlay of this node has the address ${address}: check that swarmd runs, then run "swarm network doctor"`,
       );
-    // The engine does not know the IPv6 addresses in further subnets.
+    // The engine does not know the IPv6 addresses in additional subnets.
     const known = ipv6 || (overlays.directory.taskAt(address)?.ipv6 ?? "");
     return interfaceOn(place, { address, ipv6: known, udpPorts }, fabric.file);
   }
 
-  /** Creates a link from the fabric; `peer` names its other end and the namespace of that. */
+  /** Creates a link from the fabric; `peer` gives the name and namespace of its other end. */
   async #plug(id: string, joined: TaskInterface, peer: string, mac = ""): Promise<void> {
     const { mtu, gateway, address } = joined;
     const link = linkOf(id, joined);
@@ -225,7 +225,7 @@ export class Driver {
     );
   }
 
-  /** The engine takes only the prefix of a name from a plugin, so the driver sets up a named interface without it. */
+  /** The engine accepts only a name prefix from a plugin, so the driver sets up a named interface itself. */
   async #plugNamed(
     { id, sandbox, mac }: Endpoint,
     joined: TaskInterface,
@@ -237,7 +237,7 @@ export class Driver {
     await this.#run(enterNetwork(sandbox), script.join("\n"));
   }
 
-  /** Sets up what the container's program needs from its first instruction on. */
+  /** Sets up what the container's program needs as soon as it starts. */
   async #enter(
     { endpoint: { id, sandbox }, overlay, ingress }: Joining,
     versions: readonly (4 | 6)[],
@@ -250,7 +250,7 @@ export class Driver {
     await Promise.all([overlay && this.#leadNames(sandbox), ingress && publish(ingress)]);
   }
 
-  /** Does what has to wait for the engine. It turns IPv6 off when it sets up a namespace or an interface. */
+  /** Runs the steps that must follow the engine, which disables IPv6 when it sets up a namespace or an interface. */
   async #finish(joining: Joining, hasEntered: boolean): Promise<void> {
     const { endpoint, overlay, ingress } = joining;
     const inside = enterNetwork(endpoint.sandbox);
@@ -258,7 +258,7 @@ export class Driver {
       await this.#until(endpoint, NAMESPACE_CHECK_MS, () => isNamespace(endpoint.sandbox));
       await this.#enter(joining, [4]);
     }
-    // An engine that had the namespace at `Join` turns IPv6 off only on its own interfaces.
+    // If the namespace existed at `Join`, the engine disables IPv6 only on its own interfaces.
     const late = hasEntered ? undefined : ingress;
     if (!overlay?.ipv6 && !late?.ipv6) return;
     const mac = overlay && (endpoint.mac.toLowerCase() || macOf(overlay.address));
@@ -292,7 +292,7 @@ export class Driver {
     }
   }
 
-  /** Leads a container's queries through its first overlay, as it is when the changes before have ended. */
+  /** Routes a container's DNS queries through its first overlay, determined after earlier changes have finished. */
   async #leadNames(sandbox: string): Promise<void> {
     const lead = (): Promise<string> =>
       this.#run(enterNetwork(sandbox), namesSide(this.#firstOverlay(sandbox)));
@@ -313,7 +313,7 @@ export class Driver {
     return first && this.#interfaceOf(first);
   }
 
-  /** Returns what `find` returns, once that is something. Throws when the endpoint has left, or after a timeout. */
+  /** Polls `find` until it returns a value. Throws when the endpoint has left, or after a timeout. */
   async #until<T>(
     endpoint: Endpoint,
     pauseMaxMs: number,
@@ -346,7 +346,7 @@ function linkOf(endpointId: string, joined: TaskInterface): string {
   return linkName(joined, `${endpointId.slice(0, ID_CHARS)}${joined.ingress ? "i" : ""}`);
 }
 
-/** What the engine does not do for IPv6: the address in a further subnet, and the way out, which is through the fabric. */
+/** The IPv6 setup that the engine omits: the address in an additional subnet, and the route out via the fabric. */
 function ipv6Side(joined: TaskInterface, { ifname: device = "", ifindex }: ShownLink): string {
   const { ipv6, furtherGateway, isInternal } = joined;
   if (!ipv6) return "";

@@ -2,10 +2,10 @@ import { SwarmError } from "../../../lib/errors.ts";
 import type { IngressOption } from "./protocol.ts";
 import type { StateFile } from "./state-file.ts";
 
-/** Most endpoints; far more than a node has containers. */
+/** Maximum endpoints; far more than a node has containers. */
 const ENDPOINTS_MAX = 10_000;
 
-/** A container's place on one of the engine's networks with this driver. */
+/** A container's attachment to an engine network that uses this driver. */
 export interface Endpoint {
   /** The engine's id. */
   readonly id: string;
@@ -16,31 +16,31 @@ export interface Endpoint {
   readonly mac: string;
   /** The name that the user has chosen for its interface in the container. @default the engine names it */
   readonly device?: string;
-  /** The container's place on the ingress network, which comes and goes with this endpoint. */
+  /** The container's attachment to the ingress network, created and removed with this endpoint. */
   readonly ingress: IngressOption | null;
   /** File of the container's network namespace; empty unless it has joined. */
   readonly sandbox: string;
   /** The fabric's links for it. */
   readonly links: readonly string[];
-  /** It has joined, and part of its connection is still to be set up. */
+  /** The container has joined, but its connection is not fully set up yet. */
   readonly isPending?: boolean;
 }
 
-/** What is stored of the endpoints. */
+/** The stored form of the endpoints. */
 export interface StoredEndpoints {
-  /** The identity of the fabric that has them. */
+  /** The identity of the fabric that they belong to. */
   readonly fabric: string;
   readonly endpoints: readonly Endpoint[];
 }
 
-/** The endpoints of the engine, in the order of their creation. The engine does not repeat them to a new process. */
+/** The engine's endpoints, in creation order. The engine does not resend them to a new process. */
 export class Endpoints {
   readonly #file: StateFile<StoredEndpoints>;
   readonly #fabric: string;
   readonly #byId = new Map<string, Endpoint>();
   #unused: ReadonlySet<Endpoint> = new Set();
 
-  /** @param fabric the fabric's identity: endpoints of another one are gone with it */
+  /** @param fabric the fabric's identity: endpoints of an earlier fabric no longer exist */
   constructor(file: StateFile<StoredEndpoints>, fabric: string) {
     this.#file = file;
     this.#fabric = fabric;
@@ -70,7 +70,7 @@ export class Endpoints {
 
   /**
    * The endpoints that were without a container at the last call too, and have not changed since. The engine does not
-   * repeat a `DeleteEndpoint` that failed, as it does when this process is killed while the engine stops.
+   * repeat a `DeleteEndpoint` that failed, which happens if this process is killed while the engine stops.
    */
   abandoned(hasContainer: (endpoint: Endpoint) => boolean): readonly Endpoint[] {
     const before = this.#unused;

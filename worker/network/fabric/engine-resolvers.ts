@@ -4,7 +4,7 @@ import type { AskResolver } from "../names/forwarder.ts";
 import type { Endpoints } from "./endpoints.ts";
 import { enterNetwork, runScript } from "./run-script.ts";
 
-/** Ports that are remembered; two for each container. */
+/** Maximum cached ports; two per container. */
 const PORTS_MAX = 10_000;
 /** A socket without a peer on 127.0.0.11, as /proc/net lists it on machines of either byte order. */
 const LISTENER = /: (?:0B00007F|7F00000B):(\w{4}) 00000000:0000/;
@@ -12,8 +12,8 @@ const LISTENER = /: (?:0B00007F|7F00000B):(\w{4}) 00000000:0000/;
 type Protocol = "udp" | "tcp";
 
 /**
- * Asks the Docker Engine's resolver in a container, which knows the engine's own names and the container's DNS settings.
- * It listens on 127.0.0.11 at a random port, to which the container's rules lead what the node sends to its address.
+ * Queries the Docker Engine's resolver in a container, which knows the engine's own names and the container's DNS
+ * settings. It listens on a random port of 127.0.0.11; the container's rules redirect the node's queries there.
  */
 export class EngineResolvers {
   readonly #ask: AskResolver;
@@ -21,7 +21,7 @@ export class EngineResolvers {
   /** By protocol and sandbox. */
   #ports = new BoundedMap<string, Promise<number>>(PORTS_MAX);
 
-  /** @param ask asks from the fabric */
+  /** @param ask sends a query from the fabric */
   constructor(ask: AskResolver, endpoints: Endpoints) {
     this.#ask = ask;
     this.#endpoints = endpoints;

@@ -20,9 +20,9 @@ import {
   type Greeting,
 } from "./protocol.ts";
 
-/** Longest time for a call, milliseconds; systemd may have to start the process first. */
+/** Maximum time for a call, milliseconds; systemd may have to start the process first. */
 const CALL_MAX_MS = 20_000;
-/** Longest wait for the end of a process that was asked to end, milliseconds. */
+/** Timeout for a process to exit after it was asked to, milliseconds. */
 const EXIT_MAX_MS = 6_000;
 const NEVER = new AbortController().signal;
 
@@ -31,7 +31,7 @@ export interface FabricClientOptions {
   readonly dir: string;
   /** Whether the Docker Engine has to find the process as its network driver. */
   readonly hasEngine: boolean;
-  /** A process in the user and network namespaces of a node without root; 0 with root. */
+  /** A process in the user and network namespaces of a rootless node; 0 with root. */
   readonly userNamespace: number;
 }
 
@@ -42,7 +42,7 @@ type Output<K extends keyof FabricCalls> = Awaited<ReturnType<FabricCalls[K]>>;
 export class FabricClient {
   readonly #options: FabricClientOptions;
   readonly #clock: Clock;
-  /** Whether systemd has the process's socket. */
+  /** Whether systemd owns the process's socket. */
   readonly #isSystemds: boolean;
   /** A process of another version is replaced only once: systemd may start the same program again. */
   #hasReplaced = false;
@@ -57,7 +57,7 @@ export class FabricClient {
     this.#isSystemds = isOfMachine && isSystemdSocket();
   }
 
-  /** Why the Docker Engine does not reach this node's process; empty if it does, or need not. */
+  /** Why the Docker Engine cannot reach this node's process; empty if it can, or does not need to. */
   get driverRefusal(): string {
     return this.#driverRefusal;
   }

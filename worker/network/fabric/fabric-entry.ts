@@ -21,7 +21,7 @@ import { CALL_PREFIX, SOCKET_NAME } from "./protocol.ts";
 const CHECK_MS = 2_000;
 /** Time without overlays, requests and a swarmd after which it ends, milliseconds. */
 const IDLE_MS = 30_000;
-/** Longest wait for calls that are under way when it is to end, milliseconds. */
+/** Maximum wait for calls in flight at shutdown, milliseconds. */
 const EXIT_MAX_MS = 5_000;
 /** The first descriptor that systemd passes, see sd_listen_fds(3). */
 const ACTIVATED_FD = 3;
@@ -36,7 +36,7 @@ const { values: flags } = parseArgs({
 const { dir } = flags;
 const log = openLog({ format: "text" });
 const isActivated = process.env["LISTEN_PID"] === `${process.pid}`;
-/** Requests that are being answered, those that wait for the end of this process, and when the last one arrived. */
+/** Requests in flight, requests that wait for this process to exit, and the arrival time of the last one. */
 const requests = { open: 0, waiting: 0, lastMs: clock.monotonic() };
 let isExiting = false;
 
@@ -103,9 +103,9 @@ every(clock, ENGINE_MAX_MS, () => {
     );
 });
 
-/** Without its directory, the node is gone. Without its keeper, the next process starts with a new fabric. */
+/** A missing directory means the node is gone. If the keeper is gone, the next process creates a new fabric. */
 async function exitIfUnneeded(): Promise<void> {
-  // A swarmd that waits may still be setting up its first overlay. It ends this process itself.
+  // A waiting swarmd may still be setting up its first overlay, and will stop this process itself.
   const isQuiet = (): boolean =>
     requests.waiting === 0 && clock.monotonic() - requests.lastMs > IDLE_MS;
   const isOver =

@@ -21,7 +21,7 @@ export interface FabricProcessModules {
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Logger;
-  /** Takes no more requests, and ends this process when those under way are answered. */
+  /** Stops accepting requests, and exits once those in flight are answered. */
   readonly exit: () => void;
 }
 

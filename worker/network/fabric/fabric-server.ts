@@ -4,7 +4,7 @@ import type { Logger } from "../../../lib/log.ts";
 import type { Driver } from "./driver.ts";
 import { CALL_PREFIX, type FabricCalls } from "./protocol.ts";
 
-/** Largest request, bytes: the names of some hundred thousand tasks. */
+/** Maximum request size, bytes: enough for the names of several hundred thousand tasks. */
 const REQUEST_BYTES_MAX = 256 << 20;
 
 /** What the process serves at its socket. */
@@ -31,7 +31,7 @@ export async function serveRequest(
     answer = { Err: messageOf(error) };
     log.warn({ call: path, reason: messageOf(error) }, "a call failed");
   }
-  // The engine does not repeat a call that fails on a connection to a process that has ended since.
+  // The engine does not retry a call that fails on a kept-alive connection to a process that has since exited.
   response.writeHead(answer ? 200 : 404, {
     "Content-Type": "application/json",
     Connection: "close",

@@ -7,9 +7,9 @@ import { enterNetwork } from "./run-script.ts";
 
 /** swarmd's handle of the fabric. It holds a descriptor, so that its commands can never end up in another namespace. */
 export class Fabric {
-  /** Stands for the fabric, as long as this handle is open. */
+  /** Refers to the fabric's namespace while this handle is open. */
   readonly file: string;
-  /** The words before a command that is to run there. */
+  /** Command prefix for running there. */
   readonly enter: readonly string[];
   readonly sockets: NamespaceSockets;
   /** See {@link Greeting.keeper}. */

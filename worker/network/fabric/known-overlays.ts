@@ -6,12 +6,12 @@ import type { Overlay, OverlayDelta } from "../overlays.ts";
 import type { OverlayPatch, OverlayPlace } from "./protocol.ts";
 import type { StateFile } from "./state-file.ts";
 
-/** Shortest time between two writes of changed names, milliseconds. */
+/** Minimum interval between two writes of changed names, milliseconds. */
 const SAVE_PERIOD_MS = 1_000;
-/** Share of the time that these may take: large maps are written less often. */
+/** Maximum share of time spent on these writes: large maps are written less often. */
 const SAVING_SHARE_MAX = 0.02;
 
-/** What is stored of the overlays. */
+/** The stored form of the overlays. */
 export interface StoredOverlays {
   readonly overlays: readonly OverlayPatch[];
   /** The resolvers of tasks, by task id. */
@@ -53,7 +53,7 @@ export class KnownOverlays {
     return this.#overlays.size;
   }
 
-  /** The overlay whose subnets contain an address. Those of a cluster never overlap. */
+  /** The overlay whose subnets contain an address. A cluster's subnets never overlap. */
   placeOf(address: string): OverlayPlace | undefined {
     for (const { place } of this.#overlays.values())
       if (isAddressIn(address, place.network.subnets)) return place;
@@ -83,7 +83,7 @@ export class KnownOverlays {
     else this.#cancelSave ??= this.#clock.after(this.#savePauseMs, () => this.save());
   }
 
-  /** Writes what is still to be written. */
+  /** Flushes pending changes. */
   close(): void {
     if (this.#cancelSave) this.save();
   }

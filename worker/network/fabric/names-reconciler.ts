@@ -7,13 +7,13 @@ import type { OverlayPatch } from "./protocol.ts";
 
 type MtuOf = (overlay: LocalOverlay) => number;
 
-/** Tells the fabric's process the overlays in use and the names on them. */
+/** Sends the overlays in use and their names to the fabric's process. */
 export class NamesReconciler implements Reconciler {
   readonly #client: Pick<FabricClient, "call">;
   readonly #mtuOf: MtuOf;
-  /** The run of the process that knows every change; empty if none does. */
+  /** The run id of the process that has received every change; empty if none has. */
   #run = "";
-  /** The MTUs that it knows, by network id. They also follow the node's own interface. */
+  /** The MTUs sent to the process, by network id. They also depend on the node's own interface. */
   readonly #mtus = new Map<string, number>();
 
   constructor(client: Pick<FabricClient, "call">, mtuOf: MtuOf) {
@@ -28,7 +28,7 @@ export class NamesReconciler implements Reconciler {
     if (!(await this.#send(patches))) await this.#sendAll(all);
   }
 
-  /** Returns nothing: a process that has restarted was not changed by others. */
+  /** Reports no differences: a process restart is not an external change. */
   async reconcile(all: OverlaysInUse): Promise<readonly never[]> {
     const isKnown = [...all].every(([id, overlay]) => this.#mtus.get(id) === this.#mtuOf(overlay));
     if (!isKnown || !(await this.#send([]))) await this.#sendAll(all);

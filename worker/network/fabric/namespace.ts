@@ -28,15 +28,15 @@ const IPV6_SETTINGS = {
 };
 
 export interface FabricNamespaceOptions {
-  /** Marks the process that keeps the namespace. */
+  /** Identifies the process that keeps the namespace alive. */
   readonly dir: string;
-  /** A file in /run/netns on which it is mounted instead; empty = none. */
+  /** A file in /run/netns on which the namespace is mounted instead; empty = none. */
   readonly file: string;
-  /** A process in the user and network namespaces of a node without root; 0 with root. */
+  /** A process in the user and network namespaces of a rootless node; 0 with root. */
   readonly userNamespace: number;
 }
 
-/** Whether a file stands for a namespace. */
+/** Whether a file refers to a namespace. */
 export function isNamespace(file: string): boolean {
   try {
     return statfsSync(file).type === NSFS;
@@ -48,11 +48,11 @@ export function isNamespace(file: string): boolean {
 
 /** The network namespace that has the node's overlays. It outlives this process. */
 export class FabricNamespace {
-  /** Stands for it. */
+  /** File that refers to the namespace. */
   readonly file: string;
-  /** The words before a command that is to run in it. */
+  /** Command prefix for running in it. */
   readonly enter: readonly string[];
-  /** Differs from that of any earlier fabric, also of before a reboot. */
+  /** Differs from that of any earlier fabric, even across reboots. */
   readonly identity: string;
   readonly #keeper: ProcessStat | undefined;
 
@@ -90,7 +90,7 @@ export class FabricNamespace {
     return this.#keeper?.pid ?? 0;
   }
 
-  /** False once somebody has ended its keeper, or has unmounted it. */
+  /** False once its keeper has been killed, or it has been unmounted. */
   get isKept(): boolean {
     const keeper = this.#keeper;
     return keeper ? isAlive(keeper.pid, keeper.startTime) : isNamespace(this.file);
@@ -102,7 +102,7 @@ export class FabricNamespace {
     return [...listed.matchAll(/^\s*(\S+):/gm)].map(([, name = ""]) => name);
   }
 
-  /** Deletes interfaces; those that are gone already are no failure. */
+  /** Deletes interfaces, ignoring those that no longer exist. */
   async deleteLinks(names: readonly string[]): Promise<void> {
     if (names.length === 0) return;
     const lines = names.map((name) => `link del ${name}`);

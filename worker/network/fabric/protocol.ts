@@ -12,7 +12,7 @@ export const CALL_PREFIX = "/Skep.";
 /** Option of an endpoint: the task is on the ingress network as well. The value is an {@link IngressOption} as JSON. */
 export const INGRESS_OPTION = "skep.ingress";
 
-/** The place of a container on the ingress network. */
+/** A container's attachment to the ingress network. */
 export interface IngressOption {
   readonly address: string;
   /** Empty if it has none. */
@@ -21,7 +21,7 @@ export interface IngressOption {
   readonly udpPorts: readonly number[];
 }
 
-/** What a task's interface on an overlay follows from, besides its own addresses. */
+/** The overlay settings that determine a task's interface, besides its own addresses. */
 export interface OverlayPlace {
   readonly network: OverlayNetwork;
   /** The node's own addresses; `ipv6` is empty if it has none. */
@@ -43,17 +43,17 @@ export interface OverlayPatch {
   readonly removedServices: readonly string[];
 }
 
-/** What the process tells about itself. */
+/** The process's description of itself. */
 export interface Greeting {
   /** Differs for each start of the process. */
   readonly run: string;
   /** Version of its program. */
   readonly version: string;
-  /** File that stands for the fabric. */
+  /** File that refers to the fabric. */
   readonly namespace: string;
   /** The idle process that keeps the fabric; 0 if it is mounted on a file. */
   readonly keeper: number;
-  /** A process in the user namespace of a node without root; 0 with root. */
+  /** A process in the user namespace of a rootless node; 0 with root. */
   readonly userNamespace: number;
 }
 
@@ -61,8 +61,8 @@ export interface Greeting {
 export interface FabricCalls {
   hello(input: null): Greeting;
   /**
-   * With an empty `run`, the patches are all overlays. Returns false, and changes nothing, if `run` names another
-   * run: that may have missed changes.
+   * With an empty `run`, the patches describe all overlays. Returns false, and changes nothing, if `run` is not the
+   * current run, which may have missed changes.
    */
   follow(input: { readonly run: string; readonly patches: readonly OverlayPatch[] }): boolean;
   /** Sets the resolvers of a task that is a process (`--dns`). */

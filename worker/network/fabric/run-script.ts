@@ -7,7 +7,7 @@ const SCRIPT_MAX_MS = 20_000;
 
 /**
  * Runs a shell script that ends at the first failure, and returns its output. Throws `unavailable` with its error output.
- * @param enter the words before a command that is to run in the wanted namespaces
+ * @param enter command prefix for running in the wanted namespaces
  */
 export async function runScript(enter: readonly string[], script: string): Promise<string> {
   const options = { env: TOOL_ENV, timeoutMs: SCRIPT_MAX_MS };
@@ -22,7 +22,7 @@ export async function runScript(enter: readonly string[], script: string): Promi
 }
 
 /**
- * The words before a command that is to run in the network namespace that `file` stands for.
+ * Command prefix for running in the network namespace that `file` refers to.
  * @param userNamespace a process in the user namespace that owns it; 0 = this process's own
  */
 export function enterNetwork(file: string, userNamespace: number = 0): readonly string[] {

@@ -4,10 +4,10 @@ import { messageOf } from "../../../lib/errors.ts";
 import type { Logger } from "../../../lib/log.ts";
 import { readIfThere } from "../../../lib/read-if-there.ts";
 
-/** Raised when earlier versions could no longer read the files. */
+/** Incremented when earlier versions can no longer read the files. */
 const FORMAT = 1;
 
-/** A JSON file from which the fabric's next process goes on. One that cannot be used counts as missing. */
+/** A JSON file from which the next fabric process resumes. An unusable file is treated as missing. */
 export class StateFile<T> {
   readonly #path: string;
   readonly #log: Logger;
@@ -18,7 +18,7 @@ export class StateFile<T> {
     this.#log = log;
   }
 
-  /** Gives the content to `use`, which throws if it has the wrong shape. */
+  /** Passes the content to `use`, which throws if it has the wrong shape. */
   load(use: (state: T) => void): void {
     try {
       const content = readIfThere(this.#path);
@@ -32,7 +32,7 @@ export class StateFile<T> {
   }
 
   /**
-   * A failure, as on a full disk, is logged: this process goes on from its memory.
+   * A failure, as on a full disk, is logged: this process continues with its in-memory state.
    * @param flush whether the content has to survive a power failure
    */
   save(state: T, flush: boolean): void {

@@ -4,7 +4,7 @@ import type { TaskInterface } from "../../runtime/runtime.ts";
 import { FABRIC_END, LINK_PREFIXES, macOf, TABLE } from "../kernel/names.ts";
 import { withInput } from "./run-script.ts";
 
-/** The routing table in a task for answers to clients of published ports, and the priority of its first rule. */
+/** A task's routing table for replies to clients of published ports, and the priority of its first rule. */
 const ANSWERS = 83;
 /** Rules cannot match a greater port. */
 const RULE_PORT_MAX = 65_534;
@@ -28,7 +28,7 @@ export function fabricSide(link: string, joined: TaskInterface): readonly string
     // The node answers at once for every other address of the overlay, so a task's ARP cache never becomes outdated.
     `ntable change name arp_cache dev ${link} proxy_delay 0`,
     `link set ${link} group ${vni} alias ${aliasFor(otherSubnets.length + 1)} up`,
-    // Without an address, the link's ARP requests would name one of another interface, which the task may drop.
+    // Without an address, the link's ARP requests would use another interface's, which the task may drop.
     `address replace ${gateway}/32 dev ${link}`,
     `route replace ${address} dev ${link} src ${gateway}`,
     ...known(address),
@@ -54,7 +54,7 @@ export function ipv4Lines(
   ];
 }
 
-/** Lines for `ip -batch` in a task that give `device` its IPv6 address, and lead the subnet through the node. */
+/** Lines for `ip -batch` in a task that give `device` its IPv6 address, and route the subnet through the node. */
 export function ipv6Lines(device: string, { ipv6 }: TaskInterface): readonly string[] {
   if (!ipv6) return [];
   return [
@@ -64,14 +64,14 @@ export function ipv6Lines(device: string, { ipv6 }: TaskInterface): readonly str
   ];
 }
 
-/** A shell command that turns IPv6 on for an interface: the Docker Engine turns it off on those that it needs none on. */
+/** A shell command that enables IPv6 on an interface: the Docker Engine disables it where it does not need it. */
 export function enableIpv6(device: string): string {
   return `echo 0 >/proc/sys/net/ipv6/conf/${device}/disable_ipv6`;
 }
 
 /**
- * Shell commands in a task that set up its interface on the ingress network for one IP version. It carries answers
- * only, so its route is in a table that other packets do not see, and its subnet hides no address from the task.
+ * Shell commands in a task that set up its interface on the ingress network for one IP version. It carries only
+ * replies, so its route is in a separate table, and its subnet does not shadow any address for the task.
  */
 export function ingressSide(device: string, joined: TaskInterface, version: 4 | 6): string {
   const own = version === 4 ? joined : joined.ipv6;
@@ -114,12 +114,12 @@ function portRanges(ports: readonly number[]): readonly string[] {
 }
 
 /**
- * Shell commands in a task that lead its queries for 127.0.0.11 to the node's DNS server through `joined`, and those of
- * that server to the Docker Engine's resolver. Without an interface, the engine's resolver gets them again.
+ * Shell commands in a task that route its queries for 127.0.0.11 to the node's DNS server through `joined`, and that
+ * server's queries to the Docker Engine's resolver. Without an interface, the engine's resolver gets them again.
  */
 export function namesSide(joined: TaskInterface | undefined): string {
   const table = `table ip ${TABLE}`;
-  // The node's address on the ingress network may belong to another machine, as far as the task knows.
+  // From the task's view, the node's ingress address may belong to another machine.
   const server = joined?.ingress ? FABRIC_END.ip : joined?.gateway;
   const chain = (name: string, hook: string, rule: string): string =>
     `chain ${name} { type ${hook}; ${rule}; }`;

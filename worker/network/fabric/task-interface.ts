@@ -2,7 +2,7 @@ import { isAddressIn } from "../../../lib/subnet.ts";
 import type { TaskInterface } from "../../runtime/runtime.ts";
 import type { OverlayPlace } from "./protocol.ts";
 
-/** A task's own part of its interface. */
+/** The task-specific part of an interface. */
 export interface TaskAddresses {
   readonly address: string;
   /** Empty if it has none. */
@@ -13,7 +13,7 @@ export interface TaskAddresses {
 
 /**
  * The interface of a task with these addresses.
- * @param fabric file that stands for the node's fabric
+ * @param fabric file that refers to the node's fabric
  */
 export function interfaceOn(
   { network, address: gateway, ipv6: gateway6, mtu }: OverlayPlace,
@@ -23,7 +23,7 @@ export function interfaceOn(
   const { id, name, vni, subnets, ipv4Subnets, internal, ingress } = network;
   const subnetOf = (ip: string): string => subnets.find((one) => isAddressIn(ip, [one])) ?? "";
   const subnet = subnetOf(address);
-  // A network of the engine cannot get further subnets, so it has one network for each.
+  // Subnets cannot be added to an engine network, so the engine has one network per subnet.
   const further = ipv4Subnets.find((one) => one.subnet === subnet && subnet !== subnetOf(gateway));
   return {
     networkId: id,

@@ -5,7 +5,7 @@ import { isErrnoException } from "../../../lib/errno.ts";
 
 /** Abstract unix socket. It exists once per network namespace, and vanishes with the process that holds it. */
 const SOCKET = "\0skep-data-plane";
-/** Longest time that the holder may take to send its process id, milliseconds. */
+/** Maximum time that the holder may take to send its process id, milliseconds. */
 const ANSWER_MS = 1_000;
 
 /** The exclusive right to the overlays of this network namespace. */

@@ -9,7 +9,7 @@ export interface Family {
   readonly tracked: "ipv4" | "ipv6";
   /** Program with the rules of the host's own firewall. */
   readonly iptables: "iptables" | "ip6tables";
-  /** Chooses among the addresses of one object; empty if it has none of this version. */
+  /** Selects an object's address of this IP version; empty if it has none. */
   readonly of: (ipv4: string, ipv6?: string) => string;
 }
 

@@ -8,9 +8,9 @@ import type { FabricParts } from "./parts.ts";
 import type { OverlaysInUse } from "./reconciler.ts";
 import type { Tools } from "./tools.ts";
 
-/** Entries that are named in one repair. */
+/** Maximum entries listed per repair. */
 export const NAMED_MAX = 10;
-/** Repairs that are remembered. */
+/** Maximum repairs remembered. */
 const REPAIRS_MAX = 100;
 
 /** How the kernel differs from the overlays. Changes nothing. */
@@ -34,7 +34,7 @@ export async function readHosts(
   ];
 }
 
-/** The ways to the other nodes that the managers have not lost, and that have their addresses. */
+/** The paths to the other nodes that are not down and still have their addresses. */
 export function pathsOf({ devices }: FabricParts, all: OverlaysInUse): readonly OverlayPaths[] {
   return [...all].map(([networkId, overlay]) => {
     const { address, map, peers, isEncrypted, isRelayed, vxlanPort, relayPort } = overlay;
@@ -71,7 +71,7 @@ export function pathsOf({ devices }: FabricParts, all: OverlaysInUse): readonly 
   });
 }
 
-/** The repairs of what other programs had changed. */
+/** Repairs of changes made by other programs. */
 export class Repairs {
   /** Entries that were repaired. */
   count = 0;

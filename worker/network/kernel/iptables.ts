@@ -16,7 +16,7 @@ const FORWARDED: readonly IptablesRule[] = ["-i", "-o"].map(
 const OLD_RULE = /^(?:-i ovbr\+ |-m connmark --mark 0x535[78]0000\/)/;
 const CHAINS = ["DOCKER-USER", "FORWARD", "INPUT"];
 
-/** Matches a rule that decides on every packet, with or without a comment. */
+/** Matches an unconditional final rule, with or without a comment. */
 const LAST_WORD =
   /^(?:-m comment --comment (?:"(?:[^"\\]|\\.)*"|\S+) )?-j (ACCEPT|DROP|REJECT|RETURN)\b/;
 
@@ -59,7 +59,7 @@ function chainOf(lines: readonly string[], chain: string): Chain {
   return { reached: rules.slice(0, last), end, unreached: rules.slice(last + 1) };
 }
 
-/** Whether a built-in chain drops or rejects what no rule accepts. */
+/** Whether a built-in chain drops or rejects packets that no rule accepts. */
 function isClosed(lines: readonly string[], chain: string): boolean {
   const { end } = chainOf(lines, chain);
   if (end === undefined || end === "RETURN") return lines.includes(`-P ${chain} DROP`);

@@ -36,8 +36,8 @@ import { taskInterfaces } from "./task-interfaces.ts";
 /** Interval between comparisons of the kernel with the maps, milliseconds. */
 const RECONCILE_MS = 10_000;
 /**
- * Share of the time that the regular comparisons of one part of the configuration may take. On a large network they
- * are made less often.
+ * Maximum share of time spent on the periodic comparisons of one part of the configuration. On a large network they run
+ * less often.
  */
 const COMPARING_SHARE_MAX = 0.02;
 /** Delay of the comparison after something has ended or may have changed, milliseconds. */
@@ -45,21 +45,21 @@ const REVIEW_MS = 100;
 /** Delay before a failed change is retried, milliseconds. */
 const RETRY_MS = 1_000;
 /**
- * Longest time that `follow` waits for the retries of a change that the kernel has refused in part, milliseconds.
- * The changes of all networks are applied one after the other: one that keeps failing must not block the others.
+ * Maximum time that `follow` waits for the retries of a change that the kernel has refused in part, milliseconds. The
+ * changes of all networks are applied one after the other: one that keeps failing must not block the others.
  */
 const SYNC_MAX_MS = 5_000;
-/** Calls that may wait in the queue. */
+/** Maximum queued calls. */
 const WAITING_MAX = 100;
 
 const NEVER = new AbortController().signal;
 
 /**
- * - `unread`: an earlier run may have left anything in the kernel
- * - `idle`: no overlay is in use, and the kernel has nothing of one
+ * - `unread`: an earlier run may have left any state in the kernel
+ * - `idle`: no overlay is in use, and the kernel has no overlay state
  * - `applied`: the kernel was configured as the maps say
  * - `retrying`: a step has failed, so everything is compared again soon; `follow` waits for that
- * - `stuck`: the same, but `follow` has waited in vain and no longer does
+ * - `stuck`: the same, but `follow` has timed out and no longer waits
  */
 type State = "unread" | "idle" | "applied" | "retrying" | "stuck";
 
@@ -67,16 +67,16 @@ export interface KernelPlaneOptions {
   readonly nodeId: string;
   /** Interval between comparisons of the kernel with the maps, milliseconds. @default 10 000 */
   readonly reconcileMs?: number;
-  /** Share of the time that these may take, for each part of the configuration. @default 0.02 */
+  /** Maximum share of time spent on them, for each part of the configuration. @default 0.02 */
   readonly comparingShareMax?: number;
-  /** What the node can do for encrypted overlays. @default nothing */
+  /** The node's capabilities for encrypted overlays. @default none */
   readonly encryption?: EncryptionCapabilities;
 }
 
 export interface KernelPlaneModules extends PartsModules {
   /** Socket of the local engine, `unix:///path`; empty if the node runs no containers. */
   readonly dockerHost: string;
-  /** What the node currently supports of the cluster's networks. */
+  /** The node's current network capabilities. */
   readonly describe: DataPlane["describe"];
   /** Whether the engine is in a private mount namespace. @default it is not */
   readonly isEnginePrivate?: (() => Promise<boolean>) | undefined;
@@ -103,13 +103,13 @@ export class KernelPlane implements DataPlane {
   /** Notified when the state changes. */
   readonly #changed = new Condition();
   readonly #closing = new AbortController();
-  /** The current maps were once applied in full, so any difference is the work of others. */
+  /** The current maps were once fully applied, so any difference is an external change. */
   #wasApplied = false;
   /** Whether the host was checked for the layout of version 0.2.0. */
   #isUpgraded = false;
-  /** Whether the kernel is known to have something of an overlay. */
+  /** Whether the kernel is known to have overlay state. */
   #hasLeftovers = false;
-  /** Whether the end of the fabric's process is being waited for. */
+  /** Whether a watch for the exit of the fabric's process is active. */
   #isWatching = false;
   /** When the regular comparison of a part is due again, in monotonic milliseconds. */
   readonly #restsUntil = new Map<Reconciler, number>();
@@ -207,7 +207,7 @@ export class KernelPlane implements DataPlane {
     const peers = this.paths().flatMap((overlay) =>
       [...overlay.peers.values()].map(({ address }) => address),
     );
-    // A process that does not answer has heard nobody; the probes of the node's own addresses report it.
+    // If the process does not respond, no node counts as heard; probes of the node's own addresses report the fault.
     const heard = await client.call("heard", peers).catch(() => ({}));
     this.#heard = new Map(
       Object.entries<number>(heard).map(([from, agoMs]) => [from, clock.monotonic() - agoMs]),
@@ -293,7 +293,7 @@ export class KernelPlane implements DataPlane {
     return `network ${map.network.name} is encrypted, and this node cannot encrypt: ${lacksEncryption}`;
   }
 
-  /** Those of the host are started again when needed. */
+  /** The host's helpers are restarted on demand. */
   #endHelpers(): void {
     this.#parts?.close();
     this.#parts = undefined;
@@ -390,7 +390,7 @@ export class KernelPlane implements DataPlane {
     return (await readHostState(this.#modules.tools)).addresses.map(({ ifname }) => ifname);
   }
 
-  /** Compares and repairs one part, unless it was compared a short time ago in relation to what that cost. */
+  /** Compares and repairs one part, unless its last comparison was too recent relative to its cost. */
   async #repair(reconciler: Reconciler): Promise<readonly Difference[]> {
     const { clock } = this.#modules;
     const { inUse } = this.#copies;
@@ -409,7 +409,7 @@ export class KernelPlane implements DataPlane {
     return this.lostTasks.note(lost, this.#modules.clock.monotonic());
   }
 
-  /** Removes everything from the kernel. A later run sees by the link to the fabric whether there is anything. */
+  /** Removes all kernel state. A later run detects leftovers by the link to the fabric. */
   async #removeAll(): Promise<void> {
     this.#cancelTimer();
     if (this.#state === "idle") return;
@@ -422,7 +422,7 @@ export class KernelPlane implements DataPlane {
       await this.#parts?.conntrack.clear();
       this.#parts?.close();
       this.#parts = undefined;
-      // First, so that no interface is left to send what was to be encrypted.
+      // Done first, so that no interface remains that could send traffic unencrypted.
       await client.remove();
       for (const part of this.#host.all.toReversed()) await part.clear();
       this.#hasLeftovers = false;
@@ -473,7 +473,7 @@ export class KernelPlane implements DataPlane {
   }
 }
 
-/** Runs all steps in order, even if some fail. Returns the reasons of those. */
+/** Runs all steps in order, even if some fail. Returns the reasons of the failures. */
 async function attempt(steps: readonly (() => Promise<void>)[]): Promise<string[]> {
   const failures: string[] = [];
   for (const step of steps) await step().catch((error: unknown) => failures.push(messageOf(error)));

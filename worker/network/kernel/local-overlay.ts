@@ -21,7 +21,7 @@ export interface LocalOverlay {
   /** IP address at which other nodes reach this one. */
   readonly underlay: string;
   readonly isEncrypted: boolean;
-  /** Encrypted overlays have the port after that of the others. */
+  /** Encrypted overlays use the next port after that of unencrypted ones. */
   readonly vxlanPort: number;
   /** The TCP port of the nodes' relays. */
   readonly relayPort: number;
@@ -40,7 +40,7 @@ export interface Peer {
   readonly ipv6: string;
   readonly mac: string;
   readonly underlay: string;
-  /** How packets are encrypted for it; null if they are not. The relay also carries some that need not be encrypted. */
+  /** How packets to it are encrypted; null if they are not. The relay also carries some that need no encryption. */
   readonly encryption: EspPair | "relay" | null;
 }
 

@@ -12,8 +12,8 @@ export interface LostTask {
 }
 
 /**
- * The node's serving tasks to which the fabric has no route. One that has just ended is among them until the managers
- * know. Containers outside services are left out: their owner starts and stops them.
+ * The node's serving tasks to which the fabric has no route. A task that has just ended is included until the managers
+ * know. Standalone containers are excluded: their owner starts and stops them.
  */
 export async function lostTasks(
   fabric: Tools,
@@ -34,7 +34,7 @@ export async function lostTasks(
   return tasks.filter(({ address }) => !linked.has(address));
 }
 
-/** Time for which a task has to be without its link, milliseconds: one that ends loses it first. */
+/** How long a task must lack its link to count as lost, milliseconds: an exiting task loses its link first. */
 export const LOST_AFTER_MS = 2_000;
 
 /** The tasks that have been without a link for a while, as after a manual disconnection, or with a new fabric. */
@@ -49,7 +49,7 @@ export class LostTasks {
     return this.#confirmed;
   }
 
-  /** Takes the result of {@link lostTasks}. Returns whether it has to be asked again after {@link LOST_AFTER_MS}. */
+  /** Records the result of {@link lostTasks}. Returns whether to check again after {@link LOST_AFTER_MS}. */
   note(tasks: readonly LostTask[], nowMs: number): boolean {
     const before = this.#since;
     const since = ({ taskId }: LostTask): number => before.get(taskId) ?? nowMs;

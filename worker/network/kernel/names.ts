@@ -31,7 +31,7 @@ export const FABRIC_END: UplinkEnd = {
 /** Packets in the fabric with this mark are routed to the host, whatever their destination. No VXLAN id is that large. */
 export const TO_HOST_MARK = "0x1000000";
 
-/** Prefixes of the fabric's links to tasks. A task may reach the world outside through a link with the first. */
+/** Prefixes of the fabric's links to tasks. Links with the first prefix allow external access. */
 export const LINK_PREFIXES = { external: "se", internal: "si" } as const;
 
 /** The protocol number that distinguishes these routes from those of other programs. */

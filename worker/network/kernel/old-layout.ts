@@ -4,13 +4,13 @@ import { IPV4, IPV6 } from "./family.ts";
 import { isVxlan, TABLE } from "./names.ts";
 import type { Tools } from "./tools.ts";
 
-/** Time for the connections that are under way through published ports, milliseconds. */
+/** Time allowed for in-flight connections through published ports to finish, milliseconds. */
 const FINISHING_MS = 1_500;
 /** A table that keeps new clients of published ports waiting: they repeat a SYN that is dropped. */
 const PAUSE_TABLE = "table inet skep-upgrade";
-/** Longest that it does so, even if swarmd ends meanwhile. */
+/** Maximum duration of the pause, even if swarmd exits meanwhile. */
 const PAUSE_MAX = "30s";
-/** The TUN interface of its relay. */
+/** The TUN interface of the 0.2.0 relay. */
 const RELAY = "ovrelay";
 const NEVER = new AbortController().signal;
 
@@ -44,11 +44,11 @@ export async function removeOldLayout(
   }
   for (const { name, tracked } of [IPV4, IPV6]) {
     await host.try("nft", ["delete", "table", name, TABLE]);
-    // Connections that it has led to tasks, and those from tasks to the outside.
+    // Connections that the old layout routed to tasks, and those from tasks to the outside.
     for (const mark of ["0x53570000", "0x53580000"])
       await host.try("conntrack", ["-D", "-f", tracked, "--mark", `${mark}/0xffff0000`]);
   }
-  // The relay's interface goes last: packets for it would otherwise leave unencrypted.
+  // The relay's interface is removed last: packets for it would otherwise leave unencrypted.
   const names = [
     ...links.filter(isOldDevice).toSorted(),
     ...links.filter((name) => name === RELAY),

@@ -17,12 +17,12 @@ export class OverlayCopies {
     this.#hasRelay = hasRelay;
   }
 
-  /** Those on which the node has an address. */
+  /** The overlays on which the node has an address. */
   get inUse(): OverlaysInUse {
     return this.#inUse;
   }
 
-  /** Takes over what changed in an overlay. Without a map, it is not used here any more. */
+  /** Applies the changes of an overlay. Without a map, the overlay is no longer used here. */
   take(map: Overlay | undefined, delta: OverlayDelta): ChangedOverlay {
     const { networkId, changes } = delta;
     const known = this.#copies.get(networkId);

@@ -9,18 +9,18 @@ import type { Overlay, OverlayDelta } from "../overlays.ts";
 import { localOverlay, type LocalOverlay } from "./local-overlay.ts";
 
 /**
- * What a message changed in an overlay: the parts of it that may lead to another configuration, before and after.
- * Null = the overlay was or is not in use on this node. Both parts have the same services, with all of their tasks
- * and the nodes of these. So the configurations of the two parts differ exactly as those of the whole overlay do.
+ * What a message changed in an overlay: the subset that may affect the configuration, before and after. Null = the
+ * overlay was or is not in use on this node. Both subsets have the same services, with all their tasks and those tasks'
+ * nodes, so their configurations differ exactly as those of the whole overlay do.
  */
 export interface ChangedOverlay {
   readonly before: LocalOverlay | null;
   readonly after: LocalOverlay | null;
-  /** Whether nodes, or the overlay as a whole, are among what changed. */
+  /** Whether the change affects nodes, or the overlay as a whole. */
   readonly isOfNodes: boolean;
 }
 
-/** Whether a change may lead to other nodes with which this one exchanges encrypted packets. */
+/** Whether a change may alter the set of nodes with which this one exchanges encrypted packets. */
 export function concernsEncryption({ before, after, isOfNodes }: ChangedOverlay): boolean {
   return isOfNodes && Boolean(before?.isRelayed || after?.isRelayed);
 }
@@ -64,20 +64,20 @@ export class OverlayCopy {
     return this.#local;
   }
 
-  /** Whether it can follow these changes. For others, a new copy has to be made. */
+  /** Whether these changes can be applied incrementally. Otherwise a new copy is needed. */
   canFollow({ isWhole, changes }: OverlayDelta): boolean {
     const isOwn = ({ item, ...change }: OverlayChange): boolean =>
       item === "network" || ("node" in change && change.node.nodeId === this.#nodeId);
     return !isWhole && !changes.some(isOwn);
   }
 
-  /** Whether the overlay's MTU stays. Another one concerns all of its entries, so a new copy has to be made. */
+  /** Whether the overlay's MTU is unchanged. A new MTU affects all entries, so it requires a new copy. */
   keepsMtu(map: Overlay, { changes }: OverlayDelta): boolean {
     if (!changes.some(({ item }) => item === "node")) return true;
     return localOverlay(map, this.#nodeId, this.#hasRelay)?.peersMtu === this.#local?.peersMtu;
   }
 
-  /** Takes over the items that are named in `changes` from the original. */
+  /** Copies the items listed in `changes` from the original. */
   follow(map: Overlay, changes: readonly OverlayChange[]): ChangedOverlay {
     const selection = this.#select(map, changes);
     const before = this.#local && partOf(this.#local, selection);

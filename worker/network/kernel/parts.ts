@@ -26,7 +26,7 @@ import { TaskLinks } from "./task-links.ts";
 import { Tools } from "./tools.ts";
 
 export interface PartsModules {
-  /** Run in the host's namespace; on a node without root that is the one in its user namespace. */
+  /** Tools that run in the host's namespace; on a rootless node, that is the one in its user namespace. */
   readonly tools: Tools;
   /** The IP versions that the host supports. */
   readonly families: readonly Family[];
@@ -37,8 +37,8 @@ export interface PartsModules {
   /** The node's certificate, for encrypted overlays. @default none: it has no such overlays */
   readonly tls?: RelayTls | undefined;
   /**
-   * Connects the host's namespace with the node's network, on a node without root. Clients do not reach the kernel's
-   * rules there, so swarmd relays all published ports. @default they are the same
+   * Connects the host's namespace with the node's network, on a rootless node. Clients do not reach the kernel's rules
+   * there, so swarmd relays all published ports. @default they are the same
    */
   readonly outside?: Reconciler | undefined;
 }
@@ -60,7 +60,7 @@ export interface HostPartsOptions {
 export class HostParts {
   readonly esp: EspReconciler;
   readonly relayed: RelayedPorts;
-  /** They come first, so that no interface can send what is to be encrypted before it is. */
+  /** These come first, so that no interface can send traffic before its encryption is set up. */
   readonly underlay: readonly Reconciler[];
   readonly rules: readonly ComparingReconciler[];
   readonly ports: readonly Reconciler[];
@@ -102,15 +102,15 @@ export class HostParts {
 /** One fabric with its reconcilers. */
 export class FabricParts {
   readonly fabric: Fabric;
-  /** Run in the fabric. */
+  /** Tools that run in the fabric. */
   readonly tools: Tools;
   readonly devices: DeviceReconciler;
   readonly names: NamesReconciler;
   readonly conntrack: Conntrack;
   readonly drain: ConnectionDrain;
-  /** With the host's, in the order in which a change is applied: a path exists before anything leads to it. */
+  /** All reconcilers, including the host's, in the order of application: a path exists before anything routes to it. */
   readonly all: readonly Reconciler[];
-  /** Those of them that notice changes by others. */
+  /** The reconcilers that detect external changes. */
   readonly comparing: readonly ComparingReconciler[];
   readonly #own: readonly Reconciler[];
 

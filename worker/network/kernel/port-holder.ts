@@ -16,11 +16,11 @@ import type { LocalOverlay } from "./local-overlay.ts";
 import type { ChangedOverlays, Reconciler, OverlaysInUse } from "./reconciler.ts";
 import type { Tools } from "./tools.ts";
 
-/** Most ports that are held. Further published ports work too, but other programs can bind them. */
+/** Maximum ports held. Further published ports work too, but other programs can bind them. */
 const PORTS_MAX = 1_000;
 /** IPv6 connections that one port forwards at once. */
 const CONNECTIONS_MAX = 1_000;
-/** Not held: the host's own resolver may have it on one address, or want it when it restarts. */
+/** Not held: the host's resolver may have bound it on one address, or need it when it restarts. */
 const NAMES_PORT = 53;
 const SOCKET = { allowHalfOpen: true, noDelay: true } as const;
 
@@ -28,16 +28,16 @@ type Release = () => void;
 
 /**
  * Binds the published ports, so that no other program gets a port whose clients the kernel sends to tasks. IPv4
- * connections never reach these sockets. IPv6 connections do from ::1, and where no task has an IPv6 address: they
- * are forwarded to the same port of 127.0.0.1. A port that is published on certain addresses is bound on those of IPv4
- * only; relayed-ports.ts has the others.
+ * connections never reach these sockets. IPv6 connections do if they come from ::1 or no task has an IPv6 address, and
+ * are forwarded to the same port of 127.0.0.1. A port that is published on certain addresses is bound only on the IPv4
+ * ones; relayed-ports.ts handles the rest.
  */
 export class PortHolder implements Reconciler {
   readonly #tools: Tools;
   readonly #log: Logger;
   /** By `8080/tcp`, or `8080/tcp 127.0.0.1` for one address. */
   readonly #held = new Map<string, Release>();
-  /** Ports that other programs have. */
+  /** Ports held by other programs. */
   readonly #taken = new Set<string>();
   readonly #troubles: PortTroubles;
   readonly #interfaces: () => NodeInterfaces;
@@ -60,7 +60,7 @@ export class PortHolder implements Reconciler {
     await this.#holdAll(after);
   }
 
-  /** Follows the node's addresses, and tries again to bind the ports that other programs had, or that were too many. */
+  /** Follows the node's addresses, and retries ports that other programs held or that exceeded the limit. */
   async reconcile(all: OverlaysInUse): Promise<readonly Difference[]> {
     const wanted = publishedIn(all.values(), this.#interfaces);
     for (const name of [...this.#held.keys(), ...this.#taken])
@@ -79,7 +79,7 @@ export class PortHolder implements Reconciler {
     this.#held.clear();
   }
 
-  /** Gives up a port that swarmd is about to serve itself. */
+  /** Releases a port that swarmd is about to serve itself. */
   free(port: string): void {
     for (const name of this.#held.keys()) if (portOf(name) === port) this.#unbind(name);
   }
@@ -89,7 +89,7 @@ export class PortHolder implements Reconciler {
     this.#held.delete(name);
   }
 
-  /** The port is published no more. */
+  /** The port is no longer published. */
   #drop(name: string): void {
     this.#unbind(name);
     if (this.#taken.has(name)) this.#release(name);
@@ -120,7 +120,7 @@ export class PortHolder implements Reconciler {
     }
   }
 
-  /** No other program has the port any more. */
+  /** The port is no longer held by another program. */
   #release(name: string): void {
     this.#taken.delete(name);
     const port = portOf(name);

@@ -15,13 +15,11 @@ export interface Reconciler {
    * fails, the others are still updated, and the call throws afterwards.
    */
   change(changed: ChangedOverlays, all: OverlaysInUse): Promise<void>;
-  /**
-   * Compares the kernel with the overlays and repairs differences. Returns what others had changed.
-   */
+  /** Compares the kernel with the overlays and repairs differences. Returns the external changes. */
   reconcile(all: OverlaysInUse): Promise<readonly Difference[]>;
   /**
-   * Whether others have removed everything at once, as far as that can be told at a low cost. Asked at times when
-   * {@link reconcile} would cost too much.
+   * A cheap check of whether everything was removed externally at once. Used when {@link reconcile} would be too
+   * expensive.
    */
   isLost?(all: OverlaysInUse): Promise<boolean>;
   /** Removes everything, including what an earlier run left. */

@@ -30,14 +30,14 @@ const NO_PROGRAMS: ServedPortsModules["programs"] = {
  * does not listen while no task can be reached, so that clients are refused at once.
  *
  * It also listens on the IPv6 addresses of ports that are published on certain addresses, for the clients that the
- * kernel does not lead to a task: those of ::1, and all where no task has an IPv6 address.
+ * kernel does not route to a task: those from ::1, and all clients if no task has an IPv6 address.
  */
 export class RelayedPorts implements Reconciler {
   readonly #holder: Pick<PortHolder, "free"> | undefined;
   readonly #ports: ServedPorts;
   readonly #sockets: PortSockets;
 
-  /** @param holder has the ports that the kernel serves; undefined if all are relayed */
+  /** @param holder holds the ports that the kernel serves; undefined if all are relayed */
   constructor(
     nodeId: string,
     holder: Pick<PortHolder, "free"> | undefined,
@@ -57,7 +57,7 @@ export class RelayedPorts implements Reconciler {
     return this.#ports.heldClients;
   }
 
-  /** How many connections it has led to each service. */
+  /** How many connections it has routed to each service. */
   get connections(): ServedPorts["connections"] {
     return this.#ports.connections;
   }
@@ -70,7 +70,7 @@ export class RelayedPorts implements Reconciler {
     if (isConcerned) await this.#serve(all);
   }
 
-  /** Follows the node's addresses. Others cannot change the ports. */
+  /** Follows the node's addresses. Other programs cannot change these ports. */
   async reconcile(all: OverlaysInUse): Promise<readonly Difference[]> {
     await this.#serve(all);
     return [];
@@ -108,7 +108,7 @@ export class RelayedPorts implements Reconciler {
 /** Tasks are reached at their own addresses. */
 const DIRECT = { mayReturn: false, isCountedThere: false } as const;
 
-/** The ports of `services` to relay, with the tasks that this node leads to; `isAll` includes those that the kernel can serve. */
+/** The ports of `services` to relay, with their target tasks; `isAll` includes ports that the kernel can serve. */
 function relayedPorts(
   overlay: LocalOverlay,
   services: readonly OverlayService[],

@@ -69,7 +69,7 @@ function trialOf(rules: RuleParts, family: Family): string {
   return `${commands.join("\n")}\n`;
 }
 
-/** What to install for overlays, with what else the caller needs; empty if all of it is there. */
+/** The packages to install for overlays and the caller's extra programs; empty if none is missing. */
 export async function missingPrograms(tools: Tools, others: Packages = {}): Promise<string> {
   const packages = { ...PACKAGES, ...others };
   const looks = Object.keys(packages).map((tool) => `command -v ${tool} >&2 || echo ${tool}`);
@@ -99,7 +99,7 @@ export async function missingRequirement(tools: Tools): Promise<string> {
 /** Missing if the kernel has no IPv6; `1` if the administrator has turned it off. */
 const IPV6_SWITCH = "/proc/sys/net/ipv6/conf/all/disable_ipv6";
 
-/** The IP versions that overlays can have on this node, which has what {@link missingRequirement} looks for. */
+/** The IP versions available for overlays on this node, assuming that {@link missingRequirement} passes. */
 export async function supportedFamilies(tools: Tools): Promise<readonly Family[]> {
   if (!existsSync(IPV6_SWITCH) || readFileSync(IPV6_SWITCH, "utf8").trim() !== "0") return [IPV4];
   const trial = ["--net", "--", "nft", "-f", "-"];

@@ -9,14 +9,14 @@ import { hostOf, localOverlay, type LocalOverlay } from "./local-overlay.ts";
 /** The node on which a task runs. */
 export interface TaskNode {
   readonly nodeId: string;
-  /** File that stands for its fabric. */
+  /** File that refers to its fabric. */
   readonly fabric: string;
   readonly mtuOf: (overlay: LocalOverlay) => number;
 }
 
 /**
- * The interfaces of a task, in the order of its networks, but that on the ingress network last. Networks of the host
- * itself are no overlays and are left out. Throws `unavailable` if the task or this node has no address on an overlay.
+ * The interfaces of a task, in the order of its networks, with the ingress interface last. Host-local networks are not
+ * overlays and are omitted. Throws `unavailable` if the task or this node has no address on an overlay.
  */
 export function taskInterfaces(
   { networks, endpoint }: Task,

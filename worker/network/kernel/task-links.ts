@@ -8,7 +8,7 @@ import { isTaskLink } from "./names.ts";
 import type { ChangedOverlays, OverlaysInUse, Reconciler } from "./reconciler.ts";
 import type { Tools } from "./tools.ts";
 
-/** A link as `ip -json link` prints it. Some versions print `{}` for those left out. */
+/** A link as `ip -json link` prints it. Some versions print `{}` for filtered links. */
 export interface ShownLink {
   readonly ifindex?: number;
   readonly ifname?: string;
@@ -25,7 +25,7 @@ interface ShownInside extends ShownLink {
   readonly addr_info?: readonly { readonly local?: string }[];
 }
 
-/** What a task's interface should be like. */
+/** The desired state of a task's interface. */
 export interface TaskLink {
   /** Its other end, in the fabric. */
   readonly port: ShownLink;
@@ -41,8 +41,8 @@ const SCAN_SLICE = 200;
 const SHOW = ["-json", "link", "show", "type", "veth"];
 const SHOW_INSIDE = ["-json", "address", "show", "type", "veth"];
 /**
- * Shell script that prints the ids by which this network namespace knows those of the processes in its arguments.
- * `ip` names them after files, which exist only for the script.
+ * Shell script that prints this network namespace's ids for the namespaces of the processes in its arguments. `ip`
+ * names them after files, which exist only for the script.
  */
 const IDENTIFY = [
   "mount -t tmpfs skep /run && mkdir /run/netns || exit",
@@ -51,8 +51,8 @@ const IDENTIFY = [
 ].join("\n");
 
 /**
- * The task interfaces that are not as their overlays want them. A port's alias counts the subnets that its task knows
- * of, so that tasks are entered only when something has to change.
+ * The task interfaces that do not match their overlays. A port's alias counts the subnets that its task has routes to,
+ * so that a task's namespace is entered only when something has to change.
  */
 export function unfitLinks(
   ports: readonly ShownLink[],
@@ -98,7 +98,7 @@ export class TaskLinks implements Reconciler {
     if (isOther) await this.#setUp(all);
   }
 
-  /** Returns nothing: tasks may change their own interfaces. */
+  /** Reports no differences: tasks may change their own interfaces. */
   async reconcile(all: OverlaysInUse): Promise<readonly never[]> {
     await this.#setUp(all);
     return [];

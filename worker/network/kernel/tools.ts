@@ -6,9 +6,9 @@ import { spawn } from "../../../lib/spawn.ts";
 
 /** Time after which a program is killed, milliseconds. */
 const TOOL_TIMEOUT_MS = 10_000;
-/** Programs that may wait in the queue. */
+/** Maximum queued programs. */
 const WAITING_MAX = 10_000;
-/** Longest part of a program's error output that goes into an error message, characters. */
+/** Maximum length of a program's error output in an error message, characters. */
 const FAILURE_MAX = 500;
 /** Marks the end of a program's output on either stream; no program prints it. */
 const END = "\x01";
@@ -39,7 +39,7 @@ export interface ToolResult {
  * the large swarmd process would block it.
  */
 export class Tools {
-  /** The words before a command that is to run in the same namespaces as these programs. */
+  /** Command prefix for running in the same namespaces as these programs. */
   readonly enter: readonly string[];
   readonly #clock: Clock;
   readonly #turns = new SerialQueue({ what: "programs", max: WAITING_MAX });
@@ -100,7 +100,7 @@ export class Tools {
   }
 
   #start(): ChildProcessWithoutNullStreams {
-    // It leads its own process group, so that a program that hangs is killed with the shell.
+    // The shell leads its own process group, so that a hanging program is killed with it.
     const [program, ...args] = [...this.enter, "/bin/sh"];
     const shell = spawn(program, args, { env: TOOL_ENV, detached: true });
     this.#shell = shell;

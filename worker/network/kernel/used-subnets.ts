@@ -60,7 +60,7 @@ export function usedSubnets(
     .map(([subnet, user]) => make("UsedSubnet", { subnet, user }));
 }
 
-/** Not a default route, nor the link-local addresses that every interface has. */
+/** Excludes default routes, and the link-local addresses that every interface has. */
 function isRange(subnet: string): boolean {
   return /^[\d.]+\/\d+$|^[\da-f:]+:[\da-f:.]*\/\d+$/.test(subnet) && !subnet.startsWith("fe80:");
 }

@@ -19,9 +19,9 @@ import {
 import { Quota } from "./quota.ts";
 import { messagesFrom, withLength } from "./tcp-framing.ts";
 
-/** Time for all resolvers together; less than the five seconds that most clients wait. */
+/** Total timeout across all resolvers; less than the five seconds that most clients wait. */
 const ANSWER_WITHIN_MS = 4_500;
-/** Most resolvers that are tried, as in other DNS clients. */
+/** Maximum resolvers tried, as in other DNS clients. */
 const RESOLVERS_MAX = 3;
 /** Queries that may wait for resolvers: in total, and for each task. Further ones fail at once. */
 const WAITING_MAX = { all: 1_000, each: 100 };
@@ -98,7 +98,7 @@ export class Forwarder {
     const sent = withId(query, random.int(2 ** 16));
     try {
       const response = await ask(sent, resolver, false, limit.signal);
-      // A client that asked by UDP has no room for more either, and will ask again by TCP.
+      // A UDP client cannot accept a longer response either, and will retry over TCP.
       if (!isStream || !isTruncated(response)) return response;
       return await ask(sent, resolver, true, limit.signal);
     } catch (error) {
@@ -123,7 +123,7 @@ export type AskResolver = (
   signal: AbortSignal,
 ) => Promise<Buffer>;
 
-/** Asks from this process's network namespace. */
+/** Queries from this process's network namespace. */
 export const askDirectly: AskResolver = (query, resolver, isStream, signal) =>
   isStream ? askByTcp(query, resolver, localSockets, signal) : askByUdp(query, resolver, signal);
 

@@ -27,9 +27,9 @@ export interface ListenerModules {
 
 /** Open connections: in total, and for each client address. Further ones are closed at once. */
 const CONNECTIONS_MAX = { all: 1_000, each: 50 };
-/** Longest time on a connection until the next query is received and answered. */
+/** Timeout for receiving and answering the next query on a connection. */
 const CONNECTION_IDLE_MS = 10_000;
-/** Most bytes that may wait to be sent by UDP; further responses are dropped, as UDP allows. */
+/** Maximum bytes queued for sending by UDP; further responses are dropped, as UDP allows. */
 const UDP_QUEUE_BYTES_MAX = 1 << 20;
 
 /** Serves DNS queries by UDP and TCP until it is closed. */

@@ -25,7 +25,7 @@ export interface NameServerOptions {
 
 /** The node's containers on overlays. */
 export interface Containers {
-  /** All addresses on overlays of the container that has this one; empty if it is not a container's. */
+  /** All overlay addresses of the container with this address; empty if it does not belong to a container. */
   addressesOf(address: string): readonly string[];
   /** Asks the Docker Engine's resolver in the container with the resolver's address. */
   readonly ask: AskResolver;
@@ -46,13 +46,13 @@ export interface NameServerModules {
 /** The port of DNS. */
 export const DNS_PORT = 53;
 const RESOLV_CONF = "/etc/resolv.conf";
-/** Senders without a task that are remembered. The other nodes are among them, which probe each other this way. */
+/** Maximum remembered senders that are not tasks. They include the other nodes, which probe each other this way. */
 const HEARD_MAX = 10_000;
 
 /**
- * The DNS server of a node. It recognises a task by the source address of the query, and answers from the overlays
- * that the task is on. Other names of a container go to the Docker Engine's resolver in it, those of a process to its
- * own resolvers or to the node's.
+ * The DNS server of a node. It recognises a task by the source address of the query, and answers from the overlays that
+ * the task is on. Other queries go to the engine's resolver for a container, and to the task's or the node's resolvers
+ * for a process.
  */
 export class OverlayNameServer {
   readonly #resolverPort: number;

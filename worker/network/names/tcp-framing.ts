@@ -11,8 +11,8 @@ export function withLength(message: Buffer): Buffer {
 }
 
 /**
- * The messages received on a connection, which is destroyed when the loop over them is left. Ends at a message
- * longer than `bytesMax`. Throws the error that breaks the connection.
+ * The messages received on a connection, which is destroyed when iteration stops. Ends at a message longer than
+ * `bytesMax`. Throws the error that breaks the connection.
  */
 export async function* messagesFrom(socket: Socket, bytesMax: number): AsyncGenerator<Buffer> {
   let rest: Buffer = Buffer.alloc(0);

@@ -9,14 +9,14 @@ import type { PublishedPort } from "./published-ports.ts";
 const HELD_MAX = 1_000;
 /** How long a client waits for a task, milliseconds. Then it is refused. */
 export const HOLD_MAX_MS = 60_000;
-/** Shortest time between two warnings that clients are refused, milliseconds. */
+/** Minimum interval between two warnings that clients are refused, milliseconds. */
 const WARN_EVERY_MS = 60_000;
 
 type Port = Pick<PublishedPort, "serviceId" | "protocol" | "port">;
 
 interface HeldClient {
   readonly port: Port;
-  /** Ends the wait, and lets the client go on. */
+  /** Ends the wait, and lets the client proceed. */
   readonly proceed: () => void;
 }
 
@@ -25,7 +25,7 @@ export class HeldClients {
   readonly #clock: Clock;
   readonly #log: Logger;
   readonly #held = new Set<HeldClient>();
-  /** Struck when a client begins to wait. */
+  /** Notified when a client begins to wait. */
   readonly begun = new Condition();
   #warnedAt = -Infinity;
 
@@ -66,7 +66,7 @@ export class HeldClients {
     this.begun.notifyAll();
   }
 
-  /** Lets the clients of a port go on. */
+  /** Releases the held clients of a port. */
   release({ protocol, port }: Pick<Port, "protocol" | "port">): void {
     for (const held of this.#held)
       if (held.port.protocol === protocol && held.port.port === port) held.proceed();

@@ -3,7 +3,7 @@ import type { Logger } from "../../../lib/log.ts";
 
 /** Time that open connections have to end when the node stops serving, milliseconds. */
 const DRAIN_MAX_MS = 500;
-/** Shortest time between two warnings that the limit is reached, milliseconds. */
+/** Minimum interval between two warnings that the limit is reached, milliseconds. */
 const WARN_EVERY_MS = 60_000;
 
 /** A client's connection that is being forwarded. */

@@ -38,6 +38,6 @@ export interface PortOptions {
   readonly rotation: Rotation;
   /** The header that tasks get first; TCP only. */
   readonly header: ClientPolicyProxyProtocol;
-  /** Whether connections from this address may begin with the header of another node, which forwards them. */
+  /** Whether connections from this address may start with a PROXY header added by a forwarding node. */
   readonly mayHaveHeader: (address: string) => boolean;
 }

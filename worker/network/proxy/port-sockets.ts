@@ -65,7 +65,7 @@ export const ownSockets: PortSockets = {
   },
 };
 
-/** A server on a TCP port. Throws the system error. */
+/** Starts a server on a TCP port. Throws the system error. */
 export function listening(
   { port, host }: PortPlace,
   { onClient, onError }: TcpEvents,

@@ -8,7 +8,7 @@ type Port = Pick<PublishedPort, "protocol" | "port">;
 export type IsListened = (port: Port) => boolean;
 
 /**
- * Longest time that a port is kept free for a process whose task appears in no map, milliseconds: the task may have
+ * Maximum time that a port is kept free for a process whose task appears in no map, milliseconds: the task may have
  * ended before it was in one.
  */
 export const UNNAMED_MAX_MS = 10_000;
@@ -128,7 +128,7 @@ export class ProgramPorts {
     return known === undefined && tasks.some(isServed);
   }
 
-  /** Whether the task's port on this node leads to its process. Once something listens there, that is settled. */
+  /** Whether the task's node port reaches its process. The answer is final once something listens there. */
   #listens(taskId: string, { protocol, targetPort }: PortConfig): boolean {
     const own = this.#ingress?.tasks
       .get(taskId)

@@ -15,7 +15,7 @@ const V2_PROXY = 0x21;
 const V2_TCP = { ipv4: 0x11, ipv6: 0x21 } as const;
 
 /**
- * The header by which a task learns the addresses of a connection (haproxy's proxy-protocol.txt).
+ * The PROXY header that gives a task the addresses of a connection (haproxy's proxy-protocol.txt).
  * @param server the published port that the client connected to
  */
 export function proxyHeader(version: ClientPolicyProxyProtocol, client: End, server: End): Buffer {
@@ -40,7 +40,7 @@ export function proxyHeader(version: ClientPolicyProxyProtocol, client: End, ser
   return Buffer.concat([V2_START, head, body]);
 }
 
-/** Without the interface that link-local addresses have. */
+/** Strips the zone (interface) suffix of a link-local address. */
 function plainAddress({ address }: End): ipaddr.IPv4 | ipaddr.IPv6 {
   return ipaddr.process(address.replace(/%.*/, ""));
 }

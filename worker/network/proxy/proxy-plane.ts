@@ -30,7 +30,7 @@ import { ServedPorts } from "./served-ports.ts";
 
 export interface ProxyPlaneOptions {
   readonly nodeId: string;
-  /** Why the node can have no overlays, for people. */
+  /** Human-readable reason why the node cannot have overlays. */
   readonly lacks: string;
   /** @default 10 000 */
   readonly connectionsMax?: number | undefined;
@@ -55,7 +55,7 @@ export class ProxyPlane implements DataPlane {
   readonly #ports: ServedPorts;
   readonly #modules: ProxyPlaneModules;
   #services: Overlay["services"] = new Map();
-  /** Cancels the next look at the node's addresses. */
+  /** Cancels the next check of the node's addresses. */
   #cancel: Cancel = () => {};
 
   constructor(options: ProxyPlaneOptions, modules: ProxyPlaneModules) {

@@ -21,9 +21,9 @@ export interface Target {
   readonly host: string;
   readonly port: number;
   /**
-   * A connection that another node forwarded may come back from this target. The task's program listened on the
-   * published port itself and may have ended before the map says so. Its node's proxy then serves the port and may
-   * still forward to this node.
+   * A connection forwarded by another node may loop back from this target. The task's program listened on the published
+   * port itself and may have exited before the map shows that. Its node's proxy then serves the port and may still
+   * forward to this node.
    */
   readonly mayReturn: boolean;
   /** The target's node answers the published port itself, and counts the connection. */
@@ -37,7 +37,7 @@ export interface PublishedPort {
   readonly port: number;
   /** The addresses to listen on; null = all. */
   readonly hosts: readonly string[] | null;
-  /** Why the node does not serve it, for people; absent if it does. */
+  /** Human-readable reason why the node does not serve the port; absent if it does. */
   readonly refusal?: string | undefined;
   /** The header that connections to the tasks begin with. */
   readonly header: ClientPolicyProxyProtocol;
@@ -106,7 +106,7 @@ export function publishedPorts(
           : hasOverlays(node) && !isHere && hosts === null;
         if (!node?.underlay || !isReached) continue;
         if (hasEnded(task)) continue;
-        // The loopback address of another machine would lead to unrelated programs on this one.
+        // Another machine's loopback address would reach unrelated programs on this one.
         if (isLoopback(node.underlay) && !isAlone) continue;
         const at = own?.publishedPort ?? port;
         const mayReturn = isStandIn && at === port;
@@ -141,7 +141,7 @@ export function hasOverlays(node: OverlayNode | undefined): boolean {
 
 /**
  * Returns a function that tells whether an address belongs to another node, which may be forwarding a connection.
- * @param isMeant selects among these nodes; by default all are
+ * @param isMeant selects among these nodes; all by default
  */
 export function otherNodes(
   ingress: Overlay,

@@ -38,7 +38,7 @@ export interface UpstreamEvents {
 }
 
 /**
- * Connects to a task for a client. Returns a function that gives up the attempt.
+ * Connects to a task for a client. Returns a function that cancels the attempt.
  * @param sockets those of another network namespace, if the task is reached from there
  */
 export function dialUpstream(

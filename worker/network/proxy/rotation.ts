@@ -2,7 +2,7 @@ import type { Clock } from "../../../lib/clock.ts";
 import { bucketOf } from "../client-buckets.ts";
 import type { PublishedPort, Target } from "./published-ports.ts";
 
-/** Time for which an unreachable target is tried only after all others, milliseconds. */
+/** How long an unreachable target is tried only after all others, milliseconds. */
 const AVOIDED_MS = 5_000;
 
 /** Key of a target's address: tasks behind the same port of a node are all reachable or all unreachable. */
@@ -43,12 +43,12 @@ export class Rotation {
     for (const place of this.#avoided.keys()) if (!places.has(place)) this.#avoided.delete(place);
   }
 
-  /** Whether clients are to wait for a target. */
+  /** Whether clients should wait for a target. */
   get isAwaited(): boolean {
     return this.#holdsClients && this.#targets.length === 0;
   }
 
-  /** Connections that this node has led to targets, without those that another node counts. */
+  /** Connections that this node has routed to targets, excluding those that another node counts. */
   get connections(): number {
     return this.#connections;
   }

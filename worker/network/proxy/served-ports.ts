@@ -19,13 +19,13 @@ import { Rotation } from "./rotation.ts";
 import { TcpPort } from "./tcp-port.ts";
 import { UdpPort } from "./udp-port.ts";
 
-/** TCP connections that a node forwards at once; each takes two file descriptors. */
+/** Maximum concurrent TCP connections that a node forwards; each takes two file descriptors. */
 const CONNECTIONS_MAX = 10_000;
-/** UDP clients that a node forwards at once; each takes one file descriptor. */
+/** Maximum concurrent UDP clients that a node forwards; each takes one file descriptor. */
 const UDP_CLIENTS_MAX = 5_000;
 /** Backoff for listening on a port that is taken. */
 const RETRY: Backoff = { firstMs: 200, maxMs: 5_000, factor: 2 };
-/** Interval between checks whether a process that may want a published port listens, milliseconds. */
+/** Interval between checks of whether a process that may need a published port is listening, milliseconds. */
 const PROGRAM_POLL_MS = 100;
 /** A rotation starts at a random turn below this number. */
 const TURNS = 1_000;
@@ -57,13 +57,13 @@ const NO_TARGETS = { targets: [], isSticky: false, holdsClients: false } as cons
 /** A published port on this node, or on one of its addresses. */
 interface ServedPort {
   readonly port: PublishedPort;
-  /** Why it does not listen, for people; empty if it does, or need not. */
+  /** Human-readable reason why it is not listening; empty if it is, or does not need to. */
   trouble: string;
   readonly rotation: Rotation;
   readonly server: PortServer;
   isWanted: boolean;
   isListening: boolean;
-  /** A call of `listen` is under way. */
+  /** A call of `listen` is in progress. */
   isOpening: boolean;
   failures: number;
   cancel: Cancel;
@@ -99,8 +99,8 @@ export class ServedPorts {
   }
 
   /**
-   * How many connections the ports have led to each service. Undefined for one with a port that a program of this node
-   * has itself: its clients reach the program without a trace here.
+   * Connections routed to each service. Undefined for a service with a port that a program on this node has bound
+   * itself, because its clients bypass the proxy.
    */
   get connections(): ReadonlyMap<string, number | undefined> {
     const counts = new Map<string, number | undefined>();
@@ -171,7 +171,7 @@ export class ServedPorts {
     await Promise.all([this.#tcp.drain(), this.#udp.drain()]);
   }
 
-  /** Leads clients to these targets, also those that have waited for one. */
+  /** Routes clients to these targets, including clients that were waiting for one. */
   #lead({ port, rotation }: ServedPort, ...to: Parameters<Rotation["replace"]>): void {
     rotation.replace(...to);
     if (!rotation.isAwaited) this.heldClients.release(port);
@@ -210,7 +210,7 @@ export class ServedPorts {
     return { port, rotation, server, ...state, cancel: () => {} };
   }
 
-  /** Records a port's trouble, which lasts while one of its addresses has any. Returns whether anything changed. */
+  /** Records a port's problem, which lasts while any of its addresses has one. Returns whether anything changed. */
   #note(served: ServedPort, trouble: string): boolean {
     if (served.trouble === "" && trouble === "") return false;
     served.trouble = trouble;
@@ -249,7 +249,7 @@ export class ServedPorts {
     } catch (error) {
       served.isOpening = false;
       if (!served.isWanted) return;
-      // If the port is taken by one of the service's own tasks, which serves it itself, there is no trouble.
+      // It is not a problem if one of the service's own tasks holds the port and serves it itself.
       const isOwn = isErrnoException(error, "EADDRINUSE") && programs.isOwn(served.port);
       const reason = isOwn ? "" : listenFailure(error, served.port);
       if (this.#note(served, reason) && !isOwn)

@@ -8,8 +8,8 @@ import { placeOf } from "./rotation.ts";
 /** Timeout for connecting to a task's node, milliseconds; allows for one lost packet. */
 const CONNECT_LIMIT_MS = 2_000;
 /**
- * How long another node has to begin with the header of the client whose connection it forwards, milliseconds. What
- * begins otherwise, or with nothing, is a program of that node, and is a client itself.
+ * Time allowed for another node to send the PROXY header of a forwarded connection, milliseconds. A connection that
+ * starts with other data, or none, comes from a program on that node, which is then the client.
  */
 const FORWARDED_HEADER_MS = 200;
 const NOTHING = Buffer.alloc(0);
@@ -57,7 +57,7 @@ export class TcpPort implements PortServer {
     void this.#headerFor(client).then((header) => this.#connect(client, header, new Set()));
   }
 
-  /** What a task is to get before the client's data. */
+  /** The bytes to send to a task before the client's data. */
   async #headerFor(client: Socket): Promise<Buffer> {
     const { header, mayHaveHeader } = this.#options;
     const { remoteAddress, remotePort, localAddress, localPort } = client;
@@ -119,7 +119,7 @@ export class TcpPort implements PortServer {
       next();
     };
     const onConnect = (upstream: Socket): void => {
-      // The task was told to stop in the meantime and must get nothing new.
+      // The task was told to stop in the meantime and must not get new connections.
       if (!rotation.has(target)) {
         upstream.unpipe().destroy();
         next();

@@ -70,7 +70,7 @@ export class UdpClient {
     this.#modules.onForgotten(isUnreachable);
   }
 
-  /** Checks again when the idle time could have passed. */
+  /** Checks again when the idle timeout could have expired. */
   #expireAfter(ms: number): void {
     const { clock } = this.#modules;
     this.#cancel = clock.after(ms, () => {
@@ -88,8 +88,8 @@ export class UdpClient {
       this.destroy(true);
       return;
     }
-    // A program bound to all addresses answers from 127.0.0.1, whichever loopback address it was asked at, and a
-    // connected socket drops answers from elsewhere. So 127.0.0.1 is tried first.
+    // A program bound to all addresses answers from 127.0.0.1, whichever loopback address was used, and a connected
+    // socket drops answers from elsewhere. So 127.0.0.1 is tried first.
     if (isLoopback(target.host)) this.#connect(target, LOOPBACK, () => this.#connect(target));
     else this.#connect(target);
   }

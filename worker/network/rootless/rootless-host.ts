@@ -13,22 +13,22 @@ import { UserNamespace } from "./user-namespace.ts";
 
 const NEVER = new AbortController().signal;
 
-/** Where a node is. */
+/** A node's network location. */
 export interface Place {
-  /** IP address at which other nodes reach the tasks; empty if the managers find out. */
+  /** IP address at which other nodes reach the tasks; empty if the managers detect it. */
   readonly address: string;
   /** Addresses of managers, `host:port`. */
   readonly managers: readonly string[];
 }
 
 /**
- * What stands for the host on a node without root: a network namespace in a user namespace, where swarmd's commands have
- * the rights of root. As a reconciler, it keeps that namespace connected with the node's network.
+ * The substitute for the host on a rootless node: a network namespace in a user namespace, where swarmd's commands have
+ * root privileges. As a reconciler, it keeps that namespace connected to the node's network.
  */
 export class RootlessHost implements Reconciler {
   readonly #namespace: UserNamespace;
   readonly #underlay: Underlay;
-  /** For which the namespace is connected; 0 = unknown. */
+  /** The VXLAN port for which the namespace is connected; 0 = unknown. */
   #vxlanPort = 0;
 
   /**
@@ -69,7 +69,7 @@ export class RootlessHost implements Reconciler {
     return this.#namespace.pid;
   }
 
-  /** The words before a command that is to run in them, as their root. */
+  /** Command prefix for running in them, as their root. */
   get enter(): readonly string[] {
     return this.#namespace.enter;
   }

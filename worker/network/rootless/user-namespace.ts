@@ -7,14 +7,14 @@ import { Detached, findKeeper, startKeeper } from "../keeper.ts";
 import type { Underlay } from "../kernel/devices/devices.ts";
 import { HOST_END, VXLAN_PREFIX } from "../kernel/names.ts";
 
-/** The namespace's only way out: a TAP interface whose other end is a program on the node's own network. */
+/** The namespace's only uplink: a TAP interface whose other end is a program on the node's own network. */
 const UPLINK = "uplink";
 /** The device that it needs. */
 const TUN = "/dev/net/tun";
-/** The uplink's log is started anew at this size. */
+/** Size limit of the uplink's log file. */
 const LOG_BYTES_MAX = 65_536;
 
-/** Settings that forbid ordinary users to have user namespaces: the forbidding value, and the command that allows them. */
+/** Settings that forbid unprivileged user namespaces: the forbidding value, and the command that allows them. */
 const FORBIDDEN: readonly (readonly [path: string, value: string, allowed: string])[] = [
   ["kernel/unprivileged_userns_clone", "0", "kernel.unprivileged_userns_clone=1"],
   [
@@ -25,7 +25,7 @@ const FORBIDDEN: readonly (readonly [path: string, value: string, allowed: strin
   ["user/max_user_namespaces", "0", "user.max_user_namespaces=10000"],
 ];
 
-/** What keeps an ordinary user from having overlays, with the command that root can change it with; empty if nothing. */
+/** Why an unprivileged user cannot have overlays, with the command for root to fix it; empty if they can. */
 export function userNamespaceRefusal(
   failure: string,
   setting: (path: string) => string = (path) => textOf(`/proc/sys/${path}`).trim(),
@@ -45,7 +45,7 @@ function tunRefusal(): string {
   }
 }
 
-/** The words before a command that is to run in the user and network namespaces of `keeper`, as their root. */
+/** Command prefix for running in the user and network namespaces of `keeper`, as their root. */
 export function enterKeeper(keeper: number): readonly string[] {
   return ["nsenter", `--target=${keeper}`, "--user", "--net", "--preserve-credentials", "--"];
 }
@@ -58,8 +58,8 @@ export interface UplinkOptions {
 }
 
 /**
- * A user namespace with a network namespace, in which an ordinary user has the rights of root. Two processes keep it:
- * one does nothing, the other one (`pasta`) is its uplink. Both outlive swarmd, and are found again by `dir`.
+ * A user namespace with a network namespace, in which an ordinary user has root privileges. Two processes keep it
+ * alive: an idle one, and `pasta`, which is its uplink. Both outlive swarmd, and are found again through `dir`.
  */
 export class UserNamespace {
   /** A process in the namespace. */
@@ -84,12 +84,12 @@ export class UserNamespace {
     return new UserNamespace(keeper, dir, clock);
   }
 
-  /** The words before a command that is to run in the namespace, as its root. */
+  /** Command prefix for running in the namespace, as its root. */
   get enter(): readonly string[] {
     return enterKeeper(this.pid);
   }
 
-  /** Whether the uplink is there: it goes with the program behind it. */
+  /** Whether the uplink exists: it disappears when its program exits. */
   get isConnected(): boolean {
     return this.#hasDevice(`${UPLINK}:`);
   }
@@ -134,13 +134,13 @@ export class UserNamespace {
       );
   }
 
-  /** Ends the namespace with everything that is in it but processes. */
+  /** Destroys the namespace and everything in it except processes. */
   close(): void {
     this.#disconnect();
     if (isAlive(this.pid, this.#keeper.startTime)) signalProcess(this.pid, "SIGKILL");
   }
 
-  /** Word of the uplink's command line that identifies it. */
+  /** The argument that identifies the uplink's command line. */
   get #log(): string {
     return `--log-file=${join(this.#dir, "uplink.log")}`;
   }

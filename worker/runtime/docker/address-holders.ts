@@ -8,10 +8,10 @@ import { addressesOf } from "./container-networks.ts";
 import { engineCall } from "./engine-client.ts";
 import { ALL_SUBJECTS, type EngineEvents } from "./engine-events.ts";
 
-/** Events by which a container gets an address. */
+/** Events in which a container gets an address. */
 const ARRIVALS: ReadonlySet<string> = new Set(["create", "connect"]);
 
-/** How often the containers are listed while those that were listed keep going away. */
+/** Maximum list attempts while the listed containers keep disappearing. */
 const LISTS_MAX = 5;
 
 /** A container with an address on an overlay, running or not. */
@@ -62,7 +62,7 @@ export class AddressHolders {
     };
   }
 
-  /** The containers with `address` on an overlay: the one that runs first, then the newest. */
+  /** The containers with `address` on an overlay: the running one first, then newest first. */
   async find(
     overlayId: string,
     address: string,
@@ -71,7 +71,7 @@ export class AddressHolders {
     for (let lists = 1; ; lists++) {
       const listed = await this.#listed(overlayId, address, signal);
       const holders = listed.filter((one) => one !== undefined);
-      // One that has left may have a successor that was not listed yet.
+      // A container that has left may have a successor that was not listed yet.
       if (holders.length > 0 || listed.length === 0 || lists === LISTS_MAX)
         return holders.toSorted((a, b) => Number(b.isRunning) - Number(a.isRunning));
     }

@@ -37,7 +37,7 @@ export class Adoption {
     this.#ended.notifyAll();
   }
 
-  /** Returns when no adoption is under way. */
+  /** Returns when no adoption is in progress. */
   async untilDone(signal: AbortSignal): Promise<void> {
     if (this.#isRunning) await this.#ended.wait(signal);
   }

@@ -11,7 +11,7 @@ export interface ApiSocket {
   readonly path: string;
   /** The engine's own socket. */
   readonly engine: string;
-  /** Paths on the host that stand for either socket. */
+  /** Host paths that refer to either socket. */
   readonly names: readonly string[];
 }
 
@@ -24,7 +24,7 @@ export interface Link {
   readonly to: string;
 }
 
-/** The mounts of a container, including the API's socket, and the links that lead to it. */
+/** The mounts of a container, including the API's socket, and the symlinks to it. */
 export interface SocketMounts {
   readonly mounts: readonly Mount[];
   readonly links: readonly Link[];
@@ -42,10 +42,10 @@ function inImage(path: string): string {
 }
 
 /**
- * Replaces mounts of the engine's socket by mounts of the API's, which forwards to the engine what does not concern
- * the swarm. A bound socket would be lost when swarmd restarts and creates it again. So the container gets the
- * socket's directory, and a link in place of the socket. Where no link can be created (in a read-only container or
- * below another mount), the socket itself is bound, and works until swarmd restarts.
+ * Replaces mounts of the engine's socket by mounts of the API's, which forwards non-swarm requests to the engine. A
+ * bind-mounted socket would be lost when swarmd restarts and creates it again. So the container gets the socket's
+ * directory, and a link in place of the socket. Where no link can be created (in a read-only container or below another
+ * mount), the socket itself is bound, and works until swarmd restarts.
  */
 export function placeApiSocket(
   { mounts, readOnly, ownEngineSocket }: ContainerSpec,

@@ -21,9 +21,9 @@ import { engineCall } from "./engine-client.ts";
 import { nativeMember } from "./native-member.ts";
 import type { OverlayNetworks } from "./overlay-networks.ts";
 
-/** Longest wait for a container after its address was assigned. */
+/** Maximum wait for a container after its address was assigned. */
 export const ARRIVAL_MAX_MS = 60_000;
-/** Longest wait for a stopped container that has left its network. To get new settings, it leaves and joins again. */
+/** Maximum wait for a stopped container to rejoin its network: it leaves and rejoins to get new settings. */
 const RETURN_MAX_MS = 2_000;
 
 export interface AttachmentModules extends DockerTaskAccessModules {
@@ -36,10 +36,10 @@ export interface AttachmentModules extends DockerTaskAccessModules {
 }
 
 /**
- * Represents a container on a network of the cluster that was not created by the swarm, or is about to be. The task
- * holds the container's address and lasts as long as the container is on the network. The container is identified
- * by that address. Several containers can have it, of which the engine lets one run: that is how a container with a
- * fixed address is replaced. On a native network, where the engine assigns the address, it is identified by its name.
+ * Represents a standalone container that is on, or about to join, a cluster network. The task holds the container's
+ * address and lasts as long as the container is on the network. The container is identified by that address. Several
+ * containers can have it, but the engine lets only one run: that is how a container with a fixed address is replaced.
+ * On a native network, where the engine assigns the address, the container is identified by its name.
  */
 export class AttachmentController implements TaskController {
   readonly #task: Task;
@@ -115,7 +115,7 @@ export class AttachmentController implements TaskController {
 
   /** Disconnects the containers from the network, as their address may soon be assigned again. */
   async shutdown(signal: AbortSignal): Promise<void> {
-    // The address is the engine's, and the name may be that of another container, if the creation failed for it.
+    // The engine owns the address, and if the creation failed, the name may belong to another container.
     if (this.#task.nativeNetworks.length > 0) return;
     for (const { networkId, containerId } of await this.#holders(signal)) {
       const network = this.#modules.docker.getNetwork(networkId);
@@ -174,7 +174,7 @@ export class AttachmentController implements TaskController {
   }
 }
 
-/** The facts of the first container, which is the one that runs if any does. */
+/** The facts of the first container, which is the running one if there is one. */
 function factsOf([first]: readonly AddressHolder[]): TaskFacts {
   const { containerId = "", names = [], isRunning = false } = first ?? {};
   const attached = { names, stopped: !isRunning };

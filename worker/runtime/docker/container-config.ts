@@ -81,7 +81,7 @@ export function toContainer(
     WorkingDir: spec.dir,
     Tty: spec.tty,
     OpenStdin: spec.openStdin,
-    // The end of the client's input ends that of the process.
+    // EOF on the client's input closes the process's input.
     ...(spec.awaitsAttach && { StdinOnce: spec.openStdin }),
     ...(spec.command.length > 0 && { Entrypoint: [...spec.command] }),
     ...(spec.args.length > 0 && { Cmd: [...spec.args] }),

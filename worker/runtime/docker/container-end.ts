@@ -11,13 +11,13 @@ import type { EngineEvent, EngineEvents } from "./engine-events.ts";
 import type { EngineHealth } from "./engine-health.ts";
 import { fatalSignals } from "./outside-stops.ts";
 
-/** How long a task waits for an engine that is away, unless its container is known to run or to have been stopped. */
+/** How long a task waits for an unavailable engine, unless its container is known to be running or stopped. */
 export const ENGINE_WAIT_MS = 15_000;
 
-/** An engine keeps so many of its events since it was started. */
+/** Number of events that an engine retains since its start. */
 const EVENTS_KEPT = 256;
 
-/** The exit code that an engine gives a container whose end nobody has seen. */
+/** The exit code that an engine assigns to a container whose exit it did not observe. */
 const UNSEEN_EXIT = 255;
 
 export interface ContainerEndModules {
@@ -27,19 +27,19 @@ export interface ContainerEndModules {
   readonly health: Pick<EngineHealth, "trouble" | "awayMs" | "hasLiveRestore">;
 }
 
-/** The error of a task whose container has ended with the engine or the machine, or was stopped from outside. */
+/** The error of a task whose container stopped with the engine or the machine, or was stopped externally. */
 export function stoppedByEngine(): SwarmError {
   return interrupted(Interruption.NODE, "the container was stopped by the Docker Engine");
 }
 
-/** Tells the end of a task's program from an end that the engine has caused, also while the engine does not answer. */
+/** Distinguishes a program's own exit from one caused by the engine, even while the engine is not responding. */
 export class ContainerEnd {
   readonly #modules: ContainerEndModules;
   /** The container's main process. Without `startTime`, it cannot be seen from here. */
   #process: { readonly pid: number; readonly startTime: number | undefined } | undefined;
-  /** What held when the container was last known not to have ended. */
+  /** The state when the container was last known not to have exited. */
   #seen: { readonly connection: number; readonly hasLiveRestore: boolean } | undefined;
-  /** Somebody else has sent the container its stop signal, and it has not outlived that. */
+  /** The container got its stop signal externally, and has not been seen to survive it. */
   isSignalled = false;
 
   /** `known` is what an earlier run of swarmd has seen of the container. */
@@ -55,14 +55,14 @@ export class ContainerEnd {
     if (found) this.#noteProcess(found.State.Pid, found.Id);
   }
 
-  /** While the engine is away: the error with which the task ends now, if it does. */
+  /** While the engine is unavailable: the error with which the task ends now, if any. */
   loss(): SwarmError | undefined {
     const { trouble, awayMs, hasLiveRestore } = this.#modules.health;
     const { pid, startTime } = this.#process ?? {};
     const isDown = trouble?.reason === "engine-down";
     if (pid !== undefined && startTime !== undefined) {
       if (isAlive(pid, startTime)) return undefined;
-      // Otherwise it has ended by itself, and the engine may still tell how.
+      // Otherwise it exited by itself, and the engine may still report how.
       if (isDown && !hasLiveRestore) return stoppedByEngine();
     } else if (pid !== undefined && !isDown) return undefined;
     if (awayMs < ENGINE_WAIT_MS) return undefined;
@@ -84,10 +84,10 @@ export class ContainerEnd {
     const isKilled = own.some(
       ({ Action, Actor }) => Action === "kill" && fatal.has(Actor?.Attributes?.["signal"] ?? ""),
     );
-    // An engine that has crashed kills its containers when it is back.
+    // A crashed engine kills its containers when it restarts.
     if (isKilled) return code === 0 || seen !== undefined;
     if (kept.length >= EVENTS_KEPT || own.some(({ Action }) => Action === "die")) return false;
-    // It has ended before the engine was started.
+    // The container exited before the engine started.
     return code === UNSEEN_EXIT || !(seen ?? health).hasLiveRestore;
   }
 
@@ -98,7 +98,7 @@ export class ContainerEnd {
     this.#process = { pid, startTime: isIts ? readStat(pid)?.startTime : undefined };
   }
 
-  /** The events that the engine still has; undefined if it does not tell them. */
+  /** The events that the engine has retained; undefined if it does not return them. */
   async #keptEvents(signal: AbortSignal): Promise<readonly EngineEvent[] | undefined> {
     const { docker, clock } = this.#modules;
     const range = { since: 1, until: clock.now() / 1_000 };

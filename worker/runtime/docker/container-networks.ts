@@ -36,9 +36,9 @@ function nodeNetwork({ spec }: Task): string | undefined {
 }
 
 /**
- * The interfaces for which the container joins a network of the engine. The driver adds that on the ingress network to
- * another one, so that the container's own name does not stand for its address there; but a container needs one network
- * that is not internal to get a way out.
+ * The interfaces for which the container joins an engine network. The driver attaches the ingress interface along with
+ * another one, so that the container's name does not resolve to its ingress address. But a container needs one
+ * non-internal network for external access.
  */
 export function enginesInterfaces({ interfaces }: TaskNetwork): readonly TaskInterface[] {
   const overlays = interfaces.filter(({ ingress }) => !ingress);

@@ -24,9 +24,9 @@ export function exitOf({ State: state }: ContainerInspectInfo): TaskExit | null 
 }
 
 /**
- * Why a container is unhealthy: the last output of its check in one line, or else the check's exit status. Empty if
- * it is not unhealthy. An engine also calls a container unhealthy when it stops checking it, at its end, a pause or
- * a commit. Therefore only as many consecutive failures as the check allows count.
+ * Why a container is unhealthy: the last output of its check in one line, or else the check's exit status. Empty if it
+ * is not unhealthy. An engine also reports unhealthy when it stops checking, on exit, pause or commit, so the status
+ * counts only once the check has failed the configured number of times in a row.
  */
 export function unhealthyReason({
   State: { Health: health },
@@ -40,8 +40,8 @@ export function unhealthyReason({
 }
 
 /**
- * How often to check a container that the engine calls unhealthy before its check has failed often enough: there is
- * no further event when it has.
+ * Polling interval for a container that the engine reports as unhealthy before its check has failed often enough: no
+ * further event follows when it has.
  */
 const RECHECK_MS = 1_000;
 
@@ -49,7 +49,7 @@ export interface ContainerViewModules {
   readonly clock: Clock;
   readonly docker: Docker;
   readonly events: EngineEvents;
-  /** Events of containers that leave networks. @default they do not matter for this one */
+  /** Events of containers that leave networks. @default ignored for this container */
   readonly membership?: Pick<EngineEvents, "subscribe"> | undefined;
 }
 
@@ -147,9 +147,9 @@ export class ContainerView {
   }
 
   /**
-   * Sends the engine a request that changes the container, and invalidates the cache. A request that its caller
-   * gave up may still be in progress, and the next one waits for it: otherwise the engine would find a container
-   * that is just starting not running, and do nothing.
+   * Sends the engine a request that changes the container, and invalidates the cache. An aborted request may still be
+   * in progress, and the next one waits for it: otherwise the engine would treat a starting container as not running,
+   * and do nothing.
    */
   async change<T>(
     call: (container: Docker.Container) => Promise<T>,

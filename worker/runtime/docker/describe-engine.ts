@@ -11,7 +11,7 @@ interface EngineGeneric {
   readonly DiscreteResourceSpec?: { readonly Kind: string; readonly Value: number };
 }
 
-/** The fields used of the engine's reply to `info`. */
+/** The fields that are used from the engine's `info` response. */
 export interface EngineInfo {
   readonly ServerVersion: string;
   readonly Labels: readonly string[] | null;
@@ -23,7 +23,7 @@ export interface EngineInfo {
   readonly Plugins: Readonly<Record<string, readonly string[] | null>>;
 }
 
-/** The fields used of a managed plugin. */
+/** The fields that are used from a managed plugin. */
 export interface ManagedPlugin {
   readonly Name: string;
   readonly Enabled: boolean;
@@ -86,7 +86,7 @@ export function toDescription(
     runtimes: ["docker"],
     engineVersion: info.ServerVersion,
     labels: labelsOf(info.Labels ?? []),
-    // Sorted, as a description that differs is sent again.
+    // Sorted, because any change makes the node resend its description.
     plugins: [...unique].toSorted(([a], [b]) => (a < b ? -1 : 1)).map(([, plugin]) => plugin),
     architecture: info.Architecture,
     os: info.OSType,

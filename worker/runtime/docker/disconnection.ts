@@ -9,8 +9,8 @@ export type Endpoints = ContainerInspectInfo["NetworkSettings"]["Networks"];
 const DEFAULT_MODES: ReadonlySet<string> = new Set(["", "default", "bridge"]);
 
 /**
- * The network that the container has lost: its main one, or an overlay of the task's spec. The ingress network is the
- * main one of a task without others.
+ * The network that the container has lost: its main one, or an overlay in the task's spec. For a task without other
+ * networks, the main one is the ingress network.
  */
 function lostNetwork(
   { spec, networks }: Task,

@@ -96,11 +96,11 @@ export interface DockerModules extends DockerTaskAccessModules {
   readonly interfaces: () => NodeInterfaces;
   /** The socket that tasks get in place of the engine's; null = the engine's own. */
   readonly apiSocket: ApiSocket | null;
-  /** Limits the containers created at once. */
+  /** Limits concurrent container creations. */
   readonly creations: Limit;
   readonly starts: Limit;
   readonly stops: Stops;
-  /** Limits the containers deleted at once. */
+  /** Limits concurrent container deletions. */
   readonly removals: Limit;
   /** @default no traces */
   readonly tracer?: Tracer | undefined;
@@ -135,9 +135,9 @@ export class DockerController implements TaskController {
   #ended = false;
   /** The engine has deleted the container, even if the caller gave up waiting for that. */
   #deleted = false;
-  /** What was reported last. */
+  /** The last reported pause state. */
   #isPaused: boolean;
-  /** Nothing of the task is left. */
+  /** The task is fully cleaned up. */
   #removed = false;
   #createdId: string | undefined;
 
@@ -183,7 +183,7 @@ export class DockerController implements TaskController {
     return this.#guarded((inner) => this.#stop(inner, graceNs), signal);
   }
 
-  /** Runs a step. It ends with an interruption if the engine is away and nothing of the task runs. */
+  /** Runs a step. It fails with an interruption if the engine is unavailable and no part of the task is running. */
   #guarded<T>(step: (signal: AbortSignal) => Promise<T>, signal: AbortSignal): Promise<T> {
     const { health, adoption } = this.#modules;
     const work = async (inner: AbortSignal): Promise<T> => {
@@ -294,7 +294,7 @@ export class DockerController implements TaskController {
     }
   }
 
-  /** Reports that the container is paused if it stays so, or that it no longer is. */
+  /** Reports a lasting pause of the container, and the end of that pause. */
   async #reportPause(onFacts: OnFacts | undefined, signal: AbortSignal): Promise<void> {
     if (!this.#isPaused) await sleep(this.#modules.clock, PAUSE_WAIT_MS, signal);
     const found = await this.#existing(signal);
@@ -361,7 +361,7 @@ export class DockerController implements TaskController {
     await this.#modules.lastOutput?.keep(this.#task.id, container, signal);
   }
 
-  /** Takes the task out of the load balancers as soon as somebody else stops its container. */
+  /** Takes the task out of the load balancers as soon as its container is stopped externally. */
   #watchStop(
     found: ContainerInspectInfo,
     beforeStop: BeforeStop | undefined,
@@ -444,7 +444,7 @@ export class DockerController implements TaskController {
   }
 
   /**
-   * Creates the volumes anew whose options have changed, and the container with them. That is not possible before the
+   * Recreates the volumes whose options have changed, and the container with them. That is not possible before the
    * start, because the task's predecessor runs until then.
    */
   async #applyVolumeOptions(signal: AbortSignal): Promise<void> {
@@ -494,7 +494,7 @@ export class DockerController implements TaskController {
     }
   }
 
-  /** Starts the container. Errors of the engine are reported in swarm mode's words. */
+  /** Starts the container. Engine errors are reported with swarm mode's messages. */
   async #run(signal: AbortSignal): Promise<void> {
     let isRefused = false;
     const start = (container: Docker.Container): Promise<unknown> =>
@@ -582,7 +582,7 @@ export class DockerController implements TaskController {
     this.#ended = true;
   }
 
-  /** Deletes a container that was never started: a start requested by an earlier swarmd may still be on its way. */
+  /** Deletes a container that was never started: a start requested by an earlier swarmd may still be pending. */
   async #deleteUnstarted(signal: AbortSignal): Promise<void> {
     const found = await this.#view.find(signal);
     if (found?.State.Status === "created") await this.#delete(signal);
@@ -590,7 +590,7 @@ export class DockerController implements TaskController {
 
   async #delete(signal: AbortSignal): Promise<void> {
     const drop = async (c: Docker.Container): Promise<void> => {
-      // Checked after the change before has finished, which may have been a deletion that its caller gave up.
+      // Checked after the previous change has finished, which may have been a deletion whose caller aborted.
       if (this.#deleted) return;
       await c.remove({ force: true, v: true });
       this.#deleted = true;

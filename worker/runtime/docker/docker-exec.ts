@@ -87,7 +87,7 @@ export class DockerExec implements ExecSession {
     }
   }
 
-  /** Asks the engine about the command until `isGood` accepts the answer. */
+  /** Polls the engine about the command until `isGood` accepts the response. */
   async #until(isGood: (found: ExecState) => boolean, signal: AbortSignal): Promise<ExecState> {
     const { exec, clock } = this.#parts;
     for (let polls = 0; polls < POLLS_MAX; polls++) {
@@ -114,7 +114,7 @@ export class DockerExec implements ExecSession {
   }
 }
 
-/** The fields used of the engine's reply about a command. It has no exit code before it has started. */
+/** The used fields of the engine's exec inspection. A command has no exit code before it has started. */
 interface ExecState {
   readonly Running: boolean;
   readonly ExitCode: number | null;

@@ -48,20 +48,20 @@ import { Stops } from "./stops.ts";
 import { EngineVolumeStore } from "./volume-store.ts";
 
 /**
- * Containers created at once per CPU. A creation mostly waits for the disk, and overlaps with the starts of other
+ * Concurrent container creations per CPU. A creation mostly waits for the disk, and overlaps with the starts of other
  * containers.
  */
 const CREATIONS_PER_CPU = 1;
 /**
- * Containers started at once per CPU. Starts wait for the kernel's single lock of networks and for the engine's
- * own, so that more of them at once gain nothing.
+ * Concurrent container starts per CPU. Starts wait for the kernel's global network lock and for the engine's own lock,
+ * so more concurrency gains nothing.
  */
 const STARTS_PER_CPU = 3;
-/** Containers deleted at once per CPU; a deletion mostly waits. */
+/** Concurrent container deletions per CPU; a deletion mostly waits. */
 const REMOVALS_PER_CPU = 8;
-/** Longest wait for an engine's first answer; less than the time that a session may take to open. */
+/** Maximum wait for an engine's first answer; less than the time that a session may take to open. */
 const ANSWER_TIMEOUT_MS = 3_000;
-/** Longest wait for an engine's description before the last one is used instead. */
+/** Maximum wait for an engine's description before the last one is used instead. */
 const DESCRIBE_TIMEOUT_MS = 3_000;
 
 /** How this node pulls and removes images. */
@@ -129,7 +129,7 @@ class DockerRuntime implements Runtime {
     const { docker, clock, health } = this.#modules;
     const late = new SwarmError("unavailable", "the Docker Engine does not answer");
     using limit = deadline(clock, DESCRIBE_TIMEOUT_MS, signal, late);
-    // The report of a failure does not wait for an answer that was requested before.
+    // Reporting a failure must not wait for an earlier request to be answered.
     const release = health.onChange(() => limit.abort(late));
     try {
       if (!health.trouble) this.#described = await describeEngine(docker, limit.signal);

@@ -47,14 +47,14 @@ const CODES: Readonly<Record<number, ErrorCode>> = {
  */
 const UNREACHABLE = /^(?:E(?!RR_)|HPE_)/;
 
-/** Messages of an engine that is itself short of resources for the moment, whatever it was asked about. */
+/** Messages of an engine that is temporarily short of resources, whatever the request was. */
 const SHORTAGE =
   /too many open files|resource temporarily unavailable|cannot allocate memory|no buffer space available/i;
 
 /** Prefix that the client adds to the engine's message if the answer contains nothing else. */
 const CLIENT_PREFIX = /^\(HTTP code \d+\) [\w ]+ - /;
 
-/** The fields used of dockerode's errors. */
+/** The fields that are used from dockerode's errors. */
 interface EngineFailure {
   readonly code?: unknown;
   readonly statusCode?: number;
@@ -81,7 +81,7 @@ export function fromEngine(error: unknown): SwarmError {
   return new SwarmError(code, message, { cause: error });
 }
 
-/** Whether an error of the engine's client is the engine's own answer. After any other, the request may have been carried out. */
+/** Whether a client error is a response from the engine. After any other, the request may have been carried out. */
 export function isEngineAnswer(error: unknown): boolean {
   return ((error as EngineFailure).statusCode ?? 0) >= 400;
 }

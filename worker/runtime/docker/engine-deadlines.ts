@@ -5,14 +5,14 @@ import type { Clock } from "../../../lib/clock.ts";
 import { Interruption } from "../../../proto/generated.ts";
 import { interrupted } from "../interruption.ts";
 
-/** How long the engine may take to answer a request that only reads. */
+/** Timeout for a read-only request. */
 const READ_MS = 60_000;
-/** The same for one that changes something. It may have to wait for a volume plugin, or fill a new volume. */
+/** Timeout for a modifying request, which may wait for a volume plugin or populate a new volume. */
 const CHANGE_MS = 180_000;
-/** The same for one that sends or fetches a whole image. */
+/** Timeout for a request that sends or fetches a whole image. */
 const TRANSFER_MS = 3_600_000;
 
-/** The fields used of a request of dockerode. */
+/** The fields that are used from a dockerode request. */
 export interface EngineRequest {
   readonly path: string;
   readonly method: string;

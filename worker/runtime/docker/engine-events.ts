@@ -9,7 +9,7 @@ import { engineCall } from "./engine-client.ts";
 
 /** Pause before reconnecting to an engine. */
 const RECONNECT_MS = 500;
-/** A new connection asks again for the events of this period, so that none is missed in between. */
+/** A new connection replays the events of this period, so that none is missed in between. */
 const REPLAY_SECONDS = 5;
 
 /** An engine drops events that are not read in time, so listeners are also called at this interval. */
@@ -30,7 +30,7 @@ export interface EngineEvent {
   readonly Actor?: EventActor;
 }
 
-/** The subject whose listeners are called for all subjects. */
+/** The wildcard subject: its listeners are called for all subjects. */
 export const ALL_SUBJECTS = "";
 
 /** A selection of an engine's events. */
@@ -54,8 +54,8 @@ export function taskEvents(nodeId: string): EventTopic {
 }
 
 /**
- * Events of containers that join and leave networks, including by their own start and end, or get another name; the
- * subject is the container's id.
+ * Events of containers that join or leave networks, including by starting or exiting, or are renamed; the subject is
+ * the container's id.
  */
 export const MEMBERSHIP: EventTopic = {
   filters: {
@@ -77,7 +77,7 @@ export interface EngineEventsModules {
 
 /**
  * A single stream of the engine's events on a topic, for any number of listeners. It only reports that something
- * happened, and the listeners look up what. After an interruption all listeners are called.
+ * happened, and listeners look up the details. After an interruption all listeners are called.
  */
 export class EngineEvents {
   readonly #topic: EventTopic;
@@ -87,7 +87,7 @@ export class EngineEvents {
   readonly #onInterrupted = new Set<() => void>();
   #connected = false;
   #connections = 0;
-  /** Why there is no stream, so that each reason is logged once; empty if there is one, or was. */
+  /** Why there is no stream, so that each reason is logged once; empty if there is or was one. */
   #failure = "";
 
   constructor(topic: EventTopic, modules: EngineEventsModules) {

@@ -14,12 +14,12 @@ import { storagePaths, type StorageInfo } from "./storage-paths.ts";
 const PING_PERIOD_MS = 5_000;
 /** Long enough for a machine that is short of CPU. */
 const PING_TIMEOUT_MS = 5_000;
-/** Interval between pings, and between judgements, while the engine is in doubt. */
+/** Interval between pings, and between evaluations, while the engine's state is uncertain. */
 const DOUBT_PERIOD_MS = 500;
 
 /** An engine that has closed its connections is down after this time. */
 export const DOWN_MS = 2_000;
-/** Any other hangs after so many pings without an answer. One is not enough: this process may have been suspended. */
+/** Otherwise it counts as hung after this many unanswered pings. One is too few: this process may have stalled. */
 const HUNG_PINGS = 2;
 
 /** Unlike a ping, `info` needs containerd. It is slow on a machine with many images. */
@@ -28,10 +28,10 @@ const INFO_TIMEOUT_MS = 30_000;
 
 /** Interval between test containers while they fail. */
 const PROBE_PERIOD_MS = 10_000;
-/** For how long a test container that has worked is proof enough. */
+/** How long a successful test container counts as proof that the engine works. */
 const PROBE_VALID_MS = 30_000;
 
-/** The fields used of the engine's reply to `info`. */
+/** The fields that are used from the engine's `info` response. */
 interface HealthInfo extends StorageInfo {
   readonly LiveRestoreEnabled?: boolean;
 }
@@ -44,14 +44,14 @@ export interface EngineHealthModules {
   readonly clock: Clock;
 }
 
-/** Tracks whether the engine works: it may be down, hang, or answer and still be unable to run containers. */
+/** Tracks the engine's health: it may be down, hung, or responsive but unable to run containers. */
 export class EngineHealth implements RuntimeHealth {
   readonly #modules: EngineHealthModules;
   readonly #scope: Scope;
   readonly #listeners = new Set<() => void>();
   readonly #guards = new Set<() => void>();
   readonly #pingNow = new AutoResetEvent();
-  /** When the first of the pings without an answer was sent; null if there is none. */
+  /** When the first unanswered ping was sent; null if there is none. */
   #silentSince: number | null = null;
   #failedPings = 0;
   /** The error of the last ping, if it was refused. */
@@ -93,7 +93,7 @@ export class EngineHealth implements RuntimeHealth {
     return () => this.#listeners.delete(listener);
   }
 
-  /** Runs `work`. While the engine is away, `loss` is asked repeatedly, and the first error that it returns ends the work. */
+  /** Runs `work`. While the engine is unavailable, `loss` is polled, and its first error aborts the work. */
   async guard<T>(
     loss: () => SwarmError | undefined,
     work: (signal: AbortSignal) => Promise<T>,
@@ -114,7 +114,7 @@ export class EngineHealth implements RuntimeHealth {
     }
   }
 
-  /** Whether the engine fails to run any container. To be asked when it has failed to run one. */
+  /** Whether the engine cannot run any container. Call it after the engine has failed to run one. */
   async isFailing(): Promise<boolean> {
     const { atMs, failure } = this.#probed;
     if (failure === "" && this.#modules.clock.monotonic() - atMs >= PROBE_VALID_MS)
@@ -175,7 +175,7 @@ export class EngineHealth implements RuntimeHealth {
         this.#isInfoLate = false;
       } catch (error) {
         signal.throwIfAborted();
-        // A ping that has failed explains it.
+        // A failed ping already explains the delay.
         this.#isInfoLate = isSwarmError(error, "deadline") && this.#failedPings === 0;
       }
       this.#judge();

@@ -11,7 +11,7 @@ const FRAME_BYTES_MAX = 16 << 20;
 const NEWLINE = 10;
 const RETURN = 13;
 const SPACE = 32;
-/** Longer lines are split, so that a line without an end does not fill the memory. */
+/** Longer lines are split, so that an unterminated line does not exhaust memory. */
 const LINE_BYTES_MAX = 65_536;
 
 /** Parses the attributes that the log driver adds to each line of a container. */

@@ -5,7 +5,7 @@ import { overlap, parseSubnet } from "../../../lib/subnet.ts";
 import { DRIVER } from "../../network/fabric/protocol.ts";
 import type { TaskInterface } from "../runtime.ts";
 
-/** The IPv6 side of an interface as far as the engine sets it up. The driver does so on ingress and in further subnets. */
+/** The part of an interface's IPv6 setup that the engine does. The driver handles ingress and additional subnets. */
 export function enginesIpv6({
   ipv6,
   ingress,
@@ -39,7 +39,7 @@ export function engineNetwork(joined: TaskInterface): NetworkCreateOptions {
   };
 }
 
-/** Whether an existing network is the one that is wanted for the overlay. */
+/** Whether an existing network matches the desired one for the overlay. */
 export function isFitting(found: NetworkInspectInfo, wanted: NetworkCreateOptions): boolean {
   const subnets = ({ IPAM: ipam }: Pick<NetworkCreateOptions, "IPAM">): readonly string[] =>
     (ipam?.Config ?? []).map(({ Subnet, Gateway }) => `${Subnet} ${Gateway}`).toSorted();

@@ -1,4 +1,4 @@
-/** A test container, which tells a fault of the engine from one of a task. */
+/** A test container, which distinguishes an engine fault from a task fault. */
 import { Readable } from "node:stream";
 import { text } from "node:stream/consumers";
 import type Docker from "dockerode";

@@ -8,14 +8,14 @@ import type { Identity } from "../identity.ts";
 import type { PlacedFile, TaskFile } from "../task-files.ts";
 import { engineCall } from "./engine-client.ts";
 
-/** The fields used of the engine's reply to `info`. */
+/** The fields that are used from the engine's `info` response. */
 interface SecurityInfo {
   readonly SecurityOptions?: readonly string[] | null;
   readonly DockerRootDir?: string;
 }
 
 export interface FileSecurity {
-  /** The host's IDs for root in a container; null if they are not remapped, or this process cannot give files away. */
+  /** The host's IDs for root in a container; null if they are not remapped, or this process cannot chown files. */
   readonly root: Identity | null;
   readonly hasSelinux: boolean;
 }

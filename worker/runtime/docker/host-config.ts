@@ -39,8 +39,8 @@ interface Binding {
 type Bindings = Readonly<Record<string, readonly Binding[]>>;
 
 /**
- * The node's port for a target that is published on certain addresses only: an open one would be a way around them. `0`
- * also means any port, and tells this binding from those in host mode.
+ * The node port for a target that is published on certain addresses only: an open port would bypass the restriction.
+ * `0` also means any port, and distinguishes this binding from those in host mode.
  */
 const PRIVATE_NODE_PORT = { HostIp: "127.0.0.1", HostPort: "0" } as const;
 
@@ -71,8 +71,8 @@ export function portBindings(
 }
 
 /**
- * Why the container has to be replaced; empty if it need not. The engine cannot change its bindings, so it must be when a
- * port in host mode is bound to none of the addresses that the node now has for it.
+ * Why the container must be replaced; empty if it need not be. The engine cannot change bindings, so replacement is
+ * needed when a host-mode port is bound to none of the addresses that the node now has for it.
  */
 export function outdatedBinding(
   task: Task,
@@ -125,8 +125,8 @@ export function boundPorts(task: Task, container: PublishedPorts): readonly Port
 }
 
 /**
- * Those of `hosts` among which is the port to which nodes forward: the one that was not published in host mode.
- * Undefined if the container has none.
+ * The `hosts` bindings of the port to which nodes forward, that is, the one not published in host mode. Undefined if
+ * the container has none.
  */
 function nodePortPlaces(
   own: readonly PortConfig[],
@@ -140,13 +140,13 @@ function nodePortPlaces(
   return hosts.filter(({ HostIp }) => !isAsked(asked, HostIp));
 }
 
-/** The addresses at which `port` is bound, if they were asked for; otherwise none. */
+/** The addresses at which `port` is bound, if specific ones were requested; otherwise none. */
 function namedAddresses(
   asked: readonly Binding[],
   hosts: readonly BoundPort[],
   port: number,
 ): readonly string[] {
-  // In the order of the request: older engines report them in any.
+  // Sorted in the order of the request: older engines report them in any order.
   const bound = hosts.filter(({ HostPort }) => Number(HostPort) === port);
   const named = asked.flatMap(({ HostIp = "" }) => (isAsked(bound, HostIp) ? HostIp : []));
   return [...new Set(named)];
@@ -218,8 +218,8 @@ function resources(requirements: ResourceRequirements | null): HostConfig {
 }
 
 /**
- * The task with a CPU limit of at most `nanoCpus`, those of its node; 0 = unknown. A higher limit means the same, but the
- * engine refuses it.
+ * The task with its CPU limit capped at `nanoCpus`, the node's capacity; 0 = unknown. A higher limit would have the
+ * same effect, but the engine rejects it.
  */
 export function withinCpus(task: Task, nanoCpus: number): Task {
   const { spec } = task;

@@ -10,7 +10,7 @@ import type { Logger } from "../../../lib/log.ts";
 import type { LogLine, LogRead } from "../runtime.ts";
 import { readEngineLog } from "./engine-log.ts";
 
-/** Most lines that are kept of a task. */
+/** Maximum lines kept per task. */
 export const KEPT_LINES_MAX = 100;
 /** A longer line is cut. */
 export const KEPT_LINE_BYTES_MAX = 2_048;
@@ -40,8 +40,8 @@ function shortened(data: Uint8Array): Buffer {
 }
 
 /**
- * The last lines of failed tasks, for the time after somebody has removed their containers. They stay on the node, one
- * file for each task, and leave it only as the task's log.
+ * The last lines of failed tasks, kept in case their containers are removed. They are stored on the node, one file per
+ * task, and leave it only as the task's log.
  */
 export class LastOutput {
   readonly #dir: string;
@@ -96,12 +96,12 @@ export class LastOutput {
     throw new SwarmError("not-found", text);
   }
 
-  /** Deletes what is kept of a task. */
+  /** Deletes a task's saved lines. */
   async remove(taskId: string): Promise<void> {
     await rm(this.#path(taskId), { force: true });
   }
 
-  /** Deletes what is kept of other tasks than `known`. */
+  /** Deletes the saved lines of all tasks not in `known`. */
   async keepOnly(known: ReadonlySet<string>): Promise<void> {
     const names = await readdir(this.#dir).catch((error: unknown) => {
       if (isErrnoException(error, "ENOENT")) return [];

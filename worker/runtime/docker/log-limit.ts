@@ -7,7 +7,7 @@ import type { Logger } from "../../../lib/log.ts";
 import { engineCall } from "./engine-client.ts";
 import type { EngineEvents } from "./engine-events.ts";
 
-/** The only driver of the engine whose files grow without end by default. */
+/** The engine's only log driver whose files are unlimited by default. */
 const UNLIMITED_DRIVER = "json-file";
 
 /** The defaults of the engine's `local` driver: 100 MB for each container. */
@@ -19,7 +19,7 @@ export interface LogConfig {
   readonly Config?: Readonly<Record<string, string>> | null | undefined;
 }
 
-/** The options to add to a task's `own`, so that its log is limited. Nothing that it or the engine sets is replaced. */
+/** The options to add to a task's `own` to limit its log. Options set by the task or the engine are kept. */
 export function missingLimit(own: LogConfig, engine: LogConfig): Readonly<Record<string, string>> {
   const driver = own.Type || engine.Type;
   // The engine applies its options only to containers with its default driver.
@@ -41,7 +41,7 @@ export interface LogLimitModules {
 export class LogLimit {
   readonly #nodeId: string;
   readonly #modules: LogLimitModules;
-  /** Ends with the runtime. A probe serves several tasks, so none of them may cancel it. */
+  /** Aborts when the runtime closes. A probe serves several tasks, so none of them may cancel it. */
   readonly #life: AbortSignal;
   #defaults: Promise<LogConfig> | undefined;
 
@@ -87,7 +87,7 @@ export class LogLimit {
 
   async #probe(image: string): Promise<LogConfig> {
     const { docker } = this.#modules;
-    // With the node's label, one that is left by a crash is removed at the next start.
+    // With the node's label, a probe left behind by a crash is removed at the next start.
     const labels = { [NODE_ID_LABEL]: this.#nodeId };
     const options = { Image: image, Entrypoint: ["none"], Labels: labels, NetworkDisabled: true };
     const container = await engineCall(() => docker.createContainer(options), this.#life);

@@ -156,8 +156,8 @@ export async function refuseSubpaths(
 const API_MINOR_WITH_TMPFS_OPTIONS = 46;
 
 /**
- * The mounts in a form whose `exec` the engine does not ignore. For an older one, such a tmpfs also names a default, which
- * makes it one for {@link toTmpfs}.
+ * The mounts, rewritten so that the engine does not ignore `exec`. For an older engine, such a tmpfs also gets a
+ * default option, so that {@link toTmpfs} handles it.
  */
 export async function keepingExec(
   mounts: readonly Mount[],

@@ -34,8 +34,8 @@ export function fatalSignals({ Config: config }: { readonly Config: object }): R
 }
 
 /**
- * Notices that a container is being stopped, without asking the engine: one that shuts down answers no requests while it
- * stops its containers. Calls `onChange` with the reason, and with an empty one if the container runs on after all.
+ * Detects a container's stop without querying the engine, which answers no requests while it shuts down and stops its
+ * containers. Calls `onChange` with the reason, and with an empty one if the container keeps running after all.
  */
 export function watchOutsideStop(
   { taskId, pid, fatal, graceMs, isRunning }: WatchedContainer,

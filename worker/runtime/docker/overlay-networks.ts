@@ -14,9 +14,9 @@ import { engineNetwork, isFitting, isOldBridge, overlapping } from "./engine-net
 import { nameOfNetwork, nativeNetwork, refusedNetwork } from "./native-network.ts";
 import { deadline } from "../../../lib/deadline.ts";
 
-/** Longest time for an engine to create or remove a network; a busy one takes a second. */
+/** Timeout for the engine to create or remove a network; a busy engine takes a second. */
 const CHANGE_TIMEOUT_MS = 20_000;
-/** Most networks that may wait to be created or removed; far more than a node has overlays. */
+/** Maximum queued network creations and removals; far more than a node has overlays. */
 const CHANGES_MAX = 1_000;
 
 export interface OverlayNetworksModules {
@@ -48,7 +48,7 @@ export class OverlayNetworks {
 
   /**
    * Returns the engine's version once it has a network for each interface. The networks are kept until the task is
-   * {@link release}d. Throws `failed-precondition` if one of the engine's own networks is in the way.
+   * {@link release}d. Throws `failed-precondition` if one of the engine's own networks conflicts.
    */
   async hold(
     taskId: string,
@@ -87,8 +87,8 @@ export class OverlayNetworks {
   }
 
   /**
-   * Takes over the networks of earlier runs: `held` has the names of each task's networks. Removes networks that
-   * none of them needs.
+   * Adopts the networks of earlier runs: `held` has the names of each task's networks. Removes networks that none of
+   * them needs.
    */
   async adopt(held: ReadonlyMap<string, readonly string[]>, signal: AbortSignal): Promise<void> {
     const { docker } = this.#modules;
@@ -223,7 +223,7 @@ export class OverlayNetworks {
     }
   }
 
-  /** If a task has come while the network was being removed, it creates the network again. */
+  /** A task that arrived while the network was being removed creates it again. */
   #forget(name: string): void {
     if (this.#holders.get(name)?.size === 0) this.#holders.delete(name);
   }

@@ -3,9 +3,9 @@ import { Limit } from "../../../lib/limit.ts";
 import type { EngineEvents } from "./engine-events.ts";
 
 /**
- * Containers stopped at once per CPU. After a container has ended, the engine cleans up in a few stages, each
- * behind one lock. If all containers were stopped at once, they would pass through these together, with only one
- * stage busy at any time, and the first deletion would have to wait for all of them.
+ * Concurrent container stops per CPU. After a container has ended, the engine cleans up in a few stages, each behind
+ * one lock. If all containers were stopped at once, they would pass through these together, with only one stage busy at
+ * any time, and the first deletion would have to wait for all of them.
  */
 const STOPS_PER_CPU = 5;
 /**
@@ -14,8 +14,8 @@ const STOPS_PER_CPU = 5;
  */
 const STOP_PATIENCE_MS = 300;
 /**
- * Longest time that the next containers wait for a busy engine: until it has sent the signal, and again while it
- * cleans up after the container has ended.
+ * Maximum time that the next containers wait for a busy engine: until it has sent the signal, and again while it cleans
+ * up after the container has exited.
  */
 const ENGINE_PATIENCE_MS = 5_000;
 
@@ -35,7 +35,7 @@ export class Stops {
   }
 
   /**
-   * Runs `stop`, which stops the task's container, when there is room, and settles like it. Rejects with the
+   * Runs `stop`, which stops the task's container, when a slot is free, and returns its result. Rejects with the
    * signal's reason if it aborts first.
    */
   async run(taskId: string, stop: () => Promise<void>, signal: AbortSignal): Promise<void> {

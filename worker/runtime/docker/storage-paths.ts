@@ -23,14 +23,14 @@ export function usesContainerd({ DriverStatus: status }: StorageInfo): boolean {
   return status?.some(([, value]) => value === SNAPSHOTTER) ?? false;
 }
 
-/** Where containerd may keep content by its digest: as a service of its own, or started by the engine. */
+/** Directories where containerd may store content by digest, as a separate service or started by the engine. */
 export function contentDirs({ DockerRootDir: root = "/" }: StorageInfo): readonly string[] {
   return [containerdRoot(textOf(CONTAINERD_CONFIG)), join(root, "containerd/daemon")].map((dir) =>
     join(dir, "io.containerd.content.v1.content/blobs"),
   );
 }
 
-/** The engine's `data-root`, and then the directories that may be on other disks; that of the images last. */
+/** The engine's `data-root`, then the directories that may be on other disks, with the image directory last. */
 export function storagePaths(
   info: StorageInfo,
   read: (path: string) => string = textOf,

@@ -47,7 +47,7 @@ export class TaskVolumes {
     return (await this.#outdated(signal)).map(({ wanted }) => wanted.name);
   }
 
-  /** Those of them that can be created anew now, when the task's own container is gone. */
+  /** The outdated volumes that can be recreated now, once the task's own container is gone. */
   async recreatable(signal: AbortSignal): Promise<readonly string[]> {
     const names: string[] = [];
     for (const { wanted, existing, path } of await this.#outdated(signal)) {
@@ -59,7 +59,7 @@ export class TaskVolumes {
     return names;
   }
 
-  /** Removes volumes. One that another container has taken meanwhile stays. */
+  /** Removes volumes, except those that another container has started using meanwhile. */
   async remove(names: readonly string[], signal: AbortSignal): Promise<void> {
     for (const name of names)
       try {
@@ -83,7 +83,7 @@ export class TaskVolumes {
         const existing = { driver: Driver, options: Options ?? {}, labels: Labels ?? {} };
         found.push({ wanted, existing, path: Driver === "local" ? Mountpoint : "" });
       } catch (error) {
-        // A missing volume is created with the container, and that reports the troubles of a plugin too.
+        // A missing volume is created with the container, which also reports any plugin errors.
         if (signal.aborted || !isSwarmError(error)) throw error;
       }
     return (this.#found = found);

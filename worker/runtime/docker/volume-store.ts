@@ -56,7 +56,7 @@ export class EngineVolumeStore implements VolumeStore {
     await engineCall(() => this.#docker.createVolume({ Name, Labels }), signal);
   }
 
-  /** The containers of tasks that have ended are kept for their logs. They would prevent the removal, and go too. */
+  /** Containers of ended tasks are kept for their logs. They would block the removal, so they are removed too. */
   async remove(name: string, signal: AbortSignal): Promise<void> {
     const ended = (await this.#containers(name, signal)).filter(
       (one) => hasEnded(one) && TASK_ID_LABEL in one.Labels,
@@ -73,7 +73,7 @@ export class EngineVolumeStore implements VolumeStore {
       }
   }
 
-  /** Whether no container but that of the task keeps the volume from being removed. */
+  /** Whether the task's container is the only one that prevents the volume's removal. */
   async isOnlyUsedBy(name: string, taskId: string, signal: AbortSignal): Promise<boolean> {
     return (await this.#containers(name, signal)).every(
       (one) =>

@@ -97,8 +97,8 @@ function handDown(dir: string, controller: Controller): void {
 }
 
 /**
- * One hierarchy for all controllers. Version 2 has no files for devices (that takes a BPF program): a task is
- * confined to the devices in its /dev because it cannot create device nodes.
+ * One hierarchy for all controllers. Version 2 has no files for devices (it needs a BPF program): a task is confined to
+ * the devices in its /dev because it cannot create device nodes.
  */
 export const V2: CgroupVersion = {
   name: "v2",

@@ -13,7 +13,7 @@ import type { ProcessTable } from "./process-table.ts";
 
 /** Time between two checks, milliseconds. They find what inotify does not report, and repeat failed mounts. */
 const CHECK_PERIOD_MS = 1_000;
-/** Time after which a mount is given up, milliseconds. */
+/** Timeout for a mount, milliseconds. */
 const MOUNT_TIMEOUT_MS = 10_000;
 
 /** What a {@link CoverWatch} needs. */
@@ -133,7 +133,7 @@ export class CoverWatch {
   }
 }
 
-/** Whether the process sees another file than the cover. */
+/** Whether the process sees a file other than the cover. */
 function isLost({ source, target }: Cover, pid: number): boolean {
   const seen = statOf(pathInRoot(`/proc/${pid}/root`, target));
   const own = statOf(source);

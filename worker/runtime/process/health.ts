@@ -8,9 +8,9 @@ import type { CommandLine } from "./sandbox.ts";
 import { DEFAULTS } from "../../../lib/defaults.ts";
 import { spawn } from "../../../lib/spawn.ts";
 
-/** Most characters kept of what a check prints; the rest is discarded. */
+/** Maximum characters kept of a check's output; the rest is discarded. */
 const OUTPUT_CHARS_MAX = 1_024;
-/** Longest wait for remaining output after the check has exited. */
+/** Maximum wait for remaining output after the check has exited. */
 const OUTPUT_WAIT_MS = 100;
 
 /** A health check with its defaults filled in; times in milliseconds. */

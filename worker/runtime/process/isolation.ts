@@ -35,7 +35,7 @@ export interface Isolation {
   start(request: IsolationRequest, marks: Readonly<Record<string, string>>): Promise<CommandLine>;
   /**
    * The command line that runs `command` in the running task; `init` is the first process of its pid namespace, or the
-   * first of all if it has none.
+   * task's first process if it has none.
    */
   enter(
     task: Task,
@@ -45,16 +45,13 @@ export interface Isolation {
   ): Promise<CommandLine>;
   /** The number of the task's processes that the kernel killed because memory ran out. */
   oomKills(taskId: string): number;
-  /** File that stands for the task's own network namespace; empty if it uses the node's. */
+  /** File that refers to the task's own network namespace; empty if it uses the node's. */
   network(taskId: string): string;
-  /**
-   * The words before a command that is to run in the network of the task's process `pid`. @default `nsenter` alone, as
-   * root
-   */
+  /** Command prefix for running in the network of the task's process `pid`. @default `nsenter` alone, as root */
   enterNetwork?(taskId: string, pid: number): readonly string[] | undefined;
   /** The task's files that hide those of the node. */
   covers(taskId: string): readonly Cover[];
-  /** Options of `nsenter` that give the right to mount in the task's mount namespace. */
+  /** Options of `nsenter` that grant permission to mount in the task's mount namespace. */
   enterMounter(taskId: string): readonly string[];
   /** Disconnects an ended task from its networks: its addresses may be assigned again at any time. */
   leave(taskId: string): Promise<void>;
@@ -206,7 +203,7 @@ function plainEnter({ command, env, cwd }: Omit<PlainProgram, "ulimits">): Comma
   return { argv: ["/bin/sh", "-c", script, "skep-enter", cwd, ...command], env };
 }
 
-/** `line` with the bit `no_new_privs`, if the task asks for it. Setting it takes no privileges. */
+/** `line` with the `no_new_privs` bit, if the task asks for it. Setting the bit needs no privileges. */
 function withoutNewPrivileges(task: Task, line: CommandLine): CommandLine {
   if (!processSpec(task).noNewPrivileges) return line;
   return { ...line, argv: ["/usr/bin/setpriv", "--no-new-privs", "--", ...line.argv] };

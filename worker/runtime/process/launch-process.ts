@@ -100,7 +100,7 @@ export class LaunchProcess implements Launcher {
       if (this.#process === child) this.#onGone(reason);
       gone.resolve();
     };
-    // A helper that never started has no exit. After any other error, the exit follows.
+    // A helper that never started emits no `exit`. After any other error, `exit` follows.
     child.on("error", ({ message }) => {
       if (child.pid === undefined) onGone(`cannot start the launch process: ${message}`);
     });

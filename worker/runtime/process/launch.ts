@@ -60,7 +60,7 @@ async function launch(request: LaunchRequest): Promise<Launched> {
   try {
     writeRecord(request.record, record);
   } catch (error) {
-    // Without a record, no later swarmd would find the process: better none than a lost one.
+    // Without a record, no later swarmd would find the process, so kill it rather than lose it.
     signalGroup(pid, "SIGKILL");
     throw error;
   }

@@ -10,9 +10,9 @@ import {
   type MarkedProcess,
 } from "../proc.ts";
 
-/** How often to look again for processes that were started while others were being killed. */
+/** Maximum rescans for processes that were started while others were being killed. */
 const ROUNDS_MAX = 100;
-/** Pause before each new look, in which killed processes end. */
+/** Pause before each rescan, to let killed processes exit. */
 const ROUND_PAUSE_MS = 10;
 
 /**
@@ -35,7 +35,7 @@ export class Leftovers {
   }
 
   /**
-   * Kills what is left of an ended task; resolves when nothing is, or when the kernel does not let go of it. Scans
+   * Kills the leftover processes of an ended task; resolves when none remain, or when they cannot be killed. Scans
    * every process of the machine, once for all tasks that end at about the same time.
    */
   end(taskId: string): Promise<void> {

@@ -44,7 +44,7 @@ export function boundingSet(add: readonly string[], drop: readonly string[]): st
   return ["-all", ...[...names].map((name) => `+${name}`)].join(",");
 }
 
-/** Parameters of namespaces that every task has of its own. */
+/** Sysctls of the namespaces that are private to every task. */
 const OF_IPC =
   /^(kernel\.(msgmax|msgmnb|msgmni|sem|shmall|shmmax|shmmni|shm_rmid_forced)|fs\.mqueue\..+)$/;
 const OF_UTS = /^kernel\.domainname$/;

@@ -15,8 +15,8 @@ function statOf(path: string): Stats | undefined {
 
 /**
  * Resolves the absolute `path` as a program whose root directory is `root` would, and returns the result as a path
- * below `root`. Links are followed and cannot lead out of `root`. A part that does not exist is kept as it is.
- * Throws `invalid` if links form a circle.
+ * below `root`. Symlinks are followed but cannot escape `root`. A component that does not exist is kept as it is.
+ * Throws `invalid` on a symlink loop.
  */
 export function pathInRoot(root: string, path: string): string {
   let links = 0;
@@ -115,7 +115,7 @@ async function volumeEntry(
     const own = [...o.split(",").filter(Boolean), ...ro];
     return { source: device || "none", target, type: type || "none", options: own, isFile: false };
   }
-  // Tasks can create links in their volumes; these must not lead out of the volume.
+  // Tasks can create symlinks in their volumes; these must not escape the volume.
   const source = pathInRoot(volume.path, subpath);
   if (!existsSync(source)) throw invalidMount(`volume ${name} has no directory ${subpath}`);
   const isFile = !statSync(source).isDirectory();

@@ -73,9 +73,7 @@ function openFiles(pid: number): readonly string[] {
 
 type Protocol = keyof typeof TABLES;
 
-/**
- * Sockets that listen on `ports` in the network namespace of a process: their ports by the names of the sockets.
- */
+/** Sockets that listen on `ports` in the network namespace of a process, as a map from socket name to port. */
 function listeners(
   pid: number | "self",
   protocol: Protocol,

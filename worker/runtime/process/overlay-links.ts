@@ -24,7 +24,7 @@ const IPV6 = "/proc/sys/net/ipv6";
 
 /**
  * Shell script that removes the links of the namespace in which it runs. The kernel takes a while to delete a
- * namespace, and until then the fabric would still lead the task's addresses there.
+ * namespace, and until then the fabric would still route the task's addresses there.
  */
 export const LEAVE_SCRIPT = String.raw`for path in /proc/sys/net/ipv4/conf/eth*; do
   ip link del "$(basename "$path")" || [ ! -e "$path" ]; done`;
@@ -33,7 +33,7 @@ export const LEAVE_SCRIPT = String.raw`for path in /proc/sys/net/ipv4/conf/eth*;
  * Shell script that gives the namespace in which it runs an interface on each overlay, `eth0` first. May be run again.
  * The first one that is not internal gets the default route.
  * @param namespace identifies the namespace
- * @param fabric file that stands for the fabric while the script runs
+ * @param fabric file that refers to the fabric while the script runs
  */
 export function joinScript(
   namespace: string,
@@ -75,7 +75,7 @@ export function joinScript(
 }
 
 /**
- * Removes the links into a namespace that cannot be entered any more, from the fabric of a node without root.
+ * Removes the links into a namespace that cannot be entered any more, from the fabric of a rootless node.
  * @param keeper a process in the fabric
  */
 export async function removeLinks(namespace: string, keeper: number): Promise<void> {

@@ -52,7 +52,7 @@ export interface ProcessModules {
   readonly table: ProcessTable;
   readonly logs: TaskLogs;
   readonly isolation: Isolation;
-  /** Limits the starts in progress at once. */
+  /** Limits concurrent starts. */
   readonly starts: Limit;
   /** Value of the mark that identifies this worker's processes. */
   readonly worker: string;
@@ -315,7 +315,7 @@ export class ProcessController implements TaskController {
     return { [TASK_MARK]: this.#task.id, [WORKER_MARK]: this.#modules.worker };
   }
 
-  /** Why an end counts as a failure whatever its exit status; empty otherwise. */
+  /** Why an exit counts as a failure regardless of its status; empty otherwise. */
   #errorOf({ code, complaint }: ProcessEnd): string {
     if (complaint !== "") return complaint;
     if (code === 0) return "";

@@ -17,7 +17,7 @@ const SHELL = "/bin/sh";
 /** The default terminal type, as in Docker. */
 const TERM = "TERM=xterm";
 
-/** The program before which {@link withSession} inserts its own, and what it inserts. */
+/** The program in front of which {@link withSession} inserts a command, and the inserted command. */
 const SETPRIV = "/usr/bin/setpriv";
 const SETSID = ["/usr/bin/setsid", "--ctty", "--"];
 

@@ -2,7 +2,7 @@ import { readFileSync, existsSync } from "node:fs";
 import { replaceFileSync } from "../../../lib/durable-file.ts";
 import { FIRST_FORMAT } from "../../../lib/file-format.ts";
 
-/** Exit status of a process whose end was not observed: as if it had been killed. */
+/** Exit status of a process whose exit was not observed: the same as if it had been killed. */
 export const EXIT_UNKNOWN = 137;
 
 /** Identity of a task's process. */
@@ -44,8 +44,8 @@ export interface ProcessEnd {
 export const UNKNOWN_END: ProcessEnd = { code: EXIT_UNKNOWN, complaint: "" };
 
 /**
- * The end of a task whose wrapper wrote no exit status. If the program has run, the wrapper was killed; the `code`
- * of the process around it then means nothing, unless it stands for a signal.
+ * The result of a task whose wrapper wrote no exit status. If the program has run, the wrapper was killed; the outer
+ * process's `code` is then meaningless, unless it indicates a signal.
  */
 export function unrecordedEnd(code: number, hasRun: boolean): ProcessEnd {
   return hasRun && code < 128 ? UNKNOWN_END : { code, complaint: "" };

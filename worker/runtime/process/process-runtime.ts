@@ -39,7 +39,7 @@ import { TaskSetup } from "./task-setup.ts";
 import { Toolbox } from "./toolbox.ts";
 import { Volumes } from "./volumes.ts";
 
-/** Starts in progress at once. More of them cost the kernel more CPU and gain nothing (docs/benchmarks.md). */
+/** Maximum concurrent starts. More cost the kernel more CPU and gain nothing (docs/benchmarks.md). */
 const STARTS_MAX = 2;
 /** Log bytes kept per task and stream. */
 const LOG_BYTES_MAX = 8 << 20;
@@ -54,7 +54,7 @@ export interface ProcessRuntimeOptions {
   readonly sandbox?: boolean;
   /** Directories with the node's CDI specifications. @default /etc/cdi and /var/run/cdi */
   readonly cdiDirs?: readonly string[];
-  /** Starts in progress at once. @default 2 */
+  /** Maximum concurrent starts. @default 2 */
   readonly startsMax?: number;
   /** Whether processes are started by a small helper process instead of this one. @default false */
   readonly launchProcess?: boolean;

@@ -35,7 +35,7 @@ interface Entry {
   readonly record: ProcessRecord;
   readonly ended: Promise<ProcessEnd>;
   readonly settle: (end: ProcessEnd) => void;
-  /** The process has ended, and what it left behind is being killed. */
+  /** The process has exited, and its leftover processes are being killed. */
   isEnding: boolean;
   end: ProcessEnd | null;
 }
@@ -105,13 +105,12 @@ export class ProcessTable {
   }
 
   /**
-   * Finds the processes of earlier runs. Takes over those of tasks in `known`, and kills the others, as well as
-   * commands that users ran through the earlier run and leftovers of ended tasks. Returns the ids of the other
-   * tasks.
+   * Finds the processes of earlier runs. Adopts those of tasks in `known`, and kills the others, as well as commands
+   * that users ran through the earlier run and leftovers of ended tasks. Returns the ids of the other tasks.
    */
   async adopt(known: ReadonlySet<string>): Promise<readonly string[]> {
     const others: string[] = [];
-    // First the helpers of a swarmd that has died: one of them might start another task.
+    // First the helpers of a dead swarmd, because one of them might start another task.
     await this.#leftovers.endAll(({ taskId }) => taskId === "");
     const marked = await findMarked(this.#options.worker);
     endLostCommands(marked);
@@ -195,7 +194,7 @@ export class ProcessTable {
     await Promise.race([launched.started, lost, entry.ended]);
   }
 
-  /** Takes over the process of a task whose start was not confirmed; returns false if there is none. */
+  /** Adopts the process of a task whose start was not confirmed; returns false if there is none. */
   async #find(taskId: string): Promise<boolean> {
     const marked = await findMarked(this.#options.worker);
     const found = marked.find(
@@ -227,7 +226,7 @@ export class ProcessTable {
     else if (program === null || signal === "SIGKILL") signalGroup(pid, signal);
   }
 
-  /** Deletes what is kept about an ended task. */
+  /** Deletes the records of an ended task. */
   forget(taskId: string): void {
     this.#entries.delete(taskId);
     this.#uncertain.delete(taskId);

@@ -31,7 +31,7 @@ export interface TaskProcess {
    * possible.
    */
   readonly enter: (request: ExecRequest, init: number) => Promise<CommandLine>;
-  /** The words before a command that is to run in the network of the task's process `pid`. @default `nsenter` alone */
+  /** Command prefix for running in the network of the task's process `pid`. @default `nsenter` alone */
   readonly enterNetwork?: (pid: number) => readonly string[] | undefined;
 }
 
@@ -92,7 +92,7 @@ export class ProcessTaskAccess implements TaskAccess {
   }
 }
 
-/** The commands that run in each task, by the promise of the task's end. */
+/** The commands running in each task, keyed by the promise of the task's end. */
 const running = new WeakMap<Promise<unknown>, Set<ExecSession>>();
 
 /** Closes the session when the task ends, and forgets it if the command ends first. */

@@ -22,7 +22,7 @@ function groupsOf(pid: number | "self"): readonly string[] {
   return textOf(`/proc/${pid}/cgroup`).trim().split("\n");
 }
 
-/** The control groups of the process that swarmd is not in. */
+/** The process's control groups that do not contain swarmd. */
 function ownGroups(pid: number): readonly ControlGroup[] {
   const ours = new Set(groupsOf("self"));
   return groupsOf(pid)

@@ -110,7 +110,7 @@ class LineCursor {
     return bytesRead > 0;
   }
 
-  /** Skips what was trimmed off the log before this reader got to it. */
+  /** Skips data that was trimmed from the log before this reader reached it. */
   #followTrim(): void {
     const start = this.#log.start(this.stream);
     if (this.#position + this.#pending.length >= start) return;
@@ -221,7 +221,7 @@ async function openCursors(
   }
 }
 
-/** How many lines precede the last `tail` lines: each stream's tail may have that many. */
+/** How many lines precede the last `tail` lines: each stream may contribute up to `tail` lines. */
 async function surplus(
   log: TaskLog,
   read: LogRead,

@@ -10,10 +10,10 @@ import { enterKeeper } from "../../network/rootless/user-namespace.ts";
 import { processSpec } from "./process-plan.ts";
 import { quoted, type CommandLine } from "./sandbox.ts";
 
-/** Where the programs are that set a network up; the task has a search path of its own. */
+/** Search path of the network setup programs; the task has its own search path. */
 const BIN = "/usr/bin:/bin:/usr/sbin:/sbin";
 
-/** Shell script that starts a command in new namespaces, with the network namespace of its own as descriptor 6. */
+/** Shell script that starts a command in new namespaces, with its own network namespace as descriptor 6. */
 const MAKE_NAMESPACES = 'exec 6</proc/self/ns/net; exec /usr/bin/unshare --net --mount -- "$@"';
 
 /**
@@ -35,13 +35,13 @@ function networkScript(mounts: readonly Cover[]): string {
     ...steps.map((step) => `${step} || { echo 125 >&3; exit 125; }`),
     "exec 2>&7 6<&- 7>&-; shift",
     "PATH=$own",
-    // The program sees its own user, and has none of root's rights.
+    // The program runs as its own user, without root privileges.
     `exec /usr/bin/unshare --user --map-user=${uid} --map-group=${gid} -- "$@"`,
   ];
   return inside.join("\n");
 }
 
-/** A task's place on overlays. */
+/** A task's attachment to overlays. */
 export interface RootlessNetwork {
   readonly interfaces: readonly TaskInterface[];
   /** A process in the fabric. */
@@ -49,8 +49,8 @@ export interface RootlessNetwork {
 }
 
 /**
- * The networks of tasks on a node without root. Their network namespaces are below the node's user namespace, and end
- * with their processes.
+ * The networks of tasks on a rootless node. Their network namespaces are below the node's user namespace, and end with
+ * their processes.
  */
 export class RootlessNetworks {
   readonly #dir: string;
@@ -80,8 +80,8 @@ export class RootlessNetworks {
   }
 
   /**
-   * The words before a command that is to run beside a process of the task; undefined if it is on the node's network.
-   * The task's network belongs to the user namespace of the fabric, and its own one is below that.
+   * Command prefix for running next to a process of the task; undefined if the task is on the node's network. The
+   * task's network belongs to the fabric's user namespace, and the task's own user namespace is a child of that.
    */
   enter(taskId: string, pid: number): readonly string[] | undefined {
     if (this.path(taskId) === "") return undefined;

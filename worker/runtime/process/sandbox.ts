@@ -12,14 +12,14 @@ const PROGRAMS = ["unshare", "nsenter", "setpriv", "mount", "prlimit"].map(
 );
 /** Only tasks with their own root need it, and since util-linux 2.42 Debian has it in another package. */
 const PIVOT_ROOT = "/usr/sbin/pivot_root";
-/** The namespaces that every task has of its own. */
+/** The namespaces that are private to every task. */
 const NAMESPACES = ["--fork", "--kill-child", "--pid", "--mount", "--ipc", "--uts"] as const;
 /** Where the node's root is mounted between two steps. */
 const OLD_ROOT = "/dev/.host";
 /** PATH of the programs that set a task up; the task's own variables must not influence them. */
 const SETUP_PATH = "/usr/sbin:/usr/bin:/sbin:/bin";
 
-/** The identity of a program and what it may do. */
+/** The identity and privileges of a program. */
 export interface Privileges {
   readonly uid: number;
   readonly gid: number;
@@ -88,7 +88,7 @@ function enterRoot(root: TaskRoot): readonly string[] {
   ];
 }
 
-/** The links that programs expect in /dev; they lead to /proc. */
+/** The symlinks that programs expect in /dev; they point to /proc. */
 const TOOLBOX_LINKS = "/dev/fd /dev/stdin /dev/stdout /dev/stderr";
 
 /** Default limit of open files, the same as systemd gives every service. */
@@ -98,9 +98,8 @@ const NOFILE_SOFT = 1024;
 const SCORE = "_skep_oom_score_adj";
 
 /**
- * A line of shell script that takes back the privileges of swarmd: its protection when the kernel runs out of
- * memory, and its high limit of open files, over all of which old programs loop. A limit of open files in
- * `ulimits`, the options of prlimit, stays in force.
+ * A line of shell script that drops what a task would inherit from swarmd: its OOM protection, and its high open file
+ * limit, which old programs loop over. An open file limit in `ulimits`, the options of prlimit, still applies.
  */
 export function ordinaryLimits(ulimits: readonly string[] = []): string {
   const hasFiles = ulimits.some((option) => option.startsWith("--nofile="));

@@ -57,8 +57,8 @@ function readMarks(path: string): LogMark[] {
 }
 
 /**
- * Drops half of the marks, which makes times coarser. Of each stream the first one stays, as it tells where the
- * stream starts, then every second one, and the last.
+ * Drops half of the marks, which makes times coarser. Each stream keeps its first mark, which records where the stream
+ * starts, then every second mark, and its last.
  */
 export function thinMarks(marks: readonly LogMark[]): readonly LogMark[] {
   const seen = { stdout: 0, stderr: 0 };
@@ -75,9 +75,9 @@ function replaceMarks(path: string, marks: readonly LogMark[]): void {
   replaceFileSync(path, Buffer.concat(marks.map(encode)), { flush: false });
 }
 
-/** Shortest time between two marks of a busy task; the resolution of its timestamps. */
+/** Minimum interval between two marks of a busy task; the resolution of its timestamps. */
 const MARK_WINDOW_MS = 100;
-/** Most marks kept, 16 bytes each. If a task writes many short lines, the times of older ones become coarser. */
+/** Maximum marks kept, 16 bytes each. If a task writes many short lines, older timestamps become coarser. */
 const MARKS_MAX = 65_536;
 /** Disk blocks are freed in whole pages. */
 const PAGE_BYTES = 4096;

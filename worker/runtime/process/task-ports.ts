@@ -17,7 +17,7 @@ import { freePort, listeningPorts } from "./node-ports.ts";
 import { processSpec } from "./process-plan.ts";
 import { readRecord } from "./process-record.ts";
 
-/** A port of the node that leads to a task. */
+/** A node port that routes to a task. */
 interface TaskPort {
   /** The published port; `publishedPort` is the node's port. */
   readonly port: PortConfig;
@@ -76,7 +76,7 @@ function read(path: string): readonly TaskPort[] {
 
 /**
  * Whether a running task has published ports on the node's own network; `dir` is the process runtime's. For decisions
- * before the runtime has taken its tasks over.
+ * made before the runtime has adopted its tasks.
  */
 export function hasPortsOnNode(dir: string): boolean {
   const records = new PortRecords(join(dir, PORTS_DIR));
@@ -91,9 +91,9 @@ export function hasPortsOnNode(dir: string): boolean {
 /** Below the process runtime's directory. */
 export const PORTS_DIR = "ports";
 
-/** Longest time a start waits for the task's program to listen. */
+/** Maximum time a start waits for the task's program to listen. */
 const LISTEN_MAX_MS = 3_000;
-/** Pauses between checks: each is twice as long as the one before, from the first to the last. */
+/** Pauses between checks; they double from the first value up to the last. */
 const FIRST_PAUSE_MS = 10;
 const LAST_PAUSE_MS = 10_000;
 const LOOPBACK = "127.0.0.1";
@@ -101,7 +101,7 @@ const LOOPBACK = "127.0.0.1";
 /** Returns the pid of the leader of a task's processes; null if none runs. */
 export type Leader = () => number | null;
 
-/** Where a program listens that was told a port: on that port, on the published port's target, or nowhere yet. */
+/** Where a program that was given a port listens: on that port, on the target port, or nowhere yet. */
 type Place = "assigned" | "target" | "nowhere";
 
 export interface TaskPortsModules {
@@ -114,8 +114,8 @@ export interface TaskPortsModules {
 }
 
 /**
- * The ports of this node that lead to tasks. A program on the node's network is told which ports to listen on. For
- * a task on overlays, swarmd forwards the ports published in host mode.
+ * The ports of this node that route to tasks. A program on the node's network is told which ports to listen on. For a
+ * task on overlays, swarmd forwards the ports published in host mode.
  */
 export class TaskPorts {
   readonly #records: PortRecords;
@@ -190,8 +190,8 @@ export class TaskPorts {
   }
 
   /**
-   * Those of the TCP ports `targets` on which the task with the leader `pid` listens, directly or on the port of the
-   * node that stands for it. Null if the task has ended.
+   * Those of the TCP ports `targets` on which the task with the leader `pid` listens, directly or on the corresponding
+   * node port. Null if the task has ended.
    */
   listensOn(
     taskId: string,
@@ -226,9 +226,8 @@ export class TaskPorts {
   }
 
   /**
-   * Maintains the ports of a running task until it is released: forwards again what an earlier swarmd forwarded,
-   * and if the program ignores the port it was told and listens on the target port, forwards the former to the
-   * latter.
+   * Maintains the ports of a running task until it is released: restores the forwards of an earlier swarmd, and
+   * forwards the assigned port to the target port if the program ignores the assigned one.
    */
   maintain(taskId: string, leader: Leader): void {
     if (this.#records.get(taskId).length === 0 || this.#maintained.has(taskId)) return;
@@ -274,7 +273,7 @@ export class TaskPorts {
     }
   }
 
-  /** Forwards what needs forwarding; returns whether every port leads to the task now. */
+  /** Sets up the missing forwards; returns whether every port now reaches the task. */
   async #forwardAll(taskId: string, pid: number): Promise<boolean> {
     let isWhole = true;
     for (const [i, one] of this.#records.get(taskId).entries()) {
@@ -303,7 +302,7 @@ export class TaskPorts {
     const { protocol, publishedPort } = port;
     if (!isRestricted(port))
       return forwardPort(protocol, publishedPort, to, this.#clock, { reach });
-    // The number is the same on all addresses, and known while the node has none of them.
+    // The port number is the same on all addresses, and is assigned even while the node has none of them.
     const number = publishedPort || (await freePort([protocol], this.#taken));
     return forwardAddresses(number, {
       clock: this.#clock,

@@ -43,7 +43,7 @@ export interface SetupTask {
   readonly plan: ProcessPlan;
 }
 
-/** Sets up what tasks find inside their sandboxes: roots, mounts, limits, networks. */
+/** Sets up the contents of tasks' sandboxes: roots, mounts, limits, networks. */
 export class TaskSetup {
   readonly #modules: SetupModules;
 

@@ -25,7 +25,7 @@ async function librariesOf(program: string): Promise<readonly string[]> {
 
 /**
  * A directory with copies of the few programs, and their libraries, that finish setting up a task with its own root
- * file system. That may have no shell, or different libraries.
+ * file system. That root may have no shell, or different libraries.
  */
 export class Toolbox {
   readonly #dir: string;

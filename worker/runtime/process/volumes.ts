@@ -91,7 +91,7 @@ export class Volumes implements VolumeStore {
     return wanted.filter((one) => this.#outdated(one)).map(({ name }) => name);
   }
 
-  /** Gives volumes that only refer to a device the options that `task` asks for. Tasks that run keep their mounts. */
+  /** Applies the options of `task` to volumes that only refer to a device. Running tasks keep their mounts. */
   applyOptions(task: Task, wanted: readonly WantedVolume[]): void {
     for (const one of wanted) {
       const existing = this.#outdated(one);

@@ -9,13 +9,13 @@ import { tallyEntries, type ConnectionTally } from "./entries.ts";
 const PAUSE_MS = 200;
 /** The open connections count as long-lived when their number has not fallen for this long. */
 export const LASTING_MS = 2_000;
-/** No pass begins later than this. */
+/** No pass starts after this deadline. */
 export const DRAIN_MAX_MS = 10_000;
 
 export interface ConnectionDrainModules {
   readonly clock: Clock;
   readonly log: Logger;
-  /** Run in the fabric; closed with the drain. */
+  /** Tools that run in the fabric; closed with the drain. */
   readonly tools: Tools;
   readonly families: readonly Family[];
 }

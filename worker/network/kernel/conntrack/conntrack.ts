@@ -12,8 +12,8 @@ import { Tools } from "../tools.ts";
 import { deleteEntries, deleteOpen, tallyEntries } from "./entries.ts";
 
 /**
- * Time in which a task answers a new connection, milliseconds. What is unanswered for longer is repeated by the client
- * after a second.
+ * Time allowed for a task to answer a new connection, milliseconds. If it takes longer, the client retransmits after a
+ * second.
  */
 const ANSWER_MS = 100;
 
@@ -40,18 +40,18 @@ const NO_ENDS: Ends = new Map();
  */
 export class Conntrack implements Reconciler {
   readonly #clock: Clock;
-  /** Run in the fabric, and on the host. */
+  /** Tools that run in the fabric, and on the host. */
   readonly #tools: Tools;
   readonly #host: Tools;
   readonly #families: readonly Family[];
-  /** Ends whose connections are still to be deleted. */
+  /** Endpoints whose connections have yet to be deleted. */
   readonly #outdated = new Set<string>();
   #deleting: Promise<void> | undefined;
   /** Ends the wait before a deletion. */
   readonly #closing = new AbortController();
   #isSwept = false;
 
-  /** @param enter the words before a command that is to run in the fabric, and on the host */
+  /** @param enter command prefix for running in the fabric, and on the host */
   constructor(
     enter: { readonly fabric: readonly string[]; readonly host: readonly string[] },
     families: readonly Family[],
@@ -83,7 +83,7 @@ export class Conntrack implements Reconciler {
     return [];
   }
 
-  /** The fabric's entries go with it. */
+  /** The fabric's entries are removed with the fabric. */
   async clear(): Promise<void> {
     await this.#deleting;
     for (const family of this.#families)
@@ -107,7 +107,7 @@ export class Conntrack implements Reconciler {
     while (this.#outdated.size > 0) {
       let ends: readonly string[] = [];
       try {
-        // Entries are listed before they are deleted. What was answered in between would break.
+        // Entries are listed before they are deleted, so a connection answered in between would break.
         await sleep(this.#clock, ANSWER_MS, this.#closing.signal);
         ends = [...this.#outdated];
         this.#outdated.clear();
@@ -195,7 +195,7 @@ function endsOf(overlay: LocalOverlay): Ends {
 }
 
 /**
- * Ends whose task is gone, even if another task has the address now. A published UDP port is outdated when it is
+ * Endpoints whose task is gone, even if another task has the address now. A published UDP port is outdated when it is
  * new: a client that sent to it before has an entry without DNAT, and would never reach a task.
  */
 function outdatedEnds(before: Ends, after: Ends): readonly string[] {

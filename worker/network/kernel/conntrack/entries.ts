@@ -2,9 +2,9 @@ import { SwarmError } from "../../../../lib/errors.ts";
 import type { Family } from "../family.ts";
 import type { Tools } from "../tools.ts";
 
-/** Attempts to delete the same entries. Each deletes those before one that has meanwhile ended by itself. */
+/** Maximum attempts per deletion. Each attempt stops at the first entry that has expired in the meantime. */
 const ATTEMPTS_MAX = 1_000;
-/** What `conntrack -D` says when it stops at such an entry. Without any entry to delete, it fails with another text. */
+/** The message of `conntrack -D` when it stops at such an entry. With nothing to delete, the message differs. */
 const STOPPED = /Operation failed/;
 /** States of TCP connections that have ended: a client's next SYN replaces their entry. */
 const CLOSED: ReadonlySet<string> = new Set(["TIME_WAIT", "CLOSE"]);
@@ -57,8 +57,8 @@ export async function deleteEntries(
 }
 
 /**
- * Deletes the entries of a tally, unless they are closed. `conntrack` lists an entry before it deletes it by the
- * client's port, and a busy client may have used a closed one's port again by then, for a connection to another task.
+ * Deletes the entries of a tally, unless they are closed. `conntrack` lists an entry and then deletes it by client
+ * port, and by then a busy client may have reused a closed entry's port for a connection to another task.
  */
 export async function deleteOpen(
   tools: Tools,

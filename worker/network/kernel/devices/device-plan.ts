@@ -6,7 +6,7 @@ import type { Device, Devices } from "./devices.ts";
 export interface DevicePlan {
   /** The names of interfaces that are deleted first. */
   readonly deleted: readonly string[];
-  /** Interfaces that are created then, each with its parameters. */
+  /** Interfaces that are created next, each with its parameters. */
   readonly created: readonly (readonly [name: string, made: string])[];
   /** Lines for `ip -batch`. */
   readonly ip: readonly string[];
@@ -44,7 +44,7 @@ class PlanWriter implements DevicePlan {
   readonly deleted: string[] = [];
   readonly created: (readonly [string, string])[] = [];
   readonly differences: Difference[] = [];
-  /** Whether entries are listed as differences. Those of a new interface are not: they would be too many. */
+  /** Whether entries are listed as differences. Those of a new interface are not, because there are too many. */
   #isNamed = false;
 
   remove(name: string): void {
@@ -64,7 +64,7 @@ class PlanWriter implements DevicePlan {
     }
     const held = actual ?? EMPTY;
     this.#isNamed = actual !== undefined;
-    // The kernel forgets the neighbours when an interface gets its MAC address, even the same one, or goes up.
+    // The kernel flushes the neighbours when an interface's MAC address is set, even to the same value, or it goes up.
     const isSet = actual !== undefined && actual.settings !== wanted.settings;
     const neighbours = isSet ? EMPTY.neighbours : held.neighbours;
     for (const address of held.addresses)
@@ -122,7 +122,7 @@ class PlanWriter implements DevicePlan {
     lines.push(`${command} ${object} dev ${device} ${settings}`.trimEnd());
   }
 
-  /** Notes a difference of an entry of an interface that exists. */
+  /** Records a difference in an entry of an existing interface. */
   #differIn(
     kind: string,
     object: string,

@@ -18,7 +18,7 @@ export class DeviceReconciler implements ComparingReconciler {
   /** The host's interfaces when they were last read. */
   #hostState = NO_HOST_STATE;
 
-  /** @param fabricFile stands for the fabric */
+  /** @param fabricFile refers to the fabric */
   constructor(host: Tools, fabric: Tools, fabricFile: string) {
     this.#host = host;
     this.#fabric = fabric;
@@ -54,14 +54,14 @@ export class DeviceReconciler implements ComparingReconciler {
     const before = new Map(this.#settings);
     this.#settings.clear();
     for (const [name, device] of wanted) this.#settings.set(name, textOf(device));
-    // Interfaces that follow a new MTU of the underlay, or the loss of its address, were not changed by others.
+    // Changes caused by a new underlay MTU, or the loss of the underlay address, are not external changes.
     const isFollowing = ({ name }: Difference): boolean =>
       (before.get(name) ?? this.#settings.get(name)) !== this.#settings.get(name);
     await this.#apply(plan);
     return plan.differences.filter((one) => !isFollowing(one));
   }
 
-  /** They go with the fabric. */
+  /** The interfaces are removed with the fabric. */
   clear(): Promise<void> {
     return Promise.resolve();
   }
@@ -78,7 +78,7 @@ export class DeviceReconciler implements ComparingReconciler {
   async #apply({ deleted, created, ip, bridge }: DevicePlan): Promise<void> {
     const steps = [
       [this.#fabric, "ip", deleted.map((name) => `link del ${name}`)],
-      // An interface that is created from the host has its UDP socket there.
+      // An interface created from the host keeps its UDP socket in the host's namespace.
       [
         this.#host,
         "ip",

@@ -17,9 +17,9 @@ export interface Device {
   readonly addresses: ReadonlySet<string>;
   /** MAC by IP address. */
   readonly neighbours: ReadonlyMap<string, string>;
-  /** Forwarding entries, by MAC: the address of the node or the relay, and the port if it is another. */
+  /** Forwarding entries, by MAC: the address of the node or the relay, and the port if it differs. */
   readonly forwarding: ReadonlyMap<string, string>;
-  /** Routes through the interface: the node's own address, as their packets' source, and any MTU, by destination. */
+  /** Routes through the interface, by destination: the source address (the node's own), and the MTU if set. */
   readonly routes: ReadonlyMap<string, string>;
 }
 
@@ -40,7 +40,7 @@ const ESP_OVERHEAD = 8 + 8 + 3 + 2 + 16;
 
 /** Linux turns IPv6 off on an interface with a smaller MTU (RFC 8200 §5). */
 const IPV6_MTU_MIN = 1_280;
-/** The largest packet that any overlay carries in one piece over links with that MTU. */
+/** The largest packet that any overlay carries unfragmented over links with that MTU. */
 export const NARROW_MTU = IPV6_MTU_MIN - VXLAN_OVERHEAD.ipv6 - ESP_OVERHEAD;
 
 /** By interface name. */
@@ -55,8 +55,8 @@ export function overheadOf({ underlay, isEncrypted }: LocalOverlay): number {
 }
 
 /**
- * The largest packet that an overlay carries in one piece: what its creator set, or else what the interfaces of all
- * its nodes carry.
+ * The largest packet that an overlay carries unfragmented: the configured MTU, or else the one that the interfaces of
+ * all its nodes support.
  */
 export function pathMtuOf(overlay: LocalOverlay, { mtu }: Pick<Underlay, "mtu">): number {
   const asked = Number(overlay.map.network.options[MTU_OPTION] ?? 0);
@@ -68,7 +68,7 @@ export function mtuOf(overlay: LocalOverlay, way: Underlay): number {
   return Math.max(pathMtuOf(overlay, way), leastMtuOf(overlay));
 }
 
-/** Whether the interfaces of an overlay have a larger MTU than its nodes report that they carry. */
+/** Whether an overlay's interfaces have a larger MTU than its nodes report that they can carry. */
 export function isNarrow(overlay: LocalOverlay): boolean {
   const mtu = overlay.map.nodes.get(overlay.nodeId)?.mtu || Infinity;
   return Math.min(mtu, overlay.peersMtu) - overheadOf(overlay) < leastMtuOf(overlay);
@@ -103,8 +103,8 @@ export function wantedVxlan(overlay: LocalOverlay, way: Underlay): Device {
 }
 
 /**
- * Gives IPv4 the MTU that an overlay really carries, where its interface has a larger one. Each half of a subnet has
- * a route, because the whole one has the kernel's.
+ * Limits IPv4 to the overlay's real MTU if its interface has a larger one. Each half of a subnet gets a route, because
+ * the kernel already has a route for the whole subnet.
  */
 function narrowRoutes(
   overlay: LocalOverlay,

@@ -3,7 +3,7 @@ import type { Tools } from "../tools.ts";
 import { NO_IPV6_CHECKSUM, type Device, type Devices } from "./devices.ts";
 import { showAll, type ShownAddresses } from "./underlay.ts";
 
-/** The fields in use of an interface as `ip -json -details` prints it. Some versions print `{}` for those left out. */
+/** The used fields of an interface in `ip -json -details`. Some versions print `{}` for filtered interfaces. */
 interface ShownLink {
   readonly ifname?: string;
   readonly address?: string;
@@ -92,7 +92,7 @@ export function devicesIn(shown: KernelState): Devices {
   return devices;
 }
 
-/** The way to a node by MAC. */
+/** Forwarding entries: the path to a node, by MAC. */
 function readForwarding(shown: readonly ShownForwarding[]): ReadonlyMap<string, string> {
   const ways = new Map<string, string>();
   for (const { mac, dst, port } of shown)

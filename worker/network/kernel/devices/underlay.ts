@@ -21,10 +21,10 @@ export interface HostState {
   readonly defaultRoutes: readonly { readonly dev?: string }[];
 }
 
-/** Before anything was read. */
+/** The initial state, before the first read. */
 export const NO_HOST_STATE: HostState = { addresses: [], defaultRoutes: [] };
 
-/** Runs commands of `ip` that show something; returns the list that each prints. */
+/** Runs `ip` show commands; returns the list that each prints. */
 export async function showAll(
   tools: Tools,
   commands: readonly string[],

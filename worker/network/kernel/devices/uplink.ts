@@ -4,22 +4,22 @@ import { FABRIC_END, HOST_END, TO_HOST_MARK } from "../names.ts";
 import type { ChangedOverlays, ComparingReconciler, OverlaysInUse } from "../reconciler.ts";
 import type { Tools } from "../tools.ts";
 
-/** The link carries whatever the host and the overlays do. */
+/** Large enough for any packet that the host and the overlays carry. */
 const MTU = 65_000;
 /** The fabric's routing table for packets with {@link TO_HOST_MARK}. */
 const TO_HOST_TABLE = 83;
 
-/** Something that a namespace has to have. */
+/** A required setting of a namespace. */
 interface Fact {
   readonly part: KernelPart;
   readonly name: string;
-  /** Whether the output of {@link SHOW} has it. */
+  /** Whether the output of {@link SHOW} contains it. */
   readonly holds: (shown: string) => boolean;
-  /** Shell command that brings it about. */
+  /** Shell command that applies it. */
   readonly fix: string;
 }
 
-/** Prints what the facts of a namespace are about; its arguments are the link's device and the settings. */
+/** Prints a namespace's current values of these settings; its arguments are the link's device and the settings. */
 const SHOW = String.raw`
   device=$1; shift
   ip -o link show dev $device; ip -o address show up dev $device
@@ -35,14 +35,14 @@ export class Uplink implements ComparingReconciler {
   readonly #fabricFile: string;
   #hasIpv6 = false;
 
-  /** @param fabricFile stands for the fabric */
+  /** @param fabricFile refers to the fabric */
   constructor(host: Tools, fabric: Tools, fabricFile: string) {
     this.#host = host;
     this.#fabric = fabric;
     this.#fabricFile = fabricFile;
   }
 
-  /** Only the first overlay with IPv6 needs more. */
+  /** Only the first overlay with IPv6 requires a change. */
   async change(changed: ChangedOverlays, all: OverlaysInUse): Promise<void> {
     if (!this.#hasIpv6 && [...changed.values()].some(({ after }) => after?.ipv6))
       await this.reconcile(all);
@@ -56,7 +56,7 @@ export class Uplink implements ComparingReconciler {
     return this.#examine(all, true);
   }
 
-  /** The link goes with the fabric. Forwarding stays on, because other programs may rely on it by now. */
+  /** The link is removed with the fabric. Forwarding stays on, because other programs may rely on it by now. */
   clear(): Promise<void> {
     return Promise.resolve();
   }
@@ -107,8 +107,8 @@ function address(device: string, ip: string): Fact {
 }
 
 /**
- * A host that forwards IPv6 packets ignores router advertisements, and would lose a default route that it has from
- * one, unless the interface's `accept_ra` is 2.
+ * A host that forwards IPv6 packets ignores router advertisements, and would lose a default route learned from one,
+ * unless the interface's `accept_ra` is 2.
  */
 const KEEP_ADVERTISED = String.raw`for name in $(ip -6 route show proto ra | grep -o ' dev [^ ]*' | cut -c 6-); do
   echo 2 >"/proc/sys/net/ipv6/conf/$name/accept_ra"; done; `;

@@ -5,7 +5,7 @@ import type { Tools } from "../tools.ts";
 import { REQID } from "./esp-plan.ts";
 import { relayTable, SINK_DEVICE, SINK_PEER } from "./relay-path.ts";
 
-/** What a node can do for encrypted overlays, as it reports it. */
+/** The node's reported capabilities for encrypted overlays. */
 export type EncryptionCapabilities = Pick<NodeNetworking, "encryption" | "lacksEncryption" | "esp">;
 
 /** A security association with a key of zeros, which a kernel without ESP or without AES-GCM refuses. */
@@ -37,7 +37,7 @@ export async function encryptionCapabilities(
   return { encryption: true, lacksEncryption: "", esp: esp.failure === null ? bootId() : "" };
 }
 
-/** Changes with every start of the kernel, which then has none of its keys. */
+/** Changes on every boot, after which the kernel has no keys. */
 function bootId(): string {
   return readFileSync("/proc/sys/kernel/random/boot_id", "utf8").trim();
 }

@@ -11,7 +11,7 @@ const SPI_BYTES = 4;
 const KEY_BYTES = 16 + 4;
 /** SPIs below are reserved (RFC 4303 §2.1). */
 const SPI_MIN = 256;
-/** Packets that may overtake each other before the later ones count as replayed. */
+/** Size of the anti-replay window, in packets. */
 const REPLAY_WINDOW = 128;
 
 /** One node that this one reaches with ESP. */
@@ -23,7 +23,7 @@ export interface EspPeer {
   readonly port: number;
 }
 
-/** What `ip xfrm` has to hold, by what identifies it there. Each value is its further arguments. */
+/** The desired `ip xfrm` entries, keyed by their identifying arguments. Each value holds the remaining arguments. */
 export interface EspState {
   /** By `src A dst B proto esp spi S`. The values contain keys: they go to standard input only. */
   readonly associations: ReadonlyMap<string, string>;

@@ -17,7 +17,7 @@ import {
 export class EspReconciler implements Reconciler {
   readonly #tools: Tools;
   #keys: readonly EncryptionKey[] = [];
-  /** Whether the kernel may have anything, from this run or an earlier one. */
+  /** Whether the kernel may have entries from this run or an earlier one. */
   #isInUse: boolean;
 
   /** @param hasEsp whether the kernel has ESP at all */
@@ -26,11 +26,11 @@ export class EspReconciler implements Reconciler {
     this.#isInUse = hasEsp;
   }
 
-  /** Uses these keys from the next comparison on. Returns whether they are others than before. */
+  /** Uses these keys from the next reconciliation on. Returns whether they changed. */
   use(keys: readonly EncryptionKey[]): boolean {
     const timesOf = (all: readonly EncryptionKey[]): string =>
       all.map(({ lamportTime }) => lamportTime).join(" ");
-    // Managers of an older version send none, and the kernel goes on with the last ones.
+    // Older managers send no keys, so the kernel keeps the last ones.
     if (keys.length === 0 || timesOf(keys) === timesOf(this.#keys)) return false;
     this.#keys = keys;
     return true;
@@ -44,7 +44,7 @@ export class EspReconciler implements Reconciler {
     const peers = espPeers(all);
     if (peers.length === 0 && !this.#isInUse) return [];
     const actual = await this.#read();
-    // After a restart of swarmd the kernel has its keys before the managers send them again.
+    // After swarmd restarts, the kernel still has its keys before the managers resend them.
     if (peers.length > 0 && this.#keys.length === 0 && actual.associations.size > 0) return [];
     this.#isInUse = true;
     const failures: string[] = [];

@@ -4,17 +4,17 @@ import type { Cancel, Clock } from "../../../../lib/clock.ts";
 import { messageOf } from "../../../../lib/errors.ts";
 import { secureContextOf, type TlsMaterial } from "../../../../proto/node-tls.ts";
 
-/** Bytes that may wait for a node; packets beyond that are dropped, as on any full link. */
+/** Maximum bytes queued for a node; further packets are dropped, as on any congested link. */
 const QUEUE_MAX = 2 ** 20;
-/** Longest use of one connection, and with it of one key, milliseconds. */
+/** Maximum lifetime of a connection, and therefore of its key, milliseconds. */
 export const LINK_AGE_MAX_MS = 12 * 3_600_000;
-/** Most records of one connection, and with it of one key (RFC 8446 §5.5 allows 2^24.5). */
+/** Maximum records per connection, and therefore per key (RFC 8446 §5.5 allows 2^24.5). */
 const RECORDS_MAX = 2 ** 24;
-/** Largest record of TLS, bytes. */
+/** Maximum size of a TLS record, bytes. */
 const RECORD_BYTES = 2 ** 14;
 /** Time without an answer after which a connection counts as broken, milliseconds. */
 const SILENCE_MS = 3_000;
-/** Shortest time between two attempts to connect, milliseconds. */
+/** Minimum interval between two attempts to connect, milliseconds. */
 const RETRY_MS = 500;
 
 /** Another node, as the relay reaches it. */
@@ -28,7 +28,7 @@ export interface LinkModules {
   readonly clock: Clock;
   /** The node's current certificate. */
   readonly material: () => TlsMaterial;
-  /** Called with the reason when the node cannot be reached, and with an empty one when it can be again. */
+  /** Called with the reason when the node becomes unreachable, and with an empty string when it recovers. */
   readonly onReach: (peer: RelayPeer, reason: string) => void;
 }
 
@@ -59,7 +59,7 @@ export class Link {
   #openedMs = 0;
   #records = 0;
   #triedMs = -Infinity;
-  /** When something was sent that has not been answered yet. */
+  /** When data was sent that has not been acknowledged yet. */
   #askedMs: number | undefined;
   #lastReason = "";
 

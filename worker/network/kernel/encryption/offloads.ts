@@ -1,6 +1,6 @@
 /**
- * The kernel leaves two jobs to the network card: the checksums of TCP and UDP, and cutting TCP into packets. A packet for
- * a local socket passes no card, and nothing tells the socket what is left to do.
+ * The kernel offloads two jobs to the network card: TCP and UDP checksums, and TCP segmentation. A packet for a local
+ * socket bypasses the card, and the socket is not told which work is still pending.
  */
 import {
   INNER_IP,
@@ -19,7 +19,7 @@ import {
 
 const ETHER_TYPE_AT = INNER_IP - 2;
 const ETHER_TYPES = { ipv4: 0x0800, ipv6: 0x86dd };
-/** Extension headers of IPv6 that leave the checksum as it is: options for each hop, and for the destination. */
+/** IPv6 extension headers that do not affect the checksum: hop-by-hop options and destination options. */
 const IPV6_OPTIONS: readonly number[] = [0, 60];
 const TCP = 6;
 const TCP_HEADER = 20;
@@ -39,7 +39,7 @@ const TCP_CHECKSUM_AT = 16;
 const LAST_ONLY = 0x09;
 /** The flag that only the first segment has: CWR. */
 const FIRST_ONLY = 0x80;
-/** Least data in a segment, bytes. It bounds the number of segments, whatever the headers say. */
+/** Minimum payload per segment, bytes. It bounds the number of segments, whatever the headers say. */
 const SEGMENT_MIN = 256;
 
 /** The TCP or UDP header in a datagram. */
@@ -56,14 +56,14 @@ interface Transport {
 export function finish(datagram: Datagram, mtu: number): readonly Datagram[] {
   const transport = transportOf(datagram);
   if (!transport) return [datagram];
-  // In an unfinished packet, the field has the sum of the pseudo header.
+  // In an unfinished packet, the checksum field holds the sum of the pseudo header.
   if (datagram.readUInt16BE(transport.checksumAt) !== pseudoSum(datagram, transport))
     return [datagram];
   const isLarge = transport.protocol === TCP && datagram.length - INNER_IP > mtu;
   const parts = isLarge ? segments(datagram, transport.at, mtu) : [datagram];
   for (const part of parts) {
     part.writeUInt16BE(pseudoSum(part, transport), transport.checksumAt);
-    // In UDP, 0 would say that there is no checksum; 0xffff is the same number.
+    // In UDP, 0 means no checksum; 0xffff is the equivalent value.
     const checksum = ~sumOf(part, transport.at, part.length) & 0xffff || 0xffff;
     part.writeUInt16BE(checksum, transport.checksumAt);
   }
@@ -90,7 +90,7 @@ function transportOf(datagram: Datagram): Transport | undefined {
   return isWhole ? { protocol, at, checksumAt } : undefined;
 }
 
-/** Cuts a large TCP segment. The checksums of TCP are left to the caller. */
+/** Splits a large TCP segment. The caller computes the TCP checksums. */
 function segments(datagram: Datagram, tcp: number, mtu: number): readonly Datagram[] {
   const payload = tcp + (datagram[tcp + TCP_SIZE_AT]! >>> 4) * 4;
   const size = INNER_IP + mtu - payload;
@@ -127,7 +127,7 @@ function pseudoSum(datagram: Datagram, { protocol, at }: Transport): number {
     : sumOf(datagram, INNER_IP + ADDRESSES_AT, INNER_IP + IPV4_HEADER, rest);
 }
 
-/** The sum that checksums are made of (RFC 1071): of 16-bit words, with the carries added. */
+/** The one's complement sum of 16-bit words on which checksums are based (RFC 1071). */
 function sumOf(bytes: Buffer, begin: number, end: number, first = 0): number {
   let sum = first;
   let at = begin;

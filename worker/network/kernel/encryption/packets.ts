@@ -1,6 +1,6 @@
 /**
- * The format on a connection between relays: IP packets with UDP and VXLAN, one after the other, without marks between
- * them. A receiver knows the sender by its certificate, and ignores the addresses and checksums of these outer headers.
+ * The format on a connection between relays: IP packets with UDP and VXLAN, back to back, without delimiters. A
+ * receiver knows the sender by its certificate, and ignores the addresses and checksums of these outer headers.
  */
 import { SwarmError } from "../../../../lib/errors.ts";
 
@@ -32,7 +32,7 @@ const VNI_AT = 4;
 /** The offset and the flag "more fragments"; "don't fragment" may be set. */
 const IS_FRAGMENT = 0x3fff;
 
-/** What a UDP socket gets of a VXLAN packet: the VXLAN header and an Ethernet frame. */
+/** The UDP payload of a VXLAN packet: the VXLAN header and an Ethernet frame. */
 export type Datagram = Buffer;
 
 /** The overlay of a datagram; undefined if it is too short for a frame. */
@@ -67,7 +67,7 @@ export interface Carried {
   readonly port: number;
 }
 
-/** The bytes that carry datagrams to a node with an address of this IP version. */
+/** Encodes datagrams for a node with an address of this IP version. */
 export function wrap(all: readonly Carried[], isIpv6: boolean): Buffer {
   const headers = (isIpv6 ? IPV6_HEADER : IPV4_HEADER) + UDP_HEADER;
   const bytes = Buffer.alloc(all.reduce((sum, one) => sum + headers + one.datagram.length, 0));
@@ -96,11 +96,11 @@ export function wrap(all: readonly Carried[], isIpv6: boolean): Buffer {
 export class PacketStream {
   #rest: Buffer[] = [];
   #restBytes = 0;
-  /** Bytes that the next packet has at least. */
+  /** Minimum length of the next packet, bytes. */
   #needed = 0;
 
   /**
-   * Returns the datagrams that are complete now, and skips packets that are no whole UDP packets. Throws `invalid` if
+   * Returns the datagrams that are complete now, and skips packets that are not whole UDP packets. Throws `invalid` if
    * the stream contains anything but IP packets; it cannot be continued then.
    */
   add(chunk: Buffer): readonly Carried[] {

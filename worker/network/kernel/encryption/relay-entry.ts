@@ -12,7 +12,7 @@ import { Relay, type RelayedOverlay } from "./relay.ts";
 
 /** Bytes that may wait in the UDP socket in each direction. The kernel may grant less. */
 const QUEUE_MAX = 2 ** 21;
-/** Longest time for `nft` at the end, milliseconds. */
+/** Timeout for `nft` at shutdown, milliseconds. */
 const END_MS = 5_000;
 
 /** Where a relay listens. */
@@ -31,10 +31,10 @@ export type ToRelay =
 
 /** Messages from the process. */
 export type FromRelay =
-  /** It has its ports. */
+  /** The relay has bound its ports. */
   | { readonly kind: "ready" }
   | { readonly kind: "failed"; readonly reason: string }
-  /** A node cannot be reached, or, without a reason, can be again. */
+  /** A node is unreachable or, if the reason is empty, reachable again. */
   | { readonly kind: "reach"; readonly peer: RelayPeer; readonly reason: string };
 
 let relay: Relay | undefined;
@@ -73,7 +73,7 @@ async function start({ port, isIpv6 }: RelayPlace, material: TlsMaterial): Promi
   await started.listen();
 }
 
-/** The port stays open until no packet is led to it any more. */
+/** The port stays open until no more packets are routed to it. */
 function end(): void {
   if (hasPort) failureOfSync(["nft", CLOSE_PORT], END_MS);
   process.exit(0);

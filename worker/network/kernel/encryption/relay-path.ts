@@ -1,11 +1,11 @@
 /**
  * How VXLAN packets get to the node's relay, and back from it.
  *
- * The kernel gives a VXLAN packet for a local address to another VXLAN interface, never to a program. So forwarding
- * entries lead to another kind of address, the sink. For IPv4 it is the broadcast address of `lo`, which a program can
- * have. IPv6 has none: there the sink is routed to an interface that leads nowhere (sink.ts), and DNAT replaces it with
- * `::1`; newer kernels allow no stateless rewriting in user namespaces. Either way, packets stay on the node without
- * any rule, and both directions pass `lo`, which firewalls leave open.
+ * The kernel delivers a VXLAN packet for a local address to another VXLAN interface, never to a program. So forwarding
+ * entries point to a special address, the sink. For IPv4 it is the broadcast address of `lo`, which a program can bind.
+ * IPv6 has no broadcast, so its sink is routed to a dead-end interface (sink.ts), and DNAT replaces it with `::1`;
+ * newer kernels allow no stateless rewriting in user namespaces. Either way, packets stay on the node without any rule,
+ * and both directions pass through `lo`, which firewalls leave open.
  */
 import { familyOf, IPV6, type Family } from "../family.ts";
 
@@ -20,7 +20,7 @@ export const SINK_PEER = "ovsink1";
  */
 export const LOCAL_PORT = 4;
 
-/** The nft command after which no packet gets to {@link LOCAL_PORT}, whoever opens it next. */
+/** The nft command that stops routing packets to {@link LOCAL_PORT}, whichever program binds it next. */
 export const CLOSE_PORT = `flush chain ${RELAY_TABLE} open-port`;
 
 /** Where the relay sends the packets of other nodes. */
@@ -29,7 +29,7 @@ export function loopbackOf(family: Family): string {
 }
 
 /**
- * The address of IPv6 is one for discarding (RFC 6666), with the same sum (RFC 1071) as `::1`: the kernel cannot adjust
+ * The IPv6 sink is a discard address (RFC 6666) with the same checksum (RFC 1071) as `::1`: the kernel cannot adjust
  * the UDP checksum of a packet whose inner checksum is unfinished.
  */
 export function sinkOf(family: Family): string {
@@ -62,7 +62,7 @@ export function fromRelay(family: Family): string {
 /**
  * Input for `nft -f` that replaces the relay's table.
  * @param uid the relay's user
- * @param isOpen whether the relay has its port; no packet is led there otherwise
+ * @param isOpen whether the relay has bound its port; no packet is routed there otherwise
  */
 export function relayTable(family: Family, uid: number, isOpen: boolean): string {
   const isIpv6 = family === IPV6;

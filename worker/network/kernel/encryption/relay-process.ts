@@ -10,14 +10,14 @@ import type { FromRelay, RelayPlace, ToRelay } from "./relay-entry.ts";
 import { LOCAL_PORT } from "./relay-path.ts";
 import type { RelayedOverlay } from "./relay.ts";
 
-/** Time after which a process that has not started, or not ended, is killed, milliseconds. */
+/** Timeout for the process to start or exit before it is killed, milliseconds. */
 const WAIT_MAX_MS = 20_000;
 
 /** The node's certificate, which it shows to other relays. */
 export type RelayTls = Pick<NodeTls, "material" | "onUpdate">;
 
 export interface RelayProcessModules {
-  /** The words before a command that is to run in the namespaces of the VXLAN sockets. */
+  /** Command prefix for running in the namespaces of the VXLAN sockets. */
   readonly enter: readonly string[];
   readonly clock: Clock;
   readonly log: Logger;
@@ -27,7 +27,7 @@ export interface RelayProcessModules {
 /** The child process that runs the relay (relay-entry.ts). */
 export class RelayProcess {
   readonly place: RelayPlace;
-  /** Resolves when it has its ports. Rejects with `unavailable` if it ends before that. */
+  /** Resolves when the relay has bound its ports. Rejects with `unavailable` if it exits first. */
   readonly ready: Promise<void>;
   /** Resolves with the reason when it has ended. */
   readonly ended: Promise<string>;
@@ -93,7 +93,7 @@ export class RelayProcess {
       );
   }
 
-  /** A message is lost only with the process. */
+  /** A message is lost only if the process dies. */
   #tell(message: ToRelay): void {
     if (this.#child.connected) this.#child.send(message, () => {});
   }

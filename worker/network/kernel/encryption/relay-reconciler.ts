@@ -16,7 +16,7 @@ import { forgetSinkConnections, keepSink, removeSinkDevice, removeSinkRoute } fr
 export type { RelayTls };
 
 export interface RelayReconcilerModules {
-  /** Of the network namespace that has the VXLAN sockets. */
+  /** Tools for the network namespace that has the VXLAN sockets. */
   readonly tools: Tools;
   readonly clock: Clock;
   readonly log: Logger;
@@ -28,13 +28,13 @@ export interface RelayReconcilerModules {
 }
 
 /**
- * Keeps the relay's process, its nft table and its sink (relay-path.ts) while an overlay needs them. It has to run before
- * a forwarding entry leads to the sink, and to be cleared after the last one is gone.
+ * Keeps the relay's process, its nft table and its sink (relay-path.ts) while an overlay needs them. It must run before
+ * a forwarding entry points to the sink, and be cleared after the last one is gone.
  */
 export class RelayReconciler implements Reconciler {
   readonly #modules: RelayReconcilerModules;
   #process: RelayProcess | undefined;
-  /** Resolves when the process before it has ended. */
+  /** Resolves when the previous process has exited. */
   #stopped: Promise<void> = Promise.resolve();
   /** The table as `nft` listed it after it was written for this process; undefined if it was not. */
   #table: string | undefined;
@@ -91,7 +91,7 @@ export class RelayReconciler implements Reconciler {
     this.#process = this.#table = undefined;
   }
 
-  /** Leaves the route, because forwarding entries may still lead to the sink. */
+  /** Keeps the route, because forwarding entries may still point to the sink. */
   async #remove(): Promise<void> {
     if (!this.#isInUse) return;
     const { tools } = this.#modules;
@@ -102,11 +102,11 @@ export class RelayReconciler implements Reconciler {
     this.#isInUse = false;
   }
 
-  /** Resolves when the relay has its ports. */
+  /** Resolves when the relay has bound its ports. */
   async #start(place: RelayPlace, tls: RelayTls): Promise<RelayProcess> {
     const { tools, clock, log } = this.#modules;
     await this.#stopped;
-    // Another program may have the port, and a relay that was killed together with swarmd has left its rule.
+    // Another program may hold the port, and a relay that was killed together with swarmd leaves its rule behind.
     await this.#writeTable(place);
     const relay = new RelayProcess(place, { enter: tools.enter, clock, log, tls });
     this.#process = relay;
@@ -129,7 +129,7 @@ export class RelayReconciler implements Reconciler {
     this.#modules.onLost();
   }
 
-  /** Leads packets to the port only if `relay` still has it. */
+  /** Routes packets to the port only if `relay` still holds it. */
   async #writeTable({ isIpv6 }: RelayPlace, relay?: RelayProcess): Promise<void> {
     const { tools } = this.#modules;
     const uid = Number(await tools.run("id", ["-u"]));

@@ -14,11 +14,11 @@ import {
   type Datagram,
 } from "./packets.ts";
 
-/** Longest time until a sender learns that its packets arrive, milliseconds. */
+/** Maximum delay before a sender gets an acknowledgement, milliseconds. */
 const ANSWER_MS = 500;
 /** Connections are closed after this time without packets, or up to twice as long, milliseconds. */
 const IDLE_MS = 600_000;
-/** Datagrams for one node after which they are written, even if more are waiting. */
+/** Maximum datagrams for one node per write, even if more are waiting. */
 const BATCH_MAX = 32;
 const ANSWER = Buffer.from([0]);
 
@@ -45,7 +45,7 @@ export interface RelayModules extends Omit<LinkModules, "material"> {
   readonly deliver: (datagram: Datagram, port: number) => void;
 }
 
-/** Another node, with the way to it. */
+/** Another node and the link to it. */
 interface Neighbour {
   readonly link: Link;
   readonly address: string;

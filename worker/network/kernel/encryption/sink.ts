@@ -3,15 +3,15 @@ import { IPV6 } from "../family.ts";
 import type { Tools } from "../tools.ts";
 import { SINK_DEVICE, SINK_PEER, sinkOf } from "./relay-path.ts";
 
-/** The relay takes packets of any size. */
+/** The relay accepts packets of any size. */
 const MTU = 65_535;
 /** The table `local` comes before any policy routing of the host. */
 const ROUTE = `${sinkOf(IPV6)} table local`;
-/** Keeps the packets from the default route while the interface is down or gone. */
+/** Keeps the packets off the default route while the interface is down or missing. */
 const BLACKHOLE = `blackhole ${ROUTE} metric 2`;
 const BATCH: readonly string[] = ["-6", "-batch", "-"];
 
-/** Sets them up. Returns whether anything was missing. */
+/** Sets up the interface and routes. Returns whether anything was missing. */
 export async function keepSink(tools: Tools): Promise<boolean> {
   const show = `link show ${SINK_DEVICE}\nroute show ${ROUTE}\n`;
   const { out } = await tools.try("ip", BATCH, show);
@@ -40,7 +40,7 @@ export async function removeSinkDevice(tools: Tools): Promise<void> {
   if (failure === null) await tools.run("ip", ["link", "del", SINK_DEVICE]);
 }
 
-/** Removes the route that is left then, if any. No forwarding entry may lead to the sink any more. */
+/** Removes the remaining route, if any. No forwarding entry may still point to the sink. */
 export async function removeSinkRoute(tools: Tools): Promise<void> {
   await tools.try("ip", BATCH, `route del ${BLACKHOLE}\n`);
 }

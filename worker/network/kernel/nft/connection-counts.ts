@@ -3,7 +3,7 @@ import { TABLE } from "../names.ts";
 import type { Tools } from "../tools.ts";
 import { serviceOfCounter } from "./spreads.ts";
 
-/** The fields in use of the output of `nft -j list counters`. */
+/** The fields that are used from the output of `nft -j list counters`. */
 interface ShownCounters {
   readonly nftables: readonly {
     readonly counter?: { readonly name: string; readonly packets: number };
@@ -11,8 +11,8 @@ interface ShownCounters {
 }
 
 /**
- * How many connections the nft rules have led to each service that is counted. The chains at the nat hooks, where the
- * counters are, see only the first packet of a connection.
+ * How many connections the nft rules have routed to each service that is counted. The chains at the nat hooks, where
+ * the counters are, see only the first packet of a connection.
  */
 export async function readConnections(
   tools: Tools,

@@ -7,7 +7,7 @@ import { Elements, NO_RULES, PROTOCOLS, type Rules, type Spread } from "./rules.
 import { publishedPorts, serviceSpread, servingTasks } from "./spreads.ts";
 import { refuse, SKIP_MIDSTREAM, type BaseChain, type Table } from "./table.ts";
 
-/** Marks of connections: one that the host has passed in, and one from a task to the world outside its overlay. */
+/** Connection marks: passed in by the host, and from a task to a destination outside its overlay. */
 const FROM_HOST = "ct mark 1";
 const TO_HOST = "ct mark 2";
 const UPLINK = `"${FABRIC_END.device}"`;
@@ -30,7 +30,7 @@ function sets({ addressType: address }: Family): Readonly<Record<string, string>
     services: `type devgroup . ${address} : verdict;`,
     "virtual-addresses": `type devgroup . ${address};`,
     ports: "type inet_proto . inet_service : verdict;",
-    // The tasks and nodes elsewhere.
+    // The remote tasks and nodes.
     remote: `type devgroup . ${address};`,
     // The node's tasks, each paired with itself; those that see the client's address at published ports.
     "own-tasks": `type ${address} . ${address};`,
@@ -53,7 +53,7 @@ function chains(family: Family): Readonly<Record<string, BaseChain>> {
         `iifgroup @narrow iifname "${VXLAN_PREFIX}*" ${clamp}`,
       ],
     },
-    // Addresses outside may be those of an overlay too, so the way to the host is chosen by a mark.
+    // External addresses may overlap with an overlay's, so a mark selects the route to the host.
     "mangle-prerouting": {
       hook: "filter hook prerouting priority -150",
       rules: [
@@ -123,7 +123,7 @@ function chains(family: Family): Readonly<Record<string, BaseChain>> {
     "filter-output": {
       hook: "filter hook output priority 0",
       rules: [
-        // While the DNS server restarts, clients are to ask again, not to fail.
+        // While the DNS server restarts, clients should retry rather than fail.
         ...only(
           IPV4,
           "icmp type destination-unreachable ct original protocol 17 ct original proto-dst 53 drop",

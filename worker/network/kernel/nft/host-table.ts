@@ -22,17 +22,17 @@ function sets({ addressType: address }: Family): Readonly<Record<string, string>
     "vxlan-ports": "type inet_service;",
     "encrypted-ports": "type inet_service;",
     peers: `type ${address};`,
-    // Published ports with a task that serves, and those without one whose clients are refused.
+    // Published ports with a serving task, and those without one, whose clients are refused.
     forwarded: "type inet_proto . inet_service;",
     refused: "type inet_proto . inet_service;",
-    // The first kind again, if they are published on certain addresses only.
+    // Published ports with a serving task that are restricted to certain addresses.
     "forwarded-at": `type ${address} . inet_proto . inet_service;`,
   };
 }
 
 /**
- * Each chain runs shortly before the Docker Engine's at the same hook. What is dropped here never gets there; what the
- * engine would drop needs an accept rule there too (iptables.ts).
+ * Each chain runs shortly before the Docker Engine's at the same hook. Packets dropped here never reach the engine's
+ * chains; packets that the engine would drop need an accept rule there too (iptables.ts).
  */
 function chains(family: Family): Readonly<Record<string, BaseChain>> {
   const { name: ip } = family;
@@ -46,7 +46,7 @@ function chains(family: Family): Readonly<Record<string, BaseChain>> {
       hook: "filter hook prerouting priority -300",
       rules: [
         `${fromRelay(family)} iifname "lo" accept`,
-        // Each connection between two tasks would take two more entries of the connection table.
+        // Otherwise each connection between two tasks would use two more conntrack entries.
         `${isFromPeer} iifname != ${OF_TASKS} notrack accept`,
         // The fabric's link has `route_localnet`, for replies to clients at 127.0.0.1.
         `${ip} daddr ${loopback} iifname != "lo" drop`,
@@ -85,7 +85,7 @@ function chains(family: Family): Readonly<Record<string, BaseChain>> {
       hook: "filter hook output priority -5",
       rules: [
         `${fromRelay(family)} accept`,
-        // Nothing of an encrypted overlay leaves the node in plain text, whatever else is configured wrongly.
+        // Encrypted overlay traffic never leaves the node in plain text, whatever else is misconfigured.
         "udp dport @encrypted-ports rt ipsec missing drop",
         `${toSink(family)} oifname != "lo" drop`,
       ],
@@ -94,7 +94,7 @@ function chains(family: Family): Readonly<Record<string, BaseChain>> {
       hook: "filter hook forward priority -5",
       rules: [
         "ct state established,related accept",
-        // With the node's address as their source, other nodes would take them into any overlay.
+        // With the node's address as their source, other nodes would accept them into any overlay.
         `udp dport @vxlan-ports iifname ${OF_TASKS} drop`,
         "ct status dnat accept",
         `oifname ${FABRIC} drop`,
@@ -106,7 +106,7 @@ function chains(family: Family): Readonly<Record<string, BaseChain>> {
         `meta ipsec exists ${isFromPeer} accept`,
         `${fromRelay(family)} iifname "lo" accept`,
         "udp dport @encrypted-ports drop",
-        // A task can send with the address of a node.
+        // A task can spoof a node's address.
         `${isFromPeer} iifname != ${OF_TASKS} accept`,
         "udp dport @vxlan-ports drop",
         ...refuse(`ct state new ${toPort} @refused`),
@@ -161,7 +161,7 @@ function circumstances(overlays: Iterable<LocalOverlay>): string {
   return restricted.map(addressFinder(networkInterfaces)).join(" ");
 }
 
-/** The table in the host's namespace: it guards the VXLAN ports, and leads clients of published ports into the fabric. */
+/** The table in the host's namespace: guards the VXLAN ports, and routes clients of published ports to the fabric. */
 export const HOST_TABLE: Table = {
   place: "the host",
   sets,

@@ -6,20 +6,20 @@ import { TOOL_ENV, type Tools } from "../tools.ts";
 
 /** Longest line for the interactive `nft`, characters; it parses long lines slowly. */
 const LINE_MAX = 16_384;
-/** Lines sent to one `nft` process, which keeps each in its history: half a kilobyte for the change of a rule. */
+/** Maximum lines per `nft` process, which keeps each in its history: about 0.5 kB per rule change. */
 const LINES_MAX = 1_000;
 /** Timeout of a transaction, milliseconds. */
 const ANSWER_MS = 10_000;
 /** A harmless command; its output shows that the commands before it are done. */
 const MARKER = "describe tcp dport";
 const MARKER_ANSWER = /^payload expression, datatype inet_service.*\n/m;
-/** An `nft` that is built with readline prints it, and repeats each line after it. */
+/** The prompt of an `nft` built with readline, which echoes each line after it. */
 const PROMPTS = /^(?:nft> )+/gm;
-/** What an `nft` says that is built without an interactive mode. */
+/** The error message of an `nft` built without an interactive mode. */
 const NOT_INTERACTIVE = "interactive CLI not supported";
 
 /**
- * Without a home directory nft writes no history file. The other variables make readline repeat a line as it is, without
+ * Without a home directory nft writes no history file. The other variables make readline echo a line verbatim, without
  * line breaks or control characters.
  */
 const ENV: NodeJS.ProcessEnv = {
@@ -75,7 +75,7 @@ export class NftShell {
     this.#child = undefined;
   }
 
-  /** Returns what `nft` says about the line; null if it has no interactive mode, and so has done nothing. */
+  /** Returns the output of `nft` for the line; null if it has no interactive mode, and so has done nothing. */
   async #ask(line: string): Promise<string | null> {
     if (this.#lines >= LINES_MAX) this.close();
     const child = this.#child ?? this.#start();
@@ -137,7 +137,7 @@ export class NftShell {
   }
 }
 
-/** What `nft` has said about `line`; undefined until it has answered the marker. */
+/** The output of `nft` for `line`; undefined until it has answered the marker. */
 function answerIn(output: string, line: string): string | undefined {
   const text = output.replace(PROMPTS, "");
   const end = MARKER_ANSWER.exec(text);

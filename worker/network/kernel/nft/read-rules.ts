@@ -7,7 +7,7 @@ import type { RuleParts, Spread } from "./rules.ts";
  */
 export type TableFacts = ReadonlyMap<string, string>;
 
-/** The fields in use of the output of `nft -j list table`. */
+/** The fields that are used from the output of `nft -j list table`. */
 interface ShownTable {
   readonly nftables: readonly {
     readonly set?: ShownSet;
@@ -36,7 +36,7 @@ interface ShownExpression {
   readonly counter?: unknown;
 }
 
-/** Chooses one value of a map. */
+/** An expression that selects one value of a map. */
 interface ShownChoice {
   readonly map?: { readonly data?: { readonly set?: unknown } };
 }
@@ -98,7 +98,7 @@ function chainFact(rules: readonly (readonly ShownExpression[])[]): string {
   });
 }
 
-/** Where a rule leads: to one backend, or to those of its map. */
+/** A rule's target: one backend, or the backends in its map. */
 function backendsOf(rule: readonly ShownExpression[] = []): readonly string[] {
   const { addr, port } = rule.find(({ dnat }) => dnat)?.dnat ?? {};
   if (typeof addr === "string") return [port === undefined ? addr : `${addr} . ${port}`];

@@ -140,8 +140,8 @@ function isSame(one: Spread, other: Spread): boolean {
 
 /**
  * The rules of a chain. Without backends there are none: the connection passes on to the filter chains and is rejected
- * there. With several, the first rule chooses one, and the last leads to the first: while the kernel replaces a rule,
- * it may still apply the old one, but no longer find anything in its map. The connection would be refused. The first rule
+ * there. With several, the first rule chooses one, and the last falls back to the first backend: while the kernel
+ * replaces a rule, it may still apply the old one with an empty map, which would refuse the connection. The first rule
  * counts the connection.
  */
 function rulesOf(

@@ -34,14 +34,14 @@ export class RuleReconciler implements ComparingReconciler {
   #checkedFor: OverlaysInUse = new Map();
   /** See {@link Table.circumstances}; undefined until they are first read. */
   #circumstances: string | undefined;
-  /** The table without any overlay as the host's `nft` lists it, which differs from how it is written. */
+  /** The table without any overlay, as listed by the host's `nft`; the listing differs from the input syntax. */
   #base: TableFacts | undefined;
-  /** What the host's `nft` understands; undefined until the table is first changed. */
+  /** The rule syntax that the host's `nft` supports; undefined until the table is first changed. */
   #syntax: RuleSyntax | undefined;
   /** Empty chains and unused counters that are still to be deleted: `chain NAME`, `counter NAME`. */
   readonly #retired = new Set<string>();
 
-  /** @param enter the words before a command that is to run in the table's namespace */
+  /** @param enter command prefix for running in the table's namespace */
   constructor(table: Table, family: Family, enter: readonly string[], clock: Clock) {
     this.#table = table;
     this.#family = family;
@@ -111,7 +111,7 @@ export class RuleReconciler implements ComparingReconciler {
     return different;
   }
 
-  /** Adds a set that exists already, which fails only if the table does not. */
+  /** Adds an existing set, which fails only if the table is missing. */
   async isLost(all: OverlaysInUse): Promise<boolean> {
     if (!this.#isNeeded(all)) return false;
     if ((this.#table.circumstances?.(all.values()) ?? "") !== this.#circumstances) return true;
@@ -132,7 +132,7 @@ export class RuleReconciler implements ComparingReconciler {
     this.#tools.close();
   }
 
-  /** The table without what its counters have counted, so that an unchanged one has the same text. */
+  /** Lists the table without counter values, so that an unchanged table gives the same text. */
   async #listTable(): Promise<{ readonly out: string; readonly failure: string | null }> {
     const { out, failure } = await this.#tools.try("nft", this.#list);
     return { out: out.replaceAll(/"packets": \d+, "bytes": \d+/g, '"packets": 0'), failure };
@@ -156,7 +156,7 @@ export class RuleReconciler implements ComparingReconciler {
     return `table ${this.#family.name} ${TABLE}`;
   }
 
-  /** Whether the table has anything to do: for addresses on an overlay, or for VXLAN packets. */
+  /** Whether the table is needed: for addresses on an overlay, or for VXLAN packets. */
   #isNeeded(all: OverlaysInUse): boolean {
     return [...all.values()].some(
       ({ address, ipv6, underlay }) =>
@@ -188,7 +188,7 @@ export class RuleReconciler implements ComparingReconciler {
     }
   }
 
-  /** The table that `commands` make in a temporary network namespace. */
+  /** The table that `commands` create in a temporary network namespace. */
   async #tryOut(commands: readonly string[]): Promise<TableFacts> {
     const trial = ["--net", "--", "/bin/sh", "-c", `nft -f - && nft ${this.#list.join(" ")}`];
     return readFacts(await this.#tools.run("unshare", trial, `${commands.join("\n")}\n`));
@@ -208,7 +208,7 @@ export class RuleReconciler implements ComparingReconciler {
     this.#retired.clear();
   }
 
-  /** Whether they have changed since the last call. What that makes of the table is no change by others. */
+  /** Whether they have changed since the last call. The resulting table changes are not external changes. */
   #hasOtherCircumstances(all: OverlaysInUse): boolean {
     const before = this.#circumstances;
     this.#circumstances = this.#table.circumstances?.(all.values()) ?? "";

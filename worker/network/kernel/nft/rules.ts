@@ -1,8 +1,8 @@
 import { PortProtocol } from "../../../../proto/generated.ts";
 
 /**
- * What one overlay adds to an nft table: chains that distribute connections over tasks, and elements of sets and
- * maps that lead to these chains. The base chains (table.ts) are the same for all overlays.
+ * What one overlay adds to an nft table: chains that distribute connections over tasks, and elements of sets and maps
+ * that jump to these chains. The base chains (table.ts) are the same for all overlays.
  */
 export interface Rules {
   /** By name of the set or map: its elements, each with its value, which is empty for sets. */
@@ -22,7 +22,7 @@ export interface Spread {
   readonly isSticky: boolean;
   /** `10.0.1.5` or, for a published port, `10.0.0.5 . 80`. Empty if no task serves. */
   readonly backends: readonly string[];
-  /** The nft counter of its connections (connection-counts.ts); undefined if nobody asks for them. */
+  /** The nft counter of its connections (connection-counts.ts); undefined if counting is not requested. */
   readonly counter?: string | undefined;
 }
 
@@ -51,5 +51,5 @@ export class Elements {
   }
 }
 
-/** Of an overlay that adds nothing. */
+/** The rules of an overlay that adds nothing. */
 export const NO_RULES: Rules = { elements: new Map(), chains: new Map() };

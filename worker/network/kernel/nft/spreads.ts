@@ -61,7 +61,7 @@ export function* publishedPorts(overlay: LocalOverlay, family: Family): Iterable
   }
 }
 
-/** Name of the nft counter for the connections that an overlay leads to a service. */
+/** Name of the nft counter for the connections that an overlay routes to a service. */
 function counterName(vni: number, serviceId: string): string {
   return `connections-${vni}-${serviceId}`;
 }
@@ -98,7 +98,7 @@ export function portBackend(
   const { protocol, targetPort } = port;
   if (isClosedToOthers(task, port)) return undefined;
   const { address = "", underlay = "" } = map.nodes.get(task.nodeId) ?? {};
-  // Every task has an address on the overlay, even if its node has none and nothing answers there.
+  // Every task has an overlay address, even if its node has no overlays and nothing answers there.
   if (address) {
     const host = family.of(task.address, task.ipv6);
     return host === "" ? undefined : { host, port: targetPort };

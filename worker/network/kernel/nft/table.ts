@@ -10,24 +10,24 @@ export interface BaseChain {
   readonly rules: readonly string[];
 }
 
-/** One of the node's nft tables: fixed chains, and the elements and chains that follow from the overlays. */
+/** One of the node's nft tables: fixed chains, and the elements and chains derived from the overlays. */
 export interface Table {
-  /** Where it is, for people. */
+  /** Human-readable location of the table. */
   readonly place: string;
   /** The declarations of its sets and maps, by name. */
   sets(family: Family): Readonly<Record<string, string>>;
   chains(family: Family): Readonly<Record<string, BaseChain>>;
   /** What one overlay adds. */
   rulesOf(overlay: LocalOverlay, family: Family): Rules;
-  /** What depends on the nodes of all overlays. @default nothing */
+  /** Rules that depend on the nodes of all overlays. @default none */
   commonRules?(overlays: Iterable<LocalOverlay>, family: Family): Rules;
-  /** Changes when its rules do although the overlays do not. @default they never do */
+  /** A value that changes when the rules change although the overlays do not. @default they never do */
   circumstances?(overlays: Iterable<LocalOverlay>): string;
 }
 
 /**
  * Only a SYN is sent to a task; the filter chains reset other packets of unknown connections. Otherwise such a packet
- * would create an established entry, which leads the next client with that port to the task even after it has stopped.
+ * would create an established entry, which routes the next client with that port to the task even after it has stopped.
  */
 export const SKIP_MIDSTREAM = "tcp flags and syn == 0 accept";
 

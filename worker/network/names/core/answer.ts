@@ -4,13 +4,13 @@ import type { Question } from "./message.ts";
 
 /** The answer to a question. */
 export type Answer =
-  /** The name is one of ours; without addresses it has no record of the requested type. */
+  /** The name belongs to an overlay; no addresses means that it has no record of the requested type. */
   | { readonly kind: "addresses"; readonly addresses: readonly string[] }
   /** The address belongs to `name`. */
   | { readonly kind: "name"; readonly name: string }
-  /** The name or address would be one of ours, but does not exist. */
+  /** The name or address is within the overlays' scope, but does not exist. */
   | { readonly kind: "none" }
-  /** Not one of ours: other name servers may know it. */
+  /** Outside the overlays: other name servers may know it. */
   | { readonly kind: "foreign" };
 
 const NO_DATA: Answer = { kind: "addresses", addresses: [] };
@@ -36,7 +36,7 @@ export function answer(asker: Asker, { name, type }: Question): Answer {
   return host !== name && addressesOf(asker, host) ? NO_DATA : { kind: "foreign" };
 }
 
-/** Looks for the name as it is on each overlay, then for names that end in the name of a network. */
+/** Looks up the exact name on each overlay, then names with a network name as their suffix. */
 function addressesOf({ overlays, taskId }: Asker, name: string): readonly string[] | undefined {
   for (const overlay of overlays) {
     const addresses = overlay.addressesOf(name, taskId);

@@ -56,7 +56,7 @@ export class Directory {
       addresses.some((address) => names.contains(address)),
     );
     const { taskId = "", serviceId = "" } = this.taskAt(addresses[0] ?? "") ?? {};
-    // A container outside services may be on networks of the engine too.
+    // A standalone container may also be on engine networks.
     const isInternal = serviceId !== "" && overlays.every(({ network }) => network.internal);
     return { taskId, overlays, isInternal };
   }

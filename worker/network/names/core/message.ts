@@ -27,7 +27,7 @@ export interface Question {
   readonly hasEdns: boolean;
 }
 
-/** TTL of answers, seconds: tasks come and go, and a name must lead to those that serve. */
+/** TTL of answers, seconds: tasks come and go, and a name must resolve to the serving ones. */
 export const TTL_S = 1;
 /** Longest message by TCP, whose length field has two bytes. */
 export const TCP_BYTES_MAX = 65_535;

@@ -49,7 +49,7 @@ export class OverlayNames {
     for (const [id, service] of services) this.#putService(id, service);
   }
 
-  /** Takes over the items named in `changes` from the map. The call may come late, or more than once. */
+  /** Copies the items listed in `changes` from the map. The call may come late, or more than once. */
   follow({ tasks, services }: Overlay, changes: readonly OverlayChange[]): void {
     for (const change of changes)
       if (change.item === "task") {
@@ -172,9 +172,9 @@ export class OverlayNames {
 }
 
 /**
- * Those of the tasks with a name to which it leads. Containers outside services count while they run; one that asks does,
- * even if the map does not say so yet. Tasks of services share a name only as their host name, as the old and the new
- * task of a slot do. It leads to the one that asks, or else to those that serve, or else to those that are to stay.
+ * Selects the tasks that a name resolves to. Standalone containers count while they run, and the querying one always
+ * does. Service tasks share a name only as a host name, like the old and the new task of a slot. It resolves to the
+ * querying task, or else to the serving tasks, or else to those that are not being stopped.
  */
 function bearers(named: readonly OverlayTask[], askerId: string): readonly OverlayTask[] {
   const tasks = named.filter(({ serviceId }) => serviceId !== "");
@@ -193,7 +193,7 @@ function lowerCase(name: string): string {
   return name.toLowerCase();
 }
 
-/** One of several ids, independent of their order. */
+/** Picks one of several ids, regardless of their order. */
 function first(ids: readonly string[]): string | undefined {
   return ids.length > 1 ? ids.toSorted()[0] : ids[0];
 }

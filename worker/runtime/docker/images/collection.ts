@@ -22,7 +22,7 @@ export interface Candidate {
 }
 
 /**
- * The images that may be removed, the longest unused first.
+ * The images that may be removed, least recently used first.
  * @param needed ids of images that have a container, running or not: a rollback may return to one that has ended
  */
 export function candidates(

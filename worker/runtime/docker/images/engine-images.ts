@@ -30,10 +30,10 @@ import { engineCall } from "../engine-client.ts";
 import { contentDirs, usesContainerd, type StorageInfo } from "../storage-paths.ts";
 import type { ImageRecords } from "./image-records.ts";
 
-/** Most images whose two ids are remembered. */
+/** Maximum number of images whose id pair is cached. */
 const IDS_MAX = 5_000;
 
-/** What the list of images and the inspection of one have in common. */
+/** The fields shared by the image list and image inspection. */
 interface Named {
   readonly Id: string;
   readonly RepoTags?: readonly string[] | null | undefined;
@@ -69,7 +69,7 @@ const timeOf = (text = ""): number => Math.max(0, Date.parse(text) || 0);
 /** Finds, lists and saves images, and remembers which ids belong together. */
 export class EngineImages {
   readonly #modules: EngineImagesModules;
-  /** By the engine's id, and the other way round. */
+  /** Keyed by the engine's id, and the reverse map. */
   readonly #configIds = new BoundedMap<string, string>(IDS_MAX);
   readonly #engineIds = new BoundedMap<string, string>(IDS_MAX);
   /** Archives that are being read, by the engine's id. */
@@ -83,7 +83,7 @@ export class EngineImages {
     return engineCall(() => this.#modules.docker.info() as Promise<StorageInfo>, signal);
   }
 
-  /** All images, without platforms and layers. `configId` is missing where only the image's archive could tell it. */
+  /** All images, without platforms and layers. `configId` is missing if only the archive contains it. */
   async list(signal: AbortSignal): Promise<readonly NodeImage[]> {
     const all = await engineCall(() => this.#modules.docker.listImages(), signal);
     const info = await this.info(signal);
@@ -97,7 +97,7 @@ export class EngineImages {
     return images;
   }
 
-  /** The image that a name, a registry's digest or either id means here. */
+  /** The local image that a name, a registry digest or either id refers to. */
   async find(reference: string, signal: AbortSignal): Promise<NodeImage | undefined> {
     const [found, pinned] = [await this.#look(reference, signal), pinnedId(reference)];
     if (found || pinned === undefined) return found;
@@ -113,7 +113,7 @@ export class EngineImages {
     return unnamed && this.#look(unnamed.id, signal);
   }
 
-  /** The archive of the image with that id of the engine. */
+  /** The archive of the image with this engine id. */
   async save(id: string, signal: AbortSignal): Promise<Readable> {
     const image = this.#modules.docker.getImage(id);
     const archive = (await engineCall(() => image.get(), signal)) as Readable;
@@ -157,7 +157,7 @@ export class EngineImages {
     return configId || abortable(this.#scan(id), signal);
   }
 
-  /** Without access to containerd's files. It outlasts a caller who gives up, so that the next one finds the result. */
+  /** Fallback without access to containerd's files. It outlives an aborted caller, so the next gets the result. */
   #scan(id: string): Promise<string> {
     const read = async ({ signal } = new AbortController()): Promise<string> => {
       const { documentsIn } = await import("../../../../lib/docker-api/image-archive.ts");
@@ -172,7 +172,7 @@ export class EngineImages {
     return scan;
   }
 
-  /** Empty if `read` does not tell. Of several platforms, it is the one that the engine would run. */
+  /** Empty if `read` cannot provide it. For a multi-platform image, uses the platform that the engine would run. */
   async #configId(id: string, read: ReadBlob, signal: AbortSignal): Promise<string> {
     const known = this.#configIds.get(id);
     if (known !== undefined) return known;
@@ -191,7 +191,7 @@ export class EngineImages {
     return configId;
   }
 
-  /** containerd's store lists what was pulled by its digest as a tag, and makes up a digest for every tag. */
+  /** containerd's store lists images pulled by digest as tags, and invents a digest for every tag. */
   #described({ Id: id, RepoTags, RepoDigests, Identity }: Named, configId: string): NodeImage {
     const given = (names: Named["RepoTags"]): readonly string[] =>
       (names ?? []).filter((name) => !name.startsWith("<none>"));

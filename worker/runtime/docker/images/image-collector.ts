@@ -15,7 +15,7 @@ import type { ImageRecords } from "./image-records.ts";
 
 /** Interval between rounds. */
 const PERIOD_MS = 300_000;
-/** Most images removed in one round, as removals keep the engine's disk busy. */
+/** Maximum images removed per round, because removals keep the engine's disk busy. */
 const REMOVALS_PER_ROUND = 20;
 /** How long the leader may take to say which images are needed. */
 const ASK_TIMEOUT_MS = 10_000;
@@ -58,7 +58,7 @@ export async function runImageCollector(
     await sleep(modules.clock, PERIOD_MS, signal);
     time = readClocks(modules.clock);
     timeline.observe(time);
-    // A step of the clock makes no image older or younger.
+    // A clock jump must not change the age of images.
     modules.records.retime((usedAtMs) => timeline.at(usedAtMs));
     try {
       await collectImages(rules, modules, signal);
@@ -71,7 +71,7 @@ export async function runImageCollector(
 
 /**
  * Runs one round: removes images that this node has recorded and no container needs. These are the expired ones and,
- * while the disk is too full, the longest unused ones. Returns the ids of the removed images.
+ * while the disk is too full, the least recently used ones. Returns the ids of the removed images.
  */
 export async function collectImages(
   rules: CollectionRules,
@@ -97,8 +97,8 @@ export async function collectImages(
 }
 
 /**
- * Leaves out the images that came from a build or another node, unless the leader says that nothing needs them: no
- * registry has them, so this may be the only copy.
+ * Excludes images that came from a build or another node, unless the leader reports them as unneeded: no registry has
+ * them, so this may be the only copy.
  */
 async function withoutNeededCopies(
   due: readonly Candidate[],
@@ -138,7 +138,7 @@ async function removeImage(
 ): Promise<boolean> {
   try {
     const { RepoTags } = await engineCall(() => docker.getImage(id).inspect(), signal);
-    // containerd's store lists what was pulled by its digest among the tags.
+    // containerd's store lists images pulled by digest among the tags.
     const tags = (RepoTags ?? []).filter((name) => !name.includes("@"));
     const isOurs = tags.every((tag) => references.some((one) => isTag(one, tag)));
     // It was used or pushed during this round.
@@ -163,7 +163,7 @@ async function removeImage(
   return true;
 }
 
-/** Whether a task's reference means the engine's tag: `nginx` is `nginx:latest`. */
+/** Whether a task's image reference matches the engine's tag: `nginx` is `nginx:latest`. */
 function isTag(reference: string, tag: string): boolean {
   const name = reference.replace(/@.*$/, "").replace(/^(?:docker\.io\/)?(?:library\/)?/, "");
   return tag === name || tag === `${name}:latest`;

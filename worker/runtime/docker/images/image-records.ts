@@ -17,7 +17,7 @@ export interface PulledImage {
   readonly isBuilt?: boolean;
 }
 
-/** Most images remembered. Beyond that, the longest unused one is forgotten and never removed automatically. */
+/** Maximum images recorded. Beyond that, the least recently used one is forgotten and never removed automatically. */
 const IMAGES_MAX = 1_000;
 
 /**
@@ -77,7 +77,7 @@ export class ImageRecords {
     if (known) this.#images.set(id, { ...known, usedAtMs: Math.max(known.usedAtMs, nowMs) });
   }
 
-  /** Corrects all times of use, after a step of the clock. */
+  /** Corrects all last-use times after a clock jump. */
   retime(correct: (usedAtMs: number) => number): void {
     for (const image of this.all())
       this.#images.set(image.id, { ...image, usedAtMs: correct(image.usedAtMs) });
@@ -92,7 +92,7 @@ export class ImageRecords {
   save(): void {
     try {
       mkdirSync(dirname(this.#file), { recursive: true, mode: 0o700 });
-      // Built images are listed apart: a version before 0.4.0 would remove them without asking whether they are needed.
+      // Built images are listed separately: versions before 0.4.0 would remove them without asking if they are needed.
       const images = this.all().filter(({ isBuilt }) => !isBuilt);
       const built = this.all().filter(({ isBuilt }) => isBuilt);
       replaceFileSync(this.#file, JSON.stringify({ images, built }));

@@ -17,10 +17,10 @@ import { engineCall } from "../engine-client.ts";
 import { usesContainerd } from "../storage-paths.ts";
 import type { Images, ImagesModules } from "./images.ts";
 
-/** Most images whose layers are compared with those of a new one; the newest first. */
+/** Maximum number of images, newest first, whose layers are compared with those of a new image. */
 const COMPARED_MAX = 500;
 
-/** What the engine says about a load. containerd's store keeps an image that it could not unpack, and only mentions that. */
+/** Reads the engine's load report. containerd's store keeps an image that it failed to unpack, and only warns. */
 function readLoadReport(report: string): Record<"id" | "error", string> {
   const lines = report.split("\n").filter((line) => line.trim() !== "");
   const parts = lines.map((line) => JSON.parse(line) as { stream?: string; error?: string });
@@ -51,7 +51,7 @@ export class EngineImageStore implements ImageStore {
 
   async needed(signal: AbortSignal): Promise<readonly string[]> {
     const all = await this.list("", signal);
-    // One that a registry has is needed only by a service that is pinned to the id of its configuration.
+    // An image that a registry has is needed only by a service that is pinned to its configuration id.
     const asked = all.map((image) =>
       image.digests.length === 0 ? image : make("NodeImage", { id: image.configId || image.id }),
     );
@@ -96,7 +96,7 @@ export class EngineImageStore implements ImageStore {
       ? await this.#receive(work, archive, signal)
       : await this.#modules.engine.find(pinnedTo(name, image?.id ?? ""), signal);
     if (!found) throw new SwarmError("not-found", `image ${image?.id} was removed meanwhile`);
-    // A further tag would make an image that was here look like the newest build.
+    // An extra tag would make an existing image look like the newest build.
     if (name !== "" && (archive || isPushed || isBuilt)) await this.#name(found, work, signal);
     return found;
   }
@@ -135,7 +135,7 @@ export class EngineImageStore implements ImageStore {
     const copies = [copyTag(name, configId || id), ...alias];
     for (const [repo, tag] of (isPushed ? [...copies, name] : copies).map(splitTag))
       await engineCall(() => docker.getImage(id).tag({ repo, tag }), signal);
-    // A copy that was here without a record was pushed to stay, and only a user undoes that.
+    // An existing copy without a record was pushed to be kept, and only a user removes it.
     const isKept = !records.has(id) && tags.some(isCopyTag);
     if (isKept || (isPushed && !isBuilt)) return records.forget(id);
     for (const copy of copies)

@@ -85,7 +85,7 @@ export class Images {
     throw new SwarmError("unavailable", "the node is not connected to a manager");
   }
 
-  /** An image that is pinned to its id is in no registry, so the nodes that are known to have it come first. */
+  /** An image pinned by id is in no registry, so nodes that are known to have it are tried first. */
   async #fetch(
     { image, auth, taskId }: Record<"image" | "auth" | "taskId", string>,
     present: string | null,
@@ -109,7 +109,7 @@ export class Images {
     }
   }
 
-  /** Tasks that ask at the same time share one lookup: those of a service all have the same image. */
+  /** Concurrent tasks share one lookup, since all tasks of a service have the same image. */
   #look(image: string): Promise<ImageInspectInfo> {
     const under = this.#looks.get(image);
     if (under) return under;

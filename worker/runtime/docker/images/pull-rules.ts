@@ -4,12 +4,12 @@ import type { SwarmError } from "../../../../lib/errors.ts";
 const BACKOFF_FIRST_MS = 5_000;
 /** The longest pause. */
 const BACKOFF_MAX_MS = 60_000;
-/** Most images whose failed pulls are remembered; the oldest is forgotten first. */
+/** Maximum number of images whose failed pulls are remembered; the oldest is forgotten first. */
 const FAILURES_MAX = 512;
 
 /**
- * Whether `image` can only mean one content, as it names a digest or is an image's id. Such an image is never
- * pulled again once it is local, whereas a tag may have moved in the registry.
+ * Whether `image` is immutable, because it has a digest or is an image id. Such an image is never pulled again once it
+ * is local, whereas a tag may have moved in the registry.
  */
 export function isPinned(image: string, presentId: string): boolean {
   if (/@[a-z0-9]+(?:[+._-][a-z0-9]+)*:[0-9a-f]{32,}$/i.test(image)) return true;
