@@ -1,12 +1,12 @@
 import { refusalAt, type Place } from "./problems.ts";
 
 /**
- * What the files of one stack may expand to. Aliases, `extends`, `include`, `env_file`, ranges of ports and references
- * to volumes repeat what is written once, so that a few lines can stand for billions of values.
+ * Limit on what the files of one stack may expand to. Aliases, `extends`, `include`, `env_file`, port ranges and volume
+ * references repeat content, so a few lines can expand to billions of values.
  */
 export const VALUES_MAX = 500_000;
 export const CHARS_MAX = 32 << 20;
-/** Fields that a merge takes over unchanged, for the cost of one value. */
+/** Number of fields that a merge copies unchanged for the cost of one value. */
 const KEPT_FIELDS_PER_VALUE = 10;
 
 /** An amount of data. */

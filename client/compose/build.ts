@@ -8,15 +8,15 @@ export interface Build {
   readonly context: string;
   /** Flags, each with its value. */
   readonly options: readonly string[];
-  /** The values of the build arguments, which other users could read in a command line. */
+  /** The values of the build arguments, kept off the command line, where other users could read them. */
   readonly variables: Readonly<Record<string, string>>;
 }
 
 const REMOTE = /^(?:[a-z][a-z0-9+.-]*:\/\/|git@)/i;
-/** Variables that would change docker itself. Arguments with these names go on the command line. */
+/** Variables that would affect docker itself. Arguments with these names go on the command line. */
 const DOCKERS_OWN = /^(?:PATH|HOME|TMPDIR|(?:DOCKER|BUILDX|BUILDKIT|LD|XDG|SSH)_.*|.*_PROXY)$/i;
 
-/** Fields with one value or a list, and switches, with their flags. */
+/** Fields with one value or a list, and boolean fields, with their flags. */
 const VALUES = {
   target: "target",
   network: "network",

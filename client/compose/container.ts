@@ -164,7 +164,7 @@ function ulimitsOf(service: Section): readonly Ulimit[] {
   return found.toSorted((a, b) => a.Name.localeCompare(b.Name));
 }
 
-/** The secrets or configs that a service uses, sorted; their ids are known once they are made. */
+/** The secrets or configs that a service uses, sorted; their ids are known once they are created. */
 function filesOf(
   kind: "secrets" | "configs",
   service: Section,
@@ -195,8 +195,8 @@ function filesOf(
 const MODE_MAX = 0o7777;
 
 /**
- * A file mode. In quotes, its digits are octal. Without, `0440` and `0o440` are, and `440` is a decimal number, as for
- * Docker; a warning says so, because it is rarely intended.
+ * A file mode. Quoted digits are octal. Unquoted, `0440` and `0o440` are octal, but `440` is decimal, as in Docker;
+ * that causes a warning, because it is rarely intended.
  */
 function modeOf(section: Section): number | undefined {
   const value = section.value("mode");

@@ -8,7 +8,7 @@ const CONDITIONS: Readonly<Record<string, string>> = {
   service_completed_successfully: "completed",
 };
 
-/** `depends_on` as the label that has the swarm start services in order. */
+/** `depends_on` as the label that makes the swarm start services in order. */
 export function dependenciesOf(service: Section, context: ServiceContext): string {
   const value = service.value("depends_on");
   if (!value) return "";
@@ -46,7 +46,7 @@ function neededBy(service: Section): readonly string[] {
   return value?.kind === "mapping" ? [...value.entries.keys()] : service.texts("depends_on");
 }
 
-/** Services that wait for each other, each for the next one and the last for the first; undefined if none do. */
+/** A dependency cycle: each service waits for the next, and the last for the first; undefined if there is none. */
 export function findCircle(services: ReadonlyMap<string, Section>): readonly string[] | undefined {
   const needed = (name: string): readonly string[] => {
     const service = services.get(name);

@@ -40,21 +40,21 @@ export interface Mapping {
   readonly tag?: MergeTag;
 }
 
-/** How a value takes part in a merge: `!reset` removes what earlier files say, `!override` replaces it. */
+/** How a value takes part in a merge: `!reset` removes the value of earlier files, `!override` replaces it. */
 export type MergeTag = "reset" | "override";
 
 export interface Entry {
-  /** Where the key stands. */
+  /** The position of the key. */
   readonly at: Place;
   readonly value: Value;
 }
 
-/** A value of a YAML file, with its place. */
+/** A value of a YAML file, with its position. */
 export type Value = Scalar | List | Mapping;
 
 /** YAML itself allows 1,024, except in brackets and after a `?`. */
 const KEY_CHARS_MAX = 4_096;
-/** Longest file that is read. */
+/** Maximum file size. */
 export const FILE_BYTES_MAX = 4 << 20;
 
 const INTEGER = /^[-+]?(?:0b[01_]+|0o[0-7_]+|0x[\da-f_]+|0[0-7_]*|[1-9][\d_]*)$/i;
@@ -66,7 +66,7 @@ function integerOf(text: string): number {
   return text.startsWith("-") ? -Number(octal) : Number(octal);
 }
 
-/** The meaning of a scalar without quotes. */
+/** The value of an unquoted scalar. */
 export function plainValue(text: string): Plain {
   if (/^(?:|~|null|Null|NULL)$/.test(text)) return null;
   if (/^(?:true|True|TRUE)$/.test(text)) return true;
@@ -75,14 +75,14 @@ export function plainValue(text: string): Plain {
   return FLOAT.test(text) ? Number(text) : text;
 }
 
-/** What an anchor names. */
+/** The value that an anchor refers to. */
 interface Anchored extends Size {
   readonly value: Value;
-  /** Levels below the value. */
+  /** Nesting depth below the value. */
   readonly height: number;
 }
 
-/** Turns the parser's tree into ours: aliases and merge keys resolved, every value with its place. */
+/** Converts the parser's tree into ours: aliases and merge keys resolved, every value with its position. */
 class Reader {
   readonly #parsed: Parsed;
   readonly #problems: Problems;

@@ -86,7 +86,7 @@ function unescaped(text: string): string {
 
 /**
  * Reads the variables of a `.env` file as Compose does. Variables in values are replaced, except within single quotes;
- * `lookup` comes before the file's earlier lines. Messages quote no line, because it may contain a password.
+ * `lookup` overrides the file's earlier lines. Messages quote no line, because it may contain a password.
  */
 export function readDotEnv(
   text: string,

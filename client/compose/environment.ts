@@ -4,7 +4,7 @@ import type { Place } from "./problems.ts";
 import { Section } from "./section.ts";
 import type { ServiceContext } from "./service-context.ts";
 
-/** `KEY=value`, sorted; an entry without a value takes the caller's, or stays a bare name if there is none. */
+/** Sorted `KEY=value` entries. One without a value takes the caller's, or stays a bare name if that is unset. */
 export function environmentOf(service: Section, context: ServiceContext): readonly string[] {
   const values = new Map<string, string | null>();
   const set = (name: string, value: string | null, at: Place): void => {
@@ -30,7 +30,7 @@ interface FileEntry {
   readonly value: string | null;
 }
 
-/** The lines of an `env_file` that have entries, counted from one. Everything after `=` is the value, quotes too. */
+/** The lines of an `env_file` that have entries, numbered from 1. The value is all after `=`, including quotes. */
 function readEnvFile(text: string): readonly { readonly line: number; readonly text: string }[] {
   return linesOf(text)
     .map((line, index) => ({ line: index + 1, text: line.trimStart() }))
@@ -74,8 +74,8 @@ function fileEntries(
 }
 
 /**
- * What Docker's stacks keep in a value of an `env_file` and Compose removes. The text does not contain the value, which
- * may be a password.
+ * Describes what Docker's stacks keep in an `env_file` value but Compose removes. The text omits the value, which may
+ * be a password.
  */
 function differentInCompose(value: string): string | undefined {
   if (/^(["']).*\1\s*$/.test(value)) return "the quotes are part of the value";

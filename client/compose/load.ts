@@ -24,7 +24,7 @@ import { SourceFiles, type ComposeFile, type Surroundings } from "./source-files
 export interface LoadOptions extends Surroundings {
   /** The name of the stack; empty = the one in the file. */
   readonly stack: string;
-  /** The name if the files have none either. @default they are refused */
+  /** The name to use if the files have none either. @default such files are rejected */
   readonly unnamed?: string;
   /** Profiles whose services are included, besides those of `COMPOSE_PROFILES`. */
   readonly profiles: readonly string[];
@@ -37,14 +37,14 @@ export interface LoadOptions extends Surroundings {
 /** An application, ready to be deployed. */
 export interface Stack {
   readonly name: string;
-  /** The Compose files that were named, as they are written. None if one of them contains a secret. */
+  /** The specified Compose files, verbatim. Empty if one of them contains a secret. */
   readonly files: readonly ComposeFile[];
   readonly services: readonly ServiceSpec[];
-  /** About the keys that `docker stack` ignores, by the names of the services. */
+  /** Facts about the keys that `docker stack` ignores, by service name. */
   readonly keys?: ReadonlyMap<string, KeyFacts>;
   /** The images to build, if that was asked for. */
   readonly builds?: readonly Build[];
-  /** Those that services use. */
+  /** The networks that services use. */
   readonly networks: readonly StackNetwork[];
   readonly secrets: readonly StackFile[];
   readonly configs: readonly StackFile[];

@@ -14,11 +14,11 @@ import { readPortRange } from "./ports.ts";
 const PAIRS = new Set(["environment", "labels", "sysctls", "driver_opts"]);
 /** Fields that are lists of names, or mappings from names to settings. */
 const NAMES = new Set(["networks", "depends_on"]);
-/** Fields that are one text or a list of them; files add to them. */
+/** Fields that are a string or a list of strings; later files append to them. */
 const TEXTS = new Set(["dns", "dns_search", "env_file", "label_file", "tmpfs"]);
 /** Fields that a later file replaces as a whole. */
 const REPLACED = new Set(["command", "entrypoint", "test"]);
-/** Lists in which a later entry takes the place of the one with the same key. */
+/** Lists in which a later entry replaces the one with the same key. */
 const KEYED: Readonly<Record<string, (item: Value) => string>> = {
   volumes: (item) => fieldOf(item, "target") ?? targetOfVolume(textOf(item)),
   ports: portKey,
@@ -37,7 +37,7 @@ function fieldOf(value: Value, key: string): string | undefined {
   return field && textOf(field);
 }
 
-/** The fields of a long form as one text, in an order of their own. */
+/** The fields of a long form as one string, in a canonical order. */
 function fieldsText(value: Value): string {
   if (value.kind !== "mapping") return "";
   return [...value.entries]
@@ -46,7 +46,7 @@ function fieldsText(value: Value): string {
     .join(",");
 }
 
-/** What `parse` makes of a text; the text itself if it is wrong: the error is reported when the service is read. */
+/** The result of `parse`, or the text itself if it is invalid: the error is reported when the service is read. */
 function keyOr(text: string, parse: (text: string) => string): string {
   try {
     return parse(text);
@@ -80,7 +80,7 @@ function portKey(item: Value): string {
 
 const NOTHING: Omit<Scalar, "at"> = { kind: "scalar", text: "", value: null };
 
-/** A list of a field that may also be a mapping, as that mapping. */
+/** Converts the list form of a field to its mapping form. */
 function asMapping(key: string, value: Value): Value {
   if (value.kind !== "list" || !(PAIRS.has(key) || NAMES.has(key))) return value;
   const entries = value.items.map((item): [string, Entry] => {
@@ -101,7 +101,7 @@ function asMapping(key: string, value: Value): Value {
   };
 }
 
-/** A value of a field that may also be a list, as that list. */
+/** Converts a single value of a field to its list form. */
 function asList(key: string, value: Value): Value {
   if (value.kind === "scalar" && TEXTS.has(key) && !isNull(value))
     return { kind: "list", items: [value], at: value.at };
@@ -123,7 +123,7 @@ function mergeLists(key: string, base: List, over: List): List {
   return { ...over, items: [...items.values()] };
 }
 
-/** Merges what a later file says into what earlier ones say, by the rules of the Compose specification. */
+/** Merges a later file's value into that of earlier files, by the rules of the Compose specification. */
 export function merge(base: Value, over: Value, budget: Budget, key = ""): Value {
   if (over.tag === "override" || base.tag === "reset" || REPLACED.has(key)) return over;
   if (isNull(over) && base.kind !== "scalar") return base;
@@ -155,7 +155,7 @@ function mergeMappings(base: Mapping, over: Mapping, budget: Budget): Mapping {
   return { ...over, entries };
 }
 
-/** `value` as it is after all merges: it resets and overrides nothing any more. */
+/** `value` after all merges, with its reset and override tags removed. */
 export function settled(value: Value): Value {
   const { tag: _, ...plain } = value;
   if (plain.kind !== "mapping") return withoutResets(plain);
@@ -165,7 +165,7 @@ export function settled(value: Value): Value {
   return { ...plain, entries: new Map(entries) };
 }
 
-/** `value` without the fields that `!reset` takes back, also where no earlier file has them. */
+/** `value` without the fields that `!reset` removes, even if no earlier file has them. */
 export function withoutResets<T extends Value>(value: T): T {
   if (value.kind === "list") return { ...value, items: value.items.map(withoutResets) };
   if (value.kind !== "mapping") return value;

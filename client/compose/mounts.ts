@@ -127,7 +127,7 @@ function read(service: Section, item: Value, context: ServiceContext): VolumeUse
     return undefined;
   }
   try {
-    // `v:/path` looks like a drive of Windows, but not where the file has a volume v.
+    // `v:/path` looks like a Windows drive, unless the file has a volume named v.
     const [, letter = "", rest = ""] = /^([A-Za-z]):(\/.*)$/s.exec(item.text) ?? [];
     if (context.volume(letter)) return { ...parseVolume(`volume:${rest}`), source: letter };
     return parseVolume(item.text);

@@ -10,7 +10,7 @@ export const NAMESPACE_LABEL = STACK_LABEL;
 
 type Labels = Readonly<Record<string, string>>;
 
-/** What networks, volumes, secrets and configs have in common. */
+/** The fields shared by networks, volumes, secrets and configs. */
 interface Named {
   /** The key in the file. */
   readonly key: string;
@@ -33,13 +33,13 @@ export interface StackNetwork extends Named {
 
 /** A secret or a config. */
 export interface StackFile extends Named {
-  /** What it holds; empty for external ones and those that a driver provides. */
+  /** The content; empty for external objects and those that a driver provides. */
   readonly data: Uint8Array;
   readonly driver?: Driver;
   readonly templating?: Driver;
 }
 
-/** What the functions in this file need of the rest of the stack. */
+/** What the functions in this file need from the rest of the stack. */
 export interface ObjectContext {
   readonly stack: string;
   /** Reads a file beside the Compose file; undefined when it is not there. */
@@ -166,7 +166,7 @@ function readNetwork(section: Section, key: string, context: ObjectContext): Sta
   return { ...base, create };
 }
 
-/** The secrets or configs of a file, by their keys, with what they hold. */
+/** The secrets or configs of a file, by their keys, with their content. */
 export function readFiles(
   root: Section,
   kind: "secrets" | "configs",
@@ -194,7 +194,7 @@ export function readFiles(
   return files;
 }
 
-/** The content from `file`, `environment` or `content`: one of them, or none where it comes from elsewhere. */
+/** The content from `file`, `environment` or `content`: exactly one of them, or none if it comes from elsewhere. */
 function contentOf(section: Section, context: ObjectContext, isElsewhere: boolean): Uint8Array {
   const path = section.text("file");
   const variable = section.text("environment");

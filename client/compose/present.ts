@@ -3,7 +3,7 @@ export function pick<K extends string, T>(key: K, value: T | undefined): Partial
   return (value === undefined ? {} : { [key]: value }) as Partial<Record<K, T>>;
 }
 
-/** {@link pick} for lists, of which an empty one counts as unset. */
+/** {@link pick} for lists; an empty list counts as unset. */
 export function filled<K extends string, T>(
   key: K,
   list: readonly T[],

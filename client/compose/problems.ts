@@ -1,25 +1,25 @@
 import { SwarmError } from "../../lib/errors.ts";
 
-/** A place in a file, counted from one. */
+/** A 1-based position in a file. */
 export interface Place {
   readonly file: string;
   readonly line: number;
   readonly column: number;
 }
 
-/** Something about a Compose file that its author should know. */
+/** An error or warning about a Compose file. */
 export interface Problem {
   readonly level: "error" | "warning";
   readonly message: string;
   readonly at: Place;
 }
 
-/** More errors than these are not worth reading, and neither are more warnings. */
+/** Maximum errors reported, and maximum warnings: more are not worth reading. */
 export const PROBLEMS_MAX = 100;
-/** A message may quote a value of any length. Of a longer one, the beginning and the end are kept. */
+/** A message may quote a value of any length. A longer message keeps its beginning and its end. */
 const MESSAGE_CHARS_MAX = 2_000;
 
-/** The errors of Compose files, each with its place. */
+/** The errors of Compose files, each with its position. */
 export class ProblemsError extends SwarmError {
   readonly problems: readonly Problem[];
 
@@ -29,7 +29,7 @@ export class ProblemsError extends SwarmError {
   }
 }
 
-/** The error for a problem that ends the reading, such as an exceeded limit. */
+/** The error for a fatal problem, such as an exceeded limit. */
 export function refusalAt(at: Place, message: string): ProblemsError {
   return new ProblemsError([{ level: "error", message, at }]);
 }
@@ -39,7 +39,7 @@ function shortened(message: string): string {
   return `${message.slice(0, MESSAGE_CHARS_MAX / 2)}…${message.slice(-MESSAGE_CHARS_MAX / 2)}`;
 }
 
-/** Collects problems, so that one run names them all. */
+/** Collects problems, so that one run reports them all. */
 export class Problems {
   readonly #known = new Set<string>();
   readonly #all: Problem[] = [];
@@ -80,7 +80,7 @@ export class Problems {
   }
 }
 
-/** `file:line:column: message`, as compilers write it and editors follow it. */
+/** `file:line:column: message`, the format that compilers print and editors understand. */
 export function problemText({ message, at }: Problem): string {
   return `${at.file}:${at.line}:${at.column}: ${message}`;
 }

@@ -47,8 +47,8 @@ export function nearest(word: string, known: Iterable<string>): string | undefin
 }
 
 /**
- * A mapping of a Compose file, read field by field. Invalid values are reported with their place and read as
- * unset. An empty field (`key:`) is unset, too.
+ * A mapping of a Compose file, read field by field. Invalid values are reported with their position and read as unset.
+ * An empty field (`key:`) is unset, too.
  */
 export class Section {
   /** The path of the mapping, for messages: `services.web.deploy`. */
@@ -74,12 +74,12 @@ export class Section {
     return value?.kind === "scalar" && value.value === null ? undefined : value;
   }
 
-  /** Where the key of a field stands. */
+  /** The position of a field's key. */
   place(key: string): Place {
     return this.mapping.entries.get(key)?.at ?? this.at;
   }
 
-  /** Says what is wrong with a field. */
+  /** Reports an error in a field. */
   error(key: string, message: string): void {
     this.#problems.error(this.place(key), `${this.#name(key)}: ${message}`);
   }
@@ -124,7 +124,7 @@ export class Section {
     return undefined;
   }
 
-  /** A whole number that is not negative. */
+  /** A non-negative integer. */
   count(key: string): number | undefined {
     const value = this.number(key);
     if (value === undefined || (Number.isSafeInteger(value) && value >= 0)) return value;
@@ -202,7 +202,7 @@ export class Section {
     });
   }
 
-  /** A list of texts, or one text. */
+  /** A list of strings, or one string. */
   texts(key: string): readonly string[] {
     const value = this.value(key);
     if (!value) return [];
@@ -237,12 +237,12 @@ export class Section {
     return pairs;
   }
 
-  /** {@link pairs} in which a key without a value has an empty one. */
+  /** Like {@link pairs}, but a key without a value gets an empty one. */
   labels(key: string): Readonly<Record<string, string>> {
     return Object.fromEntries([...this.pairs(key)].map(([name, value]) => [name, value ?? ""]));
   }
 
-  /** The same mapping, in which an invalid value is a warning that it has no effect. */
+  /** The same mapping, but an invalid value only causes a warning that it has no effect. */
   tolerant(): Section {
     const problems = this.#problems;
     const section = new Section(this.mapping, this.path, {

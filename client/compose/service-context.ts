@@ -2,7 +2,7 @@ import type { Budget } from "./budget.ts";
 import type { StackFile, StackNetwork, StackVolume } from "./objects.ts";
 import type { Place, Problems } from "./problems.ts";
 
-/** What the functions that read a service need of the rest of the stack. */
+/** What the functions that read a service need from the rest of the stack. */
 export interface ServiceContext {
   readonly stack: string;
   readonly problems: Problems;
@@ -13,11 +13,11 @@ export interface ServiceContext {
   readonly network: (key: string) => StackNetwork | undefined;
   readonly file: (kind: "secrets" | "configs", key: string) => StackFile | undefined;
   readonly hasService: (key: string) => boolean;
-  /** The profiles of a service that is left out because none of them is wanted. */
+  /** The profiles of a service that is omitted because none of them is selected. */
   readonly profilesOf: (key: string) => readonly string[];
-  /** The absolute path of one that is relative to the Compose file or begins with `~`. */
+  /** Resolves a path that is relative to the Compose file or begins with `~`. */
   readonly pathOf: (path: string, place: Place) => string;
   readonly readText: (path: string, place: Place) => string | undefined;
-  /** The value of a variable for the file at a place. */
+  /** The value of a variable for the file at a position. */
   readonly variable: (name: string, place: Place) => string | undefined;
 }

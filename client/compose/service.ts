@@ -15,7 +15,7 @@ import type { ServiceContext } from "./service-context.ts";
 
 /** Label that keeps the image as the file names it; the spec may have it with its digest. */
 export const IMAGE_LABEL = "com.docker.stack.image";
-/** Label with the services that one waits for. */
+/** Label that lists the services that a service waits for. */
 export const DEPENDS_LABEL = "skep.depends-on";
 
 /** The spec of a service in Docker's JSON: what `docker stack deploy` sends, the gates of `depends_on`, and the keys of `keys/`. */

@@ -8,13 +8,13 @@ import { Expander } from "./interpolate.ts";
 import { merge, settled } from "./merge.ts";
 import { Problems, type Place } from "./problems.ts";
 
-/** A file as it was read; the path is for messages, and what its own paths are relative to. */
+/** A file as it was read. The path is used in messages and to resolve the file's relative paths. */
 export interface ComposeFile {
   readonly path: string;
   readonly bytes: Uint8Array;
 }
 
-/** What surrounds the files. */
+/** The environment in which the files are read. */
 export interface Surroundings {
   /** Directory that paths in the files are relative to. */
   readonly directory: string;
@@ -26,17 +26,17 @@ export interface Surroundings {
 /** Where the paths and variables of a file are looked up. */
 interface Scope {
   readonly directory: string;
-  /** What `.env` and `env_file` say; the caller's variables come before them. */
+  /** The variables of `.env` and `env_file`; the caller's variables take precedence. */
   readonly defaults: ReadonlyMap<string, string>;
 }
 
 /** Finds a service that may be extended. */
 type Services = (name: string) => Value | undefined;
 
-/** A service with all that it extends. */
+/** A service merged with everything that it extends. */
 interface Extended {
   readonly value: Value;
-  /** The number of services that it extends in a row. */
+  /** The length of its `extends` chain. */
   readonly length: number;
 }
 
@@ -64,7 +64,7 @@ export class SourceFiles {
   readonly #scopes = new Map<string, Scope>();
   /** Trees by file and scope; null while one is being read. */
   readonly #trees = new Map<string, Mapping | null>();
-  /** Each set of default variables by its content, and the short key that stands for it. */
+  /** A short key for each set of default variables, by its content. */
   readonly #defaultsKeys = new Map<string | Scope["defaults"], number>();
   /** The services that others have extended, so that a chain is followed once. */
   readonly #bases = new Map<Services, Map<string, Extended>>();
@@ -86,7 +86,7 @@ export class SourceFiles {
     return this.#counted(this.#given(name) ?? this.#scopeOf(place.file).defaults.get(name), place);
   };
 
-  /** The absolute path that `path` means in the file at `place`. */
+  /** Resolves `path` relative to the file at `place`. */
   pathOf = (path: string, place: Place): string =>
     this.#counted(this.#absolute(path, place), place);
 
@@ -101,8 +101,8 @@ export class SourceFiles {
     this.#counted(this.#around.readFile(this.pathOf(path, place)), place);
 
   /**
-   * Merges the given files, later ones into earlier ones. The name of the stack is `stack`, or what the last of them
-   * says that has one, or `unnamed`.
+   * Merges the given files, later ones into earlier ones. The stack's name is `stack`, or else the last name that a
+   * file sets, or else `unnamed`.
    */
   read(
     files: readonly ComposeFile[],
@@ -114,7 +114,7 @@ export class SourceFiles {
     return this.#merged(documents.map((document) => this.#complete(document)));
   }
 
-  /** Whether one of the named files spells out the content of a secret, even one that is not used. */
+  /** Whether one of the specified files contains a secret's content inline, even if that secret is unused. */
   get holdsSecrets(): boolean {
     return this.#holdsSecrets;
   }
@@ -126,7 +126,7 @@ export class SourceFiles {
     return (names ?? "").split(",").flatMap((name) => name.trim() || []);
   }
 
-  /** A variable of the caller. A name such as `constructor` is not set. */
+  /** A variable of the caller. Inherited properties such as `constructor` count as unset. */
   #given(name: string): string | undefined {
     const { variables } = this.#around;
     return Object.hasOwn(variables, name) ? variables[name] : undefined;
@@ -141,7 +141,7 @@ export class SourceFiles {
     return merge(base, over, this.budget) as Mapping;
   }
 
-  /** Merges later trees into earlier ones, each after its services have got what they extend. */
+  /** Merges later trees into earlier ones, after resolving `extends` in each. */
   #merged(trees: readonly Mapping[]): Mapping | undefined {
     let all: Mapping | undefined;
     for (const tree of trees) {
@@ -190,7 +190,7 @@ export class SourceFiles {
     return new Expander((name) => this.variable(name, value.at)).expandAll(value, problems) as T;
   }
 
-  /** A document with its variables replaced and what it includes merged into it. */
+  /** A document with its variables replaced and its includes merged in. */
   #complete(document: Mapping): Mapping {
     const tree = this.#interpolated(document, this.#problems);
     const include = tree.entries.get("include");
@@ -251,7 +251,7 @@ export class SourceFiles {
     return services;
   }
 
-  /** The tree of a file that another one names. */
+  /** The tree of a file that another file refers to. */
   #other(path: string, at: Place, scope: Scope): Mapping | undefined {
     const full = this.pathOf(path, at);
     const key = JSON.stringify([full, scope.directory, this.#keyOf(scope, at)]);
@@ -316,7 +316,7 @@ export class SourceFiles {
     return { value: merge(inherited, own, this.budget), length: extended.length + 1 };
   }
 
-  /** The variables of files; later files take precedence. A file that is named at a place must exist. */
+  /** The variables of env files; later files take precedence. A file that is named explicitly must exist. */
   #dotEnv(
     files: readonly { readonly path: string; readonly at?: Place }[],
   ): ReadonlyMap<string, string> {

@@ -2,12 +2,12 @@ import { Composer, Lexer, LineCounter, Parser, type CST, type Document } from "y
 import { linesOf } from "../../lib/text-file.ts";
 import { PROBLEMS_MAX, refusalAt, type Place, type Problems } from "./problems.ts";
 
-/** Levels of lists and mappings within each other. */
+/** Maximum nesting depth of lists and mappings. */
 export const DEPTH_MAX = 100;
 /** Besides those levels, the parser's stack holds the document and a scalar. */
 const STACK_MAX = DEPTH_MAX + 2;
 
-/** Indented lines that are looked at for the cause of an error, and the characters that are parsed again for that. */
+/** Limits on the search for an error's cause: indented lines examined, and characters parsed again. */
 const SUSPECTS_MAX = 20;
 const SUSPECT_CHARS_MAX = 1 << 20;
 
@@ -17,7 +17,7 @@ export interface Parsed {
   readonly placeAt: (offset: number) => Place;
 }
 
-/** The error for a value below {@link DEPTH_MAX} levels. */
+/** The error for a value nested deeper than {@link DEPTH_MAX} levels. */
 export function tooDeep(at: Place): Error {
   return refusalAt(
     at,
@@ -42,7 +42,7 @@ function parse(source: readonly string[], file: string): Parsed {
     }
     yield* parser.end();
   }
-  // The library's check of keys compares each with all others; document.ts has its own.
+  // The library's duplicate key check is quadratic; document.ts has its own.
   const composer = new Composer({ schema: "failsafe", logLevel: "error", uniqueKeys: false });
   return { documents: [...composer.compose(tokens())], placeAt };
 }

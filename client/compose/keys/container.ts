@@ -4,7 +4,7 @@ import type { Section } from "../section.ts";
 import type { ServiceContext } from "../service-context.ts";
 import { isAllowed, isProcess, withContainer } from "./edit.ts";
 
-/** `group_add`. A process gets what those groups may do on the node. */
+/** `group_add`. A process gets those groups' permissions on the node. */
 export function withGroups(
   spec: ServiceSpec,
   service: Section,

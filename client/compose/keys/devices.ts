@@ -27,7 +27,7 @@ function takes(section: Section, key: string, context: ServiceContext): boolean 
   return isAllowed(section, key, context);
 }
 
-/** The long form of a device as the short one. */
+/** Converts the long form of a device to the short form. */
 function deviceText(item: Value, service: Section, { problems }: ServiceContext): string {
   if (item.kind !== "mapping") return item.kind === "scalar" ? item.text : "";
   const section = new Section(item, `${service.path}.devices`, problems);
@@ -56,7 +56,7 @@ export function withDevices(
   service: Section,
   context: ServiceContext,
 ): ServiceSpec {
-  // Of several files, the last one decides what is at a path.
+  // With several files, the last one decides which device is at a path.
   const devices = new Map<string, string>();
   for (const item of takes(service, "devices", context) ? service.list("devices") : []) {
     const text = deviceText(item, service, context);
@@ -80,7 +80,7 @@ export function withDevices(
   );
 }
 
-/** GPUs that a service asks for: a number of any, or CDI devices. */
+/** GPUs that a service requests: a count of any GPUs, or specific CDI devices. */
 type Request = number | readonly string[];
 
 function requestOf(section: Section, isGpu: boolean): Request {
@@ -124,7 +124,7 @@ function requestsOfGpus(service: Section): readonly Request[] {
   return service.word("gpus", ["all"]) ? [[`${NVIDIA_CDI}=all`]] : [];
 }
 
-/** `gpus` and `deploy.resources.reservations.devices`. A number of GPUs is reserved; certain ones, or all, are shared. */
+/** `gpus` and `deploy.resources.reservations.devices`. A GPU count is reserved; specific GPUs, or all, are shared. */
 export function withGpus(
   spec: ServiceSpec,
   service: Section,

@@ -7,24 +7,24 @@ import type {
 import type { Section } from "../section.ts";
 import type { ServiceContext } from "../service-context.ts";
 
-/** Adds what some keys of `service` say to its spec. */
+/** Applies some keys of `service` to its spec. */
 export type KeyReader = (
   spec: ServiceSpec,
   service: Section,
   context: ServiceContext,
 ) => ServiceSpec;
 
-/** The spec with other fields in its task template. */
+/** The spec with these fields replaced in its task template. */
 export function withTask(spec: ServiceSpec, fields: TaskTemplate): ServiceSpec {
   return { ...spec, TaskTemplate: { ...spec.TaskTemplate, ...fields } };
 }
 
-/** The spec with other fields in its container. */
+/** The spec with these fields replaced in its container. */
 export function withContainer(spec: ServiceSpec, fields: ContainerSpec): ServiceSpec {
   return withTask(spec, { ContainerSpec: { ...spec.TaskTemplate.ContainerSpec, ...fields } });
 }
 
-/** The spec with more entries in a label whose value is separated by commas. */
+/** The spec with entries appended to a comma-separated label. */
 export function withEntries(
   spec: ServiceSpec,
   label: string,
@@ -40,12 +40,12 @@ export function isProcess({ Labels }: ServiceSpec): boolean {
   return Labels?.["skep.runtime"] === "process";
 }
 
-/** Warns that `key` gives way to another setting of the file, as it does for `docker stack`. */
+/** Warns that another setting in the file overrides `key`, as it does for `docker stack`. */
 export function warnOverruled(service: Section, key: string, winner: string): void {
   service.warn(key, `has no effect, because ${winner} says otherwise: remove one of them`);
 }
 
-/** Whether a key takes effect that gives access to the node. If not, a warning names the flag. */
+/** Whether a key that gives access to the node takes effect. If not, a warning names the flag. */
 export function isAllowed(
   section: Section,
   key: string,
@@ -60,7 +60,7 @@ export function isAllowed(
   return allowPrivileged;
 }
 
-/** A path in a container, from `/` and without empty parts, `.` and `..`. */
+/** A normalised absolute container path, without empty components, `.` and `..`. */
 export function normalPath(path: string): string {
   const parts: string[] = [];
   for (const part of path.split("/"))

@@ -12,7 +12,7 @@ import { withPlatform, withRestart, withScale } from "./scheduling.ts";
 import { withLessProtection, withMoreProtection } from "./security.ts";
 import { withTmpfs } from "./tmpfs.ts";
 
-/** Their keys take effect only with `--allow-privileged`. */
+/** The keys of these readers take effect only with `--allow-privileged`. */
 const PRIVILEGED: readonly KeyReader[] = [
   withPrivileged,
   withNamespaces,
@@ -43,8 +43,8 @@ export interface KeyFacts {
 }
 
 /**
- * Adds the keys to `base`. A wrong value is only a warning, because files with it were deployed while its key was ignored;
- * with `--allow-privileged`, it is an error in the keys that need that.
+ * Adds the keys to `base`. An invalid value is only a warning, because such files could be deployed while the key was
+ * ignored. With `--allow-privileged`, it is an error in the keys that need that flag.
  */
 export function withKeys(
   base: ServiceSpec,

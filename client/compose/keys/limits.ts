@@ -4,7 +4,7 @@ import { pick } from "../present.ts";
 import type { Section } from "../section.ts";
 import { warnOverruled, withTask } from "./edit.ts";
 
-/** The least that an engine accepts. */
+/** The minimum that an engine accepts. */
 const MEMORY_BYTES_MIN = 6 << 20;
 const NANO_CPUS_MIN = 1e7;
 /** The kernel's period for `cpu_quota`, in microseconds. */
@@ -63,7 +63,7 @@ function swappinessOf(service: Section): number | undefined {
   return undefined;
 }
 
-/** `cpus`, `mem_limit`, `pids_limit` and their relatives, where `deploy.resources` says nothing. */
+/** `cpus`, `mem_limit`, `pids_limit` and related keys, unless `deploy.resources` sets them. */
 export function withLimits(spec: ServiceSpec, service: Section): ServiceSpec {
   const { Resources: resources = {} } = spec.TaskTemplate;
   const { Limits: limits, Reservations: reservations } = resources;

@@ -2,7 +2,7 @@ import type { ServiceSpec } from "../../../lib/docker-api/service-types.ts";
 import type { Section } from "../section.ts";
 import { warnOverruled, withTask } from "./edit.ts";
 
-/** Architectures by the names that images have for them, as nodes report them. */
+/** Maps architecture names in images to the names that nodes report. */
 const ARCHITECTURES = new Map([
   ["amd64", "x86_64"],
   ["x86-64", "x86_64"],

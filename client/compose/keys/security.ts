@@ -3,7 +3,7 @@ import type { Section } from "../section.ts";
 import type { ServiceContext } from "../service-context.ts";
 import { isAllowed, withContainer } from "./edit.ts";
 
-/** Options that say what every container has. */
+/** Options that only restate every container's defaults. */
 const DEFAULTS = /^(?:no-new-privileges[:=]false|seccomp[:=]builtin|apparmor[:=]docker-default)$/;
 const NO_NEW_PRIVILEGES = /^no-new-privileges(?:[:=]true)?$/;
 /** Options that can leave a container with less protection than others. */

@@ -7,7 +7,7 @@ import type { ServiceContext } from "../service-context.ts";
 import { isAllowed, normalPath, warnOverruled, withContainer } from "./edit.ts";
 
 const SHM = "/dev/shm";
-/** What every tmpfs of a task has. */
+/** The default options of a task's tmpfs. */
 const DEFAULTS = new Set(["", "defaults", "rw", "noexec", "nosuid", "nodev"]);
 /** Options that weaken the container. */
 const PRIVILEGED = new Set(["suid", "dev"]);
