@@ -23,7 +23,7 @@ export interface ClusterModules {
  */
 const CONTROL_PORT = 2_377;
 
-/** The arguments that make a node use its own address towards the others. */
+/** The arguments that make a node advertise its own address to the others. */
 const addressFlags = ({ address }: DemoNode, port: number): readonly string[] => [
   "--listen-addr",
   `${address}:${port}`,

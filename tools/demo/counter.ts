@@ -1,4 +1,4 @@
-/** A service of the tour's application: answers each request with how many there have been. */
+/** A service of the tour's application: answers each request with the request count. */
 import http from "node:http";
 
 let visits = 0;

@@ -12,7 +12,7 @@ export interface Progress {
 
 /**
  * Calls `look` until it returns something other than undefined.
- * @param look may throw while the cluster is changing; the error at the deadline contains its last one
+ * @param look may throw while the cluster is changing; the timeout error includes its last error
  * @returns the result of `look`
  */
 export async function waitFor<T>(
