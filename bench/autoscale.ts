@@ -17,9 +17,9 @@ import { resultOf, type CaseResult } from "./report.ts";
 import { fillStore } from "./store/tasks.ts";
 import { isWanted, type BenchModules, type BenchOptions } from "./suite.ts";
 
-/** Tasks on the node that is measured: as many as a node measures. */
+/** Tasks on the measured node: the maximum number that a node measures. */
 const NODE_TASKS = 200;
-/** Services whose clients come to each node. */
+/** Services that receive clients on each node. */
 const NODE_SERVICES = 20;
 /** Simulated time of one round of `history`. */
 const HISTORY_MS = 300_000;
@@ -55,7 +55,7 @@ async function measureNode(rounds: number): Promise<readonly number[]> {
   }
 }
 
-/** What a node reports of its tasks, and of the connections that it leads to these services. */
+/** A node's report of its tasks, and of the connections that it routes to these services. */
 function heartbeat(taskIds: readonly string[], serviceIds: readonly string[], atMs: number) {
   const cpuNs = atMs * 5e5;
   return make("HeartbeatRequest", {
@@ -67,7 +67,7 @@ function heartbeat(taskIds: readonly string[], serviceIds: readonly string[], at
   });
 }
 
-/** CPU time of a leader for the heartbeats of 1,000 nodes and the plans of 1,000 services, which follow once a period. */
+/** CPU time of a leader per period, for the heartbeats of 1,000 nodes and the plans of 1,000 services. */
 async function measureLeader(
   rounds: number,
   { clock: realClock, say }: BenchModules,
@@ -147,7 +147,7 @@ async function measureHistory(rounds: number): Promise<readonly number[]> {
   return shares;
 }
 
-/** What scaling by load costs the nodes and the leader, once in each period of 15 seconds. */
+/** The cost of autoscaling for the nodes and the leader, per 15-second period. */
 export async function autoscaleSuite(
   options: BenchOptions,
   modules: BenchModules,

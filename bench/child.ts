@@ -7,7 +7,7 @@ export interface ChildOptions {
   readonly args: readonly string[];
   /** Network namespace to run in; null for this process's own. @default null */
   readonly namespace?: string | null;
-  /** The words before the command, which run in that namespace. @default none */
+  /** Command prefix, which also runs in that namespace. @default none */
   readonly within?: readonly string[];
   /** Variables added to the environment. @default none */
   readonly env?: Readonly<Record<string, string>>;

@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 /** Linux counts CPU time in hundredths of a second for user space, on every architecture. */
 const TICKS_PER_SECOND = 100;
 
-/** Where a process's own user time stands among the fields of its `stat`, and that of its ended children. */
+/** Field offsets in a process's `stat`: its own user time, and that of its exited children. */
 const OWN = 11;
 const CHILDREN = 13;
 
@@ -24,7 +24,7 @@ export function cpuSeconds(pids: readonly number[]): number {
   return pids.reduce((sum, pid) => sum + secondsAt(pid, OWN), 0);
 }
 
-/** The same for the programs that this process has run to their end. */
+/** The same for the child programs of this process that have exited. */
 export function cpuSecondsOfEnded(): number {
   return secondsAt(process.pid, CHILDREN);
 }

@@ -11,7 +11,7 @@ const DATA_MB = 1_024;
 const SAMPLE_MS = 100;
 const VOLUME = "/var/lib/docker/volumes/pgdata/_data";
 
-/** One move of the database and one backup of it, beside `tar` over `ssh` on the same way. */
+/** One move and one backup of the database, compared with `tar` over `ssh` on the same path. */
 interface Round {
   readonly downSeconds: number;
   /** Megabytes a second. */
@@ -57,7 +57,7 @@ async function measureRound(lab: Lab, db: Postgres, { clock }: BenchModules): Pr
   return { downSeconds: longestGapMs / 1_000, copy, copyPeer, backup, backupPeer };
 }
 
-/** Follows the memory of each swarmd. Returns a function that gives the largest growth so far, in megabytes. */
+/** Tracks the memory of each swarmd. Returns a function that gives the largest growth so far, in megabytes. */
 async function watchMemory(lab: Lab, { clock }: BenchModules): Promise<() => number> {
   const readers = await Promise.all(
     lab.members.map(async ({ host, swarmd }) => {

@@ -54,7 +54,7 @@ async function connect(store: Store): Promise<void> {
     });
 }
 
-/** Takes the node away from every task, as if the cluster had no room. */
+/** Unassigns every task from its node, as if the cluster had no capacity. */
 async function strand(store: Store): Promise<void> {
   const tasks = [...store.view.task.all()];
   for (let from = 0; from < tasks.length; from += BATCH)
@@ -94,7 +94,7 @@ export async function metricsSuite(
       const name = `scrape/10k/${state}`;
       if (!isWanted(options, name)) continue;
       if (state === "waiting") await strand(store);
-      liveBytes(); // what filling the store has left is not the scrape's to collect
+      liveBytes(); // garbage from filling the store must not count towards the scrape
       const first = await scrape(port);
       const ours: number[] = [];
       const watched = watchLoop(clock);

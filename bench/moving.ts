@@ -54,7 +54,7 @@ async function add(site: Site, deb: string, { clock }: BenchModules): Promise<Ro
   return { "add/3": (clock.monotonic() - startMs) / 1_000 };
 }
 
-/** How long it takes to get to Skep: from a Docker swarm, and from machines that have only Docker. */
+/** How long it takes to set up Skep: from a Docker swarm, and from machines that have only Docker. */
 export async function movingSuite(
   options: BenchOptions,
   modules: BenchModules,

@@ -16,13 +16,13 @@ const NODES = 200;
 const SERVICES = 100;
 const TASKS = 5_000;
 
-/** What a task reserves, of the 1,000 bytes of a node. */
+/** A task's reservation, out of a node's 1,000 bytes. */
 const RESERVED = 25;
 
-/** Changes that a page is shown in a round. */
+/** Changes shown to a page per round. */
 const CHANGES = 3;
 
-/** Nodes that each step of scrolling leads over. */
+/** Nodes scrolled past in each step. */
 const SCROLLED = 20;
 
 /** How long a manager's CPU time is measured, milliseconds. */
@@ -201,7 +201,7 @@ async function frames(path: string, rounds: number): Promise<readonly CaseResult
   );
 }
 
-/** The share of a core that the leader of an idle swarm uses in all while it serves open dashboards. */
+/** The total share of a core that the leader of an idle swarm uses while it serves open dashboards. */
 async function leaderCpu(
   path: string,
   { clock, say, signal }: BenchModules,

@@ -64,7 +64,7 @@ export function resultOf({ ours, peer = [], better, ...rest }: Rounds): CaseResu
   };
 }
 
-/** Formats the results for people. */
+/** Formats the results as a human-readable table. */
 export function toTable(results: readonly CaseResult[]): string {
   const head = ["case", "ours", "peer", "ratio", "unit", "better"];
   const rows = results.map((result) => [

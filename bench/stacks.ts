@@ -40,7 +40,7 @@ async function timed(
   return (clock.monotonic() - from) / 1000;
 }
 
-/** `swarm stack deploy` of an application beside the requests of `docker stack deploy`, on the same running swarm. */
+/** Compares `swarm stack deploy` with the requests of `docker stack deploy`, on the same running swarm. */
 export async function stacksSuite(
   options: BenchOptions,
   modules: BenchModules,

@@ -6,7 +6,7 @@ import { specOf } from "./services.ts";
 
 const AT_ONCE = 3;
 const REPLICAS = 3;
-/** Memory is read after each of so many parts of the run. */
+/** The run is split into this many parts, and memory is read after each. */
 const PARTS = 4;
 
 /** Creates and removes services for `--minutes`, and reads the leader's memory along the way. */

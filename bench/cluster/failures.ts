@@ -7,14 +7,14 @@ import { figure, measure, usageResults, type Cluster } from "./meter.ts";
 import { probing, WRITE } from "./probes.ts";
 import { untilCounted, untilRunning } from "./services.ts";
 
-/** How long a wrong verdict is waited for after all nodes are back. */
+/** How long to watch for nodes wrongly marked down after all nodes are back. */
 const AFTERMATH_MS = 10_000;
 
 interface NodeEvent {
   readonly Actor: { readonly ID: string; readonly Attributes: Readonly<Record<string, string>> };
 }
 
-/** Collects the hollow nodes that are declared down, and says why, until it is disposed. */
+/** Collects the hollow nodes that are declared down, and prints why, until it is disposed. */
 function watchDown(
   { socketPath, client }: Manager,
   say: (line: string) => void,
@@ -66,7 +66,7 @@ async function recover(cluster: Cluster, name: string): Promise<readonly CaseRes
   ];
 }
 
-/** SIGSTOP of the leader, which the nodes notice only by their pings. Afterwards it runs on as a follower. */
+/** SIGSTOP of the leader, which the nodes notice only by their pings. Afterwards it resumes as a follower. */
 export async function freezeLeader(cluster: Cluster): Promise<readonly CaseResult[]> {
   using _ = cluster.managers.freeze(await cluster.managers.leader());
   return await recover(cluster, "freeze");

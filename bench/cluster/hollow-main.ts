@@ -19,7 +19,7 @@ import type { HollowCounts, JoinOrder } from "./protocol.ts";
 
 const JOINS_AT_ONCE = 16;
 const REPORT_PERIOD_MS = 100;
-/** A task takes as long to start as a small container does, so its node sees the states in between. */
+/** A task takes as long to start as a small container does, so its node sees the intermediate states. */
 const START_MS = 200;
 
 /** Every step of a task waits for a write. The limit keeps rounds of the shared event loop short, so that pings are answered. */

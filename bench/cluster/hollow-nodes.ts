@@ -12,7 +12,7 @@ const NODES_PER_PROCESS_MAX = 1_500;
 
 const NODE_FLAGS = ["--max-old-space-size=6000", "--max-semi-space-size=64", "--no-warnings"];
 
-/** Real nodes do not take CPU time from the managers, so the hollow ones get what the managers leave. */
+/** Real nodes do not take CPU time from the managers, so the hollow ones run at a lower priority. */
 const NICENESS = "10";
 
 /** One process of hollow nodes. */
@@ -54,7 +54,7 @@ export class HollowNodes implements AsyncDisposable {
     }
   }
 
-  /** The sum over all processes that run. */
+  /** The sum over all running processes. */
   count(key: keyof HollowCounts): number {
     const failed = this.groups.find(({ process }) => process.exitCode !== null);
     if (failed) throw new Error("a process of hollow nodes has failed");

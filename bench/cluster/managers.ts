@@ -27,7 +27,7 @@ interface NodeInfo {
 
 /** Three built managers on this machine. */
 export class Managers implements AsyncDisposable {
-  /** Those that run. */
+  /** The running managers. */
   all: readonly Manager[];
   readonly #signal: AbortSignal;
 
@@ -50,7 +50,7 @@ export class Managers implements AsyncDisposable {
     return new Managers(all, signal);
   }
 
-  /** Waits until a manager that runs is the leader. */
+  /** Waits until a running manager is the leader. */
   leader(): Promise<Manager> {
     const filters = encodeURIComponent(JSON.stringify({ role: ["manager"] }));
     const find = async (): Promise<Manager | undefined> => {

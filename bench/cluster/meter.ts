@@ -86,7 +86,7 @@ export async function measure(
   return usage;
 }
 
-/** A result of one run, of which less is better unless `better` says otherwise. */
+/** A result of one run; lower is better unless `better` says otherwise. */
 export function figure(
   name: string,
   value: number,
@@ -96,7 +96,7 @@ export function figure(
   return resultOf({ case: name, unit, better, ours: [value] });
 }
 
-/** The time of a case, and what it has cost each side. */
+/** The duration of a case, and its CPU cost on each side. */
 export function usageResults(name: string, usage: Usage): readonly CaseResult[] {
   return [
     figure(`${name}/time`, usage.seconds, "s"),

@@ -43,7 +43,7 @@ export const WRITE: Probe = {
     client.call("POST", "/configs/create", { Name: `probe-${++written}`, Data: "eA==" }),
 };
 
-/** What users ask while a large service starts. */
+/** Typical user requests while a large service starts. */
 export const EVERYDAY: Readonly<Record<string, Probe>> = {
   write: WRITE,
   "node-ls": { pauseMs: 4_000, ask: (manager) => download(manager, "/nodes") },

@@ -1,4 +1,4 @@
-/** Tells a process of hollow nodes to add some. */
+/** Tells a process of hollow nodes to add nodes. */
 export interface JoinOrder {
   /** Their numbers, from which they get host names and addresses. */
   readonly indexes: readonly number[];
@@ -8,11 +8,11 @@ export interface JoinOrder {
   readonly directory: string;
 }
 
-/** What such a process has counted since its start. */
+/** The counters of such a process since its start. */
 export interface HollowCounts {
   /** Nodes that have joined and registered. */
   nodes: number;
-  /** Those of them that have a session now. */
+  /** Nodes that currently have a session. */
   connected: number;
   sessions: number;
   /** Tasks. */

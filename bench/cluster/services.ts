@@ -45,7 +45,7 @@ export async function untilCounted(
   await until(what, ask, modules.signal, PATIENCE_MS, COUNT_POLL_MS);
 }
 
-/** Waits for a condition that a manager is asked for. */
+/** Waits for a condition by polling a manager. */
 export async function untilTold(
   { modules }: Cluster,
   what: string,

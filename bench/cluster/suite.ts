@@ -49,7 +49,7 @@ async function idle(cluster: Cluster): Promise<readonly CaseResult[]> {
   ];
 }
 
-/** Measures `work`, which starts `tasks` tasks, while users ask the leader their everyday questions. */
+/** Measures `work`, which starts `tasks` tasks, while typical user requests go to the leader. */
 async function starting(
   cluster: Cluster,
   { name, tasks }: { readonly name: string; readonly tasks: number },

@@ -44,8 +44,8 @@ export interface Engine {
   readonly socketPath: string;
   readonly docker: Docker;
   /**
-   * The words before a command that is to run on the engine's host: it sees the same files and processes, counts in
-   * {@link cpu}, and ends with the engine, as does everything that it starts.
+   * Command prefix for running on the engine's host. The command sees the same files and processes, counts in {@link
+   * cpu}, and ends with the engine, as does everything that it starts.
    */
   readonly enter: readonly string[];
   /** The Node.js on that host. */
@@ -156,7 +156,7 @@ export async function startEngine(
   }
 }
 
-/** The processes on the engine's host that have a word in their command line which ends with one of `endings`. */
+/** The processes on the engine's host with an argument that ends with one of `endings`. */
 export function processesOn({ process: { pid } }: Engine, endings: readonly string[]): number[] {
   const host = linkOf(`/proc/${pid}/ns/pid_for_children`);
   const fits = (word: string): boolean => endings.some((ending) => word.endsWith(ending));

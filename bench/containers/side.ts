@@ -11,7 +11,7 @@ export interface Host {
   readonly engine: Engine;
 }
 
-/** Skep's own programs on a host, by the end of a word in their command lines. */
+/** Skep's own programs on a host, by the suffix of an argument in their command lines. */
 const PROGRAMS = {
   swarmd: "/node/main.js",
   fabric: "/fabric-entry.js",

@@ -77,7 +77,7 @@ async function measure(tasks: number, { clock }: BenchModules): Promise<readonly
       tx.update("task", { ...task, status: { ...task.status!, state } });
     });
     const request = { sessionId: session.id, taskId, version: store.version };
-    // As in a real call, the signal is its own: the shared one has two listeners for each stream.
+    // As in a real call, each stream has its own signal: a shared one would get two listeners per stream.
     const call = callOf(idOf("node", at % NODES), new AbortController().signal);
     while (!(await isSettled(maps.settle(request, call)))) await clock.turn();
     const { user, system } = process.cpuUsage(cpu);
@@ -88,7 +88,7 @@ async function measure(tasks: number, { clock }: BenchModules): Promise<readonly
   return samples;
 }
 
-/** The timeout passes only at first, while the map is made and nodes receive it whole. */
+/** The timeout expires only at first, while the map is built and nodes receive all of it. */
 async function isSettled(answer: Promise<SettleResponse>): Promise<boolean> {
   try {
     return (await answer).behind.length === 0;

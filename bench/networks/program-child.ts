@@ -32,7 +32,7 @@ const FABRIC_ENTRY = fileURLToPath(
 export interface ProgramTimes {
   readonly whole: readonly number[];
   readonly change: readonly number[];
-  /** CPU time of this process and the programs that it keeps, per change; one value for each round. */
+  /** CPU time of this process and its long-running programs, per change; one value for each round. */
   readonly changeCpu: readonly number[];
 }
 
@@ -47,7 +47,7 @@ function makeUnderlay(): void {
   execFileSync("ip", ["-batch", "-"], { input: `${lines.join("\n")}\n` });
 }
 
-/** Starts the fabric's process from its source, which the client cannot. Its start is not measured. */
+/** Starts the fabric's process from its source, which the client cannot do. Its start is not measured. */
 async function startFabric(client: FabricClient, dir: string): Promise<void> {
   const tsx = `--import=${import.meta.resolve("tsx")}`;
   const started = new Detached([process.execPath, tsx, FABRIC_ENTRY, "--dir", dir], dir);

@@ -99,8 +99,8 @@ async function throughput(
 }
 
 /**
- * Between kernels without ESP, this is the relay, and Docker has no such overlay. Each round also measures Skep's overlay
- * that is not encrypted.
+ * Without ESP in the kernels, this measures the relay, and Docker has no such overlay. Each round also measures Skep's
+ * unencrypted overlay.
  */
 async function encrypted(
   { ours, peer }: Field,

@@ -8,7 +8,7 @@ import { until } from "../waiting.ts";
 const POLL_MS = 100;
 const WAIT_MAX_MS = 120_000;
 
-/** Everything that would make Nomad contact another program or machine. */
+/** Disables everything that would make Nomad contact another program or machine. */
 const NO_FINGERPRINTS = "env_aws,env_gce,env_azure,env_digitalocean,consul,vault";
 
 /** What the tasks of a job run. */

@@ -18,7 +18,7 @@ const SLEEP = ["/bin/sleep", "86400"];
 interface Runner {
   run(name: string): Promise<unknown>;
   remove(name: string): Promise<unknown>;
-  /** Of the daemon and all that it has started, in megabytes. */
+  /** Memory of the daemon and everything that it has started, in megabytes. */
   memory(): number;
 }
 

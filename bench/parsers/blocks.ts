@@ -22,7 +22,7 @@ async function removeAll(client: HttpClient): Promise<void> {
   }
 }
 
-/** Does the requests, waits for what follows from them and removes what they have made. Returns their outcome. */
+/** Sends the requests, waits for their effects and removes what they created. Returns their outcome. */
 async function play(
   requests: Requests,
   client: HttpClient,
@@ -38,7 +38,7 @@ async function play(
   return outcome;
 }
 
-/** `longest` is the most CPU time of the daemon's main thread between two answers, in ms, since it was last called. */
+/** `longest` is the maximum CPU time of the daemon's main thread between two replies since its last call, in ms. */
 function startPings({
   socketPath,
   process: { pid },

@@ -13,7 +13,7 @@ function usedMs(): number {
   return mainThreadSeconds(process.pid) * 1000;
 }
 
-/** The CPU time of one call. A refusal is a result too, and any other error ends the benchmark. */
+/** The CPU time of one call. A rejection counts as a result; any other error ends the benchmark. */
 async function costOf(parse: () => unknown): Promise<number> {
   const from = usedMs();
   for (let calls = 1; ; calls++) {
@@ -27,7 +27,7 @@ async function costOf(parse: () => unknown): Promise<number> {
   }
 }
 
-/** How many times as much CPU time each parser needs for ten times the input. */
+/** The factor by which each parser's CPU time grows for ten times the input. */
 export async function growthCases(
   options: BenchOptions,
   { say }: BenchModules,

@@ -1,4 +1,4 @@
-/** Pings a daemon from a thread of its own, because making and reading large bodies keeps the benchmark's busy. */
+/** Pings a daemon from a separate thread, because building and reading large bodies keeps the main thread busy. */
 import { parentPort, workerData } from "node:worker_threads";
 import { sleep, systemClock } from "../../lib/clock.ts";
 import { mainThreadSeconds } from "../cpu-time.ts";
@@ -9,7 +9,7 @@ const EVERY_MS = 5;
 const { socketPath, pid } = workerData as { readonly socketPath: string; readonly pid: number };
 const client = new HttpClient(socketPath, 1);
 const { signal } = new AbortController();
-/** Whether a message has asked for the most CPU time between two answers, in ms, since the last message. */
+/** Whether a message has requested the maximum CPU time between two replies, in ms, since the last message. */
 let isAsked = false;
 parentPort?.on("message", () => (isAsked = true));
 for (let longest = 0, before = mainThreadSeconds(pid); ;) {

@@ -10,16 +10,16 @@ import type { HttpClient } from "../writes/http-client.ts";
 /** One or more requests to a manager. A refusal rejects. */
 export type Requests = (client: HttpClient) => Promise<unknown>;
 
-/** A little less than a body may have. */
+/** Slightly below the limit for a request body. */
 const VALUES = 84_900;
 const TEXTS = VALUES / 3;
 const MAP_ENTRIES = VALUES / 8;
 const PORTS = 10_240;
 const LABEL_BYTES = 500_000;
-/** Of the lists that the leader works on for each task. */
+/** Length of the lists that the leader processes for each task. */
 const ENTRIES = 1_000;
 const BYTES = 4_000_000;
-/** A little less than a request line may have. */
+/** Slightly below the limit for a request line. */
 const QUERY_BYTES = 60_000;
 
 const many = <T>(count: number, item: (index: number) => T): readonly T[] =>
@@ -54,7 +54,7 @@ async function update(client: HttpClient, spec: object, version: string): Promis
     });
 }
 
-/** Plans and creates a service, reads it, and changes it in the oldest and the present version of the API. */
+/** Plans and creates a service, reads it, and updates it with the oldest and the current API version. */
 function service(parts: (round: number) => Parts): Requests {
   const specOf = (round: number): object => {
     const { container, task, service: rest } = parts(round);

@@ -20,7 +20,7 @@ export const ENTRY_BYTES = 256;
 
 const CLUSTER_ID = "bench";
 
-/** Entries that members may lag behind: under load they are never all at the same one. */
+/** Entries by which members may lag: under load they are never all at the same index. */
 const LAG_ENTRIES = 64;
 
 /** Name in every manager's certificate. */

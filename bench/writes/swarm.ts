@@ -16,7 +16,7 @@ export interface Daemon {
   readonly addr: string;
   /** The signal that ends it. @default SIGTERM */
   readonly endWith?: NodeJS.Signals;
-  /** For a daemon on a host of its own, whose `process` only waits for it: ends it, and finds it. */
+  /** For a daemon on its own host, where `process` only waits for it: stops the daemon, and finds it. */
   readonly stop?: () => Promise<void>;
   readonly pids?: () => readonly number[];
 }
