@@ -136,7 +136,7 @@ describe("root rotation", () => {
         });
       });
     scope.run((signal) => renewal.run(signal));
-    // If it is told too early, while its certificate belongs to the old root, it gets a new certificate first.
+    // If it gets the new roots too early, while its certificate is from the old root, it renews the certificate first.
     const first = updated();
     renewal.trust(next.certificate);
     const renewed = await first;

@@ -10,9 +10,9 @@ import { pause } from "./pause.ts";
 const CLIENTS = 8;
 /** Pause between two calls of a client: the machine has other work. */
 const PAUSE_MS = 30;
-/** Timeout of a call. With a short one, calls stay behind whose outcome the client never learns. */
+/** Timeout of a call. It is short, so that some calls end with an outcome that the client never learns. */
 const CALL_LIMIT_MS = 3_000;
-/** Registers in use at once, and for how long: short histories can be searched. */
+/** Number of registers in use at once, and for how long: only short histories can be searched. */
 const REGISTERS = 2;
 const REGISTERS_LAST_MS = 15_000;
 /** One call in this many creates a config that must not disappear. */
@@ -151,10 +151,7 @@ export class Clients {
 const change = ({ socket }: SwarmProcess, where: string, what: object): Promise<unknown> =>
   call(socket, "POST", where, what, CALL_LIMIT_MS);
 
-/**
- * Whether a change was made; null if that is unknown, which is everything but Docker's error for an outdated
- * version.
- */
+/** Whether a change was made; null if unknown, as after any error except Docker's error for a stale version. */
 async function outcome(attempt: () => Promise<unknown>): Promise<string | null> {
   try {
     await attempt();

@@ -36,7 +36,7 @@ export async function offence(history: readonly RegisterCall[]): Promise<string 
   const verdict = checkRegister(calls);
   if (verdict === "linearizable") return undefined;
   if (verdict === "undecided") return "no order was found within the limit of the search";
-  // Without a read or a refused change, a valid history stays valid; without a write it may not.
+  // A valid history stays valid when a read or a refused change is removed, but not always when a write is.
   const changes = (call: RegisterCall): boolean => call.kind === "cas" && call.output === "true";
   const others = await shrinkList(
     calls.filter((call) => !changes(call)),

@@ -156,7 +156,7 @@ export class Machines {
     });
   }
 
-  /** Resolves when no kernel has anything left of the swarm's networks. */
+  /** Resolves when the swarm's networks are gone from every kernel. */
   async unwired(): Promise<void> {
     for (const { swarmd, namespace, kernel } of this.all)
       await until(`${swarmd.name}'s kernel is as it was`, async () => {
@@ -165,7 +165,7 @@ export class Machines {
       });
   }
 
-  /** Lets every node leave its swarm; resolves to the files that are left of it. */
+  /** Makes every node leave its swarm; resolves to the leftover files. */
   async leave(): Promise<readonly string[]> {
     const left: string[] = [];
     for (const { swarmd, disk } of this.all.toReversed()) {

@@ -66,7 +66,7 @@ export class Nemesis {
     if (!isEverywhere) this.#struck.delete(machine);
   }
 
-  /** Ends a fault. Others go on in the meantime and may prevent it, so it is retried until well after the last one. */
+  /** Ends a fault. Concurrent faults may prevent that, so it is retried until well after the last one. */
   async #undo(fault: Fault, machine: Machine): Promise<void> {
     for (;;) {
       try {

@@ -120,7 +120,7 @@ export class Services {
     await until(
       "one process runs for each task that is wanted, and no other",
       async () => {
-        // A join that was cut short leaves a node without a name, which never gets a task.
+        // An interrupted join leaves a node without a name, which never gets a task.
         const nodes = (await cluster.list()).filter(
           ({ Description }) => Description.Hostname,
         ).length;

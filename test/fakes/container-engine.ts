@@ -45,7 +45,7 @@ export class FakeContainerEngine {
       socket.write("HTTP/1.1 101 UPGRADED\r\nConnection: Upgrade\r\nUpgrade: tcp\r\n\r\n");
       socket.write(`head:${String(head)}\n`);
       socket.on("data", (data) => socket.write(`echo:${String(data)}`));
-      // The client may be gone before the last words.
+      // The client may disconnect before the last bytes are sent.
       socket.on("error", () => {});
       socket.on("end", () => socket.end("bye"));
     });

@@ -178,7 +178,7 @@ export class FakeCsiPlugin {
     }) => ({
       volume: make("VolumeAssignment", {
         volumeId: fields.volumeId,
-        // Calls that take a volume down do not have the publish context.
+        // Calls that unpublish a volume do not have the publish context.
         publishContext: fields.publishContext ?? { disk: fields.volumeId },
       }),
       secrets: fields.secrets ?? {},

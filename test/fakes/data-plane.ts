@@ -43,7 +43,7 @@ export class FakeDataPlane implements DataPlane {
   /** Number of calls of `review`. */
   reviewed = 0;
   isCleared = false;
-  /** What {@link connections} says. */
+  /** The result of {@link connections}. */
   connected: ReadonlyMap<string, number | undefined> = new Map();
   /** Called before a change is in force; may wait. */
   hook: () => Promise<void> | void = () => {};

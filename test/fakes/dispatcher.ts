@@ -95,7 +95,7 @@ export class FakeDispatcher implements DispatcherApi, LogBrokerApi, ReachBrokerA
   managers: readonly string[] = [];
   heartbeatMs = 20;
   heartbeats = 0;
-  /** The tasks that the next responses ask to measure, and the samples that came. */
+  /** The tasks that the next responses ask to measure, and the samples received. */
   measuredTaskIds: readonly string[] = [];
   readonly samples: LoadSample[] = [];
   /** The clones that the next responses name. */

@@ -93,7 +93,7 @@ export class FakeDockerApi {
     this.#scripts.unshift(script);
   }
 
-  /** Sends `text` to all who wait for the rest of an endless reply. */
+  /** Sends `text` to all clients that wait for the rest of an endless reply. */
   push(text: string): void {
     for (const response of this.#endless) response.write(text);
   }

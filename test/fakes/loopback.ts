@@ -5,8 +5,8 @@ import { text } from "node:stream/consumers";
 
 const { pid } = process;
 /**
- * A loopback address that no other process of the tests has. Whatever must get its port back after a restart listens
- * here: at 127.0.0.1, any outgoing connection may take the port meanwhile, and holds it for a minute after its end.
+ * A loopback address that no other test process uses. A server that must get its port back after a restart listens
+ * here: on 127.0.0.1, any outgoing connection may take the port meanwhile, and holds it for a minute after closing.
  */
 export const OWN_ADDRESS = `127.${128 + (pid >> 16)}.${(pid >> 8) & 255}.${pid & 255}`;
 /** Puts a node at {@link OWN_ADDRESS}: as fields of a request to init or join, and as flags. */

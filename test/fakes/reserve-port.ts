@@ -2,7 +2,7 @@ import { once } from "node:events";
 import { createServer } from "node:net";
 import { isErrnoException } from "../../lib/errno.ts";
 
-/** The ports of tests lie below those that the kernel chooses by itself (32768 and up) and Skep publishes (30000 and up). */
+/** Test ports are below the kernel's ephemeral range (32768 and up) and Skep's published range (30000 and up). */
 const FIRST_PORT = 20_000;
 const PORTS = 10_000;
 

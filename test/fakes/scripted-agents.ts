@@ -25,7 +25,7 @@ export interface Fate {
   readonly stopMs?: number;
 }
 
-/** Most writes in one transaction. */
+/** Maximum number of writes in one transaction. */
 const BATCH_MAX = 200;
 
 const stateOf = (task: Task): TaskState => task.status?.state ?? TaskState.NEW;
@@ -44,7 +44,7 @@ export class ScriptedAgents implements Controller {
   readonly #dirty = new Set<string>();
   readonly #cut = new Set<string>();
   readonly #load = new Map<string, number>();
-  /** When each status was written, by the monotonic clock: programs do not notice steps of the other. */
+  /** When each status was written, by the monotonic clock: programs do not notice wall-clock steps. */
   readonly #movedAt = new Map<string, number>();
   /** False if the real scheduler runs too. */
   assigns = true;
@@ -69,7 +69,7 @@ export class ScriptedAgents implements Controller {
         if (task.nodeId === "" || task.nodeId === event.object.id) this.#dirty.add(task.id);
   }
 
-  /** Nothing is heard of the agent of node `id` any more, but the node's state stays as it is. */
+  /** Silences the agent of node `id`, without changing the node's state. */
   cut(id: string): void {
     this.#cut.add(id);
   }

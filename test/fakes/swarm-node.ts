@@ -217,10 +217,10 @@ export class FakeSwarmNode implements SwarmNode {
     };
   }
 
-  /** What the leader says about this node's volumes, or why it cannot be asked. */
+  /** The leader's answer about this node's volumes, or the error if it is unreachable. */
   needed: readonly NeededVolume[] | Error = [];
 
-  /** The same for its images. */
+  /** The leader's answer about this node's images, or the error. */
   images: readonly string[] | Error = [];
 
   async neededImages(): Promise<readonly string[]> {

@@ -2,7 +2,7 @@ import { once } from "node:events";
 import { createServer, type IncomingHttpHeaders } from "node:http";
 import type { AddressInfo } from "node:net";
 
-/** The part of a test's URL that nobody may see. */
+/** The secret part of a test's URL, which must never be shown. */
 export const SECRET_PATH = "/hooks/s3cr3t";
 
 interface Received {

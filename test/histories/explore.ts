@@ -5,7 +5,7 @@ import { History, type Fault, type Model, type Tally } from "./history.ts";
 import { STEPS, type Choices, type StepName } from "./steps.ts";
 import type { ServiceName, Setup, World } from "./world.ts";
 
-/** Steps about one replica that only matter together. Single steps are drawn too. */
+/** Steps for one replica that only matter in sequence. Single steps are drawn too. */
 const EPISODES: readonly (readonly StepName[])[] = [
   ["scaleDown", "removeUnused", "scaleUp"],
   ["scaleDown", "move", "prune", "scaleUp"],
@@ -39,7 +39,7 @@ class StepCommand implements fc.AsyncCommand<Model, History> {
     this.#isHasty = isHasty;
   }
 
-  /** What a step can do depends on the disks, so it finds out itself. */
+  /** What a step can do depends on the disks, so each step checks that itself. */
   check(): boolean {
     return true;
   }
@@ -99,7 +99,7 @@ export interface Exploration {
   readonly seed: number;
   /** How many episodes a history has. */
   readonly episodes: { readonly minLength: number; readonly maxLength: number };
-  /** Whether time costs nothing. Only then is a failure shrunk. */
+  /** Whether time is simulated. Only then is a failure shrunk. */
   readonly isSimulated: boolean;
   /** Calls `use` with a cluster that has no services and no volumes. */
   readonly inWorld: (setup: Setup, use: (world: World) => Promise<void>) => Promise<void>;

@@ -8,7 +8,7 @@ import { simulated } from "./sim/sim-world.ts";
 
 const HISTORIES = Number(process.env["SKEP_HISTORIES"] ?? 24);
 
-/** How often each must have happened in 100 histories: about half of the usual. A command counts only if it has succeeded. */
+/** Minimum count of each event per 100 histories: about half of the usual count. Only successful commands count. */
 const PER_HUNDRED_MIN: Readonly<Record<string, number>> = {
   activate: 17,
   backup: 16,
@@ -52,8 +52,8 @@ describe("simulated histories of volumes", function () {
   it(`lose no row, and keep every row visible to its replica, in ${HISTORIES} histories`, async () => {
     const tally = new Tally();
     await explore(simulated(HISTORIES, SEED), tally);
-    // A few dozen histories of a fresh seed may lack any one thing, so the rates are for the fixed seed and for long runs.
-    // Even for that seed they scatter more, and count half.
+    // A few dozen histories of a fresh seed may lack any event, so the rates apply to the fixed seed and to long runs.
+    // With that seed they vary more, so half of each rate is required.
     const share = HISTORIES >= 500 ? HISTORIES / 100 : SEED === 1 ? HISTORIES / 200 : 0;
     const least = Object.entries(PER_HUNDRED_MIN).map(
       ([what, rate]) => [what, Math.floor(rate * share)] as const,

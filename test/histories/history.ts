@@ -23,7 +23,7 @@ export type NodeState = "up" | "silent" | "off" | "lost" | "removed";
 export interface ModelNode extends ClusterNode {
   state: NodeState;
   isDrained: boolean;
-  /** Whether it has ever been away, drained or excluded by a constraint, so that replicas may have left it. */
+  /** Whether it was ever unreachable, drained or excluded by a constraint, so that replicas may have left it. */
   wasUnfit: boolean;
 }
 
@@ -37,7 +37,7 @@ export interface Fault {
   readonly afterMs: number;
 }
 
-/** What the user knows. */
+/** The cluster as the user knows it. */
 export interface Model {
   readonly setup: Setup;
   readonly nodes: ModelNode[];
@@ -45,7 +45,7 @@ export interface Model {
   readonly archives: { readonly volume: string; readonly archive: Buffer }[];
 }
 
-/** How often each thing has really happened. */
+/** How often each event has happened. */
 export class Tally {
   readonly #counts = new Map<string, number>();
 
@@ -53,7 +53,7 @@ export class Tally {
     this.#counts.set(what, (this.#counts.get(what) ?? 0) + 1);
   }
 
-  /** Those of `least` that have happened less often, with their counts. */
+  /** The events in `least` that happened less often than required, with their counts. */
   rarerThan(least: readonly (readonly [string, number])[]): readonly string[] {
     return least.flatMap(([what, count]) => {
       const found = this.#counts.get(what) ?? 0;
@@ -85,10 +85,10 @@ export class History {
   readonly sights = new Map<string, Sight>();
   /** `NODE/VOLUME` of copies that the user has given up while a container could still write to them. */
   readonly #abandoned = new Set<string>();
-  /** The same for copies that the user has done without. */
+  /** `NODE/VOLUME` of copies that the user has stopped waiting for. */
   readonly #unawaited = new Set<string>();
   readonly #lostDisks = new Map<string, NodeDisk>();
-  /** `REPLICA/NODE` of those that wrote last time. Only others are logged. */
+  /** `REPLICA/NODE` of the previous writers. Only new writers are logged. */
   #writers: ReadonlySet<string> = new Set();
   #rows = 0;
   #versions = 0;
@@ -139,13 +139,13 @@ export class History {
       if (id !== nodeId) this.#abandoned.add(`${id}/${volume}`);
   }
 
-  /** The user goes on without the node's copy, and so without what its containers still write. */
+  /** The user continues without the node's copy, including whatever its containers still write. */
   stopWaitingFor(nodeId: string, volume: string): void {
     this.oracle.stopWaitingFor(this.rowsOn(nodeId, volume));
     this.#unawaited.add(`${nodeId}/${volume}`);
   }
 
-  /** Runs a command, and kills somebody in the middle if it lasts that long. */
+  /** Runs a command, and kills the fault's target midway if the command lasts that long. */
   async run(request: Request, fault?: Fault): Promise<Outcome & { readonly wasHit: boolean }> {
     const client = new AbortController();
     let stepsLeft = Math.floor(((fault?.progress ?? 0) * this.world.stepsPerMove) / 100);
@@ -231,7 +231,7 @@ export class History {
     return "";
   }
 
-  /** A real machine that is busy may be taken for lost at any time. */
+  /** A busy real machine may be considered lost at any time. */
   #mayBeLeft({ wasUnfit }: ModelNode): boolean {
     return this.model.setup.policy === "start-empty" && (wasUnfit || !this.world.isSimulated);
   }

@@ -35,11 +35,11 @@ import {
 const WRITE_PERIOD_MS = 800;
 /** A write to a machine that has lost its power is not acknowledged within this time. */
 const WRITE_WAIT_MS = 5_000;
-/** A user gives up on a command after this time, and goes on if the cluster has not settled. */
+/** After this time, a user gives up on a command, and continues even if the cluster has not settled. */
 const PATIENCE_MS = 45_000;
 const SETTLE_MAX_MS = 30_000;
 const LOOK_PERIOD_MS = 300;
-/** How long nothing must be under way: the restart delay, and while a node is away also the grace period. */
+/** How long the cluster must be idle: the restart delay, plus the grace period while a node is unreachable. */
 const QUIET_MS = { usual: 600, afterLoss: 3_000 };
 const UNDER_WAY = ["new", "assigned", "accepted", "preparing", "ready", "starting"];
 const ARCHIVE = "/root/archive.tar";
@@ -204,7 +204,7 @@ async function append({ docker }: Machine, id: string, row: number): Promise<rea
   return rowsIn((await textOf(await exec.start({ Tty: true }))).replaceAll("\r", ""));
 }
 
-/** The result of a call to an engine that may be switched off, or whose container may end. */
+/** The result of a call to an engine that may be off, or whose container may exit. */
 function orNothing<T>(call: Promise<readonly T[]>): Promise<readonly T[]> {
   return Promise.race([call.catch(() => []), sleep(WRITE_WAIT_MS, [], { ref: false })]);
 }

@@ -1,10 +1,10 @@
-/** Knows the acknowledged rows, and what the user has given up. It judges by the disks, and never asks for the records. */
+/** Tracks the acknowledged rows, and those that the user has given up. It checks disks, never volume records. */
 import type { Finding } from "../../lib/docker-api/skep-types.ts";
 import { isIncomingName } from "../../lib/local-volume.ts";
 import { demand } from "../sim/violation.ts";
 import { volumeOf, type ClusterNode, type Disk, type ServiceName, type Write } from "./world.ts";
 
-/** Most rows that a message names. */
+/** Maximum number of rows named in a message. */
 const NAMED_MAX = 8;
 
 interface Row {
@@ -13,13 +13,13 @@ interface Row {
   isGivenUp: boolean;
   /** A disk that had it was destroyed, and no replica has seen it since. A backup of it is enough then. */
   wasOnLostDisk: boolean;
-  /** The user has done without the node that has it, so even a replica that waits for its data may lack it. */
+  /** The user has stopped waiting for the node with this row, so even a replica that waits for its data may lack it. */
   isUnawaited: boolean;
   /** Where it was at the last audit. */
   place: "volume" | "backup" | "destroyed";
 }
 
-/** A node and its disk. That of a lost node is what it had at the end. */
+/** A node and its disk. For a lost node, the disk's last contents. */
 export interface NodeDisk extends ClusterNode, Disk {
   readonly isLost: boolean;
 }
@@ -33,7 +33,7 @@ export interface Deletes {
 
 /** A replica's view of its volume. */
 export interface Sight extends Write {
-  /** Its rows that it has not seen. */
+  /** The replica's rows that are missing from its view. */
   readonly missing: readonly number[];
 }
 
@@ -100,7 +100,7 @@ export class Oracle {
     return { ...write, missing: lacking(own.rows) };
   }
 
-  /** A replica runs on these rows while nothing else goes on, so they are its data, whatever the user has said before. */
+  /** A replica runs on these rows in an idle cluster, so they are its data, whatever the user chose before. */
   noteInUse(sight: Sight): void {
     for (const number of sight.seen) {
       const row = this.#rows.get(number);
@@ -165,7 +165,7 @@ export class Oracle {
     );
   }
 
-  /** The rows that a replica lacks, and for which no finding names a node that has them, or had them until it was lost. */
+  /** The rows that a replica lacks, unless a finding names a node that has them or had them until it was lost. */
   unexplained(
     sight: Sight,
     findings: readonly Finding[],

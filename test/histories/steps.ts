@@ -1,4 +1,4 @@
-/** What a user, or bad luck, does in one step of a history, and which rows the user gives up by it. */
+/** The user actions and faults in one step of a history, and which rows the user gives up in each. */
 import { demand } from "../sim/violation.ts";
 import { pickOf, VOLUMES, type Fault, type History, type ModelNode } from "./history.ts";
 import { rowsIn, SERVICES, volumeOf, type Request, type ServiceName } from "./world.ts";
@@ -60,14 +60,14 @@ function demandRows(
   history.tally.add("result compared");
 }
 
-/** Runs a command that gives up nothing. */
+/** Runs a command that gives up no data. */
 async function plain(history: History, name: string, request: Request): Promise<boolean> {
   const { isDone } = await history.run(request);
   if (isDone) history.tally.add(name);
   return isDone;
 }
 
-/** Returns a function that gives up what has disappeared from these volumes since, for a command that replaces data. */
+/** For a command that replaces data: returns a function that gives up the rows since lost from these volumes. */
 function watchReplaced(history: History, volumes: readonly string[], nodeId: string): () => void {
   const before = new Set(
     history.disks().flatMap((disk) => [...disk.volumes.keys()].map((name) => `${disk.id}/${name}`)),
@@ -280,7 +280,7 @@ const removeUnused: Step = (history, { fault }) =>
       await history.run({ kind: "volume rm", ...copy }, at === 0 ? fault : undefined);
   });
 
-/** A slip of the user's, without `--force`. */
+/** A mistaken removal by the user, without `--force`. */
 const removeAny: Step = (history, choices) =>
   deleting(history, "volume rm", true, async () => {
     const volume = volumeIn(choices);

@@ -1,7 +1,7 @@
 /** What a history needs of a cluster. The simulation and the whole machines each implement it. */
 import type { Finding } from "../../lib/docker-api/skep-types.ts";
 
-/** The services of a history, and the volumes that they mount. `side` and `job` share that of `db`. */
+/** The services of a history, and the volumes that they mount. `side` and `job` share the volume of `db`. */
 export const SERVICES = {
   db: { source: "data", replicas: 1 },
   side: { source: "data", replicas: 1 },
@@ -117,11 +117,11 @@ export interface World {
   unused(): Promise<readonly { readonly volume: string; readonly node: string }[]>;
   findings(): Promise<readonly Finding[]>;
 
-  /** Has each container that runs append a row, also on nodes whose swarmd does not run. */
+  /** Makes each running container append a row, even on nodes whose swarmd is not running. */
   write(nextRow: () => number): Promise<readonly Write[]>;
   /** Resolves when it is time to write again, or `signal` aborts. */
   untilWrite(signal: AbortSignal): Promise<void>;
-  /** Also of a node that is off. */
+  /** Also works for a node that is off. */
   disk(nodeId: string): Disk;
 
   sleep(ms: number): Promise<void>;

@@ -41,7 +41,7 @@ const specOf = (mode: Fields<ServiceSpec>, { service, task, container }: Changes
 const constrained = (...constraints: string[]) => ({
   placement: make("Placement", { constraints }),
 });
-/** Changes of a service, and how many of its three tasks (one per node) each leaves alone. */
+/** Changes of a service, and how many of its three tasks (one per node) each one keeps. */
 const CHANGES: Readonly<Record<string, readonly [Changes, number]>> = {
   "other labels": [
     { service: { annotations: make("Annotations", { name: "web", labels: { a: "b" } }) } },

@@ -84,7 +84,7 @@ describe("a swarm restored from a backup on another machine", function () {
     await cluster.running("web", 2);
     await cluster.allReady(1);
     assert.deepEqual(cluster.processes("AT=w1"), [kept]);
-    // What the manager ran has begun anew.
+    // The manager's own tasks have been restarted.
     await cluster.processCount(1, "AT=r1");
 
     const own = await until("it makes backups by itself", async () =>

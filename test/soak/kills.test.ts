@@ -13,7 +13,7 @@ import { until, type SystemTask } from "../system/cluster.ts";
 const KILLS = Number(process.env["SKEP_KILLS"] ?? 4);
 const REPLICAS = 3;
 const SETTLE_MS = 60_000;
-/** Ends when it is told to: a restarted engine ends the containers that it finds before it answers. */
+/** Exits on SIGTERM, because a restarted engine stops the containers that it finds before it answers. */
 const PROGRAM = ["sh", "-c", 'trap "exit 1" TERM; sleep 100000 & wait'];
 
 describe(`kill -9 of swarmd and of dockerd, ${KILLS} times each, under a running service`, function () {

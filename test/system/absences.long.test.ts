@@ -28,7 +28,7 @@ describe("unreachable nodes", function () {
     assert.match((await swarm("node", "evict", "w1")).err, /node w1 is connected/);
     await cluster.node("w1").stop("SIGTERM");
     await cluster.node("w2").stop("SIGKILL");
-    // The node that was killed later is the measure of time.
+    // The node that was killed later serves as the timer.
     await becomes("w2", "down");
     assert.equal((await statusOf("w1")).Message, "swarmd is restarting");
     const { ID } = await cluster.object(cluster.node("w1"));

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { until, useCluster } from "./cluster.ts";
 
-/** The followers learn of the new leader in either order, so one round would not meet both cases. */
+/** The followers learn of the new leader in either order, so one round would not cover both cases. */
 const ROUNDS = 20;
 
 describe("a leader that leaves its swarm by force", function () {

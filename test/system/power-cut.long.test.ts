@@ -42,7 +42,7 @@ describe("a power cut of all machines", function () {
       60_000,
     );
     await (await cluster.leader()).stop("SIGKILL");
-    // The service without data is the measure of time.
+    // The stateless service serves as the timer.
     await movesTo("plain", "w2");
     await cluster.running("plain", 1);
     assert.equal((await cluster.tasks("db")).length, 1);

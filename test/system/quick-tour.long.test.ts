@@ -9,7 +9,7 @@ import { reservePort } from "../fakes/reserve-port.ts";
 const ROOT = path.join(import.meta.dirname, "..", "..");
 const SWARM = path.join(ROOT, "dist", "cli", "main.js");
 
-/** The port that the tour asks; the test replaces it by a reserved one. */
+/** The port that the tour uses; the test replaces it by a reserved one. */
 const PORT = 8080;
 
 /** The README's tour, line by line, with its own directory and port, and the built command. */

@@ -10,7 +10,7 @@ import { OWN_ADDRESS } from "../fakes/loopback.ts";
 
 const SETUP_LIMIT_MS = 240_000;
 
-/** Each span of one task's way to running: who writes it, and the span that led to it. */
+/** Each span until a task runs: the process that writes it, and its parent span. */
 const EXPECTED: Readonly<Record<string, readonly [string, string | undefined]>> = {
   "POST /services/create": ["m2", undefined],
   "control createService": ["m1", "POST /services/create"],
@@ -24,7 +24,7 @@ const EXPECTED: Readonly<Record<string, readonly [string, string | undefined]>> 
   start: ["w1", "task"],
 };
 
-/** Spans that end after the one that led to them: nobody waits for them. */
+/** Spans that end after their parent, because nothing waits for them. */
 const FOLLOWING = ["allocate", "orchestrate", "task"];
 
 /** A task that is created after the allocator has served its service does not wait for it. */

@@ -5,8 +5,8 @@ import { systemClock } from "../../lib/clock.ts";
 const WAIT_LIMIT_MS = 60_000;
 
 /**
- * Waits until `look` returns something other than undefined or false. If it never does, the error contains the last one
- * of `look`.
+ * Waits until `look` returns something other than undefined or false. If it never does, the error includes the last
+ * error of `look`.
  */
 export function until<T>(
   what: string,

@@ -1,7 +1,7 @@
 import type { Machine, Machines } from "../machines.ts";
 import type { FaultKind } from "../plan.ts";
 
-/** Something that goes wrong for a while. Faults of the whole swarm receive the machine that leads. */
+/** A temporary fault. Faults of the whole swarm receive the leader's machine. */
 export interface Fault extends FaultKind {
   /** Whether it ends the tasks of its machine. */
   readonly endsTasks?: boolean;

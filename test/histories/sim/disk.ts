@@ -22,7 +22,7 @@ const RUNTIME = "docker";
 export interface Work {
   readonly input: AsyncIterable<Uint8Array>;
   readonly signal: AbortSignal;
-  /** Takes a moment, in which the node may be killed. Throws if the request was cancelled. */
+  /** Pauses briefly, so that the node may be killed. Throws if the request was cancelled. */
   readonly pause: () => Promise<void>;
   readonly nowMs: () => number;
   readonly isMounted: (name: string) => boolean;

@@ -28,7 +28,7 @@ import { MANAGER, type SimNode } from "./node.ts";
 /** The longest time until a proposal is committed, µs. */
 const COMMIT_MAX_US = 8_000;
 
-/** What outlives the manager's process. */
+/** The state that outlives the manager's process. */
 export interface ManagerWorld {
   readonly scheduler: Scheduler;
   readonly epochMs: number;
@@ -98,7 +98,7 @@ export class SimManager implements Process, Server {
     this.#setLeading(0);
   }
 
-  /** Some of its open proposals are committed all the same. */
+  /** Some of its pending proposals are still committed. */
   kill(): void {
     const { log, term } = this.#world.raft;
     this.alive = false;

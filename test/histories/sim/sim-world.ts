@@ -30,7 +30,7 @@ import { MANAGER, SimNode, type NodeWorld } from "./node.ts";
 /** The id of a worker is its name and a number, which differs for the machine that replaces it. */
 const WORKERS = ["w1-0", "w2-0", "w3-0"];
 const EPOCH_MS = 1_800_000_000_000;
-/** Enough for a task to be replaced, which may take 9 s to stop, and while a node is away for its grace period to end. */
+/** Enough to replace a task, which may take 9 s to stop; after a node's loss, also for its grace period to end. */
 const SETTLE_MS = { usual: 15_000, afterLoss: 30_000 };
 /** A user gives up on a command after this time. */
 const PATIENCE_MS = 120_000;

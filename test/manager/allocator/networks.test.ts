@@ -201,7 +201,7 @@ describe("allocator: networks", () => {
     };
     await growBy("10.6.0.0/24");
     assert.deepEqual(subnetsOf("back"), ["10.0.0.0/24", "10.6.0.0/24"]);
-    // Requested at the same time as by another network, which was first.
+    // Requested concurrently by another network, which got it first.
     await growBy("10.6.0.0/24", "10.7.1.0/24");
     assert.deepEqual(subnetsOf("back"), ["10.0.0.0/24", "10.6.0.0/24"]);
     await harness.remove("network", "other");

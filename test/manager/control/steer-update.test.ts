@@ -44,7 +44,7 @@ describe("control: steering an update", () => {
     return service;
   };
 
-  /** What each state makes of each request: the next state, or the refusal. */
+  /** The result of each request in each state: the next state, or the refusal. */
   const TABLE = [
     [
       "no update",

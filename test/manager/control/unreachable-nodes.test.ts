@@ -7,7 +7,7 @@ import {
 import { make } from "../../../proto/codec.ts";
 import { NodeState, type Node } from "../../../proto/generated.ts";
 
-/** A node that gets no answer from `silent`; `+` marks those that it hears. */
+/** A node that gets no answer from `silent`; `+` marks the peers whose own packets arrive. */
 function node(id: string, silent = "", state: NodeState = NodeState.READY): Node {
   const silentPeers = silent.split(" ").flatMap((word) => {
     const nodeId = word.replace("+", "");

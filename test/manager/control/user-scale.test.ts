@@ -16,7 +16,7 @@ describe("control: services that are scaled by load", () => {
   let id: string;
   const stored = (): Service => harness.stored("service", id);
   const version = () => stored().meta?.version ?? null;
-  /** The number that users have set, and the one in force. */
+  /** The replica count that users have set, and the effective one. */
   const numbers = () => {
     const { spec } = stored();
     return [spec?.mode === "replicated" && spec.replicated.replicas, replicasOf(stored())];

@@ -47,7 +47,7 @@ export class MoveCluster {
   readonly disks = new Map<string, Disk>();
   /** `step subject` of each report, or the text of a warning. */
   readonly told: string[] = [];
-  /** Runs after a node has done a step, and before the leader hears of it. */
+  /** Runs after a node has done a step, and before the leader learns of it. */
   afterStep: (step: Step) => unknown = () => {};
   sendAhead: ImageCopies["sendAhead"] = () => Promise.resolve();
   readonly harness: Harness;

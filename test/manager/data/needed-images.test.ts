@@ -21,7 +21,7 @@ function specOf(image: string): ServiceSpec {
   return make("ServiceSpec", { ...aService("s").spec, task });
 }
 
-/** Whether the image may go, in a swarm with one service and at most one task. */
+/** Whether the image may be removed, in a swarm with one service and at most one task. */
 async function mayGo(fields: Fields<Service>, taskImage = ""): Promise<boolean> {
   const store = new Store({ clock: systemClock, random: new SeededRandom("images") });
   store.attach(new LocalRaft(store));

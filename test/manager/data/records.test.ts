@@ -456,7 +456,7 @@ describe("the records of local volumes", () => {
         ["volume-deleted"],
       );
       assert.match(cluster.places("db").join(), isEmpty ? /its volume was deleted/ : /^node3$/);
-      // Other data has other backups.
+      // Independent data has separate backups.
       assert.equal(cluster.listed()[0]?.DataID === before?.DataID, isEmpty);
       await cluster.choose("node3");
       assert.deepEqual(

@@ -302,7 +302,7 @@ describe("the volume filter", () => {
         make("Mount", { type: MountType.CLUSTER, source, target: `/m${at}`, readOnly }),
       ),
     });
-  /** Where tasks go that are placed one after another; empty = nowhere. */
+  /** The nodes of tasks that are placed one after another; empty = none. */
   const place = (facts: ClusterFacts, nodes: readonly Node[], tasks: readonly Task[]) => {
     const placer = new Placer(facts);
     for (const each of nodes) placer.nodes.putNode(each, []);

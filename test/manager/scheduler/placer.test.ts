@@ -15,7 +15,7 @@ describe("the placer", () => {
     return [...placer.decide(options)].filter((decision) => decision !== null);
   };
 
-  /** A task that has a reason for its wait, while a newer reason is already known. */
+  /** A task with a wait reason, for which a newer reason is already known. */
   function outdated(): Task {
     const [task] = tasksOf(sizedService("web", { cpus: 8 }), 1) as [Task];
     placer.nodes.putNode(sizedNode("n1", 2, 8), []);

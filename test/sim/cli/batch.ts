@@ -6,7 +6,7 @@ import { runPool, WORKERS } from "./pool.ts";
 import { SWARM_REGRESSIONS } from "../swarm/regressions.ts";
 import { SWARM, type Task, type TaskResult } from "./worker.ts";
 
-/** Every such seed is run twice, to check that both runs are the same. */
+/** One in this many seeds is run twice, to check that both runs are the same. */
 const TWICE_EVERY = 50;
 
 /** Number of failures whose reports are printed in full. */

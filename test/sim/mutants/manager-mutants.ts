@@ -121,7 +121,7 @@ export const MANAGER_MUTANTS: readonly Mutant[] = [
         "if (group.tasks.size < 0) this.#outdated.delete(group);",
       ],
     ),
-    // It takes two changes within a second to tasks that wait.
+    // Detecting it needs two changes to pending tasks within a second.
     plan: { managers: 1, recruits: 0, workers: 2, thinkMs: 100, gapMs: 20_000 },
   },
   managerMutant(

@@ -175,9 +175,7 @@ export function addressProblem(view: StoreView): string | null {
     if (given.length > wanted.length) return `${name} has an address where it is no more`;
     if (lackingVirtualIp(view, service).length > 0) return `${name} has no virtual address`;
   }
-  /**
-   * Whether the network has tasks of a job, which come and go: a node keeps its address until the next one comes.
-   */
+  /** Whether the network has job tasks, which are short-lived: a node keeps its address until the next one arrives. */
   const isJobs = (network: Network): boolean =>
     [...view.service.all()].some(
       ({ spec }) =>

@@ -42,7 +42,7 @@ export function difference(view: StoreView, workers: readonly SimWorker[]): stri
   return addressProblem(view) ?? programProblem(view, workers);
 }
 
-/** Nothing is in progress. */
+/** Checks that nothing is in progress. */
 function taskProblem(task: Task, view: StoreView): string | null {
   const state = stateOf(task);
   // The tasks of a lost node stay known for a day, in case it comes back.
@@ -62,7 +62,7 @@ function taskProblem(task: Task, view: StoreView): string | null {
     : null;
 }
 
-/** Whether the task is the one that remembers where the volumes of a slot are that was scaled away. */
+/** Whether the task records the volume location of a slot that was scaled down. */
 function isVolumeRecord(task: Task, view: StoreView): boolean {
   const { spec } = view.service.get(task.serviceId) ?? {};
   if (stateOf(task) <= TaskState.RUNNING || !hasLocalVolume(spec?.task)) return false;
@@ -70,7 +70,7 @@ function isVolumeRecord(task: Task, view: StoreView): boolean {
   return slot.filter(({ desiredState }) => desiredState === TaskState.REMOVE).length === 1;
 }
 
-/** Nothing is left that should be gone. */
+/** Checks that nothing is left that should have been removed. */
 function placeProblem(task: Task, view: StoreView): string | null {
   const node = view.node.get(task.nodeId);
   const open = task.desiredState <= TaskState.COMPLETE && stateOf(task) <= TaskState.RUNNING;

@@ -15,7 +15,7 @@ const STATELESS_MS = 3_000;
 const STATEFUL_MS = 20_000;
 const RESTART_MS = 120_000;
 
-/** A node is away for up to this long before the store says so, ms. */
+/** A node may be unreachable for this long before the store shows it, ms. */
 const UNNOTICED_MS = 3_000;
 
 /** Maximum age of the state that a decision was based on when it is committed, ms. */
@@ -37,7 +37,7 @@ function graceOf(task: Task, { spec }: Service, node: Node): number {
 export class GraceChecks {
   /** How many tasks with a longer grace period than stateless ones were given up. */
   givenUp = 0;
-  /** When each node that is not READY has ceased to be, ms. */
+  /** When each node that is not READY left that state, ms. */
   readonly #awaySince = new Map<string, number>();
   readonly #nowMs: () => number;
 
@@ -84,7 +84,7 @@ export class GraceChecks {
   }
 }
 
-/** Whether nothing but its node's silence explains that the task is told to stop. */
+/** Whether only its node's silence explains why the task is told to stop. */
 function isEndedForAbsence(task: Task, old: Task, view: StoreView): boolean {
   const isEnded =
     old.desiredState === TaskState.RUNNING && task.desiredState === TaskState.SHUTDOWN;

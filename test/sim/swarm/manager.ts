@@ -42,7 +42,7 @@ export interface ManagerWorld {
   readonly onViolation: (error: unknown) => void;
   /** The monitoring system that releases ask. */
   readonly readMetric: () => Promise<string>;
-  /** What a store writes through. */
+  /** Creates the proposer that a store writes through. */
   readonly proposerOf: ReturnType<typeof refusing>;
 }
 

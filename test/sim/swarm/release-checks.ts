@@ -16,8 +16,8 @@ const slotOf = ({ slot, nodeId }: Task): string => (slot === 0 ? nodeId : String
 const nameOf = ({ spec, id }: Service): string => spec?.annotations?.name ?? id;
 
 /**
- * A release in steps never gives more slots the new specification than its share allows, and always moves, has ended, or
- * waits for something that it names.
+ * A stepwise release never gives more slots the new specification than its share allows. It always makes progress, has
+ * ended, or names what it waits for.
  */
 export function checkReleases(events: readonly StoreEvent[], view: StoreView): void {
   for (const event of events) {
@@ -64,7 +64,7 @@ function checkShare(made: Task, view: StoreView): void {
     slots.add(slotOf(task));
     if (task.desiredState <= TaskState.COMPLETE && isCurrent(task)) current.add(slotOf(task));
   }
-  // It takes the place of a task of the same version, which an earlier release may have brought.
+  // It replaces a task of the same version, which an earlier release may have created.
   if (before && isCurrent(before)) return;
   const total = service.spec?.mode === "replicated" ? replicasOf(service) : slots.size;
   const most = slotsOf(share, total);

@@ -71,7 +71,7 @@ export class Releaser extends Person {
   }
 }
 
-/** A monitoring system that fails at times, and shows a bad value now and then. After the faults, all is well. */
+/** A monitoring system that sometimes fails or shows a bad value. After the faults, it is healthy. */
 export function monitoring(random: SeededRandom, isCalm: () => boolean): () => Promise<string> {
   return async () => {
     const at = isCalm() ? 0 : random.int(10);

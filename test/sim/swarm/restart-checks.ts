@@ -13,10 +13,7 @@ import { show } from "./describe.ts";
 
 /** Restart delay of a service without its own policy, ms. */
 const DELAY_MS = 5_000;
-/**
- * A task that ends this soon after its start counts as a crash, and the number of crashes that are restarted
- * without back-off.
- */
+/** A task that ends this soon after its start has crashed. Below: the number of crashes restarted without back-off. */
 const CRASH_MS = 10_000;
 const CRASHES_FREE = 3;
 const BACKOFF_MAX_MS = 300_000;

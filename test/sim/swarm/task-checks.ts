@@ -132,7 +132,7 @@ function checkSlot(key: string, view: StoreView): void {
 function checkRun(key: string, service: Service, told: readonly Task[]): void {
   // A task that is moved keeps running until its successor runs, whatever the update order.
   const moved = told.some(({ id }) => told.some(({ origin }) => origin?.movedTaskId === id));
-  // So does one whose node is back at the last moment.
+  // So does a task whose node is back at the last moment.
   const isBack = told.some(({ id }) => told.some(({ origin }) => origin?.standsInFor === id));
   const most = mayOverlap(service) || moved || isBack ? 2 : 1;
   const text = (): string => told.map(show).join(", ");

@@ -34,7 +34,7 @@ interface Seen {
 
 const stateOf = (task: Task): TaskState => task.status?.state ?? TaskState.NEW;
 const slotOf = ({ slot, nodeId }: Task): string => (slot === 0 ? nodeId : String(slot));
-/** Tells that a task was ended because of its node: the global service no longer has a slot there. */
+/** Whether a task was ended because of its node: the global service no longer has a slot there. */
 const hasLostItsPlace = ({ slot, status }: Task): boolean =>
   slot === 0 && [status?.message, status?.err].includes(NODE_REASON);
 const { COMPLETED, ROLLBACK_COMPLETED } = UpdateStatusState;
