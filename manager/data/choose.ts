@@ -36,11 +36,11 @@ function tasksOf(view: StoreView, { service, slot }: ChosenReplica): readonly Ta
   return [...view.task.by("slot", slotKey({ serviceId: service.id, slot, nodeId: "" }))];
 }
 
-/** Whether the replica has a task that runs, or is going to, on another node. One on a node that is down does not stop. */
+/** Whether the replica has a running or starting task on another node. A task on a down node does not stop. */
 function isElsewhere(view: StoreView, replica: ChosenReplica, nodeId: string): boolean {
   return tasksOf(view, replica).some((task) => {
     if (task.nodeId === nodeId || hasEnded(task)) return false;
-    // The orchestrator binds a task again that waits for its data.
+    // The orchestrator rebinds a task that waits for its data.
     if (task.nodeId === "") return isWanted(task) && task.volumeNodeId === "" && !task.volumeWait;
     return isWanted(task) || !isLost(view.node.get(task.nodeId));
   });
@@ -122,7 +122,7 @@ function commit(
   for (const replica of outcome.replicas) {
     if (isElsewhere(tx.view, replica, choice.nodeId))
       throw refusal(`${nameOf(replica)} has just started on another node: try again`);
-    // The note that the task has left its data is settled now.
+    // Clears the task's note that it has left its data.
     for (const task of tasksOf(tx.view, replica))
       if (task.nodeId === choice.nodeId && isWanted(task) && leftVolumesOf(task))
         tx.update("task", {
@@ -136,7 +136,7 @@ function commit(
   return outcome;
 }
 
-/** Stops the replicas that run elsewhere, and then writes the choice. Until then, any failure lets them start where they were. */
+/** Stops the replicas that run elsewhere, then writes the choice. If that fails, they restart where they were. */
 async function switchOver(
   choice: Choice,
   planned: Outcome,

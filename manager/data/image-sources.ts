@@ -1,4 +1,4 @@
-/** Which node's copy of an image another node may get. Pure. */
+/** Decides from which nodes an image may be copied. Pure. */
 import { listedName, nameIn, pinnedId, pinnedTo } from "../../lib/docker-api/image.ts";
 import { architectureOf } from "../../model/platform.ts";
 import type { KeptImage, Node, NodeImage } from "../../proto/generated.ts";
@@ -12,8 +12,8 @@ export function isRunnableOn({ os, architecture }: NodeImage, node: Node): boole
 }
 
 /**
- * A node's image under the id that is the same on all nodes. It keeps its engine's id if `reference` pins that, and while
- * `hasOlderNodes`, which find an image by no other.
+ * A node's image under the id that is the same on all nodes. It keeps its engine's id if `reference` pins that id, or
+ * if `hasOlderNodes`, because they find images only by that id.
  */
 export function withCommonId(
   image: NodeImage,
@@ -27,8 +27,8 @@ export function withCommonId(
 }
 
 /**
- * The kept image that `reference` means, although its copies do not answer to it: they get neither the tag of their
- * original nor the digest of its manifest. For a tag it is the one that had it last.
+ * The kept image that `reference` refers to. Its copies do not match the reference: they get neither the original's tag
+ * nor its manifest digest. For a tag, this is the image that had the tag last.
  */
 export function keptFor(reference: string, all: Iterable<KeptImage>): KeptImage | undefined {
   const [pinned, name] = [pinnedId(reference), listedName(reference)];
@@ -50,9 +50,9 @@ export function newestOf(copies: readonly NodeImage[]): NodeImage | undefined {
 }
 
 /**
- * The copies that may be taken for `reference`. An id is verified by the receiver, so any node may send it. Only a
- * registry could verify its digest, so that is taken from nodes that `isTrusted`. A tag means the image that was given
- * it last, by the word of a trusted node if one has it.
+ * The copies that may be used for `reference`. An id is verified by the receiver, so any node may send it. Only a
+ * registry could verify its digest, so that is accepted only from nodes that pass `isTrusted`. A tag refers to the
+ * image that was tagged last, according to a trusted node if one has it.
  */
 export function sourcesOf(
   reference: string,

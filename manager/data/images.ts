@@ -28,18 +28,18 @@ import { engineNodes, hasOlderEngineNodes, listImages } from "./inventory.ts";
 import type { Client, DataModules } from "./modules.ts";
 import { Feed, hostnameOf } from "./node-calls.ts";
 
-/** Copies at once, in the whole swarm: they all pass through the leader. */
+/** Maximum number of concurrent copies in the whole swarm: they all pass through the leader. */
 const COPIES_MAX = 4;
-/** Images whose places are remembered, and places of each. */
+/** Maximum number of images whose locations are cached, and of locations for each. */
 const KNOWN_IMAGES_MAX = 1_000;
 const KNOWN_COPIES_MAX = 8;
-/** Nodes that are tried for one copy. */
+/** Maximum number of nodes tried for one copy. */
 const ATTEMPTS_MAX = 3;
 
 /** Yields the archive of an image without its lowest `knownLayers`. */
 type Archive = (knownLayers: number, signal: AbortSignal) => AsyncIterable<Uint8Array>;
 
-/** Whom a copy is made for. */
+/** The client that waits for a copy. */
 type Waiter = Pick<Client, "signal" | "tell">;
 
 /** The image of a task; empty for a process. */
@@ -53,9 +53,9 @@ export class ImageCopies {
   readonly #copies = new Limit(COPIES_MAX);
   /** Where images were seen, by id. */
   readonly #known = new BoundedMap<string, readonly NodeImage[]>(KNOWN_IMAGES_MAX);
-  /** The tasks of a service ask for their image together. */
+  /** Shared searches, because the tasks of a service request their image at the same time. */
   readonly #searches = new Map<string, Promise<readonly NodeImage[]>>();
-  /** A node gets one image after another, so that it never gets the same one twice. */
+  /** A node receives one image at a time, so that it never gets the same one twice. */
   readonly #receivers = new BoundedMap<string, Limit>(KNOWN_IMAGES_MAX);
   readonly #life: AbortSignal;
 
@@ -65,7 +65,7 @@ export class ImageCopies {
     this.#life = life;
   }
 
-  /** The images of all nodes, or their copies of one. A name that the newest image has lost still finds its kept copies. */
+  /** The images of all nodes, or their copies of one. Kept copies are found even if the newest image lost the name. */
   async list(reference: string, signal: AbortSignal): Promise<Inventory> {
     const { store } = this.#modules;
     const found = await listImages(this.#modules, reference, engineNodes(store.view), signal);
@@ -83,7 +83,7 @@ export class ImageCopies {
     return { ...found, images };
   }
 
-  /** Gives a node the image of one of its tasks. Returns its id; empty if no node has given it. */
+  /** Sends a node the image of one of its tasks. Returns its id; empty if no node provided it. */
   async obtain(
     { taskId, search }: ObtainImageRequest,
     nodeId: string,
@@ -111,7 +111,7 @@ export class ImageCopies {
     }
   }
 
-  /** Copies the image that a task runs to the node of its successor, so that this need not wait for it. */
+  /** Copies a task's image to the node of its successor in advance, so that the successor need not wait. */
   async sendAhead(task: Task, nodeId: string, waiter: Waiter): Promise<void> {
     const reference = imageOf(task);
     const { node } = this.#modules.store.view;
@@ -135,7 +135,7 @@ export class ImageCopies {
     await this.#copy(sources, nodeId, work, { signal, tell: () => {} });
   }
 
-  /** Has a node tag an image that it has as a copy, which it keeps while the swarm needs it. */
+  /** Makes a node tag one of its images as a copy, which it keeps while the swarm needs it. */
   async tagOwn(reference: string, image: NodeImage, signal: AbortSignal): Promise<void> {
     const work = { image, name: nameIn(reference), isPushed: false, isBuilt: true };
     const gone = (): never => {
@@ -281,7 +281,7 @@ export class ImageCopies {
     } finally {
       link.abort();
     }
-    // A copy is known by the id that it was asked for, if it has that, and an upload by the common one.
+    // A copy keeps the id by which it was requested, if it has that id; an upload gets the common id.
     const asked = work.image?.nodeId ? work.image.id : "";
     const own = make("NodeImage", { ...loaded, nodeId });
     const image = withCommonId(own, asked, hasOlderEngineNodes(this.#modules.store.view));

@@ -10,14 +10,14 @@ const DISCARD_WAIT_MS = 60_000;
 
 export type { PlacedVolume };
 
-/** The lease on a volume. Throws if another operation has it. */
+/** Takes the lease on a volume. Throws if another operation holds it. */
 export function leaseVolume({ leases }: DataModules, { nodeId, volume }: PlacedVolume): Disposable {
   return leases.take(copyId(nodeId, volume), `volume ${volume.name}`);
 }
 
 /**
- * Removes the volume that has collected new data for `placed`, also after the client has gone. If its node is away, it
- * stays until the next attempt, and is listed as unused.
+ * Removes the volume that collected new data for `placed`, even after the client has disconnected. If its node is
+ * unreachable, it stays until the next attempt, and is listed as unused.
  */
 export async function discardIncoming(
   { nodes, clock, log }: DataModules,

@@ -25,7 +25,7 @@ const ASKED_AT_ONCE = 32;
 /** How long a node may take for a list, and for one with the sizes of its volumes. */
 const LIST_WAIT_MS = 10_000;
 const SIZES_WAIT_MS = 120_000;
-/** Most nodes that are searched for one image. */
+/** Maximum number of nodes searched for one image. */
 const SEARCHED_NODES_MAX = 256;
 
 /** The nodes that run containers, managers first. */
@@ -46,7 +46,7 @@ interface Query {
   readonly onAnswer?: (nodeId: string, answer: Inventory) => Promise<void>;
 }
 
-/** What `nodes` list. Those that do not answer are named with the reason. */
+/** The inventories of `nodes`. Nodes that do not answer are named with the reason. */
 async function askAll(
   { nodes: calls, clock }: DataModules,
   nodes: readonly Node[],
@@ -91,7 +91,7 @@ async function askAll(
   };
 }
 
-/** The images of `nodes`, or on each the one that `reference` means there. */
+/** The images of `nodes`, or on each node the one that `reference` resolves to. */
 export async function listImages(
   modules: DataModules,
   reference: string,
@@ -109,12 +109,12 @@ export async function listImages(
 /** Which volumes are listed. An empty name or node stands for all. */
 export type VolumeQuery = Pick<ListVolumesWork, "name" | "node" | "withSizes">;
 
-/** The nodes that a request means. */
+/** The nodes that a request refers to. */
 function nodesOf(view: StoreView, ref: string): readonly Node[] {
   return ref === "" ? [...view.node.all()] : [view.node.resolve(ref)];
 }
 
-/** The volumes that all nodes have, or one. Their records are brought up to date, and added. */
+/** The volumes of all nodes, or of one. Their records are updated and included. */
 export async function listVolumes(
   modules: DataModules,
   request: VolumeQuery,
@@ -130,7 +130,7 @@ export async function listVolumes(
   const waitMs = withSizes ? SIZES_WAIT_MS : LIST_WAIT_MS;
   const onAnswer = (nodeId: string, answer: Inventory): Promise<void> =>
     records.note(nodeId, answer, { version, name }, signal).catch((error: unknown) => {
-      // A user looks for what fills the leader's disk.
+      // Listing must still work: the user may be looking for what fills the leader's disk.
       if (!isSwarmError(error, "exhausted")) throw error;
     });
   const found = await askAll(
@@ -142,7 +142,7 @@ export async function listVolumes(
   return { ...found, volumes: described(store.view, found.volumes, records.areKept) };
 }
 
-/** The volumes as the records describe them, also those of nodes that are away or were removed. */
+/** The volumes as the records describe them, including those of unreachable or removed nodes. */
 export function recordedVolumes(
   { store: { view }, records }: DataModules,
   { name, node, troubled }: Pick<ListVolumesWork, "name" | "node" | "troubled">,
@@ -154,7 +154,7 @@ export function recordedVolumes(
   return described(view, copies.map(unlisted), records.areKept);
 }
 
-/** What users are shown: the volumes that nodes have, and those that only the records know and that hold or held data. */
+/** The volumes shown to users: those that nodes have, and those known only from records that hold or held data. */
 export async function shownVolumes(
   modules: DataModules,
   request: VolumeQuery,

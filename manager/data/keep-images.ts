@@ -21,13 +21,13 @@ import {
 } from "./keep-plan.ts";
 import type { DataModules } from "./modules.ts";
 
-/** The time between rounds, how often a kept image is examined, and how often any other that may change. */
+/** The interval between rounds, between checks of a kept image, and between checks of other images that may change. */
 const ROUND_MS = 3_000;
 const KEPT_PERIOD_MS = 15_000;
 const OTHER_PERIOD_MS = 600_000;
-/** Most images that are examined in one round. */
+/** Maximum number of images examined in one round. */
 const EXAMINED_MAX = 50;
-/** Most copies that are being made, the nodes that are tried for one, the time for each, and the pause after a failure. */
+/** Maximum concurrent copies, nodes tried per copy, the timeout of each, and the pause after a failure. */
 const COPYING_MAX = 2;
 const TARGETS_MAX = 3;
 const COPY_LIMIT_MS = 3_600_000;
@@ -59,7 +59,7 @@ function runnersOf(view: StoreView, serviceId: string, reference: string): reado
   return [...ids];
 }
 
-/** Runs while this manager leads. The store changes only when the holders of an image do. */
+/** Runs while this manager leads. It writes to the store only when the holders of an image change. */
 export class ImageKeeper {
   readonly #modules: KeeperModules;
   /** By reference: when it was examined, monotonic, and how long after that it is due again. */
@@ -80,7 +80,7 @@ export class ImageKeeper {
       name: "keptImages",
       kinds: ["service"],
       init: () => {},
-      // At once, because the next build may delete an image that has only its own name.
+      // Examined at once, because the next build may delete an image that has only its own name.
       mark: (event) => {
         const task = event.kind === "service" ? event.object.spec?.task : undefined;
         if (task?.runtime === "container" && !this.#visits.has(task.container.image)) roundAtMs = 0;
@@ -129,7 +129,7 @@ export class ImageKeeper {
     }
     const { images } = found;
     const newest = newestOf(images);
-    // It may be being pulled or built, or its node on the way back.
+    // A pull or build may be in progress, or its node may be coming back.
     if (!kept && !newest)
       return Math.min(OTHER_PERIOD_MS, 2 * (this.#visits.get(reference)?.waitMs ?? ROUND_MS));
     const targets =
@@ -159,7 +159,7 @@ export class ImageKeeper {
       const done = new Set([...named.images, ...named.unasked].map(({ nodeId }) => nodeId));
       const rest = nodes.filter(({ id }) => !done.has(id));
       const copies = await listImages(this.#modules, copiesOf(kept), rest, signal);
-      // After a new build, they are copies of the old one.
+      // After a new build, the kept copies are of the old image.
       const isOutdated = named.images.some(({ id }) => id !== kept.imageId) && !pinnedId(reference);
       return isOutdated ? named : joined(named, copies);
     };
@@ -172,8 +172,8 @@ export class ImageKeeper {
   }
 
   /**
-   * Gives the originals of a pinned image the tag of a copy. Without one, a build or a prune at the engine deletes them. A
-   * new tag makes an image look like the newest of its name, so one that has that name gets it only while it is.
+   * Tags the originals of a pinned image as copies; otherwise a build or a prune at the engine deletes them. A new tag
+   * makes an image look like the newest of its name, so an image with that name is tagged only while it is the newest.
    */
   async #tag(
     reference: string,
@@ -198,7 +198,7 @@ export class ImageKeeper {
     }
   }
 
-  /** Copies run beside the rounds, which notice their results. */
+  /** Copies run concurrently with the rounds, which pick up their results. */
   #startCopy(
     reference: string,
     images: readonly NodeImage[],
@@ -274,7 +274,7 @@ export class ImageKeeper {
         else if (kept) tx.remove("keptImage", kept);
       }, signal)
       .catch((error: unknown) => {
-        // Copies are made also while the leader's disk is full.
+        // Copies are made even while the leader's disk is full.
         if (!isSwarmError(error, "exhausted")) throw error;
         log.debug({ err: error }, "the holders of an image could not be recorded");
       });

@@ -1,4 +1,4 @@
-/** Where an image that exists only on nodes is kept. Pure. */
+/** Plans where to keep an image that exists only on nodes. Pure. */
 import { listedName, pinnedId } from "../../lib/docker-api/image.ts";
 import { conditionsOf } from "../../model/conditions.ts";
 import { hasFeature } from "../../model/node-features.ts";
@@ -12,10 +12,10 @@ import {
 } from "../../proto/generated.ts";
 import { isRunnableOn } from "./image-sources.ts";
 
-/** On how many nodes it is kept. */
+/** Number of nodes on which it is kept. */
 export const COPIES_KEPT = 2;
 
-/** What some nodes have answered about one reference. */
+/** The answers of some nodes about one reference. */
 export type Found = Pick<Inventory, "images" | "unasked">;
 
 /** Whether a node got the image from a registry by that reference. No registry serves an image by the id of its configuration. */
@@ -37,7 +37,7 @@ export function holdersOf(kept: KeptImage | undefined, found: Found): readonly s
   return [...all].slice(0, COPIES_KEPT).toSorted();
 }
 
-/** When the image `imageId` was last given the name in `reference`. Once no node has that name, the records remember it. */
+/** When the image `imageId` was last tagged with the name in `reference`; from the records once no node has it. */
 export function taggedAtMsOf(
   reference: string,
   imageId: string,

@@ -24,8 +24,8 @@ export class LeaseSet implements Disposable {
 }
 
 /**
- * What the running operations of this leader work on: replicas, volumes, and the services of `swarm run`. A hold or such
- * a service without a lease was left by an operation or a leader that has gone. Its replica starts again where its data
+ * The leases of this leader's running operations: on replicas, volumes, and the services of `swarm run`. A hold or such
+ * a service without a lease was left by an ended operation or an earlier leader. Its replica restarts where its data
  * is, and the service is removed. A locked copy of a volume is unlocked in the same way.
  */
 export class Leases implements Controller {

@@ -23,12 +23,12 @@ export interface DataModules {
 
 /** The client of one operation. */
 export interface Client {
-  /** Aborts when it has gone, or the leadership has ended. */
+  /** Aborts when the client disconnects, or the leadership ends. */
   readonly signal: AbortSignal;
   /** Its messages after the request. */
   readonly inputs: AsyncIterable<AccessInput>;
   /** Resolves when there is room for more. */
   send(output: AccessOutput): Promise<void>;
-  /** Reports a step. Further reports on the same one are thinned out. */
+  /** Reports progress on a step. Further reports on the same step are throttled. */
   tell(progress: Fields<WorkProgress>): void;
 }

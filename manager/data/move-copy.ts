@@ -13,7 +13,7 @@ import type { Client, DataModules } from "./modules.ts";
 import type { Replacement } from "./move-records.ts";
 import { volumeWork } from "./node-calls.ts";
 
-/** A volume is copied again while its task runs, as long as the last copy took longer than this: less is left then. */
+/** A volume is copied again while its task runs, as long as the last pass took longer than this, to shrink the rest. */
 const QUICK_COPY_MS = 3_000;
 const LIVE_COPIES_MAX = 3;
 
@@ -79,7 +79,7 @@ export class VolumeTransfer {
     }
   }
 
-  /** Gives the target's volume the data. Returns the volumes that keep what it had before. */
+  /** Commits the data to the target's volume. Returns the volumes that keep its previous data. */
   async commit(replacement: Replacement): Promise<readonly VolumeName[]> {
     const { volumes } = await this.#onTarget({ step: Step.COMMIT, ...replacement });
     return volumes.flatMap(({ volume }) => volume ?? []);

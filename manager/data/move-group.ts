@@ -30,7 +30,7 @@ export interface Resident {
   readonly name: string;
   /** Its tasks on the node that have not ended. */
   readonly tasks: readonly Task[];
-  /** Its volumes there that the spec takes for local ones, by their `volumeKey`. */
+  /** Its volumes on the node that the spec declares as local, by their `volumeKey`. */
   readonly volumes: ReadonlyMap<string, VolumeName>;
 }
 
@@ -103,7 +103,7 @@ export function leftOf({ service, slot }: Resident, kind: string, name: string):
   return make("LeftData", { kind, name, serviceName: serviceNameOf(service), slot });
 }
 
-/** Whether each task gets a new volume on the node's disk for the mount. */
+/** Whether the mount gives each task a new volume on the node's disk. */
 function isPerTask(mount: Mount): boolean {
   const { name: driver = "", options } = mount.volume?.driver ?? {};
   const isStored = isOnDisk({ driver, fileSystem: options?.["type"] ?? "" });

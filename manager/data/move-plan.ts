@@ -1,4 +1,4 @@
-/** What is checked before replicas are moved. Nothing is changed here. */
+/** The checks before replicas are moved. Changes nothing. */
 import { isSwarmError, SwarmError } from "../../lib/errors.ts";
 import { hasFeature } from "../../model/node-features.ts";
 import { hasEnded, isWanted } from "../../model/task-state.ts";
@@ -30,7 +30,7 @@ export interface MovePlan {
   readonly overwrite: boolean;
 }
 
-/** The nodes of the service's replicas by slot: of those that have a task, and of those that only have data. */
+/** The nodes of the service's replicas by slot, both for replicas with a task and for those with only data. */
 function placesOf(view: StoreView, service: Service): readonly Map<number, string>[] {
   const name = serviceNameOf(service);
   const [running, stopped] = [new Map<number, string>(), new Map<number, string>()];
@@ -44,7 +44,7 @@ function placesOf(view: StoreView, service: Service): readonly Map<number, strin
 }
 
 /**
- * The replica that a request means, and the node that it runs on or has its data on.
+ * The replica that a request refers to, and the node that it runs on or has its data on.
  * @throws SwarmError `not-found`, or `failed-precondition` if there is no such replica
  */
 export function findReplica(
@@ -110,7 +110,7 @@ function tasksOf({ service, slot, tasks }: Resident): readonly Task[] {
   return [...tasks, ...specs.map((spec) => replicaOf(service, slot, spec))];
 }
 
-/** The name of a volume on the target, which differs if it is a template with the node in it. */
+/** The name of a volume on the target, which differs if it is a template that includes the node. */
 export function nameOnTarget({ group, source, target }: MovePlan, from: VolumeName): VolumeName {
   for (const task of group.members.flatMap(tasksOf))
     for (const template of volumeSources(task.spec))
@@ -166,7 +166,7 @@ export function mustFit(store: Store, { group, source, target }: MovePlan): void
   }
 }
 
-/** Throws unless the group can run on the target, and have its volumes to itself there. */
+/** Throws unless the group can run on the target, with exclusive use of its volumes there. */
 export function mustSuit(store: Store, plan: MovePlan): void {
   mustFit(store, plan);
   for (const from of plan.group.copied) mustBeFree(store.view, plan, from);

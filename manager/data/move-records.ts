@@ -15,7 +15,7 @@ import { claimed, type Moment } from "./records/task-use.ts";
 import { replicaName } from "./replicas.ts";
 import { refusal } from "./refusal.ts";
 
-/** What a node may do with the data that the target's volume has. */
+/** How a node may treat the existing data of the target's volume. */
 export interface Replacement {
   readonly overwrite: boolean;
   /** Whether that data is an earlier state of what is moved, and need not be kept. */
@@ -36,8 +36,8 @@ export function replacementOf(view: StoreView, plan: MovePlan, from: VolumeName)
 }
 
 /**
- * Records the target's volume as incoming, before it gets the new data: if the move then fails, the copy must not look
- * current. It gets the id of the moved data only if it has no other data, which a later attempt has to keep.
+ * Records the target's volume as incoming before it gets the new data, so that it does not look current if the move
+ * fails. It gets the moved data's id only if it has no other data, which a later attempt would have to keep.
  */
 export function markIncoming(
   tx: Transaction,
@@ -66,7 +66,7 @@ export function tasksOnSource(view: StoreView, { group, source }: MovePlan): rea
   );
 }
 
-/** Throws if a task may have written to the source since `known` were its only tasks, and had all ended. */
+/** Throws if a task may have written to the source since the time when its only tasks, `known`, had all ended. */
 export function mustBeUntouched(view: StoreView, plan: MovePlan, known: readonly Task[]): void {
   const ids = new Set(known.filter(hasEnded).map(({ id }) => id));
   const late = tasksOnSource(view, plan).find(({ id }) => !ids.has(id));
@@ -93,7 +93,7 @@ export function releaseOnTarget(tx: Transaction, { group, target }: MovePlan): v
 /** Makes the target's copies the current ones, and notes that the replicas have left the volumes that were not copied. */
 export function handOverAll(tx: Transaction, plan: MovePlan, { nowMs, newId }: Moment): void {
   const { group, source, target } = plan;
-  // Its claim would be added to the old copy afterwards.
+  // The claim of a task that is not recorded yet would be added to the old copy afterwards.
   const unnoted = tasksOnSource(tx.view, plan).find((task) => !isRecorded(task));
   if (unnoted) throw refusal(`${replicaName(unnoted)} has only just used the volume: try again`);
   for (const from of group.copied) {

@@ -132,7 +132,7 @@ function blockedOf(modules: DataModules, group: Group, source: Node): readonly L
   }
 }
 
-/** A volume that no replica on the node goes on with, if it may have data that exists nowhere else. */
+/** A volume that no replica on the node uses, if it may have data that exists nowhere else. */
 function strayOf(view: StoreView, nodeId: string, found: NodeVolume): readonly LeftData[] {
   const { volume, isEmpty, isRemote, taskId } = found;
   if (!volume || isEmpty || isRemote || taskId !== "") return [];
@@ -163,7 +163,7 @@ function drainOf(modules: DataModules, contents: NodeContents): MovesPlan {
   return { moves, left };
 }
 
-/** The replicas that a drain without data takes from their volumes. The node is not asked: it may be down. */
+/** The replicas that a drain without data separates from their volumes. The node is not asked: it may be down. */
 function plainDrainOf({ store: { view }, records }: DataModules, node: Node): MovesPlan {
   const [cluster] = view.cluster.all();
   const left = residentsOf(view, node, records.areKept).flatMap((one) => {

@@ -44,8 +44,8 @@ const JOB_WAIT_MS = 300_000;
 const REFRESH_WAIT_MS = 10_000;
 
 /**
- * Moves replicas with the volumes that they share. They belong to the source until the single write that releases their
- * holds and hands the records over. Whatever ends the move before that lets them start on the source again.
+ * Moves replicas together with the volumes that they share. They belong to the source until the single write that
+ * releases their holds and hands over the records. If the move ends before that, they restart on the source.
  */
 class Move {
   readonly transfers: readonly VolumeTransfer[];
@@ -108,7 +108,7 @@ class Move {
     return plan;
   }
 
-  /** A node gets a missing image by itself, only later. */
+  /** Optional: a node fetches a missing image by itself, but later. */
   async #sendImages(images: ImageCopies): Promise<void> {
     const { group, source, target } = this.#plan;
     const byImage = new Map(
@@ -125,7 +125,7 @@ class Move {
       }
   }
 
-  /** Jobs and the tasks of `swarm run` are not interrupted. The lock keeps further ones away. */
+  /** Jobs and the tasks of `swarm run` are not interrupted. The lock prevents new ones from starting. */
   async #untilJobsEnd(): Promise<void> {
     const { store, clock } = this.#modules;
     const jobIn = (view: StoreView): string | undefined =>
@@ -184,12 +184,12 @@ class Move {
   }
 }
 
-/** An anonymous volume is another one with each task. */
+/** Each task gets a new anonymous volume. */
 function isLasting({ kind }: LeftData): boolean {
   return kind !== "anonymous";
 }
 
-/** Refuses a move that leaves data unasked, and names what it leaves. Bind mounts only get the warning. */
+/** Refuses a move that leaves data behind without consent, and names that data. Bind mounts only cause a warning. */
 function announce(
   { group, source, target, overwrite }: MovePlan,
   { listed }: NodeContents,
@@ -216,7 +216,7 @@ function announce(
     client.tell({ step: "move", subject: name, node: hostnameOf(source) });
 }
 
-/** Removes what is left of the transfers on the target, and updates its records, also after the client has gone. */
+/** Removes the leftovers of the transfers on the target and updates its records, even if the client has gone. */
 async function cleanUp({ transfers }: Move, nodeId: string, modules: DataModules): Promise<void> {
   for (const { to } of transfers) await discardIncoming(modules, to);
   using limit = deadline(modules.clock, REFRESH_WAIT_MS, new AbortController().signal);
@@ -225,7 +225,7 @@ async function cleanUp({ transfers }: Move, nodeId: string, modules: DataModules
   });
 }
 
-/** See `MoveWork`. Resolves when the replicas that ran do so on the target. */
+/** See `MoveWork`. Resolves when the replicas that were running run on the target. */
 export async function moveReplica(
   request: MoveWork,
   { images, ...modules }: DataModules & { readonly images: ImageCopies },
@@ -251,7 +251,7 @@ export async function moveReplica(
     for (const { name, tasks: own } of group.members)
       client.tell({ step: own.length > 0 ? "moved" : "moved-stopped", subject: name, node });
   } finally {
-    // The locks end with these leases, and the replicas must not wait for a target that is away.
+    // The locks end with these leases, and the replicas must not wait for an unreachable target.
     sources[Symbol.dispose]();
     await cleanUp(move, target.id, modules);
   }

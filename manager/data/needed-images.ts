@@ -21,7 +21,7 @@ function referencesIn(view: StoreView): readonly string[] {
   return [...references];
 }
 
-/** Whether `reference` may mean the image. A name that is not pinned may mean any copy in its repository. */
+/** Whether `reference` may refer to the image. An unpinned name may refer to any copy in its repository. */
 function mayMean(reference: string, { id, configId, tags }: NodeImage): boolean {
   const copies = tags.filter(isCopyTag).map(splitTag);
   const ids = [id, configId, ...copies.map(([, tag]) => tag)]

@@ -15,7 +15,7 @@ import type {
 } from "../../proto/generated.ts";
 import type { Store } from "../store/store.ts";
 
-/** Opens an access session that the leader itself is the client of. */
+/** Opens an access session with the leader itself as the client. */
 export type OpenSession = (
   nodeId: string,
   ask: AccessRequest,
@@ -23,7 +23,7 @@ export type OpenSession = (
   signal: AbortSignal,
 ) => AsyncIterable<AccessOutput>;
 
-/** The name of a node for people. */
+/** The display name of a node. */
 export function hostnameOf({ id, description }: Node): string {
   return description?.hostname || id;
 }
@@ -50,7 +50,7 @@ export class Feed {
     this.#queue.end();
   }
 
-  /** Nobody reads any more: further data is dropped. */
+  /** The reader has gone: further data is dropped. */
   close(): void {
     this.#queue.end();
   }
@@ -78,7 +78,7 @@ export class NodeCalls {
     this.#open = open;
   }
 
-  /** The name of a node for people. */
+  /** The display name of a node. */
   nameOf(nodeId: string): string {
     const node = this.#store.view.node.get(nodeId);
     return node ? hostnameOf(node) : nodeId;
@@ -111,7 +111,7 @@ export class NodeCalls {
     return this.ask(nodeId, { kind: "nodeWork", nodeWork: work }, signal, inputs);
   }
 
-  /** Has a node do work that needs no data from the leader. Returns what it has listed, if anything. */
+  /** Runs work on a node that needs no data from the leader. Returns the node's inventory, if any. */
   async call(end: End, signal: AbortSignal): Promise<Inventory> {
     let inventory = make("Inventory");
     for await (const output of this.outputs(end, signal))

@@ -8,7 +8,7 @@ import type { Client } from "./modules.ts";
 
 /** Shortest time between two reports on the same step. */
 const PROGRESS_PERIOD_MS = 250;
-/** What a message without data counts as in the queue. */
+/** The size that a message without data is counted with in the queue. */
 const MESSAGE_BYTES = 256;
 
 function sizeOf(output: AccessOutput): number {
@@ -17,8 +17,8 @@ function sizeOf(output: AccessOutput): number {
 }
 
 /**
- * Runs `work`, and yields what it sends to its client. When the reader leaves, `work` is aborted; this ends only when it
- * has cleaned up.
+ * Runs `work`, and yields its messages to the client. When the reader leaves, `work` is aborted, and the generator ends
+ * only after `work` has cleaned up.
  */
 export async function* operate(
   work: (client: Client) => Promise<void>,

@@ -41,12 +41,12 @@ function hasName(listed: NodeVolume): listed is ListedVolume {
   return listed.volume !== null;
 }
 
-/** Whether a move, backup or restore works on the copy, or on the volume whose data it holds. */
+/** Whether a move, backup or restore is using the copy, or the volume whose data it holds. */
 function isBusy({ leases }: DataModules, { nodeId, volume }: ListedVolume): boolean {
   return leases.has(copyId(nodeId, volume)) || leases.has(copyId(nodeId, originalOf(volume)));
 }
 
-/** Adds to each volume whether removing it takes a flag, and whether it is pruned. */
+/** Adds to each volume whether its removal needs a flag, and whether it is pruned. */
 export function withRemovals(modules: DataModules, inventory: Inventory): Inventory {
   const { view } = modules.store;
   const volumes = inventory.volumes.filter(hasName).map((one) => ({
@@ -112,7 +112,7 @@ function ambiguous(modules: DataModules, name: string, all: readonly ListedVolum
   return new SwarmError("invalid", text);
 }
 
-/** The one copy that the user means. It is unlisted if only its record is left: it was deleted, or its node removed. */
+/** The one copy that the user means. It is unlisted if only its record is left (deleted, or its node removed). */
 async function find(
   { volume, node, force }: UserVolumeWork,
   modules: DataModules,
@@ -142,7 +142,7 @@ async function find(
       "unavailable",
       silent.reason + (node ? "" : ". Name the node with --node"),
     );
-  // With `force` the user may mean a record, so the only copy with data is not taken for granted.
+  // With `force` the user may mean a record, so the only copy with data is not assumed.
   const [found, other] = force || listed.length === 0 ? all : listed;
   if (other) throw ambiguous(modules, name, all);
   if (found) return found;
@@ -168,7 +168,7 @@ async function refreshSuccessors(
         { name, node: nodeId, withSizes: false },
         signal,
       );
-      // The records already tell of a node that is known to be away.
+      // The records already cover a node that is known to be unreachable.
       if (unasked[0] && store.view.node.get(nodeId)?.status?.state === NodeState.READY)
         throw new SwarmError(
           "unavailable",

@@ -1,4 +1,4 @@
-/** The replicas whose volumes are copied: what they mount, and how they are stopped and started again. */
+/** The replicas whose volumes are copied: what they mount, and how they are stopped and restarted. */
 import { deadline } from "../../lib/deadline.ts";
 import { SwarmError } from "../../lib/errors.ts";
 import { slotOf } from "../../model/task-name.ts";
@@ -18,7 +18,7 @@ import { untilStored } from "./until-stored.ts";
 
 /** How long a replica may take to run again before the command stops waiting for it. */
 const START_WAIT_MS = 300_000;
-/** The scheduler's filters for states of copies that the operation itself sets or ends. */
+/** The scheduler's filters for copy states that the operation itself sets or clears. */
 const COPY_FILTERS: ReadonlySet<string> = new Set(["outdated-volume", "locked-volume"]);
 
 /** `service.slot`, or with the node's id for a global service. */

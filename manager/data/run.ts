@@ -1,4 +1,4 @@
-/** `swarm run`: one task that is like those of a service, for as long as its client is there. */
+/** `swarm run`: one task created from a service's spec, which lives as long as its client is connected. */
 import { deadline } from "../../lib/deadline.ts";
 import { SwarmError } from "../../lib/errors.ts";
 import { newId } from "../../lib/ids.ts";
@@ -27,10 +27,10 @@ const PLACE_WAIT_MS = 30_000;
 /** Names of services have at most 63 characters. */
 const NAME_CHARS_MAX = 52;
 const SUFFIX_CHARS = 6;
-/** A process has no input that a client could attach to. Its task runs this, and the command beside it. */
+/** A process has no input that a client could attach to. Its task runs this, and the command runs beside it. */
 const IDLE = ["sleep", "2147483647"];
 
-/** The service's own task may be writing to its volumes, or have them on another node. */
+/** Omits volumes: the service's own task may be writing to them, or they may be on another node. */
 function withoutVolumes(mounts: readonly Mount[]): readonly Mount[] {
   return mounts.filter(({ type }) => type !== MountType.VOLUME && type !== MountType.CLUSTER);
 }
@@ -119,7 +119,7 @@ async function untilPlaced(
   }
 }
 
-/** Creates the task and connects the client with its command. The end of the lease removes it. */
+/** Creates the task and connects the client to its command. The task is removed when the lease ends. */
 export async function runOnce(
   run: RunAsk,
   modules: DataModules,

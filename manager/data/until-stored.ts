@@ -2,7 +2,7 @@ import { Condition } from "../../lib/condition.ts";
 import type { Store } from "../store/store.ts";
 import type { StoreView } from "../store/tables.ts";
 
-/** Asks `look` now and after each commit, until it has an answer or throws. */
+/** Calls `look` now and after each commit, until it returns a result or throws. */
 export async function untilStored<T>(
   store: Store,
   look: (view: StoreView) => T | undefined,

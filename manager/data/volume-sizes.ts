@@ -7,24 +7,24 @@ import type { NodeVolume } from "../../proto/generated.ts";
 import { listVolumes } from "./inventory.ts";
 import type { DataModules } from "./modules.ts";
 
-/** Most volumes of one list that are measured. */
+/** Maximum number of volumes measured for one list. */
 const MEASURED_MAX = 32;
-/** How long a measurement is used again. */
+/** How long a measurement is cached. */
 const KEPT_MS = 600_000;
-/** How long a list waits for measurements. Slower ones go on, for the next list. */
+/** How long a list waits for measurements. Slower ones continue, for the next list. */
 const WAIT_MS = 3_000;
 
 type Measures = Pick<NodeVolume, "sizeBytes" | "changedAtMs">;
 
 interface Measurement {
   readonly atMs: number;
-  /** The version of the volume's record then. */
+  /** The version of the volume's record when it was measured. */
   readonly version: number | undefined;
   /** Undefined if the node has not answered. */
   readonly measures: Promise<Measures | undefined>;
 }
 
-/** Sizes for findings, which are asked for again and again. To measure a volume, its node reads all its directories. */
+/** Caches sizes for findings, which are requested often. To measure a volume, its node reads all its directories. */
 export class VolumeSizes {
   readonly #modules: DataModules;
   readonly #life: AbortSignal;

@@ -32,7 +32,7 @@ import { neededVolumes, removeVolume, withRemovals } from "./remove-volume.ts";
 import { runOnce } from "./run.ts";
 import { VolumeSizes } from "./volume-sizes.ts";
 
-/** Most images or volumes in one message. */
+/** Maximum number of images or volumes in one message. */
 const LISTED_AT_ONCE = 1_000;
 
 async function sendInventory(

@@ -10,7 +10,7 @@ import { runBackupCommand, taskForCommand, type Exec, type Replica } from "./com
 import { existingCopy, type FoundVolume } from "./find-copy.ts";
 import { StoppedReplicas, tasksOn } from "./stopped-replicas.ts";
 
-/** The schedule that asks for a backup. It has rights over its own service only. */
+/** The schedule that requests a backup. It has rights only over its own service. */
 export interface Scheduled {
   readonly replica: Replica;
   /** Records the command in the audit log. */
@@ -35,7 +35,7 @@ export class Backup {
     this.#client = client;
   }
 
-  /** Has `keep` read the archive. Replicas that were stopped for that run again when this resolves. */
+  /** Passes the archive to `keep`. Replicas that were stopped for the backup run again when this resolves. */
   async make(
     keep: (archive: (signal: AbortSignal) => AsyncIterable<Uint8Array>) => Promise<void>,
   ): Promise<void> {
@@ -60,7 +60,7 @@ export class Backup {
     this.#client.tell({ step: "warning", message: `volume ${this.#found.volume.name}: ${what}` });
   }
 
-  /** Begins to read the volume, so that whatever its node has against that is known before a replica is stopped. */
+  /** Starts reading the volume, so that any error of its node is known before a replica is stopped. */
   async #mustBeReadable(): Promise<void> {
     for await (const _ of this.#tar(false, this.#client.signal)) return;
     const text = `tar on node ${this.#modules.nodes.nameOf(this.#found.nodeId)} writes nothing: install GNU tar there`;

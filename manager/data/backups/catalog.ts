@@ -19,12 +19,12 @@ import { hostnameOf, type End } from "../node-calls.ts";
 
 const ASKED_AT_ONCE = 32;
 const LIST_WAIT_MS = 60_000;
-/** Most backups that one node may list. */
+/** Maximum number of backups that one node may list. */
 const NODE_BACKUPS_MAX = 200_000;
-/** Most backups in one message. */
+/** Maximum number of backups in one message. */
 const LISTED_AT_ONCE = 1_000;
 
-/** A node that can keep backups. */
+/** A node that can store backups. */
 export interface Keeper {
   readonly node: Node;
   /** Whether its swarmd has a `--backup-dir`. */
@@ -32,7 +32,7 @@ export interface Keeper {
 }
 
 export interface Catalog {
-  /** One for each node that has the file. */
+  /** One entry for each node that has the file. */
   readonly backups: readonly StoredBackup[];
   readonly keepers: readonly Keeper[];
   readonly unasked: readonly UnaskedNode[];
@@ -76,7 +76,7 @@ async function listNode(
   return { backups, keepers: [{ node, hasBackupDir }] };
 }
 
-/** Asks all nodes for their backups of one service; empty = of all. */
+/** Asks all nodes for their backups of one service; empty = all services. */
 export async function readCatalog(
   modules: DataModules,
   service: string,
@@ -95,7 +95,7 @@ export async function readCatalog(
   };
 }
 
-/** The file of a backup. Throws at its end if it has changed. */
+/** Reads the file of a backup. Throws at the end if it has changed. */
 export async function* readFile(
   { nodes }: DataModules,
   backup: StoredBackup,
@@ -115,7 +115,7 @@ export async function removeFile(
   await nodes.call(onFiles(backup.nodeId, { step: Step.REMOVE, backup }), signal);
 }
 
-/** Sends the client the backups of one volume; empty = of all. */
+/** Sends the client the backups of one volume; empty = all volumes. */
 export async function listBackups(
   volume: string,
   modules: DataModules,
@@ -172,7 +172,7 @@ export async function sendBackup(
   }
 }
 
-/** Deletes a backup on all nodes that answer, and sends the client those that do not. */
+/** Deletes a backup on all nodes that answer, and sends the client the nodes that do not. */
 export async function removeBackup(
   request: StoredBackupWork,
   modules: DataModules,

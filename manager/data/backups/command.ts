@@ -24,8 +24,8 @@ export type Exec = (nodeId: string, ask: AccessRequest) => AsyncIterable<AccessO
 export type Replica = Pick<Task, "serviceId" | "slot">;
 
 /**
- * The running task, among the `users` of a volume, in which the command may run. Whoever can set a service's labels
- * chooses the command of its schedule, so that never runs in a task of another replica than `own`.
+ * The running task, among a volume's `users`, in which the command may run. Anyone who can set a service's labels
+ * controls its schedule's command, so that command runs only in a task of the replica `own`.
  * @throws SwarmError `failed-precondition` without `own`, if tasks of several services run
  */
 export function taskForCommand(users: readonly Task[], own?: Replica): Task | undefined {
@@ -39,7 +39,7 @@ export function taskForCommand(users: readonly Task[], own?: Replica): Task | un
   );
 }
 
-/** A JSON array is run as it is, like the exec form of a Dockerfile. Anything else is for the shell. */
+/** A JSON array is run directly, like the exec form of a Dockerfile. Anything else is run by the shell. */
 function wordsOf(command: string): readonly string[] {
   try {
     const words: unknown = JSON.parse(command);
@@ -70,7 +70,7 @@ export async function runBackupCommand(command: string, task: Task, exec: Exec):
       printed[next.kind] = (printed[next.kind] + text).slice(-OUTPUT_CHARS_MAX);
     }
   if (exit === 0) return;
-  // Docker reports on standard output why it could not start a program. Otherwise that may hold a dump.
+  // Docker reports on standard output why it could not start a program. In other cases that output may be a dump.
   const output = printed.stderr || (NOT_STARTED.includes(exit ?? 0) ? printed.stdout : "");
   const reason = NO_SHELL.test(output)
     ? `its image has no shell. Write the command as a JSON array, such as ["redis-cli", "save"]`

@@ -1,4 +1,4 @@
-/** Which copy of a volume a backup or restore means. */
+/** Finds the copy of a volume that a backup or restore refers to. */
 import { SwarmError } from "../../../lib/errors.ts";
 import { shellWord } from "../../../lib/words.ts";
 import { activeClaims, replicaKey, volumeKey } from "../../../model/volume-copies.ts";
@@ -13,7 +13,7 @@ import { listVolumes } from "../inventory.ts";
 import type { DataModules } from "../modules.ts";
 
 const RUNTIMES = ["docker", "process"];
-/** More copies are only counted in an error. */
+/** Maximum number of copies named in an error; the rest are counted. */
 const NAMED_MAX = 10;
 const STATE_TEXTS: Readonly<Record<State, string>> = {
   [State.CURRENT]: "unused",
@@ -40,8 +40,8 @@ function ambiguous(name: string, places: readonly (readonly [string, string])[])
 }
 
 /**
- * The only copy that replicas use, or else the only current one, or else the only one. Undefined if there is none.
- * @throws SwarmError `invalid` that says who uses each
+ * The only copy in use, or else the only current copy, or else the only copy. Undefined if there is none.
+ * @throws SwarmError `invalid` with the users of each copy, if the choice is ambiguous
  */
 export function currentAmong(copies: readonly VolumeCopy[]): VolumeCopy | undefined {
   const used = copies.filter((copy) => activeClaims(copy).length > 0);
@@ -66,8 +66,8 @@ function unreachable({ name, hostname, nodeId }: VolumeCopy, reason: string): Sw
 }
 
 /**
- * The one volume that the request means. Undefined if its node does not have it, or no node does. `recorded` is its
- * record, which a deleted volume has too.
+ * The one volume that the request refers to. Undefined if its node does not have it, or no node does. `recorded` is its
+ * record, which exists even for a deleted volume.
  */
 export async function findCopy(
   { volume, node }: Request,

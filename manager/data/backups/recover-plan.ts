@@ -1,4 +1,4 @@
-/** What is recovered after a node is lost, and where. Nothing is changed here. */
+/** Plans which volumes are recovered after a node is lost, and where. Changes nothing. */
 import { isSwarmError, SwarmError } from "../../../lib/errors.ts";
 import { hasFeature } from "../../../model/node-features.ts";
 import { hasEnded } from "../../../model/task-state.ts";
@@ -35,10 +35,10 @@ import type { PlacedVolume } from "../incoming.ts";
 import { hostnameOf } from "../node-calls.ts";
 import { neededBy } from "../records/needs.ts";
 
-/** The filter whose objection a recovery removes, by replacing the copy. */
+/** The filter that a recovery satisfies by replacing the copy. */
 const OUTDATED_FILTER = "outdated-volume";
 
-/** Volumes that must get to one node, because replicas share them. */
+/** Volumes that must be recovered to the same node, because replicas share them. */
 export interface Group {
   readonly copies: readonly VolumeCopy[];
   /** The replicas, each as its service would create it now. */
@@ -48,7 +48,7 @@ export interface Group {
 /** The volumes of a lost node. */
 export interface RecoveryPlan {
   readonly groups: readonly Group[];
-  /** Those that need no recovery, with the reason. */
+  /** The copies that need no recovery, with the reason. */
   readonly skipped: readonly { readonly copy: VolumeCopy; readonly why: string }[];
 }
 
@@ -63,8 +63,8 @@ export function mustBeLost(view: StoreView, nodeId: string): void {
 }
 
 /**
- * The id of the node that `ref` names: by its id or host name if it was removed, since the records keep those. A machine
- * may have joined under the name of a lost one.
+ * Resolves `ref` to a node id. A removed node is found by the id or host name in the records. Another machine may have
+ * joined under the name of a lost one.
  */
 export function lostNodeId(view: StoreView, ref: string): string {
   const named = [...view.volumeCopy.all()].filter(
@@ -88,7 +88,7 @@ export function lostNodeId(view: StoreView, ref: string): string {
   }
 }
 
-/** The source of the mount by which the task has the copy. */
+/** The source of the task's mount that resolves to the copy. */
 export function sourceOf(view: StoreView, task: Task, copy: VolumeCopy): string | undefined {
   const lookup = volumeLookupOf(view);
   return volumeSources(task.spec).find((source) => namesCopy(source, task, copy, lookup));
@@ -148,7 +148,7 @@ export function planRecovery(view: StoreView, nodeId: string): RecoveryPlan {
   return { groups, skipped: all.filter(({ why }) => why !== "") };
 }
 
-/** The volume that takes the place of `copy` on `node`. Its name differs if it is a template with the node in it. */
+/** The volume that replaces `copy` on `node`. Its name differs if it is a template that includes the node. */
 export function placeOn(
   view: StoreView,
   { tasks }: Group,
@@ -180,7 +180,7 @@ export function isIn({ tasks }: Group, replica: Replica): boolean {
   return tasks.some((task) => replicaKey(replicaOfTask(task)) === replicaKey(replica));
 }
 
-/** The copies on `node` whose data the group's would replace. */
+/** The copies on `node` that the group's data would replace. */
 function replacedOn(view: StoreView, group: Group, node: Node): readonly VolumeCopy[] {
   return group.copies.flatMap((copy) => {
     const there = view.volumeCopy.get(copyId(node.id, placeOn(view, group, copy, node).volume));
@@ -188,7 +188,7 @@ function replacedOn(view: StoreView, group: Group, node: Node): readonly VolumeC
   });
 }
 
-/** What would have to change for the group to get to `node`; empty if nothing. */
+/** What would have to change for the group to run on `node`; empty if nothing. */
 export function obstacleFor(store: Store, group: Group, node: Node): string {
   const { view } = store;
   const there = replacedOn(view, group, node);
@@ -213,8 +213,8 @@ export function obstacleFor(store: Store, group: Group, node: Node): string {
 }
 
 /**
- * The nodes that suit the group, the best first: where its replicas have started meanwhile; then those without data under
- * its names, and with the fewest tasks.
+ * The nodes that suit the group, best first: where its replicas have started meanwhile; then those without data under
+ * its volume names, and with the fewest tasks.
  * @param only the user's choice; empty = any
  * @throws SwarmError `failed-precondition` if there is none
  */

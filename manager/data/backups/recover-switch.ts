@@ -1,4 +1,4 @@
-/** Takes replicas from wherever they are to their recovered volumes. */
+/** Switches replicas over to their recovered volumes. */
 import { SwarmError } from "../../../lib/errors.ts";
 import { hasEnded, isLost, isWanted } from "../../../model/task-state.ts";
 import { claimOf, namesCopy, replicaOfTask, withClaims } from "../../../model/volume-copies.ts";
@@ -43,7 +43,7 @@ function changeHolds(
   }
 }
 
-/** Ends the replica's tasks on lost nodes. Its next task would wait for them until the grace period is over. */
+/** Orphans the replica's tasks on lost nodes. Otherwise its next task would wait for them for the grace period. */
 function orphanLost(tx: Transaction, replica: Task, nowMs: number): void {
   for (const task of tasksInSlot(tx.view, replica)) {
     if (task.nodeId === "" || hasEnded(task) || !task.status) continue;
@@ -54,7 +54,7 @@ function orphanLost(tx: Transaction, replica: Task, nowMs: number): void {
   }
 }
 
-/** Takes the group's claims from the copies that its replicas have started on meanwhile. Returns those that nobody uses now. */
+/** Removes the group's claims from the copies that its replicas started on meanwhile. Returns the copies now unused. */
 function supersede(tx: Transaction, group: Group, { copy, to }: Refilled): readonly VolumeCopy[] {
   const [draft, lookup] = [new CopyDraft(tx.view), volumeLookupOf(tx.view)];
   const used = new Set(
@@ -80,7 +80,7 @@ function supersede(tx: Transaction, group: Group, { copy, to }: Refilled): reado
   return changed.filter(({ claims }) => claims.length === 0);
 }
 
-/** The switch of one group. Unless {@link Switch.handOver} succeeds, disposal lets the replicas go on as before. */
+/** The switchover of one group. Unless {@link Switch.handOver} succeeds, disposal resumes the replicas as before. */
 export class Switch implements Disposable {
   readonly #group: Group;
   readonly #targetId: string;
@@ -136,8 +136,8 @@ export class Switch implements Disposable {
   }
 
   /**
-   * Gives the replicas their recovered volumes, and lets them start, in one write. The lost copies become left behind, so
-   * nothing deletes their newer data if the node returns.
+   * Gives the replicas their recovered volumes and releases them, in one write. The lost copies are marked as left
+   * behind, so nothing deletes their newer data if the node returns.
    */
   async handOver(all: readonly Refilled[]): Promise<void> {
     const { store, clock } = this.#modules;

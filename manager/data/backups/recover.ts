@@ -24,7 +24,7 @@ import { Switch, type Refilled } from "./recover-switch.ts";
 import { commitIncoming, fillIncoming, refreshRecords } from "./restore.ts";
 import { backupsOf, hasUnknownOrigin, latestPlausibleMs, madeAtMs } from "./retention.ts";
 
-/** Most nodes that are tried for one group, if their disks are too small. */
+/** Maximum number of nodes tried for one group, if their disks are too small. */
 const TARGETS_MAX = 3;
 
 function noBackup({ name }: VolumeCopy): string {
@@ -76,7 +76,7 @@ class Recovery {
     if (lack !== "") throw new SwarmError("not-found", lack);
   }
 
-  /** Throws if a move has left newer data on another node than the backups have. Only the user may go back to that. */
+  /** Throws if a move left newer data on another node than the backups have. Only the user may revert to that copy. */
   #refuseIfOutdone(copy: VolumeCopy): void {
     const { store, clock } = this.#modules;
     const [earlier, [file]] = [predecessorOf(store.view, copy), this.#filesOf(copy)];
@@ -135,7 +135,7 @@ class Recovery {
         const labels = labelsOf(modules.store.view, group, copy);
         await commitIncoming(to, { overwrite: true, labels }, modules, client);
       }
-      // Before the replicas are released, so that the volumes are not locked for long after that.
+      // Done before the replicas are released, so that the volumes are unlocked soon afterwards.
       for (const { to } of leased.splice(0)) await discardIncoming(modules, to);
       await change.handOver(all);
     } finally {
@@ -158,7 +158,7 @@ class Recovery {
       );
   }
 
-  /** Unpacks the latest backup that is sound. Only damage leads to an older one: other failures may pass. */
+  /** Unpacks the latest intact backup. Only damage causes a fallback to an older one: other errors may be transient. */
   async #fill({ copy, to }: Refilled): Promise<StoredBackup> {
     const [modules, client] = [this.#modules, this.#client];
     for (const file of this.#filesOf(copy))
@@ -192,7 +192,7 @@ class Recovery {
     try {
       yield* unsealed(readFile(modules, file, signal), passphrase);
     } catch (error) {
-      // Damage at the start looks like a wrong passphrase. The file's checksum tells them apart.
+      // Damage at the start looks like a wrong passphrase. The file's checksum distinguishes the two.
       if (isSwarmError(error, "unauthenticated"))
         for await (const _ of readFile(modules, file, signal));
       throw error;
@@ -200,7 +200,7 @@ class Recovery {
   }
 }
 
-/** See `RecoverWork`. Goes on after a volume that fails, and throws at the end. */
+/** See `RecoverWork`. Continues after a failed volume, and throws at the end. */
 export async function recoverNode(
   request: RecoverWork,
   modules: DataModules,

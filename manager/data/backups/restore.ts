@@ -28,7 +28,7 @@ const USE_STOP = "add --stop to stop it while the data is replaced";
 
 type StepFields = Omit<Fields<VolumeWork>, "step" | "volume">;
 
-/** Unpacks a backup beside the volume, which stays as it is. Throws unless the backup is sound. */
+/** Unpacks a backup beside the volume, which is not changed. Throws unless the backup is intact. */
 export async function fillIncoming(
   { nodeId, volume }: PlacedVolume,
   backup: StepFields & { readonly content: (signal: AbortSignal) => AsyncIterable<Uint8Array> },
@@ -52,7 +52,7 @@ export async function fillIncoming(
   return manifest;
 }
 
-/** Gives the volume what {@link fillIncoming} has unpacked, and says where its old data is. The caller has its lease. */
+/** Commits what {@link fillIncoming} unpacked, and reports where the old data is. The caller holds the lease. */
 export async function commitIncoming(
   placed: PlacedVolume,
   fields: Pick<StepFields, "overwrite" | "labels">,
@@ -94,7 +94,7 @@ function otherCopies(view: StoreView, { nodeId, volume }: PlacedVolume): readonl
   return all.filter((copy) => copy.nodeId !== nodeId && copy.state === VolumeCopyState.CURRENT);
 }
 
-/** The restored data continues the lineage of its backup, unless that goes on elsewhere. */
+/** The restored data continues the lineage of its backup, unless another copy continues it. */
 async function record(
   placed: PlacedVolume,
   manifest: Manifest | undefined,
@@ -128,7 +128,7 @@ async function* sentBy({ inputs }: Client): AsyncIterable<Uint8Array> {
   throw new SwarmError("aborted", "the client has not sent all of the archive");
 }
 
-/** Fills the volume from the client's archive. Its data is replaced only when all of the new is verified and on the disk. */
+/** Fills the volume from the client's archive. Its data is replaced only when all new data is verified and on disk. */
 export async function restoreVolume(
   request: UserVolumeWork,
   modules: DataModules,
@@ -150,7 +150,7 @@ export async function restoreVolume(
   }
   using stopped = new StoppedReplicas(modules, client);
   {
-    // Its end unlocks the copy, so it comes before the replicas start.
+    // Ending the lease unlocks the copy, so that must happen before the replicas start.
     using _ = leaseVolume(modules, placed);
     try {
       const backup = { overwrite, mustRest: !stop, neededBytes, content: () => sentBy(client) };

@@ -1,4 +1,4 @@
-/** Where backups are kept, for how long, and which ones belong to a copy of a volume. Nothing is changed here. */
+/** Where backups are kept, for how long, and which ones belong to a copy of a volume. Changes nothing. */
 import { parseBackupId } from "../../../lib/backup-id.ts";
 import {
   NodeAvailability,
@@ -21,8 +21,8 @@ function newestFirst(backups: readonly StoredBackup[], nowMs: number): readonly 
 }
 
 /**
- * The time beyond which a backup of these services is taken for an old one with a wrong date. There is none if the last
- * scheduled backup is itself dated in the future: this clock is behind the one that made it, and none was made since.
+ * The time beyond which a backup of these services counts as old and wrongly dated. There is none if the last scheduled
+ * backup is itself dated in the future: this clock is behind the one that made it, and none was made since.
  */
 export function latestPlausibleMs(services: readonly Service[], nowMs: number): number {
   const isBehind = services.some(
@@ -31,19 +31,19 @@ export function latestPlausibleMs(services: readonly Service[], nowMs: number): 
   return isBehind ? Infinity : nowMs;
 }
 
-/** Skep 0.3.0 did not note which copy it had backed up. */
+/** Skep 0.3.0 did not record which copy it had backed up. */
 export function hasUnknownOrigin({ sourceNodeId }: StoredBackup): boolean {
   return sourceNodeId === "";
 }
 
-/** Whether an operator has meant the node to hold the data of others. */
+/** Whether an operator intended the node to hold other nodes' data. */
 export function isTrusted({ node, hasBackupDir }: Keeper): boolean {
   return hasBackupDir || node.role === NodeRole.MANAGER;
 }
 
 /**
- * The nodes in the order in which they are given backups: those with a `--backup-dir`, the leader first; then managers;
- * then workers. A drained node may be about to go, so it comes last among its like.
+ * Ranks the nodes for storing backups: those with a `--backup-dir`, the leader first; then managers; then workers. A
+ * drained node may be about to leave, so it comes last in its class.
  */
 export function rankKeepers(keepers: readonly Keeper[], leaderId: string): readonly Keeper[] {
   const rank = (keeper: Keeper): number => {
@@ -55,7 +55,7 @@ export function rankKeepers(keepers: readonly Keeper[], leaderId: string): reado
 }
 
 export interface Retention {
-  /** The backup that has just been made. It is among the others. */
+  /** The backup that has just been made. It is included in the list of backups. */
   readonly made: StoredBackup;
   readonly keep: number;
   /** The nodes with a copy of the volume that was left behind, lost or deleted. */
@@ -65,7 +65,7 @@ export interface Retention {
 
 const directoryOf = ({ id }: StoredBackup): string => id.slice(0, id.lastIndexOf("/"));
 
-/** Without records, only the node tells one copy from another. */
+/** Without records, copies can be distinguished only by their node. */
 function isSameLineage(a: StoredBackup, b: StoredBackup): boolean {
   if (a.runtime !== b.runtime) return false;
   return a.dataId !== "" && b.dataId !== ""
@@ -74,8 +74,8 @@ function isSameLineage(a: StoredBackup, b: StoredBackup): boolean {
 }
 
 /**
- * The files that a new backup makes surplus. It only ever replaces backups of its own lineage, and those of unknown origin
- * while no data of the volume is known to be lost.
+ * The files that expire because of a new backup. It replaces only backups of its own lineage, and those of unknown
+ * origin while no data of the volume is known to be lost.
  */
 export function expired(
   all: readonly StoredBackup[],

@@ -23,7 +23,7 @@ import { readCatalog } from "./catalog.ts";
 import type { Exec } from "./command.ts";
 import { ScheduledBackup } from "./store-backup.ts";
 
-/** The longest that one backup may take, since the others wait for it. */
+/** Maximum duration of one backup, because the others wait for it. */
 const BACKUP_HOURS_MAX = 12;
 /** Clocks of managers may differ by this much without an extra backup. */
 const AHEAD_MS_MAX = 60_000;
@@ -59,13 +59,13 @@ function mountedBy(view: StoreView, { id }: Service): readonly Scheduled[] {
   });
 }
 
-/** The copies that the service's replicas go on with, also those of stopped ones. */
+/** The copies that the service's replicas currently use, including stopped replicas. */
 function claimedBy(view: StoreView, service: Service): readonly Scheduled[] {
   const lookup = volumeLookupOf(view);
   return [...view.volumeCopy.by("service", nameOf(service))].flatMap((copy) =>
     activeClaims(copy)
       .filter(({ service: name, slot }) => {
-        // The data of a global service ends with its node.
+        // The data of a global service is discarded with its node.
         if (name !== nameOf(service) || (slot === 0 && !view.node.get(copy.nodeId))) return false;
         const task = replicaOf(service, slot);
         return volumeSources(task.spec).some((source) => namesCopy(source, task, copy, lookup));
@@ -74,7 +74,7 @@ function claimedBy(view: StoreView, service: Service): readonly Scheduled[] {
   );
 }
 
-/** Each copy once, for a replica with a task there if it has one. Tasks count too, because there may be no records yet. */
+/** Each copy once, preferably with a replica that has a task there. Tasks count too, as there may be no records yet. */
 function scheduledCopies(view: StoreView, service: Service): readonly Scheduled[] {
   const all = [...claimedBy(view, service), ...mountedBy(view, service)];
   return [

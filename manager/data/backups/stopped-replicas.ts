@@ -17,7 +17,7 @@ export function tasksOn({ store }: DataModules, { nodeId, volume }: PlacedVolume
   return usersOf(store.view, store.view.node.resolve(nodeId), volume);
 }
 
-/** Throws with `advice` if a task has the volume. */
+/** Throws with `advice` if a task mounts the volume. */
 export function mustBeUnused(modules: DataModules, placed: PlacedVolume, advice: string): void {
   const [user] = tasksOn(modules, placed);
   if (!user) return;

@@ -18,7 +18,7 @@ import { existingCopy, type FoundVolume } from "./find-copy.ts";
 import { expired, isTrusted, rankKeepers } from "./retention.ts";
 import { upload } from "./upload.ts";
 
-/** What a schedule wants backed up. */
+/** A backup that a schedule requests. */
 export interface DueBackup extends Scheduled {
   readonly service: string;
   readonly placed: PlacedVolume;
@@ -35,7 +35,7 @@ export class ScheduledBackup {
   readonly #client: Client;
   /** The files that have been written. */
   readonly #stored: StoredBackup[] = [];
-  /** Why nodes have not taken it. */
+  /** Why nodes have refused it. */
   readonly #refusals: string[] = [];
 
   constructor(due: DueBackup, modules: DataModules, client: Client) {
@@ -44,7 +44,7 @@ export class ScheduledBackup {
     this.#client = client;
   }
 
-  /** Returns why no machine but the volume's own has the backup; empty if one has. */
+  /** Returns why the backup exists only on the volume's own machine; empty if another machine has it. */
   async run(): Promise<string> {
     const { placed, rule, catalog, leaderId } = this.#due;
     const [modules, client] = [this.#modules, this.#client];
@@ -68,7 +68,7 @@ export class ScheduledBackup {
           : sealed(archive(signal), passphrase, modules.random),
       ),
     );
-    // The second file is for the case that the replica moves to the node with the first, or both nodes are lost.
+    // A second file is needed in case the replica moves to the node with the first, or both nodes are lost.
     const seconds = ranked.filter((keeper) => keeper !== first && isTrusted(keeper));
     await this.#firstTo(seconds, async (nodeId) => {
       await this.#checkRoom(nodeId, backup);
@@ -112,7 +112,7 @@ export class ScheduledBackup {
         await work(keeper.node.id);
         return keeper;
       } catch (error) {
-        // A file that is damaged already is no backup.
+        // A file that is already damaged does not count as a backup.
         if (this.#client.signal.aborted || !isSwarmError(error) || error.code === "invalid")
           throw error;
         this.#refusals.push(error.message);

@@ -4,8 +4,8 @@ import type { DataModules } from "../modules.ts";
 import type { End } from "../node-calls.ts";
 
 /**
- * Sends `content` to a node that does work with it. If `content` fails, the node never sees its end, and that error is
- * thrown. `content` is given a signal that aborts when the node no longer reads.
+ * Uploads `content` to a node as the input of its work. If `content` fails, the node never sees the end of the input,
+ * and that error is thrown. `content` gets a signal that aborts when the node stops reading.
  */
 export async function upload(
   { nodes }: DataModules,

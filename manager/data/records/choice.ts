@@ -40,12 +40,12 @@ export interface ChosenReplica {
   readonly slot: number;
 }
 
-/** What a choice does. */
+/** The result of a choice. */
 export interface Outcome {
-  /** Those that go on with the node's copies. */
+  /** The replicas that continue with the node's copies. */
   readonly replicas: readonly ChosenReplica[];
   readonly current: readonly VolumeCopy[];
-  /** The copies that the replicas leave, or that were in doubt, as they are afterwards. */
+  /** The copies that the replicas leave or that were uncertain, in their new state. */
   readonly others: readonly VolumeCopy[];
 }
 
@@ -111,7 +111,7 @@ class Chooser {
     return next;
   }
 
-  /** The replicas that the user means. */
+  /** The replicas that the user refers to. */
   #seeds(chosen: VolumeCopy, rivals: readonly VolumeCopy[]): readonly Replica[] {
     const { replica } = this.#choice;
     if (replica) return [this.#mustMount(replica, chosen)];
@@ -153,7 +153,7 @@ class Chooser {
       .map(replicaOfTask);
   }
 
-  /** Gives the replica the node's copy of each of its volumes. Returns those that have shared the old copies and follow it. */
+  /** Gives the replica the node's copy of each of its volumes. Returns the sharers of the old copies that follow it. */
   #turn(replica: Replica, service: Service): readonly Replica[] {
     const [draft, { nodeId }] = [this.#draft, this.#choice];
     const task = replicaOf(service, replica.slot);
@@ -199,9 +199,9 @@ class Chooser {
 }
 
 /**
- * Adds the choice to the draft. A replica takes all its volumes on the node, and those that share them follow. A copy
- * that no replica is left on is superseded.
- * @throws SwarmError `failed-precondition` if the node lacks a volume, or it is not clear which replica is meant
+ * Adds the choice to the draft. A replica takes all its volumes on the node, and replicas that share them follow. A
+ * copy without any remaining replica is superseded.
+ * @throws SwarmError `failed-precondition` if the node lacks a volume, or the replica is ambiguous
  */
 export function noteChoice(choice: Choice, draft: CopyDraft, newId: () => string): Outcome {
   const outcome = new Chooser(choice, draft, newId).run();

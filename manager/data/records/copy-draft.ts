@@ -13,7 +13,7 @@ export interface PlacedVolume {
   readonly volume: VolumeName;
 }
 
-/** The records as they will be after a transaction, whose own view shows them as they are. */
+/** The records as they will be after a transaction, whose own view still shows the old state. */
 export class CopyDraft {
   readonly view: StoreView;
   /** Null = removed. */

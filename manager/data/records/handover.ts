@@ -1,4 +1,4 @@
-/** What operations on volumes change in the records. Each is part of the transaction that lets the replicas start again. */
+/** The record changes of volume operations. Each is part of the transaction that restarts the replicas. */
 import { assert } from "../../../lib/assert.ts";
 import {
   activeClaims,
@@ -21,8 +21,8 @@ const FILLED = {
 } as const;
 
 /**
- * `current` has gone back to an earlier state of its data, so its outdated copies may have more than it has. They lose
- * its id: a move deletes an outdated copy with the same id, and keeps any other.
+ * `current` was reverted to an earlier state, so its outdated copies may have newer data. They lose its id, because a
+ * move deletes an outdated copy with the same id, and keeps any other.
  */
 export function noteRewound(draft: CopyDraft, current: VolumeCopy): void {
   for (const stored of draft.view.volumeCopy.by("volume", volumeKey(current))) {
@@ -33,7 +33,7 @@ export function noteRewound(draft: CopyDraft, current: VolumeCopy): void {
 }
 
 /**
- * The data of `from` is now in `to`, whose own was replaced. The replicas of `from` go on there.
+ * The data of `from` has replaced that of `to`. The replicas of `from` continue there.
  * @param isLeftBehind whether `to` has an older version, so that `from` is not superseded
  */
 export function handOver(
@@ -47,7 +47,7 @@ export function handOver(
   const source = draft.get(from);
   assert(source, "the source of a handover has a record");
   const target = draft.getOrMake(to, () => source.dataId);
-  // Replicas that had left the source return to its data only if it was recovered for them, or replaces theirs.
+  // Replicas that had left the source return to its data only if it was recovered for them, or replaces their data.
   const taken = source.claims.map((claim) => ({
     ...claim,
     hasLeft: claim.hasLeft && !isLeftBehind && claimOf(target, claim)?.hasLeft !== false,

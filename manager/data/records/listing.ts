@@ -31,7 +31,7 @@ export function unlisted({ runtime, name, nodeId, isEmpty, isRemote }: VolumeCop
   });
 }
 
-/** All copies of the volumes that have a trouble. */
+/** All copies of the volumes that need attention. */
 export function troubledCopies(view: StoreView): readonly VolumeCopy[] {
   const troubleOf = troublesIn(view);
   const troubled = [...view.volumeCopy.all()].filter(
@@ -42,7 +42,7 @@ export function troubledCopies(view: StoreView): readonly VolumeCopy[] {
   ]);
 }
 
-/** The tasks on those nodes that `counts`, by the id of each copy that they mount. */
+/** The tasks on those nodes that pass `counts`, by the id of each copy that they mount. */
 function tasksByCopy(
   view: StoreView,
   nodeIds: ReadonlySet<string>,
@@ -76,9 +76,9 @@ function usersOf(
 }
 
 /**
- * Adds the record of each volume, and what follows from it.
- * @param areKept whether there are records. Without them, each task of an existing service counts as a user, also one that
- *   has ended
+ * Adds each volume's record and the fields derived from it.
+ * @param areKept whether there are records. Without them, each task of an existing service counts as a user, even an
+ * ended one
  */
 export function described(
   view: StoreView,

@@ -4,7 +4,7 @@ import type { Service, VolumeClaim, VolumeCopy } from "../../../proto/generated.
 import type { StoreView } from "../../store/tables.ts";
 import { volumeLookupOf } from "../../store/volume-lookup.ts";
 
-/** The replicas of existing services whose data the copy is: also those that are stopped, and those that have left it. */
+/** The replicas of existing services whose data is in the copy, including stopped ones and those that have left it. */
 export function neededBy(view: StoreView, copy: VolumeCopy): readonly VolumeClaim[] {
   return liveClaims(copy, volumeLookupOf(view));
 }

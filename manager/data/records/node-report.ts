@@ -1,4 +1,4 @@
-/** Brings the records of a node in line with the volumes that it has listed. */
+/** Reconciles the records of a node with the volumes that it has listed. */
 import { STACK_LABEL } from "../../../lib/docker-api/labels.ts";
 import { isAnonymousName, isIncomingName, isReplacedName } from "../../../lib/local-volume.ts";
 import {
@@ -23,7 +23,7 @@ import { volumeLookupOf } from "../../store/volume-lookup.ts";
 import type { CopyDraft } from "./copy-draft.ts";
 import type { Moment } from "./task-use.ts";
 
-/** Most records that one transaction changes. */
+/** Maximum number of records changed in one transaction. */
 export const RECORD_CHANGES_MAX = 250;
 
 /** The volumes of some runtimes of a node. */
@@ -46,7 +46,7 @@ function stateByName({ name }: VolumeName): State {
 
 function found(copy: VolumeCopy, listed: NodeVolume, { newId }: Moment): VolumeCopy {
   const { isEmpty, isRemote, instanceId, labels } = listed;
-  // Backups of new data must not push out those of the deleted data.
+  // Backups of new data must not displace those of the deleted data.
   const dataId = isDeleted(copy) && !isEmpty ? newId() : copy.dataId;
   const owner = copy.owner || (labels[STACK_LABEL] ?? "");
   const next = { ...copy, owner, dataId, isPresent: true, isEmpty, isRemote, instanceId };
@@ -66,7 +66,7 @@ function missing(copy: VolumeCopy, draft: CopyDraft, nowMs: number): VolumeCopy 
   return claims.some(({ hasLeft }) => !hasLeft) ? { ...copy, isPresent: false } : undefined;
 }
 
-/** Takes over the record that the volume had before its machine was removed from the swarm and joined again. */
+/** Takes over the volume's record from before its machine was removed from the swarm and joined again. */
 function rejoined(copy: VolumeCopy, instanceId: string, draft: CopyDraft): VolumeCopy {
   const { view } = draft;
   const earlier = [...view.volumeCopy.by("volume", volumeKey(copy))].find(
@@ -94,7 +94,7 @@ function identified(
   return missing(copy, draft, moment.nowMs) ?? withClaims({ ...copy, dataId: moment.newId() }, []);
 }
 
-/** Adds the differences to the draft, until that is full. Returns whether it has all of them. */
+/** Adds the differences to the draft until it is full. Returns whether all of them were added. */
 export function noteReport(report: NodeReport, draft: CopyDraft, moment: Moment): boolean {
   const { nodeId, runtimes, name, version, isBusy } = report;
   const node = draft.view.node.get(nodeId);

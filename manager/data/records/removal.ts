@@ -16,12 +16,12 @@ import { neededBy } from "./needs.ts";
 /** A listed volume, with its record and its users. */
 export type ListedVolume = NodeVolume & { readonly volume: VolumeName };
 
-/** The volume whose data a copy holds: for an incoming or replaced one, that has another name. */
+/** The original volume of a copy; an incoming or replaced copy has a different name. */
 export function originalOf({ runtime, name }: VolumeName): VolumeName {
   return { runtime, name: originalName(name) };
 }
 
-/** The copies with which the replicas go on instead of an outdated one. */
+/** The copies that the replicas use instead of an outdated one. */
 export function successorsOf(view: StoreView, volume: VolumeName): readonly VolumeCopy[] {
   const copies = view.volumeCopy.by("volume", volumeKey(originalOf(volume)));
   return [...copies].filter((copy) => !isOutdated(copy));
@@ -31,7 +31,7 @@ function isIntact(view: StoreView, { nodeId, isPresent, lostAtMs }: VolumeCopy):
   return isPresent && lostAtMs === 0 && view.node.get(nodeId)?.status?.state === NodeState.READY;
 }
 
-/** Whether an outdated copy may be all that is left of its data: a newer one is deleted, empty or out of reach. */
+/** Whether an outdated copy may be the last of its data: a newer one is deleted, empty or unreachable. */
 function mayBeLastCopy(view: StoreView, copy: VolumeCopy): boolean {
   if (!isOutdated(copy) || !holdsData(copy)) return false;
   const successors = successorsOf(view, copy);
@@ -57,7 +57,7 @@ function mayBeNeeded(
   return !isAnonymousName(volume.name) && !isEmpty && !isRemote;
 }
 
-/** The replicas (`service.slot`), or else the services, that need the copy's data. Unless there are none, removing it takes a flag. */
+/** The replicas (`service.slot`), or else the services, that need the copy's data. If any do, removal needs a flag. */
 export function protectorsOf(view: StoreView, listed: ListedVolume): readonly string[] {
   if (!listed.isProtected && !mayBeNeeded(view, listed)) return [];
   const replicas = listed.users.map(({ serviceName, slot }) =>

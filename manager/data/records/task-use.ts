@@ -1,4 +1,4 @@
-/** What the life of a task changes in the records of its local volumes. */
+/** How a task's life cycle changes the records of its local volumes. */
 import { STACK_LABEL } from "../../../lib/docker-api/labels.ts";
 import { newestOf } from "../../../model/newest-task.ts";
 import { leftVolumesOf } from "../../../model/task-data.ts";
@@ -25,7 +25,7 @@ import {
 import { slotKey } from "../../store/schema.ts";
 import type { CopyDraft, PlacedVolume } from "./copy-draft.ts";
 
-/** Most claims on one copy. The oldest goes first, and its replica is then placed like a new one. */
+/** Maximum number of claims on one copy. The oldest is dropped first; its replica is then placed like a new one. */
 const CLAIMS_MAX = 1_000;
 
 /** The time of a change, and the source of ids for new data. */
@@ -78,7 +78,7 @@ class MountUse {
     else if (task.volumeUse >= VolumeUse.STARTED || this.#isOneOff) this.#touch();
     else if (hasStarted(task)) this.#noteStart();
     else if (use === VolumeUse.ASSIGNED) this.#noteAssignment();
-    // Nobody knows what an orphan has done.
+    // It is unknown what an orphaned task has done.
     else if (stateOf(task) !== TaskState.ORPHANED) this.#noteUnused();
   }
 
@@ -108,7 +108,7 @@ class MountUse {
 
   #touch(): void {
     const copy = this.#draft.get(this.#placed);
-    // Nobody knows when an orphan has ended.
+    // It is unknown when an orphaned task ended.
     if (copy && stateOf(this.#task) !== TaskState.ORPHANED)
       this.#draft.put({ ...copy, lastUsedAtMs: this.#moment.nowMs });
   }
@@ -136,7 +136,7 @@ class MountUse {
     const used = others.filter((other) => claimOf(other, replica)?.hasLeft === false);
     const copy = this.#copy();
     const isOvertaken = this.#isOvertaken();
-    // From before there were records. Its data may have been moved or left, so the copy stays without a claim.
+    // The task predates the records. Its data may have been moved or left behind, so the copy gets no claim.
     if (isOvertaken && this.#task.volumeUse === VolumeUse.NONE) return;
     if (isOvertaken || (used.length > 0 && this.#isDoubtful)) return this.#noteSide(copy);
     for (const other of used) draft.put(claimed(other, replica, true));
@@ -148,7 +148,7 @@ class MountUse {
     draft.put({ ...claimed(copy, replica, false), ...fresh, lastUsedAtMs: nowMs });
   }
 
-  /** The start that was noted has failed, so the replica's data is still where it was. */
+  /** The recorded start has failed, so the replica's data is still where it was. */
   #undoStart(): void {
     const [draft, task, replica] = [this.#draft, this.#task, this.#replica];
     const copy = draft.get(this.#placed);
@@ -190,7 +190,7 @@ class MountUse {
     return (newestOf([task, ...started])?.nodeId ?? task.nodeId) !== task.nodeId;
   }
 
-  /** The task may have written to its copy, but the replica goes on with another one. */
+  /** The task may have written to its copy, but the replica continues with another one. */
   #noteSide(copy: VolumeCopy): void {
     const isKnown = copy.meta !== null || this.#draft.view.node.get(copy.nodeId) !== undefined;
     if (isKnown && !isOutdated(copy) && !claimOf(copy, this.#replica))
@@ -213,7 +213,7 @@ export function hasNewUse(task: Task): boolean {
   return task.volumeUse < volumeUseOf(task);
 }
 
-/** Adds what the task has done since it was last noted to the draft. Returns the task, marked as noted. */
+/** Adds the task's volume use since it was last recorded to the draft. Returns the task, marked as recorded. */
 export function noteUse(task: Task, draft: CopyDraft, moment: Moment): Task {
   const volumeUse = volumeUseOf(task);
   for (const source of volumeSources(task.spec))

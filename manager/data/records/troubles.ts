@@ -1,4 +1,4 @@
-/** Which copies of volumes a user has to look at. */
+/** Finds the copies of volumes that need a user's attention. */
 import { isWanted } from "../../../model/task-state.ts";
 import {
   activeClaims,
@@ -36,7 +36,7 @@ function unclearAmong(view: StoreView, copies: readonly VolumeCopy[]): readonly 
   const [first] = filled;
   if (!first || filled.length < 2 || filled.some(isNodeOwn)) return [];
   if (isAwaited(view, first)) return filled;
-  // A copy that was left behind is not forgotten with its service while another one mounts the volume.
+  // A left-behind copy is not forgotten with its service while another service mounts the volume.
   const unclaimed = filled.filter(
     (copy) => activeClaims(copy).length === 0 && neededBy(view, copy).length === 0,
   );
@@ -52,7 +52,7 @@ function ownTrouble(view: StoreView, copy: VolumeCopy): VolumeTrouble {
   if (claims.length === 0) return VolumeTrouble.NONE;
   if (copy.lostAtMs > 0) return VolumeTrouble.DELETED;
   if (claims.some(({ hasLeft }) => hasLeft)) return VolumeTrouble.LEFT;
-  // The data of a global service ends with its node.
+  // The data of a global service is discarded with its node.
   return isRemoved && !isNodeOwn(copy) ? VolumeTrouble.NODE_REMOVED : VolumeTrouble.NONE;
 }
 

@@ -24,9 +24,9 @@ import { hasNewUse, noteUse, type Moment } from "./task-use.ts";
 
 /** The field of `StoreObject` with a record. */
 const RECORD_FIELD = "StoreObject.12";
-/** Most tasks that one transaction notes. */
+/** Maximum number of tasks recorded in one transaction. */
 const TASKS_PER_TRANSACTION_MAX = 64;
-/** Most nodes that list their volumes at once, because their heartbeats differ from the records. */
+/** Maximum number of nodes that list their volumes at once because their heartbeats differ from the records. */
 const LISTED_AT_ONCE = 8;
 const LIST_WAIT_MS = 30_000;
 
@@ -45,9 +45,9 @@ export class VolumeRecords implements Controller {
   readonly kinds = ["task", "node", "service"] as const;
   readonly #modules: Modules;
   readonly #life: AbortSignal;
-  /** Tasks with news, as they were last seen: they may be removed before their turn. */
+  /** Changed tasks in their last seen state, because they may be removed before they are processed. */
   readonly #tasks = new Map<string, Task>();
-  /** The digest of each node that the records are known to agree with. */
+  /** For each node, the digest that is known to match the records. */
   readonly #agreed = new Map<string, string>();
   readonly #listing = new Set<string>();
   #hasScanned = false;
@@ -133,7 +133,7 @@ export class VolumeRecords implements Controller {
     );
   }
 
-  /** Updates the records of a node from its list of all volumes, or of those with `name`, made after the store had `version`. */
+  /** Updates a node's records from its list of volumes (all, or those with `name`), made after store `version`. */
   async note(
     nodeId: string,
     { volumes, volumeRuntimes }: Inventory,
@@ -164,7 +164,7 @@ export class VolumeRecords implements Controller {
         }, signal)) ?? false;
   }
 
-  /** Keeps new tasks away from a copy, until the caller's lease on the volume ends. */
+  /** Keeps new tasks off a copy until the caller's lease on the volume ends. */
   async lock(placed: PlacedVolume, signal: AbortSignal): Promise<void> {
     if (!this.areKept) return;
     const build = (tx: Transaction): true => {
@@ -196,7 +196,7 @@ export class VolumeRecords implements Controller {
     else this.#tasks.delete(task.id);
   }
 
-  /** Returns undefined if other writers of the same records or tasks have come first each time. */
+  /** Returns undefined if every attempt conflicted with other writers of the same records or tasks. */
   async #write<T>(build: (tx: Transaction) => T, occasion: Occasion): Promise<T | undefined> {
     try {
       return await this.#modules.store.update(build, occasion);
@@ -221,8 +221,8 @@ export class VolumeRecords implements Controller {
   }
 
   /**
-   * Drops the records of deleted copies that no service needs, and those on removed nodes, unless a replica that could
-   * run elsewhere has claimed them: they stay for a service that is created again, and to be recovered from backups.
+   * Drops the records of deleted copies that no service needs, and those on removed nodes. Records claimed by a replica
+   * that could run elsewhere are kept, for a recreated service and for recovery from backups.
    */
   #dropUnneeded(tx: Transaction): boolean {
     for (const copy of tx.view.volumeCopy.all()) {
