@@ -178,14 +178,14 @@ describe("key store", () => {
     await refused(/does not lead to a root/);
   });
 
-  it("refuses an expired certificate, unless told to accept it", async () => {
+  it("rejects an expired certificate, unless configured to accept it", async () => {
     await store.save(first);
     now += 25 * 3_600_000;
     await refused(/expired at .* while the node was off.*swarm leave --force/);
     assert.deepEqual(await store.load("accept"), first);
   });
 
-  it("says that the clock is wrong when the certificate is from the future", async () => {
+  it("reports a wrong clock when the certificate is not yet valid", async () => {
     await store.save(first);
     now -= 2 * 3_600_000;
     await refused(/this machine's clock says .* Set the clock/);

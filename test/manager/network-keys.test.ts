@@ -71,7 +71,7 @@ describe("the managers' keys for encrypted overlays", () => {
   });
 
   for (const days of [-365, 365])
-    it(`keep their period when the clock is set by ${days} days`, async () => {
+    it(`keep their period when the clock is stepped by ${days} days`, async () => {
       await network("secret", { encrypted: "" });
       await until(1);
       clock.set(days * 86_400_000);

@@ -13,7 +13,7 @@ function ring(count: number): readonly EncryptionKey[] {
 }
 
 describe("keys of encrypted overlays", () => {
-  it("are accepted by every node before one sends with them, and for a period afterwards", () => {
+  it("are accepted by every node before any node sends with them, and for a period afterwards", () => {
     for (let count = 1; count < 9; count++) {
       const [before, after] = [ring(count), ring(count + 1)];
       // During a change some nodes have the old keys and some the new ones.

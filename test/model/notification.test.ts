@@ -10,7 +10,7 @@ const ACTIVE =
   /[@＠<>&`*~|\\#$\n\u202E]|\]\(|:\S|\w[.。][a-z]|\d\.\d+\.\d+\.\d|(?<![a-z\d])_|_(?![a-z\d])/;
 
 describe("the body of a notification", () => {
-  it("has no mention, link or markup for any three pieces of a user's text", () => {
+  it("has no mention, link or markup for any combination of three text fragments", () => {
     const texts = PIECES.flatMap((a) => PIECES.flatMap((b) => PIECES.map((c) => a + b + c)));
     assert.deepEqual(
       texts.filter((text) => ACTIVE.test(inert(text))),

@@ -91,7 +91,7 @@ describe("dirty test", () => {
 });
 
 describe("up-to-date test", () => {
-  it("follows the service when it changes", () => {
+  it("follows changes of the service", () => {
     let service = old;
     const isCurrent = upToDate(() => ({
       service: { get: () => service },

@@ -33,7 +33,7 @@ describe("assignment digest", () => {
     );
   });
 
-  it("changes with a version, a missing task and a doubled task", () => {
+  it("changes with a version, a missing task and a duplicated task", () => {
     const base: Entry[] = [
       ["t1", 5],
       ["t2", 6],

@@ -116,7 +116,7 @@ describe("error messages", function () {
     says(await swarmd(...own, ...docker), 1, /no Docker Engine at unix:.*--docker-host/);
   });
 
-  it("a stale version", async () => {
+  it("an update with a stale version", async () => {
     const node = cluster.node("m1");
     const { ID } = await node.post<{ ID: string }>(
       "/services/create",

@@ -89,7 +89,7 @@ describe("stopping the leader", function () {
     }
   };
 
-  it("by SIGTERM hands leadership over, stops in time and loses no write", async () => {
+  it("by SIGTERM transfers leadership, exits in time and loses no write", async () => {
     const leader = await cluster.leader();
     const writers = await endLeader("SIGTERM", "term");
     assert.equal(leader.stopped?.code, 0, "exit status");

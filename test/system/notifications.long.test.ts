@@ -79,7 +79,7 @@ describe("notifications of real managers", function () {
     assert.deepEqual(hook.requests, []);
   });
 
-  it("report a lost quorum after a restart of the remaining manager, and its end after another", async () => {
+  it("report a lost quorum after the remaining manager restarts, and its end after another restart", async () => {
     hook.statuses = [500];
     await Promise.all(cluster.nodes.map((node) => node.stop("SIGKILL")));
     cluster.node("m1").start();

@@ -36,7 +36,7 @@ describe("rebalancing a cluster", function () {
     await cluster.noProcesses();
   };
 
-  it("moves tasks to a node that came back, and never runs fewer", async () => {
+  it("moves tasks to a node that came back, and never runs fewer replicas", async () => {
     await lopsided("web");
     const dry = await (await cluster.manager()).swarm("service", "rebalance", "--dry-run");
     assert.equal(dry.code, 0, dry.err);

@@ -50,7 +50,7 @@ describe("allocator", () => {
     assert.deepEqual(store.view.service.get("web")?.endpoint?.ports, []);
   });
 
-  it("gives a dynamic port and keeps it when the spec changes elsewhere", async () => {
+  it("allocates a dynamic port, and keeps it when other parts of the spec change", async () => {
     await store.update((tx) => tx.create("service", publishing("web", {})));
     await until((view) => view.service.get("web")?.endpoint !== null);
     assert.equal(store.view.service.get("web")?.endpoint?.ports[0]?.publishedPort, 30_000);
@@ -64,7 +64,7 @@ describe("allocator", () => {
     assert.deepEqual(ports, [30_000, 8443]);
   });
 
-  it("holds a service back while every dynamic port is taken", async () => {
+  it("keeps a service waiting while every dynamic port is taken", async () => {
     const all = Array.from({ length: DYNAMIC_PORTS }, (_, i) => ({ targetPort: i + 1 }));
     await store.update((tx) => tx.create("service", publishing("one", ...all)));
     await until((view) => view.service.get("one")?.endpoint !== null);

@@ -98,7 +98,7 @@ describe("the autoscaler", () => {
     assert.equal(autoscaler.planOf("web")?.replicas, 4);
   });
 
-  it("follows a metric, and changes nothing while it is unknown", async () => {
+  it("scales by a metric, and changes nothing while it is unknown", async () => {
     const url = "http://monitoring/queue";
     await serve({ cpuPerCent: 0, metric: make("ScaleMetric", { url, perTask: 10 }) });
     metric = () => {

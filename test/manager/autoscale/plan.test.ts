@@ -98,7 +98,7 @@ describe("the plan of an autoscaled service", () => {
     );
   });
 
-  it("follows the resource that needs the most tasks", () => {
+  it("scales by the resource that needs the most tasks", () => {
     const loads = [
       resourceLoad("CPU", 70, all(4, 10), 4),
       resourceLoad("memory", 50, all(4, 80), 4),

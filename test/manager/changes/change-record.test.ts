@@ -212,7 +212,7 @@ describe("the record of changes", () => {
     assert.equal((await record.verify()).hash, (await leader.record.verify()).hash);
   });
 
-  it("finds changes by kind, name and time", async () => {
+  it("filters changes by kind, name and time", async () => {
     await secret("a");
     await update((tx) => tx.create("node", aNode("n1")));
     await secret("b");

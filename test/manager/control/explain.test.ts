@@ -43,7 +43,7 @@ describe("control: why a task waits", () => {
     assert.equal(smallestChange, "reserve no more than 2 of CPUs, for node n1");
   });
 
-  it("says why a node is the last choice", async () => {
+  it("says why a node is used only as a last choice", async () => {
     const node = sizedNode("n1", 2, 8);
     const conditions = ["memory-pressure", "clock-skew"].map((reason) =>
       make("NodeCondition", { reason }),

@@ -102,7 +102,7 @@ describe("the records of local volumes", () => {
         assert.deepEqual(cluster.copies(), ["data node3 current other.1"]);
       });
 
-    it("of each slot, if the name has the slot in it", async () => {
+    it("of each slot, if the volume's name includes the slot", async () => {
       cluster.disk("node3").add("db-1").add("db-2");
       await cluster.settle();
       await cluster.create("db", { volumes: ["db-{{.Task.Slot}}"], replicas: 3 });

@@ -96,7 +96,7 @@ for (const { title, byMs, isNewLeader } of CASES)
       await until(COMPLETED, 75_000);
     });
 
-    it("a slow start is no failure, but one that never ends still is", async () => {
+    it("a slow start does not count as a failure, but one that never ends still does", async () => {
       fate = (task) => (isNew(task) ? { stuckAt: TaskState.ASSIGNED } : {});
       await update({});
       await step();

@@ -132,7 +132,7 @@ describe("tasks of unhealthy nodes", () => {
     assert.deepEqual(places(), []);
   });
 
-  it("wait for the node with their volume for as long as their grace period, if that is longer", async () => {
+  it("wait for the node with their volume for their whole grace period, if that is longer", async () => {
     const task = taskWith({}, [{ type: MountType.VOLUME, source: "data", target: "/data" }]);
     await open(1, { task, replaceAfter: make("Grace", { durationNs: 300e9 }) });
     await report("node1", "disk-full");
@@ -143,7 +143,7 @@ describe("tasks of unhealthy nodes", () => {
     assert.deepEqual(places(), ["node2"]);
   });
 
-  it("are held by the brake if many engines fail together", async () => {
+  it("are not replaced while the brake is engaged because many engines fail together", async () => {
     await open(4, {}, 4);
     for (const node of ["node1", "node2", "node3"]) await report(node, "engine-down");
     await interrupt(

@@ -74,7 +74,7 @@ describe("moving tasks", () => {
     assert.equal(moved?.origin?.reason, "moved: rebalanced from node node1");
   });
 
-  it("starts first even where updates stop first, with their parallelism and delay", async () => {
+  it("starts first even for stop-first services, with the update's parallelism and delay", async () => {
     const order = UpdateConfigOrder.STOP_FIRST;
     await allOnOne(6, make("UpdateConfig", { parallelism: 2, delayNs: 10e9, order }));
     const seen = watch();

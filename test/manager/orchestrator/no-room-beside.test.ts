@@ -70,7 +70,7 @@ describe("a start-first update without room for two tasks", () => {
     ["memory", 2, { task: task({}, 5 * GIB) }],
     ["place", 4, { task: task({ maxReplicas: 2 }) }],
   ] as const)
-    it(`stops the old task first where the new one needs its ${what}`, async () => {
+    it(`stops the old task first if the new one needs its ${what}`, async () => {
       await open(2, replicas, spec as Fields<ServiceSpec>);
       assert.deepEqual(await updated(), { fewest: replicas - 1, stopFirst: replicas });
     });

@@ -167,7 +167,7 @@ describe("release", () => {
     assert.equal(fresh().length, 3);
   });
 
-  it("restarts and adds tasks with the last good specification until a share includes them", async () => {
+  it("restarts and adds tasks with the last good specification until a share includes their slots", async () => {
     await open(4, { steps: [share(25), wait] });
     const old = imageOf(cluster.tasks("web")[0]!);
     await cluster.newImage("web", "v2");

@@ -217,7 +217,7 @@ describe("replicated orchestrator", () => {
     assert.equal(moved?.origin?.reason, "moved: node node1 is down");
   });
 
-  it("leaves tasks on nodes that are paused, unknown or disconnected", async () => {
+  it("does not replace tasks on nodes that are paused, unknown or disconnected", async () => {
     await open();
     await cluster.add(aService("web", { replicas: 3 }));
     await cluster.converged("web", 3);

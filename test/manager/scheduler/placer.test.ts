@@ -93,7 +93,7 @@ describe("an uncommitted placement", () => {
     assert.deepEqual(load(), [4e9, 0, []]);
   });
 
-  it("counts on a node that left and came back meanwhile", () => {
+  it("still counts on a node that left and came back meanwhile", () => {
     placer.nodes.removeNode("n1");
     placer.nodes.putNode(node, []);
     placer.change(written, task);

@@ -69,7 +69,7 @@ describe("the automatic rebalance", () => {
   });
 
   for (const days of [-365, 365])
-    it(`keeps its warm-up and its budget when the clock is set by ${days} days`, async () => {
+    it(`keeps its warm-up and its budget when the clock is stepped by ${days} days`, async () => {
       await turnOn({ movesMax: 2 });
       await join();
       await minutes(1);

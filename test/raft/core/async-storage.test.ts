@@ -102,7 +102,7 @@ describe("asynchronous storage writes", () => {
     assert.equal(leader.handleReady().committedEntries.length, 1);
   });
 
-  it("pipeline: several batches may be with the worker at once, each handed out once", () => {
+  it("are pipelined: the worker may have several batches at once, each handed out once", () => {
     const leader = new Member(1, conf([1, 2, 3]), ASYNC);
     leader.becomeLeader();
     leader.take();

@@ -290,7 +290,7 @@ describe("elections", () => {
     });
   }
 
-  it("are refused to an old log and granted to a newer one, once per term", () => {
+  it("deny a vote to an outdated log and grant it to a newer one, once per term", () => {
     const past = { entries: [entry(1, 1), entry(2, 2)], term: 2 };
     const cases: [number, number, number, boolean][] = [
       [0, 0, 0, false],
@@ -331,7 +331,7 @@ describe("elections", () => {
     }
   });
 
-  it("are answered in every role: a vote changes term and role, a pre-vote nothing", () => {
+  it("are answered in every role: a vote changes term and role, a pre-vote changes nothing", () => {
     for (const type of ["MsgVote", "MsgPreVote"] as const) {
       for (const role of ["follower", "candidate", "pre-candidate", "leader"] as const) {
         const member = new Member(1, conf([1, 2, 3]), { preVote: role === "pre-candidate" });

@@ -243,7 +243,7 @@ describe("the window of appends in flight", () => {
 describe("progress", () => {
   const limits = { maxInflightMessages: 8, maxInflightBytes: 1000 };
 
-  it("never lets next fall to match, whatever is acknowledged, rejected or lost", () => {
+  it("keeps next above match, whatever is acknowledged, rejected or lost", () => {
     const action = fc.oneof(
       fc.record({ kind: fc.constant("ack" as const), at: fc.nat(30) }),
       fc.record({ kind: fc.constant("reject" as const), at: fc.nat(30), hint: fc.nat(30) }),

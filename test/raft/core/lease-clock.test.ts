@@ -114,7 +114,7 @@ class ClockedGroup {
 }
 
 describe("lease reads with clock drift", () => {
-  it("are never stale while rates differ by less than the margin, and mostly immediate", () => {
+  it("are never stale, and mostly immediate, while clock rates differ by less than the margin", () => {
     let terms = 0;
     for (let seed = 1; seed <= 12; seed++) {
       const group = new ClockedGroup(seed, 0.045).run();

@@ -241,7 +241,7 @@ describe("leases", () => {
     return member;
   }
 
-  it("answer a leader's reads at once, from when the confirmed heartbeat was sent", () => {
+  it("answer a leader's reads at once, counted from when the confirmed heartbeat was sent", () => {
     const member = leased();
     assert.equal(member.status.leaseUntil, member.now + LEASE_MS);
     member.read(1);

@@ -204,7 +204,7 @@ describe("snapshots", () => {
     assert.deepEqual(net.at(2).appliedTexts, ["a"]);
   });
 
-  it("bring an isolated member up to date, then appends do", () => {
+  it("bring an isolated member up to date, after which appends resume", () => {
     const net = cluster(3);
     net.campaign(1);
     net.isolate(3);

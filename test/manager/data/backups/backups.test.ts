@@ -46,7 +46,7 @@ describe("backups of volumes on the leader", () => {
       assert.deepEqual(["m1", "w1", "w2"].map(backedUp), [["row 2", "row 3"], [], []]);
     });
 
-    it("go to a worker too if the only manager has the volume, or say why not", async () => {
+    it("are also stored on a worker if the only manager has the volume, or report why not", async () => {
       await startEmpty("m1");
       assert.equal(await world.backUp("db", "m1", "data"), "");
       assert.deepEqual(["m1", "w2"].map(backedUp), [["row 1", "row new"], ["row new"]]);
@@ -124,7 +124,7 @@ describe("backups of volumes on the leader", () => {
   });
 
   describe("recover a lost node", () => {
-    it("only when it is down", () => assert.rejects(recover(), /w1 is not down/));
+    it("only when the node is down", () => assert.rejects(recover(), /w1 is not down/));
 
     it("within the constraints, leaving its own copy protected, and only once", async () => {
       await world.lose("w1");

@@ -33,7 +33,7 @@ describe("the command before a backup", () => {
     assert.throws(() => taskForCommand([pay, web1]), /several services.*pay\.1, web\.1/);
   });
 
-  it("needs no shell as a JSON array", async () => {
+  it("needs no shell if given as a JSON array", async () => {
     const done = { kind: "exit", exit: 0 } as const;
     assert.deepEqual(await run('["redis-cli", "save"]', done), ["redis-cli", "save"]);
     assert.deepEqual(await run("[ -d /data ]", done), ["sh", "-c", "[ -d /data ]"]);

@@ -52,12 +52,12 @@ describe("the retention of backups", () => {
     assert.deepEqual(dropped(on(10, { sourceNodeId: "w2" }), [on(8), on(9)], 1, ["w1"]), [8]);
   });
 
-  it("keeps the last one with data, and the last one on another machine", () => {
+  it("keeps the last backup with data, and the last one on another machine", () => {
     assert.deepEqual(dropped(on(10, { isEmpty: true }), [on(8), on(9)]), [8]);
     assert.deepEqual(dropped(on(10, { nodeId: "w1" }), [on(8), on(9)]), [8]);
   });
 
-  it("keeps the last one of Skep 0.3.0, and all of them if data was lost", () => {
+  it("keeps the last backup made by Skep 0.3.0, and all of them if data was lost", () => {
     assert.deepEqual(dropped(on(10), [on(8, OLD), on(9, OLD)]), [8]);
     assert.deepEqual(dropped(on(10), [on(8, OLD), on(9, OLD)], 1, ["w2"]), []);
   });
@@ -88,7 +88,7 @@ describe("a scheduled backup", () => {
       { sinceMs: 0, nowMs: NOW_MS },
     );
 
-  it("is due by its schedule, and at once after the clock was ahead", () => {
+  it("is due on schedule, and at once after the clock was ahead", () => {
     assert.deepEqual([9, 10, 17].map(isDueAfter), [true, false, true]);
   });
 });

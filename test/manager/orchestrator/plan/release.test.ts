@@ -109,7 +109,7 @@ describe("plan of a release", () => {
     );
   });
 
-  it("never lets a share shrink, and ends with all tasks", () => {
+  it("never shrinks a share, and ends with all tasks updated", () => {
     fc.assert(
       fc.property(someSteps, fc.integer({ min: 1, max: 1_000 }), (steps, slots) => {
         let before = 0;

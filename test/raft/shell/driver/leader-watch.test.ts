@@ -72,7 +72,7 @@ describe("LeaderWatch", () => {
     Object.assign(core, { role: "follower", lead: 1 });
   });
 
-  it("has the followers of a dead leader campaign one after the other", async () => {
+  it("makes the followers of a dead leader campaign one after the other", async () => {
     const began = clock.monotonic();
     watch(2).onReset(1);
     await clock.advance(40);
@@ -122,7 +122,7 @@ describe("LeaderWatch", () => {
 
   const leading = { role: "leader", transferee: 0 } as Parameters<LeaderWatch["check"]>[0];
 
-  it("hands over when the host is silent for ten seconds, and not again at once", async () => {
+  it("hands over when the host is silent for ten seconds, and does not retry at once", async () => {
     const watching = watch(2);
     await clock.advance(9000);
     watching.hostSeen();
@@ -149,7 +149,7 @@ describe("LeaderWatch", () => {
     assert.equal(transfers, 1);
   });
 
-  it("steps down when the write still hangs after two timeouts, transfer or not", async () => {
+  it("steps down when the write still hangs after two timeouts, even during a transfer", async () => {
     core.role = "leader";
     const watching = watch(2);
     stalledAt = clock.monotonic();

@@ -54,7 +54,7 @@ describe("CommitHold", () => {
     assert.deepEqual(sent, [{ to: 2, commits: [0, 0] }]);
   });
 
-  it("sends nothing any more once it is closed", async () => {
+  it("sends nothing once it is closed", async () => {
     hold.pass(2, [append(5)]);
     hold.close();
     await clock.advance(10);

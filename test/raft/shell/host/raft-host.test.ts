@@ -6,7 +6,7 @@ import type { SnapshotStore } from "../../../../raft/shell/snapshots/snapshot-st
 import { SimClock } from "../../../fakes/sim-clock.ts";
 
 describe("a Raft member that stops", () => {
-  it("applies the last entries, though they change its settings", async () => {
+  it("applies the last entries, even if they change its settings", async () => {
     const told: ToDriver[] = [];
     let receive: (messages: readonly FromDriver[]) => void = () => {};
     const host: RaftHost = new RaftHost(
