@@ -4,7 +4,7 @@ import { fileTime } from "./units.ts";
 const ID =
   /^(\w[\w.-]*)\.(\w+)\/(\w[\w.-]*)\/(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)Z\.tar(\.enc)?$/;
 
-/** What an ID says. */
+/** The parts of an ID. */
 export interface BackupName {
   readonly service: string;
   /** For a global service, the id of the node. */
@@ -19,7 +19,7 @@ export function backupId({ service, slot, volume, madeAtMs, isEncrypted }: Backu
   return `${service}.${slot}/${volume}/${fileTime(madeAtMs)}.tar${isEncrypted ? ".enc" : ""}`;
 }
 
-/** Undefined if `id` is not the ID of a backup. One that is cannot lead out of its directory. */
+/** Undefined if `id` is not a backup ID. A valid ID cannot escape its directory. */
 export function parseBackupId(id: string): BackupName | undefined {
   const [, service = "", slot = "", volume = "", year, month, day, hour, minute, second, enc] =
     ID.exec(id) ?? [];

@@ -1,8 +1,8 @@
 import { Condition } from "./condition.ts";
 
 /**
- * Items on their way from any number of writers to one reader, bounded by their total size. The queue accepts
- * every item; it is the writers who wait while it is full, before or after adding one.
+ * A queue from any number of writers to one reader, bounded by the total size of its items. It accepts every item;
+ * writers wait while it is full, before or after adding one.
  */
 export class BoundedQueue<T> {
   readonly #sizeMax: number;
@@ -28,7 +28,7 @@ export class BoundedQueue<T> {
     return this.#end !== null;
   }
 
-  /** Adds an item and never waits; for the few that must not be held up. */
+  /** Adds an item and never waits; for the few items that must not be delayed. */
   add(item: T): void {
     if (this.#end) return;
     this.#items.push(item);

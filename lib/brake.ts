@@ -4,7 +4,7 @@
 export const BRAKE_NODES_MIN = 3;
 const BRAKE_SHARE = 1 / 3;
 
-/** How long it holds the tasks of all of them. */
+/** How long the brake delays replacing the tasks of all those nodes. */
 export const BRAKE_HOLD_MS = 60_000;
 
 /** After that, the time between two nodes whose tasks are replaced. */

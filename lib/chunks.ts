@@ -1,9 +1,9 @@
 import { PassThrough, pipeline, type Readable } from "node:stream";
 
-/** Size of the pieces in which bulk data travels. Each message costs as much as many kilobytes of its content. */
+/** Size of the chunks in which bulk data is sent. Each message has an overhead equal to many kilobytes of content. */
 export const CHUNK_BYTES = 256 << 10;
 
-/** The bytes of `source` in pieces of at most {@link CHUNK_BYTES}. They grow while the reader is busy; none waits to be filled. */
+/** Chunks of `source` of at most {@link CHUNK_BYTES}. They grow while the reader is busy, but are never delayed. */
 export async function* chunksOf(source: Readable): AsyncIterable<Uint8Array> {
   // Its errors are thrown by the loop.
   const collected = pipeline(source, new PassThrough({ highWaterMark: CHUNK_BYTES }), () => {});

@@ -23,20 +23,20 @@ export const DEFAULTS = {
   volumeBackupsKept: 7,
   /** How long a node may be silent before it is down, and stateless replicas are replaced. Also the shortest grace. */
   statelessGraceMs: 3_000,
-  /** The same for other tasks, in heartbeat periods. Docker waits three, and then the restart delay. */
+  /** The grace period of other tasks, in heartbeat periods. Docker waits three, and then the restart delay. */
   statefulGraceHeartbeats: 4,
   /** How long a node keeps its tasks and their traffic after swarmd has announced its restart. */
   restartGraceMs: 120_000,
   /** How long tasks with data on a machine wait for it after it was shut down. */
   rebootGraceMs: 300_000,
   certificateExpiryMs: 90 * 24 * 3_600_000,
-  /** How often tasks are moved to where they would be placed now, if that is switched on. */
+  /** Interval of automatic rebalancing, if it is enabled. */
   rebalanceIntervalMs: 600_000,
   /** How long a node must have been ready before tasks are moved there. */
   rebalanceWarmUpMs: 300_000,
   /** How long nodes may take to come back after a restore before their tasks are replaced. */
   restoredNodeGraceMs: 300_000,
-  /** How long fewer tasks must have been enough before some of a service that is scaled by load are taken away. */
+  /** How long fewer tasks must have been enough before an autoscaled service is scaled down. */
   autoscaleCoolDownMs: 300_000,
   managerPort: MANAGER_PORT,
   listenAddr: `0.0.0.0:${MANAGER_PORT}`,

@@ -1,6 +1,6 @@
 /** The result of a depth-first search. */
 export interface Search<T> {
-  /** The nodes that were reached, each after those that it leads to. The order within a cycle is undefined. */
+  /** The reached nodes in post-order: each after its successors. The order within a cycle is undefined. */
   readonly order: readonly T[];
   /** The first cycle that was found: each node leads to the next, and the last to the first. */
   readonly cycle: readonly T[] | undefined;

@@ -4,8 +4,8 @@
  */
 
 /**
- * A script for root that prints `private` if that is so for the engines in its network namespace, and otherwise nothing:
- * also if it finds none, or the mounts propagate (mount_namespaces(7)).
+ * A script for root that prints `private` if the engines in its network namespace have a private mount namespace. It
+ * prints nothing otherwise, if it finds no engine, or if the mounts propagate (mount_namespaces(7)).
  */
 export const PRIVATE_MOUNTS_SCRIPT = String.raw`(
   set +e; exec 2>/dev/null; found=
@@ -25,12 +25,12 @@ export const PRIVATE_MOUNTS_SCRIPT = String.raw`(
 /** The cause, for messages. */
 export const PRIVATE_MOUNTS = "the Docker Engine runs in a private mount namespace";
 
-/** What follows from it. */
+/** The consequence, for messages. */
 export const PRIVATE_MOUNTS_EFFECT = "its containers cannot use overlays or the routing mesh";
 
-/** Shows which of the usual causes it has. */
+/** A command that shows which of the usual causes applies. */
 export const PRIVATE_MOUNTS_COMMAND = "snap list docker; systemctl cat docker";
 
-/** What a user has to do about it. */
+/** The remedy, for messages. */
 export const PRIVATE_MOUNTS_REMEDY =
   "replace Ubuntu's snap with the package docker.io or docker-ce, or remove options such as PrivateMounts and PrivateTmp from docker.service";

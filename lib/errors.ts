@@ -68,7 +68,7 @@ export const ERROR_CODES = {
 
 export type ErrorCode = keyof typeof ERROR_CODES;
 
-/** Tells apart errors with the same code, for callers that treat one of them specially. */
+/** Distinguishes errors with the same code, for callers that treat one of them specially. */
 export type ErrorReason =
   | "already-member"
   | "bad-join-token"

@@ -90,7 +90,7 @@ export const EXEC_FRAMES = {
   signal: 7,
   /** In an operation on images or volumes: a `WorkProgress` as JSON. */
   progress: 8,
-  /** The node waits for an image, and has that many of its lowest layers; in decimal. */
+  /** The node waits for an image, and already has this many of its lowest layers; in decimal. */
   knownLayers: 9,
 } as const;
 

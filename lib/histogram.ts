@@ -2,18 +2,18 @@
 export interface HistogramCounts {
   /** Upper bounds of the buckets in seconds, ascending. */
   readonly bounds: readonly number[];
-  /** Observations in each bucket alone; the last one holds those above all bounds. */
+  /** Non-cumulative count for each bucket; the last one holds the observations above all bounds. */
   readonly counts: readonly number[];
   /** Sum of all observations in seconds. */
   readonly sum: number;
 }
 
-/** Bounds for what takes milliseconds: disks, consensus, the event loop. */
+/** Bounds for operations that take milliseconds: disks, consensus, the event loop. */
 export const SHORT_SECONDS: readonly number[] = [
   0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5,
 ];
 
-/** Bounds for what people wait for. */
+/** Bounds for operations that users wait for. */
 export const LONG_SECONDS: readonly number[] = [
   0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60, 120, 300, 600,
 ];

@@ -2,7 +2,7 @@
 import ipaddr from "ipaddr.js";
 import { blockOf, isAddressIn } from "./subnet.ts";
 
-/** The kernel allows 15 characters. A letter tells a name from a mistyped address. */
+/** The kernel allows 15 characters. Requiring a letter distinguishes a name from a mistyped address. */
 const INTERFACE = /^(?=.*[a-z])\w[\w.-]{0,14}$/i;
 
 /** Whether the text names an interface, and neither an address nor a subnet. */
@@ -20,7 +20,7 @@ export function isWildcard(text: string): boolean {
   return text === "0.0.0.0" || (ipaddr.IPv6.isValid(text) && blockOf(text) === "::/128");
 }
 
-/** Why a port cannot be published at `text`, for people; empty if it can. */
+/** The message that explains why a port cannot be published at `text`; empty if it can. */
 export function refusalOfHostAddress(text: string): string {
   const invalid = `cannot publish a port on "${text}"`;
   if (text.toLowerCase() === "localhost") return `${invalid}: write 127.0.0.1, ::1, or lo for both`;

@@ -1,7 +1,7 @@
 /**
- * Keeps this process's files from its children. Node opens everything with `O_CLOEXEC`, but LevelDB does not: a task
- * would get descriptors with which it can write to the Raft log. Node cannot close a descriptor in a child, so the
- * child gets `/dev/null` in its place.
+ * Keeps child processes from inheriting this process's files. Node opens everything with `O_CLOEXEC`, but LevelDB does
+ * not: a task would get descriptors with which it can write to the Raft log. Node cannot close a descriptor in a child,
+ * so the child gets `/dev/null` in its place.
  */
 import type { StdioOptions } from "node:child_process";
 import { closeSync, openSync, readdirSync, readFileSync, readlinkSync } from "node:fs";

@@ -2,7 +2,7 @@ import { fstatSync } from "node:fs";
 import { copyFile, stat, truncate } from "node:fs/promises";
 import { isErrnoException } from "./errno.ts";
 
-/** From this size on, the log file starts again. */
+/** Size at which the log file is rotated. */
 export const LOG_FILE_BYTES_MAX = 16 * 1024 * 1024;
 
 /** Interval between checks of its size. */

@@ -1,4 +1,4 @@
-/** What can be wrong with a node that answers, and what follows from it (docs/conditions.md). */
+/** The problems that a reachable node can have, and their effects (docs/conditions.md). */
 import { PRIVATE_MOUNTS } from "./engine-mounts.ts";
 
 export const CONDITION_TYPES = [
@@ -23,13 +23,13 @@ export type ConditionEffect =
 export interface ConditionRule {
   readonly type: ConditionType;
   readonly effect: ConditionEffect;
-  /** A few words for people. */
+  /** A short human-readable description. */
   readonly text: string;
   /** For how long it must be observed before it is reported. */
   readonly raiseMs: number;
   /** For how long it must be gone before it is withdrawn. */
   readonly clearMs: number;
-  /** It says that the type cannot be checked, not that something is wrong. @default false */
+  /** Whether it means that the check is not possible, rather than that something is wrong. @default false */
   readonly isUnknown?: boolean;
 }
 
@@ -198,7 +198,7 @@ export function ruleOf(reason: string): ConditionRule | undefined {
   return Object.hasOwn(CONDITIONS, reason) ? CONDITIONS[reason as ConditionReason] : undefined;
 }
 
-/** A condition in a few words, with what it is about: `a disk is full (/var/lib/docker)`. */
+/** A short description of a condition, with its subject: `a disk is full (/var/lib/docker)`. */
 export function conditionText(reason: string, subject: string = ""): string {
   const text = ruleOf(reason)?.text ?? reason;
   return subject === "" ? text : `${text} (${subject})`;

@@ -10,7 +10,7 @@ export function portStream(port: MessagePort): Duplex {
     allowHalfOpen: false,
     read() {},
     write(chunk: Buffer, _encoding, done) {
-      // A message would take along all of the memory that the chunk is a part of.
+      // Copied, because a message would include the whole buffer that the chunk is part of.
       const copy = new Uint8Array(chunk);
       port.postMessage(copy, [copy.buffer]);
       done();

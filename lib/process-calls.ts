@@ -8,7 +8,7 @@ export type Calls = Readonly<Record<string, (input: never, handle?: never) => un
 /** One end of the channel between two processes: a child process with an `ipc` descriptor, or `process` in it. */
 type Channel = ChildProcess | NodeJS.Process;
 
-/** Calls that may wait for their answers. */
+/** Maximum number of calls that wait for an answer. */
 const WAITING_MAX = 10_000;
 
 type Message =
@@ -27,8 +27,8 @@ interface Waiting {
 }
 
 /**
- * Calls between two processes, in both directions, each answered in its own time. Messages arrive in the order in
- * which they were sent. `Theirs` are the calls of the other process.
+ * Calls between two processes, in both directions, each answered independently. Messages arrive in the order in which
+ * they were sent. `Theirs` are the calls of the other process.
  */
 export class ProcessCalls<Theirs extends Calls> {
   readonly #channel: Channel;
@@ -64,7 +64,7 @@ export class ProcessCalls<Theirs extends Calls> {
     });
   }
 
-  /** Fails all calls that wait. For the end of the other process. */
+  /** Fails all pending calls. Call it when the other process has ended. */
   end(reason: string): void {
     for (const { reject } of this.#waiting.values()) reject(new SwarmError("unavailable", reason));
     this.#waiting.clear();

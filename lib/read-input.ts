@@ -2,7 +2,7 @@ import { createReadStream } from "node:fs";
 import { addAbortSignal, type Readable } from "node:stream";
 import { SwarmError } from "./errors.ts";
 
-/** Most bytes of a file that is read whole. No setting, secret or Compose file may be nearly as large. */
+/** Maximum size of a file that is read whole. No setting, secret or Compose file may be nearly as large. */
 export const INPUT_BYTES_MAX = 16 << 20;
 
 /**

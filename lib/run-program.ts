@@ -8,7 +8,7 @@ import { isErrnoException } from "./errno.ts";
 import { SwarmError } from "./errors.ts";
 import { spawn } from "./spawn.ts";
 
-/** How much of the end of a program's standard error is kept. */
+/** Maximum length of the tail of a program's standard error that is kept. */
 export const MESSAGES_CHARS_MAX = 2_000;
 
 /** The default limit of standard output. A table of 100,000 sockets fits. */
@@ -53,7 +53,7 @@ export function startProgram(
   let [messages, failure]: [string, unknown] = ["", undefined];
   child.stderr?.on("data", (data) => (messages = (messages + data).slice(-MESSAGES_CHARS_MAX)));
   const read = [child.stderr, onOutput && child.stdout?.setEncoding("utf8").on("data", onOutput)];
-  // A broken pipe is followed by the exit code, which says more.
+  // A broken pipe is followed by the exit code, which is more informative.
   for (const stream of child.stdio ?? []) stream?.on("error", () => {});
   if (options.detached) child.once("exit", () => killGroup(child.pid));
   const stop = (reason: unknown): void => {

@@ -6,8 +6,8 @@ import { withoutInheritedFiles } from "./inherited-files.ts";
 
 /**
  * Node's `spawn`, with one way to fail: the `error` event. When file descriptors run out, Node returns a child without
- * streams. Its caller would throw before it listens for the error, and the unheard error would end this process.
- * The child gets no open file that `stdio` does not name.
+ * streams. Its caller would throw before it listens for the error, and the unhandled error would end this process. The
+ * child gets no open file that `stdio` does not name.
  */
 export const spawn = ((
   file: string,

@@ -21,7 +21,7 @@ export function subnetAround(address: number, bits: number): Subnet {
   return { first: Math.floor(address / size) * size, bits };
 }
 
-/** Whether less than a tenth is left of what is in use and available together. Then people are warned. */
+/** Whether less than a tenth of the total (in use plus available) is available. Users are then warned. */
 export function isScarce(inUse: number, available: number): boolean {
   return available * 10 < inUse + available;
 }
@@ -30,7 +30,7 @@ const IPV4 = /^(0|[1-9]\d{0,2})\.(0|[1-9]\d{0,2})\.(0|[1-9]\d{0,2})\.(0|[1-9]\d{
 
 /** Parses `10.0.1.5`, alone or followed by a prefix length; undefined if it is not an IPv4 address. */
 export function parseAddress(text: string): number | undefined {
-  // Not by ipaddr.js, which tries several notations first: a scrape parses the address of every task.
+  // Does not use ipaddr.js, which tries several notations first: a scrape parses the address of every task.
   const octets = IPV4.exec(text);
   if (!octets) return undefined;
   let address = 0;

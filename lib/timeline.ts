@@ -1,7 +1,7 @@
 /** A smaller change of the wall clock is not a step. */
 const STEP_MS_MIN = 1_000;
 
-/** Steps that are remembered. */
+/** Maximum number of remembered steps. */
 const STEPS_MAX = 64;
 
 /** One reading of both clocks, milliseconds. */
@@ -19,8 +19,8 @@ interface Period {
 }
 
 /**
- * The steps of the wall clock that a loop has seen since it began. With them, a stored time still tells how long ago
- * something happened. All results are times of the wall clock as it is set now.
+ * The wall-clock steps that a loop has seen since it began. With them, the age of a stored time can still be computed.
+ * All results are times on the wall clock as it is set now.
  */
 export class Timeline {
   readonly #beganMs: number;
@@ -32,7 +32,7 @@ export class Timeline {
     this.#periods = [{ offsetMs: nowMs - monotonicMs, fromMs: monotonicMs, toMs: monotonicMs }];
   }
 
-  /** Takes note of the time. Call it before the other methods, whenever time may have passed. */
+  /** Records the time. Call it before the other methods, whenever time may have passed. */
   observe({ nowMs, monotonicMs }: Reading): void {
     const [latest] = this.#periods;
     const next = { offsetMs: nowMs - monotonicMs, fromMs: latest.toMs, toMs: monotonicMs };
@@ -43,8 +43,8 @@ export class Timeline {
   }
 
   /**
-   * When the clock showed `storedMs`; the later moment, if it did so twice. A time that it has not shown yet comes from
-   * another clock, and counts as the beginning of this timeline.
+   * When the clock showed `storedMs`; the later moment, if it did so twice. A time that it has not reached yet comes
+   * from another clock, and counts as the start of this timeline.
    */
   at(storedMs: number): number {
     const [latest] = this.#periods;
@@ -66,8 +66,8 @@ export class Timeline {
   }
 
   /**
-   * When something fails that began at `storedMs` and may take `limitMs`. Time before this timeline does not count:
-   * it may be no more than the difference between two clocks.
+   * The deadline of something that began at `storedMs` and may take `limitMs`. Time before this timeline began does not
+   * count: it may be only the difference between two clocks.
    */
   deadline(storedMs: number, limitMs: number): number {
     return Math.max(this.at(storedMs), this.#wallTime(this.#beganMs)) + limitMs;
@@ -79,8 +79,8 @@ export class Timeline {
 }
 
 /**
- * `nowMs` as the id of something that follows the one with the id `beforeMs`. The two differ, and the new one does
- * not inherit the error of a clock that was ahead.
+ * `nowMs` as the id that follows the id `beforeMs`. The two always differ, and the new id does not inherit the error of
+ * a clock that was ahead.
  */
 export function timeAsId(beforeMs: number, nowMs: number): number {
   return beforeMs >= nowMs && beforeMs < nowMs + STEP_MS_MIN ? beforeMs + 1 : nowMs;

@@ -1,6 +1,6 @@
 /**
- * A finished part of a trace. It is known by its subject rather than an id, so that every process can name the spans that
- * others write.
+ * A finished part of a trace. It is identified by its subject rather than an id, so that every process can refer to the
+ * spans that others write.
  */
 export interface Span {
   /** The `traceparent` of the request that led to it: the trace, and the request's own span. */
@@ -11,7 +11,7 @@ export interface Span {
   readonly parent?: string;
   /** For the request: the client's span. @default none: the trace begins here */
   readonly clientSpanId?: string | undefined;
-  /** The same for all objects; what tells them apart belongs into the attributes. */
+  /** The same for all objects; distinguishing details belong in the attributes. */
   readonly name: string;
   /** Whether it answers a request from another process. @default false */
   readonly isServer?: boolean;
@@ -33,13 +33,13 @@ export interface SpanContext {
 
 /** A request that is traced. */
 export interface TracedRequest {
-  /** Names the trace and the request's own span to those who continue it. */
+  /** Identifies the trace and the request's own span, for code that continues the trace. */
   readonly traceparent: string;
   /** @default none: the trace begins here */
   readonly clientSpanId?: string | undefined;
 }
 
-/** Takes spans on their way to a collector. Never waits and never throws. */
+/** Sends spans to a collector. Never waits and never throws. */
 export interface Tracer {
   add(span: Span): void;
 }

@@ -15,7 +15,7 @@ export function buildVersion(): string {
   return [packageVersion(import.meta.dirname), metadata].filter(Boolean).join("+");
 }
 
-/** The real version of a swarmd that has reported `version` in an answer that release 0.1.0 cannot give. */
+/** The real version of a swarmd that reported `version` in a response that release 0.1.0 cannot send. */
 export function versionAfterFirst(version: string): string {
   return version === FIRST_RELEASE ? "0.2.0" : version;
 }

@@ -4,7 +4,7 @@ import { SwarmError } from "./errors.ts";
 /** Maximum number of items that a subscriber may lag behind before it is disconnected. */
 const WATCH_BUFFER_MAX = 65_536;
 
-/** Items that are buffered from now on. Whoever may leave before reading them disposes it (`using`). */
+/** Items buffered from now on. A subscriber that may stop before reading them must dispose it (`using`). */
 export interface Watch<T> extends AsyncIterable<T>, Disposable {}
 
 /** A subscription to a {@link Fanout}, with a bounded buffer. */

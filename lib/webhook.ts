@@ -16,7 +16,7 @@ function refusal(status: number): string {
 }
 
 /**
- * Posts the JSON `body` to an http or https URL; without a body, gets the URL. Returns why that failed, or an empty
+ * Posts the JSON `body` to an http or https URL; without a body, sends a GET. Returns why that failed, or an empty
  * text. The reason is a status or an error code, because messages and replies may quote the URL.
  * @throws the signal's reason
  */

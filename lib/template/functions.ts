@@ -8,8 +8,8 @@ export type TemplateFunction = (...args: readonly unknown[]) => unknown;
 export type TemplateFunctions = Readonly<Record<string, TemplateFunction>>;
 
 /**
- * Go's logical and comparison functions. `compare` gets the arguments as they stand in the template
- * and returns a negative number, zero or a positive one.
+ * Go's logical and comparison functions. `compare` gets the arguments in template order and returns a negative number,
+ * zero or a positive one.
  */
 export function logicFunctions(
   compare: (...args: readonly unknown[]) => number,

@@ -15,7 +15,7 @@ export interface Token {
 }
 
 const OPEN = "{{";
-/** An action at the last index. It matches in one way only, so the time is linear in its length. */
+/** Matches an action at `lastIndex`. The pattern is unambiguous, so the time is linear in the action's length. */
 const ACTION = /\{\{(-\s)?((?:[^"`}]|"(?:[^"\\]|\\.)*"|`[^`]*`|\}(?!\}))*?)(\s-)?\}\}/y;
 const COMMENT = /^\/\*[\s\S]*\*\/$/;
 
@@ -57,7 +57,7 @@ export function splitTemplate(template: string): readonly Piece[] {
   return pieces;
 }
 
-/** The tokens of an action's body. Throws `invalid` for text that is none. */
+/** The tokens of an action's body. Throws `invalid` for text that is not a token. */
 export function tokensOf(body: string): readonly Token[] {
   const tokens: Token[] = [];
   let at = 0;

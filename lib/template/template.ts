@@ -18,8 +18,8 @@ export type Template = (data: unknown) => string;
 export interface TemplateOptions {
   readonly functions: TemplateFunctions;
   /**
-   * What a missing field is: Go's `<no value>`, or an error. As an error, so is printing a map or
-   * list, and `range` over a scalar.
+   * How a missing field is handled: as Go's `<no value>`, or as an error. With `error`, printing a map or list and
+   * `range` over a scalar are errors too.
    */
   readonly missing: "no value" | "error";
   /** Bounds for templates of unknown origin; none by default. */
@@ -28,16 +28,16 @@ export interface TemplateOptions {
 
 /** Bounds for one evaluation. */
 export interface TemplateLimits {
-  /** Nodes that are evaluated, and rounds of loops. Many or large values in a node count as more. */
+  /** Evaluated nodes and loop iterations. A node with many or large values counts as several steps. */
   readonly steps: number;
   /** Length of the result. */
   readonly characters: number;
 }
 
-/** What counts as one more step. */
+/** The number of values and characters that count as one more step. */
 const PER_STEP = { values: 16, characters: 256 };
 
-/** What a node sees. An inner block can assign to the variables of an outer one. */
+/** The scope of a node. An inner block can assign to the variables of an outer one. */
 interface Frame {
   readonly dot: unknown;
   readonly variables: Map<string, { value: unknown }>;
@@ -91,7 +91,7 @@ class Evaluation {
     if (this.#steps > max) throw templateError("it never seems to end");
   }
 
-  /** Counts the work with a value, which need not be printed: a variable can double in each action. */
+  /** Counts the cost of a value, even if it is not printed: a variable can double in each action. */
   #used<T>(value: T): T {
     if (!this.#options.limits) return value;
     const values = typeof value === "object" && value !== null ? Object.keys(value).length : 0;

@@ -37,7 +37,7 @@ export function readField(value: unknown, key: unknown): unknown {
   if (typeof value !== "object")
     throw templateError(`can't read field ${formatValue(key)} of ${formatValue(value)}`);
   const name = formatValue(key);
-  // What every JavaScript object inherits is no field.
+  // Properties that every JavaScript object inherits are not fields.
   const isInherited =
     name in (Array.isArray(value) ? Array : Object).prototype && !Object.hasOwn(value, name);
   return isInherited ? undefined : (value as Record<string, unknown>)[name];

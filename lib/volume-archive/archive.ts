@@ -14,10 +14,10 @@ const START = commentMember(`skep volume backup ${FORMAT}`);
 const ANY_START = /^\d+ comment=skep volume backup (\d+)\n/;
 /** tar reads whole records of this size. */
 const RECORD_BYTES = 20 * BLOCK_BYTES;
-/** Most bytes after the end of an archive. tar fills its last record, so more zeros than that stand for lost files. */
+/** Maximum number of bytes after an archive's end. tar pads its last record; more zeros than that mean lost files. */
 const AFTER_END_BYTES_MAX = 1 << 20;
 
-/** What an archive is a backup of. */
+/** The source of a backup archive. */
 export interface Origin {
   readonly volume: string;
   /** The lineage of the data; empty if the cluster kept no records. */
@@ -89,7 +89,7 @@ async function mustEndPlainly(reader: TarReader): Promise<void> {
 }
 
 /**
- * Makes a backup of the archive that tar has written. The manifest is added only if all of the archive is sound.
+ * Makes a backup from the archive that tar has written. The manifest is added only if the whole archive is valid.
  * @throws SwarmError `invalid`
  */
 export function withManifest(
@@ -133,8 +133,8 @@ async function* checkedMembers(reader: TarReader): AsyncGenerator<Uint8Array, Ma
 }
 
 /**
- * The plain archive in a backup. It gets its end only when the backup has been verified, and `onManifest` is called
- * then. Of an archive without a manifest, from Skep 0.3.0 or another program, only the structure can be checked.
+ * The plain archive in a backup. Its end is yielded, and `onManifest` called, only once the backup is verified. For an
+ * archive without a manifest (from Skep 0.3.0 or another program), only the structure can be checked.
  * @throws SwarmError `invalid`, or `failed-precondition` for a newer format
  */
 export function verified(

@@ -28,8 +28,8 @@ function textOf(raw: Buffer): string | undefined {
 }
 
 /**
- * The records of a file with user and group ids in its ACLs. GNU tar 1.34 writes names despite `--numeric-owner`, and
- * they may have other ids on the next node. It also stores the attribute itself, which has the ids.
+ * A file's records with numeric user and group ids in its ACLs. GNU tar 1.34 writes names despite `--numeric-owner`,
+ * and they may have other ids on the next node. It also stores the raw attribute, which has the ids.
  */
 export function withNumericAcls(records: PaxRecords): PaxRecords {
   let result = records;

@@ -70,8 +70,8 @@ function withChecksum(member: Buffer): Buffer {
 }
 
 /**
- * GNU tar stores a sparse file under a made-up name with its process id, and the real name in a record. With the id 0,
- * an unchanged file gives the same bytes again.
+ * GNU tar stores a sparse file under a generated name with its process id, and the real name in a record. With the id
+ * 0, an unchanged file gives the same bytes again.
  */
 function stableName(name: Buffer): Buffer {
   const text = name
