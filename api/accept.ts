@@ -11,7 +11,7 @@ function readRange(text: string): MediaRange {
   return { type, quality: quality === undefined ? 1 : Number(quality) || 0 };
 }
 
-/** How exactly `range` names `type`: 3 for the type itself, 1 for any type, 0 for no match. */
+/** How specifically `range` matches `type`: 3 for the type itself, 1 for any type, 0 for no match. */
 function exactness(type: string, range: string): number {
   if (range === type) return 3;
   if (range === "*/*") return 1;
@@ -19,8 +19,8 @@ function exactness(type: string, range: string): number {
 }
 
 /**
- * The type that the client prefers; of equal ones, the one that it names most exactly, then the first one. Undefined
- * if it accepts none of them. The range that names a type most exactly decides (RFC 9110 §12.5.1).
+ * The type that the client prefers; ties go to the most specific match, then to the first type. Undefined if it accepts
+ * none of them. The most specific range decides a type's quality (RFC 9110 §12.5.1).
  */
 export function preferredType(accept: string, offered: readonly string[]): string | undefined {
   const ranges = accept.split(",").map(readRange);

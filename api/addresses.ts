@@ -135,7 +135,7 @@ export function readDataPathAddr(text: string, addresses: readonly HostAddress[]
   return ip;
 }
 
-/** The interfaces among a valid `AdvertiseAddr` and `DataPathAddr`, as a field of a request; none if there are none. */
+/** The interface names in a valid `AdvertiseAddr` and `DataPathAddr`, as a request field; absent if there are none. */
 export function readInterfaces(body: Pick<JsonObject, "text">): {
   readonly interfaces?: NamedInterfaces;
 } {

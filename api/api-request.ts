@@ -19,7 +19,7 @@ import { badRequest } from "./request-error.ts";
 
 /** The parts of a request that come from the client. */
 export interface Received {
-  /** Undefined when the path names none. Such a client gets what all versions have. */
+  /** Undefined when the path has no version. Such a client gets the fields of all versions. */
   readonly version: ApiVersion | undefined;
   /** Path parameters, by name. */
   readonly params: Readonly<Record<string, string | undefined>>;
@@ -90,13 +90,13 @@ export class ApiRequest {
     return this.#call;
   }
 
-  /** Who asks, for the audit log. Users of the socket name themselves; over TCP the person is authenticated. */
+  /** The client's name for the audit log. Socket users name themselves; over TCP the person is authenticated. */
   get client(): string {
     const said = this.headers[CLIENT_HEADER.toLowerCase()];
     return this.person === LOCAL && typeof said === "string" ? said : this.person.name;
   }
 
-  /** Makes what the request leads to a part of the trace that `traceparent` names. */
+  /** Makes the work that the request causes part of the trace that `traceparent` names. */
   continueTrace(traceparent: string): void {
     const { signal, caller } = this.call;
     this.#call = { signal, caller: { ...caller, traceparent } };

@@ -4,8 +4,8 @@ import { badRequest, RequestError } from "./request-error.ts";
 export type ApiVersion = number;
 
 /**
- * Newest and oldest version that the swarm's part speaks. It answers in still older versions beside an engine that
- * speaks them.
+ * Newest and oldest version that the swarm API supports. It also answers in older versions if the local engine supports
+ * them.
  */
 export const API_VERSION_MAX: ApiVersion = 1055;
 export const API_VERSION_MIN: ApiVersion = 1024;
@@ -33,15 +33,15 @@ export interface VersionRange {
 }
 
 /**
- * The versions that are reported to clients. What they ask for concerns the swarm or the engine behind it, so these are the
- * versions that both speak. `engine` is the engine's range, undefined when there is none.
+ * The versions advertised to clients. A request may go to the swarm API or to the engine, so these are the versions
+ * that both support. `engine` is the engine's range, undefined when there is none.
  */
 export function toldVersions(engine: VersionRange | undefined): VersionRange {
   const max = Math.min(API_VERSION_MAX, engine?.max ?? API_VERSION_MAX);
   return { min: Math.min(engine?.min ?? API_VERSION_MIN, max), max };
 }
 
-/** The versions in which requests are answered: all that either the swarm's part or the engine speaks. */
+/** The versions that are accepted: all that either the swarm API or the engine supports. */
 function acceptedVersions(engine: VersionRange | undefined): VersionRange {
   return {
     min: Math.min(engine?.min ?? API_VERSION_MIN, API_VERSION_MIN),
@@ -93,7 +93,7 @@ export function versionIn(path: string): ApiVersion | undefined {
 
 /**
  * Splits `/v1.41/nodes` into version and path; the version is undefined when the path names none. Throws 400 for a
- * version that neither the swarm's part nor `engine` speaks, with the texts that clients show.
+ * version that neither the swarm API nor `engine` supports, with the texts that clients show.
  */
 export function splitVersion(
   path: string,

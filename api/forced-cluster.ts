@@ -11,7 +11,7 @@ import { badRequest } from "./request-error.ts";
 import type { InitRequest } from "./swarm-node.ts";
 import { withGivenSettings } from "./translate/swarm-spec.ts";
 
-/** This manager's own copy: the quorum may be lost. */
+/** Reads this manager's own copy, because the quorum may be lost. */
 async function readCluster(request: ApiRequest): Promise<Cluster> {
   const consistency = ReadConsistency.LOCAL;
   const { cluster } = await request.control().getCluster({ consistency }, request.call);
@@ -19,7 +19,7 @@ async function readCluster(request: ApiRequest): Promise<Cluster> {
   return cluster;
 }
 
-/** Throws 400 for a setting that the cluster cannot take. Defaults do not count: clients send them unasked. */
+/** Throws 400 for a setting that the cluster cannot adopt. Defaults are ignored: clients always send them. */
 function checkSettings(cluster: Cluster, wanted: InitRequest): void {
   const pools = (cidrs: readonly string[]): string =>
     (cidrs.length > 0 ? cidrs : DEFAULTS.addressPools).join(",");
@@ -53,7 +53,7 @@ function checkSettings(cluster: Cluster, wanted: InitRequest): void {
 export async function checkForcedSettings(request: ApiRequest, wanted: InitRequest): Promise<void> {
   if (!request.modules.control()) return;
   const cluster = await readCluster(request).catch((error: unknown) => {
-    // Nothing may stand in the way of a recovery. The check is repeated afterwards.
+    // Nothing may block a recovery. The check is repeated afterwards.
     if (isSwarmError(error)) return undefined;
     throw error;
   });
@@ -73,7 +73,7 @@ async function applySpec(request: ApiRequest, wanted: InitRequest): Promise<void
   await request.control().updateCluster(update, request.call);
 }
 
-/** The node reports about itself at this time, which changes its version. */
+/** The node updates its own status at this time, which changes its version. */
 const NODE_UPDATE_ATTEMPTS = 5;
 
 async function applyAvailability(

@@ -57,7 +57,7 @@ function replaceEach(
 
 /**
  * Returns `value` with the fields at `paths` as they are in `source`, or without them if `source` has none. Objects
- * that `value` lacks are not added. `lost` is called with each path whose value is given up.
+ * that `value` lacks are not added. `lost` is called with each path whose value is discarded.
  */
 export function withFieldsOf(
   source: unknown,

@@ -4,9 +4,9 @@ import { badRequest } from "./request-error.ts";
 const DEPTH_MAX = 100;
 /** Maximum number of elements and fields, by their weights. It bounds how long a request blocks all others. */
 const VALUES_MAX = 85_000;
-/** An object with more fields is taken for a map, such as labels. */
+/** An object with more fields is treated as a map, such as labels. */
 const STRUCT_FIELDS_MAX = 16;
-/** What these cost a manager, compared with a field of a port (`npm run bench -- parsers`). */
+/** Processing cost of these values, relative to a field of a port (`npm run bench -- parsers`). */
 const WEIGHTS = { listedText: 3, mapEntry: 8 };
 
 const SPACE = 0x20;
@@ -28,7 +28,7 @@ function endOfString(json: Buffer, start: number): number {
   return json.length;
 }
 
-/** Refuses JSON that takes too long to work on for its size, because of deep nesting or many values. Throws 400. */
+/** Refuses JSON that is too expensive for its size, because of deep nesting or many values. Throws 400. */
 export function checkShape(json: Buffer): void {
   const open: { readonly isList: boolean; fields: number }[] = [];
   let values = 0;

@@ -8,12 +8,12 @@ import type { Health } from "../lib/docker-api/skep-types.ts";
 import type { Person } from "./access/person.ts";
 import { StackThreads, type StackJob } from "./stacks/stack-thread.ts";
 
-/** What errors call the connections to the node's own API. */
+/** The name of the node's own API in error messages. */
 export const OWN_API = { kind: "unix", path: "", url: "this node" } as const;
 
 /**
- * This API as its own client, for work that consists of other requests. Each of them is authorized and recorded as one of
- * the person who asked. Its modules are loaded on demand, because most nodes never need them.
+ * An in-process client of this API, for work that consists of other requests. Each is authorized and recorded as a
+ * request of the original caller. Its modules are loaded on demand, because most nodes never need them.
  */
 export class Loopback {
   readonly #connect: (person: Person) => Duplex;

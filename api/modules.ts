@@ -10,7 +10,7 @@ import type { ExecStreams } from "./local/exec-streams.ts";
 import type { Passthrough } from "./local/passthrough.ts";
 import type { SwarmNode } from "./swarm-node.ts";
 
-/** Who is to get a link to the dashboard. */
+/** The recipient of a link to the dashboard. */
 export interface Invitation {
   readonly person: Person;
   /** Their name in the audit log. */
@@ -19,7 +19,7 @@ export interface Invitation {
   readonly origin: string;
 }
 
-/** Serves the dashboard. It knows browsers by their sessions, so their requests reach it unchecked. */
+/** Serves the dashboard. It authenticates browsers by their sessions, so their requests reach it unchecked. */
 export interface Dashboard {
   /**
    * The origin of the dashboard's own port, for a client that knows the node as `remoteHost` or, without one, is on
@@ -43,7 +43,7 @@ export interface ApiModules {
   readonly node: SwarmNode;
   /** The local container engine; undefined when this node uses none. */
   readonly passthrough?: Passthrough | undefined;
-  /** @default execs that are cut go unnoticed */
+  /** @default interrupted execs are not detected */
   readonly execs?: ExecStreams | undefined;
   /** Waits briefly if swarmd has just started and is resuming its membership. @default does not wait */
   readonly resumed?: ((signal: AbortSignal) => Promise<void>) | undefined;

@@ -67,7 +67,7 @@ export function detailsOf(error: unknown): ErrorDetails {
   return error instanceof RequestError ? error.details : {};
 }
 
-/** The header that tells programs what the message of `error` tells people. Other details stay in swarmd. */
+/** The header with the machine-readable form of `error`. Other details stay in swarmd. */
 export function errorHeader(error: unknown): Readonly<Record<string, string>> {
   const details = detailsOf(error);
   const sent = new URLSearchParams();

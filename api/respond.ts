@@ -103,7 +103,7 @@ export class Responder {
     this.#response.writeHead(200, { ...this.#headers(), ...headers });
     this.#response.flushHeaders();
     for await (const chunk of chunks) await this.#write(chunk);
-    // A source may simply end when it is aborted. The client must not take that for the end of the stream.
+    // A source may simply end when it is aborted. The client must not mistake that for the end of the stream.
     this.#signal.throwIfAborted();
     this.#response.end();
   }

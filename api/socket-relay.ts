@@ -19,7 +19,7 @@ const RETRY_MS = 100;
 /** How many execs that were started without swarmd are remembered. */
 const OWN_EXECS_MAX = 4_096;
 
-/** What an engine answers too, and swarmd only adds to. */
+/** Paths that the engine also answers, and to which swarmd only adds. */
 const SHARED_PATHS = new Set(["/_ping", "/version", "/info", "/events"]);
 
 /** Paths of unix sockets. */
@@ -68,7 +68,7 @@ export class SocketRelay {
   readonly #engine: LocalEngine;
   /** Serves the connections that swarmd does not take; it listens nowhere. */
   readonly #fallback: http.Server;
-  /** The execs that were started without swarmd. Of any other, the end of swarmd may have cut the output. */
+  /** The execs that were started without swarmd. For any other, the exit of swarmd may have truncated the output. */
   readonly #ownExecs = new BoundedMap<string, true>(OWN_EXECS_MAX);
   /** When swarmd first failed to answer; undefined while it answers. */
   #awaySince: number | undefined;
@@ -117,7 +117,7 @@ export class SocketRelay {
     if (id !== undefined) this.#ownExecs.set(id, true);
   }
 
-  /** The engine would advise `docker swarm init`, and carry it out, so it gets no request about a swarm. */
+  /** The engine would suggest `docker swarm init` and even run it, so it gets no swarm requests. */
   async #askEngine(request: IncomingMessage, response: ServerResponse): Promise<void> {
     // The client's next request tries swarmd again.
     response.shouldKeepAlive = false;

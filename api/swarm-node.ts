@@ -47,7 +47,7 @@ export interface ManagerAnswer {
   } | null;
 }
 
-/** The options after a quorum is lost for good. */
+/** The recovery options after a quorum is permanently lost. */
 export interface RecoveryPlan {
   readonly managers: readonly ManagerAnswer[];
   /** Number of managers needed for a quorum. */
@@ -130,7 +130,7 @@ export interface AddressState {
   readonly move?: { readonly from: string; readonly to: string; readonly atMs: number } | undefined;
 }
 
-/** `POST /skep/v1/addresses`, validated. What is undefined, empty or port 0 stays as it is. */
+/** `POST /skep/v1/addresses`, validated. Undefined or empty values and port 0 mean unchanged. */
 export interface MoveRequest {
   readonly listen: HostPort | undefined;
   readonly advertise: HostPort | undefined;
@@ -144,7 +144,7 @@ export interface MoveRequest {
 export interface Moved {
   /** False for a manager that has found no leader yet. */
   readonly isConnected: boolean;
-  /** The new `host:port` of the swarm's only manager, which no other can tell the workers; otherwise empty. */
+  /** The new `host:port` of the swarm's only manager, which workers cannot learn from another; otherwise empty. */
   readonly soleManagerAddr: string;
   /** The named addresses that the machine does not have. */
   readonly foreign: readonly string[];
@@ -225,7 +225,7 @@ export interface SwarmNode {
    * automatically once it leads. Throws `failed-precondition` when the plan has changed.
    */
   recover(best: string, signal: AbortSignal): Promise<void>;
-  /** Those of `rsync` and GNU's `tar` that this machine lacks. */
+  /** Which of `rsync` and GNU `tar` this machine lacks. */
   missingDataTools(): Promise<readonly string[]>;
   /** Paths of the states that repairs have replaced, the latest last. */
   replacedStates(): readonly string[];
@@ -261,7 +261,7 @@ export interface SwarmNode {
   rejoin(addrs: readonly string[], signal: AbortSignal): Promise<void>;
   /**
    * Gives this node other addresses; it keeps its identity and its tasks. A worker resolves when it has registered
-   * again. If the node cannot start at them, it keeps those that it had.
+   * again. If the node cannot start with them, it keeps its old addresses.
    */
   move(request: MoveRequest, signal: AbortSignal): Promise<Moved>;
   /**

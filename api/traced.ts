@@ -2,7 +2,7 @@ import { requestSpan } from "../model/service-trace.ts";
 import { toHttpError } from "./request-error.ts";
 import type { Route } from "./route.ts";
 
-/** The route, with a trace of what each request leads to if this node sends traces. */
+/** Wraps the route so that each request is traced, if this node sends traces. */
 export function traced({ handle, ...route }: Route): Route {
   return {
     ...route,

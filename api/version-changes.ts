@@ -6,10 +6,10 @@ import type { Json } from "./translate/common.ts";
 /** Request bodies with fields that older versions do not have. */
 type Body = "service" | "swarm init" | "network";
 
-/** Replies that the engine behind Skep contributes to, and which have lost fields. */
+/** Replies that the local engine contributes to, and from which newer versions have removed fields. */
 type Part = "event" | "info" | "disk usage";
 
-/** What a version can do that is more than a field of a request. */
+/** A capability of a version that is more than a request field. */
 type Ability =
   | "JSON errors"
   | "templates"

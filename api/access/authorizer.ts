@@ -70,8 +70,8 @@ export class Authorizer {
   }
 
   /**
-   * Lets requests on `connection` speak for `person`, whom {@link personOf} has returned. Each has the role that the
-   * person's credentials have by then.
+   * Makes requests on `connection` act as `person`, as returned by {@link personOf}. Each request gets the role that
+   * the person's credentials have at that time.
    */
   deputize(connection: Duplex, person: Person): void {
     this.#deputies.set(connection, person);

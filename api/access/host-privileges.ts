@@ -34,7 +34,7 @@ function commonPrivileges({ mounts, capabilityAdd, devices, sysctls }: Workload)
 function containerPrivileges(container: ContainerSpec): readonly string[] {
   const { privileged, privileges, hostNamespaces, deviceCgroupRules } = container;
   const { seccomp, apparmor, selinuxContext } = privileges ?? {};
-  // An SELinux type such as spc_t is not confined, and a level opens the files of other containers.
+  // An SELinux type such as spc_t is unconfined, and a level gives access to the files of other containers.
   const isRelabelled = Object.values(selinuxContext ?? {}).some(Boolean);
   const isOpen = seccomp || apparmor?.mode === "disabled" || isRelabelled;
   return [

@@ -22,8 +22,8 @@ export interface Right {
   readonly role: Role;
   readonly about: About;
   /**
-   * What the request brings and has to be checked: labels, a whole service or a command for a task in its body, or the
-   * service's previous spec.
+   * What else has to be checked: the labels, service spec or task command in the request's body, or the service's
+   * previous spec.
    */
   readonly brings?: "labels" | "service" | "command" | "previous";
 }
@@ -59,7 +59,7 @@ const TABLE: Readonly<Record<string, Right>> = {
   "GET /skep/v1/whoami": view("common"),
   "GET /skep/v1/managers": view("common"),
   "GET /skep/v1/host": view("common"),
-  // These consist of other requests, as does the dashboard. Each of those is checked by itself.
+  // These routes, like the dashboard, are made of other requests, each of which is checked separately.
   "GET /skep/v1/health": view("common"),
   "GET /skep/v1/stacks/:name/files": operate("common"),
   "POST /skep/v1/stacks/:name/plan": operate("common"),

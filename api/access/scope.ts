@@ -152,8 +152,8 @@ class ScopeCheck {
   }
 
   /**
-   * The service and every secret and config it uses must have the label. A service with power over its node may be
-   * scaled and labelled, but its tasks may not be changed.
+   * The service and every secret and config it uses must have the label. A service with host privileges may be scaled
+   * and labelled, but its tasks may not be changed.
    */
   async #checkSpec(service: Service | null): Promise<void> {
     const spec = this.#wanted(service);
@@ -170,7 +170,7 @@ class ScopeCheck {
     await this.#checkTasks(service, spec);
   }
 
-  /** The tasks of `spec`, and the commands that run in them, have no more power than those of `service` now. */
+  /** Checks that the tasks of `spec`, and their commands, have no more privileges than those of `service` now. */
   async #checkTasks(service: Service | null, spec: ServiceSpec | null): Promise<void> {
     const known = metricUrls(service?.spec ?? null);
     if (metricUrls(spec).some((url) => !known.includes(url)))

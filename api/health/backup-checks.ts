@@ -5,7 +5,7 @@ import type { Service } from "../../lib/docker-api/service-types.ts";
 import type { Finding } from "../../lib/docker-api/skep-types.ts";
 import { aboutService, type Check } from "./check.ts";
 
-/** A backup may take as long as the time to the next one, within these limits, before it is overdue. */
+/** A backup is overdue after a grace period of one schedule interval, within these limits. */
 const GRACE_MS = { min: 120_000, max: 3 * 3_600_000 };
 
 const LIST = "swarm volume backups";

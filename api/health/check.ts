@@ -5,7 +5,7 @@ import type { Facts } from "./facts.ts";
 
 /** Result of a check: a description of what is fine, and the problems found. */
 export interface Checked {
-  /** Empty if that is not worth saying. */
+  /** Description of what is healthy; empty if not worth reporting. */
   readonly well: string;
   readonly findings: readonly Finding[];
 }
@@ -21,7 +21,7 @@ export const SHOW_LOG = "journalctl --unit swarmd --lines 50";
 /** The command that corrects a clock. */
 export const SET_CLOCK = "timedatectl set-ntp true";
 
-/** A node as the subject of a finding. Without a known name, its id stands for that. */
+/** A node as the subject of a finding. Its id is used if its name is unknown. */
 export function aboutNode({ nodes }: Facts, nodeId: string): Subject {
   const name = nodes?.find(({ ID }) => ID === nodeId)?.Description.Hostname;
   return { Kind: "node", ID: nodeId, Name: name || nodeId };

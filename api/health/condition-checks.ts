@@ -32,13 +32,13 @@ const NETWORK_DOCTOR = "swarm network doctor";
 const CONNTRACK_MAX = "net.netfilter.nf_conntrack_max";
 const DOUBLE_CONNTRACK = `sysctl -w ${CONNTRACK_MAX}=$((2 * $(sysctl -n ${CONNTRACK_MAX})))`;
 
-/** `subject` is an interface and the MTU that passes, as in `eth0/1400`. */
+/** `subject` is an interface and the MTU that works, as in `eth0/1400`. */
 function lowerMtu(subject: string): string {
   const [device = "", mtu = ""] = subject.split("/");
   return `ip link set dev ${shellWord(device)} mtu ${shellWord(mtu)}`;
 }
 
-/** address-checks.ts makes its finding, also while the node waits for the address and has no conditions. */
+/** address-checks.ts reports this one, even while the node waits for the address and has no conditions. */
 const ADDRESS_LOST = "address-lost";
 type AdvisedReason = Exclude<ConditionReason, typeof ADDRESS_LOST>;
 
@@ -69,7 +69,7 @@ const ADVICE: Readonly<Record<AdvisedReason, Advice>> = {
   "node-is-clone": { level: "broken", command: () => LEAVE },
 };
 
-/** For the reasons of a newer version. */
+/** For condition reasons from a newer version. */
 const OTHER: Advice = { level: "warning", command: () => SHOW_LOG };
 
 const EFFECTS: Readonly<Record<ConditionEffect, string>> = {
@@ -94,7 +94,7 @@ function findingOf(facts: Facts, about: Subject, condition: NodeCondition): Find
   };
 }
 
-/** Says that the brake holds the tasks of nodes whose engines have failed together. */
+/** Reports that the brake delays replacing the tasks of nodes whose engines failed together. */
 function brakeFindings(nodes: readonly Node[]): readonly Finding[] {
   const up = nodes.filter(({ Status }) => Status.State !== "down");
   const failed = up.filter(({ Status }) =>
@@ -113,7 +113,7 @@ function brakeFindings(nodes: readonly Node[]): readonly Finding[] {
   ];
 }
 
-/** Names the nodes that are ready, but too old to say whether they are healthy. */
+/** Names the ready nodes whose version is too old to report conditions. */
 function unreportedFindings(nodes: readonly Node[]): readonly Finding[] {
   const older = nodes.filter((node) => node.Status.State === "ready" && !reportsConditions(node));
   if (older.length === 0) return [];

@@ -1,4 +1,4 @@
-/** The findings that follow from the records of volumes: one for each volume that a user has to look at. */
+/** The findings derived from volume records: one for each volume that needs a user's attention. */
 import { userName } from "../../client/views/inventory.ts";
 import { serviceName } from "../../client/views/swarm.ts";
 import { localVolumes } from "../../client/views/volumes.ts";
@@ -10,7 +10,7 @@ import { shellWord } from "../../lib/words.ts";
 import { aboutService, CLUSTER } from "./check.ts";
 import type { Facts } from "./facts.ts";
 
-/** More copies of a volume are only counted. */
+/** Maximum number of a volume's copies that are described; the rest are counted. */
 const DESCRIBED_MAX = 6;
 
 type User = NodeVolume["Users"][number];
@@ -43,7 +43,7 @@ function choose(copy: NodeVolume): string {
   return `swarm volume choose ${shellWord(copy.Name)} --node ${shellWord(nodeOf(copy))}`;
 }
 
-/** What to do if the replica is to have the data of `copy` again. */
+/** Advice for returning the replica to the data of `copy`. */
 function wayBack(copy: NodeVolume, { nodes = [] }: Facts): string {
   const node = nodes.find(({ ID }) => ID === copy.NodeID);
   if (node?.Status.State === "ready") return choose(copy);

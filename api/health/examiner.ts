@@ -19,7 +19,7 @@ import { NS_PER_MS } from "../../lib/units.ts";
 import { diagnose } from "./diagnose.ts";
 import type { Facts } from "./facts.ts";
 
-/** Timeout of one request. That for the managers itself waits three seconds for each. */
+/** Timeout of one request. The request for the managers itself waits three seconds for each manager. */
 const ANSWER_LIMIT_MS = 8_000;
 
 /** How long the probes of the disk and of the managers are reused. */
@@ -28,7 +28,7 @@ const PROBES_KEPT_MS = 15_000;
 /** Reads this manager's own copy, because there may be no leader. */
 const LOCAL = { consistency: "local" } as const;
 
-/** The facts that cost a write to the disk, and a call to every manager. They are the same for every role. */
+/** The facts that need a disk write and a call to every manager. They are the same for every role. */
 type Probed = Pick<Facts, "host" | "managers" | "failures">;
 
 /** Sends the requests of one examination, and notes those that fail. */
@@ -49,7 +49,7 @@ class Reader {
     return await abortable(this.#api.request<T>({ method: "GET", path, query }), limit.signal);
   }
 
-  /** What the caller's role may not read is undefined too, but no failure. */
+  /** Data that the caller's role may not read is undefined too, but does not count as a failure. */
   async settled<T>(what: string, path: string, query?: Query): Promise<T | undefined> {
     try {
       return await this.get<T>(path, query);
@@ -74,7 +74,7 @@ async function readCluster(reader: Reader): Promise<Partial<Facts>> {
   return { times, services, tasks, addressUsage, receivers, keptImages };
 }
 
-/** Only the leader can measure volumes. Without one, that is the finding. */
+/** Only the leader can measure volumes. A missing leader is reported as its own finding. */
 async function readVolumes(reader: Reader, nodes: readonly Node[] = []): Promise<Facts["volumes"]> {
   if (!nodes.some(({ ManagerStatus }) => ManagerStatus?.Leader)) return undefined;
   const found = await reader.settled<SwarmVolumes>("the records of volumes", "/skep/v1/volumes", {

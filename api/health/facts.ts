@@ -4,9 +4,9 @@ import type { Service } from "../../lib/docker-api/service-types.ts";
 import type { AddressUsage, Host, Manager, NodeTimes } from "../../lib/docker-api/skep-types.ts";
 import type { Node, SwarmInfo, Task } from "../../lib/docker-api/types.ts";
 
-/** What one node knows of itself and its swarm. What it does not know, or failed to read, is undefined. */
+/** What one node knows about itself and its swarm. Unknown or unreadable facts are undefined. */
 export interface Facts {
-  /** By the leader's clock, as far as that is known: stored times come from it. */
+  /** By the leader's clock, if known, because stored times come from that clock. */
   readonly nowMs: number;
   readonly swarm: SwarmInfo;
   readonly host?: Host | undefined;
@@ -22,10 +22,10 @@ export interface Facts {
   readonly volumes?: readonly NodeVolume[] | undefined;
   /** Undefined also for a role that may not list images. */
   readonly keptImages?: readonly KeptImage[] | undefined;
-  /** Undefined also for others than admins. */
+  /** Also undefined for users who are not admins. */
   readonly receivers?: readonly Receiver[] | undefined;
-  /** Whether the findings are read away from this node, so that commands for it must name it too. @default false */
+  /** Whether the findings are read on another machine, so that commands must name this node too. @default false */
   readonly isReadElsewhere?: boolean;
-  /** Errors by what could not be read. */
+  /** Errors, keyed by the fact that could not be read. */
   readonly failures: Readonly<Record<string, string>>;
 }

@@ -6,16 +6,16 @@ import type { Task } from "../../lib/docker-api/types.ts";
 /** A slot whose last failure is older has recovered. */
 const FAILURE_RECENT_MS = 5 * 60_000;
 
-/** A task that runs for so long has recovered, whatever its predecessors did. */
+/** A task that has run this long has recovered, whatever its predecessors did. */
 const RECOVERED_MS = 60_000;
 
-/** A failed task without a successor for so long gets none. */
+/** A failed task that has had no successor for this long will get none. */
 const GIVEN_UP_MS = 30_000;
 
 /** A time may be this far in the future because clocks differ a little, or because it was read later. */
 const AHEAD_MS_MAX = 30_000;
 
-/** How long ago something happened. What is dated in the future was before the clock was set back, and counts as old. */
+/** How long ago something happened. A future time means that the clock was set back, and counts as old. */
 export function ageOf(atMs: number, now: number): number {
   return atMs > now + AHEAD_MS_MAX ? Infinity : now - atMs;
 }

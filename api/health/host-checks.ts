@@ -37,7 +37,7 @@ const MEMBERSHIPS: Readonly<Record<string, Omit<Finding, "Subject" | "Evidence">
 
 const aboutSelf = (facts: Facts): Subject => aboutNode(facts, facts.swarm.NodeID);
 
-/** A change of leader takes less. */
+/** A leader change takes less time than this. */
 const DISCONNECTED_NS_MIN = 10e9;
 
 function disconnected(facts: Facts, forNs: number): Finding {
@@ -54,7 +54,7 @@ function disconnected(facts: Facts, forNs: number): Finding {
 /** Checks that this node is a working member of its swarm. */
 export const membership: Check = (facts) => {
   const { LocalNodeState: state, Error: error = "" } = facts.swarm;
-  // A manager that waits for its address has that finding.
+  // A manager that waits for its address already has a finding for that.
   if (state === "pending" && facts.host?.LostAddresses?.length) return undefined;
   const aloneNs = facts.host?.Disconnected ?? 0;
   if (state === "active" && !facts.swarm.ControlAvailable && aloneNs >= DISCONNECTED_NS_MIN)
@@ -115,7 +115,7 @@ export const dockerEngine: Check = (facts) => {
   if (Version !== "") return { well: `engine ${Version}`, findings: [] };
   // In a swarm, the node's conditions say more.
   if (!Required || facts.host?.Conditions?.some(({ Type }) => Type === "Runtime")) return undefined;
-  // A notification waits for the condition, which tells an engine that is down from one that hangs.
+  // Notifications wait for the condition, which distinguishes a stopped engine from a hung one.
   if (facts.isReadElsewhere) return undefined;
   const finding: Finding = {
     Code: "engine-down",

@@ -17,7 +17,7 @@ function isUp({ Report, RaftReachable }: Manager): boolean {
   return Report !== undefined && RaftReachable;
 }
 
-/** What has passed a check, and for how many managers if some did not answer. */
+/** Describes a passed check, with the number of managers if some did not answer. */
 function ofAnswering(what: string, managers: readonly Manager[]): string {
   const count = managers.filter(({ Report }) => Report).length;
   return count === managers.length ? what : `${what} (${count} of ${managers.length} managers)`;
@@ -112,7 +112,7 @@ export const lag: Check = (facts) => {
   return { well: ofAnswering("logs", facts.managers ?? []), findings };
 };
 
-/** How far the clock of one manager is ahead of another's; 0 if the errors of the measurements can explain a skew. */
+/** How far one manager's clock is ahead of another's; 0 if measurement errors can explain the difference. */
 function skewMs({ Report: one }: Manager, { Report: other }: Manager): number {
   const aheadMs = ((one?.ClockAhead ?? 0) - (other?.ClockAhead ?? 0)) / NS_PER_MS;
   const errorMs = ((one?.ClockError ?? 0) + (other?.ClockError ?? 0)) / NS_PER_MS;
@@ -120,13 +120,13 @@ function skewMs({ Report: one }: Manager, { Report: other }: Manager): number {
 }
 
 /**
- * Checks that the managers' clocks agree. It names only managers that cannot report a wrong clock as their condition,
- * for which all nodes are compared: there is no leader, or one of the two is too old.
+ * Checks that the managers' clocks agree. It names only managers that cannot report clock skew as a condition (which
+ * compares all nodes): when there is no leader, or the version of either is too old.
  */
 export const clocks: Check = (facts) => {
   const { managers = [], nodes = [] } = facts;
   const reports = managers.filter(({ Report }) => Report);
-  // The leader decides between equally large groups.
+  // The leader breaks ties between equally large groups.
   const support = (one: Manager): number =>
     2 * reports.filter((other) => skewMs(other, one) === 0).length +
     Number(one.NodeID === one.Report?.LeaderID);

@@ -16,7 +16,7 @@ const MOVE_NOTICED_MS = 600_000;
 export const certificates: Check = (facts) => {
   const { nodes, times, nowMs } = facts;
   if (!nodes || !times) return undefined;
-  // A node that is away renews its certificate when it comes back.
+  // An unreachable node renews its certificate when it comes back.
   const ready = new Set(nodes.filter(({ Status }) => Status.State === "ready").map(({ ID }) => ID));
   const findings = times.flatMap(({ ID, Certificate }): Finding[] => {
     const [begins, ends] = [Certificate.NotBefore, Certificate.NotAfter].map((time) =>
@@ -43,7 +43,7 @@ export const certificates: Check = (facts) => {
   return { well: "certificates", findings };
 };
 
-/** What can be done, on a manager, about a node that is away. */
+/** The next step, on a manager, for an unreachable node. */
 function nextFor(node: Node): string {
   const word = shellWord(nodeName(node));
   if (node.Status.State !== "down") return `swarm node ps ${word}`;
@@ -58,7 +58,7 @@ function rejoinAdvice(node: Node, sinceMs: number, move: Host["Move"]): string {
   return `on ${nodeName(node)}: swarm rejoin ${move.To} (this manager was at ${move.From}). Otherwise: `;
 }
 
-/** Finds nodes that are away. */
+/** Finds unreachable nodes. */
 export const nodesUp: Check = ({ nodes, times = [], nowMs, host }) => {
   if (!nodes) return undefined;
   const timesOf = new Map(times.map((one) => [one.ID, one]));

@@ -3,7 +3,7 @@ import type { Finding } from "../../lib/docker-api/skep-types.ts";
 import { shellWord } from "../../lib/words.ts";
 import { aboutNode, on, type Check } from "./check.ts";
 
-/** Finds tasks that count as running, although somebody has frozen their containers. */
+/** Finds tasks that count as running, although their containers are paused. */
 export const pauses: Check = (facts) => {
   const { tasks = [], services = [] } = facts;
   const names = new Map(services.map((service) => [service.ID, serviceName(service)]));

@@ -28,7 +28,7 @@ const ROLLBACK_NEWS_MS = 3_600_000;
 interface Examined {
   readonly service: Service;
   readonly name: string;
-  /** The name for a shell. */
+  /** The name, quoted for a shell. */
   readonly word: string;
   readonly slots: readonly Slot[];
   /** Names of the nodes that are down, by id. */
@@ -36,7 +36,7 @@ interface Examined {
   readonly now: number;
 }
 
-/** A finding on a service. Without a level, it is broken if none of its tasks runs. */
+/** A finding about a service. Without a level, it is broken if none of the service's tasks runs. */
 type Found = Omit<Finding, "Subject" | "Level"> & Partial<Pick<Finding, "Level">>;
 
 const counted = (count: number): string => (count >= SLOTS_SHOWN_MAX ? "many" : String(count));
@@ -107,7 +107,7 @@ function held({ service, name, slots }: Examined): Found | undefined {
 }
 
 function stranded({ service, name, slots, down }: Examined): Found | undefined {
-  // Its task could run on no other node.
+  // A global service's task cannot run on another node.
   if (service.Spec.Mode?.Global) return undefined;
   const task = slots
     .flatMap(({ tasks }) => tasks)
@@ -163,7 +163,7 @@ function findingsOf(examined: Examined): readonly Finding[] {
   const failure = failedRun(examined) ?? failing(examined);
   const waits = unplaced(examined) ?? held(examined) ?? stranded(examined);
   const ofUpdate = update(examined);
-  // The update's own message has no more than the id of a task, which may be gone.
+  // The update's own message has only the id of a task, which may be gone.
   const explained =
     failure && ofUpdate?.Code === "update-paused"
       ? [{ ...failure, ...ofUpdate, Evidence: `its tasks keep failing: ${failure.Evidence}` }]

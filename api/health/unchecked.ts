@@ -1,4 +1,4 @@
-/** What the checks cannot vouch for. */
+/** What the checks could not verify. */
 import type { ConditionType } from "../../lib/node-conditions.ts";
 import type { Check } from "./check.ts";
 import type { Facts } from "./facts.ts";
@@ -16,7 +16,7 @@ function unless(isInDoubt: (facts: Facts) => boolean, check: Check): Check {
   };
 }
 
-/** A check of the swarm's state. It passes only while there is a leader; its findings count in any case. */
+/** A check of the swarm's state. It passes only while there is a leader; its findings are always reported. */
 export function whileLed(check: Check): Check {
   return unless(isUnled, check);
 }

@@ -15,7 +15,7 @@ import { shellWord } from "../../lib/words.ts";
 import { aboutService, type Check } from "./check.ts";
 import { copyFindings } from "./copy-findings.ts";
 
-/** Without records, only the label of a running task says so. */
+/** Without volume records, only a running task's label shows that it has left its volumes. */
 function leftVolumes(service: Service, tasks: readonly Task[]): Finding | undefined {
   const away = tasks.filter((task) => volumesLeftOn(task) !== "");
   const [first] = away;
@@ -53,7 +53,7 @@ function unpinned(service: Service): Finding | undefined {
   };
 }
 
-/** Finds volumes whose current data is in doubt, and services that would leave theirs when their node is lost. */
+/** Finds volumes whose current copy is uncertain, and services that would leave their volumes if a node is lost. */
 export const volumes: Check = (facts) => {
   const { services = [], nodes = [], tasks = [], swarm } = facts;
   const byService = tasksByService(tasks);

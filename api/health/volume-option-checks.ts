@@ -3,7 +3,7 @@ import { nodeName, tasksByService } from "../../client/views/swarm.ts";
 import type { Finding } from "../../lib/docker-api/skep-types.ts";
 import { aboutService, type Check } from "./check.ts";
 
-/** Finds services that run with a volume that has other options than they ask for. */
+/** Finds services that run with a volume whose options differ from their spec. */
 export const volumeOptions: Check = ({ services = [], nodes = [], tasks = [] }) => {
   const byService = tasksByService(tasks);
   const names = new Map(nodes.map((node) => [node.ID, nodeName(node)]));

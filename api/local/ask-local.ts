@@ -39,7 +39,7 @@ export async function askLocal(
   }
 }
 
-/** Reads from the local engine for a reply that must not wait for it. See `Passthrough.glance`. */
+/** Reads from the local engine with a short timeout. See `Passthrough.glance`. */
 export async function glanceLocal(
   request: ApiRequest,
   path: string,

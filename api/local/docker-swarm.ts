@@ -17,7 +17,7 @@ export async function askInDockerSwarm(request: ApiRequest): Promise<boolean> {
   return isInDockerSwarm(bodyOf(await glanceLocal(request, "/info", noQuery)));
 }
 
-/** Adds to the failure of `init` or `join` that the engine is in a swarm, which is a likely cause. */
+/** Adds a hint to an `init` or `join` error if the engine is in a Docker swarm, which is a likely cause. */
 export async function withDockerSwarm(request: ApiRequest, error: unknown): Promise<unknown> {
   if (request.call.signal.aborted || !(await askInDockerSwarm(request))) return error;
   const { status, message } = toHttpError(error);

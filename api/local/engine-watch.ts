@@ -1,4 +1,4 @@
-/** Tells an engine that hangs from one that works on a long request: only the second answers pings. */
+/** Distinguishes a hung engine from one busy with a long request: only the busy one answers pings. */
 import { abortable, linked, type Linked } from "../../lib/abort.ts";
 import type { Cancel, Clock } from "../../lib/clock.ts";
 import { deadline } from "../../lib/deadline.ts";
@@ -6,14 +6,14 @@ import { RequestError } from "../request-error.ts";
 
 /** While a request waits for its answer, the engine is pinged at this interval. */
 export const PING_AFTER_MS = 1_000;
-/** An engine that leaves a ping unanswered for this long hangs. A restart usually takes less. */
+/** An engine that leaves a ping unanswered for this long is considered hung. A restart usually takes less. */
 export const HUNG_MS = 14_000;
 
 const NEVER = new AbortController().signal;
 
 /** The node has an engine, but gets no answer from it. */
 export class SilentEngineError extends RequestError {
-  /** `effect` is a clause that says what that means for the request. */
+  /** `effect` is a clause that describes the consequence for the request. */
   constructor(effect: string) {
     super(
       503,
@@ -22,7 +22,7 @@ export class SilentEngineError extends RequestError {
   }
 }
 
-/** Ends the waits for an engine that hangs. It sends pings only while a request waits. */
+/** Aborts requests that wait for a hung engine. It sends pings only while a request waits. */
 export class EngineWatch {
   readonly #ping: (signal: AbortSignal) => Promise<unknown>;
   readonly #clock: Clock;
@@ -34,7 +34,7 @@ export class EngineWatch {
     this.#clock = clock;
   }
 
-  /** Throws {@link SilentEngineError} if the engine still hangs. It would carry out a request when it wakes up. */
+  /** Throws {@link SilentEngineError} if the engine still hangs: it would run the request when it recovers. */
   async refuseHung(signal: AbortSignal): Promise<void> {
     if (!this.#isHung) return;
     const late = new SilentEngineError("the request was not sent to it");

@@ -1,7 +1,7 @@
 /**
- * Docker's clients take the end of an exec's connection for the end of its output, and then ask for the exit code. The
- * engine answers 0 for a command that still runs, and for one that went on without its reader. So swarmd keeps an empty
- * file for each such connection while it is open. One that is left over marks an exec whose exit code must not be told.
+ * Docker clients treat the end of an exec's connection as the end of its output, then ask for the exit code. The engine
+ * answers 0 for a command that still runs or continued without its reader. So swarmd keeps an empty file for each open
+ * exec connection. A leftover file marks an exec whose exit code must not be reported.
  */
 import { mkdirSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -21,7 +21,7 @@ export function execOf(url: string, verb: "start" | "json"): string | undefined 
   return found === verb ? id : undefined;
 }
 
-/** The answer to a question about an exec whose input or output may be incomplete. */
+/** The error for inspecting an exec whose input or output may be incomplete. */
 export function cutExecError(): RequestError {
   return new RequestError(
     502,
@@ -30,7 +30,7 @@ export function cutExecError(): RequestError {
   );
 }
 
-/** The execs whose connections lead through this swarmd, and those that its end, or that of an earlier one, has cut. */
+/** Tracks execs connected through this swarmd, and those interrupted by its exit or by that of an earlier run. */
 export class ExecStreams {
   readonly #dir: string;
   readonly #log: Logger;
@@ -44,7 +44,7 @@ export class ExecStreams {
     this.#cut = new Set(this.#leftOver());
   }
 
-  /** Notes a request that takes over its connection. Returns a function to call when the connection has closed. */
+  /** Records a request that takes over its connection. Returns a function to call when the connection has closed. */
   opened(url: string): () => void {
     const id = execOf(url, "start");
     if (id === undefined || this.#open.has(id) || this.#cut.has(id)) return () => {};
@@ -59,13 +59,13 @@ export class ExecStreams {
     };
   }
 
-  /** Counts all open connections as cut. Call it before closing them. */
+  /** Marks all open connections as interrupted. Call it before closing them. */
   cutAll(): void {
     for (const id of this.#open) this.#cut.add(id);
     this.#open.clear();
   }
 
-  /** Throws 502 if the request inspects an exec that was cut. */
+  /** Throws 502 if the request inspects an interrupted exec. */
   refuseCut(url: string): void {
     if (this.#cut.has(execOf(url, "json") ?? "")) throw cutExecError();
   }

@@ -23,11 +23,11 @@ import type { LocalCall, LocalReply, Passthrough } from "./passthrough.ts";
 /** Maximum size of a reply that is read whole; lists of containers and networks are far smaller. */
 const REPLY_BYTES_MAX = 32 * 1024 * 1024;
 
-/** How long a reply about the swarm waits for what the engine adds to it. */
+/** How long a reply about the swarm waits for the engine's part. */
 export const GLANCE_MS = 3_000;
-/** How long it waits after the last such wait was in vain. */
+/** The shorter wait after the previous one timed out. */
 export const GLANCE_AGAIN_MS = 250;
-/** Limit for a call of swarmd's own to an engine that answers pings. Measuring or pruning volumes takes minutes. */
+/** Timeout of swarmd's own calls to an engine that answers pings. Measuring or pruning volumes takes minutes. */
 const CALL_MS = 30 * 60_000;
 
 const NEVER = new AbortController().signal;
@@ -198,7 +198,7 @@ export class LocalEngine implements Passthrough {
   }
 
   /**
-   * The path with the engine's supported version that is nearest to the client's. Until the engine has told its
+   * The path with the engine's supported version that is nearest to the client's. Until the engine has reported its
    * versions, the path has none, which means the newest.
    */
   #target(url: string): string {

@@ -1,4 +1,4 @@
-/** The engine takes a volume without a container for unused. Only the leader knows whether a stopped replica needs it. */
+/** The engine treats a volume without a container as unused. Only the leader knows if a stopped replica needs it. */
 import { isSwarmError } from "../../lib/errors.ts";
 import { isAnonymousName } from "../../lib/local-volume.ts";
 import type { NeededVolume } from "../../proto/generated.ts";
@@ -6,8 +6,8 @@ import type { ApiRequest } from "../api-request.ts";
 import { RequestError } from "../request-error.ts";
 
 /**
- * The volumes of the local engine that must not be removed; with a name, only that one. None outside a swarm. Throws 503
- * if the leader does not tell.
+ * The volumes of the local engine that must not be removed; with a name, only that one. None outside a swarm. Throws
+ * 503 if the leader does not answer.
  */
 export async function neededHere(
   { modules, call }: ApiRequest,

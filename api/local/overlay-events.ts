@@ -8,8 +8,8 @@ import { rewriteJson } from "./rewrite-json.ts";
 const KNOWN_MAX = 4_096;
 
 /**
- * Gives the events of one stream from the local engine the ids and names of overlays. Events have no labels, so the
- * engine is asked about each network, and the answer is kept for the time when the network is gone.
+ * Translates network ids and names in one stream of engine events to those of overlays. Events have no labels, so the
+ * engine is asked about each network, and the answer is cached for after the network is removed.
  */
 export class OverlayEvents {
   readonly #request: ApiRequest;
@@ -23,7 +23,7 @@ export class OverlayEvents {
     this.#networks = networks;
   }
 
-  /** Asks the engine for its networks. If it does not tell, their events are passed on as they are. */
+  /** Asks the engine for its networks. If it does not answer, their events are passed on unchanged. */
   async learn(): Promise<void> {
     const { node, log } = this.#request.modules;
     if (node.localState().state !== "active") return;
@@ -55,7 +55,7 @@ export class OverlayEvents {
     return part;
   }
 
-  /** Forgets the network that was not mentioned for the longest time. */
+  /** Evicts the least recently mentioned network. */
   #remember(localId: string, part: OverlayPart | null): void {
     this.#known.delete(localId);
     this.#known.set(localId, part);

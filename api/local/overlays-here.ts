@@ -9,7 +9,7 @@ import {
   type LocalNetwork,
 } from "./overlay-bridges.ts";
 
-/** An overlay with what the node's map and the local engine's network for it tell; one of them may be missing. */
+/** An overlay built from the node's network map and the local engine's network; either may be missing. */
 function overlayFrom(
   id: string,
   mapped: OverlayNetwork | undefined,
@@ -43,7 +43,7 @@ export async function overlaysHere(request: ApiRequest): Promise<readonly Networ
   );
 }
 
-/** The one of {@link overlaysHere} with `ref` as its name, or else as its id or a prefix of that. */
+/** Finds one of {@link overlaysHere} by name, or otherwise by id or id prefix. */
 export async function overlayHere(request: ApiRequest, ref: string): Promise<Network | undefined> {
   const all = await overlaysHere(request);
   return (
@@ -70,7 +70,7 @@ export async function overlayParts(request: ApiRequest): Promise<readonly Overla
   });
 }
 
-/** The parts of the overlays with `ref` as their name, or else as their id or a prefix of that. */
+/** The parts of the overlays that match `ref` by name, or otherwise by id or id prefix. */
 export function partsOf(parts: readonly OverlayPart[], ref: string): readonly OverlayPart[] {
   const named = parts.filter(({ name }) => name === ref);
   return named.length > 0 || ref === "" ? named : parts.filter(({ id }) => id.startsWith(ref));

@@ -44,7 +44,7 @@ export interface Passthrough {
   /** Calls the engine and reads the whole reply, JSON or nothing. */
   call(request: LocalCall, signal: AbortSignal): Promise<LocalReply>;
   /**
-   * Reads what the engine adds to a reply about the swarm, and waits only briefly. Returns `none` if this swarmd has never
+   * Reads the engine's part of a reply about the swarm, with a short timeout. Returns `none` if this swarmd has never
    * found an engine, and `silent` for any other failure.
    */
   glance(path: string, signal: AbortSignal): Promise<LocalReply | "silent" | "none">;

@@ -15,7 +15,7 @@ function isTask({ Names: names = [], Labels: labels }: ListedContainer): boolean
   return names.some((name) => name.endsWith(`.${labels?.[TASK_ID_LABEL]}`));
 }
 
-/** The containers outside services that run on the network on this node; null if the engine does not tell. */
+/** The standalone containers that run on the network on this node; null if the engine does not answer. */
 async function runningOn(request: ApiRequest, id: string): Promise<RunningContainers | null> {
   const parts = (await overlayBridgesInTime(request)).get(id);
   if (!parts) return null;
@@ -29,8 +29,8 @@ async function runningOn(request: ApiRequest, id: string): Promise<RunningContai
 }
 
 /**
- * Removes a network of the swarm. The request says which containers run on this node: the command before may have
- * started or stopped one, and the managers hear of that a moment later.
+ * Removes a network of the swarm. The request says which containers run on this node: the previous command may have
+ * started or stopped one, and the managers learn of that a moment later.
  */
 export async function removeSwarmNetwork(request: ApiRequest, id: string): Promise<void> {
   const running = await runningOn(request, id);

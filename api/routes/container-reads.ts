@@ -85,7 +85,7 @@ async function inspect(request: ApiRequest): Promise<Reply> {
   return changed(reply, (one: LocalContainer) => onOverlays(one, parts));
 }
 
-/** The engine's containers, as clients see them that know an overlay by the swarm's id. */
+/** The engine's containers, with overlays shown under the swarm's ids. */
 export const containerReadRoutes: readonly Route[] = [
   { method: "GET", path: "/containers/json", untimed: true, handle: list },
   { method: "GET", path: "/containers/:id/json", untimed: true, handle: inspect },

@@ -11,7 +11,7 @@ interface LocalContainer {
   readonly Config?: { readonly Labels?: Readonly<Record<string, string>> | null };
 }
 
-/** A task ends with its container, and another takes its place. Both would write to the same volumes. */
+/** A task ends with its container and is replaced. If restarted, both would write to the same volumes. */
 async function start(request: ApiRequest): Promise<Reply> {
   const { nodeId } = request.modules.node.localState();
   if (nodeId === "") return { kind: "local" };

@@ -107,7 +107,7 @@ async function leave(request: ApiRequest, joined: readonly Joined[]): Promise<vo
     if (sharedWith === undefined) await request.modules.node.detach(taskId, signal);
 }
 
-/** Whether the tasks of the shared addresses have lasted: one ends if its container leaves before the next has come. */
+/** Whether the tasks of shared addresses still exist: one ends if its container leaves before the next has joined. */
 async function isStillShared(request: ApiRequest, joined: readonly Joined[]): Promise<boolean> {
   for (const one of joined)
     if (one.sharedWith !== undefined && !(await stillHolds(request, one.sharedWith, one)))
@@ -205,7 +205,7 @@ function askNetwork(
   return requireLocal(request, { method: "POST", path, body });
 }
 
-/** What the container has on the overlay `ref` already. */
+/** The container's existing settings on the overlay `ref`. */
 async function heldOn(
   request: ApiRequest,
   { NetworkSettings: settings }: InspectedContainer,

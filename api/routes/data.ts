@@ -89,7 +89,7 @@ async function removeVolume(request: ApiRequest): Promise<Reply> {
   return empty(204);
 }
 
-/** The connection carries the frames of `work`, as it does those of a command. The last says that it has succeeded. */
+/** The connection carries the frames of `work`, as for an exec. The last frame reports success. */
 export function takeOver(request: ApiRequest, work: SwarmWork): Promise<Takeover> {
   const access = openAccess(request, { kind: "work", work });
   async function* withEnd(): AsyncIterable<AccessOutput> {

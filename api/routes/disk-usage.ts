@@ -16,7 +16,7 @@ function readTypes({ query, version }: ApiRequest): readonly UsageType[] {
   return types as readonly UsageType[];
 }
 
-/** The engine's answer, brought into the form of the client's version if the engine is older. */
+/** The engine's answer, converted to the client's version if the engine is older. */
 async function diskUsage(request: ApiRequest): Promise<Reply> {
   const { passthrough } = request.modules;
   const { version = API_VERSION_MAX, query } = request;

@@ -139,7 +139,7 @@ async function* printLocal(request: ApiRequest, signal: AbortSignal): AsyncGener
   const networks = filterValues(request.query, "network");
   const query = networks.length > 0 ? withFilter(request.query, "network", []) : request.query;
   const overlays = new OverlayEvents(request, networks);
-  // Beside the stream, so that it starts without delay.
+  // Runs concurrently, so that the stream starts without delay.
   const learned = overlays.learn();
   const reader = new ByteReader(streamLocal(request, "/events", signal, query));
   try {
@@ -156,7 +156,7 @@ async function* printLocal(request: ApiRequest, signal: AbortSignal): AsyncGener
   }
 }
 
-/** Filters with which a client expects events of the swarm, and does not mistake that of a silent engine for its own. */
+/** Filters that select swarm events, so that the client will not misread the event about a silent engine. */
 const SWARM_KEYS: ReadonlySet<string> = new Set(["node", "service", "secret", "config"]);
 
 const SILENT_ENGINE: SwarmEvent = {
@@ -166,7 +166,7 @@ const SILENT_ENGINE: SwarmEvent = {
   attributes: { error: "the Docker Engine of this node does not answer: its events are missing" },
 };
 
-/** Says that the engine is silent. If the stream has no end, yields the engine's events once it answers again. */
+/** Reports that the engine is silent. In an endless stream, yields the engine's events once it answers again. */
 async function* printSilent(
   request: ApiRequest,
   { untilMs }: Wanted,

@@ -96,7 +96,7 @@ export function isPredefined(network: Network): boolean {
   return network.spec?.annotations?.labels[PREDEFINED_LABEL] === "true";
 }
 
-/** Whether a network of the engine is neither its part of an overlay, nor belongs to a swarm that the engine itself is in. */
+/** Whether an engine network neither implements an overlay nor belongs to a Docker swarm that the engine is in. */
 function isEnginesOwn(network: LocalNetwork): boolean {
   return overlayOf(network) === undefined && network.Scope !== SWARM_SCOPE;
 }
@@ -281,7 +281,7 @@ function nameTaken(name: string, owner: string): RequestError {
   );
 }
 
-/** The names of the swarm's networks. A worker knows those that it uses. The engine works on if they cannot be read. */
+/** The names of the swarm's networks; on a worker, those that it uses. If unreadable, the engine still works. */
 async function swarmNames(request: ApiRequest): Promise<readonly string[]> {
   const { modules } = request;
   if (!modules.control()) return modules.node.overlays().map(({ name }) => name);
@@ -294,9 +294,9 @@ async function swarmNames(request: ApiRequest): Promise<readonly string[]> {
   }
 }
 
-/** Refuses the name of a local network for one of the swarm, whose tasks this node would then have to reject. */
+/** Refuses a swarm network with the name of a local network, because this node would have to reject its tasks. */
 async function refuseLocalName(request: ApiRequest, name: string): Promise<void> {
-  // The managers have their own answer for these.
+  // The managers return their own error for these names.
   if (EVERYWHERE.has(name)) return;
   const reply = await glanceLocal(request, "/networks", new URLSearchParams());
   const all = (typeof reply === "string" ? [] : listOf(reply)) as readonly LocalNetwork[];

@@ -8,7 +8,7 @@ import { list, type Reply, type Route } from "../route.ts";
 
 const WANTED = [TaskState.READY, TaskState.RUNNING, TaskState.COMPLETE];
 
-/** For each node with tasks that are to run: how many there are, and what they reserve. */
+/** For each node with desired tasks: their number and their reservations. */
 async function nodeLoad(request: ApiRequest): Promise<Reply> {
   const { consistency, call, modules } = request;
   const filter = make("ListFilter", { desiredStates: WANTED });

@@ -33,7 +33,7 @@ async function examine(request: ApiRequest): Promise<Reply> {
   return json(networkReportJson(await reportOf(request, false)));
 }
 
-/** The same after a repair of what the node can repair. */
+/** Like {@link examine}, after repairing what the node can repair. */
 async function repair(request: ApiRequest): Promise<Reply> {
   return json(networkReportJson(await reportOf(request, true)));
 }

@@ -5,7 +5,7 @@ import type { Inventory, SwarmWork, UserVolumeWork } from "../../proto/generated
 import { make } from "../../proto/codec.ts";
 import type { ApiRequest } from "../api-request.ts";
 
-/** Refuses to have such a leader remove a volume that a service mounts. `ask` sends it a request. */
+/** Refuses to let such a leader remove a volume that a service mounts. `ask` sends the leader a request. */
 export async function mustBeSafeWithLeader(
   request: ApiRequest,
   { volume }: UserVolumeWork,

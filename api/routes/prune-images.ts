@@ -22,7 +22,7 @@ interface Removed {
   readonly Deleted?: string;
 }
 
-/** The engine's ids of the images to spare. Throws 503 if the leader does not tell. */
+/** The engine's ids of the images to keep. Throws 503 if the leader does not answer. */
 async function neededHere({ modules, call }: ApiRequest): Promise<ReadonlySet<string>> {
   const { node, passthrough } = modules;
   if (!passthrough || node.localState().state === "inactive") return new Set();
@@ -71,7 +71,7 @@ async function candidatesOf(request: ApiRequest): Promise<readonly ListedImage[]
   );
 }
 
-/** Removes the names of an image, and with the last one the image. */
+/** Removes an image's tags; removing the last one deletes the image. */
 async function remove(
   request: ApiRequest,
   { Id, RepoTags, RepoDigests }: ListedImage,
@@ -81,7 +81,7 @@ async function remove(
   for (const name of [...names.filter((one) => !one.startsWith("<none>")), Id]) {
     const call = { method: "DELETE", path: `/images/${name}` };
     const reply = await requireLocal(request, call, new URLSearchParams());
-    // A container or another image has got it.
+    // A container or another image now uses it.
     if (reply.status === 409) break;
     if (reply.status === 404) continue;
     refuseLocal(reply);
@@ -91,7 +91,7 @@ async function remove(
   return removed;
 }
 
-/** The engine's filters cannot spare images by id, so the others are removed one by one. */
+/** The engine's filters cannot exclude images by id, so the others are removed one by one. */
 async function prune(request: ApiRequest): Promise<Reply> {
   if ((await neededHere(request)).size === 0) return { kind: "local" };
   const candidates = await candidatesOf(request);

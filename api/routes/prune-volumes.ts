@@ -56,7 +56,7 @@ async function candidatesOf(request: ApiRequest): Promise<readonly EngineVolume[
   );
 }
 
-/** The engine's filters cannot spare volumes by name, so the others are removed one by one. */
+/** The engine's filters cannot exclude volumes by name, so the others are removed one by one. */
 async function pruneUnneeded(request: ApiRequest): Promise<Reply> {
   const candidates = await candidatesOf(request);
   const measured =
@@ -68,7 +68,7 @@ async function pruneUnneeded(request: ApiRequest): Promise<Reply> {
   for (const { Name } of candidates.filter((one) => !needed.has(one.Name))) {
     const call = { method: "DELETE", path: `/volumes/${encodeURIComponent(Name)}` };
     const reply = await requireLocal(request, call, new URLSearchParams());
-    // It was removed meanwhile, or a container has got it.
+    // It was removed meanwhile, or a container now uses it.
     if (reply.status === 404 || reply.status === 409) continue;
     refuseLocal(reply);
     deleted.push(Name);
@@ -77,7 +77,7 @@ async function pruneUnneeded(request: ApiRequest): Promise<Reply> {
   return json({ VolumesDeleted: deleted, SpaceReclaimed });
 }
 
-/** Leaves pruning to the engine, unless that could remove a volume which a service needs or the client's version spares. */
+/** Leaves pruning to the engine, unless it could remove a volume that a service needs or the client's version keeps. */
 export async function pruneVolumes(request: ApiRequest): Promise<Reply> {
   const { version, query, modules, call } = request;
   await modules.passthrough?.greet(call.signal);

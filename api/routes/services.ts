@@ -86,7 +86,7 @@ function restarted(spec: ServiceSpec): ServiceSpec {
 
 /**
  * The service spec in a request's body, and a warning if the request's version does not have all of its fields.
- * `stored` is the service that the spec is to change; with `restart=true`, it keeps its own. Throws 400.
+ * `stored` is the service to update; with `restart=true`, it keeps its spec. Throws 400.
  */
 export function readSpec(
   request: ApiRequest,
@@ -163,7 +163,7 @@ async function history(request: ApiRequest): Promise<Reply> {
   return json({ Revisions: revisionsJson(await findService(request, param(request, "id"))) });
 }
 
-/** What the load of a service would change now, and has changed. */
+/** How the autoscaler would scale a service now, and its past steps. */
 async function autoscale(request: ApiRequest): Promise<Reply> {
   const { id, spec } = await findService(request, param(request, "id"));
   const answer = await request.control().explainScale({ ref: id }, request.call);

@@ -7,7 +7,7 @@ const later =
   async (request: ApiRequest): Promise<Reply> =>
     (await import("../stacks/handlers.ts"))[name](request);
 
-/** Each of the requests that these consist of has a time limit. */
+/** These routes are made of other requests, each with its own time limit. */
 export const stackRoutes: readonly Route[] = [
   { method: "GET", path: "/skep/v1/stacks/:name/files", handle: later("files") },
   { method: "POST", path: "/skep/v1/stacks/:name/plan", handle: later("plan"), untimed: true },

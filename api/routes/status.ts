@@ -84,7 +84,7 @@ async function managers({ modules, call }: ApiRequest): Promise<Reply> {
   return json((await modules.node.askManagers(call.signal)).map(answerJson));
 }
 
-/** The options after a quorum is lost for good. */
+/** The recovery options after a quorum is permanently lost. */
 async function planRecovery({ modules, call }: ApiRequest): Promise<Reply> {
   const plan = await modules.node.planRecovery(call.signal);
   return json({

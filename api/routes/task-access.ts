@@ -38,7 +38,7 @@ async function exec(request: ApiRequest): Promise<Takeover> {
   return execTakeover(openAccess(request, ask));
 }
 
-/** Runs a command in a new task that is like those of a service. */
+/** Runs a command in a new task created from a service's spec. */
 async function run(request: ApiRequest): Promise<Takeover> {
   const { id } = await findService(request, param(request, "id"));
   const replacesEntrypoint = request.body.flag("ReplacesEntrypoint") ?? false;

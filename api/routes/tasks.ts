@@ -55,7 +55,7 @@ async function readFilter(request: ApiRequest): Promise<ListFilter> {
   const { idPrefixes } = common;
   return make("ListFilter", {
     ...common,
-    // Whole ids are looked up, where prefixes are compared with every task.
+    // Full ids are looked up directly, while prefixes are compared with every task.
     ...(idPrefixes.every(({ length }) => length === ID_LENGTH) && {
       ids: idPrefixes,
       idPrefixes: [],

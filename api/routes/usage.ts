@@ -40,7 +40,7 @@ async function ofNode(request: ApiRequest): Promise<Reply> {
   return usageOf(request, node.id);
 }
 
-/** What tasks have used lately. */
+/** Recent resource usage of tasks. */
 export const usageRoutes: readonly Route[] = [
   { method: "GET", path: "/skep/v1/usage", handle: (request) => usageOf(request, "") },
   { method: "GET", path: "/skep/v1/services/:id/usage", handle: ofService },

@@ -72,7 +72,7 @@ async function ofLocal(request: ApiRequest, method: string, name: string) {
   return reply?.status === 404 ? undefined : reply;
 }
 
-/** Docker's text depends on whether it has looked among the cluster volumes too. */
+/** Docker's message depends on whether it also searched the cluster volumes. */
 function notFound(request: ApiRequest, name: string): RequestError {
   const text = knowsCluster(request) ? `volume ${name} not found` : `get ${name}: no such volume`;
   return new RequestError(404, text);

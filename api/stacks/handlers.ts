@@ -18,7 +18,7 @@ async function run(request: ApiRequest, act: (work: StackWork) => Promise<object
   return json(await withSteps({ api, clock: request.modules.clock, signal }, act));
 }
 
-/** The same for work on the Compose files in the body, which is done in another thread. */
+/** Like {@link run}, for work on the Compose files in the body, which is done in another thread. */
 async function runJob(request: ApiRequest, action: StackJob["action"]): Promise<Reply> {
   request.control();
   const job: StackJob = {

@@ -19,7 +19,7 @@ import { readOptions, readStack } from "./read-stack.ts";
 import type { FromStackThread, StackJob } from "./stack-thread.ts";
 import { withSteps } from "./with-steps.ts";
 
-/** Larger bodies are sent one at a time, because the main thread would work on several without a pause. */
+/** Larger bodies are sent one at a time, because the main thread would process several without yielding. */
 const SMALL_BODY_CHARS_MAX = 32 << 10;
 
 function tell(message: FromStackThread, ...moved: (MessagePort | ArrayBuffer)[]): void {

@@ -26,7 +26,7 @@ export interface StackJob {
   readonly wantsProblems: boolean;
 }
 
-/** What the thread tells the main thread. */
+/** Messages from the thread to the main thread. */
 export type FromStackThread =
   /** It has read the files. */
   | { readonly kind: "read" }

@@ -64,7 +64,7 @@ export async function execTakeover(taskAccess: OpenAccess): Promise<Takeover> {
   return {
     contentType: CONTENT_TYPE,
     run: async (socket, signal) => {
-      // A client ends its input with a frame. One that ends the connection has gone, and its command goes too.
+      // A client ends its input with a frame. Closing the connection means that it has gone, so its command ends too.
       socket.once("end", () => socket.destroy());
       taskAccess.send(inputsFrom(socket));
       try {

@@ -2,7 +2,7 @@ import type { ApiVersion } from "../api-version.ts";
 import { can, withoutDropped } from "../version-changes.ts";
 import { some, type Json } from "./common.ts";
 
-/** The objects whose disk usage `GET /system/df` tells, by the word that selects them. */
+/** The kinds of objects in `GET /system/df`, by the word that selects them. */
 export type UsageType = "image" | "container" | "volume" | "build-cache";
 
 /** What counts as disk usage of one object. */
@@ -38,7 +38,7 @@ function total(items: readonly Item[], list: unknown, isVerbose: boolean): Json 
   };
 }
 
-/** Image layers are shared, so that the engine tells their size as a whole. */
+/** Image layers are shared, so the engine reports only their total size. */
 function imageTotal({ LayersSize: size = 0, Images }: OldUsage, isVerbose: boolean): Json {
   const items = (Images ?? []).map((image) => ({
     size: image.Size < 0 || image.SharedSize < 0 ? 0 : image.Size - image.SharedSize,
@@ -92,7 +92,7 @@ const TYPES: Readonly<
 /** The words by which `GET /system/df` selects types. */
 export const USAGE_TYPES: ReadonlySet<string> = new Set(Object.keys(TYPES));
 
-/** The disk usage that an older engine tells, in the form of the client's version. */
+/** An older engine's disk usage, converted to the client's version. */
 export function diskUsageJson(
   old: Json,
   version: ApiVersion | undefined,
@@ -105,6 +105,6 @@ export function diskUsageJson(
   const kept = withoutDropped(version, "disk usage", types.length > 0 ? lists : old);
   if (!can(version, "disk usage totals")) return kept;
   const totals = chosen.map(([, name, count]) => [name, count(old, isVerbose)]);
-  // A client that asks for details knows the totals.
+  // A client that asks for details supports the totals.
   return { ...(isVerbose ? {} : kept), ...Object.fromEntries(totals) };
 }

@@ -18,7 +18,7 @@ import { badRequest } from "../request-error.ts";
 import { some, type Docker } from "./common.ts";
 import { Names } from "./names.ts";
 
-/** Most labels that a refusal suggests. */
+/** Maximum number of labels that an error suggests. */
 const LABELS_NAMED = 3;
 
 const MODES = new Names<EndpointSpecMode>("resolution mode", {

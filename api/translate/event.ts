@@ -61,7 +61,7 @@ function nodeDifferences(before: Node, after: Node): Attributes {
   );
 }
 
-/** Why the service has been scaled by load, if that is the change. */
+/** Why the service was autoscaled, if that is the change. */
 function scaleReason(before: Service, after: Service): Attributes {
   const [was, step] = [before, after].map(({ loadScale }) => loadScale?.steps.at(-1));
   return step && step.atMs !== was?.atMs ? { "replicas.reason": step.reason } : {};

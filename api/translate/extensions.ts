@@ -34,7 +34,7 @@ import { workloadOf } from "../../model/workload.ts";
 
 // docs/api.md lists the labels.
 const PREFIX = "skep.";
-/** The values of all such labels of one object. Some are lists, whose entries cost as much as values of JSON. */
+/** Maximum total length of these labels on one object. Some are lists, whose entries cost as much as JSON values. */
 const CHARS_MAX = 512 << 10;
 
 const STRATEGIES = new Names<PlacementStrategy>("skep.strategy", {

@@ -42,7 +42,7 @@ export function requestedNetwork(
   };
 }
 
-/** Throws 400 if both addresses are requested: one follows from the other, and might not be the requested one. */
+/** Throws 400 if both addresses are requested: one is derived from the other, and might not be the requested one. */
 function requestedAddress(ipam: JsonObject | undefined): string {
   const ipv4 = ipam?.text("IPv4Address") ?? "";
   const ipv6 = ipam?.text("IPv6Address") ?? "";

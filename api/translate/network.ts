@@ -24,7 +24,7 @@ function ipamConfigsJson(ipam: IpamOptions | null): Docker.AddressPool[] {
   }));
 }
 
-/** Beside a user's options, Docker shows that an overlay's addresses are assigned in turn, as Skep's are. */
+/** Adds to the user's options the one by which Docker shows serial address allocation, which Skep uses. */
 function ipamDriverOptions(
   network: Network,
   options: Readonly<Record<string, string>>,
@@ -75,7 +75,7 @@ export interface NetworkDetails extends Pick<GetNetworkResponse, "subnets" | "pe
 function containersJson({ spec }: Network, bridge: LocalNetwork): Docker.Network["Containers"] {
   // The node has no address of its own on a native network.
   if (bridge.Labels?.[NATIVE_LABEL]) return { ...bridge.Containers };
-  // As in Docker, it leaves an overlay with the last container.
+  // As in Docker, the node leaves an overlay with its last container.
   if (!spec?.ingress && Object.keys(bridge.Containers ?? {}).length === 0) return {};
   const addresses = (bridge.IPAM?.Config ?? []).map(
     ({ Subnet: subnet = "", Gateway: gateway = "" }) => `${gateway}/${subnet.split("/")[1] ?? ""}`,
@@ -161,7 +161,7 @@ function readIpam(json: JsonObject | undefined): IpamOptions | null {
   });
 }
 
-/** Reads a subnet as it stands in `IPAM.Config`. */
+/** Reads a subnet from `IPAM.Config`. */
 export function readIpamConfig(json: JsonObject): IpamConfig {
   return {
     subnet: json.text("Subnet"),

@@ -2,7 +2,7 @@ import type { Autoscale, ExplainScaleResponse } from "../../proto/generated.ts";
 import { autoscaleLabel } from "./autoscale.ts";
 import { timeText, type Json } from "./common.ts";
 
-/** What a service's load would change now, and has changed. */
+/** How the autoscaler would scale a service now, and its past steps. */
 export function scaleJson(
   setting: Autoscale | null,
   { replicas, planned, reason, steps }: ExplainScaleResponse,

@@ -113,9 +113,8 @@ export function serviceSpecJson(spec: ServiceSpec): Docker.ServiceSpec {
 }
 
 /**
- * Reads `Spec` of a service. `registryAuth` is the X-Registry-Auth header, empty when absent. `replicas` is how many the
- * service has: one that is scaled by load keeps them if the spec names no number.
- * Throws 400 in Docker's words.
+ * Reads `Spec` of a service. `registryAuth` is the X-Registry-Auth header, empty when absent. `replicas` is the current
+ * count, which an autoscaled service keeps if the spec has none. Throws 400 in Docker's words.
  */
 export function readServiceSpec(
   json: JsonObject,

@@ -20,7 +20,7 @@ function tlsInfoJson(rootCa: RootCa | null): Docker.TlsInfo {
   };
 }
 
-/** The cluster as `/info` shows it: without join tokens. Of the default pools it names the first, as Docker does. */
+/** The cluster as `/info` shows it: without join tokens, and with only the first default pool, as in Docker. */
 export function clusterInfoJson(cluster: Cluster): Docker.Cluster {
   const pool = cluster.defaultAddressPool;
   return {

@@ -1,4 +1,4 @@
-/** What one examination means for notifications. */
+/** Converts the result of one health examination into input for notifications. */
 import type { Finding } from "../../../lib/docker-api/skep-types.ts";
 import { ruleOf } from "../../../lib/node-conditions.ts";
 import { aboutNode, CLUSTER, SHOW_LOG } from "../check.ts";
@@ -26,22 +26,22 @@ const LEADERLESS = new Set(["quorum-lost", "no-leader"]);
 /** Checked only on the node that is asked. */
 const OF_OWN_NODE = new Set(["engine-in-swarm", "listener-waits"]);
 
-/** What a rolling update causes. One that is stuck is paused, which is another finding. */
+/** Findings that a rolling update causes. A stuck update is paused, which is another finding. */
 const OF_UPDATES = new Set(["tasks-missing", "tasks-unscheduled", "dependency-unmet"]);
 
-/** The doctor shows only the most telling of these for a service, so one can hide another. */
+/** The doctor shows only the most informative of these for a service, so one can hide another. */
 const OF_TASKS = new Set([...OF_UPDATES, "tasks-failing", "task-on-down-node", "update-paused"]);
 
 /** The findings to report, and how to judge them. */
 export interface Survey {
   readonly findings: readonly Finding[];
-  /** How long a finding would have to last like this before it is reported. */
+  /** How long a finding in this state must last before it is reported. */
   patienceMs(finding: Finding): number;
-  /** Whether the absence of an earlier finding means that it is over. */
+  /** Whether the absence of an earlier finding means that it is resolved. */
   isChecked(finding: Finding): boolean;
 }
 
-/** What a manager with a leader knows of the quorum. */
+/** The quorum survey of a manager that has a leader. */
 export const QUORUM_HOLDS: Survey = {
   findings: [],
   patienceMs: () => PATIENCE_MS,
@@ -72,7 +72,7 @@ export function leaderlessSurvey(facts: Facts): Survey {
   return { findings, patienceMs: () => PATIENCE_MS, isChecked: () => false };
 }
 
-/** Notes may be intended, except that of an update that did not happen. */
+/** Notes may describe intended states, except the note about an update that did not happen. */
 function isReported({ Code, Level }: Finding): boolean {
   if (LEADERLESS.has(Code)) return false;
   return Level === "broken" || Level === "warning" || Code === "update-rolled-back";

@@ -5,37 +5,37 @@ import type { Survey } from "./survey.ts";
 /** How long a finding must be gone before it is resolved. It doubles each time the finding returns, up to the maximum. */
 const QUIET_MS = { first: 30_000, max: 16 * 60_000 };
 
-/** A finding that is gone for so long has to last its whole patience again. */
+/** A finding that was absent this long must last its full patience again before it is reported. */
 const FADE_MS = 60_000;
 
-/** A finding that is gone for so long no longer counts as one that returns. */
+/** A finding that was absent this long no longer counts as recurring. */
 const FORGET_MS = 60 * 60_000;
 
-/** Further findings wait until others are resolved. */
+/** Maximum number of open findings. Further ones wait until others are resolved. */
 export const OPEN_MAX = 1_000;
 
-/** Further notices wait until the receiver has accepted some. */
+/** Maximum number of queued notices. Further ones wait until the receiver has accepted some. */
 export const QUEUE_MAX = 100;
 
-/** What has to survive a restart or a change of leader. */
+/** The state that must survive a restart or a leader change. */
 export interface Ledger {
   /** The findings that were queued as new, and not yet as resolved. */
   readonly open: readonly Notice[];
-  /** What the receiver has not accepted yet, the oldest first. */
+  /** The notices that the receiver has not accepted yet, oldest first. */
   readonly queue: readonly Notice[];
 }
 
 export const EMPTY_LEDGER: Ledger = { open: [], queue: [] };
 
-/** The recent past of one finding. */
+/** The recent history of one finding. */
 interface Course {
-  /** In the last survey that could tell. */
+  /** Whether it was present in the last survey that checked it. */
   isPresent: boolean;
-  /** The part of its patience that has passed. */
+  /** The fraction of its patience that has passed. */
   lasted: number;
-  /** It was broken at some time while it lasted. The level of a crash loop changes all the time. */
+  /** Whether its level was ever broken while it lasted. The level of a crash loop changes all the time. */
   wasBroken: boolean;
-  /** For how long it has been broken without a break, as a part of twice its patience. */
+  /** How long its level has continuously been broken, as a fraction of twice its patience. */
   lastedBroken: number;
   goneMs: number;
   quietMs: number;
@@ -52,7 +52,7 @@ const isWhole = (part: number): boolean => part > 0.999;
 export class Tracker {
   readonly #courses = new Map<string, Course>();
 
-  /** The ledger after a survey that was made `elapsedMs` after the last one; `ledger` itself if nothing is to be told. */
+  /** The ledger after a survey made `elapsedMs` after the last one; `ledger` itself if there is nothing to report. */
   next(ledger: Ledger, survey: Survey, elapsedMs: number): Ledger {
     const open = new Map(ledger.open.map((notice) => [keyOf(notice), notice]));
     const present = new Map<string, Finding>();
