@@ -24,12 +24,12 @@ import { FakeSwarmNode } from "../fakes/swarm-node.ts";
 const sha256 = (text: string): string => createHash("sha256").update(text).digest("hex");
 
 describe("rights", () => {
-  it("has a row for every route, and none besides", () => {
+  it("has exactly one row per route", () => {
     const routes = [...ROUTES, ...UPGRADE_ROUTES].map(({ method, path }) => `${method} ${path}`);
     assert.deepEqual([...RIGHTS.keys()].sort(), [...new Set(routes)].sort());
   });
 
-  it("leaves what has no row, and what changes an engine, to admins", () => {
+  it("restricts unlisted routes and engine changes to admins", () => {
     assert.equal(rightTo("POST", "/never/heard").role, "admin");
     const engine = (line: string): string =>
       rightToEngine(...(line.split(" ") as [string, string])).role;
@@ -49,7 +49,7 @@ describe("rights", () => {
 });
 
 describe("an access file", () => {
-  it("gives the role of the first line that fits", () => {
+  it("assigns the role of the first matching line", () => {
     const list = parseAccessList(
       `# people\nadmin cn="Zoë M."\n\noperator ou=web label=team=web\nviewer token=${sha256("t0")} name=grafana\n`,
       "f",
@@ -67,7 +67,7 @@ describe("an access file", () => {
     assert.deepEqual(list.admins, ["Zoë M."]);
   });
 
-  it("is refused with the line that makes no sense", () => {
+  it("is rejected with the invalid line", () => {
     const refusals = {
       "root cn=a": /^f line 1: "root" is none of viewer, operator, admin/,
       viewer: /give one of cn, ou and token/,
@@ -85,7 +85,7 @@ describe("an access file", () => {
   });
 });
 
-describe("people over TCP", () => {
+describe("users over TCP", () => {
   let directory: string;
   let file: string;
   let ca: TestCa;
@@ -185,7 +185,7 @@ describe("people over TCP", () => {
     await rm(directory, { recursive: true });
   });
 
-  it("may do what their role says, and are told whom to ask for more", async () => {
+  it("may do what their role allows, and are told whom to ask for more", async () => {
     const rows = {
       "GET /services": [200, 200, 200],
       "GET /secrets": [403, 200, 200],
@@ -212,7 +212,7 @@ describe("people over TCP", () => {
     assert.equal(await status("ada", `GET ${path}`), 200);
   });
 
-  it("are known by their token, or told that they are not known", async () => {
+  it("are identified by their token, or rejected as unknown", async () => {
     assert.equal(await status("token:t0ken", "GET /services"), 200);
     assert.equal(await status("token:t0ken", "GET /secrets"), 403);
     assert.equal(await status("token:other", "GET /services"), 403);
@@ -221,13 +221,13 @@ describe("people over TCP", () => {
     assert.match(text, /the certificate \\"mallory\\" has no role here: ask an admin \(ada\)/);
   });
 
-  it("are named in what they ask for", async () => {
+  it("are recorded as the author of their requests", async () => {
     assert.equal(await status("otto", "POST /services/create", service("a", {})), 201);
     const { person, verb } = calls[0]!.caller;
     assert.deepEqual([person, verb], ["otto", "POST /services/create"]);
   });
 
-  it("see and change only what has their label", async () => {
+  it("see and change only objects with their label", async () => {
     const create = (who: string, name: string, labels: object, container?: object) =>
       status(who, "POST /services/create", service(name, labels, container));
     assert.equal(await create("ada", "db", { team: "db" }), 201);
@@ -279,7 +279,7 @@ describe("people over TCP", () => {
     assert.doesNotMatch(await seen("wendy"), /payroll/);
   });
 
-  it("get no power over a node by way of a service, but may keep what it has", async () => {
+  it("gain no host privileges through a service, but may keep its existing ones", async () => {
     const Mounts = [{ Type: "bind", Source: "/var/run/docker.sock", Target: "/s" }];
     const spec = service("proxy", {}, { Mounts });
     const { text } = await ask("otto", "POST /services/create", spec);
@@ -304,7 +304,7 @@ describe("people over TCP", () => {
     assert.equal((await update({ ...spec, TaskTemplate })).status, 200);
   });
 
-  it("get no power over a node by way of labels, on create or update", async () => {
+  it("gain no host privileges through labels, on create or update", async () => {
     assert.equal(await status("otto", "POST /services/create", service("web", {})), 201);
     const update = `POST /services/web/update?version=${control.services.find("web").meta?.version?.index}`;
     const labels = {
@@ -322,7 +322,7 @@ describe("people over TCP", () => {
         );
   });
 
-  it("get no power over a node by way of a stack, of which nothing is written then", async () => {
+  it("gain no host privileges through a stack, which is then not written at all", async () => {
     const own = { Name: "app_default", Labels: { "com.docker.stack.namespace": "app" } };
     for (const network of [{ Name: "host" }, own])
       assert.equal(
@@ -363,7 +363,7 @@ describe("people over TCP", () => {
     );
   });
 
-  it("get no power by way of a release's gates, nor by aborting one", async () => {
+  it("gain no privileges through a release's gates, or by aborting a release", async () => {
     const web = service("web", { "skep.update.gate.command": "true", "skep.update.steps": "10%" });
     assert.equal(await status("otto", "POST /services/create", web), 201);
     const metric = service("other", { "skep.update.gate.metric": "http://monitoring.example < 1" });
@@ -422,7 +422,7 @@ describe("people over TCP", () => {
     assert.equal(await status("vera", "GET /swarm"), 200);
   });
 
-  it("lose their open streams with their rights, while others keep theirs", async () => {
+  it("have their open streams closed when they lose rights, while others keep theirs", async () => {
     const names = ["vera", "otto", "ada", "token:t0ken"];
     const streams = await Promise.all(names.map((who) => open(who, "GET /events")));
     for (const stream of streams) assert.equal(stream.resume().statusCode, 200);
@@ -437,7 +437,7 @@ describe("people over TCP", () => {
     assert.equal(streams[3]?.destroyed, false);
   });
 
-  it("cannot be told apart without TLS, so that is refused", async () => {
+  it("cannot be authenticated without TLS, so an access file requires it", async () => {
     const options = { hosts: ["tcp://127.0.0.1:0"], access: file };
     await assert.rejects(openApiServer(options, {} as never), {
       code: "invalid",

@@ -6,7 +6,7 @@ const MODERN = { min: 1044, max: 1052 };
 const LATEST = { min: 1040, max: 1056 };
 
 describe("API versions", () => {
-  it("that clients are told are spoken by both the swarm's part and the engine", () => {
+  it("are advertised only if both the swarm API and the engine support them", () => {
     assert.deepEqual(toldVersions(undefined), { min: 1024, max: 1055 });
     assert.deepEqual(toldVersions(DEBIAN), DEBIAN);
     assert.deepEqual(toldVersions(MODERN), MODERN);
@@ -14,7 +14,7 @@ describe("API versions", () => {
     assert.deepEqual(toldVersions({ min: 1060, max: 1070 }), { min: 1055, max: 1055 });
   });
 
-  it("are accepted if either of the two speaks them", () => {
+  it("are accepted if either the swarm API or the engine supports them", () => {
     const isAccepted = (text: string, engine: typeof DEBIAN | undefined): boolean => {
       try {
         return splitVersion(`/v${text}/nodes`, engine).path === "/nodes";
@@ -31,7 +31,7 @@ describe("API versions", () => {
     assert.deepEqual(accepted(LATEST), ["1.24", "1.55", "1.56"]);
   });
 
-  it("are read as Docker reads them, and refused with the range that clients are told", () => {
+  it("are parsed as in Docker, and rejected with the advertised range", () => {
     assert.deepEqual(splitVersion("/nodes", DEBIAN), { version: undefined, path: "/nodes" });
     assert.equal(splitVersion("/v1.41.7/nodes", DEBIAN).version, 1041);
     assert.equal(splitVersion("/v01.041/nodes", DEBIAN).version, 1041);
@@ -43,7 +43,7 @@ describe("API versions", () => {
     assert.throws(() => splitVersion("/v2.0/x", DEBIAN), /version 2.0 is too new.* is 1.41$/);
   });
 
-  it("are exchanged for the nearest that an engine speaks", () => {
+  it("are replaced by the nearest version that the engine supports", () => {
     const sent = (path: string, engine: typeof DEBIAN): string => withVersion(path, engine);
     assert.equal(sent("/v1.50/info?x=1", DEBIAN), "/v1.41/info?x=1");
     assert.equal(sent("/v1.30/info", MODERN), "/v1.44/info");

@@ -102,7 +102,7 @@ describe("dockerode against a whole cluster", () => {
     await eventually("its tasks are gone", async () => (await docker.listTasks()).length === 0);
   });
 
-  it("refuses to remove what a service uses, in Docker's words", async () => {
+  it("refuses to remove objects that a service uses, with Docker's messages", async () => {
     const Data = Buffer.from("x").toString("base64");
     const secret = await docker.createSecret({ Name: "sec", Labels: {}, Data });
     const network = await docker.createNetwork({ Name: "ov", Driver: "overlay" });
@@ -132,7 +132,7 @@ describe("dockerode against a whole cluster", () => {
     assert.deepEqual(Spec.TaskTemplate.Networks, [{ Target: network.id }]);
   });
 
-  it("validates in Docker's words", async () => {
+  it("validates with Docker's messages", async () => {
     const container = { ContainerSpec: { Image: "nginx" } };
     const refusals: readonly (readonly [object, number, RegExp])[] = [
       [{ Name: "-x" }, 400, /InvalidArgument desc = name must be valid as a DNS name component/],

@@ -24,14 +24,14 @@ const tmpfs = (...words: readonly string[]): Mount =>
     tmpfs: make("MountTmpfsOptions", { options: [{ words }] }),
   });
 
-describe("what a task has of its node", () => {
-  it("is nothing for a container with volumes and networks of the swarm", () => {
+describe("the host privileges of a task", () => {
+  it("are empty for a container with only volumes and swarm networks", () => {
     const mounts = [make("Mount", { type: MountType.VOLUME, source: "data", target: "/d" })];
     assert.deepEqual(container({ image: "web", mounts, user: "root" }, "back"), []);
     assert.deepEqual(container({ mounts: [tmpfs("exec"), tmpfs("uid", "1000")] }), []);
   });
 
-  it("is reported for everything that leads out of the container", () => {
+  it("include every setting that can escape the container", () => {
     const driver = make("Driver", { options: { device: "/" } });
     const volume = make("MountVolumeOptions", { driver });
     const disguised = make("Mount", { type: MountType.VOLUME, source: "v", volume });
@@ -54,7 +54,7 @@ describe("what a task has of its node", () => {
     for (const [at, found] of cases.entries()) assert.equal(found.length, 1, `case ${at}`);
   });
 
-  it("is everything that the user of a process may access", () => {
+  it("include everything that the user of a process may access", () => {
     assert.deepEqual(process({ user: "app" }), []);
     for (const user of ["", "root", "0", "app:docker"])
       assert.equal(process({ user }).length, 1, user);

@@ -59,7 +59,7 @@ describe("the API under outside interference", () => {
     rmSync(dir, { recursive: true });
   });
 
-  it("answers for the swarm while the engine hangs, and says what is missing", async () => {
+  it("answers swarm requests while the engine hangs, and says what is missing", async () => {
     await rig.post("/networks/create", { Name: "ov", Driver: "overlay" });
     engine.isHung = true;
     for (const path of ["/_ping", "/nodes", "/services", "/tasks"])
@@ -81,7 +81,7 @@ describe("the API under outside interference", () => {
     assert.match((await rig.get("/networks")).text, /"bridge"/);
   });
 
-  it("gives up a request to an engine that hangs, and passes on no more until it is back", async () => {
+  it("aborts a request to a hung engine, and forwards no more until it recovers", async () => {
     engine.isHung = true;
     const first = await afterWait("/containers/json", PING_AFTER_MS + HUNG_MS);
     assert.equal(first.status, 503);
@@ -94,7 +94,7 @@ describe("the API under outside interference", () => {
     assert.equal((await rig.get("/containers/json")).status, 200);
   });
 
-  it("tells the exit code of an exec only if no end of swarmd has cut its output", async () => {
+  it("returns an exec's exit code only if no exit of swarmd has truncated its output", async () => {
     await once((await exec("whole")).end(), "close");
     await eventually("it is forgotten", () => readdirSync(dir).length === 0);
     const cut = await exec("cut");

@@ -5,7 +5,7 @@ import { JsonObject } from "../../api/json-object.ts";
 const of = (value: object): JsonObject => JsonObject.parse(JSON.stringify(value));
 
 describe("request JSON", () => {
-  it("matches keys without regard to case and takes null as absent", () => {
+  it("matches keys case-insensitively, and treats null as absent", () => {
     const json = of({ listenADDR: "x", Flag: null, nested: { DEEP: 1 } });
     assert.equal(json.text("ListenAddr"), "x");
     assert.equal(json.flag("flag"), undefined);
@@ -17,7 +17,7 @@ describe("request JSON", () => {
     assert.equal(json.object("None"), undefined);
   });
 
-  it("takes an empty body, or null, as an empty object", () => {
+  it("treats an empty body, or null, as an empty object", () => {
     for (const text of ["", "  \n", "null", "{}"])
       assert.equal(JsonObject.parse(text).has("a"), false);
     for (const text of ["[]", "7", '"x"', "{"])
@@ -38,7 +38,7 @@ describe("request JSON", () => {
     assert.throws(() => of({ o: [] }).object("o"), /must be an object/);
   });
 
-  it("takes every 64-bit integer, and gives back what Go reads again", () => {
+  it("accepts every 64-bit integer, and returns values that Go can parse", () => {
     const year = 365 * 24 * 3600e9;
     assert.equal(JsonObject.parse(`{"n":${year}}`).integer("n"), year);
     for (const [text, read] of [
@@ -51,12 +51,12 @@ describe("request JSON", () => {
     }
   });
 
-  it("keeps labels with any name as they are", () => {
+  it("keeps labels with any name unchanged", () => {
     const labels = JSON.parse('{"__proto__":"p","Constructor":"c","A":"1","a":"2"}') as object;
     assert.deepEqual(JsonObject.parse(JSON.stringify({ labels })).map("Labels"), labels);
   });
 
-  it("reads exactly what base64 encodes, and nothing else", () => {
+  it("accepts exactly valid base64", () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 40 }), (bytes) => {
         const text = Buffer.from(bytes).toString("base64");

@@ -5,14 +5,14 @@ import { checkShape } from "../../api/json-shape.ts";
 const check = (text: string): void => checkShape(Buffer.from(text));
 
 describe("the shape of a request's JSON", () => {
-  it("is refused when it is deeper, or has more values, than any request needs", () => {
+  it("is rejected when it is nested too deeply or has too many values", () => {
     check(`${"[".repeat(100)}${"]".repeat(100)}`);
     assert.throws(() => check("[".repeat(1_900_000)), /more than 100 levels deep/);
     assert.throws(() => check(`[${"[],".repeat(1_000_000)}[]]`), /more than 85000 values/);
     check(JSON.stringify({ Data: "[{,".repeat(1_000_000) }));
   });
 
-  it("has room for a large service, and counts variables and labels by what they cost", () => {
+  it("allows a large service, and weights variables and labels by their cost", () => {
     const list = <T>(length: number, item: (index: number) => T): T[] =>
       Array.from({ length }, (_, index) => item(index));
     const env = (count: number): string => JSON.stringify({ Env: list(count, () => "A=b") });
@@ -25,7 +25,7 @@ describe("the shape of a request's JSON", () => {
       assert.throws(() => check(text), /more than 85000 values/);
   });
 
-  it("does not count what stands in strings", () => {
+  it("ignores the contents of strings", () => {
     fc.assert(
       fc.property(fc.array(fc.string({ unit: fc.constantFrom("[", '"', "\\", "x") })), (texts) => {
         check(JSON.stringify([texts, "[".repeat(101)]));

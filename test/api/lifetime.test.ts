@@ -8,7 +8,7 @@ import { SwarmError } from "../../lib/errors.ts";
 import { SimClock } from "../fakes/sim-clock.ts";
 import { Rig } from "./rig.ts";
 
-describe("the life of a request", () => {
+describe("the life cycle of a request", () => {
   let rig: Rig;
   afterEach(() => rig.close());
 
@@ -28,7 +28,7 @@ describe("the life of a request", () => {
     return { begun, release: () => release() };
   }
 
-  it("ends quietly when its client has gone before an upgrade is refused", async () => {
+  it("ends quietly when its client disconnects before an upgrade is refused", async () => {
     rig = await Rig.open();
     const socket = net.connect(rig.socketPath);
     const head = "POST /none HTTP/1.1\r\nHost: a\r\nConnection: Upgrade\r\nUpgrade: tcp\r\n\r\n";
@@ -37,7 +37,7 @@ describe("the life of a request", () => {
     assert.equal((await rig.get("/_ping")).status, 200);
   });
 
-  it("ends after Docker's 20 seconds with Docker's text", async () => {
+  it("times out after Docker's 20 seconds, with Docker's message", async () => {
     const clock = new SimClock();
     rig = await Rig.open({ clock });
     rig.node.activate();
@@ -52,7 +52,7 @@ describe("the life of a request", () => {
     assert.match((await reply).message(), /context deadline exceeded$/);
   });
 
-  it("tells a slow join to look at the state instead", async () => {
+  it("tells the client of a slow join to check the node's state instead", async () => {
     const clock = new SimClock();
     rig = await Rig.open({ clock });
     rig.node.joinHangs = true;
@@ -74,7 +74,7 @@ describe("the life of a request", () => {
     assert.match((await reply).message(), /^Timeout was reached before node joined\./);
   });
 
-  it("stops the work of a client that went away", async () => {
+  it("cancels the work of a client that disconnected", async () => {
     rig = await Rig.open();
     rig.node.activate();
     const { begun } = holdNodes();
@@ -86,7 +86,7 @@ describe("the life of a request", () => {
     await aborted;
   });
 
-  it("finishes running requests when it closes, and takes no more", async () => {
+  it("finishes running requests when the server closes, and accepts no more", async () => {
     rig = await Rig.open();
     rig.node.activate();
     const { begun, release } = holdNodes();
@@ -100,7 +100,7 @@ describe("the life of a request", () => {
     await closing;
   });
 
-  it("shows no detail of a bug", async () => {
+  it("hides the details of an internal error", async () => {
     rig = await Rig.open();
     rig.node.activate();
     rig.control.listNodes = async () => {
@@ -111,7 +111,7 @@ describe("the life of a request", () => {
     assert.equal(reply.message(), "internal error; see the log of swarmd");
   });
 
-  it("gives every refusal of the cluster Docker's status", async () => {
+  it("maps every cluster error to Docker's status", async () => {
     rig = await Rig.open();
     rig.node.activate();
     const cases = [
@@ -134,7 +134,7 @@ describe("the life of a request", () => {
     }
   });
 
-  it("leaves what is not the swarm's to a local engine", async () => {
+  it("passes non-swarm requests to the local engine", async () => {
     const seen: string[] = [];
     rig = await Rig.open({
       passthrough: {

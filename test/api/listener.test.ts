@@ -45,7 +45,7 @@ describe("listeners", () => {
     return assert.rejects(openListener(host, undefined, answer), { message });
   }
 
-  it("takes over a socket that a killed process left, but not one that answers", async () => {
+  it("replaces a stale socket of a killed process, but not a live one", async () => {
     const path = join(directory, "s.sock");
     const crashed = createServer().listen(path);
     await new Promise((resolve) => crashed.once("listening", resolve));
@@ -59,13 +59,13 @@ describe("listeners", () => {
     assert.equal((await stat(path)).mode & 0o777, 0o660);
   });
 
-  it("makes the directory of its socket, which is gone from /run after a reboot", async () => {
+  it("creates its socket's directory, which is gone from /run after a reboot", async () => {
     const path = join(directory, "swarm", "s.sock");
     await listen(`unix://${path}`, undefined, answer);
     assert.equal(await get({ socketPath: path, path: "/" }), "hello");
   });
 
-  it("says what is wrong with a host", async () => {
+  it("explains why a host is invalid", async () => {
     await refused("10.0.0.1:80", /^invalid host "10\.0\.0\.1:80": use unix:\/\/\/PATH or tcp:/);
     await refused("unix://relative", /^invalid host/);
     await refused("tcp://0.0.0.0:0", /^refusing to serve tcp:\/\/0\.0\.0\.0:0 without TLS/);
@@ -77,7 +77,7 @@ describe("listeners", () => {
     await refused(`unix://${file}`, /^cannot listen on unix:.*: it is not a socket$/);
   });
 
-  it("serves loopback in the clear and names the port it got", async () => {
+  it("serves loopback without TLS, and reports the bound port", async () => {
     const { address } = await listen("tcp://127.0.0.1:0", undefined, answer);
     const { hostname, port } = new URL(address);
     assert.notEqual(Number(port), 0);
@@ -102,7 +102,7 @@ describe("listeners", () => {
     );
   });
 
-  it("lets uploads take as long as they take", async () => {
+  it("sets no time limit on uploads", async () => {
     const listener = await openListener("tcp://127.0.0.1:0", undefined, () => {});
     const { requestTimeout, headersTimeout } = listener.server;
     listener.server.close();

@@ -12,7 +12,7 @@ const filtered = (filters: object): string =>
   `filters=${encodeURIComponent(JSON.stringify(filters))}`;
 
 /** The engine has a network for the second subnet of the overlay `open`, and none for `ingress`. */
-describe("overlays beside the engine's networks for them", () => {
+describe("overlays and the engine networks that implement them", () => {
   let engine: FakeContainerEngine;
   let rig: Rig;
   let id: string;
@@ -44,7 +44,7 @@ describe("overlays beside the engine's networks for them", () => {
   const lastSeen = (start: string): string =>
     decodeURIComponent(engine.seen.findLast((line) => line.includes(start)) ?? "");
 
-  it("have the swarm's name and id in lists of containers, and in their filters", async () => {
+  it("have the swarm's name and id in container lists and their filters", async () => {
     engine.replies["/containers/json"] = [container("open.2", "local1")];
     const asked = filtered({ network: { [id.slice(0, 4)]: true }, label: { a: true } });
     assert.deepEqual((await rig.get(`/containers/json?${asked}`)).json(), [container("open", id)]);
@@ -52,7 +52,7 @@ describe("overlays beside the engine's networks for them", () => {
     assert.ok(lastSeen("/containers/json").endsWith(sent), lastSeen("/containers/json"));
   });
 
-  it("do not keep the filter is-task from telling tasks from other containers", async () => {
+  it("do not break the is-task filter", async () => {
     engine.replies["/containers/json"] = [
       { Id: "plain", Labels: null },
       { Id: "task", Labels: { "com.docker.swarm.task.id": "t1" } },
@@ -72,7 +72,7 @@ describe("overlays beside the engine's networks for them", () => {
     }
   });
 
-  it("have them in an inspected container, whose large numbers stay as they are", async () => {
+  it("have the swarm's name and id in an inspected container, whose large numbers are preserved", async () => {
     const large = '{"Hard":9223372036854775807,"Env":["A=:12345678901234567890,"],';
     const text = (...args: Parameters<typeof container>): string =>
       large + JSON.stringify(container(...args)).slice(1);
@@ -81,7 +81,7 @@ describe("overlays beside the engine's networks for them", () => {
     assert.equal((await rig.get("/containers/nope/json")).status, 404);
   });
 
-  it("have them in events, and in their filters", async () => {
+  it("have the swarm's name and id in events and their filters", async () => {
     const event = (ID: string, name: string, type: string): object => ({
       Type: "network",
       Action: "connect",
@@ -95,7 +95,7 @@ describe("overlays beside the engine's networks for them", () => {
     assert.equal((await past({ network: ["other"] })).text, "");
   });
 
-  it("are left by name or id, whichever part the node has", async () => {
+  it("can be disconnected by name or id, whichever subnet the node has", async () => {
     engine.replies["/networks/open.2/disconnect"] = {};
     for (const ref of ["open", id])
       assert.equal(
@@ -122,7 +122,7 @@ describe("overlays beside the engine's networks for them", () => {
     assert.equal((await rig.get("/networks/other")).status, 404);
   });
 
-  it("share no name with a local network, whichever comes first", async () => {
+  it("cannot share a name with a local network, whichever is created first", async () => {
     const create = async (Name: string, Driver: string): Promise<string> => {
       const reply = await rig.post("/networks/create", { Name, Driver });
       return reply.status === 409 ? (reply.message().split(":")[0] ?? "") : "created";
@@ -150,7 +150,7 @@ describe("overlays beside the engine's networks for them", () => {
     assert.deepEqual(((await rig.get("/networks/open")).json() as Json)["Containers"], {});
   });
 
-  it("are removed with the news of which containers outside services run here", async () => {
+  it("are removed with a list of the standalone containers that run on this node", async () => {
     putOpen();
     const Labels = { "com.docker.swarm.task.id": "t1" };
     engine.replies["/containers/json"] = [
@@ -167,7 +167,7 @@ describe("overlays beside the engine's networks for them", () => {
     assert.ok(lastSeen("/containers/json").endsWith('?filters={"network":["open.2"]}'));
   });
 
-  describe("give a new container the address of another one", () => {
+  describe("give a new container the address of an existing one", () => {
     const endpoint = { IPAMConfig: { IPv4Address: "10.0.1.77" } };
     const holder = { Id: "c1", NetworkSettings: { Networks: { "open.2": endpoint } } };
     let mayShare: boolean[];
@@ -190,7 +190,7 @@ describe("overlays beside the engine's networks for them", () => {
     const changes = (): readonly string[] =>
       engine.seen.flatMap((line) => /^(POST|DELETE)/.exec(line)?.[1] ?? []);
 
-    it("with that one's task, which stays if the engine refuses", async () => {
+    it("with the existing container's task, which is kept if the engine refuses", async () => {
       Object.assign(engine.replies, {
         "/containers/json": [holder],
         "/containers/c1/json": holder,
@@ -202,12 +202,12 @@ describe("overlays beside the engine's networks for them", () => {
       assert.deepEqual([mayShare, rig.node.detached], [[true, true], []]);
     });
 
-    it("with a task of its own if that one is gone", async () => {
+    it("with a new task if the existing one is gone", async () => {
       await create();
       assert.deepEqual([mayShare, changes()], [[true, false], ["POST"]]);
     });
 
-    it("with a task of its own if that one goes meanwhile", async () => {
+    it("with a new task if the existing one is removed meanwhile", async () => {
       engine.replies["/containers/json"] = [holder];
       await create();
       assert.deepEqual(

@@ -43,7 +43,7 @@ describe("a container engine behind the HTTP API", () => {
     await engine.close();
   });
 
-  it("makes a config-only network there, whatever its driver", async () => {
+  it("creates a config-only network in the engine, whatever its driver", async () => {
     await rig.post("/networks/create", { Name: "lan", Driver: "overlay", ConfigOnly: true });
     assert.match(
       engine.seen.at(-1) ?? "",
@@ -51,7 +51,7 @@ describe("a container engine behind the HTTP API", () => {
     );
   });
 
-  it("passes the features of API 1.55 to an engine that has it, and asks an older one in its own version", async () => {
+  it("gets the features of API 1.55 if it supports them, and otherwise is called in its own version", async () => {
     const seen: (readonly unknown[])[] = [];
     for (const max of ["1.55", "1.51"]) {
       const own = await FakeContainerEngine.open({ max, min: "1.40", builder: "2" });
@@ -78,7 +78,7 @@ describe("a container engine behind the HTTP API", () => {
     ]);
   });
 
-  it("answers what is not the swarm's, in no version newer than its own", async () => {
+  it("answers non-swarm requests, in no version newer than its own", async () => {
     const list = await rig.get("/v1.47/containers/json?all=1");
     assert.deepEqual(list.json(), [{ Id: "c1" }]);
     await rig.get("/v1.30/containers/json");
@@ -112,7 +112,7 @@ describe("a container engine behind the HTTP API", () => {
     }
   });
 
-  it("takes over connections that ask for an upgrade, both ways and half-closed", async () => {
+  it("takes over upgraded connections, in both directions and half-closed", async () => {
     const socket = await upgraded(rig.socketPath, "/v1.47/exec/1/start", "{}");
     let text = "";
     socket.on("data", (chunk) => {
@@ -125,7 +125,7 @@ describe("a container engine behind the HTTP API", () => {
     assert.equal(engine.seen.at(-1), "upgrade /v1.41/exec/1/start");
   });
 
-  it("has its networks beside the cluster's", async () => {
+  it("lists its networks together with the cluster's", async () => {
     await rig.post("/networks/create", { Name: "ov", Driver: "overlay" });
     const list = (await rig.get("/networks")).json() as { Name: string }[];
     assert.deepEqual(list.map(({ Name }) => Name).sort(), ["bridge", "ov"]);
@@ -157,7 +157,7 @@ describe("a container engine behind the HTTP API", () => {
     assert.ok(!engine.seen.some((line) => line === "DELETE /v1.41/networks/o1"));
   });
 
-  it("may stand behind a proxy that forbids some of it", async () => {
+  it("may be behind a proxy that forbids some requests", async () => {
     for (const path of ["/info", "/networks", "/containers/json"]) engine.barred.add(path);
     const { Name } = (await rig.get("/info")).json() as { readonly Name: string };
     assert.equal(Name, rig.node.hostFacts().hostname);
@@ -170,7 +170,7 @@ describe("a container engine behind the HTTP API", () => {
     assert.equal((await rig.get("/networks/ov")).status, 200);
   });
 
-  it("has networks that services name by its ids, if every node has them", async () => {
+  it("lets services refer to its networks by its ids, if every node has them", async () => {
     const service = (id: string) => ({
       Name: "web",
       TaskTemplate: { ContainerSpec: { Image: "i" }, Networks: [{ Target: id.repeat(64) }] },
@@ -187,7 +187,7 @@ describe("a container engine behind the HTTP API", () => {
     assert.equal((await rig.post("/services/create", unknown)).status, 201);
   });
 
-  it("is described by /info and /version, in which the swarm is ours", async () => {
+  it("is described by /info and /version, with Skep's swarm", async () => {
     const info = (await rig.get("/info")).json() as Record<string, { NodeID: string }>;
     assert.equal(info["Containers"], 1);
     assert.equal(info["Swarm"]?.NodeID, rig.node.state.nodeId);
@@ -219,7 +219,7 @@ describe("with a container engine that fails", () => {
     "does not answer": () => new Promise(() => {}),
   };
   for (const [name, fail] of Object.entries(failures))
-    it(`shows the cluster's networks all the same (it ${name})`, async () => {
+    it(`still shows the cluster's networks (it ${name})`, async () => {
       const clock = new SimClock();
       const passthrough = new LocalEngine("unix:///nowhere/d.sock", {
         clock: systemClock,

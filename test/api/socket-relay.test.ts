@@ -61,7 +61,7 @@ describe("the relay at Docker's socket", () => {
     assert.equal(await ask("/containers/json"), "swarmd");
   });
 
-  it("leads to the engine when swarmd stays away, and to swarmd as soon as it is back", async () => {
+  it("falls back to the engine while swarmd is down, and returns to swarmd as soon as it is back", async () => {
     assert.equal(await ask("/v1.51/containers/json?all=1"), "engine");
     onRetry = () => assert.fail("only the first client waits");
     assert.equal(await ask("/info"), "engine");
@@ -69,7 +69,7 @@ describe("the relay at Docker's socket", () => {
     assert.equal(await ask("/info"), "swarmd");
   });
 
-  it("does not let the engine tell the exit code of an exec that swarmd has carried", async () => {
+  it("does not let the engine report the exit code of an exec that ran through swarmd", async () => {
     await assert.rejects(ask("/v1.51/exec/e1/json"), /may be incomplete/);
     await ask("/v1.51/exec/e2/start");
     assert.equal(await ask("/v1.51/exec/e2/json"), "engine");

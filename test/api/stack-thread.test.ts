@@ -16,7 +16,7 @@ const NEVER = new AbortController().signal;
 const silent = (): Duplex => duplexPair()[0];
 
 describe("the thread of a stack", () => {
-  it("answers with the place of a limit that the file exceeds", async () => {
+  it("reports where the file exceeds a limit", async () => {
     const json = await new StackThreads(systemClock).run(
       jobOf(`a: ${"[".repeat(9_000)}`),
       silent,
@@ -28,7 +28,7 @@ describe("the thread of a stack", () => {
     );
   });
 
-  it("ends when its caller has gone, and closes its connections", async () => {
+  it("ends when its caller disconnects, and closes its connections", async () => {
     const [client, server] = duplexPair();
     const [caller, reason] = [new AbortController(), new Error("gone")];
     const running = new StackThreads(systemClock).run(VALID, () => client, caller.signal);
@@ -47,7 +47,7 @@ describe("the thread of a stack", () => {
     });
   });
 
-  it("is refused while 36 others run or wait, and not after they have ended", async () => {
+  it("is refused while 36 others run or wait, and accepted after they have ended", async () => {
     const threads = new StackThreads(systemClock);
     using callers = linked(NEVER);
     const run = (): Promise<unknown> => threads.run(VALID, silent, callers.signal);

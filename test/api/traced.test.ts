@@ -35,7 +35,7 @@ describe("a traced request", () => {
   });
   afterEach(() => rig.close());
 
-  it("is a span below the client's, and above what it leads to", async () => {
+  it("is a child of the client's span, and the parent of the resulting spans", async () => {
     assert.equal((await create(SPEC, { traceparent: CLIENT })).status, 201);
     assert.deepEqual(asked, [OWN]);
     const [span] = spans;

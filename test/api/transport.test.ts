@@ -41,7 +41,7 @@ describe("HTTP transport", () => {
     }
   });
 
-  it("takes an empty name for no name at all, never for a prefix of every name", async () => {
+  it("treats an empty name as no name, never as a prefix of every name", async () => {
     rig.node.activate();
     rig.control.putNode({ hostname: "only" });
     for (const method of ["GET", "DELETE"])
@@ -82,7 +82,7 @@ describe("HTTP transport", () => {
     assert.match((await rig.get("/services/x")).message(), /^Swarm is encrypted and needs to be/);
   });
 
-  it("takes JSON only, with keys in any case, and ignores what it does not know", async () => {
+  it("accepts only JSON, with case-insensitive keys, and ignores unknown fields", async () => {
     const plain = await rig.post("/swarm/init", "ListenAddr=1", { "Content-Type": "text/plain" });
     assert.equal(plain.status, 400);
     assert.equal(
@@ -103,16 +103,16 @@ describe("HTTP transport", () => {
     assert.deepEqual(rig.node.inits[0]?.listen, { host: "127.0.0.1", port: 4500 });
   });
 
-  it("refuses a body above its bound", async () => {
+  it("rejects an oversized body", async () => {
     const reply = await rig.post("/swarm/init", { ListenAddr: "x".repeat(5 * 1024 * 1024) });
     assert.equal(reply.status, 413);
   });
 
-  it("keeps its socket from everybody but owner and group", async () => {
+  it("restricts its socket to owner and group", async () => {
     assert.equal((await stat(rig.socketPath)).mode & 0o777, 0o660);
   });
 
-  it("ends JSON with a newline and a length", async () => {
+  it("sends JSON with a trailing newline and a content length", async () => {
     const reply = await rig.get("/version");
     assert.ok(reply.text.endsWith("}\n"));
     assert.equal(Number(reply.headers["content-length"]), reply.bytes.byteLength);

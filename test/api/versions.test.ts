@@ -93,7 +93,7 @@ describe("versions of Docker's API", () => {
       assert.deepEqual(valueAt((await read()).Spec, path), value);
     });
 
-  it("an older client's update keeps what its version does not have", async () => {
+  it("an older client's update keeps fields that its version lacks", async () => {
     const all = FIELDS.filter(([path]) => !path.startsWith("Mode"));
     const spec = all.reduce<unknown>((sum, [path, , value]) => added(sum, at(path, value)), BASE);
     const Mounts = [
@@ -117,7 +117,7 @@ describe("versions of Docker's API", () => {
     assert.deepEqual(valueAt(after, `${CONTAINER}.Mounts`), [Mounts[1]]);
   });
 
-  it("what an older client removes as a whole is gone", async () => {
+  it("a section that an older client removes entirely is removed", async () => {
     const health = { Test: ["CMD", "x"], StartInterval: 2e9 };
     await rig.post("/services/create", added(BASE, at(`${CONTAINER}.Healthcheck`, health)));
     const { Version } = await read();
@@ -135,7 +135,7 @@ describe("versions of Docker's API", () => {
     }
   });
 
-  it("networks tell whether they have IPv4, which a request can say from 1.48 on", async () => {
+  it("networks report whether they have IPv4, which a request can set from 1.48 on", async () => {
     await rig.post("/networks/create", { Name: "ov", Driver: "overlay" });
     const fields = async (version: string) =>
       Object.keys((await rig.get(`/v${version}/networks/ov`)).json() as object).filter((name) =>
@@ -158,7 +158,7 @@ describe("versions of Docker's API", () => {
     );
   });
 
-  it("/info has lost fields that an older engine still sends", async () => {
+  it("/info omits removed fields that an older engine still sends", async () => {
     engine.replies["/info"] = {
       KernelMemoryTCP: true,
       BridgeNfIptables: true,
@@ -188,7 +188,7 @@ describe("versions of Docker's API", () => {
     });
   });
 
-  it("/system/df tells totals from 1.52 on, and no lists without verbose from 1.53 on", async () => {
+  it("/system/df reports totals from 1.52 on, and no lists without verbose from 1.53 on", async () => {
     const image = { Id: "i", Size: 100, SharedSize: 40, Containers: 1 };
     const free = { Id: "j", Size: 50, SharedSize: 40, Containers: 0 };
     const Containers = [
@@ -247,7 +247,7 @@ describe("versions of Docker's API", () => {
     assert.equal(await type("", old), old);
   });
 
-  it("/events of an engine lose their oldest fields in 1.52", async () => {
+  it("/events of an engine omit their legacy fields from 1.52 on", async () => {
     const event = { Type: "container", Action: "start", Actor: { ID: "c" }, scope: "local" };
     const legacy = { status: "start", id: "c", from: "i" };
     const nano = "1797867547123456789";
@@ -262,7 +262,7 @@ describe("versions of Docker's API", () => {
     assert.equal(await events("/v1.52", "application/json-seq"), `\u001E${kept}\n`);
   });
 
-  it("pruning spares volumes with a name from 1.42 on, which an older engine cannot do", async () => {
+  it("pruning skips named volumes from 1.42 on, even with an older engine", async () => {
     const path = "/volumes/prune";
     const refused = await rig.post(`/v1.42${path}`);
     assert.equal(refused.status, 400);

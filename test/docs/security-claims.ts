@@ -1,17 +1,20 @@
 /** The tests that check the claims of docs/security.md, by its sections: the file and the title of each. */
 export const SECURITY_TESTS: Readonly<Record<string, readonly (readonly [string, string])[]>> = {
   API: [
-    ["test/api/transport.test.ts", "keeps its socket from everybody but owner and group"],
-    ["test/api/listener.test.ts", "says what is wrong with a host"],
+    ["test/api/transport.test.ts", "restricts its socket to owner and group"],
+    ["test/api/listener.test.ts", "explains why a host is invalid"],
     ["test/api/listener.test.ts", "serves TCP only to clients with a certificate of its CA"],
-    ["test/api/access.test.ts", "has a row for every route, and none besides"],
-    ["test/api/access.test.ts", "may do what their role says, and are told whom to ask for more"],
+    ["test/api/access.test.ts", "has exactly one row per route"],
+    ["test/api/access.test.ts", "may do what their role allows, and are told whom to ask for more"],
     [
       "test/api/access.test.ts",
-      "get no power over a node by way of a service, but may keep what it has",
+      "gain no host privileges through a service, but may keep its existing ones",
     ],
-    ["test/api/access.test.ts", "get no power by way of a release's gates, nor by aborting one"],
-    ["test/api/access.test.ts", "see and change only what has their label"],
+    [
+      "test/api/access.test.ts",
+      "gain no privileges through a release's gates, or by aborting a release",
+    ],
+    ["test/api/access.test.ts", "see and change only objects with their label"],
     [
       "test/manager/metric/read-metric.test.ts",
       "rejects redirects, unexpected statuses and oversized replies",
@@ -181,11 +184,11 @@ export const SECURITY_TESTS: Readonly<Record<string, readonly (readonly [string,
     ],
     [
       "test/lib/proved-file.test.ts",
-      "has its name once it was read back, and is for its owner alone",
+      "gets its name after it was read back, and is private to its owner",
     ],
     [
       "test/lib/sealed-stream.test.ts",
-      "opens with no other passphrase, and with the same one typed another way",
+      "opens only with its passphrase, even if that is typed in another form",
     ],
   ],
 };

@@ -7,7 +7,7 @@ import { END, tarMember } from "../../lib/volume-archive/tar-blocks.ts";
 import { BOMBS, LARGE_STACKS, times } from "./large-stacks.ts";
 import { anImage, readCompose, readImage, readTemplate } from "./parsers.ts";
 
-describe("a small Compose file that stands for too much is refused with the limit", () => {
+describe("a small Compose file that expands beyond a limit is rejected with that limit", () => {
   for (const [name, [files, message]] of Object.entries(BOMBS))
     it(name, () => assert.throws(() => readCompose(files), { code: "invalid", message }));
 });
@@ -36,7 +36,7 @@ describe("a Compose file within the limits", () => {
     }
   });
 
-  it("has its services in order, however long the chain of dependencies is", () => {
+  it("orders its services, however long the chain of dependencies is", () => {
     const { services } = readCompose(LARGE_STACKS["depends-on"]?.make(3) ?? {});
     assert.deepEqual(
       inOrder(services, (spec) => spec).map(({ Name }) => Name),
@@ -51,14 +51,14 @@ describe("a Compose file within the limits", () => {
     assert.deepEqual(ordered, names.toReversed());
   });
 
-  it("has each duplicate key named, also a second merge key", () => {
+  it("reports each duplicate key, including a second merge key", () => {
     assert.throws(
       () => read("x-a: &a {b: 1, 'b': 2}\nx-b: {<<: *a, <<: *a}"),
       /1:16: duplicate key.*\n.*2:15: duplicate key/,
     );
   });
 
-  it("has no variable that JavaScript's objects inherit", () => {
+  it("does not treat inherited JavaScript properties as variables", () => {
     const [service] = read("services: {a: {image: x, user: '${constructor:-b}'}}").services;
     assert.equal(service?.TaskTemplate.ContainerSpec?.User, "b");
   });

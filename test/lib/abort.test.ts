@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { abortable, cancelled } from "../../lib/abort.ts";
 
-describe("a promise that may be given up", () => {
+describe("an abortable promise", () => {
   const reason = cancelled("given up");
 
   /** An unhandled rejection is reported one turn of the event loop later. */
@@ -20,13 +20,13 @@ describe("a promise that may be given up", () => {
     return found;
   }
 
-  it("settles as it does by itself", async () => {
+  it("settles like the original promise", async () => {
     const { signal } = new AbortController();
     assert.equal(await abortable(Promise.resolve(7), signal), 7);
     await assert.rejects(abortable(Promise.reject(new Error("broken")), signal), /broken/);
   });
 
-  it("is nobody's concern once it was given up, whether before or on the way", async () => {
+  it("causes no unhandled rejection once aborted, whether before or during the wait", async () => {
     for (const isBefore of [true, false]) {
       const abort = new AbortController();
       let fail: (error: Error) => void = () => {};

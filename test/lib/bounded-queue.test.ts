@@ -9,7 +9,7 @@ const queueOf = (sizeMax: number): BoundedQueue<number> =>
   new BoundedQueue(sizeMax, (item) => item);
 
 describe("bounded queue", () => {
-  it("gives items in order, as many as are wanted, then the end", async () => {
+  it("returns items in order, up to the requested count, and then the end", async () => {
     const queue = queueOf(100);
     for (const item of [1, 2, 3]) assert.equal(queue.put(item, signal), null);
     queue.end();
@@ -19,7 +19,7 @@ describe("bounded queue", () => {
     assert.equal(await queue.take(signal), null);
   });
 
-  it("makes writers wait while it is full, and lets them go at its end", async () => {
+  it("blocks writers while it is full, and releases them when it ends", async () => {
     const queue = queueOf(10);
     let waiting = 2;
     const puts = [6, 6].map((item) => queue.put(item, signal));
@@ -39,7 +39,7 @@ describe("bounded queue", () => {
     await last;
   });
 
-  it("ends with the error that it was given, after what is in it", async () => {
+  it("ends with the given error, after the queued items", async () => {
     const queue = queueOf(10);
     queue.add(1);
     queue.end(cancelled("gone"));

@@ -14,7 +14,7 @@ describe("ids", () => {
     );
   });
 
-  it("have 25 characters whatever chance gives, and never come twice", () => {
+  it("have 25 characters for any random input, and never repeat", () => {
     const zero = { ...systemRandom, bytes: (count: number) => new Uint8Array(count) };
     assert.match(newId(zero), /^[0-9a-z]{25}$/);
     assert.equal(newId(new SeededRandom("x")), newId(new SeededRandom("x")));
@@ -23,7 +23,7 @@ describe("ids", () => {
     assert.ok([...ids].every((id) => id.length === ID_LENGTH));
   });
 
-  it("are drawn from bytes of any count", () => {
+  it("are encoded from any number of bytes", () => {
     for (const count of [0, 1, 17, 64, 65, 5000])
       assert.equal(systemRandom.bytes(count).length, count);
     const a = systemRandom.bytes(32);

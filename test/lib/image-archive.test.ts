@@ -28,13 +28,13 @@ async function filesOf(archive: Readable): Promise<Record<string, string>> {
 }
 
 describe("the archive of an image", () => {
-  it("loses the layers that the receiver has, unless they occur again above", async () => {
+  it("omits the layers that the receiver has, unless they recur in a higher layer", async () => {
     const archive = archiveOf({ [blob("a")]: "a", [blob("b")]: "b", [blob("c")]: "c" });
     const files = await filesOf(withoutLayers(archive, ["a", "b", "c", "a"].map(digest), 2));
     assert.deepEqual(Object.values(files), ["a", "c"]);
   });
 
-  it("cannot name images on its receiver", async () => {
+  it("cannot tag images on the receiver", async () => {
     const manifest = [{ Config: "c", Layers: ["l"], RepoTags: ["x:1"], repotags: ["y:1"] }];
     const index = { manifests: [{ digest: "d", annotations: { name: "z:1" } }] };
     const archive = archiveOf({

@@ -20,7 +20,7 @@ describe("a child of a process that has a database open", () => {
     await rm(dir, { recursive: true });
   });
 
-  it("has its standard streams, and none of the files", async () => {
+  it("inherits its standard streams, and none of the database's files", async () => {
     const child = spawn("/bin/sh", []);
     child.stdin.end("ls -l /proc/self/fd/\n");
     const listing = await text(child.stdout);

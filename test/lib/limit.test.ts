@@ -16,7 +16,7 @@ function gate(): { readonly open: () => void; readonly passed: Promise<void> } {
 }
 
 describe("limit", () => {
-  it("runs so many at a time, and the others in order", async () => {
+  it("runs a limited number at a time, and the others in order", async () => {
     const limit = new Limit(2);
     const gates = Array.from({ length: 5 }, gate);
     const order: number[] = [];
@@ -36,7 +36,7 @@ describe("limit", () => {
     assert.deepEqual(order, [0, 1, 2, 3, 4]);
   });
 
-  it("gives the place on when work fails, and lets those go who do not wait any more", async () => {
+  it("releases the slot when work fails, and rejects waiters that abort", async () => {
     const limit = new Limit(1);
     const first = gate();
     const running = limit.run(() => first.passed.then(() => assert.fail("broken")), signal);

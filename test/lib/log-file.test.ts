@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { LOG_FILE_BYTES_MAX, rotateLogFile } from "../../lib/log-file.ts";
 
 describe("the log file of a detached process", () => {
-  it("starts again when it is large, but only if the process writes to it", async () => {
+  it("is rotated when it is large, but only if the process writes to it", async () => {
     const dir = await mkdtemp(join(tmpdir(), "skep-log-file-"));
     const path = join(dir, "log");
     try {

@@ -10,7 +10,7 @@ const LOGS = `
   console.log("goes on");`;
 
 describe("the log", () => {
-  it("costs lines where its disk is full, not the process", () => {
+  it("drops lines on a full disk, without ending the process", () => {
     const full = openSync("/dev/full", "w");
     try {
       const { status, stdout } = spawnSync(

@@ -42,7 +42,7 @@ describe("calls between two processes", () => {
     await exit;
   });
 
-  it("are answered, each with its own answer, while the other one asks back", async () => {
+  it("each get their own answer, while the other process calls back", async () => {
     const greetings = await Promise.all(["Ada", "Bob"].map((name) => calls.call("greet", name)));
     assert.deepEqual(greetings, ["hello Lady Ada", "hello Bob"]);
   });

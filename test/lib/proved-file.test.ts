@@ -9,7 +9,7 @@ import { SwarmError } from "../../lib/errors.ts";
 import { writeProved } from "../../lib/proved-file.ts";
 import { SeededRandom } from "../../lib/random.ts";
 
-describe("a proved file", () => {
+describe("a verified file", () => {
   let dir: string;
   let path: string;
   beforeEach(async () => {
@@ -29,7 +29,7 @@ describe("a proved file", () => {
   const modules = { clock: systemClock, random: new SeededRandom("file") };
   const read = (chunks: AsyncIterable<Uint8Array>): Promise<string> => text(Readable.from(chunks));
 
-  it("has its name once it was read back, and is for its owner alone", async () => {
+  it("gets its name after it was read back, and is private to its owner", async () => {
     const seen: string[][] = [];
     const prove = async (chunks: AsyncIterable<Uint8Array>): Promise<string> => {
       seen.push(await readdir(dir));
@@ -41,7 +41,7 @@ describe("a proved file", () => {
     assert.equal((await stat(path)).mode & 0o777, 0o600);
   });
 
-  it("takes no name that is taken, unless it may", async () => {
+  it("does not replace an existing file unless allowed to", async () => {
     await written("first");
     await assert.rejects(written("second"), /exists already: choose another name, or use --force/);
     assert.equal(await readFile(path, "utf8"), "first");
@@ -56,7 +56,7 @@ describe("a proved file", () => {
     assert.equal(await readFile(path, "utf8"), "somebody else's");
   });
 
-  it("leaves nothing behind when its source, its proof or its user gives up", async () => {
+  it("leaves nothing behind when its source or verification fails, or it is aborted", async () => {
     const broken = async function* (): AsyncIterable<Uint8Array> {
       yield Buffer.from("half");
       throw new SwarmError("unavailable", "the source broke off");
@@ -73,7 +73,7 @@ describe("a proved file", () => {
     assert.deepEqual(await readdir(dir), []);
   });
 
-  it("clears away what was abandoned, whoever wrote it, and nothing that may be under way", async () => {
+  it("removes abandoned files of any writer, but none that may be in progress", async () => {
     const [old, young] = ["other.unproved-0123456789ab", "file.unproved-ba9876543210"];
     for (const name of [old, young, "old"]) await writeFile(join(dir, name), "");
     const anHourAgo = (systemClock.now() - 3_601_000) / 1000;
@@ -82,7 +82,7 @@ describe("a proved file", () => {
     assert.deepEqual((await readdir(dir)).sort(), ["file", young, "old"].sort());
   });
 
-  it("takes the place of no device, link or directory", async () => {
+  it("never replaces a device, link or directory", async () => {
     await symlink("/dev/null", path);
     for (const replace of [false, true])
       await assert.rejects(

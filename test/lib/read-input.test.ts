@@ -20,7 +20,7 @@ describe("a file that a user names", () => {
     await assert.rejects(readInput(file), /large is larger than 16 MiB/);
   });
 
-  it("is refused if it has no end", async () => {
+  it("is refused if it is endless", async () => {
     await assert.rejects(readInput("/dev/zero"), /\/dev\/zero is larger than 16 MiB/);
   });
 });

@@ -70,7 +70,7 @@ describe("running a program", () => {
     assert.equal(await exit, 0);
   });
 
-  it("returns the reason of a failure when it blocks", () => {
+  it("returns the reason of a failure when run synchronously", () => {
     assert.equal(failureOfSync(["true"], BRIEF.timeoutMs), undefined);
     assert.equal(failureOfSync(sh("echo why >&2; false"), BRIEF.timeoutMs), "why");
     assert.match(failureOfSync(["sleep", "1000"], 50) ?? "", /ETIMEDOUT/);

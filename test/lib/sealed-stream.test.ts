@@ -27,7 +27,7 @@ function open(bytes: Buffer, passphrase = "correct horse"): Promise<Buffer> {
 }
 
 describe("a sealed stream", () => {
-  it("comes back as it was, whatever its length", async () => {
+  it("round-trips at any length", async () => {
     for (const size of [0, PIECE, 2 * PIECE + 1]) {
       const clear = content(size);
       const closed = await seal(clear);
@@ -36,13 +36,13 @@ describe("a sealed stream", () => {
     }
   });
 
-  it("opens with no other passphrase, and with the same one typed another way", async () => {
+  it("opens only with its passphrase, even if that is typed in another form", async () => {
     const closed = await seal(content(100), "caf\u00e9");
     assert.deepEqual(await open(closed, "cafe\u0301"), content(100));
     await assert.rejects(open(closed, "cafe"), (error) => isSwarmError(error, "unauthenticated"));
   });
 
-  it("is refused when a byte differs, the end is missing, or pieces changed places", async () => {
+  it("is rejected when a byte differs, it is truncated, or pieces are reordered", async () => {
     const closed = await seal(content(3 * PIECE));
     const head = closed.length - 3 * (PIECE + 16);
     const piece = (at: number): Buffer =>
@@ -59,14 +59,14 @@ describe("a sealed stream", () => {
       await assert.rejects(open(bytes), /the file is damaged after \d+ bytes/, name);
   });
 
-  it("asks for no passphrase where there is none", async () => {
+  it("asks for no passphrase if the stream is not encrypted", async () => {
     for (const text of ["a line\nand more", "no line", ""]) {
       const clear = unsealed(inChunks(Buffer.from(text), 3), () => assert.fail("asked"));
       assert.equal((await bytesOf(clear)).toString(), text);
     }
   });
 
-  it("takes no open stream for a sealed one", async () => {
+  it("does not accept an unencrypted stream as sealed", async () => {
     const options = { mustBeSealed: true };
     const open = unsealed(
       inChunks(Buffer.from("a line\n"), 3),

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { SerialQueue } from "../../lib/serial-queue.ts";
 
 describe("a serial queue", () => {
-  it("begins a task when the one before has ended, failed or not", async () => {
+  it("starts a task when the previous one has ended, even if it failed", async () => {
     const queue = new SerialQueue({ what: "tasks", max: 3 });
     const seen: string[] = [];
     const task = (name: string, error?: Error) => async () => {
@@ -26,7 +26,7 @@ describe("a serial queue", () => {
     assert.equal(queue.size, 0);
   });
 
-  it("refuses what is beyond its bound, and takes more when there is room", async () => {
+  it("rejects tasks beyond its limit, and accepts more when there is room", async () => {
     const queue = new SerialQueue({ what: "tasks", max: 1 });
     let release = (): void => {};
     const first = queue.run(() => new Promise<void>((resolve) => (release = resolve)));
@@ -40,7 +40,7 @@ describe("a serial queue", () => {
     await queue.run(async () => {});
   });
 
-  it("is settled when what was there has ended, failed or not", async () => {
+  it("settles when the queued tasks have ended, even if they failed", async () => {
     const queue = new SerialQueue({ what: "tasks", max: 2 });
     const seen: string[] = [];
     const task = (name: string) => async () => {

@@ -4,7 +4,7 @@ import ipaddr from "ipaddr.js";
 import { addressText, ipv6At, ipv6Number, parseAddress } from "../../lib/subnet.ts";
 
 describe("an IPv4 address", () => {
-  it("is read where ipaddr.js reads four decimal parts, and nowhere else", () => {
+  it("is parsed exactly when ipaddr.js accepts it as four decimal parts", () => {
     const odd = fc.constantFrom("", "256", "1000", "01", "00", "0x1", "-1", " 1", "1\n", "1e1");
     const part = fc.oneof(
       { arbitrary: fc.nat(255).map(String), weight: 12 },
@@ -24,7 +24,7 @@ describe("an IPv4 address", () => {
 });
 
 describe("an address of an IPv6 block", () => {
-  it("has a number, from which it can be made again", () => {
+  it("converts to its index in the block and back", () => {
     const blocks = fc.constantFrom(
       "fd00:5::/64",
       "2001:db8:0:ff00::/56",
@@ -39,7 +39,7 @@ describe("an address of an IPv6 block", () => {
     assert.equal(ipv6At("fd00:5::/64", 258), "fd00:5::102");
   });
 
-  it("has none outside of it", () => {
+  it("has no index if it is outside the block", () => {
     for (const address of ["fd00:6::1", "10.0.0.1", "", "fd00:5::1/64"])
       assert.equal(ipv6Number("fd00:5::/64", address), undefined, address);
   });

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { linesOf, textOf, utf8Of } from "../../lib/text-file.ts";
 
-describe("the text of a file that a person has written", () => {
+describe("the text of a user's file", () => {
   const read = (...parts: readonly (string | readonly number[])[]): string =>
     textOf(Buffer.concat(parts.map((part) => Buffer.from(part as string))), "a.env");
 
@@ -12,14 +12,14 @@ describe("the text of a file that a person has written", () => {
     assert.equal(read(""), "");
   });
 
-  it("is UTF-16 after the mark of either order, as Windows saves it", () => {
+  it("is UTF-16 after a byte-order mark of either order, as Windows saves it", () => {
     const text = Buffer.from("\uFEFFPASS=grün", "utf16le");
     assert.equal(textOf(text, "a.env"), "PASS=grün");
     assert.equal(textOf(Buffer.from(text).swap16(), "a.env"), "PASS=grün");
     assert.throws(() => utf8Of(text, "a.env"), /^SwarmError: a\.env line 1 is not UTF-8/);
   });
 
-  it("is refused with its line where it is anything else", () => {
+  it("is rejected with the line number in any other encoding", () => {
     assert.throws(
       () => read("A=1\nPASS=gr", [0xfc], "n\n"),
       /^SwarmError: a\.env line 2 is not UTF-8/,
@@ -28,7 +28,7 @@ describe("the text of a file that a person has written", () => {
     assert.throws(() => read("A\0=\0"), /a\.env line 1 is not UTF-8/);
   });
 
-  it("has lines, whatever ends them", () => {
+  it("is split into lines with any line ending", () => {
     for (const text of ["A=1\n\nB=2\n", "A=1\r\n\r\nB=2\r\n", "A=1\r\rB=2\r"])
       assert.deepEqual(linesOf(text), ["A=1", "", "B=2", ""]);
     assert.deepEqual(linesOf("A=with\ra return\nB=2"), ["A=with\ra return", "B=2"]);

@@ -14,7 +14,7 @@ function stepped(hours: number, stepMs: number) {
 }
 
 describe("a timeline", () => {
-  it("knows the age of a stored time after steps in either direction", () => {
+  it("computes the age of a stored time after clock steps in either direction", () => {
     for (const stepMs of [0, 5_000, -5_000, 9_000 * HOUR, -9_000 * HOUR]) {
       const { timeline, wallAt, nowMs } = stepped(3, stepMs);
       const [first, second] = [wallAt(HOUR / 2), wallAt(2.5 * HOUR)];
@@ -24,26 +24,26 @@ describe("a timeline", () => {
     }
   });
 
-  it("counts a time of a clock that was ahead from its own beginning", () => {
+  it("treats a time from a clock that was ahead as the start of the timeline", () => {
     const { timeline } = stepped(1, 0);
     assert.equal(timeline.at(START + 5 * HOUR), START);
     assert.equal(timeline.between(START + 5 * HOUR, START + 7 * HOUR), 2 * HOUR);
   });
 
-  it("lets no deadline begin before itself", () => {
+  it("starts no deadline before the start of the timeline", () => {
     const { timeline } = stepped(1, 0);
     assert.equal(timeline.deadline(START - 5 * HOUR, HOUR), START + HOUR);
     assert.equal(timeline.deadline(START + 7, HOUR), START + HOUR + 7);
   });
 
-  it("takes a time from before the steps that it remembers for an old one", () => {
+  it("treats a time from before the remembered steps as old", () => {
     const { timeline, wallAt, nowMs } = stepped(100, -9_000 * HOUR);
     assert.ok(nowMs - timeline.at(wallAt(HOUR / 2)) >= 64 * HOUR);
   });
 });
 
 describe("a time as an id", () => {
-  it("differs from the one before, and returns to the clock when that was ahead", () => {
+  it("differs from the previous id, and follows the clock again if that id was ahead", () => {
     const ids = [START - 1, START, START + 1, START + HOUR].map((id) => timeAsId(id, START));
     assert.deepEqual(ids, [START, START + 1, START + 2, START]);
   });

@@ -41,7 +41,7 @@ describe("the archive of a volume", () => {
     });
   });
 
-  it("is restored without its manifest, however it is cut into chunks", () =>
+  it("is restored without its manifest, with any chunk sizes", () =>
     fc.assert(
       fc.asyncProperty(fc.integer({ min: 100, max: 20_000 }), async (size) => {
         assert.deepEqual(await buffer(verified(inPieces(backup, size))), tar);
@@ -59,29 +59,29 @@ describe("the archive of a volume", () => {
       { numRuns: 300 },
     ));
 
-  it("is refused if it is cut off, or has zeros from any block on", async () => {
+  it("is rejected if it is truncated, or zeroed from any block on", async () => {
     for (let at = 0; at < backup.length; at += 512)
       await assert.rejects(open(backup.subarray(0, at)), { code: "invalid" });
     for (let at = 0; at <= backup.findLastIndex((byte) => byte !== 0); at += 512)
       await assert.rejects(open(Buffer.from(backup).fill(0, at)), { code: "invalid" });
   });
 
-  it("does not pass as an old one without its first header", () =>
+  it("is not mistaken for the old format when its first header is missing", () =>
     assert.rejects(open(backup.subarray(1024)), /data after its end/));
 
-  it("is neither made nor restored with a block of zeros between two files", async () => {
+  it("is neither created nor restored with a block of zeros between two files", async () => {
     const stray = Buffer.concat([tar.subarray(0, 1536), Buffer.alloc(512), tar.subarray(1536)]);
     await assert.rejects(backUp(stray), /zeros between two files/);
     await assert.rejects(open(stray), /zeros between two files/);
   });
 
-  it("is not made of the empty output of another tar", () =>
+  it("is not created from the empty output of another tar", () =>
     assert.rejects(backUp(Buffer.alloc(0)), /incomplete/));
 
-  it("of a newer format is refused as such", () =>
+  it("is rejected as newer if it has a newer format", () =>
     assert.rejects(open(Buffer.concat([commentMember("skep volume backup 2"), tar])), /format 2/));
 
-  it("of Skep 0.3.0 is restored", async () => {
+  it("is restored if written by Skep 0.3.0", async () => {
     const plain = await open(old);
     assert.equal(await verifyArchive(inPieces(old)), undefined);
     assert.equal(gnuTar(plain, "-tv"), gnuTar(old, "-tv"));
@@ -115,7 +115,7 @@ describe("the archive of a volume", () => {
     }
   });
 
-  it("of another program is restored, with long names and sparse files", async () => {
+  it("is restored if written by another program, with long names and sparse files", async () => {
     const dir = fs.mkdtempSync(path.join(os.tmpdir(), "archive-"));
     try {
       const file = fs.openSync(path.join(dir, "x".repeat(150)), "w");

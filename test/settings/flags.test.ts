@@ -36,7 +36,7 @@ describe("settings: flags that need another, or exclude one", () => {
     }
   });
 
-  it("edits the networks of a service that has them beside its template", async () => {
+  it("edits the networks of a service that specifies them outside its template", async () => {
     const { text } = await perform("service update -d --network-add front db");
     assert.match(text, /^POST .*Networks:\[{Target:beside},{Target:n1/m);
   });

@@ -230,7 +230,7 @@ describe("settings: requests to a cluster", () => {
     it(`refuses one of ${path} with ${refusal.source}`, () =>
       assert.rejects(send(`POST /${path}/create`, body), refusal));
 
-  it("takes a spec back that an earlier version has stored with a setting without effect", async () => {
+  it("accepts a spec with an ineffective setting that an earlier version stored", async () => {
     await cluster.store.update((tx) => {
       const { spec, ...service } = tx.view.service.resolve("b");
       const task = spec?.task ? { ...spec.task, logDriver: { name: "syslog", options: {} } } : null;

@@ -46,13 +46,13 @@ describe("settings: a new swarm", () => {
     await rm(dir, { recursive: true });
   });
 
-  it("has the root that it is given, and a spec that can be sent back", async () => {
+  it("uses the given root, and has a spec that can be sent back", async () => {
     const { TLSInfo, Spec, Version } = await docker.swarmInspect();
     assert.equal(TLSInfo.TrustRoot.trim(), root.certificate.trim());
     await docker.swarmUpdate({ ...Spec, version: Version.Index });
   });
 
-  it("cuts networks of the given size from the given pool", async () => {
+  it("allocates subnets of the given size from the given pool", async () => {
     const read = async () =>
       (await docker.getNetwork("ingress").inspect()).IPAM?.Config?.[0]?.Subnet;
     assert.equal(await eventually("the ingress network has a subnet", read), "10.77.0.0/27");
@@ -66,7 +66,7 @@ describe("settings: a new swarm", () => {
     assert.deepEqual(seen, [{ intervalEntries: 77, keepEntries: 7 }]);
   });
 
-  it("is not forced anew with other networking, or with an external CA", async () => {
+  it("rejects force-new-cluster with different networking, or with an external CA", async () => {
     await assert.rejects(
       force({ DefaultAddrPool: ["10.88.0.0/16"] }),
       /--default-addr-pool is 10.77.0.0\/16 /,
@@ -83,7 +83,7 @@ describe("settings: a new swarm", () => {
     assert.deepEqual(swarmd.node.replacedStates(), []);
   });
 
-  it("is forced anew with its own or the default networking, and takes an availability only if one is named", async () => {
+  it("accepts force-new-cluster with its own or the default networking, and sets only a given availability", async () => {
     await force({ DefaultAddrPool: null, SubnetSize: 24, DataPathPort: 0, Availability: "" });
     assert.equal(await availability(), "pause");
     await force({ ...NETWORKING, Availability: "drain" });
@@ -92,7 +92,7 @@ describe("settings: a new swarm", () => {
     assert.deepEqual({ DefaultAddrPool, SubnetSize, DataPathPort }, NETWORKING);
   });
 
-  it("is forced anew without autolock, if the command says so", async () => {
+  it("disables autolock on force-new-cluster, if the command says so", async () => {
     const { Spec, Version } = await docker.swarmInspect();
     await docker.swarmUpdate({
       ...Spec,

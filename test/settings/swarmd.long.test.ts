@@ -48,14 +48,14 @@ describe("settings: the flags of swarmd", () => {
     assert.deepEqual([description?.Hostname, description?.Engine?.Labels?.["zone"]], ["own", "a"]);
   });
 
-  it("choose the form of the log, which names a flag without effect", () => {
+  it("choose the log format, and the log names a flag without effect", () => {
     assert.match(log, /^\{.*"flag":"--backup-every".*\}$/m);
     assert.doesNotMatch(log, /swarmd answers/);
   });
 
   it("print the version", () => assert.match(swarmd("--version").stdout, /^\d+\.\d+\.\d+/));
 
-  it("give the tools a state directory and the key to it", () => {
+  it("give the tools a state directory and its unlock key", () => {
     for (const tool of ["verify", "dump", "force-new-cluster"]) {
       assert.match(swarmd("raft", tool, "--state-dir", dir).stderr, /key/);
       const { status, stderr } = swarmd(

@@ -25,14 +25,14 @@ describe("the checks of addresses", () => {
     ]);
   });
 
-  it("tell a worker that finds no manager how to name one", () => {
+  it("tell a worker without a reachable manager how to specify one", () => {
     const silent = { NodeID: "", Addr: "192.0.2.1:2377", Error: "timeout" };
     assert.match(next(knownManagers, { managers: [silent] })?.[0] ?? "", /swarm rejoin HOST:PORT$/);
     const answers = { NodeID: "", Addr: "192.0.2.3:2377" };
     assert.equal(next(knownManagers, { managers: [silent, answers] }), undefined);
   });
 
-  it("give the address of a moved manager to the workers that went silent then, not later", () => {
+  it("suggest a moved manager's address only for workers that went silent around the move", () => {
     const Move = { From: "192.0.2.1:2377", To: "192.0.2.11:2377", At: "2026-01-01T10:00:00Z" };
     const nodes = ["w1", "w2"].map((id) => node(id, { State: "down" }));
     const times = [

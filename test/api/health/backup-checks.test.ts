@@ -15,16 +15,16 @@ function madeAgo(ms: number, more: Partial<Service["BackupStatus"]> = {}): reado
 }
 
 describe("the findings about scheduled backups", () => {
-  it("are none while the next one may still be running", () => {
+  it("are absent while the next backup may still be running", () => {
     assert.deepEqual([madeAgo(0), madeAgo(2 * HOUR), codesOf({})], [[], [], []]);
   });
 
-  it("say that one is overdue, also if none was ever tried or the clock was ahead", () => {
+  it("report an overdue backup, even if none was ever tried or the clock was ahead", () => {
     for (const codes of [madeAgo(3 * HOUR), madeAgo(-HOUR), codesOf({ UpdatedAt: at(3 * HOUR) })])
       assert.deepEqual(codes, ["volume-backup-overdue"]);
   });
 
-  it("pass on failures, warnings, and that no other machine has it", () => {
+  it("report failures, warnings, and backups that exist on only one machine", () => {
     assert.deepEqual(madeAgo(0, { Error: "full", Warning: "changed", NotCopied: "alone" }), [
       "volume-backup-failed",
       "volume-backup-not-copied",

@@ -82,7 +82,7 @@ function found(facts: Partial<Facts>): {
 }
 
 describe("the checks of nodes and managers", () => {
-  it("notes missing programs for volumes once a service has a local one", () => {
+  it("note missing volume tools once a service has a local volume", () => {
     const host = { ...WELL.host!, MissingDataTools: ["rsync", "tar"] };
     const Spec = {
       Name: "db",
@@ -99,7 +99,7 @@ describe("the checks of nodes and managers", () => {
     assert.deepEqual(next({ host, services, nodes: [node("m1")] }), ["apt install tar"]);
   });
 
-  it("warns before the last tenth of a network's addresses, or of a pool's subnets, is in use", () => {
+  it("warn when a tenth of a network's addresses, or of a pool's subnets, is left", () => {
     const subnet = (Subnet: string, Used: number, Free: number) => ({
       Subnet,
       Used,
@@ -124,7 +124,7 @@ describe("the checks of nodes and managers", () => {
     );
   });
 
-  it("find nothing where all is well, and say what was looked at", () => {
+  it("find nothing in a healthy swarm, and list what was checked", () => {
     const { Findings: findings, Well: well } = diagnose(WELL);
     assert.deepEqual(findings, []);
     assert.match(well.join(), /quorum \(3 of 3 managers are up, 2 needed: 1 more may fail\)/);
@@ -146,7 +146,7 @@ describe("the checks of nodes and managers", () => {
     assert.deepEqual(voting.steps, ["broken: journalctl --unit swarmd --lines 50"]);
   });
 
-  it("tell a manager and a worker that the leader does not reach", () => {
+  it("report a manager and a worker that the leader cannot reach", () => {
     const managers = [manager("m1", { LeaderID: undefined }), manager("m2"), manager("m3")];
     assert.match(found({ managers }).text, /^the other managers have a leader, but it does not/);
     const worker = (Disconnected: number) =>
@@ -158,7 +158,7 @@ describe("the checks of nodes and managers", () => {
     assert.deepEqual([worker(3e9), worker(11e9)], [[], ["node-disconnected"]]);
   });
 
-  it("tell a manager that lags, has another version, or is reached at one port only", () => {
+  it("report a manager that lags, has another version, or is reachable on one port only", () => {
     const shut = { ...manager("m3"), RaftReachable: false };
     const behind = manager("m2", { LastIndex: 100, Version: "1.1.0" });
     const { steps, text } = found({ managers: [manager("m1"), behind, shut, manager("m4")] });
@@ -170,7 +170,7 @@ describe("the checks of nodes and managers", () => {
     assert.ok(steps.includes("warning: nc -vz m3 2378"), steps.join());
   });
 
-  it("tell builds of one version apart, on workers too", () => {
+  it("distinguish builds of one version, on workers too", () => {
     const worker = (name: string, version: string): Node => ({
       ...node(name),
       Description: { Hostname: name, Engine: { Labels: { "skep.version": version } } },
@@ -197,7 +197,7 @@ describe("the checks of nodes and managers", () => {
     ]);
   });
 
-  it("take a clock for wrong only where the way there cannot be the reason", () => {
+  it("report clock skew only if network latency cannot explain it", () => {
     const slow = manager("m2", { ClockAhead: 2e9, ClockError: 1.5e9 });
     assert.deepEqual(found({ managers: [manager("m1"), slow, manager("m3")] }).steps, []);
     const wrong = manager("m2", { ClockAhead: -90e9 });
@@ -206,7 +206,7 @@ describe("the checks of nodes and managers", () => {
     assert.match(text, /host-m2 is 90.0 s behind/);
   });
 
-  it("name the manager whose clock differs from most, also if it leads or is asked", () => {
+  it("name the manager whose clock differs from the majority, even the leader or the local one", () => {
     const others = ["m2", "m3"].map((name) => manager(name, { ClockAhead: -90e9 }));
     const { text } = found({ managers: [manager("m1"), ...others] });
     assert.equal(
@@ -215,7 +215,7 @@ describe("the checks of nodes and managers", () => {
     );
   });
 
-  it("leave a wrong clock to the node's condition where there is one, and do not call it well", () => {
+  it("leave clock skew to the node's condition if there is one, and do not report it as healthy", () => {
     const managers = [manager("m1"), manager("m2", { ClockAhead: -90e9 }), manager("m3")];
     const leader = { ...node("m1"), ManagerStatus: { Leader: true } } as Node;
     const before = diagnose({ ...WELL, managers, nodes: [leader, node("m2"), node("m3")] });
@@ -227,12 +227,12 @@ describe("the checks of nodes and managers", () => {
     ]);
   });
 
-  it("give the command for a fault of a node's networks", () => {
+  it("suggest the command for a fault of a node's networks", () => {
     const nodes = [node("m1"), ailing("m2", "Network", "mtu-too-large", "eth0/1400")];
     assert.deepEqual(found({ nodes }).steps, ["broken: on host-m2: ip link set dev eth0 mtu 1400"]);
   });
 
-  it("call nothing well that they have not checked, and say why", () => {
+  it("report nothing unchecked as healthy, and say why it was not checked", () => {
     const seen = (facts: Partial<Facts>) => {
       const addressUsage = { Networks: [], Pools: [] };
       const { Well, Unknown } = diagnose({
@@ -272,7 +272,7 @@ describe("the checks of nodes and managers", () => {
     assert.equal(codes.filter((code) => code === "disk-failing").length, 1);
   });
 
-  it("tell disks that are full, slow or refuse writes, and an engine that is missing", () => {
+  it("report full, slow or unwritable disks, and a missing engine", () => {
     const disks = [
       { FreeBytes: 1e6 },
       { FreeBytes: 100e6 },
@@ -300,7 +300,7 @@ describe("the checks of nodes and managers", () => {
     );
   });
 
-  it("tell certificates that nobody renews, but not those of nodes that are away", () => {
+  it("report certificates that are not being renewed, except on unreachable nodes", () => {
     const late = [times("m1", 60), times("m2", 3), times("m3", -1)];
     const { steps, text } = found({ times: late });
     assert.deepEqual(steps, [
@@ -315,7 +315,7 @@ describe("the checks of nodes and managers", () => {
     assert.equal(away.text, "node host-m2 is down: for 2 days");
   });
 
-  it("tell services that are short of tasks, and take no job for one", () => {
+  it("report services with missing tasks, but not jobs", () => {
     const service = (Name: string, RunningTasks: number, Mode: object = {}) => ({
       ID: Name,
       Version: { Index: 1 },
@@ -338,7 +338,7 @@ describe("the checks of nodes and managers", () => {
 });
 
 describe("the check of conditions", () => {
-  it("sends the reader to the clone, and not to the node that it copies", () => {
+  it("directs the user to the clone, not to the original node", () => {
     const cloned = ailing("w1", "Identity", "node-cloned", "10.0.0.8");
     assert.ok(
       found({ nodes: [...WELL.nodes!, cloned] }).steps.includes(
@@ -368,7 +368,7 @@ describe("the check of conditions", () => {
     assert.equal(text, "on node host-w1, a disk is full (/my data): 0B free; it gets no new tasks");
   });
 
-  it("believes this node rather than the managers, and knows of the brake", () => {
+  it("prefers this node's own conditions to the managers' copy, and reports the brake", () => {
     const codes = (facts: Partial<Facts>) =>
       diagnose({ ...WELL, ...facts }).Findings.map(({ Code }) => Code);
     assert.deepEqual(codes({ host: { ...WELL.host!, Conditions: [down] } }), ["engine-down"]);

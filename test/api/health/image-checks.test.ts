@@ -19,11 +19,11 @@ function found(Image: string, more: Partial<KeptImage>, state = "ready"): readon
 }
 
 describe("the findings about images that exist only on nodes", () => {
-  it("are none while a node has the image and no copy has failed", () => {
+  it("are absent while a node has the image and no copy has failed", () => {
     assert.deepEqual(found("shop:2", {}), []);
   });
 
-  it("say that it is lost, out of reach or without a second copy", () => {
+  it("report an image that is lost, unreachable or has no second copy", () => {
     assert.deepEqual(
       [
         found("shop:2", { NodeIDs: [] }),

@@ -6,8 +6,8 @@ import { at, findingsIn, MINUTE, node, SECOND, service, swarm, task } from "../.
 const told = (given: Partial<Swarm>): readonly (readonly string[])[] =>
   findingsIn(swarm(given)).map(({ Cause, Evidence, Next }) => [Cause, Evidence, Next]);
 
-describe("what is wrong in a swarm", () => {
-  it("is a service whose tasks keep failing, until one has run for a minute", () => {
+describe("the checks of services", () => {
+  it("report a service whose tasks keep failing, until one has run for a minute", () => {
     const deaths = [30, 20, 10].map((s) => task("failed", s * SECOND, {}, "exit (1)"));
     assert.deepEqual(told({ tasks: [...deaths, task("running", 5 * SECOND)] }), [
       [
@@ -20,7 +20,7 @@ describe("what is wrong in a swarm", () => {
     assert.deepEqual(told({ tasks: [...past, task("running", 2 * MINUTE)] }), []);
   });
 
-  it("does not depend on the clock of a task's node, or on one that was set back", () => {
+  it("do not depend on the clock of a task's node, or on a clock that was set back", () => {
     const stamped = (State: string, agoMs: number, nodeAheadMs: number) =>
       task(State, agoMs, { Status: { State, Timestamp: at(agoMs - nodeAheadMs) } });
     const count = (agoMs: number, nodeAheadMs: number): number => {
@@ -36,13 +36,13 @@ describe("what is wrong in a swarm", () => {
     assert.deepEqual(told({ services: [service("web", { UpdateStatus })] }), []);
   });
 
-  it("is a failed task that nothing replaces, but not one of a slot that was scaled away", () => {
+  it("report a failed task without a replacement, unless its slot was scaled down", () => {
     const tasks = [task("failed", MINUTE, {}, "gone")];
     assert.match(told({ tasks })[0]?.[1] ?? "", /^gone \(once/);
     assert.deepEqual(told({ tasks: [task("failed", MINUTE, { Slot: 4 })] }), []);
   });
 
-  it("is a task that waits, with the scheduler's reason and a command that a shell understands", () => {
+  it("report a pending task with the scheduler's reason and a shell-quoted command", () => {
     const name = "it's";
     const tasks = [1, 2].map((Slot) =>
       task("pending", MINUTE, { Slot, ServiceID: name }, "no suitable node"),
@@ -56,14 +56,14 @@ describe("what is wrong in a swarm", () => {
     ]);
   });
 
-  it("is a task whose volume has kept other options than its service asks for", () => {
+  it("report a task whose volume has other options than its service specifies", () => {
     const Labels = { "skep.outdated-volumes": "share" };
     const [[cause = "", , next = ""] = []] = told({ tasks: [task("running", MINUTE, { Labels })] });
     assert.match(cause, /^volume share on node \S+ keeps its earlier driver options/);
     assert.match(next, /^swarm volume rm --node \S+ share$/);
   });
 
-  it("is a rollout that is paused, waits for its user, or was rolled back", () => {
+  it("report a rollout that is paused, waits for its user, or was rolled back", () => {
     const update = (
       State: string,
       Message = "",
@@ -93,7 +93,7 @@ describe("what is wrong in a swarm", () => {
     assert.deepEqual(update("completed"), []);
   });
 
-  it("is a node that only the managers reach", () => {
+  it("report a node that only the managers can reach", () => {
     const Status = {
       State: "ready",
       Message: "no packets pass between it and n2",
@@ -116,12 +116,12 @@ describe("what is wrong in a swarm", () => {
     );
   });
 
-  it("is a service whose tasks are rejected, which leaves no log", () => {
+  it("report a service whose tasks are rejected, and so have no log", () => {
     const tasks = [30, 20, 10].map((s) => task("rejected", s * SECOND, {}, "No such image"));
     assert.match(told({ tasks })[0]?.[2] ?? "", /^swarm task why \S+$/);
   });
 
-  it("is the last run of a job that has failed, until the next one", () => {
+  it("report a job's failed last run until the next run", () => {
     const job = (Index: number): Service => {
       const one = service("nightly", { JobStatus: { JobIteration: { Index } } });
       return { ...one, Spec: { ...one.Spec, Mode: { ReplicatedJob: {} } } };
@@ -139,7 +139,7 @@ describe("what is wrong in a swarm", () => {
     assert.deepEqual(told({ services: [job(5)], tasks }), []);
   });
 
-  it("is a task that waits on a node that is down", () => {
+  it("report a task that waits on a down node", () => {
     const nodes = [node("n1", "down")];
     assert.deepEqual(told({ nodes, tasks: [task("running", MINUTE)] })[1], [
       "web.1 is on node n1, which is down",

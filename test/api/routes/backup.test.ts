@@ -8,7 +8,7 @@ describe("backups over the API", () => {
   });
   afterEach(() => rig.close());
 
-  it("come from managers as they are written", async () => {
+  it("are streamed from managers", async () => {
     assert.equal((await rig.get("/skep/v1/backup")).status, 503);
     rig.node.activate();
     const reply = await rig.get("/skep/v1/backup");
@@ -16,7 +16,7 @@ describe("backups over the API", () => {
     assert.equal(reply.headers["content-type"], "application/octet-stream");
   });
 
-  it("need a connection of their own to be restored", async () => {
+  it("need an upgraded connection to be restored", async () => {
     const reply = await rig.post("/skep/v1/restore", {});
     assert.equal(reply.status, 400);
     assert.match(reply.message(), /send Connection: Upgrade/);

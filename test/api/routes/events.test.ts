@@ -96,7 +96,7 @@ describe("/events", () => {
     assert.equal((await next(ofWeb)).Action, "remove");
   });
 
-  it("prints changes of tasks for those who name the type", async () => {
+  it("prints task changes only if the type is requested", async () => {
     const query = encodeURIComponent(JSON.stringify({ type: ["task", "service"] }));
     const lines = linesOf(await rig.stream(`/events?filters=${query}`));
     await rig.post("/services/create", SPEC);
@@ -106,7 +106,7 @@ describe("/events", () => {
     assert.deepEqual([Type, Action, Actor.ID], ["task", "create", task.id]);
   });
 
-  it("finds objects by the beginning of their id or name, whatever the type", async () => {
+  it("matches objects by id or name prefix, whatever their type", async () => {
     const from = systemClock.now() / 1000 - 1;
     const { ID } = (await rig.post("/services/create", SPEC)).json() as { readonly ID: string };
     await rig.post("/configs/create", { Name: "web_conf", Data: "eA==" });
@@ -124,14 +124,14 @@ describe("/events", () => {
     assert.deepEqual(await seen({ config: ["web_"] }), ["config"]);
   });
 
-  it("ends at the time asked for, and at once when that has passed", async () => {
+  it("ends at the requested time, or at once if that has passed", async () => {
     const reply = await rig.get("/events?since=1&until=2");
     assert.equal(reply.status, 200);
     assert.equal(reply.text, "");
     assert.equal((await rig.get("/events?until=soon")).status, 400);
   });
 
-  it("watches the cluster once for all clients, and again after the watch broke", async () => {
+  it("shares one cluster watch among all clients, and reopens it after a failure", async () => {
     const streams = [await rig.stream("/events"), await rig.stream("/events")];
     assert.equal(rig.control.watchers, 1);
     const ended = streams.map(
@@ -151,7 +151,7 @@ describe("/events", () => {
     assert.equal(rig.control.watchers, 1);
   });
 
-  it("lets go of the watch when this node stops being a manager", async () => {
+  it("closes the watch when this node stops being a manager", async () => {
     await rig.get("/nodes");
     assert.equal(rig.control.watchers, 1);
     rig.node.state = { ...rig.node.state, controlAvailable: false };
@@ -161,7 +161,7 @@ describe("/events", () => {
     assert.equal(rig.control.watchers, 0);
   });
 
-  it("keeps the latest 256 events for those who ask for the past", async () => {
+  it("keeps the latest 256 events for requests for past events", async () => {
     await rig.close();
     const clock = new SimClock();
     rig = await Rig.open({ clock });

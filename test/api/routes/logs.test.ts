@@ -98,7 +98,7 @@ describe("logs", () => {
     return rig.get(`/v1.47/services/${name}/logs?${query}`);
   }
 
-  it("sends one frame a line", async () => {
+  it("sends one frame per line", async () => {
     logs.batches = [
       make("SubscribeLogsMessage", {
         messages: [line("out"), line("err", { stream: LogStream.STDERR })],
@@ -148,7 +148,7 @@ describe("logs", () => {
     assert.deepEqual(logs.requests[0]?.selector?.taskIds, [task.id]);
   });
 
-  it("tells in the log what could not be read", async () => {
+  it("reports unreadable logs inside the stream", async () => {
     logs.batches = [
       make("SubscribeLogsMessage", { messages: [line("a")], warning: "node N is down" }),
     ];
@@ -161,7 +161,7 @@ describe("logs", () => {
     assert.deepEqual(frames((await read("stdout=1")).bytes), [[3, "the leader went away\n"]]);
   });
 
-  it("reports it immediately to a client that reads on", async () => {
+  it("reports unreadable logs immediately to a client that accepts warnings", async () => {
     const warned = (warning: string): SubscribeLogsMessage =>
       make("SubscribeLogsMessage", { messages: [line("a")], warning });
     logs.batches = [warned("node N is away"), warned(""), warned("node M is away")];
@@ -177,7 +177,7 @@ describe("logs", () => {
     ]);
   });
 
-  it("refuses odd questions before it sends anything", async () => {
+  it("rejects invalid parameters before streaming", async () => {
     for (const [query, message] of [
       ["", "Bad parameters: you must choose at least one stream"],
       ["stdout=1&tail=x", 'tail value must be a positive integer or "all"'],
@@ -191,7 +191,7 @@ describe("logs", () => {
     assert.equal(logs.requests.length, 0);
   });
 
-  it("sends headers at once, and stops reading when the client goes", async () => {
+  it("sends headers at once, and stops reading when the client disconnects", async () => {
     logs.waits = true;
     const response = await rig.stream("/services/web/logs?stdout=1&follow=1");
     assert.equal(response.statusCode, 200);
@@ -199,7 +199,7 @@ describe("logs", () => {
     await logs.aborted;
   });
 
-  it("takes no more of the log than the client reads", async () => {
+  it("reads the log no faster than the client does", async () => {
     logs.isEndless = true;
     const response = await rig.stream("/services/web/logs?stdout=1&follow=1");
     // Without a reader the log stops.

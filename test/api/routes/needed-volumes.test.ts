@@ -56,7 +56,7 @@ describe("volumes that services need, for Docker's clients", () => {
     assert.deepEqual(removals(), ["db"]);
   });
 
-  it("are spared by every prune that takes named volumes", async () => {
+  it("are skipped by every prune of named volumes", async () => {
     rig.node.activate();
     for (const [version, filters, deleted] of [
       ["/v1.51", { all: { true: true } }, ["cache", "labelled"]],
@@ -77,7 +77,7 @@ describe("volumes that services need, for Docker's clients", () => {
     assert.deepEqual(removals(), []);
   });
 
-  it("stay when the leader cannot be asked; anonymous volumes are still pruned", async () => {
+  it("are kept when the leader is unreachable; anonymous volumes are still pruned", async () => {
     rig.node.activate();
     rig.node.needed = new SwarmError("no-leader", "no manager knows of a leader");
     for (const reply of [await rig.request("DELETE", "/volumes/cache"), await prune("/v1.41")]) {
@@ -89,7 +89,7 @@ describe("volumes that services need, for Docker's clients", () => {
     assert.deepEqual(removals(), ["prune"]);
   });
 
-  it("do not exist outside a swarm", async () => {
+  it("are not protected outside a swarm", async () => {
     await rig.request("DELETE", "/volumes/db");
     await prune("/v1.51", { all: ["true"] });
     assert.deepEqual(removals(), ["db", "prune"]);

@@ -35,7 +35,7 @@ describe("/skep/v1/nodes/ID/networks", () => {
   });
   afterEach(() => rig.close());
 
-  it("is answered by this node itself, repaired if asked for", async () => {
+  it("is answered by the local node, with a repair on request", async () => {
     const finding = { Cause: "an entry is missing", Evidence: "found nothing" };
     const report = { Well: ["names"], Peers: [] };
     const { nodeId } = rig.node.state;
@@ -51,7 +51,7 @@ describe("/skep/v1/nodes/ID/networks", () => {
     assert.deepEqual(leader.asked, []);
   });
 
-  it("is asked of another node through the leader", async () => {
+  it("is forwarded to another node through the leader", async () => {
     const { id } = rig.control.putNode({ hostname: "machine2" });
     assert.deepEqual((await rig.get("/skep/v1/nodes/machine2/networks")).json(), {
       Findings: [],
@@ -80,7 +80,7 @@ describe("/skep/v1/nodes/ID/networks", () => {
     assert.equal((await rig.get("/skep/v1/nodes/machine9/networks")).status, 404);
   });
 
-  it("is known to a worker only of itself", async () => {
+  it("is available on a worker only for the worker itself", async () => {
     rig.node.state = { ...rig.node.state, controlAvailable: false };
     assert.equal((await rig.get("/skep/v1/nodes/host1/networks")).status, 200);
     const other = await rig.get("/skep/v1/nodes/machine2/networks");

@@ -35,7 +35,7 @@ describe("/nodes", () => {
     });
   });
 
-  it("tells release 0.2.0, which reports 0.1.0, from the releases before and after it", async () => {
+  it("distinguishes release 0.2.0, which reports 0.1.0, from earlier and later releases", async () => {
     const networking = make("NodeNetworking");
     const built = "0.3.0+1a2b3c4d";
     for (const [reported, labels, hasNetworking, EngineVersion, version] of [
@@ -56,7 +56,7 @@ describe("/nodes", () => {
     }
   });
 
-  it("names a node's CSI plugins as Docker does, and where it is to them", async () => {
+  it("lists a node's CSI plugins as Docker does, with its id and topology for each", async () => {
     const csiInfo = [
       make("CsiNodeInfo", { pluginName: "files", nodeId: "f-1" }),
       make("CsiNodeInfo", {
@@ -130,7 +130,7 @@ describe("/nodes", () => {
     assert.equal(stale.status, 500);
   });
 
-  it("removes nodes as far as the cluster lets it", async () => {
+  it("removes nodes if the cluster allows it", async () => {
     rig.control.putNode({ hostname: "m1", spec: manager });
     rig.control.putNode({ hostname: "up" });
     rig.control.putNode({

@@ -13,7 +13,7 @@ describe("secrets, configs and networks", () => {
   });
   afterEach(() => rig.close());
 
-  it("stores a secret and never gives its data back", async () => {
+  it("stores a secret and never returns its data", async () => {
     const created = await rig.post("/secrets/create", {
       Name: "sec",
       Labels: { a: "b" },
@@ -51,7 +51,7 @@ describe("secrets, configs and networks", () => {
     }
   });
 
-  it("gives a config's data back", async () => {
+  it("returns a config's data", async () => {
     const docker = rig.docker();
     const { id } = await docker.createConfig({ Name: "cfg", Labels: {}, Data: DATA });
     const [listed] = await docker.listConfigs({ filters: { name: ["cf"] } });
@@ -77,7 +77,7 @@ describe("secrets, configs and networks", () => {
     assert.equal(unknown.message(), "invalid filter 'names': use id, label, name");
   });
 
-  it("says beside the IPAM options of an overlay that addresses are assigned in turn", async () => {
+  it("adds the serial allocation option to an overlay's IPAM options", async () => {
     const IPAM = { Driver: "default", Options: { a: "b" } };
     await rig.post("/networks/create", { Name: "ov", Driver: "overlay", IPAM });
     const shown = (await rig.get("/networks/ov")).json() as { IPAM: typeof IPAM };
@@ -132,7 +132,7 @@ describe("secrets, configs and networks", () => {
     assert.match(twice.message(), /network with name ov already exists$/);
   });
 
-  it("prints the addresses that a network's user keeps", async () => {
+  it("prints a network's reserved addresses", async () => {
     const Config = [{ Subnet: "10.9.0.0/24", AuxiliaryAddresses: { printer: "10.9.0.7" } }];
     await rig.post("/networks/create", { Name: "ov", Driver: "overlay", IPAM: { Config } });
     const { IPAM } = (await rig.get("/networks/ov")).json() as {
@@ -159,7 +159,7 @@ describe("secrets, configs and networks", () => {
     assert.equal((await rig.get("/networks/front")).message(), "network front not found");
   });
 
-  it("has no networks outside a swarm, and makes none of a local engine's", async () => {
+  it("lists no networks outside a swarm, and creates no local networks", async () => {
     const bridge = await rig.post("/networks/create", { Name: "b", Driver: "bridge" });
     assert.equal(bridge.status, 503);
     rig.node.state = { ...rig.node.state, state: "inactive", controlAvailable: false };

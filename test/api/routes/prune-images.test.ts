@@ -23,7 +23,7 @@ describe("a prune of images", () => {
     await engine.close();
   });
 
-  it("removes nothing while the leader cannot be asked", async () => {
+  it("removes nothing while the leader is unreachable", async () => {
     rig.node.activate();
     const reply = await rig.post("/images/prune");
     assert.deepEqual([reply.status, changes()], [503, []]);

@@ -35,7 +35,7 @@ describe("/services", () => {
     return (reply.json() as { ID: string }).ID;
   }
 
-  it("gives networks back where they were given", async () => {
+  it("returns networks in the field in which they were specified", async () => {
     const Networks = [{ Target: "netid" }];
     const TaskTemplate = { ContainerSpec: { Image: "i" } };
     const read = async (Name: string, fields: object): Promise<readonly unknown[]> => {
@@ -97,7 +97,7 @@ describe("/services", () => {
     assert.deepEqual(updated.Spec, FULL_SPEC);
   });
 
-  it("gives a nameless service a name, one replica and no endpoint of its own", async () => {
+  it("gives a service without a name a generated name, one replica and no endpoint spec", async () => {
     const id = await create({ TaskTemplate: { ContainerSpec: { Image: "nginx" } } });
     const { Spec } = (await rig.get(`/services/${id}`)).json() as { Spec: Record<string, unknown> };
     assert.match(String(Spec["Name"]), /^[a-z]+_[a-z]+$/);
@@ -118,7 +118,7 @@ describe("/services", () => {
     assert.ok(!(await rig.get(`/services/${ID}`)).text.includes("c2VjcmV0"));
   });
 
-  it("refuses contradictions in Docker's words", async () => {
+  it("rejects contradictory settings with Docker's messages", async () => {
     const container = { ContainerSpec: { Image: "nginx" } };
     const cases: readonly (readonly [object, string])[] = [
       [{ Mode: { Global: {}, Replicated: {} } }, "must specify only one service mode"],
@@ -143,7 +143,7 @@ describe("/services", () => {
     }
   });
 
-  it("gives refusals of the cluster the look and status of gRPC errors", async () => {
+  it("formats cluster errors like gRPC errors, with their status", async () => {
     await create(CLI_SPEC);
     const twice = await rig.post("/services/create", CLI_SPEC);
     assert.equal(twice.status, 409);
@@ -168,7 +168,7 @@ describe("/services", () => {
     );
   });
 
-  it("rolls back to the previous spec and shows the state of it", async () => {
+  it("rolls back to the previous spec, and shows the rollback's state", async () => {
     const id = await create(CLI_SPEC);
     const refused = await rig.post(`/services/${id}/update?version=12&rollback=previous`, CLI_SPEC);
     assert.equal(refused.status, 400);
@@ -256,7 +256,7 @@ describe("/services", () => {
     });
   });
 
-  it("is served to dockerode", async () => {
+  it("works with dockerode", async () => {
     const docker = rig.docker();
     const service = await docker.createService(CLI_SPEC as never);
     const seen = await docker.getService(service.id).inspect();
@@ -272,7 +272,7 @@ describe("/services", () => {
     assert.deepEqual(await docker.listServices(), []);
   });
 
-  it("carries extensions as labels outside and fields inside", async () => {
+  it("exposes extensions as labels, and stores them as fields", async () => {
     const labels = {
       app: "x",
       "skep.strategy": "binpack",
@@ -314,7 +314,7 @@ describe("/services", () => {
     assert.deepEqual(rig.control.services.find(id).spec, stored);
   });
 
-  it("refuses extensions it does not know and fields a process cannot have", async () => {
+  it("rejects unknown extensions, and fields that a process does not support", async () => {
     const process = { Image: "process", Args: ["true"] };
     const cases: readonly (readonly [object, object, RegExp])[] = [
       [{ "skep.stategy": "spread" }, process, /unknown label "skep.stategy"/],

@@ -52,7 +52,7 @@ describe("/skep/v1", () => {
     assert.equal((await rig.post(path, {})).status, 400);
   });
 
-  it("says how this host, the managers and the nodes do", async () => {
+  it("reports the status of this host, the managers and the nodes", async () => {
     rig.node.replaced = ["/var/lib/skep/raft.replaced-1"];
     const Disk = { FreeBytes: 5e9, NeededBytes: 64e6, SyncTime: 2e6 };
     assert.deepEqual((await rig.get("/skep/v1/host")).json(), {
@@ -100,7 +100,7 @@ describe("/skep/v1", () => {
     ]);
   });
 
-  it("says that a node which is down has announced its shutdown, but not a restart", async () => {
+  it("reports a down node's announced shutdown, but not a restart", async () => {
     const status = make("NodeStatus", { state: NodeState.DOWN });
     for (const [id, departure] of [
       ["off", Departure.SHUTDOWN],
@@ -116,7 +116,7 @@ describe("/skep/v1", () => {
     );
   });
 
-  it("plans a recovery, and begins it with the manager that has the most", async () => {
+  it("plans a recovery, and starts it on the most up-to-date manager", async () => {
     const report = make("ReportResponse", { lastTerm: 2, lastIndex: 7 });
     const at = { addr: "a:1", raftAddr: "a:2", isRaftOpen: true, isLearner: false };
     const told = { report, clockAheadMs: 0, clockErrorMs: 0 };
@@ -148,7 +148,7 @@ describe("/skep/v1", () => {
     assert.equal((await rig.post("/skep/v1/services/plan?id=nothing", spec)).status, 404);
   });
 
-  it("makes join tokens, lists them without their secrets, and takes them back", async () => {
+  it("creates join tokens, lists them without their secrets, and revokes them", async () => {
     const rootCa = make("RootCa", { caCert: (await createTestCa()).root.certificate });
     await harness.put("cluster", make("Cluster", { id: "c1", rootCa }));
     const wish = { Name: "ci", Labels: { zone: "a" }, Role: "manager", UsesMax: 2, From: ["::1"] };
@@ -187,7 +187,7 @@ describe("/skep/v1", () => {
     assert.equal((await rig.get("/skep/v1/nodes/what-if?down=n9")).status, 404);
   });
 
-  it("asks for moves and tells what became of them", async () => {
+  it("requests moves and reports their outcome", async () => {
     const service = sizedService("api", {});
     await harness.put("service", { ...service, id: "api" });
     const status = make("TaskStatus", { state: TaskState.RUNNING });

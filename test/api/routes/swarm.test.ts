@@ -146,7 +146,7 @@ describe("/swarm", () => {
     assert.deepEqual(rig.node.inits[0]?.advertise, { host: "10.0.0.7", port: 5000 });
   });
 
-  it("joins by an address and a token as people paste them", async () => {
+  it("joins with a pasted address and token", async () => {
     const request = { ListenAddr: "0.0.0.0:2377", JoinToken: " SWMTKN-1-x-y\r\n" };
     const odd = await rig.post("/swarm/join", { ...request, RemoteAddrs: ["http://manager1"] });
     assert.equal(odd.status, 400);
@@ -158,7 +158,7 @@ describe("/swarm", () => {
     assert.equal(rig.node.joins[0]?.joinToken, "SWMTKN-1-x-y");
   });
 
-  it("joins, and says so when it takes longer than a request may", async () => {
+  it("joins, and reports when the join outlasts the request timeout", async () => {
     const request = {
       ListenAddr: "0.0.0.0:2377",
       RemoteAddrs: ["10.0.0.1:2377"],
@@ -239,7 +239,7 @@ describe("/swarm", () => {
     assert.equal(odd.status, 400);
   });
 
-  it("shows the unlock key and takes it back", async () => {
+  it("returns the unlock key, and accepts it to unlock", async () => {
     rig.node.activate();
     const key = `SWMKEY-1-${Buffer.alloc(32, 7).toString("base64").slice(0, 43)}`;
     const open = await rig.post("/swarm/unlock", { UnlockKey: key });
@@ -322,7 +322,7 @@ describe("/swarm", () => {
     assert.deepEqual([await warnings("10.0.0.7"), await warnings("127.0.0.9")], [[], []]);
   });
 
-  it("describes its root as the nodes describe theirs, so that a rotation can be followed", async () => {
+  it("reports its root in the same form as nodes do, so that a rotation can be followed", async () => {
     rig.node.activate();
     const ca = await createTestCa();
     const caCert = ca.root.certificate;
@@ -360,7 +360,7 @@ describe("/swarm", () => {
     assert.deepEqual([await isUpToDate(next), await isUpToDate(present)], [true, false]);
   });
 
-  it("is served to dockerode", async () => {
+  it("works with dockerode", async () => {
     const docker = rig.docker();
     const id: unknown = await docker.swarmInit({
       ListenAddr: "127.0.0.1:4500",

@@ -49,7 +49,7 @@ class FakeTaskAccessApi implements ReachApi {
   }
 }
 
-describe("ways into tasks over HTTP", () => {
+describe("task access over HTTP", () => {
   let rig: Rig;
   let taskAccess: FakeTaskAccessApi;
   let path: string;
@@ -100,7 +100,7 @@ describe("ways into tasks over HTTP", () => {
     });
   }
 
-  it("runs a command over a connection of its own", async () => {
+  it("runs a command over an upgraded connection", async () => {
     const body = { Command: ["cat"], Env: ["A=b"], User: "nobody", Dir: "/tmp", Stdin: true };
     const socket = await upgrade(`${path}/exec`, { ...body, Tty: true, Rows: 30, Columns: 90 });
     assert.ok(!("status" in socket), JSON.stringify(socket));
@@ -136,7 +136,7 @@ describe("ways into tasks over HTTP", () => {
     assert.ok(taskAccess.ask?.kind === "dial" && taskAccess.ask.dial.port === 80);
   });
 
-  it("refuses with a status before anything is taken over", async () => {
+  it("rejects with an HTTP status before the connection is upgraded", async () => {
     taskAccess.refusal = new SwarmError("unavailable", "node n1 is away");
     assert.deepEqual(await upgrade(`${path}/exec`, { Command: ["ls"] }), {
       status: 503,

@@ -21,7 +21,7 @@ describe("/tasks", () => {
     return rig.control.services.find(name);
   }
 
-  it("sums what the tasks of each node reserve", async () => {
+  it("sums the reservations of each node's tasks", async () => {
     const resources = make("ResourceRequirements", {
       reservations: make("Resources", { nanoCpus: 5, memoryBytes: 7 }),
     });
@@ -153,7 +153,7 @@ describe("/tasks", () => {
     );
   });
 
-  it("finds services and nodes in filters by id, name or prefix, and misses with 404", async () => {
+  it("resolves services and nodes in filters by id, name or prefix, or returns 404", async () => {
     const node = rig.control.putNode({ hostname: "w1" });
     const other = await service("cache");
     const a = rig.control.putTask(web, { nodeId: node.id });
@@ -178,7 +178,7 @@ describe("/tasks", () => {
     assert.equal(bad.message(), "Invalid desired-state filter: 'up'");
   });
 
-  it("lists a task each time as it is then, and with its networks as they are then", async () => {
+  it("lists the current state of a task and of its networks each time", async () => {
     const network = rig.control.putNetwork(make("Network", { id: "n".repeat(25) }));
     const networks = [make("NetworkAttachment", { networkId: network.id })];
     const plain = rig.control.putTask(web);
@@ -199,7 +199,7 @@ describe("/tasks", () => {
     assert.match(later, /"DriverState":\{"Name":"bridge"\}/);
   });
 
-  it("streams long lists whole", async () => {
+  it("streams long lists completely", async () => {
     for (let slot = 1; slot <= 1234; slot++) rig.control.putTask(web, { slot });
     const reply = await rig.get("/tasks");
     assert.equal(reply.headers["transfer-encoding"], "chunked");
@@ -208,7 +208,7 @@ describe("/tasks", () => {
     assert.equal((await rig.docker().listTasks()).length, 1234);
   });
 
-  it("deletes a task through a verb of its own", async () => {
+  it("deletes a task through Skep's own route", async () => {
     const task = rig.control.putTask(web);
     assert.equal((await rig.request("DELETE", `/skep/v1/tasks/${task.id}`)).status, 204);
     assert.equal((await rig.get(`/tasks/${task.id}`)).status, 404);

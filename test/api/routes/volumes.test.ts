@@ -82,7 +82,7 @@ describe("/volumes", () => {
     assert.equal((await rig.post("/v1.47/volumes/create", VOLUME)).status, 409);
   });
 
-  it("lists it beside those of the local engine, to clients that know such volumes", async () => {
+  it("lists cluster volumes with local ones, for clients that support them", async () => {
     await rig.post("/volumes/create", VOLUME);
     const names = async (path: string): Promise<readonly string[]> => {
       const { Volumes } = (await rig.get(path)).json() as { Volumes: ClusterVolumeJson[] };
@@ -96,7 +96,7 @@ describe("/volumes", () => {
     assert.equal((await rig.get("/v1.41/volumes/data")).status, 404);
   });
 
-  it("changes its availability, and nothing else", async () => {
+  it("allows updates of the availability only", async () => {
     await rig.post("/volumes/create", VOLUME);
     const { Index } = (await read()).ClusterVolume.Version;
     const drained = { Spec: { ...SPEC, Availability: "drain" } };
@@ -112,7 +112,7 @@ describe("/volumes", () => {
     assert.equal((await rig.request("PUT", "/volumes/data", drained)).status, 400);
   });
 
-  it("shows what its driver made and where it is, and keeps it while it is in use", async () => {
+  it("shows the driver's volume info and its nodes, and refuses removal while in use", async () => {
     await rig.post("/volumes/create", VOLUME);
     const { ID: id } = (await read()).ClusterVolume;
     await harness.store.update((tx) => {

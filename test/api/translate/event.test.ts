@@ -5,7 +5,7 @@ import { ChangeKind, type StoreObject } from "../../../proto/generated.ts";
 import { aService } from "../../fakes/objects.ts";
 
 describe("events of the swarm", () => {
-  it("say why a service was scaled by load, once", () => {
+  it("report once why a service was autoscaled", () => {
     const autoscale = make("Autoscale", { replicasMin: 1, replicasMax: 9, cpuPerCent: 70 });
     const scaled = (atMs: number, after: number): StoreObject => {
       const reason = `because of ${atMs}`;

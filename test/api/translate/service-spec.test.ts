@@ -216,7 +216,7 @@ const read = (json: object): ServiceSpec =>
   readServiceSpec(JsonObject.parse(JSON.stringify(json)), "");
 
 describe("service specs", () => {
-  it("come back from their printed form as they were", () => {
+  it("round-trip through their JSON form", () => {
     fc.assert(
       fc.property(fc.oneof(containerService, processService), (json) => {
         const spec = read(json);
@@ -225,7 +225,7 @@ describe("service specs", () => {
     );
   });
 
-  it("print the settings of a release as people write them, so that stacks show no difference", () => {
+  it("print release settings as users write them, so that stacks show no difference", () => {
     const Labels = {
       "skep.update.steps": "10%, pause 5m, 50%, pause 1h30m, wait, pause 1m5s, pause 2h0m10s",
       "skep.update.gate.command": "sh -c 'test -f /ready'",
@@ -239,7 +239,7 @@ describe("service specs", () => {
     );
   });
 
-  it("print how clients are led to tasks, except for the defaults", () => {
+  it("print the client policy, except for the defaults", () => {
     const set = {
       "skep.network.external-policy": "local",
       "skep.network.proxy-protocol": "v2",
@@ -258,7 +258,7 @@ describe("service specs", () => {
     assert.equal(read({ Name: "web", Labels: defaults, TaskTemplate }).clientPolicy, null);
   });
 
-  it("print the same after a journey over the wire", () => {
+  it("print the same after encoding and decoding", () => {
     fc.assert(
       fc.property(fc.oneof(containerService, processService), (json) => {
         const spec = read(json);
@@ -272,7 +272,7 @@ describe("service specs", () => {
     );
   });
 
-  it("are read without regard to the case of keys", () => {
+  it("are parsed with case-insensitive keys", () => {
     const raise = (value: unknown): unknown => {
       if (Array.isArray(value)) return value.map(raise);
       return typeof value === "object" && value !== null
