@@ -1,4 +1,11 @@
-import { ERROR_CODES, isSwarmError, type ErrorCode, type ErrorDetails } from "../lib/errors.ts";
+import {
+  ERROR_CODES,
+  isSwarmError,
+  type ErrorCode,
+  type ErrorDetails,
+  SwarmError,
+} from "../lib/errors.ts";
+import type { RouteKey } from "../lib/routes/table.ts";
 import { DOCKER_TEXTS } from "../model/docker-texts.ts";
 import { ERROR_HEADER } from "../lib/docker-api/extensions.ts";
 
@@ -22,6 +29,25 @@ export class RequestError extends Error {
 /** The most common refusal: 400. */
 export function badRequest(message: string, details?: ErrorDetails): RequestError {
   return new RequestError(400, message, details);
+}
+
+/** The routes whose work continues after their time limit. */
+const LATE_TEXTS: Readonly<Partial<Record<RouteKey, string>>> = {
+  "POST /swarm/join":
+    "Timeout was reached before node joined. The attempt to join the swarm will continue in the " +
+    `background. Use the "docker info" command to see the current swarm status of your node.`,
+  "POST /skep/v1/managers":
+    "no manager of this node's swarm has answered there yet. The node keeps trying, and its tasks keep running.",
+  "POST /skep/v1/addresses":
+    "this node has not reached a manager from its new address yet. It keeps trying, and its tasks keep running. " +
+    "If the managers have moved too: swarm rejoin HOST:PORT",
+};
+
+/** The error with which a request to the route `key` is aborted when its time limit expires. */
+export function lateError(key: RouteKey): Error {
+  const text = LATE_TEXTS[key];
+  if (text === undefined) return new SwarmError("deadline", "context deadline exceeded");
+  return new RequestError(503, text, { reason: "work-continues" });
 }
 
 /** Docker's names for the error codes of its control plane. Codes without a name get no prefix. */
@@ -82,4 +108,9 @@ export function errorHeader(error: unknown): Readonly<Record<string, string>> {
 export function nodeError(error: unknown): unknown {
   if (!isSwarmError(error)) return error;
   return new RequestError(ERROR_CODES[error.code].http, error.message, detailsOf(error));
+}
+
+/** For `catch`: throws {@link nodeError}. */
+export function throwNodeError(error: unknown): never {
+  throw nodeError(error);
 }

@@ -56,11 +56,11 @@ export class Responder {
     started();
     switch (reply.kind) {
       case "json":
-        return this.#json(reply.status, reply.value);
+        return this.#json(reply.status ?? 200, reply.value);
       case "text":
         return this.#text(200, reply.text, reply.headers);
       case "empty":
-        return this.#text(reply.status, "");
+        return this.#text(reply.status ?? 200, "");
       case "stream":
         return this.#stream(reply);
       default:

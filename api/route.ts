@@ -1,13 +1,16 @@
+import type { Duplex } from "node:stream";
 import { setImmediate } from "node:timers/promises";
+import type { OwnRouteKey, ResponseOf, RouteKey } from "../lib/routes/table.ts";
 import type { ApiRequest } from "./api-request.ts";
 import { pageNotFound } from "./api-version.ts";
+import type { RouteInput } from "./route-input.ts";
 
 /** A value that is converted to JSON only once, when it is first sent. */
-export class JsonText {
-  #value: unknown;
+export class JsonText<T = unknown> {
+  #value: T | undefined;
   #text: string | undefined;
 
-  constructor(value: unknown) {
+  constructor(value: T) {
     this.#value = value;
   }
 
@@ -18,17 +21,20 @@ export class JsonText {
   }
 }
 
-/** The reply of a route. */
-export type Reply =
-  | { readonly kind: "json"; readonly status: number; readonly value: unknown }
+/** What the elements of a list of type `T` may be. */
+type Slice<T> = readonly (T extends readonly (infer Item)[] ? Item | JsonText<Item> : unknown)[];
+
+/** The reply of a route whose JSON has the type `T`. The status comes from the route table, unless the engine has set it. */
+export type Reply<T = unknown> =
+  | { readonly kind: "json"; readonly status?: number; readonly value: T }
   | {
       readonly kind: "text";
       readonly text: string | Uint8Array;
       readonly headers: Readonly<Record<string, string>>;
     }
-  | { readonly kind: "empty"; readonly status: number }
-  /** A JSON array, written slice by slice; its elements may be {@link JsonText}. */
-  | { readonly kind: "list"; readonly slices: AsyncIterable<readonly unknown[]> }
+  | { readonly kind: "empty"; readonly status?: number }
+  /** A JSON array, written slice by slice. */
+  | { readonly kind: "list"; readonly slices: AsyncIterable<Slice<T>> }
   /** Chunks that are sent as they arrive; the headers are sent immediately. */
   | {
       readonly kind: "stream";
@@ -38,14 +44,16 @@ export type Reply =
   /** The request is passed to the local engine unchanged. */
   | { readonly kind: "local" };
 
-/** A JSON reply. */
-export function json(value: unknown, status = 200): Reply {
-  return { kind: "json", status, value };
+export type ReplyTo<K extends RouteKey> = Reply<ResponseOf<K>>;
+
+/** A JSON reply. Its type comes from the route, so the compiler refuses unknown fields. */
+export function json<T>(value: NoInfer<T>): { readonly kind: "json"; readonly value: T } {
+  return { kind: "json", value };
 }
 
 /** A reply without a body. */
-export function empty(status = 200): Reply {
-  return { kind: "empty", status };
+export function empty(): Reply<void> {
+  return { kind: "empty" };
 }
 
 /** Number of objects translated in one go, which takes a few milliseconds at most. */
@@ -55,10 +63,10 @@ const SLICE_OBJECTS = 100;
  * Translates `items` in slices and yields to the event loop between them, so that a list of 100,000 tasks does not
  * delay heartbeats.
  */
-async function* translateSlices<T>(
+async function* translateSlices<T, S>(
   items: readonly T[],
-  translate: (slice: readonly T[]) => readonly unknown[] | Promise<readonly unknown[]>,
-): AsyncGenerator<readonly unknown[]> {
+  translate: (slice: readonly T[]) => S | Promise<S>,
+): AsyncGenerator<S> {
   for (let start = 0; start < items.length; start += SLICE_OBJECTS) {
     if (start > 0) await setImmediate();
     yield await translate(items.slice(start, start + SLICE_OBJECTS));
@@ -66,30 +74,28 @@ async function* translateSlices<T>(
 }
 
 /** A JSON array of `items`, translated slice by slice while it is sent. */
-export function list<T>(
+export function list<T, S>(
   items: readonly T[],
-  translate: (slice: readonly T[]) => readonly unknown[] | Promise<readonly unknown[]>,
-): Reply {
+  translate: (slice: readonly T[]) => S | Promise<S>,
+): { readonly kind: "list"; readonly slices: AsyncIterable<S> } {
   return { kind: "list", slices: translateSlices(items, translate) };
 }
 
-/** One path and method. */
-export interface Route {
-  readonly method: "GET" | "HEAD" | "POST" | "PUT" | "DELETE";
-  /** In find-my-way's syntax, without the version. */
-  readonly path: string;
-  /** Streams have no time limit. */
-  readonly streams?: boolean;
-  /**
-   * The handler limits its own time: a container engine does, and so does a node that finishes what it has started.
-   */
-  readonly untimed?: boolean;
-  /** The body is not read, whatever it is. */
-  readonly ignoresBody?: boolean;
-  /** Text of the 503 when the time limit expires while the work continues. */
-  readonly late?: string;
-  readonly handle: (request: ApiRequest) => Promise<Reply> | Reply;
+/** Uses the connection after the client has been told that it was upgraded. */
+export interface Takeover {
+  /** Content type of the data that follows, for the header. */
+  readonly contentType: string;
+  /** Uses the connection until it ends; the caller closes it. */
+  run(socket: Duplex, signal: AbortSignal): Promise<void>;
 }
+
+/** Answers requests to the route `K`. One that upgrades does everything that may fail with an HTTP status before it returns. */
+export type Handler<K extends OwnRouteKey> = (
+  request: ApiRequest,
+  input: RouteInput<K>,
+) => Promise<ReplyTo<K> | Takeover> | ReplyTo<K>;
+
+export type Handlers = { readonly [K in OwnRouteKey]?: Handler<K> };
 
 /** The value of a path parameter. Throws 404 when it is empty, since an empty prefix would match any object. */
 export function param(request: ApiRequest, name: string): string {

@@ -1,16 +1,20 @@
 import findMyWay from "find-my-way";
+import { splitKey, statusOf, type Route } from "../lib/routes/route.ts";
+import { OWN_ROUTES, type OwnRouteKey } from "../lib/routes/table.ts";
+import type { ApiRequest } from "./api-request.ts";
 import { HEADER_BYTES_MAX } from "./listener.ts";
-import { backupRoutes, backupUpgrades } from "./routes/backup.ts";
+import { readInput } from "./route-input.ts";
+import type { Handlers, Reply, Takeover } from "./route.ts";
+import { backupRoutes } from "./routes/backup.ts";
 import { changeRoutes } from "./routes/changes.ts";
 import { configRoutes } from "./routes/configs.ts";
 import { containerReadRoutes } from "./routes/container-reads.ts";
 import { containerStartRoutes } from "./routes/container-starts.ts";
 import { containerRoutes } from "./routes/containers.ts";
 import { dashboardRoutes } from "./routes/dashboard.ts";
-import { dataRoutes, dataUpgrades } from "./routes/data.ts";
+import { dataRoutes } from "./routes/data.ts";
 import { diskUsageRoutes } from "./routes/disk-usage.ts";
 import { eventRoutes } from "./routes/events.ts";
-import { healthRoutes } from "./routes/health.ts";
 import { logRoutes } from "./routes/logs.ts";
 import { nodeLoadRoutes } from "./routes/node-load.ts";
 import { nodeNetworkRoutes } from "./routes/node-networks.ts";
@@ -18,7 +22,7 @@ import { nodeRoutes } from "./routes/nodes.ts";
 import { networkRoutes } from "./routes/networks.ts";
 import { pruneImageRoutes } from "./routes/prune-images.ts";
 import { pruneNetworkRoutes } from "./routes/prune-networks.ts";
-import { taskAccessRoutes, taskAccessUpgrades } from "./routes/task-access.ts";
+import { taskAccessRoutes } from "./routes/task-access.ts";
 import { receiverRoutes } from "./routes/receivers.ts";
 import { secretRoutes } from "./routes/secrets.ts";
 import { serviceRoutes } from "./routes/services.ts";
@@ -31,13 +35,11 @@ import { swarmRoutes } from "./routes/swarm.ts";
 import { systemRoutes } from "./routes/system.ts";
 import { taskRoutes } from "./routes/tasks.ts";
 import { usageRoutes } from "./routes/usage.ts";
-import { volumeBackupRoutes, volumeBackupUpgrades } from "./routes/volume-backups.ts";
+import { volumeBackupRoutes } from "./routes/volume-backups.ts";
 import { volumeRoutes } from "./routes/volumes.ts";
-import type { Route } from "./route.ts";
-import type { UpgradeRoute } from "./upgrades.ts";
+import { traced } from "./traced.ts";
 
-/** All routes that the API handles itself. */
-export const ROUTES: readonly Route[] = [
+const HANDLERS: Required<Handlers> = {
   ...systemRoutes,
   ...swarmRoutes,
   ...nodeRoutes,
@@ -62,7 +64,6 @@ export const ROUTES: readonly Route[] = [
   ...changeRoutes,
   ...backupRoutes,
   ...statusRoutes,
-  ...healthRoutes,
   ...stackRoutes,
   ...nodeLoadRoutes,
   ...nodeNetworkRoutes,
@@ -71,42 +72,30 @@ export const ROUTES: readonly Route[] = [
   ...volumeBackupRoutes,
   ...usageRoutes,
   ...dashboardRoutes,
-];
+};
 
-/** Routes that take over their connection. */
-export const UPGRADE_ROUTES: readonly UpgradeRoute[] = [
-  ...taskAccessUpgrades,
-  ...backupUpgrades,
-  ...dataUpgrades,
-  ...volumeBackupUpgrades,
-];
-
-/** A route and the values of its path parameters. */
-export interface Found<R> {
-  readonly route: R;
-  readonly params: Readonly<Record<string, string | undefined>>;
+/** The row of the route table that a request is for. */
+export interface Found extends Route {
+  readonly key: OwnRouteKey;
+  readonly params: ApiRequest["params"];
+  /** Validates the request, and runs its handler. */
+  readonly handle: (request: ApiRequest) => Promise<Reply | Takeover>;
 }
 
-/** Finds routes by method and path (without version and query). */
-export type Router<R> = (method: string, path: string) => Found<R> | undefined;
-
-type Placed = Pick<Route, "method" | "path">;
-
-function routerOf<R extends Placed>(routes: readonly R[]): Router<R> {
-  const router = findMyWay({ maxParamLength: HEADER_BYTES_MAX, caseSensitive: true });
-  for (const route of routes) router.on(route.method, route.path, () => {}, route);
-  return (method, path) => {
-    const found = router.find(method as findMyWay.HTTPMethod, path);
-    return found ? { route: found.store as R, params: found.params } : undefined;
-  };
+const router = findMyWay({ maxParamLength: HEADER_BYTES_MAX, caseSensitive: true });
+for (const key of Object.keys(OWN_ROUTES) as OwnRouteKey[]) {
+  const [route, { method, path }] = [OWN_ROUTES[key], splitKey(key)];
+  const status = statusOf(route);
+  const plain = async (request: ApiRequest): Promise<(Reply | Takeover) & { status: number }> => ({
+    status,
+    ...(await HANDLERS[key](request, readInput(key, request) as never)),
+  });
+  const handle = route.traits.includes("traced") ? traced(key, plain) : plain;
+  router.on(method as findMyWay.HTTPMethod, path, () => {}, { ...route, key, handle });
 }
 
-/** Creates the router for ordinary requests. */
-export function createRouter(): Router<Route> {
-  return routerOf(ROUTES);
-}
-
-/** Creates the router for requests that take over their connection. */
-export function createUpgradeRouter(): Router<UpgradeRoute> {
-  return routerOf(UPGRADE_ROUTES);
+/** Finds the route for a method and a path without version and query. */
+export function findRoute(method: string, path: string): Found | undefined {
+  const found = router.find(method as findMyWay.HTTPMethod, path);
+  return found ? { ...(found.store as Found), params: found.params } : undefined;
 }

@@ -1,6 +1,7 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import type { Duplex } from "node:stream";
 import { cancelled } from "../lib/abort.ts";
+import { assert } from "../lib/assert.ts";
 import type { Cancel } from "../lib/clock.ts";
 import { DASHBOARD_PATH } from "../lib/docker-api/extensions.ts";
 import { duplexPair } from "../lib/duplex-pair.ts";
@@ -9,7 +10,7 @@ import { SwarmError } from "../lib/errors.ts";
 import { AccessFile } from "./access/access-file.ts";
 import { Authorizer } from "./access/authorizer.ts";
 import type { Person } from "./access/person.ts";
-import { rightTo, rightToEngine } from "./access/rights.ts";
+import { rightToEngine } from "./access/rights.ts";
 import { narrowed } from "./access/scope.ts";
 import { ApiRequest, localCaller, type Received } from "./api-request.ts";
 import {
@@ -30,10 +31,9 @@ import { Loopback } from "./loopback.ts";
 import type { Dashboard, ApiModules } from "./modules.ts";
 import { splitTarget } from "./query.ts";
 import { readJsonBody } from "./request-body.ts";
-import { RequestError, toHttpError } from "./request-error.ts";
+import { RequestError, toHttpError, badRequest, lateError } from "./request-error.ts";
 import { Responder } from "./respond.ts";
-import type { Route } from "./route.ts";
-import { createRouter, createUpgradeRouter, type Router } from "./router.ts";
+import { findRoute, type Found } from "./router.ts";
 import { Upgrades, type Upgrade } from "./upgrades.ts";
 import { can } from "./version-changes.ts";
 
@@ -55,12 +55,6 @@ export interface ApiOptions {
   readonly access?: string | undefined;
   /** Calls `listen` for a host, now or later. @default at once */
   readonly openHost?: (host: string, listen: () => Promise<void>) => Promise<void>;
-}
-
-/** The reason why a request is aborted when its time limit expires. */
-function lateError({ late }: Route): Error {
-  if (late === undefined) return new SwarmError("deadline", "context deadline exceeded");
-  return new RequestError(503, late, { reason: "work-continues" });
 }
 
 function closed(server: Server): Promise<void> {
@@ -85,7 +79,6 @@ export class ApiServer {
   readonly loopback: Loopback;
   readonly #modules: ApiModules;
   readonly #events: EventLog;
-  readonly #router: Router<Route> = createRouter();
   readonly #authorizer: Authorizer;
   readonly #upgrades: Upgrades;
   readonly #listeners: Listener[] = [];
@@ -109,7 +102,6 @@ export class ApiServer {
     this.loopback = new Loopback((person) => this.#connectAs(person), modules.clock);
     this.#upgrades = new Upgrades({
       ...modules,
-      find: createUpgradeRouter(),
       authorizer: this.#authorizer,
       headers: () => this.#replyHeaders(),
       received: (received, signal) => this.#received(received, signal),
@@ -215,20 +207,18 @@ export class ApiServer {
     const { headers, method = "", url = "/" } = request;
     const target = splitTarget(url);
     const { version, path } = splitVersion(target.path, this.#modules.passthrough?.versions);
-    const found = this.#router(method, path);
+    const found = findRoute(method, path);
     const verb = `${method} ${path}`;
-    const right = found
-      ? rightTo(found.route.method, found.route.path)
-      : rightToEngine(method, path);
+    const right = found?.right ?? rightToEngine(method, path);
     const person = await this.#authorizer.personOf(request);
     await this.#authorizer.check(person, right, verb);
     this.#authorizer.guard(person, response);
     if (!found && method === "OPTIONS")
       return running.responder.reply({ kind: "empty", status: 200 }, () => {});
     if (!found) return this.#pass(path, request, response, running.abort.signal);
-    const { params, route } = found;
+    const { params, traits } = found;
     if (path !== "/_ping") await this.#modules.resumed?.(running.abort.signal);
-    const readsBody = (method === "POST" || method === "PUT") && !route.ignoresBody;
+    const readsBody = (method === "POST" || method === "PUT") && !traits.includes("ignores-body");
     const body = readsBody ? await readJsonBody(request, this.#modules.clock) : new JsonObject({});
     const isNarrow = right.about === "list" && person.label !== "";
     const query = isNarrow ? narrowed(target.query, person) : target.query;
@@ -238,7 +228,9 @@ export class ApiServer {
     const received = { version, params, query, headers, body, verb, person };
     const asked = this.#received(received, signal);
     await this.#authorizer.checkObjects(person, right, asked);
-    await this.#run(route, asked, running, () =>
+    if (traits.includes("upgrades"))
+      throw badRequest("this request takes over its connection: send Connection: Upgrade");
+    await this.#run(found, asked, running, () =>
       this.#pass(path, request, response, signal, readsBody ? body.source : undefined),
     );
   }
@@ -288,17 +280,18 @@ export class ApiServer {
   }
 
   async #run(
-    route: Route,
+    route: Found,
     request: ApiRequest,
     running: Running,
     pass: () => Promise<void>,
   ): Promise<void> {
     const { abort, responder } = running;
-    running.streams = route.streams ?? false;
-    const isTimed = !running.streams && !route.untimed;
+    running.streams = route.traits.includes("streams");
+    const isTimed = !running.streams && !route.traits.includes("untimed");
     const cancel = isTimed ? this.#limit(route, running) : (): void => {};
     try {
       const reply = await route.handle(request);
+      assert("kind" in reply, "only a route that upgrades takes over its connection");
       abort.signal.throwIfAborted();
       if (reply.kind !== "local") return await responder.reply(reply, cancel);
       cancel();
@@ -309,9 +302,9 @@ export class ApiServer {
   }
 
   /** Replies when the time limit of a route expires, even if its handler ignores the signal. */
-  #limit(route: Route, { abort, responder }: Running): Cancel {
+  #limit(route: Found, { abort, responder }: Running): Cancel {
     return this.#modules.clock.after(REQUEST_TIME_MS, () => {
-      const error = lateError(route);
+      const error = lateError(route.key);
       abort.abort(error);
       responder.error(error);
     });

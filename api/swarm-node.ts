@@ -81,7 +81,7 @@ export interface LocalState {
 }
 
 /** Facts about the machine and this program, available without a cluster. */
-export interface HostFacts {
+export interface HostInfo {
   readonly hostname: string;
   /** For display: "Debian GNU/Linux 12 (bookworm)". */
   readonly operatingSystem: string;
@@ -209,7 +209,7 @@ export interface SwarmNode {
   /** Current membership; cheap, never waits. */
   localState(): LocalState;
   /** Facts about the machine; cheap, never waits. */
-  hostFacts(): HostFacts;
+  hostFacts(): HostInfo;
   /** Current addresses of the machine's interfaces. */
   hostAddresses(): readonly HostAddress[];
   /** Cheap, never waits. */

@@ -1,9 +1,10 @@
 import { STATUS_CODES, type IncomingMessage } from "node:http";
 import type { Duplex } from "node:stream";
 import { cancelled } from "../lib/abort.ts";
+import { assert } from "../lib/assert.ts";
 import type { Clock } from "../lib/clock.ts";
 import type { Authorizer } from "./access/authorizer.ts";
-import { rightTo, rightToEngine } from "./access/rights.ts";
+import { rightToEngine } from "./access/rights.ts";
 import type { ApiRequest, Received } from "./api-request.ts";
 import { pageNotFound, splitVersion } from "./api-version.ts";
 import { JsonObject } from "./json-object.ts";
@@ -11,35 +12,13 @@ import type { Passthrough } from "./local/passthrough.ts";
 import type { ApiModules } from "./modules.ts";
 import { splitTarget } from "./query.ts";
 import { badRequest, errorHeader, RequestError, toHttpError } from "./request-error.ts";
+import type { Takeover } from "./route.ts";
+import { findRoute, type Found } from "./router.ts";
 
 /** Maximum body size of a request that takes over its connection. */
 const BODY_BYTES_MAX = 256 * 1024;
 /** How long a client has to close its side after ours is closed. */
 const CLOSE_WAIT_MS = 2_000;
-
-/** Uses the connection after the client has been told that it was upgraded. */
-export interface Takeover {
-  /** Content type of the data that follows, for the header. */
-  readonly contentType: string;
-  /** Uses the connection until it ends; the caller closes it. */
-  run(socket: Duplex, signal: AbortSignal): Promise<void>;
-}
-
-/** A route whose requests take over their connection, like Docker's attach and exec. */
-export interface UpgradeRoute {
-  readonly method: "POST";
-  /** In find-my-way's syntax, without the version. */
-  readonly path: string;
-  /** `open` may take minutes, and is aborted if the client ends its side of the connection meanwhile. */
-  readonly opensSlowly?: boolean;
-  /** Does everything that may fail with an HTTP status before the connection is taken over. */
-  readonly open: (request: ApiRequest) => Promise<Takeover>;
-}
-
-/** Answers a request for such a path that does not ask to take over its connection. */
-export function wantsUpgrade(): never {
-  throw badRequest("this request takes over its connection: send Connection: Upgrade");
-}
 
 /** A request with its connection, as Node provides them. */
 export interface Upgrade {
@@ -113,17 +92,11 @@ export interface UpgradesModules extends Pick<ApiModules, "execs" | "resumed"> {
   readonly clock: Pick<Clock, "after">;
   /** Takes over requests without a route; undefined when there is no local engine. */
   readonly passthrough?: Pick<Passthrough, "upgrade" | "versions"> | undefined;
-  readonly find: (method: string, path: string) => Found | undefined;
   readonly authorizer: Authorizer;
   /** Headers of every reply. */
   readonly headers: () => Headers;
   readonly received: (received: Received, signal: AbortSignal) => ApiRequest;
   readonly report: (request: IncomingMessage, error: unknown, signal: AbortSignal) => void;
-}
-
-interface Found {
-  readonly route: UpgradeRoute;
-  readonly params: Readonly<Record<string, string | undefined>>;
 }
 
 /** Handles requests that take over their connection, until the connection ends. */
@@ -138,16 +111,15 @@ export class Upgrades {
   /** Answers one request; never rejects. */
   async take(upgrade: Upgrade): Promise<void> {
     const { request, socket, head } = upgrade;
-    const { find, authorizer, passthrough, execs, resumed, headers, report } = this.#modules;
+    const { authorizer, passthrough, execs, resumed, headers, report } = this.#modules;
     const abort = new AbortController();
     try {
       const { path, query } = splitTarget(request.url ?? "/");
       const split = splitVersion(path, passthrough?.versions);
       const verb = `${request.method} ${split.path}`;
-      const found = find(request.method ?? "", split.path);
-      const right = found
-        ? rightTo(found.route.method, found.route.path)
-        : rightToEngine(request.method ?? "", split.path);
+      const own = findRoute(request.method ?? "", split.path);
+      const found = own?.traits.includes("upgrades") ? own : undefined;
+      const right = found?.right ?? rightToEngine(request.method ?? "", split.path);
       const person = await authorizer.personOf(request);
       await authorizer.check(person, right, verb);
       authorizer.guard(person, socket);
@@ -173,7 +145,7 @@ export class Upgrades {
 
   async #serve(
     upgrade: Upgrade,
-    { route, params }: Found,
+    route: Found,
     target: Pick<Received, "version" | "query" | "verb" | "person">,
     abort: AbortController,
   ): Promise<void> {
@@ -183,11 +155,12 @@ export class Upgrades {
     socket.once("close", () => abort.abort(cancelled("the client went away")));
     try {
       const body = await readBody(upgrade);
-      if (route.opensSlowly) socket.once("end", () => socket.destroy()).read(0);
-      const all = { ...target, params, headers: request.headers, body };
+      if (route.traits.includes("untimed")) socket.once("end", () => socket.destroy()).read(0);
+      const all = { ...target, params: route.params, headers: request.headers, body };
       const asked = received(all, abort.signal);
-      await authorizer.checkObjects(target.person, rightTo(route.method, route.path), asked);
-      const takeover = await route.open(asked);
+      await authorizer.checkObjects(target.person, route.right, asked);
+      const takeover = await route.handle(asked);
+      assert("run" in takeover, "a route that upgrades takes over its connection");
       abort.signal.throwIfAborted();
       const type = { "Content-Type": takeover.contentType, Connection: "Upgrade", Upgrade: "tcp" };
       socket.write(replyHead(101, { ...headers(), ...type }));

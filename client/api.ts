@@ -1,11 +1,14 @@
 import type { Duplex, Readable } from "node:stream";
 import { SwarmError } from "../lib/errors.ts";
+import { splitKey } from "../lib/routes/route.ts";
+import type { BodyOf, ParamsOf, QueryOf, ResponseOf, RouteKey } from "../lib/routes/table.ts";
 import type { Endpoint } from "./transport/endpoint.ts";
 
-/** Query parameters. Undefined ones are omitted. */
-export type Query = Readonly<Record<string, string | number | boolean | undefined>>;
+/** Query parameters. Undefined ones are omitted, and lists are separated by commas. */
+export type Query = Readonly<Record<string, QueryValue | undefined>>;
+type QueryValue = string | number | boolean | readonly string[];
 
-/** One request to the engine. */
+/** One request to the server. */
 export interface Call {
   readonly method: "GET" | "POST" | "DELETE";
   /** Path without version prefix. Its segments are already escaped (see {@link segment}). */
@@ -15,12 +18,12 @@ export interface Call {
   readonly headers?: Readonly<Record<string, string>>;
 }
 
-/** The engine's HTTP API. Its errors are {@link SwarmError}s whose messages can be shown to users. */
+/** The server's HTTP API. Its errors are {@link SwarmError}s whose messages can be shown to users. */
 export interface Api {
   readonly endpoint: Endpoint;
   /** Returns the JSON of the response; undefined when it has no body. */
   request<T>(call: Call): Promise<T>;
-  /** Resolves when the engine responds. */
+  /** Resolves when the server responds. */
   ping(): Promise<void>;
   /** Returns the response body as a stream. */
   stream(call: Call): Promise<Readable>;
@@ -39,6 +42,36 @@ export function segment(name: string): string {
   // An empty segment would address the whole collection.
   if (name.trim() === "") throw new SwarmError("invalid", "a name is empty: give a name or an id");
   return encodeURIComponent(name).replaceAll("%3A", ":").replaceAll("%40", "@");
+}
+
+/** What a request to the route `K` consists of: the parameter of its path, and the rest. */
+export type Input<K extends RouteKey> = ParamsOf<K> & {
+  readonly query?: QueryOf<K> & { readonly consistency?: "local" | "recent" | "linearizable" };
+  readonly body?: BodyOf<K>;
+  readonly headers?: Call["headers"];
+};
+
+/** The input is optional unless the path has a parameter. */
+export type Inputs<K extends RouteKey> = object extends ParamsOf<K> ? [Input<K>?] : [Input<K>];
+
+/** The request to a route of the table. */
+export function callTo<K extends RouteKey>(key: K, ...[input]: Inputs<K>): Call {
+  const { query, body, headers, ...params } = (input ?? {}) as Record<string, unknown>;
+  const { method, path: pattern } = splitKey(key);
+  const path = pattern.replace(/:(\w+)/, (_, name: string) => {
+    const value = String(params[name]);
+    return name === "image" ? value.split("/").map(segment).join("/") : segment(value);
+  });
+  return { method, path, query, body, headers } as Call;
+}
+
+/** Sends a request to a route of the table, and returns the JSON of the response. */
+export async function send<K extends RouteKey>(
+  api: Requests,
+  key: K,
+  ...input: Inputs<K>
+): Promise<ResponseOf<K>> {
+  return api.request(callTo(key, ...input));
 }
 
 /** The `filters` parameter in the form that Go clients send; undefined when there are no filters. */

@@ -1,7 +1,7 @@
 import fs from "node:fs";
 import net from "node:net";
 import os from "node:os";
-import type { HostAddress, HostFacts } from "../api/swarm-node.ts";
+import type { HostAddress, HostInfo } from "../api/swarm-node.ts";
 import { isErrnoException } from "../lib/errno.ts";
 import { SwarmError } from "../lib/errors.ts";
 import { splitHostPort } from "../lib/host-port.ts";
@@ -25,8 +25,8 @@ function operatingSystem(): string {
 
 /** Facts about this machine, together with those that the caller knows. */
 export function hostFacts(
-  told: Pick<HostFacts, "hostname" | "version" | "labels" | "runtimes" | "stateDir">,
-): HostFacts {
+  told: Pick<HostInfo, "hostname" | "version" | "labels" | "runtimes" | "stateDir">,
+): HostInfo {
   return {
     ...told,
     operatingSystem: operatingSystem(),

@@ -21,7 +21,7 @@ import type {
   AddressState,
   AwaitedListener,
   HostAddress,
-  HostFacts,
+  HostInfo,
   InitRequest,
   JoinRequest,
   ManagerAnswer,
@@ -174,7 +174,7 @@ export class LocalNode implements SwarmNode {
     };
   }
 
-  hostFacts(): HostFacts {
+  hostFacts(): HostInfo {
     const { options, state, version } = this.#modules;
     const { hostname, labels, runtime } = options;
     const runtimes = runtime === "docker" ? ["docker", "process"] : ["process"];

@@ -1,7 +1,8 @@
 import { createHash, timingSafeEqual } from "node:crypto";
 import { SwarmError } from "../../lib/errors.ts";
+import type { Role } from "../../lib/routes/route.ts";
 import { linesOf } from "../../lib/text-file.ts";
-import { ROLES, type Person, type Role } from "./person.ts";
+import { ROLES, type Person } from "./person.ts";
 
 /** Largest number of entries in one file. */
 const PEOPLE_MAX = 10_000;

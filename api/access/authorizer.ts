@@ -2,12 +2,12 @@ import type { IncomingMessage } from "node:http";
 import type { Duplex, Writable } from "node:stream";
 import { TLSSocket } from "node:tls";
 import { every, type Clock } from "../../lib/clock.ts";
+import type { Right } from "../../lib/routes/route.ts";
 import type { ApiRequest } from "../api-request.ts";
 import { RequestError } from "../request-error.ts";
 import { LOOK_AGAIN_MS, type AccessFile } from "./access-file.ts";
 import type { Credentials } from "./access-list.ts";
 import { hasRightsOf, hasRole, LOCAL, type Person } from "./person.ts";
-import type { Right } from "./rights.ts";
 import { checkScope } from "./scope.ts";
 
 /** Number of admins named in a refusal. */

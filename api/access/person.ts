@@ -1,5 +1,4 @@
-/** The roles: a viewer reads, an operator runs services, an admin does everything. */
-export type Role = "viewer" | "operator" | "admin";
+import type { Role } from "../../lib/routes/route.ts";
 
 /** The roles in ascending order; each includes the rights of those before it. */
 export const ROLES: readonly Role[] = ["viewer", "operator", "admin"];

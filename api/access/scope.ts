@@ -1,4 +1,5 @@
 import { assert } from "../../lib/assert.ts";
+import type { Right } from "../../lib/routes/route.ts";
 import { codec } from "../../proto/codec.ts";
 import type { Annotations, Service, ServiceSpec, Task, TaskSpec } from "../../proto/generated.ts";
 import type { ApiRequest } from "../api-request.ts";
@@ -9,7 +10,6 @@ import { findTask } from "../routes/tasks.ts";
 import { withoutNewEmptySections } from "../../model/empty-sections.ts";
 import { isEquivalent, hostPrivileges } from "./host-privileges.ts";
 import type { Person } from "./person.ts";
-import type { Right } from "./rights.ts";
 import { workloadOf } from "../../model/workload.ts";
 
 type Labels = Readonly<Record<string, string>>;

@@ -19,10 +19,10 @@ function scheduleOf({ Spec: { Labels } }: Service): Schedule | undefined {
 
 /** Why the next backup should have been made by now; empty if it is not overdue. */
 function lateness(service: Service, schedule: Schedule, nowMs: number): string {
-  const { MadeAt, TriedAt } = service.BackupStatus ?? {};
-  const lastMs = Date.parse(MadeAt ?? TriedAt ?? service.UpdatedAt);
+  const { LastSuccessAt, TriedAt } = service.BackupStatus ?? {};
+  const lastMs = Date.parse(LastSuccessAt ?? TriedAt ?? service.UpdatedAt);
   if (lastMs > nowMs + GRACE_MS.min)
-    return MadeAt === undefined
+    return LastSuccessAt === undefined
       ? ""
       : "its time is in the future, so a clock was wrong, and its age is not known";
   const dueMs = nextRunAt(schedule, lastMs);
@@ -37,9 +37,10 @@ function lateness(service: Service, schedule: Schedule, nowMs: number): string {
 }
 
 function findingsOf(service: Service, nowMs: number): readonly Finding[] {
-  const { Error: error, MadeAt, Warning, NotCopied } = service.BackupStatus ?? {};
+  const { Error: error, LastSuccessAt, Warning, NotCopied } = service.BackupStatus ?? {};
   const [name, schedule] = [serviceName(service), scheduleOf(service)];
-  const last = MadeAt === undefined ? "there is none yet" : `the last one is from ${MadeAt}`;
+  const last =
+    LastSuccessAt === undefined ? "there is none yet" : `the last one is from ${LastSuccessAt}`;
   const found = (
     Code: string,
     Cause: string,

@@ -54,11 +54,13 @@ const RANKS: Readonly<Record<Finding["Level"], number>> = {
 /** Runs all checks on the facts. */
 export function diagnose(facts: Facts): Health {
   const results = CHECKS.flatMap((check) => check(facts) ?? []);
+  const Passed = results.flatMap(({ well, findings }) => (findings.length === 0 && well) || []);
   return {
     Findings: results
       .flatMap(({ findings }) => findings)
       .toSorted((a, b) => RANKS[a.Level] - RANKS[b.Level]),
-    Well: results.flatMap(({ well, findings }) => (findings.length === 0 && well) || []),
+    Passed,
+    Well: Passed,
     Unknown: unchecked(facts),
   };
 }

@@ -1,6 +1,6 @@
 import type { ApiRequest } from "../api-request.ts";
 import { API_VERSION_MAX, formatVersion } from "../api-version.ts";
-import { json, type Reply } from "../route.ts";
+import type { Reply } from "../route.ts";
 import type { Json } from "../translate/common.ts";
 import { SilentEngineError } from "./engine-watch.ts";
 import { refusalOf } from "./local-engine.ts";
@@ -109,6 +109,9 @@ export async function* streamLocal(
 }
 
 /** Returns `reply` to the client unchanged. */
-export function passOn({ status, body }: LocalReply): Reply {
-  return body === undefined ? { kind: "empty", status } : json(body, status);
+export function passOn({ status, body }: LocalReply): Reply<never> {
+  // The engine's JSON is trusted to be what Docker documents.
+  return body === undefined
+    ? { kind: "empty", status }
+    : { kind: "json", status, value: body as never };
 }

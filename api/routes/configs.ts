@@ -3,7 +3,7 @@ import type { ListFilter, Config } from "../../proto/generated.ts";
 import type { ApiRequest } from "../api-request.ts";
 import { commonFilter, parseFilters } from "../filters.ts";
 import { versionOf } from "../query.ts";
-import { empty, json, list, param, type Reply, type Route } from "../route.ts";
+import { empty, json, list, param, type Handlers, type ReplyTo } from "../route.ts";
 import { configJson, readConfigSpec } from "../translate/secret.ts";
 import { refuseTemplate } from "./secrets.ts";
 
@@ -21,7 +21,7 @@ async function find(request: ApiRequest): Promise<Config> {
   return config;
 }
 
-async function listAll(request: ApiRequest): Promise<Reply> {
+async function listAll(request: ApiRequest): Promise<ReplyTo<"GET /configs">> {
   const control = request.control();
   const filter = readFilter(request.query);
   const { consistency, call } = request;
@@ -29,20 +29,20 @@ async function listAll(request: ApiRequest): Promise<Reply> {
   return list(configs, (slice) => slice.map(configJson));
 }
 
-async function inspect(request: ApiRequest): Promise<Reply> {
+async function inspect(request: ApiRequest): Promise<ReplyTo<"GET /configs/:id">> {
   return json(configJson(await find(request)));
 }
 
-async function create(request: ApiRequest): Promise<Reply> {
+async function create(request: ApiRequest): Promise<ReplyTo<"POST /configs/create">> {
   refuseTemplate(request, "config");
   const control = request.control();
   const spec = readConfigSpec(request.body);
   const { config } = await control.createConfig({ spec }, request.call);
   assert(config, "a response to createConfig has a config");
-  return json({ ID: config.id }, 201);
+  return json({ ID: config.id });
 }
 
-async function update(request: ApiRequest): Promise<Reply> {
+async function update(request: ApiRequest): Promise<ReplyTo<"POST /configs/:id/update">> {
   const version = versionOf(request.query, "config");
   const control = request.control();
   const spec = readConfigSpec(request.body);
@@ -51,15 +51,15 @@ async function update(request: ApiRequest): Promise<Reply> {
   return empty();
 }
 
-async function remove(request: ApiRequest): Promise<Reply> {
+async function remove(request: ApiRequest): Promise<ReplyTo<"DELETE /configs/:id">> {
   await request.control().removeConfig({ ref: param(request, "id") }, request.call);
-  return empty(204);
+  return empty();
 }
 
-export const configRoutes: readonly Route[] = [
-  { method: "GET", path: "/configs", handle: listAll },
-  { method: "GET", path: "/configs/:id", handle: inspect },
-  { method: "POST", path: "/configs/create", handle: create },
-  { method: "POST", path: "/configs/:id/update", handle: update },
-  { method: "DELETE", path: "/configs/:id", handle: remove },
-];
+export const configRoutes = {
+  "GET /configs": listAll,
+  "GET /configs/:id": inspect,
+  "POST /configs/create": create,
+  "POST /configs/:id/update": update,
+  "DELETE /configs/:id": remove,
+} satisfies Handlers;

@@ -5,7 +5,7 @@ import { passOn, requireLocal } from "../local/ask-local.ts";
 import { overlayParts, partsOf, type OverlayPart } from "../local/overlays-here.ts";
 import type { LocalReply } from "../local/passthrough.ts";
 import { rewriteJson } from "../local/rewrite-json.ts";
-import { param, type Reply, type Route } from "../route.ts";
+import { param, type Reply, type Handlers, type ReplyTo } from "../route.ts";
 
 const IS_TASK_VALUES: ReadonlyMap<string, boolean> = new Map([
   ["true", true],
@@ -48,7 +48,7 @@ function partsHere(request: ApiRequest): Promise<readonly OverlayPart[]> {
   return isMember ? overlayParts(request) : Promise.resolve([]);
 }
 
-function changed<T>(reply: LocalReply, change: (body: T) => unknown): Reply {
+function changed<T>(reply: LocalReply, change: (body: T) => unknown): Reply<never> {
   if (reply.status !== 200 || !reply.text) return passOn(reply);
   const text = `${rewriteJson(reply.text, change)}\n`;
   return { kind: "text", text, headers: { "Content-Type": "application/json" } };
@@ -61,7 +61,7 @@ function readIsTask(query: URLSearchParams): boolean | undefined {
   return IS_TASK_VALUES.get(values[0] ?? "");
 }
 
-async function list(request: ApiRequest): Promise<Reply> {
+async function list(request: ApiRequest): Promise<ReplyTo<"GET /containers/json">> {
   const parts = await partsHere(request);
   const isTask = readIsTask(request.query);
   if (parts.length === 0 && isTask === undefined) return { kind: "local" };
@@ -77,7 +77,7 @@ async function list(request: ApiRequest): Promise<Reply> {
   );
 }
 
-async function inspect(request: ApiRequest): Promise<Reply> {
+async function inspect(request: ApiRequest): Promise<ReplyTo<"GET /containers/:id/json">> {
   const parts = await partsHere(request);
   if (parts.length === 0) return { kind: "local" };
   const path = `/containers/${encodeURIComponent(param(request, "id"))}/json`;
@@ -86,7 +86,7 @@ async function inspect(request: ApiRequest): Promise<Reply> {
 }
 
 /** The engine's containers, with overlays shown under the swarm's ids. */
-export const containerReadRoutes: readonly Route[] = [
-  { method: "GET", path: "/containers/json", untimed: true, handle: list },
-  { method: "GET", path: "/containers/:id/json", untimed: true, handle: inspect },
-];
+export const containerReadRoutes = {
+  "GET /containers/json": list,
+  "GET /containers/:id/json": inspect,
+} satisfies Handlers;

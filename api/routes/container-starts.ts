@@ -2,7 +2,7 @@ import { NODE_ID_LABEL, TASK_ID_LABEL } from "../../lib/docker-api/labels.ts";
 import type { ApiRequest } from "../api-request.ts";
 import { askLocal } from "../local/ask-local.ts";
 import { RequestError } from "../request-error.ts";
-import { param, type Reply, type Route } from "../route.ts";
+import { param, type Handlers, type ReplyTo } from "../route.ts";
 
 /** The parts of an inspected container that we use. */
 interface LocalContainer {
@@ -12,7 +12,7 @@ interface LocalContainer {
 }
 
 /** A task ends with its container and is replaced. If restarted, both would write to the same volumes. */
-async function start(request: ApiRequest): Promise<Reply> {
+async function start(request: ApiRequest): Promise<ReplyTo<"POST /containers/:id/start">> {
   const { nodeId } = request.modules.node.localState();
   if (nodeId === "") return { kind: "local" };
   const path = `/containers/${encodeURIComponent(param(request, "id"))}/json`;
@@ -31,10 +31,8 @@ async function start(request: ApiRequest): Promise<Reply> {
   );
 }
 
-const route = { method: "POST", untimed: true, ignoresBody: true, handle: start } as const;
-
 /** Starts of containers. They are left to the engine, except for those of tasks that have ended. */
-export const containerStartRoutes: readonly Route[] = [
-  { ...route, path: "/containers/:id/start" },
-  { ...route, path: "/containers/:id/restart" },
-];
+export const containerStartRoutes = {
+  "POST /containers/:id/start": start,
+  "POST /containers/:id/restart": start,
+} satisfies Handlers;

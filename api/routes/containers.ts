@@ -10,7 +10,7 @@ import { overlayParts, partsOf, type OverlayPart } from "../local/overlays-here.
 import type { LocalReply } from "../local/passthrough.ts";
 import { randomName } from "../random-name.ts";
 import { RequestError, toHttpError } from "../request-error.ts";
-import { param, type Reply, type Route } from "../route.ts";
+import { param, type Reply, type Handlers, type ReplyTo } from "../route.ts";
 import type { Json } from "../translate/common.ts";
 import {
   requestedNetworks,
@@ -152,7 +152,7 @@ async function hasImage(request: ApiRequest): Promise<boolean> {
   return (await requireLocal(request, { method: "GET", path }, NO_QUERY)).status !== 404;
 }
 
-async function create(request: ApiRequest): Promise<Reply> {
+async function create(request: ApiRequest): Promise<ReplyTo<"POST /containers/create">> {
   const { body, query, modules } = request;
   const requested = isMember(request) ? requestedNetworks(body) : [];
   if (requested.length === 0 || !(await hasImage(request))) return LOCAL;
@@ -261,7 +261,7 @@ async function reconnect(
   }
 }
 
-async function connect(request: ApiRequest): Promise<Reply> {
+async function connect(request: ApiRequest): Promise<ReplyTo<"POST /networks/:id/connect">> {
   if (!isMember(request)) return LOCAL;
   const { body } = request;
   const path = `/containers/${encodeURIComponent(body.text("Container"))}/json`;
@@ -282,7 +282,7 @@ async function connect(request: ApiRequest): Promise<Reply> {
   return reply ? passOn(reply) : LOCAL;
 }
 
-async function disconnect(request: ApiRequest): Promise<Reply> {
+async function disconnect(request: ApiRequest): Promise<ReplyTo<"POST /networks/:id/disconnect">> {
   const ref = param(request, "id");
   if (!isMember(request)) return LOCAL;
   const own = await localNetwork(request, ref);
@@ -308,10 +308,8 @@ async function partWith(
 }
 
 /** Operations of the engine on containers have no time limit. */
-const untimed = { method: "POST", untimed: true } as const;
-
-export const containerRoutes: readonly Route[] = [
-  { ...untimed, path: "/containers/create", handle: create },
-  { ...untimed, path: "/networks/:id/connect", handle: connect },
-  { ...untimed, path: "/networks/:id/disconnect", handle: disconnect },
-];
+export const containerRoutes = {
+  "POST /containers/create": create,
+  "POST /networks/:id/connect": connect,
+  "POST /networks/:id/disconnect": disconnect,
+} satisfies Handlers;

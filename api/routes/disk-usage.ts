@@ -3,7 +3,7 @@ import { API_VERSION_MAX } from "../api-version.ts";
 import { refuseLocal, requireLocal } from "../local/ask-local.ts";
 import { looseFlag } from "../query.ts";
 import { badRequest } from "../request-error.ts";
-import { json, type Reply, type Route } from "../route.ts";
+import { json, type Handlers, type ReplyTo } from "../route.ts";
 import type { Json } from "../translate/common.ts";
 import { diskUsageJson, USAGE_TYPES, type UsageType } from "../translate/disk-usage.ts";
 import { can } from "../version-changes.ts";
@@ -17,7 +17,7 @@ function readTypes({ query, version }: ApiRequest): readonly UsageType[] {
 }
 
 /** The engine's answer, converted to the client's version if the engine is older. */
-async function diskUsage(request: ApiRequest): Promise<Reply> {
+async function diskUsage(request: ApiRequest): Promise<ReplyTo<"GET /system/df">> {
   const { passthrough } = request.modules;
   const { version = API_VERSION_MAX, query } = request;
   await passthrough?.greet(request.call.signal);
@@ -29,6 +29,6 @@ async function diskUsage(request: ApiRequest): Promise<Reply> {
   return json(diskUsageJson(local.body as Json, request.version, { types, isVerbose }));
 }
 
-export const diskUsageRoutes: readonly Route[] = [
-  { method: "GET", path: "/system/df", untimed: true, handle: diskUsage },
-];
+export const diskUsageRoutes = {
+  "GET /system/df": diskUsage,
+} satisfies Handlers;

@@ -11,7 +11,7 @@ import { PING_AFTER_MS, SilentEngineError } from "../local/engine-watch.ts";
 import { merged, type Source } from "../local/merged.ts";
 import { OverlayEvents } from "../local/overlay-events.ts";
 import { badRequest, RequestError } from "../request-error.ts";
-import type { Reply, Route } from "../route.ts";
+import type { Handlers, ReplyTo } from "../route.ts";
 import { can } from "../version-changes.ts";
 import {
   EVENT_TABLES,
@@ -210,7 +210,7 @@ async function* framed(events: AsyncIterable<string>, type: string): AsyncGenera
   for await (const event of events) yield `${start}${event}\n`;
 }
 
-async function stream(request: ApiRequest): Promise<Reply> {
+async function stream(request: ApiRequest): Promise<ReplyTo<"GET /events">> {
   const filters = parseFilters(request.query, FILTER_KEYS);
   const sinceMs = readTime(request.query, "since");
   const untilMs = readTime(request.query, "until");
@@ -229,6 +229,6 @@ async function stream(request: ApiRequest): Promise<Reply> {
   return { kind: "stream", headers: { "Content-Type": type }, chunks };
 }
 
-export const eventRoutes: readonly Route[] = [
-  { method: "GET", path: "/events", streams: true, handle: stream },
-];
+export const eventRoutes = {
+  "GET /events": stream,
+} satisfies Handlers;

@@ -9,7 +9,7 @@ import {
 import type { ApiRequest } from "../api-request.ts";
 import { looseFlag, sinceOf } from "../query.ts";
 import { badRequest, toHttpError } from "../request-error.ts";
-import { param, type Reply, type Route } from "../route.ts";
+import { param, type Reply, type Handlers, type ReplyTo } from "../route.ts";
 import { optional } from "../translate/common.ts";
 import { logError, logLines, type LogFormat } from "../translate/log-lines.ts";
 import { findService } from "./services.ts";
@@ -67,7 +67,7 @@ async function* print(
   if (warning) yield logError(warning, format);
 }
 
-function follow(request: ApiRequest, selector: LogSelector, task: TaskSpec | null): Reply {
+function follow(request: ApiRequest, selector: LogSelector, task: TaskSpec | null): Reply<never> {
   const { query, call } = request;
   const raw = task?.runtime === "container" && task.container.tty;
   const format: LogFormat = {
@@ -85,19 +85,19 @@ function follow(request: ApiRequest, selector: LogSelector, task: TaskSpec | nul
   };
 }
 
-async function serviceLogs(request: ApiRequest): Promise<Reply> {
+async function serviceLogs(request: ApiRequest): Promise<ReplyTo<"GET /services/:id/logs">> {
   readStreams(request.query);
   const { id, spec } = await findService(request, param(request, "id"));
   return follow(request, make("LogSelector", { serviceIds: [id] }), spec?.task ?? null);
 }
 
-async function taskLogs(request: ApiRequest): Promise<Reply> {
+async function taskLogs(request: ApiRequest): Promise<ReplyTo<"GET /tasks/:id/logs">> {
   readStreams(request.query);
   const { id, spec } = await findTask(request, param(request, "id"));
   return follow(request, make("LogSelector", { taskIds: [id] }), spec);
 }
 
-export const logRoutes: readonly Route[] = [
-  { method: "GET", path: "/services/:id/logs", streams: true, handle: serviceLogs },
-  { method: "GET", path: "/tasks/:id/logs", streams: true, handle: taskLogs },
-];
+export const logRoutes = {
+  "GET /services/:id/logs": serviceLogs,
+  "GET /tasks/:id/logs": taskLogs,
+} satisfies Handlers;

@@ -24,7 +24,7 @@ import { overlayHere, overlaysHere } from "../local/overlays-here.ts";
 import { removeSwarmNetwork } from "../local/remove-network.ts";
 import { EVERYWHERE } from "../local/swarm-networks.ts";
 import { strictFlag } from "../query.ts";
-import { empty, json, param, type Reply, type Route } from "../route.ts";
+import { empty, json, param, type Reply, type Handlers, type ReplyTo } from "../route.ts";
 import type { Docker } from "../translate/common.ts";
 import { knownBody } from "../version-changes.ts";
 import { networkServicesJson } from "../translate/network-services.ts";
@@ -141,7 +141,7 @@ async function withDangling(
   return networks.filter(({ id, spec }) => (used.has(id) || spec?.ingress === true) === wantsUsed);
 }
 
-async function listAll(request: ApiRequest): Promise<Reply> {
+async function listAll(request: ApiRequest): Promise<ReplyTo<"GET /networks">> {
   const filters = parseFilters(request.query, FILTER_KEYS);
   checkWords(filters);
   const local = await ownNetworks(request, filters);
@@ -217,7 +217,7 @@ async function bridgeInTime(request: ApiRequest, id: string): Promise<LocalNetwo
 }
 
 /** A cluster network with everything that is known about it on this node. */
-async function details(request: ApiRequest, found: FoundNetwork): Promise<Reply> {
+async function details(request: ApiRequest, found: FoundNetwork): Promise<Reply<Docker.Network>> {
   const isVerbose = strictFlag(request.query, "verbose") && request.modules.control() !== undefined;
   const services = isVerbose ? await servicesOn(request, found.network) : {};
   // The names of containers contain those of their services.
@@ -226,7 +226,7 @@ async function details(request: ApiRequest, found: FoundNetwork): Promise<Reply>
   return json(networkDetailsJson(found.network, { ...found, services, bridge }, request.version));
 }
 
-async function inspect(request: ApiRequest): Promise<Reply> {
+async function inspect(request: ApiRequest): Promise<ReplyTo<"GET /networks/:id">> {
   const ref = param(request, "id");
   const scope = request.query.get("scope") ?? "";
   strictFlag(request.query, "verbose");
@@ -263,7 +263,7 @@ async function createSwarmNetwork(request: ApiRequest, spec: NetworkSpec): Promi
 }
 
 /** Such a network belongs to the local engine and has no driver. Outside its own swarm, the engine refuses `overlay`. */
-async function createConfigOnly(request: ApiRequest): Promise<Reply> {
+async function createConfigOnly(request: ApiRequest): Promise<Reply<never>> {
   const fields = Object.entries(request.body.raw).filter(([key]) => key.toLowerCase() !== "driver");
   const body = Object.fromEntries(fields);
   const local = await askLocal(request, { method: "POST", path: "/networks/create", body });
@@ -304,7 +304,7 @@ async function refuseLocalName(request: ApiRequest, name: string): Promise<void>
   if (other) throw nameTaken(name, `a local network of this node (${other.Id.slice(0, 12)})`);
 }
 
-async function create(request: ApiRequest): Promise<Reply> {
+async function create(request: ApiRequest): Promise<ReplyTo<"POST /networks/create">> {
   const spec = readNetworkSpec(request.body);
   const driver = spec.driver?.name ?? "";
   const name = spec.annotations?.name ?? "";
@@ -331,38 +331,15 @@ async function create(request: ApiRequest): Promise<Reply> {
   if (request.modules.control()) await refuseLocalName(request, name);
   const network = await createSwarmNetwork(request, spec);
   assert(network, "a response to createNetwork has a network");
-  return json({ Id: network.id, Warning: "" }, 201);
+  return json({ Id: network.id, Warning: "" });
 }
 
-/** How much of the networks' subnets, and of the pools that they come from, is in use. */
-async function usage(request: ApiRequest): Promise<Reply> {
-  const { consistency, call } = request;
-  const { networks, pools } = await request.control().getAddressUsage({ consistency }, call);
-  return json({
-    Networks: networks.map(({ networkId, name, subnets }) => ({
-      ID: networkId,
-      Name: name,
-      Subnets: subnets.map(usageJson),
-    })),
-    Pools: pools.map(usageJson),
-  });
-}
-
-/** Adds subnets to a network of the swarm. */
-async function update(request: ApiRequest): Promise<Reply> {
-  const addSubnets = request.body.list("AddSubnets").map(readIpamConfig);
-  const wanted = { ref: param(request, "id"), addSubnets };
-  const { network } = await request.control().updateNetwork(wanted, request.call);
-  assert(network, "a response to updateNetwork has a network");
-  return json(networkJson(network));
-}
-
-async function remove(request: ApiRequest): Promise<Reply> {
+async function remove(request: ApiRequest): Promise<ReplyTo<"DELETE /networks/:id">> {
   const ref = param(request, "id");
   const found = await findNetwork(request, ref);
   if (found) {
     await removeSwarmNetwork(request, found.network.id);
-    return empty(204);
+    return empty();
   }
   const path = `/networks/${encodeURIComponent(ref)}`;
   const local = await askLocal(request, { method: "DELETE", path });
@@ -370,12 +347,31 @@ async function remove(request: ApiRequest): Promise<Reply> {
   throw nodeError(noSuchObject("network", ref));
 }
 
-export const networkRoutes: readonly Route[] = [
-  { method: "GET", path: "/networks", handle: listAll },
-  { method: "GET", path: "/networks/", handle: listAll },
-  { method: "GET", path: "/networks/:id", handle: inspect },
-  { method: "POST", path: "/networks/create", handle: create },
-  { method: "DELETE", path: "/networks/:id", handle: remove },
-  { method: "GET", path: "/skep/v1/networks/usage", handle: usage },
-  { method: "POST", path: "/skep/v1/networks/:id/update", handle: update },
-];
+export const networkRoutes = {
+  "GET /networks": listAll,
+  "GET /networks/": listAll,
+  "GET /networks/:id": inspect,
+  "POST /networks/create": create,
+  "DELETE /networks/:id": remove,
+
+  "GET /skep/v1/networks/usage": async (request) => {
+    const { consistency, call } = request;
+    const { networks, pools } = await request.control().getAddressUsage({ consistency }, call);
+    return json({
+      Networks: networks.map(({ networkId, name, subnets }) => ({
+        ID: networkId,
+        Name: name,
+        Subnets: subnets.map(usageJson),
+      })),
+      Pools: pools.map(usageJson),
+    });
+  },
+
+  "POST /skep/v1/networks/:id/update": async (request, { id: ref }) => {
+    const addSubnets = request.body.list("AddSubnets").map(readIpamConfig);
+    const wanted = { ref, addSubnets };
+    const { network } = await request.control().updateNetwork(wanted, request.call);
+    assert(network, "a response to updateNetwork has a network");
+    return json(networkJson(network));
+  },
+} satisfies Handlers;

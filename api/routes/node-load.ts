@@ -3,33 +3,29 @@ import { inSlices } from "../../lib/in-slices.ts";
 import { hasEnded } from "../../model/task-state.ts";
 import { make } from "../../proto/codec.ts";
 import { TaskState, type Task } from "../../proto/generated.ts";
-import type { ApiRequest } from "../api-request.ts";
-import { list, type Reply, type Route } from "../route.ts";
+import { list, type Handlers } from "../route.ts";
 
 const WANTED = [TaskState.READY, TaskState.RUNNING, TaskState.COMPLETE];
 
-/** For each node with desired tasks: their number and their reservations. */
-async function nodeLoad(request: ApiRequest): Promise<Reply> {
-  const { consistency, call, modules } = request;
-  const filter = make("ListFilter", { desiredStates: WANTED });
-  const { tasks } = await request.control().listTasks({ filter, page: null, consistency }, call);
-  const loads = new Map<string, NodeLoad>();
-  const add = (task: Task): void => {
-    if (task.nodeId === "" || task.serviceId === "" || hasEnded(task)) return;
-    const { Tasks = 0, NanoCPUs = 0, MemoryBytes = 0 } = loads.get(task.nodeId) ?? {};
-    const { nanoCpus = 0, memoryBytes = 0 } = task.spec?.resources?.reservations ?? {};
-    loads.set(task.nodeId, {
-      ID: task.nodeId,
-      Tasks: Tasks + 1,
-      NanoCPUs: NanoCPUs + nanoCpus,
-      MemoryBytes: MemoryBytes + memoryBytes,
-    });
-  };
-  await inSlices(tasks, add, modules.clock, call.signal);
-  return list([...loads.values()], (slice) => slice);
-}
-
 /** Sums for clients that show nodes without reading all tasks. */
-export const nodeLoadRoutes: readonly Route[] = [
-  { method: "GET", path: "/skep/v1/nodes/load", handle: nodeLoad },
-];
+export const nodeLoadRoutes = {
+  "GET /skep/v1/nodes/load": async (request) => {
+    const { consistency, call, modules } = request;
+    const filter = make("ListFilter", { desiredStates: WANTED });
+    const { tasks } = await request.control().listTasks({ filter, page: null, consistency }, call);
+    const loads = new Map<string, NodeLoad>();
+    const add = (task: Task): void => {
+      if (task.nodeId === "" || task.serviceId === "" || hasEnded(task)) return;
+      const { Tasks = 0, NanoCPUs = 0, MemoryBytes = 0 } = loads.get(task.nodeId) ?? {};
+      const { nanoCpus = 0, memoryBytes = 0 } = task.spec?.resources?.reservations ?? {};
+      loads.set(task.nodeId, {
+        ID: task.nodeId,
+        Tasks: Tasks + 1,
+        NanoCPUs: NanoCPUs + nanoCpus,
+        MemoryBytes: MemoryBytes + memoryBytes,
+      });
+    };
+    await inSlices(tasks, add, modules.clock, call.signal);
+    return list([...loads.values()], (slice) => slice);
+  },
+} satisfies Handlers;

@@ -2,7 +2,7 @@ import { SwarmError } from "../../lib/errors.ts";
 import { make } from "../../proto/codec.ts";
 import type { NetworkReport } from "../../proto/generated.ts";
 import type { ApiRequest } from "../api-request.ts";
-import { json, param, type Reply, type Route } from "../route.ts";
+import { json, param, type Handlers } from "../route.ts";
 import { openAccess } from "../task-access/open.ts";
 import { networkReportJson } from "../translate/network-report.ts";
 import { findNode } from "./nodes.ts";
@@ -28,18 +28,11 @@ async function reportOf(request: ApiRequest, fix: boolean): Promise<NetworkRepor
   throw new SwarmError("internal", "the node sent no report on its networks");
 }
 
-/** Compares the networks of a node with what they should be, and probes other nodes from there. */
-async function examine(request: ApiRequest): Promise<Reply> {
-  return json(networkReportJson(await reportOf(request, false)));
-}
-
-/** Like {@link examine}, after repairing what the node can repair. */
-async function repair(request: ApiRequest): Promise<Reply> {
-  return json(networkReportJson(await reportOf(request, true)));
-}
-
 /** The networks of a node, beyond Docker's API. */
-export const nodeNetworkRoutes: readonly Route[] = [
-  { method: "GET", path: "/skep/v1/nodes/:id/networks", handle: examine },
-  { method: "POST", path: "/skep/v1/nodes/:id/networks/repair", handle: repair },
-];
+export const nodeNetworkRoutes = {
+  "GET /skep/v1/nodes/:id/networks": async (request) =>
+    json(networkReportJson(await reportOf(request, false))),
+
+  "POST /skep/v1/nodes/:id/networks/repair": async (request) =>
+    json(networkReportJson(await reportOf(request, true))),
+} satisfies Handlers;

@@ -4,7 +4,7 @@ import type { ListFilter, Node } from "../../proto/generated.ts";
 import type { ApiRequest } from "../api-request.ts";
 import { commonFilter, enumFilter, labelFilters, parseFilters } from "../filters.ts";
 import { looseFlag, pageOf, versionOf } from "../query.ts";
-import { empty, json, list, param, type Reply, type Route } from "../route.ts";
+import { empty, json, list, param, type Handlers, type ReplyTo } from "../route.ts";
 import { MEMBERSHIPS, nodeJson, readNodeSpec, ROLES } from "../translate/node.ts";
 
 const FILTER_KEYS = ["id", "name", "label", "node.label", "role", "membership"];
@@ -27,7 +27,7 @@ export async function findNode(request: ApiRequest, ref: string): Promise<Node> 
   return node;
 }
 
-async function listAll(request: ApiRequest): Promise<Reply> {
+async function listAll(request: ApiRequest): Promise<ReplyTo<"GET /nodes">> {
   const control = request.control();
   const filter = readFilter(request.query);
   const { consistency, call } = request;
@@ -36,11 +36,11 @@ async function listAll(request: ApiRequest): Promise<Reply> {
   return list(nodes, (slice) => slice.map(nodeJson));
 }
 
-async function inspect(request: ApiRequest): Promise<Reply> {
+async function inspect(request: ApiRequest): Promise<ReplyTo<"GET /nodes/:id">> {
   return json(nodeJson(await findNode(request, param(request, "id"))));
 }
 
-async function update(request: ApiRequest): Promise<Reply> {
+async function update(request: ApiRequest): Promise<ReplyTo<"POST /nodes/:id/update">> {
   const version = versionOf(request.query, "node");
   const control = request.control();
   const spec = readNodeSpec(request.body);
@@ -49,15 +49,15 @@ async function update(request: ApiRequest): Promise<Reply> {
   return empty();
 }
 
-async function remove(request: ApiRequest): Promise<Reply> {
+async function remove(request: ApiRequest): Promise<ReplyTo<"DELETE /nodes/:id">> {
   const force = looseFlag(request.query, "force");
   await request.control().removeNode({ ref: param(request, "id"), force }, request.call);
   return empty();
 }
 
-export const nodeRoutes: readonly Route[] = [
-  { method: "GET", path: "/nodes", handle: listAll },
-  { method: "GET", path: "/nodes/:id", handle: inspect },
-  { method: "POST", path: "/nodes/:id/update", handle: update },
-  { method: "DELETE", path: "/nodes/:id", handle: remove },
-];
+export const nodeRoutes = {
+  "GET /nodes": listAll,
+  "GET /nodes/:id": inspect,
+  "POST /nodes/:id/update": update,
+  "DELETE /nodes/:id": remove,
+} satisfies Handlers;

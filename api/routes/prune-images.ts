@@ -4,7 +4,7 @@ import type { ApiRequest } from "../api-request.ts";
 import { matchesLabels, parseFilters } from "../filters.ts";
 import { refuseLocal, requireLocal } from "../local/ask-local.ts";
 import { badRequest, RequestError } from "../request-error.ts";
-import { json, type Reply, type Route } from "../route.ts";
+import { json, type Handlers, type ReplyTo } from "../route.ts";
 
 interface ListedImage {
   readonly Id: string;
@@ -92,7 +92,7 @@ async function remove(
 }
 
 /** The engine's filters cannot exclude images by id, so the others are removed one by one. */
-async function prune(request: ApiRequest): Promise<Reply> {
+async function prune(request: ApiRequest): Promise<ReplyTo<"POST /images/prune">> {
   if ((await neededHere(request)).size === 0) return { kind: "local" };
   const candidates = await candidatesOf(request);
   // Asked again, because the leader must have seen every candidate.
@@ -108,6 +108,6 @@ async function prune(request: ApiRequest): Promise<Reply> {
   return json({ ImagesDeleted, SpaceReclaimed });
 }
 
-export const pruneImageRoutes: readonly Route[] = [
-  { method: "POST", path: "/images/prune", untimed: true, ignoresBody: true, handle: prune },
-];
+export const pruneImageRoutes = {
+  "POST /images/prune": prune,
+} satisfies Handlers;

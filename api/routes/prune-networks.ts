@@ -7,7 +7,7 @@ import { askLocal, listLocal } from "../local/ask-local.ts";
 import { overlayOf, type LocalNetwork } from "../local/overlay-bridges.ts";
 import { removeSwarmNetwork } from "../local/remove-network.ts";
 import { badRequest, nodeError } from "../request-error.ts";
-import { json, type Reply, type Route } from "../route.ts";
+import { json, type Handlers, type ReplyTo } from "../route.ts";
 import { isPredefined, listNetworks } from "./networks.ts";
 
 const KEYS = ["until", "label", "label!"];
@@ -51,7 +51,7 @@ function readPruneFilter({
  * overlays are skipped, since a task may be about to use them. They are removed automatically. The gateway bridge
  * stays, as in swarm mode: an administrator may have created it with a subnet or MTU of their own.
  */
-async function prune(request: ApiRequest): Promise<Reply> {
+async function prune(request: ApiRequest): Promise<ReplyTo<"POST /networks/prune">> {
   const { modules } = request;
   if (modules.node.localState().state !== "active") return { kind: "local" };
   const isSelected = readPruneFilter(request);
@@ -81,6 +81,6 @@ async function prune(request: ApiRequest): Promise<Reply> {
   return json({ NetworksDeleted: names.length === 0 ? null : names });
 }
 
-export const pruneNetworkRoutes: readonly Route[] = [
-  { method: "POST", path: "/networks/prune", untimed: true, ignoresBody: true, handle: prune },
-];
+export const pruneNetworkRoutes = {
+  "POST /networks/prune": prune,
+} satisfies Handlers;

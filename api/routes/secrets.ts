@@ -6,7 +6,7 @@ import { formatVersion } from "../api-version.ts";
 import { commonFilter, parseFilters } from "../filters.ts";
 import { versionOf } from "../query.ts";
 import { badRequest } from "../request-error.ts";
-import { empty, json, list, param, type Reply, type Route } from "../route.ts";
+import { empty, json, list, param, type Handlers, type ReplyTo } from "../route.ts";
 import { readSecretSpec, secretJson } from "../translate/secret.ts";
 import { can } from "../version-changes.ts";
 
@@ -25,7 +25,7 @@ async function find(request: ApiRequest): Promise<Secret> {
   return secret;
 }
 
-async function listAll(request: ApiRequest): Promise<Reply> {
+async function listAll(request: ApiRequest): Promise<ReplyTo<"GET /secrets">> {
   const control = request.control();
   const filter = readFilter(request.query);
   const { consistency, call } = request;
@@ -33,7 +33,7 @@ async function listAll(request: ApiRequest): Promise<Reply> {
   return list(secrets, (slice) => slice.map(secretJson));
 }
 
-async function inspect(request: ApiRequest): Promise<Reply> {
+async function inspect(request: ApiRequest): Promise<ReplyTo<"GET /secrets/:id">> {
   return json(secretJson(await find(request)));
 }
 
@@ -45,16 +45,16 @@ export function refuseTemplate({ version, body }: ApiRequest, kind: "secret" | "
   );
 }
 
-async function create(request: ApiRequest): Promise<Reply> {
+async function create(request: ApiRequest): Promise<ReplyTo<"POST /secrets/create">> {
   refuseTemplate(request, "secret");
   const control = request.control();
   const spec = readSecretSpec(request.body);
   const { secret } = await control.createSecret({ spec }, request.call);
   assert(secret, "a response to createSecret has a secret");
-  return json({ ID: secret.id }, 201);
+  return json({ ID: secret.id });
 }
 
-async function update(request: ApiRequest): Promise<Reply> {
+async function update(request: ApiRequest): Promise<ReplyTo<"POST /secrets/:id/update">> {
   const version = versionOf(request.query, "secret");
   const control = request.control();
   const spec = readSecretSpec(request.body);
@@ -63,15 +63,15 @@ async function update(request: ApiRequest): Promise<Reply> {
   return empty();
 }
 
-async function remove(request: ApiRequest): Promise<Reply> {
+async function remove(request: ApiRequest): Promise<ReplyTo<"DELETE /secrets/:id">> {
   await request.control().removeSecret({ ref: param(request, "id") }, request.call);
-  return empty(204);
+  return empty();
 }
 
-export const secretRoutes: readonly Route[] = [
-  { method: "GET", path: "/secrets", handle: listAll },
-  { method: "GET", path: "/secrets/:id", handle: inspect },
-  { method: "POST", path: "/secrets/create", handle: create },
-  { method: "POST", path: "/secrets/:id/update", handle: update },
-  { method: "DELETE", path: "/secrets/:id", handle: remove },
-];
+export const secretRoutes = {
+  "GET /secrets": listAll,
+  "GET /secrets/:id": inspect,
+  "POST /secrets/create": create,
+  "POST /secrets/:id/update": update,
+  "DELETE /secrets/:id": remove,
+} satisfies Handlers;

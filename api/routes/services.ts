@@ -14,8 +14,7 @@ import { commonFilter, parseFilters } from "../filters.ts";
 import { strictFlag, versionOf } from "../query.ts";
 import { randomName } from "../random-name.ts";
 import { badRequest } from "../request-error.ts";
-import { empty, json, list, param, type Reply, type Route } from "../route.ts";
-import { traced } from "../traced.ts";
+import { empty, json, list, param, type Handlers, type ReplyTo } from "../route.ts";
 import { plainJson, some, type Docker } from "../translate/common.ts";
 import { withSwarmNetworks } from "../local/swarm-networks.ts";
 import { readServiceSpec, serviceSpecJson } from "../translate/service-spec.ts";
@@ -63,7 +62,7 @@ async function withCounts(
   return services.map((service) => serviceJson(service, counts.get(service.id)));
 }
 
-async function listAll(request: ApiRequest): Promise<Reply> {
+async function listAll(request: ApiRequest): Promise<ReplyTo<"GET /services">> {
   const { query, consistency, call } = request;
   const status = can(request.version, "service status") && strictFlag(query, "status");
   const control = request.control();
@@ -73,7 +72,7 @@ async function listAll(request: ApiRequest): Promise<Reply> {
   return list(services, (slice) => slice.map((service) => serviceJson(service)));
 }
 
-async function inspect(request: ApiRequest): Promise<Reply> {
+async function inspect(request: ApiRequest): Promise<ReplyTo<"GET /services/:id">> {
   const insertDefaults = strictFlag(request.query, "insertDefaults");
   return json(serviceJson(await findService(request, param(request, "id"), insertDefaults)));
 }
@@ -113,7 +112,7 @@ async function findStored(request: ApiRequest): Promise<Service | null> {
   }
 }
 
-async function create(request: ApiRequest): Promise<Reply> {
+async function create(request: ApiRequest): Promise<ReplyTo<"POST /services/create">> {
   const control = request.control();
   const { spec: given, warnings: ignored } = readSpec(request);
   const read = await withSwarmNetworks(request, given);
@@ -122,7 +121,7 @@ async function create(request: ApiRequest): Promise<Reply> {
   const imported = readImported(request.body.object("Imported"));
   const { service, warnings } = await control.createService({ spec, imported }, request.call);
   assert(service, "a response to createService has a service");
-  return json({ ID: service.id, Warnings: some([...ignored, ...warnings]) ?? null }, 201);
+  return json({ ID: service.id, Warnings: some([...ignored, ...warnings]) ?? null });
 }
 
 /** `previous`, as in Docker's API, or the number of a revision. */
@@ -137,7 +136,7 @@ function readRollback(
   return { rollback: UpdateServiceRequestRollback.NONE, rollbackTo };
 }
 
-async function update(request: ApiRequest): Promise<Reply> {
+async function update(request: ApiRequest): Promise<ReplyTo<"POST /services/:id/update">> {
   const { query } = request;
   const version = versionOf(query, "service");
   const back = readRollback(query);
@@ -158,29 +157,24 @@ async function update(request: ApiRequest): Promise<Reply> {
   return json({ Warnings: all.length === 0 ? null : all });
 }
 
-/** The previous specs of a service, newest last. */
-async function history(request: ApiRequest): Promise<Reply> {
-  return json({ Revisions: revisionsJson(await findService(request, param(request, "id"))) });
-}
-
-/** How the autoscaler would scale a service now, and its past steps. */
-async function autoscale(request: ApiRequest): Promise<Reply> {
-  const { id, spec } = await findService(request, param(request, "id"));
-  const answer = await request.control().explainScale({ ref: id }, request.call);
-  return json(scaleJson(spec?.autoscale ?? null, answer));
-}
-
-async function remove(request: ApiRequest): Promise<Reply> {
+async function remove(request: ApiRequest): Promise<ReplyTo<"DELETE /services/:id">> {
   await request.control().removeService({ ref: param(request, "id") }, request.call);
   return empty();
 }
 
-export const serviceRoutes: readonly Route[] = [
-  { method: "GET", path: "/services", handle: listAll },
-  { method: "GET", path: "/services/:id", handle: inspect },
-  traced({ method: "POST", path: "/services/create", handle: create }),
-  traced({ method: "POST", path: "/services/:id/update", handle: update }),
-  { method: "DELETE", path: "/services/:id", handle: remove },
-  { method: "GET", path: "/skep/v1/services/:id/history", handle: history },
-  { method: "GET", path: "/skep/v1/services/:id/autoscale", handle: autoscale },
-];
+export const serviceRoutes = {
+  "GET /services": listAll,
+  "GET /services/:id": inspect,
+  "POST /services/create": create,
+  "POST /services/:id/update": update,
+  "DELETE /services/:id": remove,
+
+  "GET /skep/v1/services/:id/history": async (request, { id: ref }) =>
+    json({ Revisions: revisionsJson(await findService(request, ref)) }),
+
+  "GET /skep/v1/services/:id/autoscale": async (request, { id: ref }) => {
+    const { id, spec } = await findService(request, ref);
+    const answer = await request.control().explainScale({ ref: id }, request.call);
+    return json(scaleJson(spec?.autoscale ?? null, answer));
+  },
+} satisfies Handlers;

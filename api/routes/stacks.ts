@@ -1,16 +1,45 @@
+/** The client library does this work, as the caller. It is loaded on demand, because it would slow down every start. */
+import type { StackWork } from "../../client/stack/steps.ts";
+import { linked } from "../../lib/abort.ts";
+import type { StackReport } from "../../lib/docker-api/stack-types.ts";
 import type { ApiRequest } from "../api-request.ts";
-import type { Reply, Route } from "../route.ts";
+import { json, type Handlers, type Reply } from "../route.ts";
+import type { StackJob } from "../stacks/stack-thread.ts";
+import { withSteps } from "../stacks/with-steps.ts";
 
-/** Loaded on demand: the client library would slow down every start. */
-const later =
-  (name: "files" | "plan" | "deploy" | "remove") =>
-  async (request: ApiRequest): Promise<Reply> =>
-    (await import("../stacks/handlers.ts"))[name](request);
+async function run<T>(
+  request: ApiRequest,
+  act: (work: StackWork) => Promise<T>,
+): Promise<Reply<T & StackReport>> {
+  request.control();
+  // Node warns of many listeners on an ordinary signal.
+  using link = linked(request.call.signal);
+  const { signal } = link;
+  const api = await request.loopback.apiAs(request.person, signal);
+  return json(await withSteps({ api, clock: request.modules.clock, signal }, act));
+}
 
-/** These routes are made of other requests, each with its own time limit. */
-export const stackRoutes: readonly Route[] = [
-  { method: "GET", path: "/skep/v1/stacks/:name/files", handle: later("files") },
-  { method: "POST", path: "/skep/v1/stacks/:name/plan", handle: later("plan"), untimed: true },
-  { method: "POST", path: "/skep/v1/stacks/:name", handle: later("deploy"), untimed: true },
-  { method: "DELETE", path: "/skep/v1/stacks/:name", handle: later("remove"), untimed: true },
-];
+/** Work on Compose files is done in another thread. */
+async function runJob(request: ApiRequest, job: StackJob): Promise<Reply<never>> {
+  request.control();
+  const text = await request.loopback.stack(job, request.person, request.call.signal);
+  return { kind: "text", text, headers: { "Content-Type": "application/json" } };
+}
+
+export const stackRoutes = {
+  "POST /skep/v1/stacks/:name/plan": (request, { name, body, query }) =>
+    runJob(request, { action: "plan", name, body, wantsProblems: query.problems }),
+
+  "POST /skep/v1/stacks/:name": (request, { name, body }) =>
+    runJob(request, { action: "deploy", name, body, wantsProblems: false }),
+
+  "GET /skep/v1/stacks/:name/files": async (request, { name }) => {
+    const { readKeptFiles } = await import("../../client/stack/kept-files.ts");
+    return run(request, async ({ api }) => ({ Files: await readKeptFiles(api, name) }));
+  },
+
+  "DELETE /skep/v1/stacks/:name": async (request, { name, query }) => {
+    const { removeStack } = await import("../../client/stack/remove.ts");
+    return run(request, (work) => removeStack(work, name, query.detach).then(() => ({})));
+  },
+} satisfies Handlers;

@@ -1,6 +1,8 @@
+import type * as Skep from "../../lib/docker-api/skep-types.ts";
 import { NS_PER_MS } from "../../lib/units.ts";
 import { versionAfterFirst } from "../../lib/version.ts";
 import { X509Certificate } from "node:crypto";
+import { make } from "../../proto/codec.ts";
 import {
   Departure,
   NodeState,
@@ -11,20 +13,19 @@ import {
 import type { ApiRequest } from "../api-request.ts";
 import { bodyOf, glanceLocal } from "../local/ask-local.ts";
 import { askInDockerSwarm } from "../local/docker-swarm.ts";
-import { nodeError } from "../request-error.ts";
-import { empty, json, list, type Reply, type Route } from "../route.ts";
+import { throwNodeError } from "../request-error.ts";
+import { empty, json, list, type Handlers } from "../route.ts";
 import type { ManagerAnswer } from "../swarm-node.ts";
-import { some, timeText, type Json } from "../translate/common.ts";
+import { some, timeText } from "../translate/common.ts";
 import { lostAddressJson, conditionJson } from "../translate/node.ts";
 
-function diskJson(disk: DiskReport | null): Json | undefined {
-  if (!disk) return undefined;
-  const { freeBytes, neededBytes, syncNs, err } = disk;
+function diskJson(disk: DiskReport | null): Skep.Disk {
+  const { freeBytes, neededBytes, syncNs, err } = disk ?? make("DiskReport");
   return { FreeBytes: freeBytes, NeededBytes: neededBytes, SyncTime: syncNs, Error: some(err) };
 }
 
 /** Status of this node's container engine; undefined when the node uses none. */
-async function engineJson(request: ApiRequest): Promise<Json | undefined> {
+async function engineJson(request: ApiRequest): Promise<Skep.Host["Engine"]> {
   const { passthrough, node } = request.modules;
   if (!passthrough) return undefined;
   const reply = await glanceLocal(request, "/version");
@@ -36,25 +37,7 @@ async function engineJson(request: ApiRequest): Promise<Json | undefined> {
   };
 }
 
-/** Status of this swarmd, inside or outside a swarm. */
-async function host(request: ApiRequest): Promise<Reply> {
-  const { node } = request.modules;
-  const { lost, awaited, move } = node.addressState();
-  return json({
-    LostAddresses: lost.map(lostAddressJson),
-    AwaitedListeners: some(awaited.map(({ flag, address }) => ({ Flag: flag, Address: address }))),
-    Move: move && { From: move.from, To: move.to, At: new Date(move.atMs).toISOString() },
-    Disconnected: some(Math.round(node.localState().disconnectedMs ?? 0) * NS_PER_MS),
-    StateDir: node.hostFacts().stateDir,
-    ReplacedStates: node.replacedStates(),
-    MissingDataTools: await node.missingDataTools(),
-    Disk: diskJson(await node.disk()),
-    Conditions: node.conditions()?.map(conditionJson),
-    Engine: await engineJson(request),
-  });
-}
-
-function answerJson(answer: ManagerAnswer): Json {
+function answerJson(answer: ManagerAnswer): Skep.Manager {
   const { nodeId, addr, raftAddr, isRaftOpen, isLearner, failure, told } = answer;
   const { report, clockAheadMs = 0, clockErrorMs = 0 } = told ?? {};
   return {
@@ -79,37 +62,10 @@ function answerJson(answer: ManagerAnswer): Json {
   };
 }
 
-/** The managers that this node knows, with their answers. */
-async function managers({ modules, call }: ApiRequest): Promise<Reply> {
-  return json((await modules.node.askManagers(call.signal)).map(answerJson));
-}
-
-/** The recovery options after a quorum is permanently lost. */
-async function planRecovery({ modules, call }: ApiRequest): Promise<Reply> {
-  const plan = await modules.node.planRecovery(call.signal);
-  return json({
-    Managers: plan.managers.map(answerJson),
-    Needed: plan.needed,
-    Refusal: some(plan.refusal),
-    Best: some(plan.best),
-    MayLackChanges: plan.mayLackChanges,
-  });
-}
-
-/** Asks the manager `Best` to start a new cluster, as planned. */
-async function recover({ modules, body, call }: ApiRequest): Promise<Reply> {
-  try {
-    await modules.node.recover(body.text("Best"), call.signal);
-  } catch (error) {
-    throw nodeError(error);
-  }
-  return empty();
-}
-
 /** Parsing the certificates of thousands of nodes takes a second, and every health check asks for them. */
-const validities = new WeakMap<Certificate, Json>();
+const validities = new WeakMap<Certificate, Skep.NodeTimes["Certificate"]>();
 
-function validityJson(certificate: Certificate | null): Json {
+function validityJson(certificate: Certificate | null): Skep.NodeTimes["Certificate"] {
   if (!certificate?.certificate) return {};
   let validity = validities.get(certificate);
   if (!validity) {
@@ -121,7 +77,7 @@ function validityJson(certificate: Certificate | null): Json {
 }
 
 /** For each node, the time of its last change of state and the validity of its certificate. */
-function timesJson({ id, status, certificate, description }: Node): Json {
+function timesJson({ id, status, certificate, description }: Node): Skep.NodeTimes {
   // A machine that shuts down counts as down at once, also for a reboot.
   const isOff = status?.state === NodeState.DOWN && description?.departure === Departure.SHUTDOWN;
   const isAnnounced =
@@ -135,18 +91,50 @@ function timesJson({ id, status, certificate, description }: Node): Json {
   };
 }
 
-async function nodeTimes(request: ApiRequest): Promise<Reply> {
-  const { consistency, call } = request;
-  const all = { filter: null, page: null, consistency };
-  const { nodes } = await request.control().listNodes(all, call);
-  return list(nodes, (slice) => slice.map(timesJson));
-}
-
 /** Status of this host, the managers and the nodes, beyond Docker's API. */
-export const statusRoutes: readonly Route[] = [
-  { method: "GET", path: "/skep/v1/host", handle: host },
-  { method: "GET", path: "/skep/v1/managers", handle: managers },
-  { method: "GET", path: "/skep/v1/nodes/times", handle: nodeTimes },
-  { method: "GET", path: "/skep/v1/recovery", handle: planRecovery },
-  { method: "POST", path: "/skep/v1/recovery", handle: recover, untimed: true },
-];
+export const statusRoutes = {
+  "GET /skep/v1/host": async (request) => {
+    const { node } = request.modules;
+    const { lost, awaited, move } = node.addressState();
+    return json({
+      LostAddresses: lost.map(lostAddressJson),
+      AwaitedListeners: some(
+        awaited.map(({ flag, address }) => ({ Flag: flag, Address: address })),
+      ),
+      Move: move && { From: move.from, To: move.to, At: new Date(move.atMs).toISOString() },
+      Disconnected: some(Math.round(node.localState().disconnectedMs ?? 0) * NS_PER_MS),
+      StateDir: node.hostFacts().stateDir,
+      ReplacedStates: node.replacedStates(),
+      MissingDataTools: await node.missingDataTools(),
+      Disk: diskJson(await node.disk()),
+      Conditions: node.conditions()?.map(conditionJson),
+      Engine: await engineJson(request),
+    });
+  },
+
+  "GET /skep/v1/managers": async ({ modules, call }) =>
+    json((await modules.node.askManagers(call.signal)).map(answerJson)),
+
+  "GET /skep/v1/nodes/times": async (request) => {
+    const { consistency, call } = request;
+    const all = { filter: null, page: null, consistency };
+    const { nodes } = await request.control().listNodes(all, call);
+    return list(nodes, (slice) => slice.map(timesJson));
+  },
+
+  "GET /skep/v1/recovery": async ({ modules, call }) => {
+    const plan = await modules.node.planRecovery(call.signal);
+    return json({
+      Managers: plan.managers.map(answerJson),
+      Needed: plan.needed,
+      Refusal: some(plan.refusal),
+      Best: some(plan.best),
+      MayLackChanges: plan.mayLackChanges,
+    });
+  },
+
+  "POST /skep/v1/recovery": async ({ modules, call }, { body }) => {
+    await modules.node.recover(body.Best, call.signal).catch(throwNodeError);
+    return empty();
+  },
+} satisfies Handlers;

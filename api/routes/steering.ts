@@ -1,10 +1,10 @@
 import { SteerUpdateRequestAction } from "../../proto/generated.ts";
-import { json, param, type Route } from "../route.ts";
+import { json, type Handlers, type Handler } from "../route.ts";
 
 /** Continues, pauses or aborts the update of a service. */
-function steer(action: SteerUpdateRequestAction): Route["handle"] {
-  return async (request) => {
-    await request.control().steerUpdate({ ref: param(request, "id"), action }, request.call);
+function steer(action: SteerUpdateRequestAction): Handler<"POST /skep/v1/services/:id/pause"> {
+  return async (request, { id: ref }) => {
+    await request.control().steerUpdate({ ref, action }, request.call);
     return json({});
   };
 }
@@ -12,8 +12,8 @@ function steer(action: SteerUpdateRequestAction): Route["handle"] {
 const { CONTINUE, PAUSE, ABORT } = SteerUpdateRequestAction;
 
 /** Steer updates that are under way. */
-export const steeringRoutes: readonly Route[] = [
-  { method: "POST", path: "/skep/v1/services/:id/continue", handle: steer(CONTINUE) },
-  { method: "POST", path: "/skep/v1/services/:id/pause", handle: steer(PAUSE) },
-  { method: "POST", path: "/skep/v1/services/:id/abort", handle: steer(ABORT) },
-];
+export const steeringRoutes = {
+  "POST /skep/v1/services/:id/continue": steer(CONTINUE),
+  "POST /skep/v1/services/:id/pause": steer(PAUSE),
+  "POST /skep/v1/services/:id/abort": steer(ABORT),
+} satisfies Handlers;

@@ -19,7 +19,7 @@ import { JsonObject } from "../json-object.ts";
 import { withDockerSwarm } from "../local/docker-swarm.ts";
 import { looseFlag, strictFlag, versionOf } from "../query.ts";
 import { badRequest, nodeError, RequestError } from "../request-error.ts";
-import { empty, json, type Reply, type Route } from "../route.ts";
+import { empty, json, type Handlers, type ReplyTo } from "../route.ts";
 import type { InitRequest, JoinRequest } from "../swarm-node.ts";
 import { AVAILABILITIES } from "../translate/node.ts";
 import { readSwarmSpec } from "../translate/swarm-spec.ts";
@@ -33,9 +33,6 @@ const DATA_PATH_PORT = { min: 1024, max: 49_151 };
 const ALREADY_PART =
   `This node is already part of a swarm. Use "docker swarm leave" to leave this swarm and ` +
   "join another one.";
-const JOIN_TIMEOUT =
-  "Timeout was reached before node joined. The attempt to join the swarm will continue in the " +
-  `background. Use the "docker info" command to see the current swarm status of your node.`;
 
 /** Throws when the node is in a swarm or is joining one. */
 export function refuseMember({ modules }: ApiRequest): void {
@@ -114,7 +111,7 @@ function readInit(request: ApiRequest): InitRequest {
   };
 }
 
-async function init(request: ApiRequest): Promise<Reply> {
+async function init(request: ApiRequest): Promise<ReplyTo<"POST /swarm/init">> {
   if (!request.body.flag("ForceNewCluster")) refuseMember(request);
   const { node } = request.modules;
   const wanted = readInit(request);
@@ -141,7 +138,7 @@ function readJoin({ body, modules }: ApiRequest): JoinRequest {
   };
 }
 
-async function join(request: ApiRequest): Promise<Reply> {
+async function join(request: ApiRequest): Promise<ReplyTo<"POST /swarm/join">> {
   refuseMember(request);
   await enter(request, request.modules.node.join(readJoin(request), request.call.signal));
   return empty();
@@ -170,7 +167,7 @@ async function leaveWarning(request: ApiRequest): Promise<string> {
   }
 }
 
-async function leave(request: ApiRequest): Promise<Reply> {
+async function leave(request: ApiRequest): Promise<ReplyTo<"POST /swarm/leave">> {
   const { node } = request.modules;
   const force = looseFlag(request.query, "force");
   const { state, controlAvailable } = node.localState();
@@ -188,11 +185,11 @@ async function readCluster(request: ApiRequest): Promise<Cluster> {
   return cluster;
 }
 
-async function inspect(request: ApiRequest): Promise<Reply> {
+async function inspect(request: ApiRequest): Promise<ReplyTo<"GET /swarm">> {
   return json(swarmJson(await readCluster(request)));
 }
 
-async function update(request: ApiRequest): Promise<Reply> {
+async function update(request: ApiRequest): Promise<ReplyTo<"POST /swarm/update">> {
   const { query } = request;
   const version = versionOf(query, "swarm");
   const rotation = {
@@ -206,12 +203,12 @@ async function update(request: ApiRequest): Promise<Reply> {
   return empty();
 }
 
-async function unlockKey(request: ApiRequest): Promise<Reply> {
+async function unlockKey(request: ApiRequest): Promise<ReplyTo<"GET /swarm/unlockkey">> {
   const { unlockKey: key } = await request.control().readUnlockKey({}, request.call);
   return json({ UnlockKey: key.length === 0 ? "" : unlockKeyText(key) });
 }
 
-async function unlock(request: ApiRequest): Promise<Reply> {
+async function unlock(request: ApiRequest): Promise<ReplyTo<"POST /swarm/unlock">> {
   const { node } = request.modules;
   const state = node.localState();
   if (state.controlAvailable) throw new RequestError(409, DOCKER_TEXTS.notLocked);
@@ -229,12 +226,12 @@ async function unlock(request: ApiRequest): Promise<Reply> {
   return empty();
 }
 
-export const swarmRoutes: readonly Route[] = [
-  { method: "POST", path: "/swarm/init", handle: init, untimed: true },
-  { method: "POST", path: "/swarm/join", handle: join, late: JOIN_TIMEOUT },
-  { method: "POST", path: "/swarm/leave", handle: leave, untimed: true, ignoresBody: true },
-  { method: "GET", path: "/swarm", handle: inspect },
-  { method: "POST", path: "/swarm/update", handle: update },
-  { method: "GET", path: "/swarm/unlockkey", handle: unlockKey },
-  { method: "POST", path: "/swarm/unlock", handle: unlock },
-];
+export const swarmRoutes = {
+  "POST /swarm/init": init,
+  "POST /swarm/join": join,
+  "POST /swarm/leave": leave,
+  "GET /swarm": inspect,
+  "POST /swarm/update": update,
+  "GET /swarm/unlockkey": unlockKey,
+  "POST /swarm/unlock": unlock,
+} satisfies Handlers;

@@ -8,7 +8,7 @@ import { bodyOf, glanceLocal } from "../local/ask-local.ts";
 import { isInDockerSwarm } from "../local/docker-swarm.ts";
 import type { ApiModules } from "../modules.ts";
 import { toHttpError } from "../request-error.ts";
-import { json, type Reply, type Route } from "../route.ts";
+import { json, type Handlers, type ReplyTo } from "../route.ts";
 import type { LocalState } from "../swarm-node.ts";
 import { some, timeText, type Docker, type Json } from "../translate/common.ts";
 import { infoJson } from "../translate/info.ts";
@@ -58,7 +58,7 @@ function swarmWord({ state, controlAvailable }: LocalState): string {
   return controlAvailable ? "active/manager" : "active/worker";
 }
 
-function ping(request: ApiRequest): Reply {
+function ping(request: ApiRequest): ReplyTo<"GET /_ping"> {
   const { node, passthrough } = request.modules;
   const builder = passthrough?.builderVersion;
   const headers = {
@@ -72,7 +72,9 @@ function ping(request: ApiRequest): Reply {
 }
 
 /** The local engine and its parts as additional components of the version. */
-async function localComponents(request: ApiRequest): Promise<readonly Json[]> {
+async function localComponents(
+  request: ApiRequest,
+): Promise<NonNullable<Docker.ServerVersion["Components"]>> {
   const reply = await glanceLocal(request, "/version");
   if (reply === "silent")
     return [
@@ -80,12 +82,12 @@ async function localComponents(request: ApiRequest): Promise<readonly Json[]> {
     ];
   const body = bodyOf(reply);
   if (!body) return [];
-  const { Version, ...local } = body;
-  const [engine, ...parts] = (local["Components"] ?? []) as readonly Json[];
-  return [{ Name: "Docker Engine", Version, Details: engine?.["Details"] ?? {} }, ...parts];
+  const { Version = "", Components } = body as Partial<Docker.ServerVersion>;
+  const [engine, ...parts] = Components ?? [];
+  return [{ Name: "Docker Engine", Version, Details: engine?.Details ?? {} }, ...parts];
 }
 
-async function version(request: ApiRequest): Promise<Reply> {
+async function version(request: ApiRequest): Promise<ReplyTo<"GET /version">> {
   const { modules } = request;
   const facts = modules.node.hostFacts();
   const told = toldVersions(modules.passthrough?.versions);
@@ -134,7 +136,7 @@ async function managerInfo(request: ApiRequest): Promise<Partial<Docker.SwarmInf
   }
 }
 
-async function info(request: ApiRequest): Promise<Reply> {
+async function info(request: ApiRequest): Promise<ReplyTo<"GET /info">> {
   const { modules } = request;
   const state = modules.node.localState();
   const asks = state.controlAvailable && state.error === "" && modules.control() !== undefined;
@@ -162,7 +164,7 @@ async function info(request: ApiRequest): Promise<Reply> {
   const host: Json = local
     ? withoutDropped(request.version, "info", local)
     : infoJson(modules.node.hostFacts(), dockerRelease(max));
-  const id = state.nodeId || host["ID"] || "";
+  const id = state.nodeId || (host["ID"] as string | undefined) || "";
   return json({
     ...host,
     ID: id,
@@ -171,12 +173,12 @@ async function info(request: ApiRequest): Promise<Reply> {
     Swarm: swarm,
     // `docker info` prints only these.
     Warnings: some([...((host["Warnings"] ?? []) as readonly string[]), ...warnings]) ?? null,
-  } satisfies Json & Pick<Required<Docker.Info>, "Name" | "Swarm">);
+  });
 }
 
-export const systemRoutes: readonly Route[] = [
-  { method: "GET", path: "/_ping", handle: ping },
-  { method: "HEAD", path: "/_ping", handle: ping },
-  { method: "GET", path: "/version", handle: version },
-  { method: "GET", path: "/info", handle: info },
-];
+export const systemRoutes = {
+  "GET /_ping": ping,
+  "HEAD /_ping": ping,
+  "GET /version": version,
+  "GET /info": info,
+} satisfies Handlers;

@@ -7,7 +7,7 @@ import type { ListFilter, Network, Task } from "../../proto/generated.ts";
 import type { ApiRequest } from "../api-request.ts";
 import { commonFilter, enumFilter, parseFilters } from "../filters.ts";
 import { pageOf } from "../query.ts";
-import { json, JsonText, list, param, type Reply, type Route } from "../route.ts";
+import { json, JsonText, list, param, type Handlers, type ReplyTo } from "../route.ts";
 import type { Docker } from "../translate/common.ts";
 import { taskJson } from "../translate/task.ts";
 import { TASK_STATES } from "../translate/task-states.ts";
@@ -31,10 +31,13 @@ const FILTER_KEYS = [
 const TEXTS_MAX = 1_024;
 
 /** A client that watches a service lists its tasks repeatedly, and most of them have not changed. */
-const texts = new BoundedMap<Task, JsonText>(TEXTS_MAX);
+const texts = new BoundedMap<Task, JsonText<Docker.Task>>(TEXTS_MAX);
 
 /** A task in a list. A task object never changes, but its networks may, so tasks with networks are not cached. */
-function listed(task: Task, networks: ReadonlyMap<string, Network>): Docker.Task | JsonText {
+function listed(
+  task: Task,
+  networks: ReadonlyMap<string, Network>,
+): Docker.Task | JsonText<Docker.Task> {
   if (task.networks.length > 0) return taskJson(task, networks);
   const known = texts.get(task);
   if (known) return known;
@@ -87,7 +90,7 @@ async function networksOf(
   return new Map(networks.map((network) => [network.id, network]));
 }
 
-async function listAll(request: ApiRequest): Promise<Reply> {
+async function listAll(request: ApiRequest): Promise<ReplyTo<"GET /tasks">> {
   const control = request.control();
   const filter = await readFilter(request);
   const { consistency, call } = request;
@@ -97,12 +100,12 @@ async function listAll(request: ApiRequest): Promise<Reply> {
   return list(tasks, (slice) => slice.map((task) => listed(task, networks)));
 }
 
-async function inspect(request: ApiRequest): Promise<Reply> {
+async function inspect(request: ApiRequest): Promise<ReplyTo<"GET /tasks/:id">> {
   const task = await findTask(request, param(request, "id"));
   return json(taskJson(task, await networksOf(request, [task])));
 }
 
-export const taskRoutes: readonly Route[] = [
-  { method: "GET", path: "/tasks", handle: listAll },
-  { method: "GET", path: "/tasks/:id", handle: inspect },
-];
+export const taskRoutes = {
+  "GET /tasks": listAll,
+  "GET /tasks/:id": inspect,
+} satisfies Handlers;

@@ -2,7 +2,7 @@ import { assert } from "../../lib/assert.ts";
 import type { Usage, UsagePoint } from "../../lib/docker-api/skep-types.ts";
 import type { UsagePoint as Point } from "../../proto/generated.ts";
 import type { ApiRequest } from "../api-request.ts";
-import { json, param, type Reply, type Route } from "../route.ts";
+import { json, type Reply, type Handlers } from "../route.ts";
 import { findService } from "./services.ts";
 
 function pointJson(point: Point | null): UsagePoint {
@@ -15,7 +15,7 @@ function pointJson(point: Point | null): UsagePoint {
   };
 }
 
-async function usageOf(request: ApiRequest, id: string): Promise<Reply> {
+async function usageOf(request: ApiRequest, id: string): Promise<Reply<Usage>> {
   const { points, deployments, latest } = await request.control().reportUsage({ id }, request.call);
   return json({
     Points: points.map(pointJson),
@@ -24,25 +24,20 @@ async function usageOf(request: ApiRequest, id: string): Promise<Reply> {
       Service: name,
     })),
     Latest: Object.fromEntries(latest.map((one) => [one.id, pointJson(one.point)])),
-  } satisfies Usage);
-}
-
-async function ofService(request: ApiRequest): Promise<Reply> {
-  return usageOf(request, (await findService(request, param(request, "id"))).id);
-}
-
-async function ofNode(request: ApiRequest): Promise<Reply> {
-  const { call, consistency } = request;
-  const { node } = await request
-    .control()
-    .getNode({ ref: param(request, "id"), consistency }, call);
-  assert(node, "a response to getNode has a node");
-  return usageOf(request, node.id);
+  });
 }
 
 /** Recent resource usage of tasks. */
-export const usageRoutes: readonly Route[] = [
-  { method: "GET", path: "/skep/v1/usage", handle: (request) => usageOf(request, "") },
-  { method: "GET", path: "/skep/v1/services/:id/usage", handle: ofService },
-  { method: "GET", path: "/skep/v1/nodes/:id/usage", handle: ofNode },
-];
+export const usageRoutes = {
+  "GET /skep/v1/usage": (request) => usageOf(request, ""),
+
+  "GET /skep/v1/services/:id/usage": async (request, { id: ref }) =>
+    usageOf(request, (await findService(request, ref)).id),
+
+  "GET /skep/v1/nodes/:id/usage": async (request, { id: ref }) => {
+    const { call, consistency } = request;
+    const { node } = await request.control().getNode({ ref, consistency }, call);
+    assert(node, "a response to getNode has a node");
+    return usageOf(request, node.id);
+  },
+} satisfies Handlers;

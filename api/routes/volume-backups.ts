@@ -1,11 +1,9 @@
 /** The scheduled backups of volumes on all nodes, and recovery from them. The leader does the work (`manager/data/backups`). */
 import { parseBackupId } from "../../lib/backup-id.ts";
-import type { VolumeBackup, VolumeBackups } from "../../lib/docker-api/data-types.ts";
-import type { StoredBackup, StoredBackupWork } from "../../proto/generated.ts";
-import type { ApiRequest } from "../api-request.ts";
-import { json, param, type Reply, type Route } from "../route.ts";
-import { unaskedJson } from "../translate/data.ts";
-import { wantsUpgrade, type Takeover, type UpgradeRoute } from "../upgrades.ts";
+import type { VolumeBackup } from "../../lib/docker-api/data-types.ts";
+import type { StoredBackup } from "../../proto/generated.ts";
+import { json, type Handlers } from "../route.ts";
+import { skippedJson } from "../translate/data.ts";
 import { inventoriesOf, takeOver } from "./data.ts";
 
 /** One entry for each backup, with all nodes that have its file. */
@@ -30,50 +28,25 @@ function backupsJson(files: readonly StoredBackup[]): readonly VolumeBackup[] {
   return [...backups.values()];
 }
 
-async function list(request: ApiRequest): Promise<Reply> {
-  const listBackups = { volume: request.query.get("volume") ?? "" };
-  const parts = await inventoriesOf(request, { kind: "listBackups", listBackups });
-  return json({
-    Backups: backupsJson(parts.flatMap(({ backups }) => backups)),
-    Unasked: parts.flatMap(({ unasked }) => unasked.map(unaskedJson)),
-  } satisfies VolumeBackups);
-}
+export const volumeBackupRoutes = {
+  "POST /skep/v1/volume-backups/read": (request, { query }) =>
+    takeOver(request, { kind: "readBackup", readBackup: query }),
 
-function backupIn({ query }: ApiRequest): StoredBackupWork {
-  return { id: query.get("id") ?? "", node: query.get("node") ?? "" };
-}
+  "POST /skep/v1/nodes/:id/recover-volumes": (request, { id: ref, body }) => {
+    const asked = { node: ref, to: body.To, partial: body.Partial, passphrase: body.Passphrase };
+    return takeOver(request, { kind: "recover", recover: asked });
+  },
 
-async function remove(request: ApiRequest): Promise<Reply> {
-  const parts = await inventoriesOf(request, {
-    kind: "removeBackup",
-    removeBackup: backupIn(request),
-  });
-  return json({ Unasked: parts.flatMap(({ unasked }) => unasked.map(unaskedJson)) });
-}
+  "GET /skep/v1/volume-backups": async (request, { query }) => {
+    const parts = await inventoriesOf(request, { kind: "listBackups", listBackups: query });
+    return json({
+      Backups: backupsJson(parts.flatMap(({ backups }) => backups)),
+      SkippedNodes: skippedJson(parts),
+    });
+  },
 
-function read(request: ApiRequest): Promise<Takeover> {
-  return takeOver(request, { kind: "readBackup", readBackup: backupIn(request) });
-}
-
-function recover(request: ApiRequest): Promise<Takeover> {
-  const { body } = request;
-  const asked = {
-    node: param(request, "id"),
-    to: body.text("To"),
-    partial: body.flag("Partial") ?? false,
-    passphrase: body.text("Passphrase"),
-  };
-  return takeOver(request, { kind: "recover", recover: asked });
-}
-
-/** Routes that take over their connection. */
-export const volumeBackupUpgrades: readonly UpgradeRoute[] = [
-  { method: "POST", path: "/skep/v1/volume-backups/read", open: read },
-  { method: "POST", path: "/skep/v1/nodes/:id/recover-volumes", open: recover },
-];
-
-export const volumeBackupRoutes: readonly Route[] = [
-  { method: "GET", path: "/skep/v1/volume-backups", untimed: true, handle: list },
-  { method: "DELETE", path: "/skep/v1/volume-backups", untimed: true, handle: remove },
-  ...volumeBackupUpgrades.map(({ method, path }) => ({ method, path, handle: wantsUpgrade })),
-];
+  "DELETE /skep/v1/volume-backups": async (request, { query }) => {
+    const parts = await inventoriesOf(request, { kind: "removeBackup", removeBackup: query });
+    return json({ SkippedNodes: skippedJson(parts) });
+  },
+} satisfies Handlers;

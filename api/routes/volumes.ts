@@ -1,5 +1,6 @@
 import { assert } from "../../lib/assert.ts";
 import { isSwarmError } from "../../lib/errors.ts";
+import type { ResponseOf } from "../../lib/routes/table.ts";
 import type { Volume } from "../../proto/generated.ts";
 import type { ApiRequest } from "../api-request.ts";
 import { pageNotFound } from "../api-version.ts";
@@ -10,8 +11,7 @@ import { NO_ENGINE, noEngine } from "../local/local-paths.ts";
 import { mustBeUnneeded } from "../local/needed-volumes.ts";
 import { looseFlag, versionOf } from "../query.ts";
 import { RequestError } from "../request-error.ts";
-import { empty, json, param, type Reply, type Route } from "../route.ts";
-import type { Json } from "../translate/common.ts";
+import { empty, json, param, type Handlers, type ReplyTo } from "../route.ts";
 import { can } from "../version-changes.ts";
 import { readVolumeSpec, readVolumeUpdate, volumeJson } from "../translate/volume.ts";
 import { pruneVolumes } from "./prune-volumes.ts";
@@ -47,7 +47,7 @@ async function find(request: ApiRequest, ref: string): Promise<Volume | undefine
   }
 }
 
-async function listAll(request: ApiRequest): Promise<Reply> {
+async function listAll(request: ApiRequest): Promise<ReplyTo<"GET /volumes">> {
   const filters = parseFilters(request.query, FILTER_KEYS);
   const local = await glanceOrRefuse(
     request,
@@ -55,14 +55,14 @@ async function listAll(request: ApiRequest): Promise<Reply> {
     'its volumes cannot be listed ("swarm volume ls" shows what the swarm knows)',
   );
   if (local) refuseLocal(local);
-  const { Volumes, Warnings = null } = (local?.body ?? {}) as Json;
+  const { Volumes, Warnings = null } = (local?.body ?? {}) as Partial<ResponseOf<"GET /volumes">>;
   const { consistency, call } = request;
   const query = { filter: null, page: null, consistency };
   const { volumes } = knowsCluster(request)
     ? await request.control().listVolumes(query, call)
     : { volumes: [] };
   const shown = volumes.filter((volume) => matches(volume, filters)).map(volumeJson);
-  return json({ Volumes: [...((Volumes ?? []) as Json[]), ...shown], Warnings });
+  return json({ Volumes: [...(Volumes ?? []), ...shown], Warnings });
 }
 
 /** The local engine's reply about a volume; undefined when it has no such volume. */
@@ -78,7 +78,7 @@ function notFound(request: ApiRequest, name: string): RequestError {
   return new RequestError(404, text);
 }
 
-async function inspect(request: ApiRequest): Promise<Reply> {
+async function inspect(request: ApiRequest): Promise<ReplyTo<"GET /volumes/:name">> {
   const name = param(request, "name");
   const local = await glanceLocal(request, `/volumes/${encodeURIComponent(name)}`);
   if (typeof local !== "string" && local.status !== 404) return passOn(local);
@@ -89,13 +89,13 @@ async function inspect(request: ApiRequest): Promise<Reply> {
   throw notFound(request, name);
 }
 
-async function create(request: ApiRequest): Promise<Reply> {
+async function create(request: ApiRequest): Promise<ReplyTo<"POST /volumes/create">> {
   const { body, version } = request;
   if (can(version, "cluster volumes") && body.has("ClusterVolumeSpec")) {
     const spec = readVolumeSpec(body);
     const { volume } = await request.control().createVolume({ spec }, request.call);
     assert(volume, "a response to createVolume has a volume");
-    return json(volumeJson(volume), 201);
+    return json(volumeJson(volume));
   }
   const path = "/volumes/create";
   const local = await askLocal(request, { method: "POST", path, body: body.raw });
@@ -103,7 +103,7 @@ async function create(request: ApiRequest): Promise<Reply> {
   return passOn(local);
 }
 
-async function update(request: ApiRequest): Promise<Reply> {
+async function update(request: ApiRequest): Promise<ReplyTo<"PUT /volumes/:name">> {
   if (!can(request.version, "cluster volumes")) throw pageNotFound();
   const name = param(request, "name");
   const version = versionOf(request.query, "swarm object");
@@ -115,7 +115,7 @@ async function update(request: ApiRequest): Promise<Reply> {
   return empty();
 }
 
-async function remove(request: ApiRequest): Promise<Reply> {
+async function remove(request: ApiRequest): Promise<ReplyTo<"DELETE /volumes/:name">> {
   const name = param(request, "name");
   const force = looseFlag(request.query, "force");
   const existing = await ofLocal(request, "GET", name);
@@ -128,20 +128,14 @@ async function remove(request: ApiRequest): Promise<Reply> {
     if (!(await find(request, name))) throw notFound(request, name);
   }
   await request.control().removeVolume({ ref: name, force }, request.call);
-  return empty(204);
+  return empty();
 }
 
-export const volumeRoutes: readonly Route[] = [
-  { method: "GET", path: "/volumes", handle: listAll },
-  { method: "GET", path: "/volumes/:name", handle: inspect },
-  { method: "POST", path: "/volumes/create", handle: create },
-  { method: "PUT", path: "/volumes/:name", handle: update },
-  { method: "DELETE", path: "/volumes/:name", handle: remove },
-  {
-    method: "POST",
-    path: "/volumes/prune",
-    untimed: true,
-    ignoresBody: true,
-    handle: pruneVolumes,
-  },
-];
+export const volumeRoutes = {
+  "GET /volumes": listAll,
+  "GET /volumes/:name": inspect,
+  "POST /volumes/create": create,
+  "PUT /volumes/:name": update,
+  "DELETE /volumes/:name": remove,
+  "POST /volumes/prune": pruneVolumes,
+} satisfies Handlers;

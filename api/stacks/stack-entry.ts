@@ -9,10 +9,14 @@ import type { StackWork } from "../../client/stack/steps.ts";
 import { apiOver } from "../../client/transport/open-api.ts";
 import { ProblemsError, problemText, type Problem } from "../../client/compose/problems.ts";
 import { systemClock } from "../../lib/clock.ts";
-import type { FileProblem } from "../../lib/docker-api/skep-types.ts";
+import type {
+  FileProblem,
+  DeployedStack,
+  StackPlan,
+  StackProblems,
+} from "../../lib/docker-api/stack-types.ts";
 import { Limit } from "../../lib/limit.ts";
 import { portStream } from "../../lib/port-stream.ts";
-import { JsonObject } from "../json-object.ts";
 import { OWN_API } from "../loopback.ts";
 import { RequestError } from "../request-error.ts";
 import { readOptions, readStack } from "./read-stack.ts";
@@ -22,13 +26,13 @@ import { withSteps } from "./with-steps.ts";
 /** Larger bodies are sent one at a time, because the main thread would process several without yielding. */
 const SMALL_BODY_CHARS_MAX = 32 << 10;
 
-function tell(message: FromStackThread, ...moved: (MessagePort | ArrayBuffer)[]): void {
+function post(message: FromStackThread, ...moved: (MessagePort | ArrayBuffer)[]): void {
   parentPort?.postMessage(message, moved);
 }
 
 function connect(): Duplex {
   const { port1, port2 } = new MessageChannel();
-  tell({ kind: "connect", port: port2 }, port2);
+  post({ kind: "connect", port: port2 }, port2);
   return portStream(port1);
 }
 
@@ -46,11 +50,14 @@ function problemJson({ at, message }: Problem): FileProblem {
   return { File: at.file, Line: at.line, Column: at.column, Message: message };
 }
 
-async function act(job: StackJob, work: StackWork): Promise<object> {
-  const body = JsonObject.parse(job.body);
+async function act(
+  job: StackJob,
+  work: StackWork,
+): Promise<StackPlan | Pick<DeployedStack, "Services"> | Pick<StackProblems, "Problems">> {
+  const { body } = job;
   try {
     const stack = readStack(job.name, body);
-    tell({ kind: "read" });
+    post({ kind: "read" });
     for (const warning of stack.warnings) work.onWarning(problemText(warning));
     if (job.action === "plan") return await planStack(work, stack, readOptions(body));
     return { Services: await deployStack(work, stack, readOptions(body)) };
@@ -68,11 +75,11 @@ async function main(job: StackJob): Promise<void> {
     const own = { api: openApi(signal), clock: systemClock, signal };
     const reply = await withSteps(own, (work) => act(job, work));
     const json = new TextEncoder().encode(`${JSON.stringify(reply)}\n`);
-    tell({ kind: "done", json }, json.buffer as ArrayBuffer);
+    post({ kind: "done", json }, json.buffer as ArrayBuffer);
   } catch (error) {
     if (!(error instanceof RequestError)) throw error;
     const { status, message, details } = error;
-    tell({ kind: "refused", status, message, code: details["code"] ?? "" });
+    post({ kind: "refused", status, message, code: details["code"] ?? "" });
   }
 }
 

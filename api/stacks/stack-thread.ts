@@ -2,9 +2,11 @@ import type { Duplex } from "node:stream";
 import { Worker, type MessagePort } from "node:worker_threads";
 import { onAbort } from "../../lib/abort.ts";
 import type { Cancel, Clock } from "../../lib/clock.ts";
+import type { StackRequest } from "../../lib/docker-api/stack-types.ts";
 import { Limit } from "../../lib/limit.ts";
 import { portStream } from "../../lib/port-stream.ts";
 import { badRequest, RequestError } from "../request-error.ts";
+import type { Decoded } from "../route-input.ts";
 
 /** Stacks that a manager plans or deploys at once, and requests that wait for their turn. */
 const THREADS_MAX = 4;
@@ -20,8 +22,7 @@ const ADVICE = 'split the stack, or deploy it with "swarm stack deploy"';
 export interface StackJob {
   readonly action: "plan" | "deploy";
   readonly name: string;
-  /** The body of the request, as JSON. */
-  readonly body: string;
+  readonly body: Decoded<StackRequest>;
   /** Whether errors in the files are the answer, instead of a refusal. */
   readonly wantsProblems: boolean;
 }

@@ -1,12 +1,13 @@
-import type { StackStep, StackWork } from "../../client/stack/steps.ts";
+import type { StackWork } from "../../client/stack/steps.ts";
 import type { Work } from "../../client/work.ts";
+import type { StackStep, StackReport } from "../../lib/docker-api/stack-types.ts";
 import { nodeError } from "../request-error.ts";
 
 /** Does work on a stack, and returns the reply: its result, its steps and its warnings. */
-export async function withSteps(
+export async function withSteps<T>(
   work: Pick<Work, "api" | "clock" | "signal">,
-  act: (work: StackWork) => Promise<object>,
-): Promise<object> {
+  act: (work: StackWork) => Promise<T>,
+): Promise<T & StackReport> {
   const Steps: StackStep[] = [];
   const Warnings: string[] = [];
   try {

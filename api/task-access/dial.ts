@@ -1,7 +1,7 @@
 import type { Duplex } from "node:stream";
 import { write } from "../../lib/stream-write.ts";
 import type { AccessInput } from "../../proto/generated.ts";
-import type { Takeover } from "../upgrades.ts";
+import type { Takeover } from "../route.ts";
 import { started, type OpenAccess } from "./open.ts";
 
 const CONTENT_TYPE = "application/vnd.docker.raw-stream";

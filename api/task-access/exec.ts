@@ -10,8 +10,8 @@ import type { Frame } from "../../lib/frames.ts";
 import { write } from "../../lib/stream-write.ts";
 import { make } from "../../proto/codec.ts";
 import type { AccessInput, AccessOutput } from "../../proto/generated.ts";
+import type { Takeover } from "../route.ts";
 import { progressJson } from "../translate/data.ts";
-import type { Takeover } from "../upgrades.ts";
 import { started, type OpenAccess } from "./open.ts";
 
 const CONTENT_TYPE = "application/vnd.skep.exec-stream";

@@ -1,5 +1,6 @@
 import { abortable } from "../../lib/abort.ts";
 import { AutoResetEvent } from "../../lib/auto-reset-event.ts";
+import type * as Skep from "../../lib/docker-api/skep-types.ts";
 import { isSwarmError, messageOf } from "../../lib/errors.ts";
 import { Scope } from "../../lib/scope.ts";
 import { make } from "../../proto/codec.ts";
@@ -12,7 +13,7 @@ function known(value: number): number | undefined {
 }
 
 /** The usage of one task in our JSON format, without unknown values. */
-function sampleJson(sample: TaskSample): object {
+function sampleJson(sample: TaskSample): Skep.Sample {
   if (sample.error !== "") return { TaskID: sample.taskId, Error: sample.error };
   return {
     TaskID: sample.taskId,

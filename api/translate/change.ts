@@ -1,8 +1,9 @@
+import type * as Skep from "../../lib/docker-api/skep-types.ts";
 import type { Asker, ChangeProof, RecordedChange } from "../../proto/generated.ts";
-import { timeText, type Json } from "./common.ts";
+import { timeText } from "./common.ts";
 
 /** The origin of a request: the person, the node that received it, and the operation. */
-export function askerJson(asker: Asker | null): Json {
+export function askerJson(asker: Asker | null): Skep.Origin {
   return {
     Person: asker?.person ?? "",
     NodeID: asker?.nodeId ?? "",
@@ -11,12 +12,12 @@ export function askerJson(asker: Asker | null): Json {
 }
 
 /** One change of `GET /skep/v1/changes`. */
-export function changeJson(change: RecordedChange): Json {
+export function changeJson(change: RecordedChange): Skep.Change {
   return {
     Version: change.version,
     Time: timeText(change.timeMs),
     ...askerJson(change.askedBy),
-    Action: change.action,
+    Action: change.action as Skep.Change["Action"],
     Kind: change.kind,
     ID: change.id,
     Name: change.name,
@@ -25,7 +26,7 @@ export function changeJson(change: RecordedChange): Json {
 }
 
 /** The result of checking the record. */
-export function proofJson(proof: ChangeProof): Json {
+export function proofJson(proof: ChangeProof): Skep.ChangeProof {
   return {
     Lines: proof.lines,
     FirstVersion: proof.firstVersion,

@@ -8,9 +8,9 @@ import {
   type KeptImage,
   type NodeImage,
   type NodeVolume,
-  type UnaskedNode,
   type VolumeCopy,
   type WorkProgress,
+  type Inventory,
 } from "../../proto/generated.ts";
 import { Names } from "./names.ts";
 
@@ -104,11 +104,6 @@ export function nodeVolumeJson({ volume, users, record, ...found }: NodeVolume):
   };
 }
 
-/** A node that is missing from such a list. */
-export function unaskedJson({ nodeId, reason, isOlder }: UnaskedNode): Json.UnaskedNode {
-  return { NodeID: nodeId, Reason: reason, IsOlder: isOlder };
-}
-
 /** The content of a progress frame. */
 export function progressJson(progress: WorkProgress): Json.WorkProgress {
   return {
@@ -118,7 +113,8 @@ export function progressJson(progress: WorkProgress): Json.WorkProgress {
     Done: progress.doneBytes,
     Total: progress.totalBytes,
     Message: progress.message,
-    ...(progress.backup !== "" && { Backup: progress.backup, Age: progress.ageMs * NS_PER_MS }),
+    Backup: progress.backup || undefined,
+    Age: progress.backup ? progress.ageMs * NS_PER_MS : undefined,
   };
 }
 
@@ -138,4 +134,11 @@ export function movesPlanJson({ moves, left }: MovesPlan): Json.MovesPlan {
       Reason: one.reason,
     })),
   };
+}
+
+/** The nodes that are missing from the lists. */
+export function skippedJson(parts: readonly Inventory[]): readonly Json.SkippedNode[] {
+  return parts
+    .flatMap(({ unasked }) => unasked)
+    .map(({ nodeId, reason, isOlder }) => ({ NodeID: nodeId, Reason: reason, IsOlder: isOlder }));
 }

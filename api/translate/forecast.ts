@@ -1,29 +1,30 @@
+import type * as Skep from "../../lib/docker-api/skep-types.ts";
 import type {
   ExplainTaskResponse,
   NodeShare,
   PlanServiceResponse,
   WhatIfResponse,
 } from "../../proto/generated.ts";
-import type { Json } from "./common.ts";
+import { some } from "./common.ts";
 import { TASK_STATES } from "./task-states.ts";
 
 /** `GET /skep/v1/tasks/{id}/why`. */
-export function verdictsJson(answer: ExplainTaskResponse): Json {
+export function verdictsJson(answer: ExplainTaskResponse): Skep.TaskVerdicts {
   return {
     TaskID: answer.taskId,
     NodeID: answer.nodeId,
     State: TASK_STATES.word(answer.state),
     Message: answer.message,
     Err: answer.err,
-    ...(answer.waitsFor !== "" && { WaitsFor: answer.waitsFor }),
+    WaitsFor: some(answer.waitsFor),
     SmallestChange: answer.smallestChange,
     PortTroubles: answer.portTroubles,
-    Nodes: answer.nodes.map((node) => ({
+    Nodes: answer.nodes.map((node): Skep.NodeVerdict => ({
       NodeID: node.nodeId,
       Hostname: node.hostname,
       ServiceTasks: node.serviceTasks,
       Tasks: node.tasks,
-      ...(node.lastChoice.length > 0 && { LastChoice: node.lastChoice }),
+      LastChoice: some(node.lastChoice),
       Lacks: node.lacks.map((lack) => ({
         Filter: lack.filter,
         What: lack.what,
@@ -35,12 +36,12 @@ export function verdictsJson(answer: ExplainTaskResponse): Json {
   };
 }
 
-function shareJson({ nodeId, hostname, tasks }: NodeShare): Json {
+function shareJson({ nodeId, hostname, tasks }: NodeShare): Skep.ServicePlan["Placements"][number] {
   return { NodeID: nodeId, Hostname: hostname, Tasks: tasks };
 }
 
 /** `POST /skep/v1/services/plan`. */
-export function planJson(answer: PlanServiceResponse): Json {
+export function planJson(answer: PlanServiceResponse): Skep.ServicePlan {
   return {
     Placements: answer.placements.map(shareJson),
     Kept: answer.kept,
@@ -48,22 +49,22 @@ export function planJson(answer: PlanServiceResponse): Json {
     Removed: answer.removed,
     Waiting: answer.waiting,
     Explanation: answer.explanation,
-    ...(answer.withoutData.length > 0 && { WithoutData: answer.withoutData }),
+    WithoutData: some(answer.withoutData),
   };
 }
 
 /** `GET /skep/v1/nodes/what-if`. */
-export function whatIfJson(answer: WhatIfResponse): Json {
+export function whatIfJson(answer: WhatIfResponse): Skep.NodeLoss {
   return {
     KeepsQuorum: answer.keepsQuorum,
-    Services: answer.services.map((service) => ({
+    Services: answer.services.map((service): Skep.NodeLoss["Services"][number] => ({
       ServiceID: service.serviceId,
       Name: service.name,
       Untouched: service.untouched,
       Moved: service.moved,
       Lost: service.lost,
       Explanation: service.explanation,
-      ...(service.volumes.length > 0 && { Volumes: service.volumes }),
+      Volumes: some(service.volumes),
     })),
   };
 }

@@ -1,4 +1,4 @@
-import type { HostFacts } from "../swarm-node.ts";
+import type { HostInfo } from "../swarm-node.ts";
 import type { Docker, Json } from "./common.ts";
 
 /**
@@ -6,9 +6,9 @@ import type { Docker, Json } from "./common.ts";
  * that the API corresponds to.
  */
 export function infoJson(
-  facts: HostFacts,
+  facts: HostInfo,
   release: string,
-): Json & Required<Omit<Docker.Info, "Swarm">> {
+): Json & Required<Omit<Docker.Info, "Swarm" | "ID" | "SystemTime" | "Warnings">> {
   return {
     Containers: 0,
     ContainersRunning: 0,

@@ -1,18 +1,21 @@
+import type { JoinTokenRequest } from "../../lib/docker-api/request-types.ts";
+import type * as Skep from "../../lib/docker-api/skep-types.ts";
 import { make } from "../../proto/codec.ts";
 import { NodeAvailability, NodeRole } from "../../proto/generated.ts";
 import type { CreateJoinTokenRequest, JoinToken } from "../../proto/generated.ts";
-import type { JsonObject } from "../json-object.ts";
-import { annotationsJson, metaJson, readAnnotations, timeText, type Json } from "./common.ts";
+import type { Decoded } from "../route-input.ts";
+import { metaJson, timeText, some } from "./common.ts";
 import { AVAILABILITIES, ROLES } from "./node.ts";
 
 /** One token of `GET /skep/v1/join-tokens`. `UsesMax` 0 means unlimited; without `ExpiresAt` it never expires. */
-export function joinTokenJson({ id, meta, spec, uses }: JoinToken): Json {
+export function joinTokenJson({ id, meta, spec, uses }: JoinToken): Skep.JoinToken {
   const { expiresAtMs = 0 } = spec ?? {};
   return {
     ID: id,
     ...metaJson(meta),
-    ...annotationsJson(spec?.annotations ?? null),
-    Role: ROLES.word(spec?.role ?? NodeRole.WORKER),
+    Name: some(spec?.annotations?.name ?? ""),
+    Labels: spec?.annotations?.labels ?? {},
+    Role: spec?.role === NodeRole.MANAGER ? "manager" : "worker",
     Availability: AVAILABILITIES.word(spec?.availability ?? NodeAvailability.ACTIVE),
     ExpiresAt: expiresAtMs === 0 ? undefined : timeText(expiresAtMs),
     Uses: uses,
@@ -21,16 +24,16 @@ export function joinTokenJson({ id, meta, spec, uses }: JoinToken): Json {
   };
 }
 
-/** Reads the properties of a new token; `Lifetime` is in nanoseconds. Throws 400. */
-export function readJoinToken(json: JsonObject): CreateJoinTokenRequest {
+/** Reads the properties of a new token. */
+export function readJoinToken(json: Decoded<JoinTokenRequest>): CreateJoinTokenRequest {
   return {
     spec: make("JoinTokenSpec", {
-      annotations: readAnnotations(json),
-      role: ROLES.parse(json.text("Role"), NodeRole.WORKER),
-      availability: AVAILABILITIES.parse(json.text("Availability"), NodeAvailability.ACTIVE),
-      usesMax: json.unsigned("UsesMax"),
-      from: json.texts("From"),
+      annotations: { name: json.Name, labels: json.Labels },
+      role: ROLES.parse(json.Role, NodeRole.WORKER),
+      availability: AVAILABILITIES.parse(json.Availability, NodeAvailability.ACTIVE),
+      usesMax: json.UsesMax,
+      from: json.From,
     }),
-    lifetimeNs: json.integer("Lifetime"),
+    lifetimeNs: json.Lifetime,
   };
 }

@@ -1,5 +1,6 @@
+import type * as Skep from "../../lib/docker-api/skep-types.ts";
 import { TaskMoveStatePhase, type TaskMoveState } from "../../proto/generated.ts";
-import { timeText, type Json } from "./common.ts";
+import { timeText } from "./common.ts";
 import { Names } from "./names.ts";
 
 const PHASES = new Names<TaskMoveStatePhase>("State", {
@@ -10,7 +11,7 @@ const PHASES = new Names<TaskMoveStatePhase>("State", {
 });
 
 /** One move of `POST /skep/v1/services/rebalance` and `GET /skep/v1/moves`. */
-export function moveJson(move: TaskMoveState): Json {
+export function moveJson(move: TaskMoveState): Skep.TaskMove {
   return {
     TaskID: move.taskId,
     ServiceID: move.serviceId,
@@ -21,7 +22,7 @@ export function moveJson(move: TaskMoveState): Json {
     ToNodeID: move.toNodeId,
     ToHostname: move.toHostname,
     RequestedAt: timeText(move.requestedAtMs),
-    State: PHASES.word(move.phase),
+    State: PHASES.word(move.phase) as Skep.TaskMove["State"],
     Reason: move.reason,
     SuccessorID: move.successorId,
   };

@@ -1,6 +1,9 @@
+import type * as Skep from "../../lib/docker-api/skep-types.ts";
 import { FindingLevel, type NetworkReport } from "../../proto/generated.ts";
-import { some, type Json } from "./common.ts";
+import { some } from "./common.ts";
 import { Names } from "./names.ts";
+
+type Finding = Skep.NetworkReport["Findings"][number];
 
 const LEVELS = new Names<FindingLevel>("Level", {
   broken: FindingLevel.BROKEN,
@@ -9,14 +12,16 @@ const LEVELS = new Names<FindingLevel>("Level", {
 });
 
 /** The state of a node's networks, with findings as in `swarm doctor`. */
-export function networkReportJson({ findings, well, peers }: NetworkReport): Json {
+export function networkReportJson({ findings, well, peers }: NetworkReport): Skep.NetworkReport {
   return {
-    Findings: findings.map(({ level, cause, evidence, next }) => ({
-      Level: LEVELS.word(level),
+    Findings: findings.map(({ level, cause, evidence, next }): Finding => ({
+      Level: LEVELS.word(level) as Finding["Level"],
+      Repaired: some(level === FindingLevel.MENDED),
       Cause: cause,
       Evidence: evidence,
       Next: some(next),
     })),
+    Passed: well,
     Well: well,
     Peers: peers.map((peer) => ({
       NodeID: peer.nodeId,

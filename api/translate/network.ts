@@ -1,3 +1,4 @@
+import type * as Skep from "../../lib/docker-api/skep-types.ts";
 import { NATIVE_LABEL } from "../../model/native-network.ts";
 import { isOverlay } from "../../model/overlay.ts";
 import { make } from "../../proto/codec.ts";
@@ -13,7 +14,7 @@ import type { ApiVersion } from "../api-version.ts";
 import type { JsonObject } from "../json-object.ts";
 import type { LocalNetwork } from "../local/overlay-bridges.ts";
 import { can } from "../version-changes.ts";
-import { driverJson, metaJson, some, timeText, type Docker, type Json } from "./common.ts";
+import { driverJson, metaJson, some, timeText, type Docker } from "./common.ts";
 
 function ipamConfigsJson(ipam: IpamOptions | null): Docker.AddressPool[] {
   return (ipam?.configs ?? []).map(({ subnet, range, gateway, reserved }): Docker.AddressPool => ({
@@ -116,7 +117,7 @@ export function networkDetailsJson(
 }
 
 /** The usage of a subnet, or of a pool of subnets. */
-export function usageJson({ subnet, inUse, reserved, available }: SubnetUsage): Json {
+export function usageJson({ subnet, inUse, reserved, available }: SubnetUsage): Skep.SubnetUsage {
   return { Subnet: subnet, Used: inUse, Reserved: reserved, Free: available };
 }
 

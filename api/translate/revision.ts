@@ -1,7 +1,8 @@
+import type * as Skep from "../../lib/docker-api/skep-types.ts";
 import { codec } from "../../proto/codec.ts";
 import type { Asker, Service } from "../../proto/generated.ts";
 import { askerJson } from "./change.ts";
-import { timeText, type Json } from "./common.ts";
+import { timeText } from "./common.ts";
 import { serviceSpecJson } from "./service-spec.ts";
 
 /** A revision without its spec. */
@@ -11,12 +12,16 @@ interface Revision {
   readonly askedBy: Asker | null;
 }
 
-function revisionJson({ number, timeMs, askedBy }: Revision): Json {
+function revisionJson({
+  number,
+  timeMs,
+  askedBy,
+}: Revision): Omit<Skep.Revision, "Current" | "Spec"> {
   return { Revision: number, Time: timeText(timeMs), ...askerJson(askedBy) };
 }
 
 /** `Revisions` of `GET /skep/v1/services/ID/history`. A service that was never updated has one. */
-export function revisionsJson({ revisions, spec, meta }: Service): readonly Json[] {
+export function revisionsJson({ revisions, spec, meta }: Service): readonly Skep.Revision[] {
   if (!spec) return [];
   const first = { number: 1, timeMs: meta?.createdAtMs ?? 0, askedBy: null };
   if (revisions.length === 0)

@@ -1,12 +1,13 @@
+import type * as Skep from "../../lib/docker-api/skep-types.ts";
 import type { Autoscale, ExplainScaleResponse } from "../../proto/generated.ts";
 import { autoscaleLabel } from "./autoscale.ts";
-import { timeText, type Json } from "./common.ts";
+import { timeText } from "./common.ts";
 
 /** How the autoscaler would scale a service now, and its past steps. */
 export function scaleJson(
   setting: Autoscale | null,
   { replicas, planned, reason, steps }: ExplainScaleResponse,
-): Json {
+): Skep.LoadScaling {
   return {
     Setting: autoscaleLabel(setting),
     Replicas: replicas,

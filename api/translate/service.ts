@@ -65,10 +65,11 @@ function jobStatusJson(status: JobStatus | null): Docker.Service["JobStatus"] {
 
 function backupStatusJson({ spec, backupStatus: status }: Service): Docker.Service["BackupStatus"] {
   if (!status || !spec?.volumeBackup) return undefined;
-  const MadeAt = status.madeAtMs === 0 ? undefined : timeText(status.madeAtMs);
+  const LastSuccessAt = status.madeAtMs === 0 ? undefined : timeText(status.madeAtMs);
   return {
     TriedAt: timeText(status.triedAtMs),
-    MadeAt,
+    LastSuccessAt,
+    MadeAt: LastSuccessAt,
     Error: some(status.error),
     Warning: some(status.warning),
     NotCopied: some(status.notCopied),

@@ -16,9 +16,9 @@ const ANSWER_LIMIT_MS = 20_000;
 export function addDoctor(command: SwarmCommand, context: Context): void {
   addAnswerFlags(command).action(async (flags: AnswerFlags) => {
     const health = await examine(command, context);
-    const { Findings, Well, Unknown = [] } = health;
+    const { Findings, Passed, Unknown = [] } = health;
     const text = (): string =>
-      findingsText(Findings, Well, flags.isColoured) + unknownText(Unknown);
+      findingsText(Findings, Passed, flags.isColoured) + unknownText(Unknown);
     printAnswer(health, flags, text, context);
     exitBy(Findings);
   });
@@ -43,6 +43,6 @@ async function examine(command: SwarmCommand, context: Context): Promise<Health>
       Evidence: advice ?? messageOf(error),
       Next: isDenied ? "sudo swarm doctor" : "systemctl status swarmd",
     };
-    return { Findings: [finding], Well: [] };
+    return { Findings: [finding], Passed: [], Well: [] };
   }
 }

@@ -1,8 +1,9 @@
+import type { ServerVersion } from "../../lib/docker-api/types.ts";
 import { buildVersion, versionAfterFirst } from "../../lib/version.ts";
 import { connectionFlags, apiOf, type SwarmCommand } from "../command.ts";
 import { contextName } from "../connection.ts";
 import type { Context } from "../context.ts";
-import { versionText, type ServerVersion } from "../render/version-text.ts";
+import { versionText } from "../render/version-text.ts";
 import { addAnswerFlags, printAnswer, type AnswerFlags } from "../verbs/answer.ts";
 
 /** Node's names of architectures → those of docker's versions. */

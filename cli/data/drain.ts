@@ -34,8 +34,8 @@ async function moveUsers(
   flags: DataFlags,
   context: Context,
 ): Promise<void> {
-  const { Volumes, Unasked } = await listVolumes(api, { node, size: false });
-  if (Unasked[0]) throw new SwarmError("unavailable", Unasked[0].Reason);
+  const { Volumes, SkippedNodes } = await listVolumes(api, { node, size: false });
+  if (SkippedNodes[0]) throw new SwarmError("unavailable", SkippedNodes[0].Reason);
   context.err.write(
     "Warning: an older manager answers. Only the plain local volumes of running replicas are moved.\n",
   );

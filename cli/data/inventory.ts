@@ -1,6 +1,6 @@
 import type { Api } from "../../client/api.ts";
 import { nameOfNode } from "../../client/calls/names.ts";
-import type { UnaskedNode } from "../../lib/docker-api/data-types.ts";
+import type { SkippedNode } from "../../lib/docker-api/data-types.ts";
 import type { Node } from "../../lib/docker-api/types.ts";
 import type { Context } from "../context.ts";
 import { printable } from "../render/printable.ts";
@@ -16,7 +16,7 @@ export async function readNodeNames(api: Api): Promise<(nodeId: string) => strin
 }
 
 /** Says which nodes are missing from a list. */
-export function warnOfUnasked(unasked: readonly UnaskedNode[], { err }: Context): void {
+export function warnOfSkipped(unasked: readonly SkippedNode[], { err }: Context): void {
   for (const { Reason } of unasked.slice(0, NAMED_MAX))
     err.write(`The list is incomplete: ${printable(Reason)}\n`);
   if (unasked.length > NAMED_MAX)

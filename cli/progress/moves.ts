@@ -1,13 +1,13 @@
 import type { Api } from "../../client/api.ts";
-import type { Move, Moves } from "../../lib/docker-api/skep-types.ts";
+import type { TaskMove, Moves } from "../../lib/docker-api/skep-types.ts";
 import type { Context } from "../context.ts";
 import { moveName } from "../render/move-rows.ts";
 import { polls } from "../../client/progress/poll.ts";
 import { workOf } from "../work.ts";
 
-const isOver = ({ State }: Move): boolean => State === "done" || State === "given-up";
+const isOver = ({ State }: TaskMove): boolean => State === "done" || State === "given-up";
 
-function line(move: Move): string {
+function line(move: TaskMove): string {
   const reason = move.Reason === "" ? "" : ` (${move.Reason})`;
   return `${moveName(move)}: ${move.FromHostname} -> ${move.ToHostname}: ${move.State}${reason}\n`;
 }
@@ -18,10 +18,10 @@ function line(move: Move): string {
  */
 export async function watchMoves(
   api: Api,
-  moves: readonly Move[],
+  moves: readonly TaskMove[],
   context: Context,
   isQuiet: boolean,
-): Promise<readonly Move[] | undefined> {
+): Promise<readonly TaskMove[] | undefined> {
   const services = [...new Set(moves.map(({ ServiceID }) => ServiceID))].join(",");
   const read = (): Promise<Moves> =>
     api.request<Moves>({ method: "GET", path: "/skep/v1/moves", query: { services } });
@@ -41,7 +41,7 @@ export async function watchMoves(
 
 /** Prints the lines that differ from `printed`. @returns every move's line, by its task */
 function printChanges(
-  moves: readonly Move[],
+  moves: readonly TaskMove[],
   printed: ReadonlyMap<string, string>,
   { out }: Context,
 ): ReadonlyMap<string, string> {
@@ -51,7 +51,7 @@ function printChanges(
 }
 
 /** The current state of the move. A move that is no longer listed has ended. */
-function latestOf(move: Move, seen: readonly Move[]): Move {
+function latestOf(move: TaskMove, seen: readonly TaskMove[]): TaskMove {
   const now = seen.find((each) => each.TaskID === move.TaskID);
   if (!now) return { ...move, State: "given-up", Reason: "the task is gone" };
   // A node that no longer exists is named as in the first response.

@@ -1,4 +1,4 @@
-import type { Move } from "../../lib/docker-api/skep-types.ts";
+import type { TaskMove } from "../../lib/docker-api/skep-types.ts";
 import { OBJECT, type Listing, type Row } from "./listing.ts";
 
 /** `service rebalance`. */
@@ -18,10 +18,10 @@ export const MOVE_LISTING: Listing = {
 };
 
 /** The task's name: its service and slot. */
-export const moveName = ({ ServiceName, Slot }: Move): string => `${ServiceName}.${Slot}`;
+export const moveName = ({ ServiceName, Slot }: TaskMove): string => `${ServiceName}.${Slot}`;
 
 /** One row for each move. */
-export function moveRows(moves: readonly Move[]): readonly Row[] {
+export function moveRows(moves: readonly TaskMove[]): readonly Row[] {
   return moves.map((move) => ({
     [OBJECT]: move,
     ID: move.TaskID,

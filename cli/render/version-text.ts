@@ -1,19 +1,4 @@
-/** The response of `GET /version`, as far as it is printed. */
-export interface ServerVersion {
-  readonly Version: string;
-  readonly ApiVersion?: string;
-  readonly MinAPIVersion?: string;
-  readonly Os?: string;
-  readonly Arch?: string;
-  readonly Platform?: { readonly Name?: string };
-  readonly Components?:
-    | readonly {
-        readonly Name: string;
-        readonly Version: string;
-        readonly Details?: Readonly<Record<string, string>> | null;
-      }[]
-    | null;
-}
+import type { ServerVersion } from "../../lib/docker-api/types.ts";
 
 /** This program and what runs it. */
 export interface ClientVersion {

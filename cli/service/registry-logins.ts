@@ -1,6 +1,7 @@
 import { join } from "node:path";
-import type { RegistryLogin, RegistryLogins } from "../../client/calls/pin-image.ts";
+import type { RegistryLogins } from "../../client/calls/pin-image.ts";
 import { registryAt } from "../../lib/docker-api/image.ts";
+import type { RegistryLogin } from "../../lib/docker-api/stack-types.ts";
 import { isSwarmError, SwarmError } from "../../lib/errors.ts";
 import { readText, type Context } from "../context.ts";
 

@@ -1,9 +1,10 @@
 import type { Api } from "../../client/api.ts";
 import { deployStack } from "../../client/stack/deploy.ts";
-import { planStack, type StackPlan } from "../../client/stack/plan.ts";
+import { planStack } from "../../client/stack/plan.ts";
 import type { DeployOptions, ResolveImage } from "../../client/stack/prepare.ts";
 import { STICKY, unpinnedVolumes, waitsForVolumes } from "../../client/views/volumes.ts";
 import type { Stack } from "../../client/compose/load.ts";
+import type { StackPlan } from "../../lib/docker-api/stack-types.ts";
 import type { Info } from "../../lib/docker-api/types.ts";
 import type { Context } from "../context.ts";
 import { readLogins } from "../service/registry-logins.ts";

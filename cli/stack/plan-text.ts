@@ -1,10 +1,10 @@
 import { hostAccessLines } from "../../client/stack/host-access.ts";
-import type { ObjectChange, ServiceChange, StackPlan } from "../../client/stack/plan.ts";
 import { shortImage } from "../../client/views/service-changes.ts";
 import { changeText } from "../../client/views/spec-changes.ts";
 import { PROCESS_IMAGE } from "../../lib/docker-api/image.ts";
 import type { Resources, ServiceSpec } from "../../lib/docker-api/service-types.ts";
 import type { ServicePlan } from "../../lib/docker-api/skep-types.ts";
+import type { ObjectChange, ServiceChange, StackPlan } from "../../lib/docker-api/stack-types.ts";
 import { formatBytes } from "../../lib/units.ts";
 import { printable } from "../render/printable.ts";
 

@@ -1,11 +1,11 @@
 import type { Api } from "../../client/api.ts";
 import { STEPS_TOTAL, type ProgressLine } from "../../client/progress/snapshot.ts";
 import type { ProgressView } from "../../client/progress/step.ts";
-import type { Deployed } from "../../client/stack/deploy.ts";
 import { waitForStack, type ServiceProgress } from "../../client/stack/watch.ts";
 import { outdatedWarning } from "../../client/views/outdated-volumes.ts";
 import { releaseText } from "../../client/views/rollout.ts";
 import { byName } from "../../lib/by-name.ts";
+import type { Deployed } from "../../lib/docker-api/stack-types.ts";
 import type { Context } from "../context.ts";
 import { QuietExit } from "../exit.ts";
 import { adviceOn } from "../progress/advice.ts";

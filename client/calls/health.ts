@@ -1,6 +1,6 @@
 import type { Health } from "../../lib/docker-api/skep-types.ts";
 import { isSwarmError } from "../../lib/errors.ts";
-import type { Api } from "../api.ts";
+import { type Api, send } from "../api.ts";
 
 const TOO_OLD: Health = {
   Findings: [
@@ -13,6 +13,7 @@ const TOO_OLD: Health = {
       Next: "swarm version",
     },
   ],
+  Passed: [],
   Well: [],
 };
 
@@ -20,7 +21,9 @@ const TOO_OLD: Health = {
 export async function readHealth(api: Pick<Api, "request">, isFresh = false): Promise<Health> {
   try {
     const query = { fresh: isFresh || undefined };
-    return await api.request<Health>({ method: "GET", path: "/skep/v1/health", query });
+    const health = await send(api, "GET /skep/v1/health", { query });
+    // A swarmd of 0.3.0 sends only the deprecated name.
+    return { ...health, Passed: health.Passed ?? health.Well };
   } catch (error) {
     if (isSwarmError(error, "not-found")) return TOO_OLD;
     throw error;

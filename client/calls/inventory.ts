@@ -5,7 +5,7 @@ import type {
   SwarmImages,
   SwarmVolumes,
 } from "../../lib/docker-api/data-types.ts";
-import { segment, type Call, type Requests } from "../api.ts";
+import { segment, type Call, type Requests, send } from "../api.ts";
 import { readService } from "./services.ts";
 
 /** A local volume. The node and the runtime are needed only if there are several of that name. */
@@ -29,9 +29,14 @@ export function volumeCall(
   return { path: `/skep/v1/volumes/${segment(name)}${verb}`, query: { node, runtime } };
 }
 
+/** A swarmd of 0.3.0 sends only the deprecated name. */
+function withSkipped<T extends SwarmImages | SwarmVolumes>(list: T): T {
+  return { ...list, SkippedNodes: list.SkippedNodes ?? list.Unasked };
+}
+
 /** The images of all nodes, or their copies of the one that `reference` names. */
 export function listImages(api: Requests, reference?: string): Promise<SwarmImages> {
-  return api.request<SwarmImages>({ method: "GET", path: "/skep/v1/images", query: { reference } });
+  return send(api, "GET /skep/v1/images", { query: { reference } }).then(withSkipped);
 }
 
 /** The images of services that exist only on the nodes. */
@@ -53,7 +58,7 @@ export type VolumeQuery = {
 
 /** The volumes of all nodes, or of one. */
 export function listVolumes(api: Requests, query: VolumeQuery): Promise<SwarmVolumes> {
-  return api.request<SwarmVolumes>({ method: "GET", path: "/skep/v1/volumes", query });
+  return send(api, "GET /skep/v1/volumes", { query }).then(withSkipped);
 }
 
 /** On which terms a volume is removed. */

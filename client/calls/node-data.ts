@@ -19,12 +19,12 @@ export interface NodeData {
 /** Reads the records of a node, which need not answer. A failure is part of the result. */
 export async function readNodeData(api: Requests, node: string): Promise<NodeData> {
   try {
-    const { Volumes, Unasked } = await listVolumes(api, { node, recorded: true, size: false });
+    const { Volumes, SkippedNodes } = await listVolumes(api, { node, recorded: true, size: false });
     const copies = Volumes.filter(
       ({ State, IsLocal, DeletedAt, IsProtected }) =>
         IsProtected || (IsLocal && !DeletedAt && State !== "superseded" && State !== "incoming"),
     ).toSorted((a, b) => Number(b.IsProtected ?? false) - Number(a.IsProtected ?? false));
-    return { copies, failure: Unasked[0]?.Reason ?? "" };
+    return { copies, failure: SkippedNodes[0]?.Reason ?? "" };
   } catch (error) {
     return { copies: [], failure: messageOf(error) };
   }

@@ -1,18 +1,11 @@
 import type { NodeImage } from "../../lib/docker-api/data-types.ts";
 import { pinnedId, PROCESS_IMAGE, registryOf, withDefaultTag } from "../../lib/docker-api/image.ts";
 import type { Placement, ServiceSpec } from "../../lib/docker-api/service-types.ts";
+import type { RegistryLogin } from "../../lib/docker-api/stack-types.ts";
 import { isSwarmError, type SwarmError } from "../../lib/errors.ts";
 import { segment, type Requests } from "../api.ts";
 import type { Work } from "../work.ts";
 import { listImages, listKeptImages } from "./inventory.ts";
-
-/** A login to a registry, as Docker's header `X-Registry-Auth` has it. */
-export interface RegistryLogin {
-  readonly username?: string;
-  readonly password?: string;
-  readonly identitytoken?: string;
-  readonly registrytoken?: string;
-}
 
 /** Finds the login for a registry: a host, or `https://index.docker.io/v1/`. Undefined if there is none. */
 export type RegistryLogins = (registry: string) => RegistryLogin | undefined;
@@ -121,7 +114,7 @@ function orNothing(error: unknown): undefined {
 /** The nodes' copies of an image; none unless every node could fetch one. */
 async function copiesOf(api: Requests, reference: string): Promise<readonly NodeImage[]> {
   const found = await listImages(api, reference).catch(orNothing);
-  return !found || found.Unasked.some(({ IsOlder }) => IsOlder) ? [] : found.Images;
+  return !found || found.SkippedNodes.some(({ IsOlder }) => IsOlder) ? [] : found.Images;
 }
 
 /**

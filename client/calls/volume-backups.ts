@@ -26,7 +26,7 @@ export function listVolumeBackups(api: Requests, volume?: string): Promise<Volum
 export function removeVolumeBackup(
   api: Requests,
   query: BackupRef,
-): Promise<Pick<VolumeBackups, "Unasked">> {
+): Promise<Pick<VolumeBackups, "SkippedNodes">> {
   return api.request({ method: "DELETE", path: PATH, query });
 }
 

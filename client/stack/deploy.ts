@@ -1,3 +1,4 @@
+import type { Deployed } from "../../lib/docker-api/stack-types.ts";
 import type { Stack } from "../compose/load.ts";
 import type { Service } from "../../lib/docker-api/service-types.ts";
 import { SwarmError } from "../../lib/errors.ts";
@@ -19,14 +20,6 @@ import { planIdOf } from "./plan.ts";
 import { prepare, REQUESTS_MAX, type DeployOptions } from "./prepare.ts";
 import { holdersOf, type Prepared, type PreparedService } from "./prepared.ts";
 import type { StackWork } from "./steps.ts";
-
-/** A service that has been deployed. */
-export interface Deployed {
-  readonly ID: string;
-  readonly Name: string;
-  /** Whether there was anything to change. */
-  readonly Changed: boolean;
-}
 
 export interface PlannedOptions extends DeployOptions {
   /** The id of a plan. Nothing is deployed if the plan has changed since. @default any plan */

@@ -9,13 +9,8 @@ import {
   reservedGpus,
 } from "../../lib/docker-api/host-access.ts";
 import type { ServiceSpec } from "../../lib/docker-api/service-types.ts";
+import type { HostAccessChange } from "../../lib/docker-api/stack-types.ts";
 import { isHarmlessTmpfsOption } from "../../lib/docker-api/tmpfs.ts";
-
-/** Access to its nodes that a service gains and loses, each as `privileged`, `pid=host`, `device=/dev/fuse` or the like. */
-export interface HostAccessChange {
-  readonly Gained: readonly string[];
-  readonly Lost: readonly string[];
-}
 
 function accessOf(
   spec: ServiceSpec | undefined,

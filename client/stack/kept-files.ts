@@ -1,4 +1,5 @@
 /** The Compose files that a stack was deployed from, kept in a config of the stack so that every client removes them with it. */
+import type { KeptFile } from "../../lib/docker-api/stack-types.ts";
 import type { Stack } from "../compose/load.ts";
 import { NAMESPACE_LABEL } from "../compose/objects.ts";
 import { STACK_FILES_LABEL } from "../../lib/docker-api/labels.ts";
@@ -9,13 +10,6 @@ import type { Work } from "../work.ts";
 import { stackFilters } from "./stack-objects.ts";
 
 const FORMAT = 1;
-
-/** A Compose file as it was written, before variables were replaced. */
-export interface KeptFile {
-  readonly Path: string;
-  /** In base64. */
-  readonly Data: string;
-}
 
 /** The content of the config. */
 interface Kept {

@@ -1,53 +1,16 @@
 import { createHash } from "node:crypto";
+import type { ObjectChange, ServiceChange, StackPlan } from "../../lib/docker-api/stack-types.ts";
 import type { Stack } from "../compose/load.ts";
-import type { Service, ServiceSpec } from "../../lib/docker-api/service-types.ts";
+import type { Service } from "../../lib/docker-api/service-types.ts";
 import type { ServicePlan } from "../../lib/docker-api/skep-types.ts";
 import type { Node, Task } from "../../lib/docker-api/types.ts";
 import { filtersQuery, type Api } from "../api.ts";
-import type { FieldChange } from "../views/spec-changes.ts";
 import { nodeName, serviceName, tasksByService } from "../views/swarm.ts";
 import type { Work } from "../work.ts";
 import { withVersions } from "./file-versions.ts";
-import type { HostAccessChange } from "./host-access.ts";
 import { newKeyWarnings } from "./keys.ts";
 import { prepare, type DeployOptions } from "./prepare.ts";
 import { judgeable, type Prepared } from "./prepared.ts";
-
-/** A network, secret or config that would be created. */
-export interface ObjectChange {
-  /** With `update`, a secret or config gets a new version. */
-  readonly Action: "create" | "update";
-  readonly Kind: "network" | "secret" | "config";
-  readonly Name: string;
-  /** The name of the object that is created. */
-  readonly Version: string;
-}
-
-/** A service that would be created or changed. */
-export interface ServiceChange {
-  readonly Action: "create" | "update";
-  readonly Name: string;
-  readonly Spec: ServiceSpec;
-  /** Empty for a new service. */
-  readonly Fields: readonly FieldChange[];
-  /** Absent if its access to nodes stays as it is. */
-  readonly HostAccess?: HostAccessChange;
-  /** What would happen to its tasks, if no other service changed. */
-  readonly Tasks: ServicePlan;
-  /** Where its tasks are now. */
-  readonly Running: ServicePlan["Placements"];
-}
-
-/** What deploying a stack would do. */
-export interface StackPlan {
-  /** Changes whenever the files or the objects of the stack change. */
-  readonly ID: string;
-  readonly Objects: readonly ObjectChange[];
-  readonly Services: readonly ServiceChange[];
-  /** Names of the services that the files no longer have: those that would be removed, and those that would stay. */
-  readonly Removed: readonly string[];
-  readonly LeftOver: readonly string[];
-}
 
 const PLAN_ID_CHARS = 12;
 

@@ -1,3 +1,4 @@
+import type { FieldChange } from "../../lib/docker-api/stack-types.ts";
 import type { Stack } from "../compose/load.ts";
 import { IMAGE_LABEL } from "../compose/service.ts";
 import { PROCESS_IMAGE, withDefaultTag } from "../../lib/docker-api/image.ts";
@@ -5,7 +6,6 @@ import type { Service, ServiceSpec } from "../../lib/docker-api/service-types.ts
 import { Limit } from "../../lib/limit.ts";
 import { pinImage, registryHeaders, type RegistryLogins } from "../calls/pin-image.ts";
 import { serviceChanges } from "../views/service-changes.ts";
-import type { FieldChange } from "../views/spec-changes.ts";
 import type { Work } from "../work.ts";
 import { findVersions, withVersions } from "./file-versions.ts";
 import { hostAccessChange } from "./host-access.ts";

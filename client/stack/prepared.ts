@@ -1,9 +1,8 @@
+import type { FieldChange, HostAccessChange } from "../../lib/docker-api/stack-types.ts";
 import type { Stack } from "../compose/load.ts";
 import { NODE_NETWORKS } from "../../lib/docker-api/host-access.ts";
 import type { Service, ServiceSpec } from "../../lib/docker-api/service-types.ts";
-import type { FieldChange } from "../views/spec-changes.ts";
 import { withVersions, type FileVersions } from "./file-versions.ts";
-import type { HostAccessChange } from "./host-access.ts";
 import type { StackObjects } from "./stack-objects.ts";
 
 /** A service of a stack, ready to be written. */

@@ -1,3 +1,4 @@
+import type { StackStep } from "../../lib/docker-api/stack-types.ts";
 import { NS_PER_MS } from "../../lib/units.ts";
 import type { Service } from "../../lib/docker-api/service-types.ts";
 import type { Node, Task } from "../../lib/docker-api/types.ts";
@@ -7,7 +8,7 @@ import { polls } from "../progress/poll.ts";
 import { hasEnded } from "../progress/snapshot.ts";
 import { inOrder, neededBy } from "./order.ts";
 import { readKnownStack, stackFilters } from "./stack-objects.ts";
-import type { StackStep, StackWork } from "./steps.ts";
+import type { StackWork } from "./steps.ts";
 
 /** How long after its grace period a task may still run before the services that it needs are removed anyway. */
 const STOP_MARGIN_MS = 10_000;

@@ -1,4 +1,5 @@
 import type { Service } from "../../lib/docker-api/service-types.ts";
+import type { Deployed } from "../../lib/docker-api/stack-types.ts";
 import type { Node, Task } from "../../lib/docker-api/types.ts";
 import { filtersQuery, type Api } from "../api.ts";
 import { tasksOf } from "../calls/tasks.ts";
@@ -10,7 +11,6 @@ import { isUnplaced, PLACEMENT_PATIENCE_MS, type Trouble } from "../progress/tro
 import { outdatedVolumes, type OutdatedVolume } from "../views/outdated-volumes.ts";
 import { nodeName, tasksByService } from "../views/swarm.ts";
 import type { Work } from "../work.ts";
-import type { Deployed } from "./deploy.ts";
 
 /** How far a deployed service is. */
 export interface ServiceProgress {

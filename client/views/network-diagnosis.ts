@@ -25,7 +25,7 @@ export function lost(who: Examinee, Cause: string, Evidence: string): NodeDiagno
  */
 export function diagnosisOf(
   who: Examinee,
-  { Findings, Well, Peers }: NetworkReport,
+  { Findings, Passed, Well, Peers }: NetworkReport,
   nameOf: (id: string) => string,
   selfId: string,
 ): NodeDiagnosis {
@@ -39,5 +39,5 @@ export function diagnosisOf(
       Next: isLocal ? named(Next) : `on ${who.name}: ${Next}`,
     };
   });
-  return { ...who, findings, well: Well, peers: Peers };
+  return { ...who, findings, well: Passed ?? Well, peers: Peers };
 }

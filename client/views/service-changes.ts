@@ -1,3 +1,4 @@
+import type { FieldChange } from "../../lib/docker-api/stack-types.ts";
 import { IMAGE_LABEL } from "../compose/service.ts";
 import type {
   ConfigReference,
@@ -7,7 +8,7 @@ import type {
   ServiceSpec,
 } from "../../lib/docker-api/service-types.ts";
 import type { Port } from "../../lib/docker-api/types.ts";
-import { specChanges, type FieldChange } from "./spec-changes.ts";
+import { specChanges } from "./spec-changes.ts";
 
 /** Values that mean the same as none, by the fields that have them. */
 const DEFAULTS: Readonly<Record<string, unknown>> = {

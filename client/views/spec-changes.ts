@@ -1,3 +1,5 @@
+import type { FieldChange } from "../../lib/docker-api/stack-types.ts";
+
 type Tree = Readonly<Record<string, unknown>>;
 
 /** Values longer than this are truncated. */
@@ -37,16 +39,6 @@ function listChanges(name: string, before: readonly unknown[], after: readonly u
     ...[...added].filter((text) => !removed.has(text)).map((text) => `+${text}`),
   ];
   return words.length === 0 ? "in another order" : words.join(" ");
-}
-
-/** A field in which two specs differ. Values are shortened, and those of environment variables left out. */
-export interface FieldChange {
-  /** Its path, without the levels that all fields share. */
-  readonly Field: string;
-  readonly Before?: string;
-  readonly After?: string;
-  /** Instead, for a list: `+added -removed changed`. */
-  readonly Entries?: string;
 }
 
 function* differences(before: unknown, after: unknown, path: string): Iterable<FieldChange> {

@@ -1,8 +1,6 @@
 /** A stack that is being edited, and the requests for it. */
 import { segment } from "../../client/api.ts";
-import type { KeptFile } from "../../client/stack/kept-files.ts";
-import type { StackPlan } from "../../client/stack/plan.ts";
-import type { FileProblem } from "../../lib/docker-api/skep-types.ts";
+import type { KeptFile, StackPlan, FileProblem } from "../../lib/docker-api/stack-types.ts";
 import { shellWord } from "../../lib/words.ts";
 import { swarmLine } from "../actions/action.ts";
 import { changeApi } from "../api.ts";

@@ -1,7 +1,7 @@
 import type { JSX } from "preact";
 import { hostAccessLines } from "../../client/stack/host-access.ts";
-import type { ServiceChange, StackPlan } from "../../client/stack/plan.ts";
 import { shortImage } from "../../client/views/service-changes.ts";
+import type { ServiceChange, StackPlan } from "../../lib/docker-api/stack-types.ts";
 import { counted } from "../core/text.ts";
 
 /** A line of the difference: added, removed, changed, or a remark. */

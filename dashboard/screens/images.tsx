@@ -9,7 +9,7 @@ import { Title } from "../ui/layout.tsx";
 import { Table, type Column } from "../ui/table.tsx";
 import { useAnswer } from "../use-answer.ts";
 import { ServiceLinks } from "./services.tsx";
-import { Unasked } from "./unasked.tsx";
+import { SkippedNodes } from "./skipped-nodes.tsx";
 import type { View } from "./view.ts";
 
 /** The images of all nodes, and the services that use them. */
@@ -47,7 +47,7 @@ export function ImagesScreen({ swarm, now }: View): JSX.Element {
   return (
     <>
       <Title text="Images" />
-      <Unasked {...answer} />
+      <SkippedNodes {...answer} />
       {answer.value && (
         <Table
           columns={columns}

@@ -1,6 +1,6 @@
 import type { JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
-import type { StackPlan } from "../../client/stack/plan.ts";
+import type { StackPlan } from "../../lib/docker-api/stack-types.ts";
 import { isSwarmError, messageOf } from "../../lib/errors.ts";
 import { DraftOptions, chosenFiles } from "../editor/draft-options.tsx";
 import {

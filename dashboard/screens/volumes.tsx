@@ -12,7 +12,7 @@ import { Actions, Title } from "../ui/layout.tsx";
 import { StateLabel } from "../ui/state.tsx";
 import { Table, type Column } from "../ui/table.tsx";
 import { useAnswer } from "../use-answer.ts";
-import { Unasked } from "./unasked.tsx";
+import { SkippedNodes } from "./skipped-nodes.tsx";
 import type { View } from "./view.ts";
 
 function withoutUsers(volume: NodeVolume): string {
@@ -84,7 +84,7 @@ export function VolumesScreen({ swarm, now }: View): JSX.Element {
   return (
     <>
       <Title text="Volumes" />
-      <Unasked {...answer} />
+      <SkippedNodes {...answer} />
       {answer.value && (
         <Table
           columns={columns}

@@ -7,7 +7,8 @@ import { finish, operation } from "../../client/calls/operation.ts";
 import { linked, onAbort } from "../../lib/abort.ts";
 import { CLIENT_HEADER } from "../../lib/docker-api/extensions.ts";
 import { messageOf, SwarmError } from "../../lib/errors.ts";
-import { isOfPage, operationOf, type OperationLine } from "./calls.ts";
+import { ROUTES } from "../../lib/routes/table.ts";
+import { type OperationLine, pageRoute } from "./calls.ts";
 
 /** The files of a stack have 1 MiB at most, and a third more in base64. */
 const BODY_BYTES_MAX = 2 << 20;
@@ -82,9 +83,9 @@ export async function passOn(
   response: http.ServerResponse,
   asker: Asker,
 ): Promise<void> {
-  const { method = "" } = request;
-  if (!isOfPage(method, path))
-    throw new SwarmError("denied", "the dashboard may not send this request");
+  const method = request.method as Call["method"];
+  const key = pageRoute(method, path);
+  if (!key) throw new SwarmError("denied", "the dashboard may not send this request");
   const query = Object.fromEntries(new URLSearchParams(search));
   const call = { method, path, query, body: await bodyOf(request) };
   using link = linked(asker.signal);
@@ -93,7 +94,7 @@ export async function passOn(
     release();
     link.abort();
   });
-  const kind = method === "POST" ? operationOf(path) : undefined;
-  const pass = kind === "steps" ? passSteps : kind === "bytes" ? passBytes : passAnswer;
+  const passOperation = key === "POST /skep/v1/volumes/:name/backup" ? passBytes : passSteps;
+  const pass = ROUTES[key].traits.includes("upgrades") ? passOperation : passAnswer;
   await pass(call, response, { ...asker, signal: link.signal });
 }

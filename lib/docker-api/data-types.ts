@@ -92,25 +92,32 @@ export interface NodeVolume {
 }
 
 /** A node that is missing from a list. */
-export interface UnaskedNode {
+export interface SkippedNode {
   readonly NodeID: string;
   readonly Reason: string;
   /** Whether its swarmd is too old for the request. */
   readonly IsOlder: boolean;
 }
 
+/** A response that the leader has collected from the nodes. */
+export interface FromNodes {
+  readonly SkippedNodes: readonly SkippedNode[];
+}
+
 /** `GET /skep/v1/images`. */
-export interface SwarmImages {
+export interface SwarmImages extends FromNodes {
   readonly Images: readonly NodeImage[];
-  readonly Unasked: readonly UnaskedNode[];
+  /** @deprecated Use `SkippedNodes`. */
+  readonly Unasked: readonly SkippedNode[];
 }
 
 /** `GET /skep/v1/volumes`. */
-export interface SwarmVolumes {
+export interface SwarmVolumes extends FromNodes {
   readonly Volumes: readonly NodeVolume[];
   /** Whether volumes have records, which needs all managers to run 0.4.0 or later. */
   readonly HasRecords?: boolean;
-  readonly Unasked: readonly UnaskedNode[];
+  /** @deprecated Use `SkippedNodes`. */
+  readonly Unasked: readonly SkippedNode[];
 }
 
 /** A scheduled backup of a volume. */
@@ -129,9 +136,8 @@ export interface VolumeBackup {
 }
 
 /** `GET /skep/v1/volume-backups`. */
-export interface VolumeBackups {
+export interface VolumeBackups extends FromNodes {
   readonly Backups: readonly VolumeBackup[];
-  readonly Unasked: readonly UnaskedNode[];
 }
 
 /** What a long operation is doing. docs/api.md lists the steps. */

@@ -1,11 +1,10 @@
 /** Receivers of notifications, and what they get. */
+import type { Stored } from "./base-types.ts";
 import type { Finding } from "./skep-types.ts";
 
 /** An element of `GET /skep/v1/receivers`. */
-export interface Receiver {
-  readonly ID: string;
+export interface Receiver extends Stored {
   readonly Name?: string;
-  readonly CreatedAt: string;
   /** Host and port: all that is shown of the URL. */
   readonly Host: string;
   readonly Heartbeat: boolean;

@@ -25,6 +25,8 @@ export interface Service extends Stored {
   /** Of the scheduled backups of its volumes. */
   readonly BackupStatus?: {
     readonly TriedAt: string;
+    readonly LastSuccessAt?: string;
+    /** @deprecated Use `LastSuccessAt`. */
     readonly MadeAt?: string;
     readonly Error?: string;
     readonly Warning?: string;
@@ -47,6 +49,12 @@ export interface ServiceSpec {
   readonly RollbackConfig?: UpdateConfig;
   readonly Networks?: readonly NetworkAttachment[];
   readonly EndpointSpec?: EndpointSpec;
+}
+
+/** The spec of a new service. */
+export interface ServiceRequest extends ServiceSpec {
+  /** From `swarm migrate`: the node ID for each replica's first task, and the completions of a job that has ended. */
+  readonly Imported?: { readonly SlotNodes?: readonly string[]; readonly Completions?: number };
 }
 
 export interface ServiceMode {
@@ -165,6 +173,7 @@ export interface UpdateConfig {
   readonly Delay?: number;
   readonly FailureAction?: string;
   readonly Monitor?: number;
+  /** @format double */
   readonly MaxFailureRatio: number;
   readonly Order?: string;
 }

@@ -1,5 +1,5 @@
 import type { ServiceSpec } from "./service-types.ts";
-import type { Labels, LostAddress, NodeCondition, NodeSpec } from "./types.ts";
+import type { Labels, LostAddress, NodeCondition, NodeSpec, Stored } from "./types.ts";
 
 /** The origin of a change. */
 export interface Origin {
@@ -141,9 +141,7 @@ export interface NodeLoss {
 }
 
 /** A join token made by a user, as in `GET /skep/v1/join-tokens`. */
-export interface JoinToken {
-  readonly ID: string;
-  readonly CreatedAt: string;
+export interface JoinToken extends Stored {
   readonly Name?: string;
   readonly Labels: Labels;
   readonly Role: "worker" | "manager";
@@ -156,13 +154,17 @@ export interface JoinToken {
   readonly From: readonly string[];
 }
 
+export type NewJoinToken = JoinToken & { readonly Token: string };
+
 /** A task that is being moved, as in `POST /skep/v1/services/rebalance` and `GET /skep/v1/moves`. */
-export interface Move {
+export interface TaskMove {
   readonly TaskID: string;
   readonly ServiceID: string;
   readonly ServiceName: string;
   readonly Slot: number;
+  readonly FromNodeID: string;
   readonly FromHostname: string;
+  readonly ToNodeID: string;
   readonly ToHostname: string;
   readonly RequestedAt: string;
   readonly State: "waiting" | "starting" | "done" | "given-up";
@@ -171,20 +173,23 @@ export interface Move {
   readonly SuccessorID: string;
 }
 
-/** Response of both requests. */
 export interface Moves {
-  readonly Moves: readonly Move[];
+  readonly Moves: readonly TaskMove[];
 }
 
 /** Response of `GET /skep/v1/nodes/{id}/networks`. */
 export interface NetworkReport {
   readonly Findings: readonly {
     readonly Level: "broken" | "warning" | "mended";
+    /** Whether it has just been repaired. `Level` is then `mended`. */
+    readonly Repaired?: boolean;
     readonly Cause: string;
     readonly Evidence: string;
     /** The next command to run on the node. */
     readonly Next?: string;
   }[];
+  readonly Passed: readonly string[];
+  /** @deprecated Use `Passed`. */
   readonly Well: readonly string[];
   /** Some of the other nodes, and how they answer. */
   readonly Peers: readonly PeerProbe[];
@@ -239,6 +244,16 @@ export interface Host {
     /** Whether it is a node of Docker's own swarm mode. */
     readonly InSwarm?: boolean;
   };
+}
+
+/** The result of changing a node's addresses. */
+export interface AddressChange {
+  /** False if the node is a manager, and the swarm has no leader yet. */
+  readonly Connected: boolean;
+  /** The new address of the swarm's only manager, which workers may have to be told. */
+  readonly SoleManagerAddr?: string;
+  /** New addresses that the machine does not have. They work only if they are forwarded to it. */
+  readonly ForeignAddresses: readonly string[];
 }
 
 /** An element of `GET /skep/v1/managers`. */
@@ -350,6 +365,8 @@ export interface Health {
   /** The most severe first. */
   readonly Findings: readonly Finding[];
   /** What was checked and is fine. */
+  readonly Passed: readonly string[];
+  /** @deprecated Use `Passed`. */
   readonly Well: readonly string[];
   /** What was not checked, each with the reason. Missing before 0.4.0. */
   readonly Unknown?: readonly string[];
@@ -378,9 +395,16 @@ export interface Sample {
   readonly BlockWrittenBytes?: number;
 }
 
+/** A table as Docker's `top` has it. */
+export interface Processes {
+  readonly Titles: readonly string[];
+  readonly Processes: readonly (readonly string[])[];
+}
+
 /** What some tasks use at one time. */
 export interface UsagePoint {
   readonly Time: string;
+  /** @format double */
   readonly CPUs: number;
   readonly MemoryBytes: number;
   /** Tasks that have failed since the point before. */
@@ -403,12 +427,4 @@ export interface Caller {
   readonly Label: string;
   /** The routes that their role allows, as in `DELETE /services/:id`. An object may still be refused. */
   readonly Allowed: readonly string[];
-}
-
-/** An error in a Compose file. */
-export interface FileProblem {
-  readonly File: string;
-  readonly Line: number;
-  readonly Column: number;
-  readonly Message: string;
 }

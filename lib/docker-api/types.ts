@@ -71,6 +71,23 @@ export interface TlsInfo {
   readonly CertIssuerPublicKey?: string;
 }
 
+/** The response of `GET /version`, without the details of the build. */
+export interface ServerVersion {
+  readonly Version: string;
+  readonly ApiVersion?: string;
+  readonly MinAPIVersion?: string;
+  readonly Os?: string;
+  readonly Arch?: string;
+  readonly Platform?: { readonly Name?: string };
+  readonly Components?:
+    | readonly {
+        readonly Name: string;
+        readonly Version: string;
+        readonly Details?: Readonly<Record<string, string>> | null;
+      }[]
+    | null;
+}
+
 type HostText = "ServerVersion" | "KernelVersion" | "OperatingSystem" | "OSType" | "Architecture";
 
 /** `GET /info`, without the settings of the engine. */
@@ -78,6 +95,9 @@ export interface Info extends Readonly<Partial<Record<HostText, string>>> {
   readonly NCPU?: number;
   readonly MemTotal?: number;
   readonly Name?: string;
+  readonly ID?: string;
+  readonly SystemTime?: string;
+  readonly Warnings?: readonly string[] | null;
   readonly Swarm: SwarmInfo;
 }
 

@@ -8,12 +8,14 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseAccessList } from "../../api/access/access-list.ts";
 import { hostPrivileges } from "../../api/access/host-privileges.ts";
-import { RIGHTS, rightTo, rightToEngine } from "../../api/access/rights.ts";
-import { ROUTES, UPGRADE_ROUTES } from "../../api/router.ts";
+import { rightToEngine } from "../../api/access/rights.ts";
+import { findRoute } from "../../api/router.ts";
 import { openApiServer, type ApiServer } from "../../api/server.ts";
 import { systemClock } from "../../lib/clock.ts";
 import { silentLog } from "../../lib/log.ts";
 import { SeededRandom } from "../../lib/random.ts";
+import { splitKey } from "../../lib/routes/route.ts";
+import { matcherOf, OWN_ROUTES, ROUTES } from "../../lib/routes/table.ts";
 import type { Call } from "../../proto/call.ts";
 import { make } from "../../proto/codec.ts";
 import type { TlsMaterial } from "../../proto/node-tls.ts";
@@ -24,16 +26,20 @@ import { FakeSwarmNode } from "../fakes/swarm-node.ts";
 const sha256 = (text: string): string => createHash("sha256").update(text).digest("hex");
 
 describe("rights", () => {
-  it("has exactly one row per route", () => {
-    const routes = [...ROUTES, ...UPGRADE_ROUTES].map(({ method, path }) => `${method} ${path}`);
-    assert.deepEqual([...RIGHTS.keys()].sort(), [...new Set(routes)].sort());
+  it("finds each route with the right of its row", () => {
+    for (const [key, { right }] of Object.entries(OWN_ROUTES)) {
+      const { method, path } = splitKey(key.replace(/:\w+/, "x"));
+      const found = findRoute(method, path);
+      assert.deepEqual([found?.key, found?.right], [key, right]);
+      assert.equal(matcherOf(ROUTES)(method, path), key);
+    }
   });
 
   it("restricts unlisted routes and engine changes to admins", () => {
-    assert.equal(rightTo("POST", "/never/heard").role, "admin");
+    assert.equal(rightToEngine("POST", "/never/heard").role, "admin");
     const engine = (line: string): string =>
       rightToEngine(...(line.split(" ") as [string, string])).role;
-    for (const line of ["GET /containers/json", "GET /containers/a/top", "GET /images/a/b/json"])
+    for (const line of ["GET /images/json", "GET /containers/a/top", "GET /images/a/b/json"])
       assert.equal(engine(line), "viewer", line);
     for (const line of [
       "POST /containers/a/start",

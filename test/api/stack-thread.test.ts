@@ -6,9 +6,20 @@ import { linked } from "../../lib/abort.ts";
 import { systemClock, type Clock } from "../../lib/clock.ts";
 import { duplexPair } from "../../lib/duplex-pair.ts";
 
+const UNSET = {
+  Directory: "",
+  Variables: {},
+  Profiles: [],
+  AllowPrivileged: false,
+  Prune: false,
+  ResolveImage: "",
+  Planned: "",
+  RegistryAuths: [],
+} as const;
+
 function jobOf(text: string): StackJob {
   const body = { Files: [{ Path: "c.yml", Data: btoa(text) }], ComposeFiles: ["c.yml"] };
-  return { action: "plan", name: "app", body: JSON.stringify(body), wantsProblems: true };
+  return { action: "plan", name: "app", body: { ...UNSET, ...body }, wantsProblems: true };
 }
 
 const VALID = jobOf("services: {a: {image: x}}");

@@ -20,7 +20,7 @@ describe("swarm doctor", () => {
   afterEach(() => api.close());
 
   function doctor(Findings: readonly Finding[], ...flags: readonly string[]) {
-    const json: Health = { Findings, Well: ["disk", "clocks"] };
+    const json = { Findings, Well: ["disk", "clocks"] };
     api.script(({ path }) => (path === "/skep/v1/health" ? { json } : undefined));
     return runSwarm(["doctor", ...flags], api);
   }
@@ -39,7 +39,7 @@ describe("swarm doctor", () => {
   });
 
   it("says what was not checked, which does not change its status", async () => {
-    const json: Health = { Findings: [], Well: ["disk"], Unknown: ["services (no leader)"] };
+    const json = { Findings: [], Well: ["disk"], Unknown: ["services (no leader)"] };
     api.script(() => ({ json }));
     const out = "ok       disk\nunknown  services (no leader)\n";
     assert.deepEqual(await runSwarm(["doctor"], api), { status: 0, out, err: "" });

@@ -4,7 +4,7 @@ export const SECURITY_TESTS: Readonly<Record<string, readonly (readonly [string,
     ["test/api/transport.test.ts", "restricts its socket to owner and group"],
     ["test/api/listener.test.ts", "explains why a host is invalid"],
     ["test/api/listener.test.ts", "serves TCP only to clients with a certificate of its CA"],
-    ["test/api/access.test.ts", "has exactly one row per route"],
+    ["test/api/access.test.ts", "finds each route with the right of its row"],
     ["test/api/access.test.ts", "may do what their role allows, and are told whom to ask for more"],
     [
       "test/api/access.test.ts",

@@ -16,7 +16,7 @@ import {
 import type {
   HostAddress,
   AddressState,
-  HostFacts,
+  HostInfo,
   Moved,
   MoveRequest,
   InitRequest,
@@ -48,7 +48,7 @@ export class FakeSwarmNode implements SwarmNode {
     { name: "eth0", address: "fe80::1", internal: false },
     { name: "docker0", address: "172.17.0.1", internal: false },
   ];
-  facts: HostFacts = {
+  facts: HostInfo = {
     hostname: "host1",
     operatingSystem: "Debian GNU/Linux 12 (bookworm)",
     kernelVersion: "6.1.0",
@@ -94,7 +94,7 @@ export class FakeSwarmNode implements SwarmNode {
   failure: SwarmError | undefined;
 
   localState = (): LocalState => this.state;
-  hostFacts = (): HostFacts => this.facts;
+  hostFacts = (): HostInfo => this.facts;
   hostAddresses = (): readonly HostAddress[] => this.addresses;
   disk = async (): Promise<DiskReport> =>
     make("DiskReport", { freeBytes: 5e9, neededBytes: 64e6, syncNs: 2e6 });

@@ -269,7 +269,9 @@ describe("the notifier", () => {
   it("has a finding for a receiver that keeps failing", () => {
     const receivers = [true, false].map((Failing) => ({
       ID: `r-${Failing}`,
+      Version: { Index: 1 },
       CreatedAt: "",
+      UpdatedAt: "",
       Host: "h",
       Heartbeat: false,
       Delivery: { Error: "status 500", Since: "", Failing },

@@ -120,17 +120,17 @@ const ANSWERS: Readonly<Record<string, unknown>> = {
   "GET /unlockkey": { UnlockKey: "SWMKEY-1-abc" },
   "GET /v1/volumes": {
     Volumes: [VOLUME, { ...VOLUME, Name: "mounted", IsMounted: true }],
-    Unasked: [],
+    SkippedNodes: [],
   },
   "GET /v1/images": {
     Images: [{ ...NODE, ID: "sha256:1d", Tags: ["app:1"], Digests: [], Size: 1, CreatedAt: TIME }],
-    Unasked: [],
+    SkippedNodes: [],
   },
   "GET /v1/volume-backups": {
     Backups: [{ ID: "b1", Volume: "data", Size: 1, CreatedAt: TIME, StoredOn: [] }],
-    Unasked: [],
+    SkippedNodes: [],
   },
-  "DELETE /v1/volume-backups": { Unasked: [] },
+  "DELETE /v1/volume-backups": { SkippedNodes: [] },
   "GET /v1/join-tokens": [TOKEN],
   "POST /v1/join-tokens": { ...TOKEN, Token: "SWMTKN" },
   "GET /v1/receivers": [{ ID: id("r1"), Name: "chat", Host: "chat.test", CreatedAt: TIME }],

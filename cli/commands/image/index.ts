@@ -3,7 +3,7 @@ import { listImages } from "../../../client/calls/inventory.ts";
 import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { dataWorkOf } from "../../data/data-work.ts";
-import { readNodeNames, warnOfUnasked } from "../../data/inventory.ts";
+import { readNodeNames, warnOfSkipped } from "../../data/inventory.ts";
 import { addFormatFlags } from "../../flags/list.ts";
 import { boolFlag, listFlag } from "../../flags/option.ts";
 import { IMAGE_LISTING, imageRows } from "../../render/data-rows.ts";
@@ -30,13 +30,13 @@ function addLs(parent: SwarmCommand, context: Context): void {
   addFormatFlags(command, "Only display image IDs").action(
     async (name: string | undefined, flags: ListOptions) => {
       const api = await apiOf(command, context);
-      const [{ Images, Unasked }, nameOf] = await Promise.all([
+      const [{ Images, SkippedNodes }, nameOf] = await Promise.all([
         listImages(api, name),
         readNodeNames(api),
       ]);
       const rows = imageRows(Images, nameOf, context.clock.now());
       context.out.write(renderListing(IMAGE_LISTING, rows, flags));
-      warnOfUnasked(Unasked, context);
+      warnOfSkipped(SkippedNodes, context);
     },
   );
 }

@@ -36,6 +36,7 @@ function jsonOf({ nodes }: Examined): object {
       NodeID: nodeId,
       Hostname: name,
       Findings: findings,
+      Passed: well,
       Well: well,
       Peers: peers,
     })),

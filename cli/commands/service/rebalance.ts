@@ -1,7 +1,7 @@
 import { SwarmError } from "../../../lib/errors.ts";
 import type { Api } from "../../../client/api.ts";
 import { readService } from "../../../client/calls/services.ts";
-import type { Move, Moves } from "../../../lib/docker-api/skep-types.ts";
+import type { TaskMove, Moves } from "../../../lib/docker-api/skep-types.ts";
 import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { boolFlag, textFlag, uintFlag } from "../../flags/option.ts";
@@ -50,7 +50,7 @@ async function requestMoves(
   api: Api,
   services: readonly string[],
   flags: RebalanceFlags,
-): Promise<readonly Move[]> {
+): Promise<readonly TaskMove[]> {
   const path = "/skep/v1/services/rebalance";
   const { dryRun = false, maxMoves = 0 } = flags;
   const body = { Services: services, MaxMoves: maxMoves, DryRun: dryRun };
@@ -60,7 +60,7 @@ async function requestMoves(
 const isPlain = ({ format, output, quiet }: RebalanceFlags): boolean =>
   !format && !output && !quiet;
 
-function print(moves: readonly Move[], flags: RebalanceFlags, context: Context): void {
+function print(moves: readonly TaskMove[], flags: RebalanceFlags, context: Context): void {
   if (moves.length === 0 && isPlain(flags)) context.out.write("Nothing to move.\n");
   else context.out.write(renderListing(MOVE_LISTING, moveRows(moves), flags));
   if (flags.dryRun && isPlain(flags)) context.out.write("\nNothing was changed.\n");
@@ -68,7 +68,7 @@ function print(moves: readonly Move[], flags: RebalanceFlags, context: Context):
 
 async function follow(
   api: Api,
-  moves: readonly Move[],
+  moves: readonly TaskMove[],
   flags: RebalanceFlags,
   context: Context,
 ): Promise<void> {

@@ -16,7 +16,7 @@ import { addPassphraseFlag, type PassphraseFlags } from "../../backup/passphrase
 import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { dataWorkOf } from "../../data/data-work.ts";
-import { warnOfUnasked } from "../../data/inventory.ts";
+import { warnOfSkipped } from "../../data/inventory.ts";
 import { addFormatFlags } from "../../flags/list.ts";
 import { boolFlag, textFlag } from "../../flags/option.ts";
 import {
@@ -71,9 +71,12 @@ function rowsOf(backups: readonly VolumeBackup[], nowMs: number): readonly Row[]
 export function addVolumeBackups(command: SwarmCommand, context: Context): void {
   addFormatFlags(command.argument("[VOLUME]"), "Only display IDs").action(
     async (volume: string | undefined, flags: ListOptions) => {
-      const { Backups, Unasked } = await listVolumeBackups(await apiOf(command, context), volume);
+      const { Backups, SkippedNodes } = await listVolumeBackups(
+        await apiOf(command, context),
+        volume,
+      );
       context.out.write(renderListing(LISTING, rowsOf(Backups, context.clock.now()), flags));
-      warnOfUnasked(Unasked, context);
+      warnOfSkipped(SkippedNodes, context);
     },
   );
   addRm(command.command("rm") as SwarmCommand, context);
@@ -90,7 +93,7 @@ function addRm(command: SwarmCommand, context: Context): void {
     .action(async (first: string, rest: readonly string[], { node }: FileFlags) => {
       const api = await apiOf(command, context);
       await forEachName([first, ...rest], context, async (id) => {
-        const [silent] = (await removeVolumeBackup(api, { id, node })).Unasked;
+        const [silent] = (await removeVolumeBackup(api, { id, node })).SkippedNodes;
         context.out.write(`${id}\n`);
         if (silent) context.err.write(`A file of it may be left: ${printable(silent.Reason)}\n`);
       });

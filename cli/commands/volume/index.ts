@@ -2,7 +2,7 @@ import { listVolumes } from "../../../client/calls/inventory.ts";
 import { isUnused } from "../../../client/views/inventory.ts";
 import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
-import { readNodeNames, warnOfUnasked } from "../../data/inventory.ts";
+import { readNodeNames, warnOfSkipped } from "../../data/inventory.ts";
 import { addFormatFlags } from "../../flags/list.ts";
 import { boolFlag, textFlag } from "../../flags/option.ts";
 import { VOLUME_LISTING, volumeRows } from "../../render/data-rows.ts";
@@ -53,7 +53,7 @@ function addLs(parent: SwarmCommand, context: Context): void {
   addFormatFlags(command, "Only display volume names").action(
     async (name: string | undefined, flags: LsFlags) => {
       const api = await apiOf(command, context);
-      const [{ Volumes, Unasked }, nameOf] = await Promise.all([
+      const [{ Volumes, SkippedNodes }, nameOf] = await Promise.all([
         listVolumes(api, { name, node: flags.node, size: flags.size !== false && !flags.quiet }),
         readNodeNames(api),
       ]);
@@ -63,7 +63,7 @@ function addLs(parent: SwarmCommand, context: Context): void {
         context.clock.now(),
       );
       context.out.write(renderListing(VOLUME_LISTING, rows, flags));
-      warnOfUnasked(Unasked, context);
+      warnOfSkipped(SkippedNodes, context);
     },
   );
 }

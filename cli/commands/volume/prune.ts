@@ -9,7 +9,7 @@ import { formatBytes } from "../../../lib/units.ts";
 import { apiOf, type SwarmCommand } from "../../command.ts";
 import { confirm } from "../../confirm.ts";
 import type { Context } from "../../context.ts";
-import { readNodeNames, warnOfUnasked } from "../../data/inventory.ts";
+import { readNodeNames, warnOfSkipped } from "../../data/inventory.ts";
 import { boolFlag } from "../../flags/option.ts";
 import { OBJECT, renderListing, type Listing } from "../../render/listing.ts";
 import { forEachName } from "../../verbs/each.ts";
@@ -62,7 +62,7 @@ function tableOf(
 
 async function prune(flags: PruneFlags, command: SwarmCommand, context: Context): Promise<void> {
   const api = await apiOf(command, context);
-  const [{ Volumes, Unasked }, nameOf] = await Promise.all([
+  const [{ Volumes, SkippedNodes }, nameOf] = await Promise.all([
     listVolumes(api, { node: flags.node, size: true }),
     readNodeNames(api),
   ]);
@@ -79,14 +79,14 @@ async function prune(flags: PruneFlags, command: SwarmCommand, context: Context)
     );
   if (Volumes.some(({ Name, State }) => State === undefined && !isAnonymousName(Name)))
     context.err.write("Superseded copies are recognised only after all managers are upgraded.\n");
-  warnOfUnasked(Unasked, context);
+  warnOfSkipped(SkippedNodes, context);
   if (flags.dryRun) return;
   if (copies.length > 0) {
     if (!(await isConfirmed(copies, flags, context)))
       return context.out.write("Nothing was removed.\n");
     await removeAll(api, copies, context);
   }
-  if (Unasked.length > 0)
+  if (SkippedNodes.length > 0)
     throw new SwarmError(
       "unavailable",
       "some nodes were not pruned. Run the command again when they answer",

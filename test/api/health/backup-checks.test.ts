@@ -11,7 +11,7 @@ function codesOf(more: Partial<Service>): readonly string[] {
 }
 
 function madeAgo(ms: number, more: Partial<Service["BackupStatus"]> = {}): readonly string[] {
-  return codesOf({ BackupStatus: { TriedAt: at(ms), MadeAt: at(ms), ...more } });
+  return codesOf({ BackupStatus: { TriedAt: at(ms), LastSuccessAt: at(ms), ...more } });
 }
 
 describe("the findings about scheduled backups", () => {

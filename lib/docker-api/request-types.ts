@@ -1,0 +1,141 @@
+/** The queries and bodies of Skep's own routes. An absent field is empty, 0 or false. */
+import type { Labels } from "./base-types.ts";
+import type { EngineImage, PruneClass } from "./data-types.ts";
+
+/** @minimum 0 */
+export type Count = number;
+
+/** Names, IDs or prefixes of IDs. */
+export type Refs = readonly string[];
+
+export type ChangesQuery = {
+  readonly kind?: string;
+  readonly name?: string;
+  /** Seconds since the epoch, with an optional fraction. */
+  readonly since?: string;
+  /** @minimum 0 @maximum 999999999 */
+  readonly limit?: number;
+  /** Also checks that the record has not been altered. */
+  readonly verify?: boolean;
+};
+
+export interface ExecRequest {
+  readonly Command?: readonly string[];
+  readonly Env?: readonly string[];
+  readonly User?: string;
+  readonly Dir?: string;
+  readonly Stdin?: boolean;
+  readonly Tty?: boolean;
+  readonly Rows?: Count;
+  readonly Columns?: Count;
+}
+
+export interface RunRequest extends ExecRequest {
+  /** Whether `Command` takes the place of the entrypoint. */
+  readonly ReplacesEntrypoint?: boolean;
+  /** The replica whose local volumes the task mounts. */
+  readonly VolumesOfSlot?: Count;
+}
+
+export interface MoveRequest {
+  /** Not needed for a service's only replica. */
+  readonly Slot?: Count;
+  readonly Node?: string;
+  /** Replaces other data of the same name on the target. */
+  readonly Overwrite?: boolean;
+  /** Continues although some data stays behind. */
+  readonly LeaveData?: boolean;
+}
+
+export interface RebalanceRequest {
+  readonly Services?: Refs;
+  readonly MaxMoves?: Count;
+  readonly DryRun?: boolean;
+}
+
+export interface PushRequest {
+  readonly Name: string;
+  /** By default, every ready node of the image's platform. */
+  readonly Nodes?: Refs;
+  /** As for a build: one node gets the image, and removes it when nothing needs it. */
+  readonly ToOneNode?: boolean;
+  /** Present if the client sends the image. */
+  readonly Upload?: EngineImage;
+}
+
+export type VolumesQuery = {
+  readonly name?: string;
+  readonly node?: string;
+  /** Measures the volumes, for which each node reads all their directories. */
+  readonly size?: boolean;
+  /** Answers from the records alone, without asking the nodes. */
+  readonly recorded?: boolean;
+  /** Lists only copies with a `Trouble`. */
+  readonly troubled?: boolean;
+};
+
+/** Needed only if several volumes have the name. */
+export type VolumeQuery = { readonly node?: string; readonly runtime?: "docker" | "process" };
+
+export type RemovalTerms = {
+  /** Removes it even if an existing service needs its data, or if only its record is left. */
+  readonly force?: boolean;
+  /** Removes it only if it still has this class, or is outdated. */
+  readonly prune?: PruneClass;
+};
+
+export interface ChooseRequest {
+  readonly Service?: string;
+  readonly Slot?: Count;
+  /** Continues with an empty volume on the node. */
+  readonly Empty?: boolean;
+}
+
+export interface RestoreRequest {
+  /** Stops the volume's tasks meanwhile. */
+  readonly Stop?: boolean;
+  readonly Overwrite?: boolean;
+  /** Of the archive, in bytes. */
+  readonly Size?: Count;
+}
+
+export type BackupQuery = { readonly id: string; readonly node?: string };
+
+export interface RecoverRequest {
+  /** The node that gets the volumes. */
+  readonly To?: string;
+  /** Continues although some volumes have no backup. */
+  readonly Partial?: boolean;
+  readonly Passphrase?: string;
+}
+
+export interface JoinTokenRequest {
+  readonly Name?: string;
+  readonly Labels?: Labels;
+  readonly Role?: "worker" | "manager";
+  readonly Availability?: "active" | "pause" | "drain";
+  /** In nanoseconds; 0 means that it never expires. */
+  readonly Lifetime?: number;
+  /** 0 means unlimited. */
+  readonly UsesMax?: Count;
+  /** The addresses and subnets from which it may be used. */
+  readonly From?: readonly string[];
+}
+
+export interface ReceiverRequest {
+  readonly URL: string;
+  readonly Name?: string;
+  readonly Heartbeat?: boolean;
+}
+
+type Addresses = Partial<Record<"ListenAddr" | "AdvertiseAddr" | "DataPathAddr", string>>;
+
+export interface AddressRequest extends Addresses {
+  /** The addresses of managers, if they have moved too. */
+  readonly Addrs?: readonly string[];
+}
+
+export interface SwarmRestoreRequest extends Addresses {
+  /** A Go duration: how long the other nodes have to return before their tasks are replaced. */
+  readonly NodeGrace?: string;
+}

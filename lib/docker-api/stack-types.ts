@@ -1,0 +1,129 @@
+/** The JSON of the routes for stacks. */
+import type { Labels } from "./base-types.ts";
+import type { ServiceSpec } from "./service-types.ts";
+import type { ServicePlan } from "./skep-types.ts";
+
+/** A stack with everything that it needs: the server reads neither its own files nor its environment. */
+export interface StackRequest {
+  /** Every file that is needed; 1 MiB in total. */
+  readonly Files: readonly KeptFile[];
+  /** The paths of the Compose files among them. Later ones are merged into earlier ones. */
+  readonly ComposeFiles: readonly string[];
+  /** The absolute path that relative paths start from, also those of bind mounts; `/` by default. */
+  readonly Directory?: string;
+  readonly Variables?: Labels;
+  readonly Profiles?: readonly string[];
+  /** Whether keys that give access to the node, such as `privileged`, take effect. */
+  readonly AllowPrivileged?: boolean;
+  /** Removes the services that the files no longer have. */
+  readonly Prune?: boolean;
+  /** When to query the registry for an image's digest; `always` by default. */
+  readonly ResolveImage?: "always" | "changed" | "never";
+  /** The ID of a plan. Nothing is deployed if the plan has changed since. */
+  readonly Planned?: string;
+  readonly RegistryAuths?: readonly (RegistryLogin & { readonly serveraddress?: string })[];
+}
+
+/** A login to a registry, as Docker's header `X-Registry-Auth` has it. */
+export interface RegistryLogin {
+  readonly username?: string;
+  readonly password?: string;
+  readonly identitytoken?: string;
+  readonly registrytoken?: string;
+}
+
+/** A file as it was written, before variables were replaced. */
+export interface KeptFile {
+  readonly Path: string;
+  /** In base64. @contentEncoding base64 */
+  readonly Data: string;
+}
+
+/** A network, secret or config that would be created. */
+export interface ObjectChange {
+  /** With `update`, a secret or config gets a new version. */
+  readonly Action: "create" | "update";
+  readonly Kind: "network" | "secret" | "config";
+  readonly Name: string;
+  /** The name of the object that is created. */
+  readonly Version: string;
+}
+
+/** A field in which two specs differ. Values are shortened, and those of environment variables left out. */
+export interface FieldChange {
+  /** Its path, without the levels that all fields share. */
+  readonly Field: string;
+  readonly Before?: string;
+  readonly After?: string;
+  /** Instead, for a list: `+added -removed changed`. */
+  readonly Entries?: string;
+}
+
+/** Access to its nodes that a service gains and loses, each as `privileged`, `pid=host`, `device=/dev/fuse` or the like. */
+export interface HostAccessChange {
+  readonly Gained: readonly string[];
+  readonly Lost: readonly string[];
+}
+
+/** A service that would be created or changed. */
+export interface ServiceChange {
+  readonly Action: "create" | "update";
+  readonly Name: string;
+  readonly Spec: ServiceSpec;
+  /** Empty for a new service. */
+  readonly Fields: readonly FieldChange[];
+  /** Absent if its access to nodes stays as it is. */
+  readonly HostAccess?: HostAccessChange;
+  /** What would happen to its tasks, if no other service changed. */
+  readonly Tasks: ServicePlan;
+  /** Where its tasks are now. */
+  readonly Running: ServicePlan["Placements"];
+}
+
+/** What deploying a stack would do. */
+export interface StackPlan {
+  /** Changes whenever the files or the objects of the stack change. */
+  readonly ID: string;
+  readonly Objects: readonly ObjectChange[];
+  readonly Services: readonly ServiceChange[];
+  /** Names of the services that the files no longer have: those that would be removed, and those that would stay. */
+  readonly Removed: readonly string[];
+  readonly LeftOver: readonly string[];
+}
+
+/** A request that is about to be sent for a stack. */
+export interface StackStep {
+  /** With `keep`, nothing about the object changes. */
+  readonly Action: "create" | "update" | "keep" | "remove";
+  readonly Kind: "network" | "secret" | "config" | "service" | "job";
+  readonly Name: string;
+  /** Empty for an object that does not exist yet. */
+  readonly ID: string;
+}
+
+/** A service that has been deployed. */
+export interface Deployed {
+  readonly ID: string;
+  readonly Name: string;
+  /** Whether there was anything to change. */
+  readonly Changed: boolean;
+}
+
+/** An error in a Compose file. */
+export interface FileProblem {
+  readonly File: string;
+  readonly Line: number;
+  readonly Column: number;
+  readonly Message: string;
+}
+
+/** What a request for a stack has done. */
+export interface StackReport {
+  readonly Steps?: readonly StackStep[];
+  readonly Warnings: readonly string[];
+}
+
+export type PlannedStack = StackPlan & StackReport;
+export type StackProblems = { readonly Problems: readonly FileProblem[] } & StackReport;
+export type DeployedStack = { readonly Services: readonly Deployed[] } & StackReport;
+export type StackFiles = { readonly Files: readonly KeptFile[] } & StackReport;

@@ -1,0 +1,233 @@
+/** Skep's own routes. Each comment is the route's text in the API reference, and begins with its operation ID. */
+import type * as Data from "../docker-api/data-types.ts";
+import type { Receiver } from "../docker-api/notify-types.ts";
+import type * as Ask from "../docker-api/request-types.ts";
+import type { ServiceRequest } from "../docker-api/service-types.ts";
+import type * as Skep from "../docker-api/skep-types.ts";
+import type * as Stack from "../docker-api/stack-types.ts";
+import type { AddressPool, Network } from "../docker-api/types.ts";
+import { ADMIN, operate, route, view } from "./route.ts";
+
+type Get<Response, Query = {}> = { query: Query; response: Response };
+type Post<Body, Response, Query = {}> = { query: Query; body: Body; response: Response };
+type OnVolume<Body> = { query: Ask.VolumeQuery; body: Body };
+
+const VIEW_ALL = view("everything");
+/** For routes that consist of other requests, each of which is checked separately. */
+const COMPOSITE = operate("common");
+
+export const SKEP_ROUTES = {
+  /** getOpenApi: This API as an OpenAPI 3.1 document. */
+  "GET /skep/v1/openapi.json": route<Get<object>>(view("common")),
+  /** getHealth: The findings that the caller may see. Probes of disks and managers are reused for 15 s, unless `fresh` is set. */
+  "GET /skep/v1/health": route<Get<Skep.Health, { fresh?: boolean }>>(view("common"), "dashboard"),
+  /** getCaller: Who the caller is, and what they may do. */
+  "GET /skep/v1/whoami": route<Get<Skep.Caller>>(view("common"), "dashboard"),
+  /** createDashboardLink: A one-time link to the dashboard, with the caller's rights. `Origin` is how the browser reaches the node, such as `https://swarm.example.com`. */
+  "POST /skep/v1/dashboard/links": route<Post<{ Origin?: string }, { URL: string }>>(
+    view("common"),
+    201,
+  ),
+  /** listChanges: The record of changes. */
+  "GET /skep/v1/changes": route<Get<Skep.Changes, Ask.ChangesQuery>>(
+    operate("everything"),
+    "dashboard",
+  ),
+  /** getUsage: Recent resource usage of all tasks. */
+  "GET /skep/v1/usage": route<Get<Skep.Usage>>(VIEW_ALL, "dashboard"),
+
+  /** planStack: What a deployment would change. With `problems`, errors in the files are the response instead of a refusal. */
+  "POST /skep/v1/stacks/:name/plan": route<
+    Post<Stack.StackRequest, Stack.PlannedStack | Stack.StackProblems, { problems?: boolean }>
+  >(COMPOSITE, "dashboard", "untimed"),
+  /** deployStack: Deploys a stack, and does not wait for its tasks. */
+  "POST /skep/v1/stacks/:name": route<Post<Stack.StackRequest, Stack.DeployedStack>>(
+    COMPOSITE,
+    "dashboard",
+    "untimed",
+  ),
+  /** removeStack: Removes a stack. Each service waits until those that depend on it have stopped, unless `detach` is set. */
+  "DELETE /skep/v1/stacks/:name": route<Get<Stack.StackReport, { detach?: boolean }>>(
+    COMPOSITE,
+    "dashboard",
+    "untimed",
+  ),
+  /** getStackFiles: The Compose files that a stack was deployed from. */
+  "GET /skep/v1/stacks/:name/files": route<Get<Stack.StackFiles>>(COMPOSITE, "dashboard"),
+
+  /** planService: The effects of creating a service, or of updating the service `id`. With `check`, the spec is only validated. */
+  "POST /skep/v1/services/plan": route<
+    Post<ServiceRequest, Skep.ServicePlan, { id?: string; check?: boolean }>
+  >(operate("common", "service")),
+  /** listRevisions: The current and earlier specs of a service. */
+  "GET /skep/v1/services/:id/history": route<Get<Skep.Revisions>>(view("service"), "dashboard"),
+  /** explainScale: How the autoscaler would scale a service now, and its latest steps. */
+  "GET /skep/v1/services/:id/autoscale": route<Get<Skep.LoadScaling>>(view("service")),
+  /** getServiceUsage: Recent resource usage of a service's tasks. */
+  "GET /skep/v1/services/:id/usage": route<Get<Skep.Usage>>(view("service"), "dashboard"),
+  /** continueUpdate: Continues an update that is paused or waits. */
+  "POST /skep/v1/services/:id/continue": route<Get<{}>>(operate("service"), "dashboard"),
+  /** pauseUpdate: Pauses the update that is in progress. */
+  "POST /skep/v1/services/:id/pause": route<Get<{}>>(operate("service"), "dashboard"),
+  /** abortUpdate: Rolls back the update that is in progress. */
+  "POST /skep/v1/services/:id/abort": route<Get<{}>>(operate("service", "previous"), "dashboard"),
+  /** runCommand: Runs a command in a one-off task with the service's spec. */
+  "POST /skep/v1/services/:id/run": route<{ body: Ask.RunRequest }>(
+    operate("service", "command"),
+    "upgrades",
+    "untimed",
+  ),
+  /** moveReplica: Moves a replica with its local volumes. */
+  "POST /skep/v1/services/:id/move": route<{ body: Ask.MoveRequest }>(
+    operate("everything"),
+    "dashboard",
+    "upgrades",
+  ),
+  /** planMove: What moving the replica `slot` to `node` would copy and leave. */
+  "GET /skep/v1/services/:id/move-plan": route<
+    Get<Data.MovesPlan, { slot?: Ask.Count; node?: string }>
+  >(VIEW_ALL, "untimed"),
+  /** rebalance: Moves tasks to the nodes that the scheduler would choose now. */
+  "POST /skep/v1/services/rebalance": route<Post<Ask.RebalanceRequest, Skep.Moves>>(
+    operate("everything"),
+  ),
+  /** listMoves: The state of the moves of a rebalance, for all `services` or some. */
+  "GET /skep/v1/moves": route<Get<Skep.Moves, { services?: Ask.Refs }>>(VIEW_ALL),
+
+  /** explainTask: Why a task runs on its node, or what each node lacks for it. `node` asks about one node. */
+  "GET /skep/v1/tasks/:id/why": route<Get<Skep.TaskVerdicts, { node?: string }>>(
+    view("task"),
+    "dashboard",
+  ),
+  /** removeTask: Deletes a task. Its service replaces it if needed. */
+  "DELETE /skep/v1/tasks/:id": route(operate("task"), 204),
+  /** listProcesses: The processes of a running task. */
+  "GET /skep/v1/tasks/:id/top": route<Get<Skep.Processes>>(operate("task")),
+  /** execCommand: Runs a command in a task. */
+  "POST /skep/v1/tasks/:id/exec": route<{ body: Ask.ExecRequest }>(
+    operate("task", "command"),
+    "upgrades",
+  ),
+  /** dialTask: Connects to a TCP port of a task. */
+  "POST /skep/v1/tasks/:id/dial": route<{ query: { port: number } }>(operate("task"), "upgrades"),
+  /** getStats: Resource usage of up to 1,000 running tasks; with `stream`, every second. */
+  "GET /skep/v1/stats": route<Get<Skep.Sample, { task: Ask.Refs; stream?: boolean }>>(
+    operate("tasks"),
+    "streams",
+  ),
+
+  /** planNodeLoss: Which services survive the loss of the nodes in `down`. */
+  "GET /skep/v1/nodes/what-if": route<Get<Skep.NodeLoss, { down?: Ask.Refs }>>(
+    VIEW_ALL,
+    "dashboard",
+  ),
+  /** evictNodes: Replaces the tasks of disconnected nodes now. With an empty list, the nodes that are held go down. */
+  "POST /skep/v1/nodes/evict": route<Post<{ Nodes?: Ask.Refs }, { Nodes: Ask.Refs }>>(ADMIN),
+  /** listNodeLoads: The tasks and reservations of each node that has tasks. */
+  "GET /skep/v1/nodes/load": route<Get<readonly Skep.NodeLoad[]>>(VIEW_ALL, "dashboard"),
+  /** listNodeTimes: Since when each node has had its state, and how long its certificate is valid. */
+  "GET /skep/v1/nodes/times": route<Get<readonly Skep.NodeTimes[]>>(view("common")),
+  /** getNodeUsage: Recent resource usage of a node's tasks. */
+  "GET /skep/v1/nodes/:id/usage": route<Get<Skep.Usage>>(VIEW_ALL, "dashboard"),
+  /** checkNetworks: Finds faults in a node's networks, and probes other nodes from there. `self` is the node that answers. */
+  "GET /skep/v1/nodes/:id/networks": route<Get<Skep.NetworkReport>>(view("common"), "dashboard"),
+  /** repairNetworks: Repairs a node's networks as far as possible, and checks them. */
+  "POST /skep/v1/nodes/:id/networks/repair": route<Get<Skep.NetworkReport>>(ADMIN),
+  /** planDrain: What draining a node would copy and leave. */
+  "GET /skep/v1/nodes/:id/drain-plan": route<Get<Data.MovesPlan, { withData?: boolean }>>(
+    VIEW_ALL,
+    "untimed",
+  ),
+  /** recoverVolumes: Restores the volumes of a lost node from scheduled backups. */
+  "POST /skep/v1/nodes/:id/recover-volumes": route<{ body: Ask.RecoverRequest }>(ADMIN, "upgrades"),
+
+  /** getAddressUsage: Used, reserved and free addresses of each subnet, and subnets of each address pool. */
+  "GET /skep/v1/networks/usage": route<Get<Skep.AddressUsage>>(view("common"), "dashboard"),
+  /** updateNetwork: Adds subnets to a network. */
+  "POST /skep/v1/networks/:id/update":
+    route<Post<{ AddSubnets?: readonly AddressPool[] }, Network>>(ADMIN),
+
+  /** listImages: The images of all nodes, or their copies of `reference`. */
+  "GET /skep/v1/images": route<Get<Data.SwarmImages, { reference?: string }>>(
+    VIEW_ALL,
+    "dashboard",
+    "untimed",
+  ),
+  /** listKeptImages: The images that the swarm keeps on two nodes. */
+  "GET /skep/v1/images/kept": route<Get<readonly Data.KeptImage[]>>(VIEW_ALL, "dashboard"),
+  /** pushImage: Copies an image to nodes. It moves a tag there, which a privileged service may use. */
+  "POST /skep/v1/images/push": route<{ body: Ask.PushRequest }>(ADMIN, "upgrades"),
+
+  /** listVolumes: The local volumes of all nodes. */
+  "GET /skep/v1/volumes": route<Get<Data.SwarmVolumes, Ask.VolumesQuery>>(
+    VIEW_ALL,
+    "dashboard",
+    "untimed",
+  ),
+  /** removeVolume: Removes a copy of a local volume. */
+  "DELETE /skep/v1/volumes/:name": route<{ query: Ask.VolumeQuery & Ask.RemovalTerms }>(
+    ADMIN,
+    "dashboard",
+    "untimed",
+    204,
+  ),
+  /** chooseVolume: Makes the copy on `node` the current one. */
+  "POST /skep/v1/volumes/:name/choose": route<OnVolume<Ask.ChooseRequest>>(ADMIN, "upgrades"),
+  /** backUpVolume: Sends a volume as an archive. `Command` runs in its task first, and `Stop` stops the task meanwhile. */
+  "POST /skep/v1/volumes/:name/backup": route<OnVolume<{ Stop?: boolean; Command?: string }>>(
+    ADMIN,
+    "dashboard",
+    "upgrades",
+  ),
+  /** restoreVolume: Fills a volume from the archive that the client sends. */
+  "POST /skep/v1/volumes/:name/restore": route<OnVolume<Ask.RestoreRequest>>(ADMIN, "upgrades"),
+  /** listVolumeBackups: The scheduled backups of all volumes, or of one. */
+  "GET /skep/v1/volume-backups": route<Get<Data.VolumeBackups, { volume?: string }>>(
+    VIEW_ALL,
+    "untimed",
+  ),
+  /** removeVolumeBackup: Deletes a scheduled backup from `node`, or from all nodes. Skipped nodes may still have it. */
+  "DELETE /skep/v1/volume-backups": route<Get<Data.FromNodes, Ask.BackupQuery>>(ADMIN, "untimed"),
+  /** readVolumeBackup: Sends a scheduled backup. */
+  "POST /skep/v1/volume-backups/read": route<{ query: Ask.BackupQuery }>(ADMIN, "upgrades"),
+
+  /** listJoinTokens: The join tokens that users have created. `filters` is JSON as in Docker, with `id`, `name` and `label`. */
+  "GET /skep/v1/join-tokens": route<Get<readonly Skep.JoinToken[], { filters?: string }>>(
+    ADMIN,
+    "dashboard",
+  ),
+  /** createJoinToken: Creates a join token. Only this response contains it. */
+  "POST /skep/v1/join-tokens": route<Post<Ask.JoinTokenRequest, Skep.NewJoinToken>>(
+    ADMIN,
+    "dashboard",
+    201,
+  ),
+  /** removeJoinToken: Revokes a join token. */
+  "DELETE /skep/v1/join-tokens/:id": route(ADMIN, "dashboard", 204),
+
+  /** listReceivers: The receivers of notifications. */
+  "GET /skep/v1/receivers": route<Get<readonly Receiver[]>>(ADMIN),
+  /** createReceiver: Adds a webhook, or a URL for heartbeats. */
+  "POST /skep/v1/receivers": route<Post<Ask.ReceiverRequest, Receiver>>(ADMIN, 201),
+  /** removeReceiver: Removes a receiver. */
+  "DELETE /skep/v1/receivers/:id": route(ADMIN, 204),
+  /** testReceiver: Sends a test message. The status is 502 if the receiver does not accept it. */
+  "POST /skep/v1/receivers/:id/test": route(ADMIN, 204),
+
+  /** getHost: The status of the swarmd that answers, inside or outside a swarm. */
+  "GET /skep/v1/host": route<Get<Skep.Host>>(view("common")),
+  /** changeAddresses: Gives this node other addresses. */
+  "POST /skep/v1/addresses": route<Post<Ask.AddressRequest, Skep.AddressChange>>(ADMIN),
+  /** listManagers: Every known manager with its version, clock, log and disk. */
+  "GET /skep/v1/managers": route<Get<readonly Skep.Manager[]>>(view("common"), "dashboard"),
+  /** rejoin: Tells this node the addresses of its managers, and waits until it has reached one. */
+  "POST /skep/v1/managers": route<{ body: { Addrs: readonly string[] } }>(ADMIN),
+  /** planRecovery: After quorum is lost: what each manager has, and which has the most. */
+  "GET /skep/v1/recovery": route<Get<Skep.RecoveryPlan>>(ADMIN),
+  /** recoverSwarm: Starts a new cluster from the manager `Best` of the plan. */
+  "POST /skep/v1/recovery": route<{ body: { Best?: string } }>(ADMIN, "untimed"),
+  /** backUpSwarm: The swarm's whole state, unencrypted, with its secrets and the CA's key. */
+  "GET /skep/v1/backup": route(ADMIN, "streams"),
+  /** restoreSwarm: Starts a cluster from an unencrypted backup, which follows on the connection. The reply is one line of JSON: a summary, or `{"message": …}`. */
+  "POST /skep/v1/restore": route<{ body: Ask.SwarmRestoreRequest }>(ADMIN, "upgrades"),
+};
