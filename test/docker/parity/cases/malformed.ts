@@ -77,6 +77,8 @@ const FILTERS = [
 
 /** Filters of every shape on every list. */
 export const FILTER_SHAPES: readonly Step[] = [
+  // The tasks of removed services are deleted in the background.
+  get("/tasks", { until: (tasks: readonly unknown[]) => tasks.length === 0 }),
   ...LISTS.flatMap((list) => [
     ...FILTERS.map((filter) =>
       // Skep's ingress network has IPv6 addresses too.
