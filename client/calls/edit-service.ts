@@ -5,7 +5,7 @@ import type { Requests } from "../api.ts";
 import { readModifyWrite, type Retrying } from "./read-modify-write.ts";
 import { readService, writeService } from "./services.ts";
 
-/** Writes what `edit` makes of the service's present spec. Returns the service's id and the manager's warnings. */
+/** Applies `edit` to the current spec and writes it. Returns the service's id and the manager's warnings. */
 export function editService(
   api: Requests,
   name: string,
@@ -37,7 +37,7 @@ export function withContainer(spec: ServiceSpec, fields: ContainerSpec): Service
   };
 }
 
-/** The spec with another secret or config in the place of the one with the id `old`, at the same path. */
+/** The spec with the secret or config of id `old` replaced, at the same path. */
 export function withReplaced(
   spec: ServiceSpec,
   old: string,

@@ -18,7 +18,7 @@ export interface ExecMode {
   readonly tty: boolean;
 }
 
-/** What a command in a task needs of the user's terminal. */
+/** The terminal interface that exec needs. */
 export interface ExecTerminal {
   readonly input: Readable;
   /** Whether the input is a terminal. */
@@ -51,7 +51,7 @@ export interface TaskCommand extends Command {
   readonly taskId: string;
 }
 
-/** A command for a new task that is like those of a service. */
+/** A command for a one-off task based on a service. */
 export interface ServiceCommand extends Command {
   readonly service: string;
   /** @default false: the words are appended to the container's entrypoint */
@@ -79,7 +79,7 @@ function callOf(
   };
 }
 
-/** Starts a command in a task; the result is for {@link runExec}. `client` is who asks, for the audit log. */
+/** Starts a command in a task; the result is for {@link runExec}. `client` names the caller for the audit log. */
 export function startExec(
   api: Pick<Api, "upgrade">,
   command: TaskCommand,
@@ -90,7 +90,7 @@ export function startExec(
   return api.upgrade(callOf(path, command, size, client));
 }
 
-/** Like {@link startExec}, in a new task that is like those of the service. It is removed with the connection. */
+/** Like {@link startExec}, in a one-off task based on the service. It is removed with the connection. */
 export function startRun(
   api: Pick<Api, "upgrade">,
   command: ServiceCommand,

@@ -21,7 +21,7 @@ export interface Replica {
   readonly slot: number;
 }
 
-/** The address of a volume, or of something that is done with it, such as `/backup`. */
+/** The API path of a volume or of an operation on it, such as `/backup`. */
 export function volumeCall(
   { name, node, runtime }: VolumeRef,
   verb = "",
@@ -52,7 +52,7 @@ export type VolumeQuery = {
   readonly size: boolean;
   /** Answers from the records alone, without asking the nodes. */
   readonly recorded?: boolean | undefined;
-  /** Only the recorded copies of volumes that a user has to look at. */
+  /** Only the recorded copies of volumes that need attention. */
   readonly troubled?: boolean | undefined;
 };
 
@@ -61,9 +61,9 @@ export function listVolumes(api: Requests, query: VolumeQuery): Promise<SwarmVol
   return send(api, "GET /skep/v1/volumes", { query }).then(withSkipped);
 }
 
-/** On which terms a volume is removed. */
+/** Conditions for removing a volume. */
 export type RemovalTerms = {
-  /** Also if an existing service needs its data, or if only its record is left. */
+  /** Even if an existing service needs its data, or if only its record is left. */
   readonly force?: boolean | undefined;
   /** Only if it still has that class, or is outdated. */
   readonly prune?: PruneClass | undefined;

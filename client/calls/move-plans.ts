@@ -1,4 +1,4 @@
-/** What moves and drains would copy and leave. Managers of version 0.3.0 cannot tell: the answer is then undefined. */
+/** What moves and drains would copy and leave behind. Undefined with 0.3.0 managers, which cannot plan this. */
 import type { MovesPlan } from "../../lib/docker-api/data-types.ts";
 import { hasReason } from "../../lib/errors.ts";
 import { segment, type Call, type Requests } from "../api.ts";

@@ -5,7 +5,7 @@ import type { Requests } from "../api.ts";
 import { userText } from "../views/inventory.ts";
 import { listVolumes } from "./inventory.ts";
 
-/** Further volumes of a node are only counted. */
+/** Maximum number of volumes to list per node; the rest are counted. */
 const NAMED_MAX = 20;
 
 /** What the records say about the data on a node. */

@@ -10,10 +10,10 @@ import type { Api, Call } from "../api.ts";
 import type { Work } from "../work.ts";
 import { framesOf } from "./exec.ts";
 
-/** What such an operation needs. */
+/** The context of an operation. */
 export interface DataWork extends Pick<Work, "signal" | "onWarning"> {
   readonly api: Pick<Api, "upgrade">;
-  /** Who asks, for the audit log. */
+  /** The caller, for the audit log. */
   readonly client: string;
   readonly onProgress: (progress: WorkProgress) => void;
 }
@@ -39,7 +39,7 @@ async function send(
   await write(socket, encodeFrame(EXEC_FRAMES.end, Buffer.alloc(0)), signal);
 }
 
-/** Runs an operation and yields the bytes that it sends. It is cancelled when the reader leaves, or an upload fails. */
+/** Runs an operation and yields the bytes that it sends. It is cancelled when the reader stops, or an upload fails. */
 export async function* operation(
   { api, signal, client, onProgress, onWarning }: DataWork,
   call: Omit<Call, "method" | "headers">,

@@ -12,7 +12,7 @@ export type RegistryLogins = (registry: string) => RegistryLogin | undefined;
 
 export interface PinOptions {
   readonly headers: Readonly<Record<string, string>>;
-  /** The service's spec so far. */
+  /** The service's current spec. */
   readonly before?: ServiceSpec | undefined;
 }
 
@@ -118,9 +118,9 @@ async function copiesOf(api: Requests, reference: string): Promise<readonly Node
 }
 
 /**
- * The image that was given this name last. No node's own image may replace one of a registry that is only down, so there
- * is none if a copy, or the service's image so far, comes from a registry. There is none either if the service has that
- * image already under the digest of its manifest.
+ * The image most recently tagged with this name. A local image must not replace one whose registry is merely down, so
+ * there is no result if a copy or the service's current image comes from a registry, nor if the service already has
+ * that image under its manifest digest.
  */
 async function findBuilt(
   api: Requests,

@@ -2,14 +2,14 @@ import type { Clock } from "../../lib/clock.ts";
 import { isSwarmError } from "../../lib/errors.ts";
 import type { Random } from "../../lib/random.ts";
 
-/** What it takes to try again. Browsers have it too, unlike what `lib/retry.ts` needs. */
+/** The dependencies for retrying. Unlike those of `lib/retry.ts`, they are available in browsers. */
 export interface Retrying {
   readonly clock: Pick<Clock, "after">;
   readonly random: () => Promise<Pick<Random, "float">>;
   readonly signal: AbortSignal;
 }
 
-/** The longest delay before each further attempt. The real one is up to half shorter. */
+/** The maximum delay before each retry. Jitter shortens it by up to half. */
 const DELAYS_MS = [50, 100, 200, 400];
 
 /**

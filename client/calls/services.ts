@@ -18,7 +18,7 @@ export async function readRevisions(api: Requests, name: string): Promise<readon
   return (await api.request<Revisions>({ method: "GET", path })).Revisions;
 }
 
-/** Like {@link readRevisions}; empty from an engine that keeps none, such as docker's. */
+/** Like {@link readRevisions}; empty from a server that keeps none, such as docker's. */
 export async function revisionsIfKept(api: Requests, name: string): Promise<readonly Revision[]> {
   try {
     return await readRevisions(api, name);

@@ -16,7 +16,7 @@ export function backUpVolume(
 
 export interface VolumeRestore {
   readonly archive: AsyncIterable<Uint8Array>;
-  /** About how large the archive is; 0 = unknown. */
+  /** Approximate size of the archive; 0 = unknown. */
   readonly sizeBytes: number;
   readonly stop?: boolean | undefined;
   readonly overwrite?: boolean | undefined;

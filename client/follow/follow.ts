@@ -10,27 +10,27 @@ import { Pacer, type PaceModules } from "./pacer.ts";
 
 const EVENT_TYPES = ["config", "network", "node", "secret", "service"];
 
-/** The tasks of a large swarm have too many events. They are read this often instead. */
+/** The tasks of a large swarm have too many events. They are polled at this interval instead. */
 const LARGE_SWARM_MS = 5_000;
 
 /** Wait between attempts to connect again, milliseconds. */
 export const RETRY_MS = 2_000;
 
-/** Wait between readings for people who may see the lists, but no events. */
+/** Poll interval for users who may read the lists but not the events. */
 export const WITHOUT_EVENTS_MS = 15_000;
 
-/** Findings also come and go without events. They are read this often while there are some, and while there are none. */
+/** Findings also change without events. These are the poll intervals with and without findings. */
 const UNWELL_MS = 15_000;
 const WELL_MS = 60_000;
 
 /** What is known of the swarm. */
 export interface Followed {
-  /** Undefined until the first reading. */
+  /** Undefined until the first refresh. */
   readonly swarm?: Swarm;
   readonly findings?: readonly Finding[];
-  /** Why there is no newer reading. */
+  /** Why the last refresh failed. */
   readonly error?: string | undefined;
-  /** Grows with every event that is not a task's: users have changed something, or controllers for them. */
+  /** Incremented by every non-task event: a change by a user, or by a controller on a user's behalf. */
   readonly changes: number;
 }
 

@@ -7,7 +7,7 @@ import { isJob } from "../views/swarm.ts";
 
 /** A swarm with more tasks than this is large: a screen reads only those that it shows. */
 const ALL_TASKS_MAX = 10_000;
-/** Most tasks that are read for one purpose then, and most jobs whose runs are read. */
+/** In a large swarm, the maximum number of tasks per query, and of jobs whose runs are read. */
 export const SHOWN_TASKS_MAX = 1_000;
 const JOBS_MAX = 100;
 

@@ -4,7 +4,7 @@ import { filtersQuery, type Api, type Query } from "../api.ts";
 import { withLostTasks, type Swarm } from "../views/swarm.ts";
 import { isLarge, readShown, type Focus } from "./large-swarm.ts";
 
-/** With more changed tasks than this, all are read: their ids have to fit into one address. */
+/** With more changed tasks than this, all are read: their ids have to fit into one URL. */
 const CHANGED_TASKS_MAX = 200;
 
 /** An event of `GET /events`. */
@@ -13,7 +13,7 @@ export interface SwarmEvent {
   readonly Actor: { readonly ID: string };
 }
 
-/** A copy of the swarm's lists, as the manager that is asked knows them. It reads again what events have named. */
+/** A cache of the queried manager's lists. It reloads the objects that events name. */
 export class Mirror {
   readonly #api: Pick<Api, "request">;
   #nodes: readonly Node[] = [];

@@ -1,36 +1,36 @@
-/** Events that follow each other this closely are answered by one reading. */
+/** Events within this interval are coalesced into one refresh. */
 export const BURST_MS = 200;
 
-/** Readings are at least this far apart. */
+/** Minimum interval between refreshes. */
 const GAP_MIN_MS = 1_000;
 
-/** Reading may take this part of the time, so that a large or busy swarm is read less often. */
+/** Maximum share of time spent refreshing, so that a large or busy swarm is read less often. */
 const SHARE = 0.1;
 
-/** When the last reading ended, and how long it took, in milliseconds of one clock. */
+/** When the last refresh ended, and how long it took, in milliseconds of one clock. */
 export interface Reading {
   readonly endedAt: number;
   readonly tookMs: number;
 }
 
-/** How long to wait with the next reading after an event at `now`. */
+/** The delay before the next refresh, after an event at `now`. */
 export function waitMs(now: number, last: Reading | undefined): number {
   if (!last) return 0;
   const gap = Math.max(GAP_MIN_MS, last.tookMs / SHARE);
   return Math.max(BURST_MS, last.endedAt + gap - now);
 }
 
-/** What pacing needs of its surroundings. Browsers have it too. */
+/** The pacer's dependencies, which are also available in browsers. */
 export interface PaceModules {
   readonly clock: { monotonic(): number; after(ms: number, fire: () => void): () => void };
-  /** Resolves when somebody looks at the result. @default at once */
+  /** Resolves when the result is visible. @default at once */
   readonly untilWatched?: () => Promise<void>;
   readonly signal: AbortSignal;
 }
 
-/** Runs one reading at a time, and one for a burst of requests. */
+/** Runs one refresh at a time, and coalesces bursts of requests. */
 export class Pacer {
-  /** Resolves to the time after which it is due again without a request. It does not reject. */
+  /** Resolves to the delay until the next periodic refresh. Never rejects. */
   readonly #read: () => Promise<number | undefined>;
   readonly #modules: PaceModules;
   #last: Reading | undefined;
@@ -44,7 +44,7 @@ export class Pacer {
     modules.signal.addEventListener("abort", () => this.#cancel(), { once: true });
   }
 
-  /** Asks for a reading that begins after this call. */
+  /** Requests a refresh that starts after this call. */
   request(): void {
     const { clock, signal } = this.#modules;
     this.#isDue = true;

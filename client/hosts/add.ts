@@ -1,4 +1,4 @@
-/** Makes machines nodes of a swarm. */
+/** Adds machines to a swarm. */
 import type { Api } from "../api.ts";
 import { DEFAULTS } from "../../lib/defaults.ts";
 import type { Labels } from "../../lib/docker-api/types.ts";

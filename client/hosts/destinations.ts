@@ -6,7 +6,7 @@ import { SwarmError } from "../../lib/errors.ts";
 import { splitHostPort } from "../../lib/host-port.ts";
 import { THIS_HOST } from "./host.ts";
 
-/** What the user has said about that. */
+/** The user's SSH options. */
 export interface Logins {
   /** Destinations by the host name of the node. */
   readonly named: Readonly<Record<string, string>>;

@@ -4,7 +4,7 @@ import { Limit } from "../../lib/limit.ts";
 /** Hosts or objects that are worked on at once. sshd allows ten commands for each login. */
 const AT_ONCE = 8;
 
-/** Does `work` for all items, some at once. It ends only when nothing is under way, and reports every failure. */
+/** Runs `work` on all items with bounded concurrency. Waits for all running work, and reports every failure. */
 export async function forEach<T, R>(
   items: readonly T[],
   signal: AbortSignal,

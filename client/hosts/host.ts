@@ -15,7 +15,7 @@ export const THIS_HOST = "localhost";
 /** Limit for the output of a script. The largest is a batch of secrets. */
 const OUTPUT_CHARS_MAX = 64 * 1024 * 1024;
 
-/** A script's output is between these. A login shell may print before and after it. */
+/** Markers around a script's output. A login shell may print before and after it. */
 const BEGIN = "skep-output-begins:";
 const END = ":skep-output-ends";
 
@@ -25,8 +25,8 @@ const AS_ROOT =
   'echo "the user is not root, and sudo is not installed" >&2; exit 1';
 
 /**
- * What every script can use: `swarm` and `docker` talk to this machine's swarmd and engine, whatever root's contexts
- * are. sudo may have removed /usr/local from the path, and an interrupted installation may not have put `swarm` there yet.
+ * Prelude of every script: `swarm` and `docker` talk to this machine's swarmd and engine, whatever root's contexts are.
+ * sudo may have removed /usr/local from the path, and an interrupted installation may not have put `swarm` there yet.
  */
 const PRELUDE = [
   "PATH=$PATH:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin:/usr/local/lib/skep/bin:/snap/bin",
@@ -39,7 +39,7 @@ const PRELUDE = [
 export interface Host {
   /** `[user@]host[:port]`, or {@link THIS_HOST}. */
   readonly destination: string;
-  /** Its Docker Engine itself, also where Skep has taken Docker's socket. */
+  /** The host's real Docker Engine, even if Skep has taken over Docker's socket. */
   readonly engine: Api;
   readonly swarmd: Api;
   /** Runs a shell script and returns its output. Throws `failed-precondition` with its standard error. */

@@ -1,4 +1,4 @@
-/** Changes of a node that Docker and Skep both offer. Each waits for its effect, and can be repeated. */
+/** Node operations common to Docker and Skep. Each waits for its effect and is idempotent. */
 import { isDeepStrictEqual } from "node:util";
 import type { Api } from "../api.ts";
 import { readNode, writeNode } from "../calls/nodes.ts";
@@ -13,7 +13,7 @@ export const MANAGER_PORT = 2377;
 /** Lifetime of the token with which one node joins. */
 const TOKEN_MS = 5 * 60_000;
 
-/** The part of a node in its swarm. */
+/** A node's swarm membership. */
 export async function swarmInfo(api: Api): Promise<SwarmInfo> {
   return (await api.request<Info>({ method: "GET", path: "/info" })).Swarm;
 }
@@ -51,7 +51,7 @@ export async function enter(
     if (state !== "inactive" || isSent) return error || `the node is ${state}`;
     const call = { method: "POST", path: `/swarm/${verb}`, body: await body() } as const;
     await api.request(call).catch((cause: unknown) => {
-      // A refusal would only be repeated.
+      // Retrying a refused request would not help.
       throw new SwarmError("failed-precondition", messageOf(cause), { cause });
     });
     isSent = true;

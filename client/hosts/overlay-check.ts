@@ -1,4 +1,4 @@
-/** Tests that overlay traffic passes between nodes, which no open port proves. */
+/** Tests that overlay traffic passes between nodes, which an open port does not prove. */
 import { segment, type Api } from "../api.ts";
 import { removeIfThere, removeWhenUnused } from "../calls/remove.ts";
 import { tasksOf } from "../calls/tasks.ts";
@@ -34,7 +34,7 @@ export async function checkOverlays(
   const checked = usable.filter(({ ID }) => nodeIds.includes(ID));
   const other = usable.filter((node) => !checked.includes(node)).slice(0, 1);
   if (checked.length === 0) return;
-  // The same for the same nodes, so that a repeated command removes what a killed one has left.
+  // Derived from the nodes, so that a rerun removes the leftovers of a killed command.
   const name = `skep-check-${shortId(nodeIds[0] ?? "")}`;
   const clear = async (): Promise<void> => {
     await removeIfThere(manager, "services", name);

@@ -15,10 +15,10 @@ export interface Package {
   open(): Readable;
 }
 
-/** Not in /tmp, which may be small or forbid programs. The fixed name lets the next attempt remove what a killed one left. */
+/** Not in /tmp, which may be small or noexec. The fixed name lets the next attempt remove what a killed one left. */
 const INCOMING = "/usr/local/lib/skep.incoming";
 
-/** Waits for an installation that an interrupted command has left running. Programs that stay must not inherit descriptor 9. */
+/** Waits for an installation that an interrupted command has left running. Daemons must not inherit descriptor 9. */
 const LOCK = "exec 9>/run/skep-install.lock; flock 9";
 
 /** Longest wait for dpkg, whose lock automatic updates hold for minutes. */
@@ -26,7 +26,7 @@ const DPKG_WAIT_MS = 10 * 60_000;
 const DPKG_POLL_MS = 2_000;
 const DPKG_PROGRESS_MS = 30_000;
 
-/** dpkg does not wait for its locks. Its words for that differ between versions. */
+/** dpkg does not wait for its locks. Its error message differs between versions. */
 function dpkgLockHolder(error: unknown): string | undefined {
   return /^dpkg: error: (dpkg .* locked by .*)$/m.exec(messageOf(error))?.[1];
 }
@@ -47,7 +47,7 @@ export function packageFile(path: string): Package {
 export function packageOfBundle(directory: string): Package {
   const open = (): Readable => {
     const args = ["--create", "--use-compress-program=gzip -1", "--directory", directory, "."];
-    // An archive that ends early is refused on the host.
+    // A truncated archive is rejected on the host.
     const tar = spawn("tar", args, { stdio: ["ignore", "pipe", "inherit"] });
     return tar.on("error", (error) => tar.stdout.destroy(error)).stdout;
   };

@@ -11,11 +11,11 @@ import { SwarmError } from "../../lib/errors.ts";
 export type Installation = "none" | "deb" | "tar" | "npm";
 
 export interface HostFacts {
-  /** By how much its clock differs from ours at least. */
+  /** Lower bound of its clock skew relative to this machine. */
   readonly clockOffMs: number;
   readonly hasSystemd: boolean;
   readonly missingTools: readonly string[];
-  /** Of `rsync` and GNU's `tar`, which only moves and backups of volumes need. */
+  /** Which of `rsync` and GNU `tar` are missing. Only volume moves and backups need them. */
   readonly missingDataTools: readonly string[];
   /** Whether its kernel has IPVS, or can load it. */
   readonly hasIpvs: boolean;
@@ -99,14 +99,14 @@ export function mountObstacles(Subject: string, facts: HostFacts): readonly Obst
   return facts.hasPrivateMounts ? [{ Subject, Cause, Remedy: PRIVATE_MOUNTS_REMEDY }] : [];
 }
 
-/** What a host lacks although Skep can run there. */
+/** Missing optional prerequisites of a host. */
 export function hostNotes(Subject: string, { missingDataTools }: HostFacts): readonly Obstacle[] {
   if (missingDataTools.length === 0) return [];
   const Cause = `its volumes cannot be ${dataToolsText(missingDataTools)}`;
   return [{ Subject, Cause, Remedy: `apt install ${missingDataTools.join(" ")}` }];
 }
 
-/** The obstacles for ports that a node needs, and that another program has. */
+/** The obstacles for ports that a node needs, and that another program is using. */
 export function portObstacles(
   Subject: string,
   facts: HostFacts,

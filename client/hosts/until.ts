@@ -1,13 +1,13 @@
 import { sleep, type Clock } from "../../lib/clock.ts";
 import { isRetryable, isSwarmError, messageOf, SwarmError } from "../../lib/errors.ts";
 
-/** What long work on hosts needs. It prints nothing: its caller decides what to show. */
+/** The context of a long operation on hosts. It prints nothing: its caller decides what to show. */
 export interface HostWork {
   readonly clock: Clock;
   readonly signal: AbortSignal;
   /** Called when a step begins. `subject` is the host or service that it concerns. */
   readonly onStep: (text: string, subject?: string) => void;
-  /** Called with what the user should know, although the work goes on. */
+  /** Called with each warning; the operation continues. */
   readonly onWarning: (text: string) => void;
 }
 
@@ -24,7 +24,7 @@ function mayPass(error: unknown): boolean {
 }
 
 /**
- * Repeats `attempt` until it returns true. It returns a text to say what is still missing. Errors that may pass are
+ * Repeats `attempt` until it returns true. It returns a text to say what is still missing. Transient errors are
  * retried, so it has to be idempotent. Throws `deadline` with the last text or error.
  */
 export async function until(

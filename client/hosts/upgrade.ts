@@ -31,7 +31,7 @@ interface Turn {
   readonly installation: Installation;
 }
 
-/** Managers first, and the leader last of them, so that it changes only once. */
+/** Managers first, and the leader last of them, so that leadership changes only once. */
 function rank({ ManagerStatus }: Node): number {
   if (!ManagerStatus) return 2;
   return ManagerStatus.Leader ? 1 : 0;

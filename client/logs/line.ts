@@ -7,7 +7,7 @@ const SERVICE_KEY = "com.docker.swarm.service.id";
 
 const TASK_KEY = "com.docker.swarm.task.id";
 
-/** A log line, with the details that the engine prepends for `details=1`. */
+/** A log line, with the details that the server prepends for `details=1`. */
 export interface LogLine {
   readonly timestamp: string | undefined;
   readonly nodeId: string;
@@ -55,7 +55,7 @@ function decode(text: string): string {
   try {
     return decodeURIComponent(text.replaceAll("+", " "));
   } catch {
-    // The text is not escaped by the engine's rules, so it is shown unchanged.
+    // The text is not escaped by the server's rules, so it is shown unchanged.
     return text;
   }
 }

@@ -1,6 +1,6 @@
 import { parseLogLine } from "./line.ts";
 
-/** Most lines that are kept of a log. */
+/** Maximum number of log lines kept. */
 export const LINES_MAX = 2_000;
 
 const HEADER_BYTES = 8;
@@ -8,7 +8,7 @@ const HEADER_BYTES = 8;
 /** A longer frame means that the stream is not a log. */
 const FRAME_BYTES_MAX = 4 * 1024 * 1024;
 
-/** Type of the frame with the engine's reason for ending the log. */
+/** Type of the frame with the server's reason for ending the log. */
 const ERROR_FRAME = 3;
 
 /** A line of a service's log. */
@@ -16,7 +16,7 @@ export interface Line {
   readonly key: number;
   /** RFC 3339 with nanoseconds, so that text order is time order. */
   readonly time: string;
-  /** Empty for a message of the engine. */
+  /** Empty for a message from the server. */
   readonly taskId: string;
   readonly text: string;
 }
@@ -56,7 +56,7 @@ export class LogReader {
   }
 }
 
-/** `known` and `more` in the order of their times, without the oldest that are too many. */
+/** Merges `known` and `more` by time, dropping the oldest lines above the limit. */
 export function merge(known: readonly Line[], more: readonly Line[]): readonly Line[] {
   const all = [...known, ...more];
   const ordered = all.toSorted((a, b) =>

@@ -1,4 +1,4 @@
-/** The file that lets a move continue after an interruption. It has the specs of services, but no secret or config. */
+/** The journal for resuming an interrupted migration. It holds service specs, but no secret or config. */
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { replaceFile } from "../../lib/durable-file.ts";
@@ -13,14 +13,14 @@ const FORMAT = 2;
 /** `restore` returns to a Docker swarm that still exists, and `restore-skep` to such a swarm of Skep. */
 const ROUTES = ["to-skep", "to-docker", "restore", "restore-skep"] as const;
 
-/** Services still run while a move prepares. The old swarm has everything until the move finishes. */
+/** Services still run during preparation. The old swarm keeps all its state until the finishing phase. */
 export const PHASES = ["prepare", "switch", "finish"] as const;
 
 export type Route = (typeof ROUTES)[number];
 
 export type Phase = (typeof PHASES)[number];
 
-/** The flags that hold for a whole move. */
+/** The flags that apply to the whole migration. */
 export interface MoveSettings {
   readonly dockerSocket: boolean;
   readonly dataPathAddr: string;

@@ -17,7 +17,7 @@ import {
 } from "./core/snapshot.ts";
 import type { Journal, MoveRecord } from "./journal.ts";
 
-/** What a move needs besides its journal. */
+/** A migration's dependencies, apart from its journal. */
 export interface MoveModules extends HostWork {
   readonly openHost: OpenHost;
   readonly pack: Package | undefined;
@@ -32,7 +32,7 @@ export function apiOf(host: Host, product: Product): Api {
   return product === "skep" ? host.swarmd : host.engine;
 }
 
-/** A move that is under way: what its steps work with. */
+/** A running migration: the context of its steps. */
 export class Move {
   readonly work: MoveModules;
   /** The values of secrets by name, in base64. They are in memory only. */
@@ -41,7 +41,7 @@ export class Move {
   readonly problems: string[] = [];
   /** Why services could not be started, by name. The journal is kept for another attempt. */
   readonly failedServices: Map<string, string> = new Map();
-  /** The errors of other steps that the move has gone past. They keep the journal too. */
+  /** Errors of other steps that did not stop the migration. The journal is kept for these too. */
   readonly failedSteps: string[] = [];
   readonly #journal: Journal;
   #seenManager: MovedNode | undefined;
@@ -93,7 +93,7 @@ export class Move {
     return new Move(this.#record, this.#journal, this.work.withSignal(signal));
   }
 
-  /** Waits for `work` on a service. If it fails, that is noted and the move goes on. Returns whether it has succeeded. */
+  /** Waits for `work` on a service. A failure is recorded and the migration continues. Returns true on success. */
   async tryFor(service: string, work: Promise<unknown>): Promise<boolean> {
     try {
       await work;

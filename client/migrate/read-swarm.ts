@@ -115,7 +115,7 @@ function grouped<V>(pairs: Iterable<readonly [string, V]>): ReadonlyMap<string, 
   return groups;
 }
 
-/** The volumes without a name that a container of a service has. */
+/** The anonymous volumes of a service's container. */
 export function anonymousMounts({
   Labels,
   Mounts,
@@ -217,7 +217,7 @@ function describeNode(node: Node, destination: string): MovedNode {
   };
 }
 
-/** The nodes, in the order of their names. `destinations` gives the way to each, by id. */
+/** The nodes, in the order of their names. `destinations` has their SSH destinations, by id. */
 export async function readNodes(
   manager: Api,
   destinations: (nodes: readonly Node[]) => ReadonlyMap<string, string>,

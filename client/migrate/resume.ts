@@ -1,4 +1,4 @@
-/** How a move continues from its journal. */
+/** Resumes a migration from its journal. */
 import { parseSshHost, sshHostText } from "../transport/endpoint.ts";
 import { refuseObstacles } from "../hosts/prerequisites.ts";
 import { SwarmError } from "../../lib/errors.ts";
@@ -8,7 +8,7 @@ import type { MoveRecord } from "./journal.ts";
 import type { Move } from "./move.ts";
 import { readAgain } from "./steps/services.ts";
 
-/** The record that takes an unfinished move to Skep back. Once it finishes, Docker's last manager may be gone. */
+/** The record that reverts an unfinished move to Skep. Once it finishes, Docker's last manager may be gone. */
 export function reversed(record: MoveRecord): MoveRecord {
   if (record.route === "restore-skep") return { ...record, route: "to-docker", phase: "switch" };
   if (record.route !== "to-skep") return record;
@@ -24,7 +24,7 @@ export function towardsSkep(record: MoveRecord): MoveRecord | undefined {
   return isWhole ? { ...record, route: "restore-skep", phase: "finish" } : undefined;
 }
 
-/** What the user says about the hosts when a move is continued. */
+/** The SSH options given when a migration is resumed. */
 export interface NewLogins {
   /** Destinations by host name. */
   readonly named: ReadonlyMap<string, string>;
@@ -33,8 +33,8 @@ export interface NewLogins {
 }
 
 /**
- * The nodes with the users that are named now. Throws `failed-precondition` for another host or port: the machines were
- * identified when the move began, and another way might lead to one of another swarm.
+ * The nodes with the newly given SSH users. Throws `failed-precondition` for another host or port: the machines were
+ * identified when the move began, and another destination might belong to another swarm.
  */
 export function withLogins(
   { nodes, lastManager }: Snapshot,
@@ -65,8 +65,8 @@ export function withLogins(
 }
 
 /**
- * While a move only prepares, users may go on changing the old swarm. This takes their changes over. With `isChecked`, it
- * throws `failed-precondition` if they block the move.
+ * Picks up changes that users made to the old swarm during preparation. With `isChecked`, throws `failed-precondition`
+ * if they block the migration.
  */
 export async function catchUp(move: Move, isChecked: boolean): Promise<void> {
   if (move.record.phase !== "prepare") return;

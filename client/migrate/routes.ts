@@ -1,6 +1,6 @@
 /**
- * The steps of each route, in order. Every step looks at what is there and does what is missing, so a phase can be run again
- * from its beginning after an interruption at any point.
+ * The steps of each route, in order. Every step is idempotent, so a phase can be run again from its beginning after an
+ * interruption at any point.
  */
 import { MANAGER_PORT } from "../hosts/membership.ts";
 import { about } from "../hosts/until.ts";
@@ -35,14 +35,14 @@ import { chooseVolumes, forgetFormerNodes } from "./steps/volume-records.ts";
 
 type Action = (move: Move) => Promise<void>;
 
-/** A title for the user, and what is done under it. */
+/** A step: its title and its actions. */
 type Step = readonly [title: string, ...actions: readonly Action[]];
 
 const all = ({ snapshot }: Move): readonly MovedNode[] => snapshot.nodes;
 
 const others = (move: Move): readonly MovedNode[] => all(move).filter((node) => node !== move.last);
 
-/** An action whose failure is noted, and does not keep the later ones from doing what they can. */
+/** An action whose failure is recorded and does not stop later actions. */
 const attempt =
   (action: Action): Action =>
   (move) =>
@@ -115,7 +115,7 @@ const TO_DOCKER: Readonly<Record<Phase, readonly Step[]>> = {
   switch: [
     [
       "Preparing the hosts",
-      // The first two are for what an interrupted move to Skep has left.
+      // The first two clean up after an interrupted migration to Skep.
       (move) => leave(move, all(move), "docker", true),
       promoteLast,
       (move) => setDockerSocket(move, false),
@@ -183,7 +183,7 @@ const ROUTES: Readonly<Record<Route, typeof TO_SKEP>> = {
   "restore-skep": RESTORE_SKEP,
 };
 
-/** Runs the steps that are left. The journal has each phase before its first step is taken. */
+/** Runs the steps that are left. The journal records each phase before its first step is taken. */
 export async function runSteps(move: Move): Promise<void> {
   for (const phase of PHASES.slice(PHASES.indexOf(move.record.phase))) {
     await move.save({ phase });

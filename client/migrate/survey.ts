@@ -1,4 +1,4 @@
-/** Looks at a swarm and its hosts, and says what moving it would do. It changes nothing. */
+/** Inspects a swarm and its hosts, and plans the migration. It changes nothing. */
 import type { Api } from "../api.ts";
 import { destinationsOf, type Logins } from "../hosts/destinations.ts";
 import { readFacts } from "../hosts/facts.ts";

@@ -3,10 +3,10 @@ import type { Task } from "../../lib/docker-api/types.ts";
 import { failureText, type Failure, type Failures } from "./failures.ts";
 import { stateRank, type Snapshot } from "./snapshot.ts";
 
-/** Number of failures in one place from which on the service is reported as failing. */
+/** Number of failures in one place at which the service is reported as failing. */
 const FAILURES_MIN = 2;
 
-/** How long a task may find no node before its service counts as one that does not fit. */
+/** How long a task may stay pending before its service counts as unplaceable. */
 export const PLACEMENT_PATIENCE_MS = 30_000;
 
 /** The reason why a service does not converge, and the task that shows it best. */

@@ -27,7 +27,7 @@ export interface PlannedOptions extends DeployOptions {
 }
 
 /**
- * Makes the swarm have what the stack asks for. Nothing is written unless all of it is valid.
+ * Deploys the stack. Nothing is written unless all of it is valid.
  * @throws SwarmError `invalid` with every error and its place; `failed-precondition` if the plan has changed
  */
 export async function deployStack(
@@ -43,7 +43,7 @@ export async function deployStack(
       `the files or the swarm have changed since plan ${planned} was made, so nothing was deployed: ` +
         "see with --plan what would change now",
     );
-  // Whoever names a plan has been told with it.
+  // A caller that passes a plan id already got the warnings with the plan.
   if (planned === undefined)
     for (const warning of newKeyWarnings(prepared)) work.onWarning(warning);
   await createNetworks(work, prepared);

@@ -50,7 +50,7 @@ function specOf({ labels, data, driver, templating }: StackFile): object {
 }
 
 /**
- * Whether a stored version has the same content as the file. Only the engine can compare the content of a secret: it
+ * Whether a stored version has the same content as the file. Only the server can compare the content of a secret: it
  * accepts an update that changes nothing but labels. `version` is the version to update; a past one compares and changes nothing.
  */
 async function holdsSame(

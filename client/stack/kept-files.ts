@@ -31,7 +31,7 @@ async function readConfigs(api: Api, stack: string): Promise<readonly SecretOrCo
   return all.filter((one) => versionOf(one) > 0).toSorted((a, b) => versionOf(b) - versionOf(a));
 }
 
-/** The labels that all services have, so that a role that is limited to one of them has the config too. */
+/** The labels that all services have, so that a role that is limited to one of them can access the config too. */
 function commonLabels({ services }: Stack): Readonly<Record<string, string>> {
   const common = Object.entries(services[0]?.Labels ?? {}).filter(
     ([key, value]) =>

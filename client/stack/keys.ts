@@ -1,4 +1,4 @@
-/** What the Compose keys that `docker stack` ignores need from a deployment. */
+/** Deployment support for the Compose keys that `docker stack` ignores. */
 import type { Stack } from "../compose/load.ts";
 import { GPU_KIND, isGpuKind } from "../../lib/docker-api/host-access.ts";
 import type { GenericResource, ServiceSpec } from "../../lib/docker-api/service-types.ts";

@@ -15,7 +15,7 @@ import { readStackObjects } from "./stack-objects.ts";
 import { validate } from "./validate.ts";
 import type { Prepared, PreparedService } from "./prepared.ts";
 
-/** When the registry is asked which image a tag means now. */
+/** When to resolve image tags at the registry. */
 export type ResolveImage = "always" | "changed" | "never";
 
 export interface DeployOptions {
@@ -30,7 +30,7 @@ export interface DeployOptions {
 /** Requests about services that are sent at once. */
 export const REQUESTS_MAX = 8;
 
-/** The spec to write over `service`: what only the swarm and earlier deployments know stays. */
+/** The spec to write over `service`: values set by the swarm or by earlier deployments are preserved. */
 function specOver({ Spec }: Service, spec: ServiceSpec, keepsImage: boolean): ServiceSpec {
   const { TaskTemplate: before } = Spec;
   const { TaskTemplate: task } = spec;
@@ -80,7 +80,7 @@ async function prepareService(
 }
 
 /**
- * Reads what there is of the stack, looks its images up and has the managers validate every service. Writes nothing.
+ * Reads the stack's objects, resolves its images and has the managers validate every service. Writes nothing.
  * @throws SwarmError `invalid` with every error, each with its place in the files
  */
 export async function prepare(work: Work, stack: Stack, options: DeployOptions): Promise<Prepared> {

@@ -48,8 +48,8 @@ export function holdersOf(spec: ServiceSpec, { services }: StackObjects): readon
 }
 
 /**
- * The spec as the managers can judge it before the deployment: without objects that do not exist yet, and without ports
- * that another service of the stack is about to give up.
+ * The spec for validation before the deployment: without objects that do not exist yet, and without ports that another
+ * service of the stack is about to give up.
  */
 export function judgeable(plain: ServiceSpec, { present, versions }: Prepared): ServiceSpec {
   const { EndpointSpec: endpoint, TaskTemplate, ...spec } = withVersions(plain, versions);

@@ -5,7 +5,7 @@ import { readNetwork } from "../calls/networks.ts";
 import type { Work } from "../work.ts";
 import { ingressPorts, judgeable, type Prepared } from "./prepared.ts";
 
-/** Errors for which the files are at fault. */
+/** Errors caused by the Compose files. */
 const REFUSALS: readonly ErrorCode[] = ["invalid", "exists", "failed-precondition"];
 
 type Refuse = (kind: string, name: string, why: string) => void;

@@ -12,7 +12,7 @@ import { outdatedVolumes, type OutdatedVolume } from "../views/outdated-volumes.
 import { nodeName, tasksByService } from "../views/swarm.ts";
 import type { Work } from "../work.ts";
 
-/** How far a deployed service is. */
+/** The progress of a deployed service. */
 export interface ServiceProgress {
   readonly name: string;
   /** `converging` until there is a verdict. An `unplaceable` service has a task that no node has taken for 30 seconds. */
@@ -24,7 +24,7 @@ export interface ServiceProgress {
   readonly total: number;
   /** What delays it. */
   readonly trouble?: Trouble | undefined;
-  /** Its volumes that have kept other options than it asks for. */
+  /** Its existing volumes whose options differ from the spec. */
   readonly outdatedVolumes?: readonly OutdatedVolume[];
   /** Undefined if it was removed. */
   readonly service?: Service;
@@ -74,7 +74,7 @@ function isUpdating({ UpdateStatus: update }: Service): boolean {
   return update?.State === "updating" || update?.State === "rollback_started";
 }
 
-/** Waits until each deployed service has a verdict, and returns those. `onProgress` is called after each look at them. */
+/** Waits until each deployed service has a verdict, and returns those. `onProgress` is called after each poll. */
 export async function waitForStack(
   work: Work,
   deployed: readonly Deployed[],

@@ -1,6 +1,6 @@
 /**
- * Compares RFC 3339 times; the earlier one comes first. The engine omits trailing zeros of the fractional seconds,
- * and sends more digits than a `Date` keeps.
+ * Compares RFC 3339 times; the earlier one comes first. The server omits trailing zeros of the fractional seconds, and
+ * sends more digits than a `Date` keeps.
  */
 export function byTime(a: string, b: string): number {
   const order = Date.parse(a) - Date.parse(b);

@@ -1,4 +1,4 @@
-/** The conditions of nodes, for people. */
+/** Node conditions as readable text. */
 import type { Node, NodeCondition } from "../../lib/docker-api/types.ts";
 import { conditionText } from "../../lib/node-conditions.ts";
 import { nodeVersion } from "./node-versions.ts";
@@ -6,7 +6,7 @@ import { nodeVersion } from "./node-versions.ts";
 /** The versions that report no conditions. */
 const SILENT_VERSION = /^0\.[123]\./;
 
-/** What is wrong with the node, without what it cannot check. */
+/** The node's problems, excluding checks that it could not run. */
 export function troublesOf({ Status }: Node): readonly NodeCondition[] {
   return (Status.Conditions ?? []).filter((condition) => condition.Status !== "unknown");
 }

@@ -62,7 +62,7 @@ export function userName({ Service: name, Slot }: NodeVolume["Users"][number]): 
   return Slot ? `${name}.${Slot}` : name;
 }
 
-/** What there is to say about a replica that has no task on the copy: `left`, `stopped`, or nothing. */
+/** The note for a replica that has no task on the copy: `left`, `stopped`, or nothing. */
 export function userNote({ HasLeft, TaskID }: NodeVolume["Users"][number]): string {
   if (HasLeft) return "left";
   return TaskID === "" ? "stopped" : "";

@@ -13,7 +13,7 @@ export interface NodeDiagnosis {
 /** A node that is examined. */
 export type Examinee = Pick<NodeDiagnosis, "nodeId" | "name">;
 
-/** The diagnosis of a node that gives no answer itself. */
+/** The diagnosis of a node that does not respond. */
 export function lost(who: Examinee, Cause: string, Evidence: string): NodeDiagnosis {
   const Next = `swarm node inspect --pretty ${shellWord(who.name)}`;
   return { ...who, findings: [{ Level: "warning", Cause, Evidence, Next }], well: [], peers: [] };

@@ -1,4 +1,4 @@
-/** Volumes that have kept another driver or other options than a service asks for. */
+/** Existing volumes whose driver or options differ from the service's spec. */
 import { OUTDATED_VOLUMES_LABEL } from "../../lib/docker-api/labels.ts";
 import type { Service } from "../../lib/docker-api/service-types.ts";
 import type { Task } from "../../lib/docker-api/types.ts";

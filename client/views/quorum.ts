@@ -1,7 +1,7 @@
 import type { Node } from "../../lib/docker-api/types.ts";
 import { quorumOf } from "../../lib/quorum.ts";
 
-/** How many managers there are, answer, and may still fail. */
+/** Numbers of managers: total, reachable, and how many more may fail. */
 export interface Quorum {
   readonly total: number;
   readonly up: number;

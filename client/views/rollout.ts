@@ -35,7 +35,7 @@ export function steering(service: Service): readonly Steering[] {
   return isInPause(service) ? ["continue", ...possible] : possible;
 }
 
-/** Whether the task runs what the service's spec says now. */
+/** Whether the task runs the service's current spec. */
 export function isCurrent(task: Task, { Spec }: Service): boolean {
   const textOf = ({ ContainerSpec, Resources, ForceUpdate = 0 }: TaskTemplate): string =>
     JSON.stringify([ContainerSpec, Resources?.Limits, Resources?.Reservations, ForceUpdate]);

@@ -5,7 +5,7 @@ function sum(subnets: readonly SubnetUsage[], key: "Used" | "Free"): number {
   return subnets.reduce((total, subnet) => total + subnet[key], 0);
 }
 
-/** The networks with less than a tenth of their addresses left, and the pools with so few subnets. */
+/** The networks with less than a tenth of their addresses left, and the pools with under a tenth of their subnets. */
 export function scarcities({ Networks, Pools }: AddressUsage): readonly Finding[] {
   const networks = Networks.flatMap(({ ID, Name, Subnets }): Finding[] => {
     const [used, free] = [sum(Subnets, "Used"), sum(Subnets, "Free")];

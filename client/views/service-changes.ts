@@ -10,7 +10,7 @@ import type {
 import type { Port } from "../../lib/docker-api/types.ts";
 import { specChanges } from "./spec-changes.ts";
 
-/** Values that mean the same as none, by the fields that have them. */
+/** Values that are equivalent to unset, by field. */
 const DEFAULTS: Readonly<Record<string, unknown>> = {
   Condition: "any",
   FailureAction: "pause",
@@ -26,7 +26,7 @@ const DEFAULTS: Readonly<Record<string, unknown>> = {
   Runtime: "container",
   TotalCompletions: 1,
 };
-/** Fields of which 0 or false is another than none. */
+/** Fields in which 0 or false differs from unset. */
 const MEANINGFUL = new Set([
   "Init",
   "MaxConcurrent",
@@ -36,7 +36,7 @@ const MEANINGFUL = new Set([
   "SwapBytes",
   "TotalCompletions",
 ]);
-/** What repeats the image, or comes from the registry. */
+/** Fields that duplicate the image or come from the registry. */
 const IGNORED = new Set(["Platforms", IMAGE_LABEL]);
 
 const isTree = (value: unknown): value is Readonly<Record<string, unknown>> =>
@@ -48,7 +48,7 @@ function isNothing(key: string, value: unknown): boolean {
   return !value && !(MEANINGFUL.has(key) && value !== undefined);
 }
 
-/** `value` without what the engine fills in by itself where `other`, the spec to compare it with, says nothing. */
+/** `value` without the server's defaults for fields that are unset in `other`, the spec to compare it with. */
 function plain(value: unknown, other: unknown): unknown {
   if (Array.isArray(value)) return value.map((item) => plain(item, undefined));
   if (!isTree(value)) return value;

@@ -16,9 +16,7 @@ function textOf(value: unknown): string {
   return text.length > VALUE_CHARS_MAX ? `${text.slice(0, VALUE_CHARS_MAX)}…` : text;
 }
 
-/**
- * A list entry as it is shown. Of an environment variable only the name is, because its value may be a password.
- */
+/** A list entry as it is shown. Environment variables show only their name, because the value may be a password. */
 function entryOf(name: string, entry: unknown): string {
   const text = textOf(entry);
   return name === "Env" ? text.replace(/=.*$/s, "") : text;

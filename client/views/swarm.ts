@@ -5,7 +5,7 @@ import type { Service } from "../../lib/docker-api/service-types.ts";
 import type { NodeLoad } from "../../lib/docker-api/skep-types.ts";
 import type { Node, Task } from "../../lib/docker-api/types.ts";
 
-/** One reading of the swarm's lists. */
+/** A snapshot of the swarm's lists. */
 export interface Swarm {
   readonly nodes: readonly Node[];
   readonly services: readonly Service[];
@@ -35,7 +35,7 @@ export function inStateSince({ Status, UpdatedAt }: Task): number {
   return Date.parse(Status.Timestamp || UpdatedAt);
 }
 
-/** Whether the task has ended by itself, other than planned. */
+/** Whether the task has ended unexpectedly. */
 export function hasFailed({ Status }: Task): boolean {
   return Status.State === "failed" || Status.State === "rejected";
 }
@@ -66,7 +66,7 @@ export function withLostTasks(tasks: readonly Task[], nodes: readonly Node[]): r
   );
 }
 
-/** How often the task's slot was restarted after failures; 0 with engines that do not tell. */
+/** How often the task's slot was restarted after failures; 0 with servers that do not report it. */
 export function restartsOf({ Labels }: Task): number {
   return Number(Labels?.["skep.restarts"] ?? 0);
 }
@@ -103,7 +103,7 @@ export function tasksByNode(tasks: readonly Task[]): ReadonlyMap<string, readonl
   return tasksBy(placed, ({ NodeID }) => NodeID ?? "");
 }
 
-/** How many tasks of a service run, and are to run. */
+/** The numbers of running and desired tasks of a service. */
 export interface Count {
   readonly running: number;
   readonly goal: number;
@@ -123,7 +123,7 @@ export function countOf(
   return { running, goal: Spec.Mode?.Replicated?.Replicas ?? wanted.length };
 }
 
-/** Whether the tasks of a service are to end. */
+/** Whether the service's tasks run to completion. */
 export function isJob({ Spec: { Mode } }: Service): boolean {
   return Boolean(Mode?.ReplicatedJob ?? Mode?.GlobalJob);
 }

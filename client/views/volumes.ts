@@ -45,7 +45,7 @@ export function volumesLeftOn(task: Task): string {
   return isWanted(task) ? (task.Labels?.[LEFT_VOLUMES_LABEL] ?? "") : "";
 }
 
-/** What is said about a task that has left its volumes on the node `left`. */
+/** The warning for a task that has left its volumes on the node `left`. */
 export function leftVolumesText(left: string): string {
   return `it started with empty volumes; the earlier data is on node ${left}`;
 }

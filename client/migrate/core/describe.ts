@@ -9,7 +9,7 @@ import { copiesOfSlot, onlyHost, recordedHost, type KnownCopies } from "./volume
 /** Each swarm assigns its own VXLAN ids. */
 const VXLAN_IDS = "com.docker.network.driver.overlay.vxlanid_list";
 
-/** What a service is described with. */
+/** The context needed to describe a service. */
 export interface Surroundings {
   /** Host names by node id, and the names of networks by id. */
   readonly hostnames: ReadonlyMap<string, string>;
@@ -19,7 +19,7 @@ export interface Surroundings {
   readonly anonymousVolumes: ReadonlyMap<string, readonly string[]>;
 }
 
-/** A network with the subnets that it has now. Skep's ingress has an IPv6 subnet that nobody has asked for. */
+/** A network with its current subnets. Skep's ingress gets an IPv6 subnet automatically. */
 export function describeNetwork(network: Network): MovedNetwork {
   const { Name, Driver, IPAM, Ingress = false, Internal = false, Attachable = false } = network;
   const { [VXLAN_IDS]: _ids, ...Options } = network.Options ?? {};

@@ -1,4 +1,4 @@
-/** What blocks a move, and what the user should know before it. */
+/** Obstacles to a migration, and warnings about it. */
 import { isDockersTmpfsOption } from "../../../lib/docker-api/tmpfs.ts";
 import { STICKY, unpinnedVolumes } from "../../views/volumes.ts";
 import type { Obstacle } from "../../hosts/prerequisites.ts";
@@ -95,7 +95,7 @@ function undecidedVolume({ slots, copies = [] }: MovedService): string | undefin
   return slots.some(Boolean) || isClear ? undefined : copies[0]?.volume;
 }
 
-/** What would start a replica on another host than that of its data. */
+/** Obstacles that would start a replica on a host without its data. */
 function dataBlockers(
   service: MovedService,
   snapshot: Snapshot,
@@ -134,7 +134,7 @@ function dataBlockers(
   ]);
 }
 
-/** What blocks the move of a swarm, whatever its hosts are like. `givenSecrets` are the names of those that the user supplies. */
+/** Host-independent obstacles to a migration. `givenSecrets` names the secrets that the user supplies. */
 export function blockersOf(
   snapshot: Snapshot,
   target: Product,
@@ -283,7 +283,7 @@ function serviceNotes(
   ]);
 }
 
-/** What changes with the move, although it does not block it. */
+/** Non-blocking changes that the migration causes. */
 export function notesOf(snapshot: Snapshot, target: Product): readonly Obstacle[] {
   const { cluster, nodes, services } = snapshot;
   const unpinned = services.filter(

@@ -5,7 +5,7 @@
 import type { Obstacle } from "../../hosts/prerequisites.ts";
 import { copyTag, pinnedId } from "../../../lib/docker-api/image.ts";
 
-/** What the engine of one host has of an image. */
+/** An image's state in one host's Docker Engine. */
 export interface ImageOnHost {
   readonly hostname: string;
   /** Of the host. */
@@ -28,7 +28,7 @@ export interface ImageFacts {
   readonly isPullable: boolean;
 }
 
-/** Gives the host `to` the image `id` of the host `from`, which may be the same. */
+/** Copies image `id` from host `from` to host `to`, which may be the same. */
 export interface ImageCopy {
   readonly id: string;
   readonly from: string;

@@ -1,4 +1,4 @@
-/** What a move will do. */
+/** The migration plan. */
 import type { Obstacle } from "../../hosts/prerequisites.ts";
 import { DEFAULTS } from "../../../lib/defaults.ts";
 import { NS_PER_MS } from "../../../lib/units.ts";
@@ -49,7 +49,7 @@ export interface Plan {
   readonly Secrets: readonly string[];
   /** Containers outside services that are connected to the new networks. */
   readonly Containers: readonly string[];
-  /** An estimate for programs that stop and start at once, and what those that ignore their stop signal add. */
+  /** An estimate for programs that stop and start at once, and the extra time if they ignore the stop signal. */
   readonly DowntimeSeconds: number;
   readonly GraceSeconds: number;
   readonly Notes: readonly Obstacle[];

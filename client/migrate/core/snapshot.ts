@@ -1,4 +1,4 @@
-/** A swarm as it is carried over. Nodes and networks are called by name, because their ids change. */
+/** A snapshot of the swarm to migrate. Nodes and networks are referenced by name, because their ids change. */
 import type { VolumeState } from "../../../lib/docker-api/data-types.ts";
 import type { ServiceSpec } from "../../../lib/docker-api/service-types.ts";
 import type { Driver, Ipam, Labels, NodeSpec, SwarmSpec } from "../../../lib/docker-api/types.ts";
@@ -80,7 +80,7 @@ export interface MovedService {
   /** For a job whose run has ended. */
   readonly completions?: number | undefined;
   readonly isUpdating: boolean;
-  /** Paths at which its containers have volumes without a name. */
+  /** Paths at which its containers have anonymous volumes. */
   readonly anonymousVolumes: readonly string[];
   /** Each copy of its local volumes. Journals of 0.3.0 have none. */
   readonly copies?: readonly VolumeCopy[];
@@ -143,8 +143,8 @@ export function constraintsOf({ TaskTemplate }: ServiceSpec): readonly string[] 
 }
 
 /**
- * The host on which the new swarm begins. Both swarms need the same port on their managers, so it is another host than
- * the last manager of the old one, if there is any. It gets all secrets, so a manager is preferred.
+ * The host on which the new swarm is created. Both swarms need the same port on their managers, so it differs from the
+ * last manager of the old one, if possible. It gets all secrets, so a manager is preferred.
  */
 export function firstManagerOf({ nodes, lastManager }: Snapshot): string {
   const others = nodes.filter(({ hostname }) => hostname !== lastManager);

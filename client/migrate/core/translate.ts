@@ -72,7 +72,7 @@ export function specFor(target: Product, service: MovedService): ServiceSpec | u
   return job && { ...spec, Mode: { ReplicatedJob: { ...job, TotalCompletions: 0 } } };
 }
 
-/** Without the fields that mean the same as absent ones, and with the others in order. */
+/** Normalises a value: drops fields that are equivalent to absent ones, and sorts the rest. */
 function withoutEmpty(value: unknown): unknown {
   if (Array.isArray(value)) return value.length === 0 ? undefined : value.map(withoutEmpty);
   if (typeof value !== "object" || value === null) return value || undefined;
@@ -83,7 +83,7 @@ function withoutEmpty(value: unknown): unknown {
   return entries.length === 0 ? undefined : Object.fromEntries(entries);
 }
 
-/** Whether two objects of the API mean the same. */
+/** Whether two objects of the API are equivalent. */
 export function isSame(a: object, b: object): boolean {
   return isDeepStrictEqual(withoutEmpty(a), withoutEmpty(b));
 }

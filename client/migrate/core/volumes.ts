@@ -3,7 +3,7 @@ import { localVolumes } from "../../views/volumes.ts";
 import type { ServiceSpec } from "../../../lib/docker-api/service-types.ts";
 import type { MovedService, VolumeCopy } from "./snapshot.ts";
 
-/** A copy, with the replicas whose data Skep has recorded it to be. */
+/** A volume copy, with the replicas that own it according to Skep's records. */
 export interface KnownCopy extends VolumeCopy {
   readonly users?: readonly { readonly service: string; readonly slot: number }[];
 }
@@ -81,8 +81,8 @@ function choicesFor(
 }
 
 /**
- * A new swarm takes every copy that it finds for a current one, and might start a replica on a stale one later. These choices
- * settle that, except for volumes of a service whose hosts are not known: any copy may be its data.
+ * A new swarm treats every copy that it finds as current, and might start a replica on a stale one later. These choices
+ * prevent that, except for volumes of a service whose hosts are not known: any copy may be its data.
  */
 export function choicesOf(
   services: readonly MovedService[],

@@ -35,7 +35,7 @@ interface Growing {
   replicas: number;
   /** Whether the last of them may still be placed on any active node. */
   isOpen: boolean;
-  /** The ids of the tasks from before it was asked for. Docker keeps those of an earlier attempt. */
+  /** The ids of the tasks that predate the request. Docker keeps those of an earlier attempt. */
   earlier: ReadonlySet<string>;
 }
 
@@ -110,7 +110,7 @@ async function grow(
   nodeIdOf: NodeIdOf,
 ): Promise<void> {
   const { signal } = move.work;
-  // A task that a killed command has asked for must not find another node active.
+  // A task requested by a killed command must not be scheduled on another node.
   await forEach(
     all.filter(({ isOpen }) => isOpen),
     signal,

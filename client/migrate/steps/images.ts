@@ -26,7 +26,7 @@ async function copyImage(move: Move, name: string, { id, from, to }: ImageCopy):
     );
 }
 
-/** Does that once for a move, and notes the new names in the journal. */
+/** Provides the images once per migration, and records their new names in the journal. */
 export async function provideImages(move: Move): Promise<void> {
   const { work, snapshot, record } = move;
   if (record.images) return;

@@ -37,7 +37,7 @@ async function factsOf(move: Move, node: MovedNode): Promise<HostFacts> {
 function addresses(move: Move, { address }: MovedNode, port: number): object {
   const all = address.includes(":") ? "[::]" : "0.0.0.0";
   return {
-    // A cluster that starts anew would take 0.0.0.0:2377 for a client's default, and keep its port.
+    // A forced new cluster would treat 0.0.0.0:2377 as a client's default, and keep its port.
     ListenAddr: port === MANAGER_PORT ? all : `${all}:${port}`,
     AdvertiseAddr: hostPortText({ host: address, port }),
     DataPathAddr: move.record.settings.dataPathAddr,
@@ -64,7 +64,7 @@ export async function demote(move: Move, nodes: readonly MovedNode[]): Promise<v
   }
 }
 
-/** Makes the last manager one of Skep. After an interrupted move to Skep it may still be a worker there. */
+/** Makes the last manager a Skep manager. After an interrupted move to Skep it may still be a worker there. */
 export async function promoteLast(move: Move): Promise<void> {
   const { NodeID } = await swarmInfo(move.oldManager);
   const manager = (spec: NodeSpec): NodeSpec => ({ ...spec, Role: "manager" });
@@ -202,7 +202,7 @@ export async function restoreAvailability(move: Move): Promise<void> {
   );
 }
 
-/** Gives each node its old role, and removes the nodes that hosts have been before. */
+/** Restores each node's role, and removes the hosts' stale node entries. */
 export async function restoreRoles(move: Move): Promise<void> {
   const ids = await move.newNodeIds();
   const manager = move.api(move.last, move.target);

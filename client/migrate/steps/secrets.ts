@@ -15,7 +15,7 @@ import type { Move } from "../move.ts";
 import { get, READER_SERVICE } from "../read-swarm.ts";
 import { emptyImage } from "./empty-image.ts";
 
-/** Secrets that one task gets. Each has up to 500 KB. */
+/** Maximum number of secrets per task. Each has up to 500 KB. */
 const BATCH = 50;
 
 /** The task ends by itself after this time, if the command is killed. */
@@ -57,7 +57,7 @@ function readerSpec(
   };
 }
 
-/** An active node, a manager if possible. If there is none, no task runs that activating the last manager could move. */
+/** An active node, a manager if possible. If there is none, activating the last manager is safe: no task runs. */
 async function readerNode(move: Move): Promise<Node> {
   const manager = move.oldManager;
   const active = (await listNodes(manager)).filter(
@@ -126,7 +126,7 @@ export async function readSecrets(move: Move): Promise<void> {
   }
 }
 
-/** Removes a task that an interrupted command has left in a swarm that goes on. */
+/** Removes a task that an interrupted command has left in a swarm that stays in use. */
 export async function removeReader(move: Move): Promise<void> {
   await removeIfThere(await move.newManager(), "services", READER_SERVICE);
 }

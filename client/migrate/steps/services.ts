@@ -31,7 +31,7 @@ import {
 } from "../read-swarm.ts";
 import { placeInDocker, withReplicas } from "./docker-placement.ts";
 
-/** The ids that the new swarm has given to what specs refer to. */
+/** The new swarm's ids for the objects that specs refer to. */
 export async function newIdsOf(move: Move, manager: Api): Promise<NewIds> {
   const byName = async (kind: string): Promise<ReadonlyMap<string, string>> =>
     new Map(
@@ -102,7 +102,7 @@ export async function checkUnchanged(move: Move): Promise<void> {
 }
 
 /**
- * Waits until no host has a running container of the services, whichever swarm has started it. Returns what to say about the
+ * Waits until no host has a running container of the services, whichever swarm has started it. Returns messages for the
  * services that still have one, by name.
  */
 async function stillRunning(

@@ -16,7 +16,7 @@ import { newIdsOf } from "./services.ts";
 /** How long services may take to run again, with their health checks. */
 const START_MS = 180_000;
 
-/** How long the doctor may find what is left of the change of roles. */
+/** How long to tolerate doctor findings caused by the role changes. */
 const HEALTH_MS = 15_000;
 
 /** The tasks of a service of the snapshot in the new swarm. */
@@ -88,7 +88,7 @@ export async function verify(move: Move): Promise<void> {
   for (const service of startedServices(move)) {
     const { name, slots } = service;
     const [sent, stored] = [specFor(move.target, service), specs.get(name)];
-    // A job that has stayed in Docker is as it was.
+    // A job that has stayed in Docker is unchanged.
     const isCompared = sent && stored && (move.record.route !== "restore" || sent === service.spec);
     const differences = isCompared ? specDifferences(translateSpec(sent, ids), stored) : [];
     if (differences.length > 0)

@@ -7,10 +7,10 @@ import { choicesOf } from "../core/volumes.ts";
 import type { Move } from "../move.ts";
 import { engineVolumes, readCopies } from "../read-swarm.ts";
 
-/** Who asks, for the audit log. */
+/** The caller, for the audit log. */
 const CLIENT = "swarm migrate";
 
-/** Forgets the copies on the nodes that hosts were before they joined again. Replicas would wait for those nodes. */
+/** Deletes the records of copies on the stale nodes of rejoined hosts. Replicas would wait for those nodes. */
 export async function forgetFormerNodes(move: Move): Promise<void> {
   const manager = await move.newManager();
   const present = new Set((await listNodes(manager)).map(({ ID }) => ID));
