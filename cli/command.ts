@@ -52,7 +52,7 @@ export class SwarmCommand extends Command {
     this.configureHelp({ formatHelp: (command) => formatHelp(command as SwarmCommand) });
     this.exitOverride();
     this.hook("preSubcommand", (_, command) => {
-      // The flags of `swarm` itself hold for every command. Those of `backup` do not reach `backup verify`.
+      // The flags of `swarm` itself apply to every command. Those of `backup` do not apply to `backup verify`.
       const [stray] = this.parent ? givenFlags(this) : [];
       if (stray === undefined) return (command as SwarmCommand).load();
       const text = `${stray} before "${command.name()}" has no effect: the flags of "${fullName(command)}" follow its name`;
@@ -208,7 +208,7 @@ function inDockerWords(message: string): string {
     .replace(/^option '(?:-\w, )?(--[\w-]+).*?' argument missing/, "flag needs an argument: $1");
 }
 
-/** What the command line says about the engine: `-H` and `--context` may stand before the noun or after the verb. */
+/** The connection flags: `-H` and `--context` may come before the noun or after the verb. */
 export function connectionFlags(command: Command): ConnectionFlags {
   const all: ConnectionFlags = command.opts();
   const { swarmHost, swarmContext } = all;
@@ -227,7 +227,7 @@ const READING_VERBS: ReadonlySet<string> = new Set(["ls", "ps", "inspect", "serv
 const LEADERLESS_WARNING =
   'WARNING: this manager has no leader, so what it shows may be outdated. "swarm doctor" tells more\n';
 
-/** Opens a client for the engine that the command line names. */
+/** Opens a client for the server that the command line names. */
 export async function apiOf(command: Command, context: Context): Promise<Api> {
   let isDue = READING_VERBS.has(command.name());
   const warn = (): void => {

@@ -8,7 +8,7 @@ import type { Context } from "./context.ts";
 import { currentContext, DEFAULT_CONTEXT, readContext } from "./contexts/saved-context.ts";
 import { certificateFiles, type TlsFlags } from "./flags/tls-options.ts";
 
-/** What the command line says about the engine to talk to. */
+/** The flags that select the server. */
 export interface ConnectionFlags extends TlsFlags {
   /** `-H`. */
   readonly swarmHost?: string | undefined;
@@ -16,7 +16,7 @@ export interface ConnectionFlags extends TlsFlags {
   readonly swarmContext?: string | undefined;
 }
 
-/** The engine's address when none is given. */
+/** The server's default address. */
 export function defaultHost({ paths }: Pick<Context, "paths">): string {
   return `unix://${paths.socket}`;
 }
@@ -37,14 +37,14 @@ export function contextName(
   return env["SWARM_CONTEXT"] || currentContext(configDir);
 }
 
-/** Whether the command line or the environment names an engine. */
+/** Whether the command line or the environment names a server. */
 export function isNamed({ swarmHost, swarmContext }: ConnectionFlags, { env }: Context): boolean {
   const named = [swarmHost, swarmContext, env["SWARM_HOST"], env["SWARM_CONTEXT"]];
   return named.some((name) => name !== undefined && name !== "");
 }
 
 /**
- * The engine to talk to. TLS files that the command line names replace those of a context; those in the environment
+ * The server to talk to. TLS files that the command line names replace those of a context; those in the environment
  * belong to `-H`, `SWARM_HOST` and the default socket.
  */
 export function endpointOf(flags: ConnectionFlags, context: Context): Endpoint {

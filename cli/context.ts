@@ -44,7 +44,7 @@ export interface Context {
   readonly paths: DefaultPaths;
   /** Directory of the user's saved contexts. */
   readonly configDir: string;
-  /** The socket of root's swarmd, if there is one and the user's own default is another. */
+  /** The socket of root's swarmd, if there is one and the user's own default differs. */
   readonly systemSocket: () => Promise<string | undefined>;
   /** Aborted by Ctrl-C. */
   readonly signal: AbortSignal;
@@ -81,7 +81,7 @@ export interface Context {
 
 /** The user's terminal, for commands that control it directly. */
 export interface Terminal extends ExecTerminal {
-  /** Stops this process and those that were started with it, as Ctrl-Z does. Returns when they continue. */
+  /** Suspends this process group, as Ctrl-Z does. Returns when it resumes. */
   suspend(): void;
   /** Calls `listener` when the process continues after it was stopped. Returns a function that unsubscribes it. */
   onContinue(listener: () => void): () => void;

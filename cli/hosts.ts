@@ -1,4 +1,4 @@
-/** What the commands that work on machines over SSH share. */
+/** Shared code of the commands that work over SSH. */
 import { networkInterfaces } from "node:os";
 import type { Api } from "../client/api.ts";
 import { parseSshHost } from "../client/transport/endpoint.ts";
@@ -64,7 +64,7 @@ export function packageOf(flags: PackageFlags): Package | undefined {
   return isBundle(root) ? packageOfBundle(root) : undefined;
 }
 
-/** How nodes are reached. `user` is the one with whom the swarm itself is reached. */
+/** How nodes are reached. `user` is the SSH user of the connection to the swarm. */
 export function loginsOf({ ssh = [], sshUser }: LoginFlags, user: string | undefined): Logins {
   const interfaces = Object.values(networkInterfaces()).flatMap((entries) => entries ?? []);
   return {

@@ -23,7 +23,7 @@ async function fromFile(file: string, context: Context): Promise<string> {
   return checked((await readText(file, context)).replace(/\r?\n$/, ""));
 }
 
-/** Returns the passphrase of an encrypted file. `file` names it in the question. */
+/** Returns the passphrase of an encrypted file. `file` names it in the prompt. */
 export async function knownPassphrase(
   file: string,
   { passphraseFile }: PassphraseFlags,
@@ -38,7 +38,7 @@ export async function knownPassphrase(
   return checked(await context.ask(`Passphrase of ${file}: `, context.signal, true));
 }
 
-/** Returns a passphrase to encrypt with. A person types it twice. */
+/** Returns a passphrase to encrypt with. The prompt asks for it twice. */
 export async function newPassphrase(
   { passphraseFile }: PassphraseFlags,
   context: Context,

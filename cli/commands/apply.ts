@@ -26,7 +26,7 @@ export function addApply(command: SwarmCommand, context: Context): void {
   });
 }
 
-/** Shows the plan, and asks unless the answer is given. */
+/** Shows the plan, and asks for confirmation unless a flag gave it. */
 function confirmation(stack: string, { yes }: Flags, context: Context): Confirm {
   return async (plan) => {
     if (isEmpty(plan)) {

@@ -109,8 +109,8 @@ async function waitForRotation(api: Api, isQuiet: boolean, context: Context): Pr
 }
 
 /**
- * Explains how to finish a rotation when only unreachable nodes are missing; empty while other nodes are still at
- * it.
+ * Explains how to finish a rotation when only unreachable nodes are missing; empty while other nodes are still
+ * rotating.
  */
 function unreachableAdvice(behind: readonly Node[]): string {
   if (behind.length === 0 || behind.some(({ Status }) => Status.State === "ready")) return "";

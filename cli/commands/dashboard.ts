@@ -39,7 +39,7 @@ async function askForLink(
   }
 }
 
-/** Opens the link or prints it, and says so, followed by `more`. Returns whether a browser has it. */
+/** Opens the link or prints it, and reports which, followed by `more`. Returns whether a browser opened it. */
 async function show(
   url: string,
   more: string,

@@ -9,7 +9,7 @@ import { exitBy, findingsText, unknownText } from "../doctor/findings-output.ts"
 import { systemSwarmdAdvice } from "../system-swarmd.ts";
 import { addAnswerFlags, printAnswer, type AnswerFlags } from "../verbs/answer.ts";
 
-/** A swarmd that works reports what it could not read before this time is over. */
+/** A responsive swarmd reports what it could not read within this timeout. */
 const ANSWER_LIMIT_MS = 20_000;
 
 /** `swarm doctor`: shows everything that is wrong. It also works when the swarm does not. */

@@ -19,7 +19,7 @@ interface EventFlags extends OutputOptions {
   readonly until?: string;
 }
 
-/** `swarm events`: prints what happens in the swarm, and in the engine of the node that was asked. */
+/** `swarm events`: prints the events of the swarm and of the queried node's Docker Engine. */
 export function addEvents(command: SwarmCommand, context: Context): void {
   command
     .addOption(filterFlag())
@@ -66,7 +66,7 @@ async function printEvents(
   if (until === undefined && !context.signal.aborted) throw interrupted(last);
 }
 
-/** Prints one event, of which `json` is the line that the engine sent. */
+/** Prints one event; `json` is the raw line from swarmd. */
 type EventPrinter = (event: SwarmEvent, json: string) => string;
 
 function printerOf({ format, output, toYaml }: EventFlags): EventPrinter {
@@ -79,7 +79,7 @@ function printerOf({ format, output, toYaml }: EventFlags): EventPrinter {
   return (event, json) => template(eventFields(event, json));
 }
 
-/** The error for events that ended by themselves. `last` is the time of the last one, seconds since the epoch. */
+/** The error for an unexpected end of the stream. `last` is the time of the last event, in Unix seconds. */
 function interrupted(last: number, cause?: unknown): SwarmError {
   const reason = cause === undefined ? "" : `: ${messageOf(cause)}`;
   return new SwarmError(

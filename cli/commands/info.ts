@@ -15,7 +15,7 @@ export function addInfo(command: SwarmCommand, context: Context): void {
   });
 }
 
-/** The swarm section of `docker info`, and the address of the engine. */
+/** The swarm section of `docker info`, and the address of swarmd. */
 export function infoText({ Name, Swarm }: Info, url: string): string {
   const lines: string[] = [`Host: ${url}`];
   if (Name) lines.push(`Name: ${Name}`);

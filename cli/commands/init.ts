@@ -75,7 +75,7 @@ async function runInit(flags: InitFlags, command: SwarmCommand, context: Context
   if (flags.autolock) context.out.write(unlockAdvice(await readUnlockKey(api)));
 }
 
-/** Prints the engine's warnings about the swarm and this node. */
+/** Prints swarmd's warnings about the swarm and this node. */
 export async function printWarnings(api: Api, context: Context): Promise<void> {
   const { Swarm } = await api.request<Info>({ method: "GET", path: "/info" });
   for (const warning of Swarm.Warnings ?? []) context.err.write(`${warning}\n`);

@@ -119,7 +119,7 @@ async function showPlan(target: Product, flags: Flags, context: Context): Promis
   if (plan.Blockers.length > 0) throw new QuietExit(1);
 }
 
-/** A flag that is given again replaces the one that the move began with. */
+/** A repeated flag overrides the value from the start of the migration. */
 function settingsOf(flags: Flags, before?: MoveSettings): MoveSettings {
   return {
     dockerSocket: flags.dockerSocket ?? before?.dockerSocket ?? false,
@@ -129,7 +129,7 @@ function settingsOf(flags: Flags, before?: MoveSettings): MoveSettings {
   };
 }
 
-/** The record of a new move; undefined if there is nothing to do, or the user declines. */
+/** The record of a new migration; undefined if there is nothing to do, or the user declines. */
 async function begin(
   target: Product,
   flags: Flags,
@@ -156,7 +156,7 @@ async function begin(
   return { route: `to-${target}`, phase: "prepare", settings: settingsOf(flags), snapshot };
 }
 
-/** The record of an interrupted move, with the flags of this command. */
+/** The record of an interrupted migration, with the flags of this command. */
 function continued(verb: Verb, found: MoveRecord, flags: Flags, path: string): MoveRecord {
   const record = verb === "run" ? towardsSkep(found) : found;
   if (!record || (verb === "export" && found.route === "to-skep"))
@@ -185,12 +185,12 @@ function managerText({ inCharge: { product, manager } }: Move): string {
   return `The manager of ${PRODUCT_NAMES[product]}'s swarm is ${manager.hostname}: run "${cli} service ls" there`;
 }
 
-/** What the move has gone past. */
+/** The failures that did not stop the migration. */
 function failuresOf({ failedServices, failedSteps }: Move): readonly string[] {
   return [...[...failedServices].map(([name, why]) => `service ${name}: ${why}`), ...failedSteps];
 }
 
-/** Removes the journal, unless a part of the move is left to do. Throws if anything is wrong. */
+/** Removes the journal, unless a part of the migration is unfinished. Throws if anything is wrong. */
 function conclude(move: Move, journal: Journal, context: Context): void {
   const failures = failuresOf(move);
   if (failures.length === 0) journal.remove();
@@ -209,7 +209,7 @@ async function migrate(verb: Verb, flags: Flags, context: Context): Promise<void
   const work = modulesOf(flags, context);
   using journal = new Journal(resolve(flags.journal ?? join(context.configDir, "migration.json")));
   const read = journal.read();
-  // A move to Docker changes no swarm while it prepares, so it is planned and confirmed anew.
+  // A migration to Docker changes no swarm while preparing, so it is planned and confirmed again.
   if (read?.route === "to-docker" && read.phase === "prepare") {
     journal.remove();
     if (verb === "undo")

@@ -22,7 +22,7 @@ export type NameKind =
   | "task"
   | "volume";
 
-/** What can stand at the cursor. */
+/** The completion candidates at the cursor. */
 export interface Target {
   /** The part of the word that the user has typed. */
   readonly prefix: string;
@@ -33,7 +33,7 @@ export interface Target {
   /** Suffix for each name, such as `=` for `NAME=VALUE`. */
   readonly tail: string;
   readonly isFile: boolean;
-  /** The engine that the command line names. */
+  /** The server that the command line names. */
   readonly connection: ConnectionFlags;
 }
 
@@ -70,7 +70,7 @@ const KINDS_BY_FLAG: Readonly<Record<string, NameKind>> = {
   "--to": "node",
 };
 
-/** Attributes of {@link ConnectionFlags}, by which completion reaches the cluster too. */
+/** Attributes of {@link ConnectionFlags}, which completion also uses to connect. */
 const CONNECTION_FLAGS = new Set(["swarmHost", "swarmContext", "tlscacert", "tlscert", "tlskey"]);
 
 const FILE_FLAGS = new Set([
@@ -86,7 +86,7 @@ const FILE_FLAGS = new Set([
   "--tlskey",
 ]);
 
-/** Finds what can stand in place of the last of `words`, by walking the command tree from `root`. */
+/** Finds the completions for the last of `words`, by walking the command tree from `root`. */
 export function completionTarget(root: Command, words: readonly string[]): Target {
   const typed = words.at(-1) ?? "";
   const walk = walkWords(root, words.slice(0, -1));
@@ -160,7 +160,7 @@ function nextWord(walk: Walk, word: string): Walk {
   return { ...walk, operands: walk.operands + 1, isProgram: takesProgram(command) };
 }
 
-/** The connection after the value of a flag, which may name the engine, its certificates, or something else. */
+/** Applies a flag's value to the connection if it names the server or its certificates. */
 function withValue(
   connection: ConnectionFlags,
   option: Option | undefined,

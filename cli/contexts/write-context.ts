@@ -11,7 +11,7 @@ import {
   type SavedContext,
 } from "./saved-context.ts";
 
-/** Writes a context, readable for its owner alone. `isNew` refuses to replace another one. */
+/** Writes a context, readable only by its owner. `isNew` refuses to replace another one. */
 export function writeContext(
   configDir: string,
   name: string,
@@ -44,7 +44,7 @@ export function removeContext(configDir: string, name: string): void {
   rmSync(file);
 }
 
-/** Makes `name` the context of commands that name no other. */
+/** Makes `name` the default context. */
 export function useContext(configDir: string, name: string): void {
   if (name === DEFAULT_CONTEXT) return rmSync(currentFile(configDir), { force: true });
   readContext(configDir, name);

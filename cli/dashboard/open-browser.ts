@@ -5,8 +5,8 @@ import { onAbort } from "../../lib/abort.ts";
 import type { Context } from "../context.ts";
 
 /**
- * Opens `url` in the user's browser; returns whether there is one. The link is a secret and arguments of programs
- * are not, so the browser gets the name of a file that only this user can read, and which leads to the link. The
+ * Opens `url` in the user's browser; returns whether there is one. The link is a secret and process arguments are
+ * public, so the browser gets the name of a file that only this user can read, and which redirects to the link. The
  * file is removed when `signal` aborts.
  */
 export async function openBrowser(

@@ -18,7 +18,7 @@ export interface ServeModules extends DashboardModules, Omit<Visitor, "origin"> 
   readonly signal: AbortSignal;
 }
 
-/** A dashboard that listens. */
+/** A running dashboard server. */
 export interface Dashboard {
   /** The one-time link. */
   readonly url: string;

@@ -11,8 +11,8 @@ const REPEAT_MS = 10_000;
 const CLEAR_LINE = "\r\u001B[K";
 
 /**
- * What an operation on images or volumes needs of a command. Its steps go to standard error, one line each. A terminal
- * shows the bytes sent so far in a last line, which disposal removes.
+ * The context for an image or volume operation. Its steps go to standard error, one line each. A terminal shows the
+ * bytes sent so far in a last line, which disposal removes.
  */
 export function dataWorkOf(
   api: Api,

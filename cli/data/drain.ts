@@ -14,7 +14,7 @@ interface DataFlags {
   readonly quiet?: boolean;
 }
 
-/** Names the replicas that a drain without data takes from their volumes. The drain does not depend on the answer. */
+/** Lists the replicas that a drain without data separates from their volumes. The result does not affect the drain. */
 export async function tellLeftData(api: Api, node: string, context: Context): Promise<void> {
   const plan = await planDrain(api, node, false).catch((error: unknown) => {
     if (context.signal.aborted || !isSwarmError(error)) throw error;
@@ -27,7 +27,7 @@ export async function tellLeftData(api: Api, node: string, context: Context): Pr
   );
 }
 
-/** What version 0.3.0 did, for managers that cannot tell what else is on the node. */
+/** The behaviour of 0.3.0, for managers that cannot report the node's other data. */
 async function moveUsers(
   api: Api,
   node: string,

@@ -5,7 +5,7 @@ import type { Node } from "../../lib/docker-api/types.ts";
 import type { Context } from "../context.ts";
 import { printable } from "../render/printable.ts";
 
-/** More nodes that are missing from a list are only counted. */
+/** Maximum number of missing nodes to name; the rest are counted. */
 const NAMED_MAX = 5;
 
 /** Returns a function from the ID of a node to its host name. */

@@ -70,7 +70,7 @@ function ask(api: Api, ref: string, isRepair: boolean): Promise<NetworkReport> {
 
 const TITLES = ["FROM", "TO", "NETWORK", "ADDRESS", "LATENCY", "LOSS", "MTU"];
 
-/** How nodes answer each other; empty when none was asked. */
+/** Summarises the probes between nodes; empty if none was probed. */
 export function peersText({ nodes, nameOf }: Examined): string {
   const rows = nodes.flatMap(({ name, peers }) =>
     peers.map(({ NodeID, Network, Address, Latency, Lost, Sent, MTU, ExpectedMTU }) => [

@@ -1,8 +1,6 @@
 import { Option } from "commander";
 
-/**
- * `-H`, the address of the engine. It has its own attribute name, because `service create --host` maps host names.
- */
+/** `-H`, the address of swarmd. It has its own attribute name, because `service create --host` maps host names. */
 export class HostOption extends Option {
   constructor(
     flags = "-H, --host <url>",

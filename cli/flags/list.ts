@@ -38,7 +38,7 @@ function pair(text: string): readonly [string, string] {
   return [text.slice(0, at).trim().toLowerCase(), text.slice(at + 1).trim()];
 }
 
-/** Groups filters by key, as the engine's `filters` parameter needs them. */
+/** Groups filters by key, as the API's `filters` parameter needs them. */
 export function groupFilters(filters: Filters = []): Record<string, string[]> {
   const grouped: Record<string, string[]> = {};
   for (const [key, value] of filters) (grouped[key] ??= []).push(value);

@@ -5,7 +5,7 @@ const NS_PER_S = 1e9;
 
 const MS_PER_S = 1000;
 
-/** Converts a time or duration to the engine's `since` parameter: seconds since the epoch, with a fraction. */
+/** Converts a time or duration to the API's `since` parameter: seconds since the epoch, with a fraction. */
 export function sinceSeconds(text: string, now: number): string {
   const at = Date.parse(text);
   if (/^\d+(\.\d+)?$/.test(text)) return text;

@@ -11,7 +11,7 @@ export interface TlsFlags {
   readonly tokenFile?: string;
 }
 
-/** Flags of the root command for engines reached over TCP. */
+/** Flags of the root command for servers reached over TCP. */
 export function tlsOptions(): readonly Option[] {
   return [
     new Option("--tlscacert <file>", "Trust only servers with certificates signed by this CA"),

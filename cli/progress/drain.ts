@@ -16,8 +16,8 @@ import { hasEnded, stateRank, type ProgressLine } from "../../client/progress/sn
 const LINES_MAX = 20;
 
 /**
- * Shows the tasks that `nodes`, which are drained, still have and what each waits for, until there are none. Throws
- * with those that are left when `context.signal` aborts because of a deadline.
+ * Shows the remaining tasks of the drained `nodes` and what each waits for, until there are none. If `context.signal`
+ * times out, throws an error that lists them.
  */
 export async function watchDrain(
   api: Api,
@@ -84,7 +84,7 @@ export function drainLines(
     .toSorted((a, b) => byName(a.id, b.id));
 }
 
-/** Whether `other` is a later task in the place of `task`. */
+/** Whether `other` is a successor of `task`. */
 function isLater(other: Task, task: Task): boolean {
   const isSamePlace = other.ServiceID === task.ServiceID && placeOf(other) === placeOf(task);
   return isSamePlace && createdAt(other) > createdAt(task);

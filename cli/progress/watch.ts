@@ -22,14 +22,14 @@ export interface WatchOptions {
   readonly isRollback?: boolean;
   /** Prefix of each line of progress, when several services are watched at once. */
   readonly label?: string;
-  /** Gives up when a task has fitted on no node for this long. @default never */
+  /** Gives up when a task has been unschedulable for this long. @default never */
   readonly placementPatienceMs?: number;
 }
 
 /** Exit status when a service fits on no node. */
 export const EXIT_UNPLACEABLE = 2;
 
-/** A service of which a task fits on no node. */
+/** A service has an unschedulable task. */
 export class Unplaceable extends SwarmError {
   constructor(reason: string) {
     super("failed-precondition", reason);

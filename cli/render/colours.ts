@@ -6,7 +6,7 @@ type Colour = (text: string) => string;
 
 const plain: Colour = (text) => text;
 
-/** First words of a state → its colour: green works, yellow is on its way or held back, red failed, grey is past. */
+/** First words of a state → its colour: green is healthy, yellow pending or held, red failed, grey ended. */
 const BY_STATE: Readonly<Record<string, Colour>> = {
   active: plain,
   broken: red,
@@ -35,13 +35,13 @@ const BY_STATE: Readonly<Record<string, Colour>> = {
   warning: yellow,
 };
 
-/** A state, and what may follow it, in the colour of its meaning. States that are not final are yellow. */
+/** A state, and what may follow it, in the state's colour. States that are not final are yellow. */
 export function colouredState(text: string): string {
   if (text.trim() === "") return text;
   return (BY_STATE[text.split(" ", 1)[0]!.toLowerCase()] ?? yellow)(text);
 }
 
-/** Running tasks of those wanted, `2/3`: green if all run, red if none does. */
+/** Running and desired tasks, `2/3`: green if all run, red if none does. */
 function colouredReplicas(text: string): string {
   const [, running, wanted] = /^(\d+)\/(\d+)/.exec(text) ?? [];
   if (running === undefined || wanted === "0") return text;
@@ -62,7 +62,7 @@ const BY_TITLE: Readonly<Record<string, Colour>> = {
   TROUBLE: red,
 };
 
-/** The text of a table's cell in the colour of its meaning. */
+/** Colours a table cell according to its state. */
 export function colouredCell(text: string, title: string): string {
   return text === "" ? text : (BY_TITLE[title] ?? plain)(text);
 }

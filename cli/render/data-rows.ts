@@ -9,7 +9,7 @@ import { OBJECT, type Listing, type Row } from "./listing.ts";
 /** The host name of the node with that ID. */
 type NameOf = (nodeId: string) => string;
 
-/** More nodes are counted in the table, not named. */
+/** Maximum number of nodes to name in the table; more are shown as a count. */
 const NAMED_NODES_MAX = 8;
 
 /** `image ls`. */

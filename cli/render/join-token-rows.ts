@@ -28,7 +28,7 @@ function expiry({ ExpiresAt }: JoinToken, now: number): string {
   return left > 0 ? `in ${humanDuration(left).toLowerCase()}` : ago(ExpiresAt, now);
 }
 
-/** Rows in the engine's order, the oldest first. */
+/** Rows in the server's order, the oldest first. */
 export function joinTokenRows(tokens: readonly JoinToken[], now: number): readonly Row[] {
   return tokens.map((token) => ({
     [OBJECT]: token,

@@ -45,7 +45,7 @@ function orderText({ Target, Hosts, FirstManager, DowntimeSeconds, GraceSeconds 
   );
 }
 
-/** The plan of a move, for people. */
+/** The migration plan as readable text. */
 export function planText(plan: Plan): string {
   const { Target, Hosts, Notes, Blockers } = plan;
   const hosts = Hosts.map(({ Hostname, Role, Tasks, Destination }) => [

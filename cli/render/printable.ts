@@ -3,7 +3,7 @@ const UNPRINTABLE = /[\p{Cc}\u2028\u2029\u202a-\u202e\u2066-\u2069]/gu;
 
 const SHORT: Readonly<Record<string, string>> = { "\n": "\\n", "\r": "\\r", "\t": "\\t" };
 
-/** `text` without characters that a terminal would obey. Instead they are written out, as `\n` or `\u001b`. */
+/** `text` with terminal control characters escaped, as `\n` or `\u001b`. */
 export function printable(text: string): string {
   return text.replace(
     UNPRINTABLE,

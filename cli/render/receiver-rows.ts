@@ -23,7 +23,7 @@ function resultOf({ Delivery }: Receiver): string {
   return Delivery.Error === undefined ? "ok" : `failed: ${Delivery.Error}`;
 }
 
-/** Rows in the engine's order, the oldest first. */
+/** Rows in the server's order, the oldest first. */
 export function receiverRows(receivers: readonly Receiver[], now: number): readonly Row[] {
   return receivers.map((receiver) => ({
     [OBJECT]: receiver,

@@ -1,6 +1,6 @@
 import type { ServerVersion } from "../../lib/docker-api/types.ts";
 
-/** This program and what runs it. */
+/** This program and its runtime. */
 export interface ClientVersion {
   readonly Version: string;
   readonly NodeVersion: string;

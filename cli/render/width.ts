@@ -2,7 +2,7 @@
 const WIDE =
   /[\u1100-\u115f\u2e80-\u303e\u3041-\ua4cf\ua960-\ua97f\uac00-\ud7a3\uf900-\ufaff\ufe10-\ufe19\ufe30-\ufe6f\uff01-\uff60\uffe0-\uffe6\u{17000}-\u{18aff}\u{1b000}-\u{1b2ff}\u{20000}-\u{3fffd}]|\p{Emoji_Presentation}/u;
 
-/** Marks that are drawn on the character before them, and invisible ones. */
+/** Combining marks and invisible characters. */
 const WITHOUT_WIDTH = /[\p{Mn}\p{Me}\p{Cf}\u1160-\u11ff]/u;
 
 function widthOf(character: string): number {
@@ -18,7 +18,7 @@ export function displayWidth(text: string): number {
   return width;
 }
 
-/** `text` in exactly `columns`: with spaces after it, or cut, the last character an ellipsis. */
+/** Pads `text` with spaces or truncates it with an ellipsis to exactly `columns`. */
 export function fitted(text: string, columns: number): string {
   const width = displayWidth(text);
   if (width <= columns) return text + " ".repeat(columns - width);

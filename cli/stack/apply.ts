@@ -16,7 +16,7 @@ import { watchStack } from "./watch-stack.ts";
 export interface ApplyFlags {
   readonly detach?: boolean;
   readonly plan?: boolean;
-  /** The plan that is to be carried out, and no other. */
+  /** The id of the only plan that may be applied. */
   readonly planned?: string;
   readonly prune?: boolean;
   readonly resolveImage?: ResolveImage;

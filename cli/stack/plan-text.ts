@@ -8,7 +8,7 @@ import type { ObjectChange, ServiceChange, StackPlan } from "../../lib/docker-ap
 import { formatBytes } from "../../lib/units.ts";
 import { printable } from "../render/printable.ts";
 
-/** What tasks reserve on their nodes, counted together. */
+/** The total reservations of tasks. */
 interface Needs {
   readonly tasks: number;
   readonly nanoCpus: number;
@@ -73,7 +73,7 @@ function placesOf(shares: ServicePlan["Placements"]): Places {
   return places;
 }
 
-/** What the replacement of tasks needs until it is over. */
+/** The resources needed while tasks are being replaced. */
 function surgeOf({ UpdateConfig: update, TaskTemplate }: ServiceSpec, replaced: number): Needs {
   if (update?.Order !== "start-first") return NO_NEEDS;
   return needsOf(Math.min(replaced, update.Parallelism || replaced), TaskTemplate.Resources);
@@ -86,7 +86,7 @@ function taskLines(spec: ServiceSpec, plan: ServicePlan, present: Places): reado
   const added =
     [...placed.values()].reduce((total, tasks) => total + tasks, 0) + Waiting - Replaced;
   const leaving = [...present].map(([node, tasks]) => Math.max(0, tasks - (placed.get(node) ?? 0)));
-  // Only if all tasks are replaced is it known which ones.
+  // The replaced tasks are known only if all are replaced.
   const isAll = Kept + Removed + Waiting === 0;
   const moved = isAll ? leaving.reduce((total, tasks) => total + tasks, 0) : 0;
   const parts = [

@@ -18,7 +18,7 @@ import { workOf } from "../work.ts";
 const EXIT_FAILED = 1;
 
 /**
- * Shows services converging, all at once, and ends with a verdict on each. Throws {@link QuietExit} when one failed
+ * Shows services converging, all at once, and ends with the result for each. Throws {@link QuietExit} when one failed
  * or fits nowhere. Ctrl-C stops watching, not the deployment.
  */
 export async function watchStack(

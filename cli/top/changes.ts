@@ -2,10 +2,10 @@ import type { Api } from "../../client/api.ts";
 import type { Finding } from "../../lib/docker-api/skep-types.ts";
 import { verdictsOn } from "../progress/advice.ts";
 
-/** Most services for whose waiting tasks the scheduler is asked after each reading. */
+/** Maximum number of services whose pending tasks the scheduler is asked about per refresh. */
 const ASKED_MAX = 10;
 
-/** The smallest change that would give the waiting tasks of a service a node, by the service's id. */
+/** The smallest change that would make pending tasks schedulable, by service id. */
 export async function smallestChanges(
   api: Api,
   findings: readonly Finding[],

@@ -9,7 +9,7 @@ import { printable } from "../render/printable.ts";
 import { taskName } from "../render/task-rows.ts";
 import type { Subject } from "./core/lists.ts";
 
-/** Lines that are read of the log of each task. */
+/** Number of log lines read per task. */
 const TAIL = 200;
 
 /** Reads the last lines of logs, one log at a time. */
@@ -21,7 +21,7 @@ export class LogTail {
     this.#api = api;
   }
 
-  /** The last lines of a service's or task's log, or why there are none. Ends the reading before. */
+  /** The last lines of a service's or task's log, or why there are none. Cancels the previous read. */
   async read({ kind, id, name }: Subject, swarm: Swarm): Promise<readonly string[]> {
     this.#stream?.destroy();
     const task = swarm.tasks.find(({ ID }) => ID === id);
@@ -45,7 +45,7 @@ export class LogTail {
   }
 }
 
-/** Each line after the name of its task. */
+/** Prefixes each line with its task's name. */
 function textsOf(lines: readonly Line[], swarm: Swarm): readonly string[] {
   const services = new Map(swarm.services.map((service) => [service.ID, serviceName(service)]));
   const view = { serviceName: (id: string): string => services.get(id) ?? id };

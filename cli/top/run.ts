@@ -19,7 +19,7 @@ import { UsageMeter } from "./usage.ts";
 /** How often usage and durations are drawn again, milliseconds. */
 const REDRAW_MS = 1_000;
 
-/** How long one picture waits for the usage of tasks, milliseconds: two samples are a second apart. */
+/** How long one snapshot waits for the usage of tasks, milliseconds: two samples are a second apart. */
 const USAGE_WAIT_MS = 3_000;
 
 async function readSwarm(api: Api): Promise<Omit<Known, "usage" | "now">> {
@@ -40,7 +40,7 @@ function focusOf({ views }: State): Focus | undefined {
   return views.flatMap((view) => ("subject" in view ? view.subject : []))[0];
 }
 
-/** Prints one picture of the swarm. */
+/** Prints one snapshot of the swarm. */
 export async function printPicture(api: Api, context: Context): Promise<void> {
   const { clock, out, signal } = context;
   const found = await readSwarm(api);

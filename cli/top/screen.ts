@@ -2,10 +2,10 @@ import { emitKeypressEvents, type Key } from "node:readline";
 import type { Terminal } from "../context.ts";
 import { changes } from "./core/draw.ts";
 
-/** Changes to the other screen of the terminal, which leaves the first one as it is. */
+/** Switches to the terminal's alternate screen, which preserves the main one. */
 const ENTER = "\u001b[?1049h";
 
-/** An empty screen without a cursor, on which long lines are not broken. */
+/** Clears the screen, hides the cursor and disables line wrapping. */
 const CLEAR = "\u001b[0m\u001b[?25l\u001b[?7l\u001b[2J";
 
 const LEAVE = "\u001b[0m\u001b[?7h\u001b[?25h\u001b[?1049l";
@@ -32,7 +32,7 @@ export class Screen {
     // A mode that is already set is not set again, though a shell may have changed it.
     this.#terminal.setRaw(false);
     this.#terminal.setRaw(true);
-    // Entered twice, the other screen would forget where the cursor was on the first.
+    // Entering the alternate screen twice would lose the saved cursor position.
     if (!this.#isOpen) this.#terminal.output.write(ENTER);
     this.#isOpen = true;
     this.clear();
@@ -60,7 +60,7 @@ export class Screen {
   }
 }
 
-/** Calls `press` with each key, and `ended` when there will be no more. Returns a function that ends this. */
+/** Calls `press` with each key, and `ended` at the end of input. Returns a function that unsubscribes. */
 export function listen(
   { input }: Terminal,
   press: (key: string) => void,

@@ -12,7 +12,7 @@ import type { Sample } from "../../lib/docker-api/skep-types.ts";
 import { isRunning } from "../../client/views/choose-task.ts";
 import type { Usage } from "./core/lists.ts";
 
-/** Most tasks that are measured: their ids have to fit into the address of a request. With more, none is. */
+/** Maximum number of tasks to measure, because their ids must fit in a URL. Above it, none is measured. */
 const TASKS_MAX = 500;
 
 /**
@@ -55,7 +55,7 @@ export class UsageMeter {
     if (ids !== "") void this.#read(ids);
   }
 
-  /** Ends the measurement. What is known stays. */
+  /** Stops measuring and keeps the samples. */
   close(): void {
     this.#ids = "";
     this.#stream?.destroy();
@@ -74,7 +74,7 @@ export class UsageMeter {
       this.#stream = stream;
       for await (const line of linesOf(stream)) this.#add(JSON.parse(line) as Sample);
     } catch {
-      // An engine without this, a role that does not allow it, or a task that has just ended.
+      // A server without this route, a role that does not allow it, or a task that has just ended.
     }
     // A later call of `measure` tries again.
     if (ids === this.#ids) this.#ids = "";

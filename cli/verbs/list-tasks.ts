@@ -47,7 +47,7 @@ export async function printTasks(
   });
   context.out.write(renderListing(TASK_LISTING, rows, flags));
   if (flags.quiet || flags.format) return;
-  // On standard error: the table stays as Docker's.
+  // Printed to standard error, so that the table matches Docker's.
   for (const task of tasks) {
     const left = volumesLeftOn(task);
     if (left !== "") context.err.write(`${taskName(task, names)}: ${leftVolumesText(left)}\n`);
@@ -60,7 +60,7 @@ export async function findTasks(
   { filter }: TaskListFlags,
   among: { readonly service?: readonly string[]; readonly node?: readonly string[] },
 ): Promise<readonly Task[]> {
-  // The values of one filter are alternatives, so the API cannot take both the user's and these.
+  // The values of one filter are ORed, so the API cannot take both the user's and these.
   const filters = { ...among, ...(await resolveSelf(api, groupFilters(filter))) };
   const query = { filters: filtersQuery(filters) };
   const tasks = await api.request<Task[]>({ method: "GET", path: "/tasks", query });
@@ -88,7 +88,7 @@ export async function listTasks(
   if (missing.length > 0) throw new PartialFailure(1);
 }
 
-/** Says on standard error how far releases are: the table stays as Docker's. */
+/** Prints the progress of releases to standard error, so that the table matches Docker's. */
 function printReleases(services: readonly Service[], context: Context): void {
   for (const service of services) {
     const text = releaseText(service);
@@ -113,7 +113,7 @@ async function findServices(
   return { services, missing };
 }
 
-/** Replaces `self` in `--filter node=self`, which the engine does not know. */
+/** Replaces `self` in `--filter node=self`, which the server does not know. */
 async function resolveSelf(
   api: Api,
   filters: Readonly<Record<string, readonly string[]>>,

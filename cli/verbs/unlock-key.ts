@@ -12,8 +12,8 @@ export async function readUnlockKey(api: Api): Promise<string> {
 }
 
 /**
- * A paragraph about `old`, a key that was just replaced: managers that are away need it for their next start. Empty
- * when all managers are reachable.
+ * A paragraph about `old`, a key that was just replaced: unreachable managers need it for their next start. Empty when
+ * all managers are reachable.
  */
 export async function oldKeyAdvice(api: Api, old: string): Promise<string> {
   if (old === "") return "";

@@ -69,7 +69,7 @@ async function runBackup(
   if (!isSealed) report(IN_CLEAR);
 }
 
-/** Streams the swarm's state from the engine. */
+/** Streams the swarm's state from swarmd. */
 async function readState(api: Api, { signal }: Context): Promise<AsyncIterable<Uint8Array>> {
   const body = await api.stream({ method: "GET", path: "/skep/v1/backup" });
   return (async function* () {

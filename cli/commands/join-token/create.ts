@@ -48,7 +48,7 @@ export function addJoinTokenCreate(command: SwarmCommand, context: Context): voi
     )
     .addOption(uintFlag("uses", "Number of nodes that may join with it (default unlimited)"))
     .action(async (flags: CreateFlags) => {
-      // To the API, 0 means no limit, which is the opposite of what it says here.
+      // To the API, 0 means no limit, which is the opposite of what the user asked for.
       for (const flag of ["expires", "uses"] as const)
         if (flags[flag] === 0)
           throw new SwarmError("invalid", `--${flag} must be above 0: for no limit, leave it out`);

@@ -3,7 +3,7 @@ import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { forEachName } from "../../verbs/each.ts";
 
-/** `swarm node activate`: the way back from `node drain` and from `--availability pause`. */
+/** `swarm node activate`: undoes `node drain` and `--availability pause`. */
 export function addNodeActivate(command: SwarmCommand, context: Context): void {
   command
     .argument("NODE")

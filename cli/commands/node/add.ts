@@ -39,7 +39,7 @@ export function addNodeAdd(command: SwarmCommand, context: Context): void {
         pack: packageOf(flags),
       };
       const manager = flags.init ? undefined : await swarmdOf(command, context);
-      // Fails with the next step where this is no manager.
+      // Fails with advice if this node is not a manager.
       if (manager) await listNodes(manager);
       context.out.write("Adding nodes\n");
       await addNodes(hostWorkOf(context), hosts, manager, options);

@@ -3,7 +3,7 @@ import type { Context } from "../../context.ts";
 import { boolFlag } from "../../flags/option.ts";
 import { forEachName } from "../../verbs/each.ts";
 
-/** `swarm node evict`: ends the wait for nodes that are away. */
+/** `swarm node evict`: stops waiting for unreachable nodes. */
 export function addNodeEvict(command: SwarmCommand, context: Context): void {
   command
     .argument("[NODE...]")

@@ -29,7 +29,7 @@ export function addNodeLs(parent: SwarmCommand, context: Context): void {
   });
 }
 
-/** Says on standard error what is wrong with nodes that are ready: the table stays as Docker's. */
+/** Prints the problems of ready nodes to standard error, so that the table matches Docker's. */
 function printFaults(nodes: readonly Node[], context: Context): void {
   for (const node of nodes) {
     const { ID, Description, Status } = node;

@@ -31,7 +31,7 @@ export function addNodeRm(parent: SwarmCommand, context: Context): void {
     });
 }
 
-/** Names the data that has left the swarm with the node. */
+/** Lists the data that was removed from the swarm with the node. */
 function dataNotice(node: string, { copies, failure }: NodeData): readonly string[] {
   if (failure !== "")
     return [`Local volumes of node ${node} stay on its disk. They could not be listed: ${failure}`];

@@ -111,7 +111,7 @@ async function findSource(api: Api, name: string): Promise<Source> {
   return serviceSource(target.service);
 }
 
-/** Where the log of a service is. */
+/** The log source for a service. */
 export function serviceSource(service: Service): Source {
   const replicas = service.Spec.Mode?.Replicated?.Replicas ?? 1;
   return {
@@ -138,7 +138,7 @@ async function copyRaw(stream: Readable, { out }: Context): Promise<void> {
   }
 }
 
-/** Throws {@link QuietExit} at the end when the engine has reported missing logs. */
+/** Throws {@link QuietExit} at the end when swarmd has reported missing logs. */
 async function printFrames(
   stream: Readable,
   flags: LogFlags,

@@ -38,7 +38,7 @@ export function addServiceMove(command: SwarmCommand, context: Context): void {
     });
 }
 
-/** On a terminal, shows the data that the move would leave. Returns true if there is some and the user accepts that. */
+/** On a terminal, shows the data that the move would leave behind. Returns true if the user accepts leaving some. */
 async function askToLeaveData(
   api: Api,
   replica: Replica,

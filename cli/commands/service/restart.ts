@@ -8,7 +8,7 @@ import { watchService } from "../../progress/watch.ts";
 import { addDetachFlags, type RunFlags } from "../../service/flags.ts";
 import { forEachName } from "../../verbs/each.ts";
 
-/** `swarm service restart`: replaces the tasks as an update does that changes nothing. */
+/** `swarm service restart`: replaces the tasks with a rolling update of the unchanged spec. */
 export function addServiceRestart(command: SwarmCommand, context: Context): void {
   command.argument("SERVICE").argument("[SERVICE...]");
   addDetachFlags(command).action(

@@ -54,8 +54,8 @@ export function addServiceRollback(parent: SwarmCommand, context: Context): void
 }
 
 /**
- * What a rollback restores by itself: the previous specification or, if that was only restarted since, the latest
- * revision that differs.
+ * The default rollback target: the previous specification or, if that was only restarted since, the latest revision
+ * that differs.
  */
 async function revisionBefore(
   api: Api,

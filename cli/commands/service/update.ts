@@ -90,7 +90,7 @@ function refuseChanges(command: SwarmCommand): void {
     );
 }
 
-/** What the flags ask of the running update; undefined if they change the service instead. */
+/** The requested action on the running update; undefined if they change the service instead. */
 function steeringOf(flags: AllFlags, command: SwarmCommand): Steering | undefined {
   const action = (["abort", "continue", "pause"] as const).find((one) => flags[one]);
   if (!action) return undefined;

@@ -70,8 +70,8 @@ function named(name: string, error: unknown, { signal }: Context): unknown {
 }
 
 /**
- * Whether the service is back at an earlier specification because a user wanted it. That makes a new revision; the
- * rollback of a failed update returns to one before the last.
+ * Whether a user rolled the service back. That creates a new revision, whereas the automatic rollback of a failed
+ * update returns to an earlier one.
  */
 async function isWantedRollback(api: Api, service: Service): Promise<boolean> {
   if (!service.UpdateStatus?.State?.startsWith("rollback")) return false;

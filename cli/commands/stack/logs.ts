@@ -3,7 +3,7 @@ import type { Context } from "../../context.ts";
 import { readKnownStack } from "../../../client/stack/stack-objects.ts";
 import { addLogFlags, runLogs, serviceSource, type LogFlags } from "../service/logs.ts";
 
-/** `swarm stack logs`: of all its services at once, each line with where it comes from. */
+/** `swarm stack logs`: the merged logs of all its services, each line prefixed with its source. */
 export function addStackLogs(parent: SwarmCommand, context: Context): void {
   const command = parent
     .command("logs")

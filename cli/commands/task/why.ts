@@ -60,10 +60,7 @@ async function findTask(api: Api, name: string): Promise<Task> {
   );
 }
 
-/**
- * Describes the failures in the place of a task that does not run, and the last output there; empty without
- * failures.
- */
+/** Describes the failures and last output in the slot or node of a task that is not running; empty without failures. */
 async function failuresText(api: Api, task: Task): Promise<string> {
   if (task.Status.State === "running" || !task.ServiceID) return "";
   const place = placeOf(task);

@@ -2,7 +2,7 @@ import { InvalidArgumentError, type Option } from "commander";
 import type { SwarmCommand } from "../../command.ts";
 import { choiceFlag, textFlag } from "../../flags/option.ts";
 
-/** Which of several volumes with one name is meant. */
+/** Selects among volumes with the same name. */
 export interface PlaceFlags {
   readonly node?: string;
   readonly runtime?: string;

@@ -25,16 +25,16 @@ export interface Canvas {
 /** Spaces between columns. */
 const GAP = 2;
 
-/** Before the chosen line. */
+/** Prefix of the selected line. */
 const MARK = "> ";
 
-/** Names are not cut further than this. */
+/** Minimum width of a truncated name. */
 const NAME_COLUMNS_MIN = 10;
 
-/** Fewest lines of a list with its titles. With less room, only the one that the keys move in is shown. */
+/** Minimum height of a list, including its header. With less room, only the focused list is shown. */
 const LIST_ROWS_MIN = 3;
 
-/** The part of the screen that may tell about the chosen line. */
+/** The share of the screen available for details of the selected line. */
 const ABOUT_SHARE = 0.25;
 
 /** Draws the text of a cell, without changing its width, by the title of its column. */
@@ -101,7 +101,7 @@ function logBody(state: State, room: number, columns: number): readonly string[]
   ];
 }
 
-/** The lists, and below them what is to say about the chosen line. */
+/** The lists, followed by details of the selected line. */
 function withAbout(state: State, shown: Shown, room: number, canvas: Canvas): readonly string[] {
   const about = aboutLines(
     chosenEntry(state, shown),
@@ -134,7 +134,7 @@ function withAbout(state: State, shown: Shown, room: number, canvas: Canvas): re
 const chosenIn = (state: State, { entries }: List): number =>
   chosenIndex(state.chosen[choiceName(state)], entries);
 
-/** Shares `room` lines among lists that need `needs`: equally, and what is left first to the one at `focus`. */
+/** Shares `room` lines among lists that need `needs`: equally, and the remainder first to the one at `focus`. */
 export function shares(needs: readonly number[], room: number, focus: number): readonly number[] {
   if (room < needs.length * LIST_ROWS_MIN) return needs.map((_, at) => (at === focus ? room : 0));
   const fair = Math.floor(room / needs.length);
@@ -148,7 +148,7 @@ export function shares(needs: readonly number[], room: number, focus: number): r
   return sizes;
 }
 
-/** What is wrong with the chosen line, and the commands. They come first when there is no room for all. */
+/** The selected line's problem and commands. The commands take priority when space is short. */
 function aboutLines(entry: Entry | undefined, most: number, columns: number): readonly string[] {
   if (!entry) return [];
   const texts = entry.commands.map(([what, command]) => `${what}: ${command}`);
@@ -177,7 +177,7 @@ function widthsOf({ titles, entries }: List, columns: number): readonly number[]
   });
 }
 
-/** A list in `room` lines, the first with its titles. The chosen line is always among them. */
+/** Draws a list in `room` lines, including its header. The selected line is always visible. */
 function listLines(
   list: List,
   room: number,
@@ -214,7 +214,7 @@ function listLines(
   return [bold(line(blank, titles)), ...rows, ...none];
 }
 
-/** All lists in full, for outputs that are no terminal. */
+/** All lists in full, for non-terminal output. */
 export function picture({ summary, ...lists }: Lists): string {
   const tables = LIST_NAMES.map((name) => lists[name])
     .filter(({ entries }) => entries.length > 0)
@@ -222,7 +222,7 @@ export function picture({ summary, ...lists }: Lists): string {
   return [`${summary}\n`, ...tables].join("\n");
 }
 
-/** What changes the screen from the lines `before` to `after`. */
+/** The terminal output that turns the lines `before` into `after`. */
 export function changes(before: readonly string[], after: readonly string[]): string {
   return after
     .map((line, at) => (line === before[at] ? "" : `\u001b[${at + 1};1H\u001b[0m${line}\u001b[K`))

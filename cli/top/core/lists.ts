@@ -30,19 +30,19 @@ export interface Usage {
   readonly memory: number | undefined;
 }
 
-/** What is known of the swarm at a time. */
+/** A snapshot of the swarm. */
 export interface Known {
   readonly swarm: Swarm;
   readonly findings: readonly Finding[];
   /** By the ids of running tasks. */
   readonly usage: ReadonlyMap<string, Usage>;
-  /** The smallest change that would give the waiting tasks of a service a node, by the service's id. */
+  /** The smallest change that would make pending tasks schedulable, by service id. */
   readonly changes: ReadonlyMap<string, string>;
   /** Milliseconds since the epoch. */
   readonly now: number;
 }
 
-/** What a line of a list is about. */
+/** The object that a line represents. */
 export interface Subject {
   readonly kind: "node" | "service" | "task";
   readonly id: string;
@@ -53,13 +53,13 @@ export interface Subject {
 export interface Entry {
   readonly subject: Subject;
   readonly cells: readonly string[];
-  /** What is wrong, in full; empty when all is well. */
+  /** The full description of the problem; empty if healthy. */
   readonly about: string;
-  /** What can be done next: a word, and the command that does it. */
+  /** Suggested actions: a label and a command. */
   readonly commands: readonly (readonly [what: string, command: string])[];
 }
 
-/** A table whose lines can be chosen. */
+/** A table whose lines can be selected. */
 export interface List {
   readonly titles: readonly string[];
   readonly entries: readonly Entry[];
@@ -72,13 +72,13 @@ export type ListName = (typeof LIST_NAMES)[number];
 
 /** The three lists, and what concerns the whole swarm. */
 export interface Lists extends Readonly<Record<ListName, List>> {
-  /** How much there is of everything, and how much of it is not well. */
+  /** Total and unhealthy counts of each kind of object. */
   readonly summary: string;
 }
 
 const UNKNOWN = "-";
 
-/** Users' text in an entry, without characters that a terminal would obey. */
+/** Escapes control characters in an entry's user-supplied text. */
 function entry(
   subject: Subject,
   cells: readonly string[],
@@ -99,7 +99,7 @@ const textOf = ({ Cause, Evidence }: Finding): string =>
 const counted = ({ length }: readonly Entry[], word: string): string =>
   `${length} ${word}${length === 1 ? "" : "s"}`;
 
-/** The lists of the first view. What is not well comes first. */
+/** The lists of the first view. Unhealthy entries come first. */
 export function listsOf(known: Known): Lists {
   const { findings } = known;
   const nodes = nodeEntries(known, findings);
@@ -187,7 +187,7 @@ function nodeEntries({ swarm, usage }: Known, findings: readonly Finding[]): rea
   return worstFirst(entries);
 }
 
-/** Entries with a trouble come first, each part in the order of names. */
+/** Sorts entries with a problem first, then by name. */
 function worstFirst(entries: readonly Entry[]): readonly Entry[] {
   const rank = ({ about }: Entry): number => (about === "" ? 1 : 0);
   return entries.toSorted((a, b) => rank(a) - rank(b) || byName(a.subject.name, b.subject.name));

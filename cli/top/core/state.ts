@@ -1,13 +1,13 @@
 import { LIST_NAMES, matching, tasksOf } from "./lists.ts";
 import type { Entry, Known, List, ListName, Lists, Subject } from "./lists.ts";
 
-/** Most characters of a filter. */
+/** Maximum length of a filter. */
 const FILTER_MAX = 64;
 
 /** Lines that PgUp and PgDn move by. */
 const PAGE = 10;
 
-/** What fills the screen. Each view has its own filter. */
+/** A full-screen view. Each view has its own filter. */
 export type View =
   | { readonly kind: "lists"; readonly filter: string }
   | { readonly kind: "tasks"; readonly filter: string; readonly subject: Subject }
@@ -22,27 +22,27 @@ export type View =
     }
   | { readonly kind: "help"; readonly filter: string };
 
-/** The chosen line of a list. It stays with its object when the list changes. */
+/** The selected line of a list. It stays with its object when the list changes. */
 interface Choice {
   readonly id: string;
-  /** Where it was, for when it is gone. */
+  /** Its last index, used if the object disappears. */
   readonly index: number;
 }
 
 /** What the user has chosen with the keyboard. */
 export interface State {
-  /** The views that were opened one from the other; the last one is shown. */
+  /** The stack of open views; the last one is shown. */
   readonly views: readonly View[];
-  /** The list that the keys move in. */
+  /** The focused list. */
   readonly focus: ListName;
   readonly chosen: Readonly<Partial<Record<ListName | "tasks", Choice>>>;
   /** Whether keys are added to the filter. */
   readonly isTyping: boolean;
-  /** An answer to the last key; empty without one. */
+  /** Feedback on the last key; empty without one. */
   readonly notice: string;
 }
 
-/** What a key asks of the shell. */
+/** The side effect of a key, which the shell performs. */
 export type Action =
   | { readonly kind: "leave" }
   | { readonly kind: "suspend" }
@@ -54,7 +54,7 @@ export interface Shown {
   readonly lists: Lists;
 }
 
-/** The first view, with the services chosen. */
+/** The first view, with the services focused. */
 export const START: State = {
   views: [{ kind: "lists", filter: "" }],
   focus: "services",
@@ -68,26 +68,26 @@ export function viewOf({ views }: State): View {
   return views.at(-1) ?? { kind: "lists", filter: "" };
 }
 
-/** The list that the keys move in, filtered; undefined in views without one. */
+/** The focused list, filtered; undefined in views without one. */
 export function listOf(state: State, { known, lists }: Shown): List | undefined {
   const view = viewOf(state);
   if (view.kind === "lists") return matching(lists[state.focus], view.filter);
   return view.kind === "tasks" ? matching(tasksOf(view.subject, known), view.filter) : undefined;
 }
 
-/** Position of the chosen line in `entries`; 0 if there are none. */
+/** Position of the selected line in `entries`; 0 if there are none. */
 export function chosenIndex(choice: Choice | undefined, entries: readonly Entry[]): number {
   const found = entries.findIndex(({ subject }) => subject.id === choice?.id);
   if (found >= 0) return found;
   return Math.max(0, Math.min(choice?.index ?? 0, entries.length - 1));
 }
 
-/** The name under which the choice in the shown list is kept. */
+/** The key under which the visible list's selection is stored. */
 export function choiceName(state: State): ListName | "tasks" {
   return viewOf(state).kind === "tasks" ? "tasks" : state.focus;
 }
 
-/** The chosen line; undefined in an empty list. */
+/** The selected line; undefined in an empty list. */
 export function chosenEntry(state: State, shown: Shown): Entry | undefined {
   const entries = listOf(state, shown)?.entries ?? [];
   return entries[chosenIndex(state.chosen[choiceName(state)], entries)];
@@ -120,8 +120,7 @@ export interface Pressed {
 }
 
 /**
- * Answers a key: a character, or the name of a key as Node's `readline` gives it, with `ctrl-` and `shift-` before
- * it.
+ * Handles a key: a character, or the name of a key as Node's `readline` gives it, with `ctrl-` and `shift-` before it.
  */
 export function press(before: State, key: string, shown: Shown): Pressed {
   const state = { ...before, notice: "" };
@@ -189,7 +188,7 @@ function help(state: State): State {
   return { ...state, views: [...state.views, { kind: "help", filter: "" }] };
 }
 
-/** The service of a waiting task stands for it: the task itself has neither others nor a log. */
+/** A pending task has no related tasks and no log, so its service is used instead. */
 function ownerOf({ subject }: Entry, { known: { swarm } }: Shown): Subject {
   const task = swarm.tasks.find(({ ID }) => ID === subject.id);
   const id = task?.ServiceID;
