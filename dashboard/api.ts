@@ -5,11 +5,11 @@ import { SwarmError } from "../lib/errors.ts";
 import { jsonWithoutBidi } from "./core/text.ts";
 import { ERROR_HEADER } from "../lib/docker-api/extensions.ts";
 
-/** What the page says when nobody answers it. */
+/** The message shown when the server does not respond. */
 export const ENDED =
   "The program that serves this page has stopped, or cannot be reached. For a new link: swarm dashboard";
 
-/** Sends a request to swarmd. Throws its refusal. */
+/** Sends a request to swarmd. Throws on an error response. */
 export async function send(call: Call, signal: AbortSignal): Promise<Response> {
   const { method, path, query = {}, body } = call;
   const pairs = Object.entries(query).flatMap(([key, value]) =>
@@ -29,8 +29,8 @@ export async function send(call: Call, signal: AbortSignal): Promise<Response> {
 }
 
 /**
- * Reads JSON that is to be shown. Unless `query` has another `consistency`, it is what the manager that was asked knows:
- * no other manager is disturbed.
+ * Reads JSON that is to be shown. Unless `query` has another `consistency`, the queried manager answers from its local
+ * state, without contacting other managers.
  */
 export async function read<T>(path: string, query: Query, signal: AbortSignal): Promise<T> {
   const call = { method: "GET", path, query: { consistency: "local", ...query } } as const;
@@ -55,7 +55,7 @@ export function changeApi(signal: AbortSignal): Requests {
   };
 }
 
-/** The chunks of an endless answer. */
+/** The chunks of a streaming response. */
 export async function* chunks(
   path: string,
   query: Query,

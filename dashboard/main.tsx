@@ -13,7 +13,7 @@ import { useAnswer } from "./use-answer.ts";
 import { useKey } from "./use-key.ts";
 import { useSwarm } from "./use-swarm.ts";
 
-/** How long the page says that an action has ended. */
+/** How long the notice of a finished action is shown. */
 const NOTICE_MS = 5_000;
 
 function App(): JSX.Element {

@@ -1,6 +1,6 @@
 import type { Route } from "./route.ts";
 
-/** A screen that every page leads to. */
+/** A menu entry. */
 export interface MenuItem {
   readonly title: string;
   readonly link: string;

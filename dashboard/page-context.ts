@@ -2,13 +2,13 @@ import { createContext } from "preact";
 import { useContext } from "preact/hooks";
 import type { Action } from "./actions/action.ts";
 
-/** What every part of the page may need. */
+/** The context shared by all components. */
 export interface Page {
   /** Whether the user's role allows a route, such as `DELETE /services/:id`. False until that is known. */
   readonly may: (route: string) => boolean;
   /** Opens the dialog of an action. */
   readonly begin: (action: Action) => void;
-  /** Grows when an action has ended, so that lists without events are read again. */
+  /** Incremented when an action has ended, so that lists without events are read again. */
   readonly done: number;
 }
 

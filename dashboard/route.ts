@@ -18,7 +18,7 @@ const PLAIN = [
 /** Screens of one object, by the first word of their address, as in `#/services/NAME`. */
 const NAMED = { services: "service", stacks: "stack", nodes: "node", deploy: "editor" } as const;
 
-/** What the address shows. The editor of a new stack has no name, and a shell is at `#/tasks/ID/terminal`. */
+/** The screen that a URL selects. The editor of a new stack has no name, and a shell is at `#/tasks/ID/terminal`. */
 export type Route =
   | { readonly screen: "overview" | (typeof PLAIN)[number] }
   | { readonly screen: (typeof NAMED)[keyof typeof NAMED]; readonly name: string }

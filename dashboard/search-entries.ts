@@ -1,4 +1,4 @@
-/** What the search finds: screens, objects, and what can be done with them. */
+/** The search entries: screens, objects and their actions. */
 import { isStackFiles, swarmImages } from "../client/views/inventory.ts";
 import { stackOf } from "../client/views/stacks.ts";
 import { nodeName, serviceName, type Swarm } from "../client/views/swarm.ts";
@@ -92,7 +92,7 @@ function objectsOf(swarm: Swarm, others: Others): readonly Found[] {
   ];
 }
 
-/** The entries that have all words of `query`, and that `may` allows. Objects come before what can be done with them. */
+/** The entries that have all words of `query`, and that `may` allows. Objects come before their actions. */
 export function search(
   query: string,
   { swarm, others }: { readonly swarm: Swarm; readonly others: Others },

@@ -2,16 +2,16 @@ import { useEffect, useState } from "preact/hooks";
 import { read } from "./api.ts";
 import type { Query } from "../client/api.ts";
 
-/** What the engine has answered last. */
+/** The server's latest response. */
 export interface Answer<T> {
   readonly value: T | undefined;
-  /** Why there is no newer answer; empty when there is one. */
+  /** The error of the last request; empty if it succeeded. */
   readonly error: string;
 }
 
 /**
- * Reads `path` from the engine when a screen opens, and again when `key` changes. What is known
- * is shown until there is something newer.
+ * Reads `path` from the server when a screen opens, and again when `key` changes. The previous response is shown until
+ * a new one arrives.
  */
 export function useAnswer<T>(path: string, query: Query, key: unknown): Answer<T> {
   const [answer, setAnswer] = useState<Answer<T>>({ value: undefined, error: "" });

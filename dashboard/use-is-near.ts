@@ -3,10 +3,10 @@ import { useEffect, useState } from "preact/hooks";
 
 /** Distance from the window within which elements are drawn, so that scrolling does not show them missing. */
 const NEAR = "600px";
-/** Most elements that begin to be drawn in one frame. A jump brings dozens near at once. */
+/** Maximum number of elements first rendered in one frame. A scroll jump brings dozens into range at once. */
 const PER_FRAME_MAX = 5;
 
-/** Tells each of the elements that have come near and wait for their frame. */
+/** Callbacks of the elements that are near the viewport and waiting to be rendered. */
 const waiting = new Set<() => void>();
 let isPlanned = false;
 

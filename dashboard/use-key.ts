@@ -1,6 +1,6 @@
 import { useLayoutEffect } from "preact/hooks";
 
-/** Whether the key goes to something that the user types into, or to a dialog. */
+/** Whether the key goes to a text input, or to a dialog. */
 function isTaken(event: KeyboardEvent): boolean {
   const [target] = event.composedPath();
   if (!(target instanceof HTMLElement)) return false;

@@ -3,7 +3,7 @@ import type { Retrying } from "../../client/calls/read-modify-write.ts";
 import { shellWord } from "../../lib/words.ts";
 import type { PairChanges } from "../core/pairs.ts";
 
-/** Something that an action asks for. */
+/** An input field of an action. */
 export interface Field {
   readonly name: string;
   readonly label: string;
@@ -19,27 +19,27 @@ export interface Field {
 /** The value of the field with that name. */
 export type Values = (name: string) => string;
 
-/** What an action needs while it runs. Its signal aborts when the user cancels it. */
+/** The context of a running action. Its signal aborts when the user cancels it. */
 export interface ActionWork extends Retrying {
   readonly api: Requests;
   /** Adds a line that the user should read. The dialog then stays open. */
   readonly onWarning: (text: string) => void;
-  /** Replaces the line that says what it is doing. */
+  /** Replaces the progress line. */
   readonly onStep: (text: string) => void;
   /** Shows a command that the user has to run next. */
   readonly onNext: (command: string) => void;
 }
 
-/** A change of the swarm. It is run from a dialog that shows the command that does the same. */
+/** A change of the swarm. It is run from a dialog that shows the equivalent command. */
 export interface Action {
-  /** On its button, and with the name of its object. */
+  /** The button's label, and the title that includes the object's name. */
   readonly label: string;
   readonly title: string;
   /** The route that the user's role must allow. */
   readonly needs: string;
   readonly isDestructive?: boolean;
   readonly fields?: readonly Field[];
-  /** What it does to the swarm, in sentences; and more that the manager has to be asked for. */
+  /** Its effects on the swarm, in sentences, and further effects fetched from the manager. */
   readonly affects?: readonly string[];
   readonly forecast?: (signal: AbortSignal) => Promise<readonly string[]>;
   /** Throws if the values are wrong. */

@@ -25,7 +25,7 @@ function edit(
   }, work);
 }
 
-/** What the scheduler expects for the tasks of a node that takes none any more. */
+/** The scheduler's forecast for the tasks of a node that becomes unavailable. */
 async function lossOf({ ID }: Node, signal: AbortSignal): Promise<readonly string[]> {
   const { Services } = await read<NodeLoss>("/skep/v1/nodes/what-if", { down: ID }, signal);
   const moved = Services.reduce((sum, { Moved }) => sum + Moved, 0);
@@ -102,7 +102,7 @@ function remove(node: Node): Action {
   };
 }
 
-/** What can be done with a node now. A manager has to be demoted before it is removed. */
+/** The actions available for a node. A manager has to be demoted before it is removed. */
 export function nodeActions(node: Node, { nodes }: Swarm): readonly Action[] {
   const { Availability, Role } = node.Spec;
   const isLast = nodes.filter(({ Spec }) => Spec.Role === "manager").length === 1;

@@ -29,7 +29,7 @@ export function createObject(kind: ObjectKind): Action {
   };
 }
 
-/** The update that gives a service the object `name` wherever it has `old`. */
+/** The update that replaces a service's references to `old` with `name`. */
 function updateLine(kind: ObjectKind, service: Service, old: SecretOrConfig, name: string): string {
   const { Secrets = [], Configs = [] } = service.Spec.TaskTemplate.ContainerSpec ?? {};
   const files = [
@@ -43,7 +43,7 @@ function updateLine(kind: ObjectKind, service: Service, old: SecretOrConfig, nam
   return swarmLine(`service update --${kind}-rm`, old.Spec.Name, ...added, serviceName(service));
 }
 
-/** The content of such an object cannot change, so its services get a new one. */
+/** Secrets and configs are immutable, so their services get a new one. */
 function rotate(kind: ObjectKind, old: SecretOrConfig, users: readonly Service[]): Action {
   const [, stem = "", version = "1"] = /^(.*?)(?:_v(\d+))?$/.exec(old.Spec.Name) ?? [];
   const stacks = [...new Set(users.map(stackOf))].filter((stack) => stack !== "");
@@ -83,7 +83,7 @@ function rotate(kind: ObjectKind, old: SecretOrConfig, users: readonly Service[]
   };
 }
 
-/** What can be done with a secret or config: one that is in use cannot be removed. */
+/** The actions for a secret or config: one that is in use cannot be removed. */
 export function objectActions(
   kind: ObjectKind,
   object: SecretOrConfig,

@@ -16,7 +16,7 @@ import { namesText, pairFlags, swarmLine, type Action, type ActionWork } from ".
 
 const UPDATE = "POST /services/:id/update";
 
-/** Changes the spec that the service has by now, and passes the manager's warnings on. */
+/** Edits the service's latest spec, and shows the manager's warnings. */
 export async function edit(
   { ID }: Service,
   work: ActionWork,
@@ -142,7 +142,7 @@ function remove(service: Service): Action {
   };
 }
 
-/** What can be done about the rollout that is under way. */
+/** The actions available for the current rollout. */
 export function rolloutActions(service: Service): readonly Action[] {
   const name = serviceName(service);
   return steering(service).map((verb) => ({
@@ -155,7 +155,7 @@ export function rolloutActions(service: Service): readonly Action[] {
   }));
 }
 
-/** What can be done with a service now. */
+/** The actions available for a service. */
 export function serviceActions(service: Service): readonly Action[] {
   const { Image = PROCESS_IMAGE } = service.Spec.TaskTemplate.ContainerSpec ?? {};
   return [

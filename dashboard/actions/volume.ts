@@ -88,7 +88,7 @@ function backUp(volume: VolumeRef, node: string, isUsed: boolean): Action {
   };
 }
 
-/** What can be done with a local volume now. */
+/** The actions available for a local volume. */
 export function volumeActions(volume: NodeVolume, { nodes, services }: Swarm): readonly Action[] {
   const { Name: name, NodeID, Runtime: runtime, Users, IsLocal, Size } = volume;
   if (volume.IsReachable === false) return [];

@@ -2,7 +2,7 @@ import { slotOf } from "../../client/views/task-place.ts";
 import { nodeName, serviceName, type Swarm } from "../../client/views/swarm.ts";
 import { hasEnded } from "../../client/progress/snapshot.ts";
 
-/** An address on a network of the swarm, and who has it. */
+/** An address on a network of the swarm, and its owner. */
 export interface Address {
   readonly network: string;
   /** Without the prefix length. */
@@ -11,7 +11,7 @@ export interface Address {
   readonly owner: string;
   /** The service that it belongs to, if any. */
   readonly service?: string;
-  /** Where the task is, or why it is nowhere yet. Empty for a virtual address. */
+  /** The task's node, or why it has none yet. Empty for a virtual address. */
   readonly place: string;
 }
 

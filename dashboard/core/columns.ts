@@ -4,7 +4,7 @@ import type { Node, Task } from "../../lib/docker-api/types.ts";
 import { capacityOf, loadsOf, NO_LOAD, type Load, type Room } from "../../client/views/room.ts";
 import { nodeName, reasonOf, tasksByNode, type Swarm } from "../../client/views/swarm.ts";
 
-/** Most tiles drawn for one node; the rest is a number. */
+/** Maximum number of tiles per node; the rest are shown as a count. */
 export const TILES_MAX = 120;
 
 /** A task on the map. */
@@ -20,7 +20,7 @@ export interface Tile {
 export interface Column {
   readonly node: Node;
   readonly name: string;
-  /** Those that are to run there, as far as they are known. */
+  /** The known tasks that should run on the node. */
   readonly tasks: readonly Task[];
   readonly capacity: Room;
   readonly allocated: Load;

@@ -26,7 +26,7 @@ export interface Run {
   readonly reason: string;
 }
 
-/** A service that runs until it has done its work. */
+/** A service that runs to completion. */
 export interface Job {
   readonly service: Service;
   readonly name: string;
@@ -90,7 +90,7 @@ export function jobsOf({ services, tasks }: Swarm): readonly Job[] {
     .toSorted((a, b) => byName(a.name, b.name));
 }
 
-/** Most runs of a day that are computed: a job may run every minute, and each takes a good part of a millisecond. */
+/** Maximum runs computed per day: a job may run every minute, and each costs a good part of a millisecond. */
 export const PLANNED_MAX = 4;
 
 /**

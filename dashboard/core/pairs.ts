@@ -15,7 +15,7 @@ export function pairOf(entry: string): readonly [string, string] {
   return [key, entry.slice(key.length + 1)];
 }
 
-/** Those that fit on a line. Others are not offered, and so stay as they are. */
+/** The pairs that fit on one line. Others are not editable and stay unchanged. */
 export function editable(pairs: Iterable<readonly [string, string]>): Pairs {
   return new Map([...pairs].filter((pair) => !/[\r\n]/.test(pair.join())));
 }

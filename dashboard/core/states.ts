@@ -1,4 +1,4 @@
-/** Colour means state: these are all the states that have one. */
+/** The states that have a colour. Colour is used only for states. */
 import { troublesOf } from "../../client/views/conditions.ts";
 import { hasFailed, isJob, type Count } from "../../client/views/swarm.ts";
 import type { Service } from "../../lib/docker-api/service-types.ts";
@@ -29,7 +29,7 @@ export function levelsOf(findings: readonly Finding[]): ReadonlyMap<string, Find
   return new Map(worstLast.map(({ Subject, Level }) => [Subject.ID, Level]));
 }
 
-/** The state of a service. A finding decides before the number of its tasks. */
+/** The state of a service. A finding takes precedence over the task count. */
 export function serviceState(
   service: Service,
   { running, goal }: Count,

@@ -6,7 +6,7 @@ const BIDI = /[\u202a-\u202e\u2066-\u2069]/g;
 
 const escaped = (character: string): string => `\\u${character.charCodeAt(0).toString(16)}`;
 
-/** `text` with such characters written out, so that they cannot reorder what the page says around it. */
+/** `text` with such characters escaped, so that they cannot reorder the surrounding text. */
 export function withoutBidi(text: string): string {
   return text.replace(BIDI, escaped);
 }

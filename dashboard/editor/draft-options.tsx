@@ -4,7 +4,7 @@ import { base64Of } from "../core/text.ts";
 import { FormField } from "../ui/field.tsx";
 import type { Draft } from "./draft.ts";
 
-/** What a manager reads for one stack. */
+/** A manager's size limit for the files of one stack. */
 const FILES_BYTES_MAX = 1 << 20;
 
 /** The files that the user has chosen. Throws if they are too large. */

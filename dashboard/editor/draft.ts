@@ -16,7 +16,7 @@ export interface Draft {
   /** Lines of `KEY=value`. */
   readonly variables: string;
   readonly profiles: string;
-  /** What relative paths start from. */
+  /** The base directory of relative paths. */
   readonly directory: string;
   readonly prune: boolean;
   readonly allowPrivileged: boolean;

@@ -8,7 +8,7 @@ import type { FileProblem } from "../../lib/docker-api/stack-types.ts";
 
 /** The editor of one file. */
 export interface Editor {
-  /** Marks errors at their lines, in the place of earlier ones. */
+  /** Marks errors at their lines, replacing earlier ones. */
   mark(problems: readonly FileProblem[]): void;
   goTo(line: number): void;
   remove(): void;

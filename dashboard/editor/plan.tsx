@@ -4,7 +4,7 @@ import { shortImage } from "../../client/views/service-changes.ts";
 import type { ServiceChange, StackPlan } from "../../lib/docker-api/stack-types.ts";
 import { counted } from "../core/text.ts";
 
-/** A line of the difference: added, removed, changed, or a remark. */
+/** A line of the diff: added, removed, changed, or a remark. */
 type Line = readonly [sign: "+" | "-" | "~" | "", text: string];
 
 const CLASSES = { "+": "added", "-": "removed", "~": "changed", "": "quiet" } as const;
@@ -41,7 +41,7 @@ function serviceLines(change: ServiceChange): readonly Line[] {
   ];
 }
 
-/** What deploying a stack would change, as a difference. */
+/** What deploying a stack would change, as a diff. */
 export function PlanDiff({ plan }: { readonly plan: StackPlan }): JSX.Element {
   const lines: readonly Line[] = [
     ...plan.Objects.map(({ Action, Kind, Name }): Line =>

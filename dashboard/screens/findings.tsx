@@ -12,7 +12,7 @@ import { Command } from "../ui/command.tsx";
 /** Findings shown at first. */
 const SHOWN = 3;
 
-/** What the scheduler says would let a task run. It is asked once for each task and reason. */
+/** The scheduler's suggestion for making a task schedulable. Fetched once per task and reason. */
 function SmallestChange({
   task,
   why,
@@ -25,7 +25,7 @@ function SmallestChange({
     const closing = new AbortController();
     read<TaskVerdicts>(`/skep/v1/tasks/${task}/why`, {}, closing.signal).then(
       ({ SmallestChange }) => setText(SmallestChange),
-      // The reason is there without it, and the command has more.
+      // The reason is still shown, and the command gives details.
       () => {},
     );
     return () => closing.abort();

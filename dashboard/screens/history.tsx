@@ -12,7 +12,7 @@ import { Table, type Column } from "../ui/table.tsx";
 import { useAnswer } from "../use-answer.ts";
 import type { View } from "./view.ts";
 
-/** Changes that are read, the newest. */
+/** Number of recent changes to read. */
 const LIMIT = 1_000;
 
 const KINDS = ["service", "node", "secret", "config", "network", "volume", "join-token", "cluster"];

@@ -10,14 +10,14 @@ import { useLater } from "../use-later.ts";
 import { Actions } from "../ui/layout.tsx";
 import { Command } from "../ui/command.tsx";
 
-/** Most jobs drawn; each has a page of its own. */
+/** Maximum number of jobs shown; each has a page of its own. */
 const JOBS_MAX = 100;
 
 /** Days before and after today in the calendar. */
 const DAYS_BEFORE = 2;
 const DAYS_AFTER = 4;
 
-/** Where a day of the calendar stands; a narrow window has room for the near ones only. */
+/** The position of a calendar day; a narrow window shows only the days near today. */
 const dayClass = (at: number): string =>
   at === DAYS_BEFORE ? "today" : at === DAYS_BEFORE + 1 ? "" : "far";
 

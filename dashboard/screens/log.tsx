@@ -5,7 +5,7 @@ import { chunks } from "../api.ts";
 import { Card, Filter } from "../ui/layout.tsx";
 import { LogText, plainText } from "../ui/log-text.tsx";
 
-/** Lines read from before the page was opened, for each slot. */
+/** Number of earlier log lines to read per slot. */
 const TAIL = 100;
 
 /** Lines drawn at once, the newest. */

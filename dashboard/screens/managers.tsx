@@ -35,11 +35,11 @@ function Report({ manager, newest }: { manager: Manager; newest: number }): JSX.
   );
 }
 
-/** Raft's health: how many managers may still fail, and how far each one is. */
+/** Raft's health: how many managers may still fail, and each one's replication progress. */
 export function ManagersScreen({ swarm }: { readonly swarm: Swarm }): JSX.Element {
   const [round, setRound] = useState(0);
   const quorum = quorumNow(swarm.nodes);
-  // Asked again when a manager comes, goes or leads, and on request: each answer costs every manager a call.
+  // Refetched when the managers or the leader change, and on request: each fetch calls every manager.
   const members = swarm.nodes
     .flatMap(({ ID, ManagerStatus: status }) =>
       status ? `${ID} ${status.Reachability} ${status.Leader ?? false}` : [],

@@ -136,7 +136,7 @@ function Addresses({ swarm }: { readonly swarm: Swarm }): JSX.Element {
   );
 }
 
-/** The report of a node that is asked now. Rejects for people who may not ask. */
+/** Fetches a fresh report from a node. Rejects if the user lacks permission. */
 async function examine(
   node: Node,
   nameOf: (id: string) => string,
@@ -150,7 +150,7 @@ async function examine(
     const path = `/skep/v1/nodes/${node.ID}/networks`;
     return diagnosisOf(who, await read<NetworkReport>(path, {}, signal), nameOf, "");
   } catch (error) {
-    // The others would say the same.
+    // The other nodes would return the same error.
     if (isSwarmError(error, "denied")) throw error;
     const reason = error instanceof Error ? error.message : String(error);
     return lost(who, `node ${who.name} cannot be examined`, reason);

@@ -11,10 +11,10 @@ import { useIsNear } from "../use-is-near.ts";
 import { useLater } from "../use-later.ts";
 
 const NANO = 1e9;
-/** Most nodes drawn; their list has the others. */
+/** Maximum number of nodes shown; the node list has the rest. */
 const NODES_MAX = 200;
 
-/** About the height of a node that is not drawn: that of a row of tiles, and of the rest. */
+/** Estimated height of a node that is not rendered: per row of tiles, and for the rest. */
 const ROW_TILES = 12;
 const ROW_REM = 1.1;
 const REST_REM = 8;
@@ -47,7 +47,7 @@ export function Gauge(props: {
 function NodeCard(props: {
   readonly column: Column;
   readonly point: UsagePoint | undefined;
-  /** Those of services, by id. */
+  /** Service names by id. */
   readonly names: ReadonlyMap<string, string>;
 }): JSX.Element {
   const { column, point, names } = props;
@@ -94,7 +94,7 @@ function NodeCard(props: {
 
 /** The nodes, with a tile for each task. */
 export function NodeMap({ swarm, usage }: { swarm: Swarm; usage: Usage | undefined }): JSX.Element {
-  // They come a frame after the rest: together they would take too long for one.
+  // Rendered one frame after the rest, because both would not fit in one frame.
   const isDue = useLater(() => true, []);
   const columns = useMemo(() => (isDue ? columnsOf(swarm) : []), [swarm, isDue]);
   const names = useMemo(

@@ -9,7 +9,7 @@ import { clockText } from "../core/text.ts";
 import { Actions } from "../ui/layout.tsx";
 import { useAnswer } from "../use-answer.ts";
 
-/** The revisions of a service, the newest first, with what each changed and the way back to it. */
+/** The revisions of a service, the newest first, with what each changed and a rollback button. */
 export function RevisionList({ service, now }: { service: Service; now: number }): JSX.Element {
   const { ID, Version } = service;
   const path = `/skep/v1/services/${ID}/history`;

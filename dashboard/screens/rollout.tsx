@@ -35,7 +35,7 @@ function Steps({ Step, Steps: count, Phase }: ReleaseStatus): JSX.Element {
   );
 }
 
-/** How far the service's rollout is, and what can be done about it. */
+/** The progress of the service's rollout, and its actions. */
 export function Rollout(props: {
   readonly service: Service;
   readonly tasks: readonly Task[];

@@ -21,7 +21,7 @@ import { VolumesScreen } from "./volumes.tsx";
 /** Times such as "5 seconds ago" are renewed this often. */
 const TICK_MS = 5_000;
 
-/** The current time, renewed while the page is open. Asks nobody. */
+/** The current time, updated while the page is open. Sends no requests. */
 function useNow(): number {
   const [now, setNow] = useState(browserClock.now());
   useEffect(() => browserClock.after(TICK_MS, () => setNow(browserClock.now())), [now]);

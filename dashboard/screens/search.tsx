@@ -7,7 +7,7 @@ import { usePage } from "../page-context.ts";
 import { search, type Entry, type Others } from "../search-entries.ts";
 import { Dialog } from "../ui/dialog.tsx";
 
-/** Volumes and images are asked of every node, so they are searched only in swarms up to this size. */
+/** Listing volumes and images queries every node, so they are searched only in swarms up to this size. */
 const ASKED_NODES_MAX = 100;
 
 const NONE: Others = { secrets: [], configs: [], networks: [], volumes: [], images: [] };

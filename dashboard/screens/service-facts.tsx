@@ -24,7 +24,7 @@ function mountText({ Type = "volume", Source, Target, ReadOnly }: Mount): string
   return `${Type} ${Source ? `${Source} ` : ""}at ${Target}${ReadOnly ? ", read-only" : ""}`;
 }
 
-/** What a service runs, and with what. The values of its variables are hidden at first, because some may be passwords. */
+/** A service's settings. The values of its variables are hidden at first, because some may be passwords. */
 export function ServiceFacts({
   service,
   tasks,

@@ -73,7 +73,7 @@ function columnsOf(usage: Usage | undefined): readonly Column<ServiceRow>[] {
   ];
 }
 
-/** Some services, with what they use. */
+/** A table of services with their resource usage. */
 export function ServiceTable(props: {
   readonly rows: readonly ServiceRow[];
   readonly now: number;

@@ -3,7 +3,7 @@ import type { SkippedNode } from "../../lib/docker-api/data-types.ts";
 import { namesText } from "../actions/action.ts";
 import type { Answer } from "../use-answer.ts";
 
-/** Says why a list that is asked of all nodes is not there yet, or is incomplete. */
+/** Explains why a list collected from all nodes is still missing or incomplete. */
 export function SkippedNodes({
   value,
   error,

@@ -19,7 +19,7 @@ import { Command } from "../ui/command.tsx";
 import { FormField } from "../ui/field.tsx";
 import { Card, Title } from "../ui/layout.tsx";
 
-/** A review, and the draft that it is about. It is void once that has changed. */
+/** A review and its draft. Editing the draft invalidates the review. */
 interface Reviewed {
   readonly draft: Draft;
   readonly answer: Review;
@@ -34,7 +34,7 @@ function useUnsaved(isUnsaved: boolean): void {
   }, [isUnsaved]);
 }
 
-/** Edited drafts by the name in their address, so that a look at another screen loses nothing. */
+/** Edited drafts by the name in their URL, so that switching screens loses nothing. */
 const unsaved = new Map<string, Draft>();
 
 /** Edits the stored Compose files of the stack `name`, or those of a new stack; shows the plan, and deploys it. */
@@ -87,7 +87,7 @@ export function StackEditorScreen({ name }: { readonly name: string }): JSX.Elem
   };
   const carryOut = (plan: StackPlan): void =>
     attempt(async () => {
-      // It is not cut off halfway if the user goes to another screen.
+      // Navigating to another screen does not abort it.
       await deploy(draft, plan, new AbortController().signal).finally(() => setReviewed(undefined));
       unsaved.delete(name);
       if (!signal.aborted) location.hash = stackLink(draft.name);

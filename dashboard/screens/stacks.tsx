@@ -24,7 +24,7 @@ type Tones = ReadonlyMap<string, Tone>;
 const tonesOf = (rows: readonly ServiceRow[]): Tones =>
   new Map(rows.map(({ name, state }) => [name, state.tone]));
 
-/** Most stacks drawn; each has an address of its own. */
+/** Maximum number of stacks shown; each has its own page. */
 const STACKS_MAX = 100;
 
 function MemberCard({

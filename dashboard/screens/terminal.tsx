@@ -13,7 +13,7 @@ import { useKey } from "../use-key.ts";
 
 const EXEC = "POST /skep/v1/tasks/:id/exec";
 
-/** Leads from a running task to a shell in it. */
+/** A link to a shell in a running task. */
 export function TerminalLink({ task }: { readonly task: Task }): JSX.Element {
   const isOffered = usePage().may(EXEC) && task.Status.State === "running";
   return <>{isOffered && <a href={terminalLink(task.ID)}>Terminal</a>}</>;
@@ -31,7 +31,7 @@ export function TerminalKey({ slots }: { readonly slots: readonly Slot[] }): JSX
   );
 }
 
-/** Where a service goes on after the end of a task, for those who had a shell in it. */
+/** Links to the replacement of a task that ended while a shell was open in it. */
 function Replaced({ task, swarm }: { readonly task?: Task; readonly swarm: Swarm }): JSX.Element {
   const next = task && successorOf(task, swarm.tasks);
   if (!next)
@@ -56,7 +56,7 @@ function textOf(end: EndMessage): string {
   return end.exit === 0 ? "The shell has ended." : `The shell has ended with status ${end.exit}.`;
 }
 
-/** Puts the keyboard on an element that has just appeared. */
+/** Focuses an element that has just appeared. */
 function focus(element: HTMLElement | null): void {
   element?.focus();
 }

@@ -5,7 +5,7 @@ import type { Finding } from "../../lib/docker-api/skep-types.ts";
 export interface View {
   readonly swarm: Swarm;
   readonly findings: readonly Finding[];
-  /** Grows when objects other than tasks have changed. */
+  /** Incremented when objects other than tasks have changed. */
   readonly changes: number;
   readonly now: number;
 }

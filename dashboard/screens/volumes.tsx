@@ -49,7 +49,7 @@ function usersOf(volume: NodeVolume): JSX.Element {
   );
 }
 
-/** The volumes of all nodes. Measuring them is work, so they are read again only after an action. */
+/** The volumes of all nodes. Measuring them is expensive, so they are read again only after an action. */
 export function VolumesScreen({ swarm, now }: View): JSX.Element {
   const answer = useAnswer<SwarmVolumes>("/skep/v1/volumes", { size: true }, usePage().done);
   const names = new Map(swarm.nodes.map((node) => [node.ID, nodeName(node)]));

@@ -4,7 +4,7 @@ import type { EndMessage, Shell } from "../server/terminal-messages.ts";
 import { allowScriptedStyles } from "./scripted-styles.ts";
 import { runShell } from "./shell.ts";
 
-/** Lines kept above the window. */
+/** Scrollback size. */
 const SCROLLBACK_LINES = 5_000;
 
 /** The least contrast that people can read (WCAG 2.2, 1.4.3): programs choose colours for dark terminals. */
@@ -39,8 +39,8 @@ async function loadStyles(): Promise<void> {
 }
 
 /**
- * Leaves the keys for the clipboard to the browser: Ctrl-C when something is selected, and Ctrl-V. On Apple's machines
- * they are others, which no program uses.
+ * Leaves the keys for the clipboard to the browser: Ctrl-C when something is selected, and Ctrl-V. Apple devices use
+ * other shortcuts, which no terminal program needs.
  */
 function leaveClipboardKeys(terminal: Terminal): void {
   const isApple = /^(?:Mac|iP)/.test(navigator.platform);

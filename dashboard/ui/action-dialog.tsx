@@ -9,7 +9,7 @@ import { Command } from "./command.tsx";
 import { Dialog } from "./dialog.tsx";
 import { FormField } from "./field.tsx";
 
-/** How far an action has come. */
+/** The progress of an action. */
 interface Run {
   readonly phase: "asking" | "running" | "done";
   readonly step?: string;
@@ -40,7 +40,7 @@ function commandOf(action: Action, values: Readonly<Record<string, string>>) {
 /** Asks for an action's values, says what it affects and which command does the same, and runs it. */
 export function ActionDialog(props: {
   readonly action: Action;
-  /** Called when it has run, and when the dialog is to go. */
+  /** Called when the action has run, and when the dialog should close. */
   readonly onDone: () => void;
   readonly onClose: () => void;
 }): JSX.Element {
@@ -61,7 +61,7 @@ export function ActionDialog(props: {
     const work: ActionWork = {
       api: changeApi(signal),
       clock: browserClock,
-      // The retries of one person need not be spread.
+      // A single user's retries need no jitter.
       random: () => Promise.resolve({ float: () => 0 }),
       signal,
       onWarning: (text) => notes.push(withoutBidi(text)),

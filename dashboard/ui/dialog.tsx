@@ -1,7 +1,7 @@
 import type { ComponentChildren, JSX } from "preact";
 import { useLayoutEffect, useRef } from "preact/hooks";
 
-/** A modal dialog that is open while it is drawn. The browser keeps the focus in it, and gives it back. */
+/** A modal dialog that is open while it is drawn. The browser traps the focus and restores it. */
 export function Dialog(props: {
   readonly label: string;
   readonly class?: string;

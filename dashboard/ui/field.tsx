@@ -3,7 +3,7 @@ import { useState } from "preact/hooks";
 import type { Field } from "../actions/action.ts";
 import { base64Of } from "../core/text.ts";
 
-/** The most that a config can hold; a secret holds half of it. */
+/** Maximum size of a config; that of a secret is half of it. */
 const CONTENT_BYTES_MAX = 1_000 * 1024;
 
 interface FieldProps {

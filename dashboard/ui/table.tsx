@@ -10,7 +10,7 @@ export interface Column<T> {
   readonly cell: (row: T) => ComponentChildren;
   /** Makes the column sortable. */
   readonly key?: (row: T) => string | number;
-  /** `minor` is hidden on a phone, `number` is aligned right, and the title of `tools` is only read out. */
+  /** `minor` is hidden on a phone, `number` is aligned right, and the title of `tools` is for screen readers only. */
   readonly class?: string;
 }
 
@@ -50,7 +50,7 @@ export function Table<T>(props: {
   readonly columns: readonly Column<T>[];
   readonly rows: readonly T[];
   readonly idOf: (row: T) => string;
-  /** What is said instead if there is no row. */
+  /** The text shown when there are no rows. */
   readonly empty: ComponentChildren;
   readonly group?: {
     readonly of: (row: T) => string;
