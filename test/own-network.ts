@@ -7,14 +7,14 @@ const run = promisify(execFile);
 
 /** Is set for the specs that run in a network namespace of their own. */
 const INSIDE = "SKEP_OWN_NETWORK";
-/** Longest that the specs of one file take there, together; each has its own limit besides. */
+/** Total timeout for the specs of one file; each spec also has its own. */
 const SPECS_MAX_MS = 600_000;
 const OUTPUT_BYTES_MAX = 16 << 20;
 
 /**
- * A suite that makes bridges and the like: its file is run again in a network namespace of its own, where
- * nothing meets this machine's, and which goes with all that is in it; so do its mounts. `refusal` says why that cannot be
- * done; empty where it can.
+ * A suite that creates bridges or similar devices. Its file is rerun in a private network namespace, which is isolated
+ * from the host's and destroyed afterwards, as are its mounts. `refusal` is the reason why that is impossible; empty if
+ * it is possible.
  */
 export function describeInOwnNetwork(
   name: string,
@@ -31,8 +31,8 @@ export function describeInOwnNetwork(
       skipWhere(this, refusal());
     });
 
-    it("does what its specs say, in a network namespace of its own", async function () {
-      // Of the two limits the inner one speaks, which knows what has been printed.
+    it("passes its specs in a private network namespace", async function () {
+      // The inner timeout fires first, because it can report the output.
       this.timeout(0);
       const script = 'ip link set lo up && exec "$@"';
       const mocha = [process.execPath, "node_modules/mocha/bin/mocha.js", fileURLToPath(file)];
@@ -42,7 +42,7 @@ export function describeInOwnNetwork(
       try {
         await run("unshare", args, options);
       } catch (error) {
-        // What the specs have printed says more than that they failed.
+        // The specs' output is more useful than the bare failure.
         const { stdout = "" } = error as { readonly stdout?: string };
         throw stdout === "" ? error : new Error(stdout, { cause: error });
       }

@@ -8,7 +8,7 @@ function chosen(wish: string): number {
 }
 
 /**
- * The seed of properties and simulations. It is the same in every run, so that an example that nobody has tried does not
- * hold up an unrelated change. `SKEP_SEED=fresh` draws a new one, and `SKEP_SEED=NUMBER` repeats a run.
+ * The seed of properties and simulations. It is the same in every run, so that a new random case does not hold up an
+ * unrelated change. `SKEP_SEED=fresh` draws a new one, and `SKEP_SEED=NUMBER` repeats a run.
  */
 export const SEED = chosen(process.env["SKEP_SEED"] ?? "");

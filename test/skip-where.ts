@@ -1,6 +1,6 @@
 /**
- * Skips a suite where the machine lacks what it needs: `reason` says what, and is empty where nothing
- * is lacking. The reason is printed; under SKEP_CI=1, where nothing may be skipped, it is an error.
+ * Skips a suite if a prerequisite is missing: `reason` names it, and is empty otherwise. The reason is printed; under
+ * SKEP_CI=1, where nothing may be skipped, it is an error.
  */
 export function skipWhere(context: Mocha.Context, reason: string): void {
   if (reason === "") return;

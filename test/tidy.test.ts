@@ -6,7 +6,7 @@ import { SECURITY_TESTS } from "./docs/security-claims.ts";
 
 const ROOT = path.join(import.meta.dirname, "..");
 
-/** What each part of the manager may import of the others: they meet in the store. */
+/** Allowed imports between the manager's parts, which otherwise communicate through the store. */
 const MANAGER_PARTS: Readonly<Record<string, readonly string[]>> = {
   allocator: ["store"],
   autoscale: ["store", "metric"],
@@ -29,7 +29,7 @@ const MANAGER_PARTS: Readonly<Record<string, readonly string[]>> = {
   volumes: ["store"],
 };
 
-/** Modules and folders that only decide: no I/O, clock, randomness or log, nor in anything that they load. */
+/** Pure modules and folders: no I/O, clock, randomness or log, nor in anything that they load. */
 const CORES = [
   "raft/core",
   "model",
@@ -158,7 +158,7 @@ describe("the source tree", () => {
     assert.deepEqual(wrong, []);
   });
 
-  it("keeps the manager's parts apart: they meet in the store", () => {
+  it("keeps the manager's parts apart: they communicate through the store", () => {
     const wrong = sources.flatMap((file) => {
       const allowed = MANAGER_PARTS[partOf(file)];
       if (!file.startsWith("manager/") || !allowed) return [];
@@ -171,14 +171,14 @@ describe("the source tree", () => {
     assert.deepEqual(wrong, []);
   });
 
-  it("lets nobody but the manager start the scheduler's loop", () => {
+  it("lets only the manager start the scheduler's loop", () => {
     const shell = "manager/scheduler/scheduler.ts";
     const users = sources.filter((file) => importsOf(file).includes(shell));
     const wrong = users.filter((file) => !/^(?:manager\/leader\.ts|test\/|bench\/)/.test(file));
     assert.deepEqual(wrong, []);
   });
 
-  it("lets no core do anything but decide", () => {
+  it("keeps the cores pure", () => {
     const shells =
       /^(?:node:(?!util$|path\/)|@grpc\/|level$|pino$|dockerode$|lib\/(?:log|clock|random)\.ts$)/;
     const wrong: string[] = [];
@@ -195,7 +195,7 @@ describe("the source tree", () => {
     assert.deepEqual(wrong, []);
   });
 
-  it("has no circle of imports, types included", () => {
+  it("has no import cycle, including type imports", () => {
     const seen = new Set(GENERATED);
     const wrong: string[] = [];
     const visit = (file: string, above: readonly string[]): void => {
@@ -281,7 +281,7 @@ describe("the source tree", () => {
     assert.deepEqual([...new Set(readers)].toSorted(), MESSAGE_READERS);
   });
 
-  it("leaves no unfinished business", () => {
+  it("has no markers of unfinished work", () => {
     const words = /\b(?:TODO|FIXME|XXX|HACK)\b|not implemented|@ts-ignore|@ts-expect-error/;
     const found = sources.filter((file) => file !== "test/tidy.test.ts" && words.test(read(file)));
     assert.deepEqual(found, []);

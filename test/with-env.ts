@@ -1,4 +1,4 @@
-/** Runs `work` with these variables of the environment set, and puts back what was there. */
+/** Runs `work` with these environment variables set, and restores them afterwards. */
 export async function withEnv<T>(
   variables: Readonly<Record<string, string>>,
   work: () => Promise<T>,

@@ -55,7 +55,7 @@ describe("swarm backup", () => {
     return runSwarm(["backup", ...args], api, { proveBackup, ...world });
   }
 
-  it("writes a file, proves what is in it and shows that", async () => {
+  it("writes a file, verifies it and prints a summary", async () => {
     const { status, out, err } = await backup([file]);
     assert.deepEqual([status, out], [0, `Backed up to ${file} (15B).\n${SHOWN}`]);
     assert.match(err, /The backup contains the swarm's secrets and the key of its CA/);
@@ -67,7 +67,7 @@ describe("swarm backup", () => {
     assert.equal((await backup(["-qf", file])).err, "");
   });
 
-  it("leaves no file when it cannot be proved", async () => {
+  it("leaves no file when verification fails", async () => {
     const refuse = (): Promise<never> => Promise.reject(new SwarmError("invalid", "it is damaged"));
     const { status, err } = await backup([file], { proveBackup: refuse });
     assert.equal(status, 1);
@@ -75,7 +75,7 @@ describe("swarm backup", () => {
     assert.deepEqual(await readdir(dir), []);
   });
 
-  it("encrypts with the passphrase of a file, and opens that with the same one only", async () => {
+  it("encrypts with a passphrase file, and decrypts only with the same passphrase", async () => {
     const world = { files: { pw: "secret words\n", wrong: "other words\n" } };
     const made = await backup(["--passphrase-file", "pw", file], world);
     assert.equal(made.status, 0, made.err);
@@ -92,14 +92,14 @@ describe("swarm backup", () => {
     assert.match(refused.err, /the passphrase is wrong, or the file is damaged/);
   });
 
-  it("asks for a passphrase, and takes no empty one", async () => {
+  it("prompts for a passphrase, and rejects an empty one", async () => {
     const { status, err } = await backup(["--encrypt", file]);
     assert.equal(status, 1);
     assert.match(err, /the passphrase is empty: type one, or use --passphrase-file/);
     assert.deepEqual(api.received("GET", "/skep"), [], "nothing is asked for before that");
   });
 
-  it("writes to standard output, with the rest beside it", async () => {
+  it("writes the backup to standard output and messages to standard error", async () => {
     const { status, out, err } = await backup(["-"]);
     assert.deepEqual([status, out], [0, "the whole state"]);
     assert.ok(err.startsWith(SHOWN), err);
@@ -112,7 +112,7 @@ describe("swarm backup", () => {
     assert.match(bad.err, /the output is not a valid backup: it is damaged/);
   });
 
-  it("says that a backup without a quorum may be older", async () => {
+  it("warns that a backup without a quorum may be stale", async () => {
     const proveBackup = async (): Promise<BackupSummary> => ({ ...SUMMARY, isCurrent: false });
     const { out } = await backup([file], { proveBackup });
     assert.match(out, /No quorum answered: .* later changes may be missing\./);

@@ -68,7 +68,7 @@ describe("swarm and node commands", () => {
     });
   });
 
-  it("init says how to go back from a new cluster that was forced", async () => {
+  it("init explains how to undo a forced new cluster", async () => {
     api.info = { Swarm: { LocalNodeState: "active" } };
     api.replacedStates = ["/st ate/raft.replaced-1", "/st ate/raft.replaced-2"];
     api.objects.nodes.push({ ...(api.objects.nodes[0] as Json), ID: "selfselfselfselfselfself1" });
@@ -85,7 +85,7 @@ describe("swarm and node commands", () => {
     assert.match(run.out, /SWMKEY-1-abc\n\nRemember to store this key/);
   });
 
-  it("join sends the token and tells the role", async () => {
+  it("join sends the token and prints the role", async () => {
     const run = await swarm("join --token SWMTKN-1-x --availability pause 10.0.0.9:2377");
     assert.deepEqual(sent("/swarm/join"), {
       ListenAddr: "0.0.0.0:2377",
@@ -107,7 +107,7 @@ describe("swarm and node commands", () => {
     assert.match(run.err, new RegExp(`swarm: ${message} - .*swarm join-token worker\n`));
   });
 
-  it("join reads the token from a file, out of sight of the list of processes", async () => {
+  it("join reads the token from a file, keeping it out of the process list", async () => {
     const files = { t: "SWMTKN-1-y\n" };
     await runSwarm(words("join --token-file t 10.0.0.9:2377"), api, { files });
     assert.equal(sent("/swarm/join")["JoinToken"], "SWMTKN-1-y");
@@ -159,7 +159,7 @@ describe("swarm and node commands", () => {
     assert.equal((await swarm("join-token create -q --role manager")).out, "SWMTKN-1-made\n");
   });
 
-  it("join-token create does not take a limit of 0 for no limit", async () => {
+  it("join-token create does not treat a limit of 0 as unlimited", async () => {
     for (const limit of ["--uses 0", "--expires 0s"]) {
       const { status, err } = await swarm(`join-token create ${limit}`);
       assert.equal(status, 1);
@@ -167,7 +167,7 @@ describe("swarm and node commands", () => {
     }
   });
 
-  it("join-token ls and rm are about the tokens that create has made", async () => {
+  it("join-token ls and rm list and remove created tokens", async () => {
     const token = {
       Role: "worker",
       Availability: "active",
@@ -233,7 +233,7 @@ describe("swarm and node commands", () => {
     assert.deepEqual(sent("/swarm/unlock"), { UnlockKey: "SWMKEY-1-k" });
   });
 
-  it("says which managers still need a key that counts no more", async () => {
+  it("names the managers that still need the old unlock key", async () => {
     const rotated = await swarm("unlock-key --rotate");
     assert.match(rotated.out, /^Successfully rotated manager unlock key\.\n/);
     assert.equal(rotated.err, "", "all are there");
@@ -253,7 +253,7 @@ describe("swarm and node commands", () => {
     assert.equal((await swarm("update --autolock=true")).err, "");
   });
 
-  it("unlock that is refused says which key else it may be", async () => {
+  it("unlock suggests another key when the key is rejected", async () => {
     api.info = { Swarm: { LocalNodeState: "locked" } };
     const message = "swarm could not be unlocked: invalid key provided";
     api.script(({ path }) =>
@@ -266,14 +266,14 @@ describe("swarm and node commands", () => {
     );
   });
 
-  it("leave forces only when told", async () => {
+  it("leave forces only with --force", async () => {
     await swarm("leave");
     await swarm("leave --force");
     const queries = api.received("POST", "/swarm/leave").map((request) => request.query);
     assert.deepEqual(queries, [{}, { force: "1" }]);
   });
 
-  it("info tells how tasks are placed and moved, where that was said", async () => {
+  it("info shows the placement and rebalancing settings that are set", async () => {
     const { Swarm } = api.info as { readonly Swarm: Json };
     const cluster = Swarm["Cluster"] as { readonly Spec: Json };
     const withLabels = (Labels: Json): Json => ({
@@ -285,7 +285,7 @@ describe("swarm and node commands", () => {
     assert.match(out, /\n  Rebalance: up to 3 tasks in 10m, to nodes up for 5m\n/);
   });
 
-  it("info tells this node's part", async () => {
+  it("info shows this node's swarm status", async () => {
     const { out } = await swarm("info");
     assert.match(out, /Swarm: active\n NodeID: aa0+\n Is Manager: true\n ClusterID: cluster\n/);
     assert.match(out, / Heartbeat Period: 5s\n[^]* Expiry Duration: 2160h0m0s\n/);
@@ -318,7 +318,7 @@ describe("swarm and node commands", () => {
     assert.match((await swarm("node update --label-rm zz gamma")).err, /key zz doesn't exist/);
   });
 
-  it("node rm forces only when told", async () => {
+  it("node rm forces only with --force", async () => {
     assert.equal((await swarm("node rm -f gamma")).out, "gamma\n");
     assert.deepEqual(api.received("DELETE", "/nodes/gamma")[0]?.query, { force: "1" });
   });
@@ -339,7 +339,7 @@ describe("swarm and node commands", () => {
     assert.equal(run.err, "rotated TLS certificates: 3/3 nodes\n");
   });
 
-  it("names the nodes that a rotation of the root waits for, and says how to go on", async () => {
+  it("names the nodes that delay a root rotation, and the next step", async () => {
     const [, away] = api.objects.nodes;
     assert.ok(away);
     const description = away["Description"] as Json;
@@ -400,7 +400,7 @@ describe("swarm and node commands", () => {
     assert.match(misplaced.err, /no subnet given with --subnet contains the gateway 10\.9\.0\.1/);
   });
 
-  it("asks before the routing mesh goes", async () => {
+  it("asks before removing the ingress network", async () => {
     api.objects.networks.push({ Id: "ing", Name: "ingress", Ingress: true });
     await runSwarm(words("network rm ingress"), api, { answer: "n" });
     assert.equal(api.received("DELETE", "/networks/").length, 0);

@@ -68,7 +68,7 @@ describe("completion", () => {
     assert.ok(!(await complete("node ls --h")).includes("--host"));
   });
 
-  it("asks the engine that the line names", async () => {
+  it("queries the server named on the command line", async () => {
     const answer = await runSwarm(
       ["__complete", "--", "-H", api.host, "service", "rm", ""],
       undefined,
@@ -76,7 +76,7 @@ describe("completion", () => {
     assert.match(answer.out, /^web\t/);
   });
 
-  it("offers nothing, and fails not, when no engine answers", async () => {
+  it("succeeds with no candidates when the server is unreachable", async () => {
     const answer = await runSwarm(["__complete", "--", "service", "rm", ""], undefined);
     assert.deepEqual(answer, { status: 0, out: ":4\n", err: "" });
   });

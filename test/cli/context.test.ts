@@ -30,13 +30,13 @@ describe("contexts", () => {
   });
   afterEach(() => rm(dir, { recursive: true }));
 
-  /** The same files by their full names, as a context has them. */
+  /** The same files as absolute paths, as a context has them. */
   const absolute = (files: Readonly<Record<string, string>>) => ({
     ...files,
     ...Object.fromEntries(Object.entries(files).map(([name, text]) => [path.resolve(name), text])),
   });
 
-  it("choose the engine: flags, then variables, then the one in use", async () => {
+  it("select the server: flags, then variables, then the current context", async () => {
     const urlOf = (flags: ConnectionFlags, env: Readonly<Record<string, string>> = {}): string =>
       endpointOf(flags, contextOf(undefined, { ...world, env })).url;
     const all = { SWARM_HOST: "unix:///env.sock", SWARM_CONTEXT: "prod" };
@@ -71,7 +71,7 @@ describe("contexts", () => {
     assert.deepEqual(certificatesOf(flags), { ...saved, ca: "/other.pem" });
   });
 
-  it("are used by every command, before and after its words", async () => {
+  it("apply to every command, given before or after the subcommand", async () => {
     const api = await FakeDockerApi.open();
     fillSwarm(api);
     await ok(`context create here -H ${api.host}`);
@@ -113,14 +113,14 @@ describe("contexts", () => {
     assert.equal(await ok("context ls -q"), "default\n");
   });
 
-  it("keep paths in files for their owner alone, and no key", async () => {
+  it("store paths but no key, in owner-only files", async () => {
     const file = path.join(dir, "skep/contexts/prod.json");
     assert.equal((await stat(file)).mode & 0o777, 0o600);
     assert.equal((await stat(path.dirname(file))).mode & 0o777, 0o700);
     assert.ok(!(await readFile(file, "utf8")).includes("KEY"));
   });
 
-  it("take over one of docker's, whose files stay where they are", async () => {
+  it("import a Docker context without moving its files", async () => {
     const id = createHash("sha256").update("old").digest("hex");
     const [meta, tls] = ["meta", "tls"].map((kind) => path.join(dir, "contexts", kind, id));
     await mkdir(meta!, { recursive: true });
@@ -141,7 +141,7 @@ describe("contexts", () => {
     assert.match((await swarm("context create x --from-docker x", { env })).err, /docker has no/);
   });
 
-  it("refuse what would not work, with the next step", async () => {
+  it("reject invalid settings, with the next step", async () => {
     const cases = [
       ["context create prod -H unix:///x", /context prod already exists/],
       ["context create default -H unix:///x", /already exists/],

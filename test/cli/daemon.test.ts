@@ -94,7 +94,7 @@ describe("starting swarmd in the background", function () {
     assert.match(run.err, /listening on 2377: address already in use/);
   });
 
-  it("shows the end of the log when swarmd starts and ends again", async () => {
+  it("shows the end of the log when swarmd starts and then exits", async () => {
     process.env["FAKE_SWARMD"] = "dies";
     const run = await swarm("init", "--state-dir", dir);
     assert.equal(run.status, 1);
@@ -138,7 +138,7 @@ describe("starting swarmd in the background", function () {
     await api.close();
   });
 
-  it("starts none for an engine reached over TCP", async () => {
+  it("starts none for a server reached over TCP", async () => {
     const run = await runSwarm(["init", "-H", "tcp://127.0.0.1:1"], undefined);
     assert.equal(run.status, 1);
     assert.match(run.err, /cannot reach swarmd at tcp:\/\/127\.0\.0\.1:1: nothing listens on it/);

@@ -13,7 +13,7 @@ import { SeededRandom } from "../../lib/random.ts";
 import { SimClock } from "../fakes/sim-clock.ts";
 import { until } from "../system/cluster.ts";
 
-/** More output than a page may leave undrawn, and than the connection holds. */
+/** More output than the page's flow-control window and the connection's buffers hold. */
 const FLOOD_BYTES = 32 << 20;
 
 const CHUNK = Buffer.alloc(64 * 1024, "x");
@@ -27,7 +27,7 @@ describe("the dashboard's WebSocket for terminals", () => {
   let closed: Promise<void>;
   let calls: Call[];
   let server: net.Server;
-  /** The engine's ends of the connections. */
+  /** swarmd's ends of the connections. */
   let far: net.Socket[];
   let refusal: SwarmError | undefined;
 
@@ -107,7 +107,7 @@ describe("the dashboard's WebSocket for terminals", () => {
     return { socket, engine };
   };
 
-  it("asks the engine for a shell in the user's name, and tells how it ended", async () => {
+  it("requests a shell from swarmd as the user, and reports how it ended", async () => {
     const { socket, engine } = await opened();
     assert.equal(calls[0]?.path, "/skep/v1/tasks/t1/exec");
     assert.deepEqual(calls[0]?.headers, { "X-Skep-Client": "ada@pc" });
@@ -118,7 +118,7 @@ describe("the dashboard's WebSocket for terminals", () => {
     assert.deepEqual(await end, { exit: 7 });
   });
 
-  it("is for the page only", async () => {
+  it("accepts connections only from the page", async () => {
     assert.equal(await refused(connect({ headers: {} })), 401);
     assert.equal(await refused(connect({ origin: "http://127.0.0.1:1" })), 403);
     assert.equal(await refused(connect({ headers: { Cookie, Host: "example.com" } })), 403);
@@ -127,12 +127,12 @@ describe("the dashboard's WebSocket for terminals", () => {
     assert.equal(calls.length, 0);
   });
 
-  it("passes on the engine's refusals with their reason", async () => {
+  it("forwards swarmd's errors with their reason", async () => {
     refusal = new SwarmError("denied", "bob may not run commands in tasks");
     assert.deepEqual(await endOf(connect()), { error: "bob may not run commands in tasks" });
   });
 
-  it("makes the program wait for a page that does not draw", async () => {
+  it("applies backpressure when the page stops rendering", async () => {
     const { socket, engine } = await opened();
     let seen = 0;
     socket.on("message", (data: Buffer) => {
@@ -168,7 +168,7 @@ describe("the dashboard's WebSocket for terminals", () => {
     await gone;
   });
 
-  it("opens sixteen at a time, and ends one that sends what no page does", async () => {
+  it("allows sixteen terminals at once, and closes one on an invalid message", async () => {
     const sockets = Array.from({ length: 16 }, () => connect());
     await Promise.all(sockets.map((socket) => once(socket, "open")));
     assert.match(JSON.stringify(await endOf(connect())), /16 terminals are open already/);

@@ -91,7 +91,7 @@ describe("the server of the dashboard", () => {
     assert.doesNotMatch(policy, /unsafe/);
   });
 
-  it("passes on what the page asks for, and nothing else", async () => {
+  it("forwards only the requests that the page needs", async () => {
     const { path, Cookie } = await login();
     const { status, body } = await ask(`${path}api/tasks?consistency=local`, { Cookie });
     assert.deepEqual([status, body], [200, "[]"]);
@@ -129,7 +129,7 @@ describe("the server of the dashboard", () => {
     assert.equal((await ask(change, { Cookie, Origin: url.origin }, "POST")).status, 200);
   });
 
-  it("passes on the engine's refusals with their reason", async () => {
+  it("forwards swarmd's errors with their reason", async () => {
     reply = async () => {
       throw new SwarmError("denied", "viewers may not read logs");
     };
@@ -139,7 +139,7 @@ describe("the server of the dashboard", () => {
     assert.deepEqual(JSON.parse(body), { message: "viewers may not read logs" });
   });
 
-  it("ends the engine's stream when the browser goes away", async () => {
+  it("closes the stream from swarmd when the browser disconnects", async () => {
     const events = new Readable({ read: () => {} });
     reply = async () => events;
     const { path, Cookie } = await login();
@@ -168,7 +168,7 @@ describe("the session of the dashboard", () => {
     assert.equal(session.accepts(cookie), false);
   });
 
-  it("is one of a limited number, which no single person can use up", async () => {
+  it("counts towards a limit that no single user can exhaust", async () => {
     const clock = new SimClock();
     const server = new DashboardServer({
       clock,
@@ -188,7 +188,7 @@ describe("the session of the dashboard", () => {
 describe("opening the browser", () => {
   const link = "http://127.0.0.1:1/open/secret";
 
-  it("passes the link in a file of the user, which goes with the dashboard", async () => {
+  it("passes the link in a private file, which is removed on exit", async () => {
     const closing = new AbortController();
     let file = "";
     const runTool = async (command: readonly string[]): Promise<number> => {
@@ -204,7 +204,7 @@ describe("opening the browser", () => {
     await until("the file is removed", async () => !existsSync(file) || undefined);
   });
 
-  it("leaves it to the user where there is no screen or no browser", async () => {
+  it("is left to the user without a display or a browser", async () => {
     const { signal } = new AbortController();
     const runTool = async (): Promise<number> => 127;
     assert.equal(await openBrowser(link, { env: {}, runTool, signal }), false);

@@ -25,7 +25,7 @@ describe("swarm doctor", () => {
     return runSwarm(["doctor", ...flags], api);
   }
 
-  it("ends with 0, 1 or 2 by the worst finding", async () => {
+  it("exits with 0, 1 or 2 depending on the worst finding", async () => {
     assert.deepEqual(await doctor([]), { status: 0, out: "ok       disk, clocks\n", err: "" });
     assert.equal((await doctor([finding("note")])).status, 0);
     assert.equal((await doctor([finding("warning"), finding("note")])).status, 1);
@@ -45,7 +45,7 @@ describe("swarm doctor", () => {
     assert.deepEqual(await runSwarm(["doctor"], api), { status: 0, out, err: "" });
   });
 
-  it("writes out the control characters in a finding", async () => {
+  it("escapes control characters in a finding", async () => {
     const { out } = await doctor([finding("broken", "a\u001b[2J\nb")]);
     assert.equal(
       out.split("\n")[0],
@@ -67,7 +67,7 @@ describe("swarm doctor", () => {
     assert.doesNotMatch(run.out, /swarm init/);
   });
 
-  it("takes a swarmd that does not answer for a finding", async () => {
+  it("reports an unresponsive swarmd as a finding", async () => {
     const run = await runSwarm(["doctor"], undefined, { socket: "/nowhere/else.sock" });
     assert.equal(run.status, 2);
     assert.match(run.out, /^broken {3}swarmd does not answer: .*\/nowhere\/else\.sock/);

@@ -9,7 +9,7 @@ import { FakeDockerApi, type Json } from "../fakes/docker-api.ts";
 import { runSwarm, words } from "./harness.ts";
 import { fillSwarm, service, task } from "./objects.ts";
 
-/** The engine's refusal of every request except the ping. */
+/** The server's error response to every request except the ping. */
 function refusing(api: FakeDockerApi, status: number, message: string): void {
   api.script(({ path }) => (path === "/_ping" ? undefined : { status, json: { message } }));
 }
@@ -33,7 +33,7 @@ describe("errors", () => {
     );
   });
 
-  it("tells a user without a swarmd of the one that root runs", async () => {
+  it("points a user without a swarmd to root's", async () => {
     const systemSocket = "/run/swarm/swarm.sock";
     const run = await runSwarm(["node", "ls"], undefined, { systemSocket });
     assert.equal(run.status, 1);
@@ -45,7 +45,7 @@ describe("errors", () => {
     );
   });
 
-  it("tells a socket that nothing listens on any more", async () => {
+  it("reports a stale socket", async () => {
     const dir = await mkdtemp(join(tmpdir(), "swarm-cli-"));
     const path = join(dir, "s.sock");
     const server = createServer();
@@ -56,7 +56,7 @@ describe("errors", () => {
     await rm(dir, { recursive: true });
   });
 
-  it("refuses a host that is no address", async () => {
+  it("rejects an invalid host address", async () => {
     for (const host of ["unix://", "http:/x", "ssh://", "tcp://h:x"]) {
       const run = await runSwarm(["-H", host, "node", "ls"], undefined);
       assert.equal(run.status, 1);
@@ -64,7 +64,7 @@ describe("errors", () => {
     }
   });
 
-  it("ignores DOCKER_HOST, which speaks of another engine", async () => {
+  it("ignores DOCKER_HOST, which names a Docker Engine", async () => {
     process.env["DOCKER_HOST"] = "tcp://127.0.0.1:1";
     try {
       const run = await runSwarm(["node", "ls", "-q"], api);
@@ -74,7 +74,7 @@ describe("errors", () => {
     }
   });
 
-  it("takes the host before and after the command's words, and from the environment", async () => {
+  it("accepts the host before or after the subcommand, and from the environment", async () => {
     const host = ["-H", api.host];
     for (const args of [
       [...host, "node", "ls", "-q"],
@@ -95,7 +95,7 @@ describe("errors", () => {
     });
   });
 
-  it("takes the gRPC look off the cluster's errors and names our commands", async () => {
+  it("strips the gRPC prefix from errors and names swarm's commands", async () => {
     refusing(api, 400, "rpc error: code = InvalidArgument desc = name must be valid");
     assert.equal((await runSwarm(["node", "ls"], api)).err, "swarm: name must be valid\n");
     refusing(
@@ -141,7 +141,7 @@ describe("errors", () => {
       assert.ok(api.requests.every((request) => request.method === "GET"));
     });
 
-  it("goes on with the other objects when one fails, and still exits with 1", async () => {
+  it("continues with the other objects when one fails, and still exits with 1", async () => {
     api.objects.services.push(service("s1", "web", 1));
     const run = await runSwarm(words("service rm nope web"), api);
     assert.equal(run.status, 1);
@@ -172,14 +172,14 @@ describe("a swarm without a leader", () => {
     "rpc error: code = Unknown desc = The swarm does not have a leader. It's possible that too " +
     "few managers are online. Make sure more than half of the managers are online.";
 
-  it("is told as the engine tells it", async () => {
+  it("is reported with the server's message", async () => {
     refusing(api, 500, message);
     const run = await runSwarm(words("service ls"), api);
     assert.equal(run.status, 1);
     assert.match(run.err, /^swarm: The swarm does not have a leader\./);
   });
 
-  it("is sat out while a service converges", async () => {
+  it("is tolerated while a service converges", async () => {
     let refusals = 3;
     api.script(({ path }) =>
       path === "/tasks" && refusals-- > 0 ? { status: 500, json: { message } } : undefined,
@@ -189,7 +189,7 @@ describe("a swarm without a leader", () => {
     assert.equal(run.err.match(/Waiting for the swarm: The swarm does not/g)?.length, 1);
   });
 
-  it("is not sat out for ever", async () => {
+  it("is tolerated only for a limited time", async () => {
     let now = 0;
     const clock: Clock = {
       now: () => now,
@@ -231,7 +231,7 @@ describe("Ctrl-C", () => {
     assert.match(run.err, /Operation continuing in background\.\nUse "swarm service ps s10+" to/);
   });
 
-  it("ends anything else with 130", async () => {
+  it("exits any other command with 130", async () => {
     const interrupt = new AbortController();
     api.script(() => {
       interrupt.abort(cancelled("interrupted"));

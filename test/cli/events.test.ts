@@ -17,7 +17,7 @@ describe("swarm events", () => {
   });
   afterEach(() => api.close());
 
-  it("prints a line for each, without the control characters in names", async () => {
+  it("prints a line per event, without the control characters in names", async () => {
     const run = await runSwarm(words("events --until 0s"), api);
     assert.deepEqual([run.status, run.err], [0, ""]);
     const [first = "", second = ""] = run.out.split("\n");
@@ -51,7 +51,7 @@ describe("swarm events", () => {
     assert.deepEqual(JSON.parse(query?.["filters"] ?? ""), { type: { service: true, node: true } });
   });
 
-  it("fails when the stream ends by itself, and tells how to continue", async () => {
+  it("fails when the stream ends unexpectedly, and explains how to continue", async () => {
     const run = await runSwarm(["events"], api);
     assert.equal(run.status, 1);
     assert.match(run.err, /To continue where it ended: swarm events --since 1763625601\n$/);

@@ -73,7 +73,7 @@ describe("forecasts", () => {
     }
   });
 
-  it("show why a task waits, and the smallest way out", async () => {
+  it("show why a task waits, and the smallest fix", async () => {
     answering(whyPath("t1"), VERDICTS);
     assert.equal(
       await print("task why t1"),
@@ -107,7 +107,7 @@ describe("forecasts", () => {
     assert.match(printed, /\n  and 2 more\n$/);
   });
 
-  it("are JSON or a template's text for programs", async () => {
+  it("support JSON and template output", async () => {
     answering(whyPath("t1"), VERDICTS);
     for (const command of ["task why t1", "task why-not t1 aa"]) {
       assert.deepEqual(JSON.parse(await print(`${command} --format json`)), VERDICTS);
@@ -156,7 +156,7 @@ describe("forecasts", () => {
     );
   });
 
-  it("tell which services survive that nodes go down", async () => {
+  it("report which services survive node failures", async () => {
     const fate = { ServiceID: "s2", Name: "web2", Untouched: 1, Moved: 1, Lost: 1 };
     const Services = [{ ...fate, Explanation: "no suitable node" }];
     answering("/skep/v1/nodes/what-if", { KeepsQuorum: false, Services });
@@ -166,7 +166,7 @@ describe("forecasts", () => {
     assert.match(api.requests.at(-1)?.query["down"] ?? "", /^aa0*,bb0*$/);
   });
 
-  it("need the nodes that go down to be named", async () => {
+  it("require the names of the failing nodes", async () => {
     const run = await runSwarm(words("node what-if"), api);
     assert.notEqual(run.status, 0);
     assert.match(run.err, /--down/);

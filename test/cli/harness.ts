@@ -38,7 +38,7 @@ export interface Run {
 /** The Node.js flag that lets a child process run TypeScript from any directory. */
 export const RUN_TYPESCRIPT = `--import=${createRequire(import.meta.url).resolve("tsx")}`;
 
-/** Below a file, not even root can make a directory: no command in a test writes outside of its own files. */
+/** Not even root can create a directory below a file, so commands cannot write outside the test's files. */
 const NO_PLACE = path.join(import.meta.filename, "none");
 
 /** A terminal without a user: no input, and output to `write`. */

@@ -38,7 +38,7 @@ describe("history", () => {
 
   const run = (line: string) => runSwarm(words(`history ${line}`), api, { clock: CLOCK });
 
-  it("tells what was changed, and who did it", async () => {
+  it("shows what was changed, and who did it", async () => {
     const { out, status } = await run("--since 1h --kind service --name web");
     assert.equal(status, 0);
     assert.deepEqual(
@@ -55,7 +55,7 @@ describe("history", () => {
     assert.deepEqual(asked, { kind: "service", name: "web", since, limit: "100" });
   });
 
-  it("says whether the record is whole", async () => {
+  it("reports whether the record is intact", async () => {
     proof = PROOF;
     const whole = await run("--verify");
     assert.match(

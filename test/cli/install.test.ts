@@ -46,7 +46,7 @@ describe("swarm install", () => {
   });
   afterEach(() => rm(root, { recursive: true }));
 
-  it("makes what a machine needs, once, and tells each step", async () => {
+  it("sets up a machine idempotently, and prints each step", async () => {
     const first = await swarm("install", "--group", "swarm");
     assert.match(first, /^write {3}ROOT\/etc\/systemd\/system\/swarmd\.service: starts swarmd$/m);
     const files = await filesBelow();
@@ -79,7 +79,7 @@ describe("swarm install", () => {
     assert.deepEqual(await filesBelow(), before);
   });
 
-  it("is taken back whole, but for the state and what others have made or changed", async () => {
+  it("is fully undone, except for the state and files that others created or changed", async () => {
     const own = path.join(root, UNIT);
     await mkdir(path.dirname(own), { recursive: true });
     await writeFile(own, "[Service]\n");
@@ -107,9 +107,9 @@ describe("swarm install", () => {
     assert.deepEqual((await readdir(root)).toSorted(), ["etc", "var"]);
   });
 
-  it("replaces its own files when a new version has others, also after an interruption", async () => {
+  it("replaces its own files when a new version changes them, even after an interruption", async () => {
     await swarm("install", "--group", "one");
-    // As it is when a process was killed between the record and the file.
+    // Simulates a process killed between writing the record and the file.
     const record = path.join(root, "usr/local/share/skep/installed.json");
     const made = JSON.parse(await readFile(record, "utf8")) as { files: Record<string, string[]> };
     made.files[`/${UNIT}.d/socket-group.conf`]?.push("hash of what was to be written");
@@ -121,7 +121,7 @@ describe("swarm install", () => {
     assert.deepEqual(await readdir(root), []);
   });
 
-  it("updates the drop-in of an earlier version without being told its group again", async () => {
+  it("updates the drop-in of an earlier version and keeps its group", async () => {
     await swarm("install", "--group", "ops-1");
     const drop = path.join(root, `${UNIT}.d/socket-group.conf`);
     const current = await readFile(drop, "utf8");
@@ -204,7 +204,7 @@ describe("swarm install", () => {
       ]);
     });
 
-    it("leaves the driver to the tasks of a member, until it is installed again or purged", async () => {
+    it("keeps the driver for a member's tasks, until it is installed again or purged", async () => {
       await install([]);
       assert.deepEqual(await uninstall(DRIVER_RUNS, true), [
         `disable --now ${SWARMD}`,
@@ -217,7 +217,7 @@ describe("swarm install", () => {
       assert.ok((await install(DRIVER_RUNS)).includes(`restart ${SOCKET}`));
     });
 
-    it("leaves the driver to a swarmd whose unit the operator has changed", async () => {
+    it("keeps the driver for a swarmd whose unit the operator has changed", async () => {
       await install([]);
       await writeFile(path.join(root, UNIT), "# mine", { flag: "a" });
       assert.deepEqual(await uninstall(on(SWARMD, SOCKET, SERVICE)), []);

@@ -62,7 +62,7 @@ describe("tables", () => {
     );
   });
 
-  it("lists services as docker does, numbers in names by value", async () => {
+  it("lists services as docker does, in natural order", async () => {
     assert.equal(
       await print("service ls"),
       [
@@ -98,7 +98,7 @@ describe("tables", () => {
     assert.deepEqual([run.status, run.out], [1, `${"t9".padEnd(25, "0")}\n`]);
   });
 
-  it("has the newest task first, also of some made within a second", async () => {
+  it("lists the newest task first, even within the same second", async () => {
     const times = ["05Z", "05.5Z", "05.123Z", "05.1234567Z", "05.1234568Z"];
     for (const [at, second] of times.entries())
       api.objects.tasks.push({
@@ -109,7 +109,7 @@ describe("tables", () => {
     assert.deepEqual(out.match(/made\d/g), ["made1", "made4", "made3", "made2", "made0"]);
   });
 
-  it("cuts nothing with --no-trunc and maps nothing with --no-resolve", async () => {
+  it("truncates nothing with --no-trunc and resolves nothing with --no-resolve", async () => {
     const out = await print("service ps --no-trunc --no-resolve web2");
     assert.match(out, /t00{23} /);
     assert.match(out, /"task: non-zero exit \(1\): the program said no"/);
@@ -129,7 +129,7 @@ describe("tables", () => {
     assert.match(await print("config ls"), /^ID +NAME +CREATED +UPDATED\n/);
   });
 
-  it("colours states on terminals that may have it, and keeps the columns in line", async () => {
+  it("colours states on colour terminals, and keeps the columns aligned", async () => {
     const ps = async (env: Readonly<Record<string, string>>, isTTY: boolean) =>
       (await runSwarm(words("service ps web2"), api, { clock: CLOCK, isTTY, env })).out;
     const plain = await print("service ps web2");
@@ -151,7 +151,7 @@ describe("tables", () => {
     assert.ok(!isScreen({}, {}));
   });
 
-  it("writes out control characters, which a terminal would obey", async () => {
+  it("escapes terminal control characters", async () => {
     const Status = { State: "failed", Err: "\u001b[2Jgone\nnow" };
     api.objects.tasks = [task("t", { service: "s2", slot: 1, node: "aa" }, "failed", { Status })];
     assert.match(await print("ps"), /"\\u001b\[2Jgone\\nnow"/);
@@ -212,7 +212,7 @@ describe("tables", () => {
     assert.match(await print("service ps -q web2"), /^t10{23}\n/);
   });
 
-  it("prints JSON, one object a line", async () => {
+  it("prints JSON, one object per line", async () => {
     assert.equal(
       (await print("node ls --format json")).split("\n")[0],
       '{"Availability":"Active","EngineVersion":"28.2.2","Hostname":"alpha","ID":"aa00000000000000000000000",' +
@@ -231,7 +231,7 @@ describe("tables", () => {
     );
   });
 
-  it("hangs older tasks under newer ones in tables only", async () => {
+  it("nests older tasks under newer ones in tables only", async () => {
     assert.equal(await print("service ps --format {{.Name}} web2"), "web2.1\nweb2.1\nweb2.2\n");
     assert.match(await print('service ps --format "table {{.Name}}" web2'), /\n \\_ web2\.1\n/);
   });
@@ -244,7 +244,7 @@ describe("tables", () => {
     assert.equal((await print("network ls --format json")).includes('Label"'), false);
   });
 
-  it("names the fields there are when a template asks for another", async () => {
+  it("lists the valid fields when a template uses an unknown one", async () => {
     const run = await runSwarm(words("node ls --format {{.Nope}}"), api);
     assert.equal(run.status, 1);
     assert.match(run.err, /there is no field \.Nope here; use \.ID, \.Hostname/);
@@ -258,7 +258,7 @@ describe("tables", () => {
     });
   });
 
-  it("resolves the node filter's self, which the engine does not know", async () => {
+  it("resolves the node filter's self, which the server does not know", async () => {
     await print("service ps -f node=self web2");
     const filters = JSON.parse(api.received("GET", "/tasks")[0]?.query["filters"] ?? "") as object;
     assert.deepEqual(filters, {
@@ -267,7 +267,7 @@ describe("tables", () => {
     });
   });
 
-  it("inspects: JSON array, template, prose, and what is missing", async () => {
+  it("inspects as a JSON array, template or text, and reports missing objects", async () => {
     const array = JSON.parse(await print("service inspect web2")) as { ID: string }[];
     assert.equal(array[0]?.ID, "s2".padEnd(25, "0"));
     assert.equal(await print("service inspect -f {{.Spec.Name}} web2 web10"), "web2\nweb10\n");

@@ -5,7 +5,7 @@ import { encodeFrame, LOG_FRAMES } from "../../lib/frames.ts";
 describe("the lines of a service's log", () => {
   const ids = ["node", "service", "task"].map((kind) => `com.docker.swarm.${kind}.id=${kind}1`);
 
-  it("is read whatever the chunks, and its text stays as it is", () => {
+  it("are parsed unchanged, regardless of chunk boundaries", () => {
     const text = `2026-01-01T00:00:00Z ${ids.join(",")} <b>ü</b> =\n`;
     const frames = [
       encodeFrame(LOG_FRAMES.stdout, Buffer.from(text)),
@@ -21,7 +21,7 @@ describe("the lines of a service's log", () => {
     assert.throws(() => new LogReader().push(new Uint8Array(8).fill(255)), /corrupt/);
   });
 
-  it("is merged in the order of time, without the oldest lines that are too many", () => {
+  it("are merged by time, dropping the oldest above the limit", () => {
     const line = (key: number, time: string): Line => ({ key, time, taskId: "", text: "" });
     const merged = merge([line(0, "1"), line(1, "3")], [line(2, "2")]);
     assert.deepEqual(

@@ -24,7 +24,7 @@ function details(taskId: string): string {
 }
 
 describe("log frames", () => {
-  it("come out alike however the stream is cut", () => {
+  it("are parsed regardless of chunk boundaries", () => {
     const stream = Buffer.concat([frame(1, "one\n"), frame(2, "two\n"), frame(1, "")]);
     for (let cut = 0; cut <= stream.length; cut++) {
       const reader = new FrameReader();
@@ -43,14 +43,14 @@ describe("log frames", () => {
     }
   });
 
-  it("are refused when the header makes no sense", () => {
+  it("are rejected when the header is invalid", () => {
     const reader = new FrameReader();
     assert.throws(() => reader.push(Buffer.from("HTTP/1.1 200")), { code: "invalid" });
   });
 });
 
 describe("log lines", () => {
-  it("carry their origin in front", () => {
+  it("are prefixed with their origin", () => {
     const line = parseLogLine(
       `2026-11-20T08:00:00.000000000Z ${details("t1")},a=b%20c text x\n`,
       true,
@@ -65,7 +65,7 @@ describe("log lines", () => {
     });
   });
 
-  it("are refused without it", () => {
+  it("are rejected without an origin", () => {
     assert.throws(
       () => parseLogLine("hello world\n", false),
       /missing com\.docker\.swarm\.node\.id/,
@@ -100,12 +100,12 @@ describe("swarm service logs", () => {
     assert.equal(run.err, `web.${id("aa")}.gone00000000@alpha    | oops\n`);
   });
 
-  it("leaves out what is not wanted", async () => {
+  it("omits the parts that flags turn off", async () => {
     const run = await runSwarm(words("service logs --no-task-ids --no-resolve web"), api);
     assert.equal(run.out, `${id("s1")}.1@${id("aa")}     | hello\n`);
   });
 
-  it("asks for what the flags say", async () => {
+  it("sends the flags as query parameters", async () => {
     await runSwarm(words("service logs -t -n 5 --since 10 --raw web"), api);
     assert.deepEqual(api.received("GET", `/services/${id("s1")}/logs`)[0]?.query, {
       since: "10",
@@ -117,7 +117,7 @@ describe("swarm service logs", () => {
     });
   });
 
-  it("shows the log of a task by the name that people see", async () => {
+  it("shows the log of a task by its display name", async () => {
     const run = await runSwarm(words("task logs web.1"), api);
     assert.equal(run.status, 0, run.err);
     assert.equal(run.out, "web.1.t10000000000@alpha    | hello\n");
@@ -125,7 +125,7 @@ describe("swarm service logs", () => {
     assert.match((await runSwarm(words("task logs web.2"), api)).err, /no such task: web\.2/);
   });
 
-  it("shows several services and tasks at once, and goes on without those that are missing", async () => {
+  it("shows several services and tasks at once, and skips missing ones", async () => {
     api.objects.services.push(service("s2", "db", 1));
     const run = await runSwarm(words("logs --no-task-ids --raw web nope db web.1"), api);
     assert.equal(run.status, 1);
@@ -138,7 +138,7 @@ describe("swarm service logs", () => {
     );
   });
 
-  it("tells what is missing where it is missing, and fails when the log ends", async () => {
+  it("reports missing logs inline, and fails at the end", async () => {
     api.script(({ path }) =>
       path.endsWith("/logs")
         ? {
@@ -155,7 +155,7 @@ describe("swarm service logs", () => {
     assert.equal(run.out, "web.1@alpha     | hello\n");
   });
 
-  it("fails with the engine's words when it refuses", async () => {
+  it("fails with the server's error message", async () => {
     api.script(({ path }) =>
       path.endsWith("/logs") ? { status: 400, json: { message: "no such tail" } } : undefined,
     );

@@ -48,7 +48,7 @@ describe("the swarm program", function () {
     assert.equal(run.out, "ingress\n", run.err);
   });
 
-  it("ends quietly when its reader goes away", async () => {
+  it("exits quietly when its output pipe is closed", async () => {
     for (let n = 0; n < 20_000; n++)
       api.objects.tasks.push(task(`t${n}`, { service: "s", slot: n + 1, node: "aa" }, "running"));
     const args = [SWARM, "task", "ls", "--no-resolve"];

@@ -46,7 +46,7 @@ describe("commands that may leave data on a node", () => {
     assert.deepEqual([status, api.received("POST", "/").length], [1, 0]);
   });
 
-  it("a plain node drain names the replicas that will wait, and goes on", async () => {
+  it("a plain node drain names the replicas that will wait, and continues", async () => {
     answer([{ ...bind, Kind: "waits", Name: "pages" }]);
     const { status, err } = await swarm("node drain gamma");
     assert.match(err, /wiki\.1 will wait for its volume pages/);

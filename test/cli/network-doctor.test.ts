@@ -61,7 +61,7 @@ describe("swarm network doctor", () => {
     assert.equal(status, 2);
   });
 
-  it("shows how the others answer a single node", async () => {
+  it("shows the peer probes of a single node", async () => {
     const peers = [
       { ...PEER, NodeID: TWO, Lost: 0, Latency: 420_000, MTU: 1_450 },
       { ...PEER, NodeID: THREE, Lost: 5, Latency: 0, MTU: 0 },
@@ -80,14 +80,14 @@ describe("swarm network doctor", () => {
     assert.equal(cells[4]?.at(-1), "1350 of 1450");
   });
 
-  it("repairs only when told to, and ends well if nothing is left", async () => {
+  it("repairs only on request, and succeeds if no fault remains", async () => {
     reports[`POST ${TWO}`] = { Findings: [MENDED], Well: [], Peers: [] };
     const { out, status } = await runSwarm(["network", "doctor", "machine2", "--fix"], api);
     assert.equal(out, "mended   an entry is missing: found nothing\n");
     assert.equal(status, 0);
   });
 
-  it("says of a node that cannot be asked why, and prints JSON", async () => {
+  it("reports why a node cannot be queried, and prints JSON", async () => {
     reports[`GET ${TWO}`] = { Findings: [], Well: ["names"], Peers: [] };
     const { out, status } = await runSwarm(["network", "doctor", "-o", "json"], api);
     assert.equal(status, 1);

@@ -54,7 +54,7 @@ describe("every command, with missing, doubled and odd arguments", () => {
   });
   afterEach(() => api.close());
 
-  it("ends with a status that is documented and a message for people", async () => {
+  it("exits with a documented status and a readable message", async () => {
     const wrong: string[] = [];
     const objects = structuredClone(api.objects);
     for await (const command of leaves(buildProgram(contextOf(api)))) {

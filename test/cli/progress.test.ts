@@ -65,7 +65,7 @@ describe("progress of a service", () => {
     assert.deepEqual(after("shutdown"), ["converged", []]);
   });
 
-  it("starts the period anew when a task leaves running", () => {
+  it("restarts the period when a task leaves running", () => {
     const all = stepProgress(PROGRESS_START, snapshot(1, ["running"]), 0);
     const lost = stepProgress(all.state, snapshot(1, ["failed"]), 100);
     assert.equal(lost.view.verify, "verify: Detected task failure");
@@ -90,7 +90,7 @@ describe("progress of a service", () => {
     assert.deepEqual(stepProgress(first.state, quick, 1000).outcome, { kind: "converged" });
   });
 
-  it("believes a completed update at once, unless it is already verifying", () => {
+  it("accepts a completed update at once, unless it is already verifying", () => {
     const completed = { UpdateStatus: { State: "completed", Message: "update completed" } };
     const early = stepProgress(PROGRESS_START, snapshot(2, ["running"], completed), 0);
     assert.deepEqual(early.outcome, { kind: "converged" });
@@ -99,7 +99,7 @@ describe("progress of a service", () => {
     assert.deepEqual(late.outcome, { kind: "waiting" });
   });
 
-  it("fails with the engine's message when the update or the rollback pauses", () => {
+  it("fails with the server's message when the update or the rollback pauses", () => {
     for (const [State, what] of [
       ["paused", "service update paused: too many failures"],
       ["rollback_paused", "service rollback paused: too many failures"],
@@ -110,7 +110,7 @@ describe("progress of a service", () => {
     }
   });
 
-  it("tells that it rolls back, and why, and still waits for the tasks", () => {
+  it("reports a rollback and its reason, and still waits for the tasks", () => {
     const back = { UpdateStatus: { State: "rollback_started", Message: "task t failed" } };
     const step = stepProgress(PROGRESS_START, snapshot(2, ["running"], back), 0);
     assert.equal(step.view.overall, "overall progress: rolling back update: 1 out of 2 tasks");
@@ -118,7 +118,7 @@ describe("progress of a service", () => {
     assert.deepEqual(step.outcome, { kind: "waiting" });
   });
 
-  it("fails when an update ends as it began, unless that was asked for", () => {
+  it("fails when an update is rolled back, unless the user requested that", () => {
     const back = { UpdateStatus: { State: "rollback_completed", Message: "task t failed" } };
     const settled = snapshot(1, ["running"], back);
     const first = stepProgress(PROGRESS_START, settled, 0);
@@ -130,7 +130,7 @@ describe("progress of a service", () => {
     assert.deepEqual(stepProgress(wanted.state, settled, 5000).outcome, { kind: "converged" });
   });
 
-  describe("whose tasks are not started again", () => {
+  describe("whose tasks are not restarted", () => {
     const ended = (base: Seen, desired: string, ...reasons: readonly string[]): Seen => ({
       ...base,
       tasks: base.tasks.map((one, n) => {
@@ -141,7 +141,7 @@ describe("progress of a service", () => {
     });
     const outcome = (of: Seen) => stepProgress(PROGRESS_START, of, 0).outcome;
 
-    it("ends when all have run to their end", () => {
+    it("ends when all have completed", () => {
       const done = snapshot(2, ["complete", "running"]);
       assert.deepEqual(outcome(ended(done, "shutdown")), { kind: "converged" });
       const global = withMode(snapshot(1, ["complete"]), { Global: {} });
@@ -161,7 +161,7 @@ describe("progress of a service", () => {
       assert.equal(outcome(ended(half, "shutdown", "", "it broke")).kind, "waiting");
     });
 
-    it("goes on while the swarm has yet to decide, to place or to replace", () => {
+    it("keeps waiting while a restart decision, placement or replacement is pending", () => {
       const waiting = { kind: "waiting" };
       const failed = snapshot(1, ["failed"]);
       assert.deepEqual(outcome(ended(failed, "running")), waiting);
@@ -175,7 +175,7 @@ describe("progress of a service", () => {
     });
   });
 
-  it("takes tasks of an earlier update with the same settings for no end of this one", () => {
+  it("ignores ended tasks of an earlier update with the same settings", () => {
     const base = snapshot(1, ["failed"]);
     const [earlier] = base.tasks as [Task];
     const old: Task = { ...earlier, DesiredState: "shutdown" };
@@ -189,7 +189,7 @@ describe("progress of a service", () => {
     });
   });
 
-  it("tells what fails again and again, and how often", () => {
+  it("reports repeated failures with their count", () => {
     const at = (second: number, state: string, Err = ""): Task => ({
       ...(snapshot(1, [state]).tasks[0] as Task),
       ID: `t${second}`,
@@ -302,7 +302,7 @@ describe("progress of a service", () => {
     assert.deepEqual(done.outcome, { kind: "converged" });
   });
 
-  it("writes out the control characters in an error", () => {
+  it("escapes control characters in an error", () => {
     const lines = [{ id: "1/1", text: "no \u001B[2J", step: 0 }];
     const view = { overall: "all", lines, note: undefined, verify: undefined };
     const shown = ["all", "1/1: no \\u001b[2J"];
@@ -320,7 +320,7 @@ describe("progress of a service", () => {
     assert.equal(redraw(["a"], 2), "\r\u001B[2A\u001B[2Ka\n\u001B[0J");
   });
 
-  it("writes each change once when nobody watches", () => {
+  it("writes each change once without a terminal", () => {
     const first = stepProgress(PROGRESS_START, snapshot(1, ["starting"]), 0);
     assert.deepEqual(changedLines(first.view, undefined), [
       "overall progress: 0 out of 1 tasks",

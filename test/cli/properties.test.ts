@@ -34,7 +34,7 @@ describe("properties", () => {
     );
   });
 
-  it("frames come out alike however the stream is cut", () => {
+  it("frames are parsed regardless of chunk boundaries", () => {
     const payloads = fc.array(fc.string());
     fc.assert(
       fc.property(payloads, fc.array(fc.nat(40)), (texts, cuts) => {
@@ -93,7 +93,7 @@ describe("properties", () => {
     );
   });
 
-  it("an ellipsis keeps to its columns", () => {
+  it("truncated text fits its width", () => {
     fc.assert(
       fc.property(fc.string(), fc.integer({ min: 1, max: 50 }), (text, columns) => {
         assert.ok(Array.from(ellipsis(text, columns)).length <= columns);
@@ -101,7 +101,7 @@ describe("properties", () => {
     );
   });
 
-  it("a variable that was added is there once and last, one removed is gone", () => {
+  it("an added variable appears once and last, and a removed one is absent", () => {
     const key = fc.constantFrom("A", "B", "C");
     const pair = fc.tuple(key, fc.string()).map(([name, value]) => `${name}=${value}`);
     fc.assert(

@@ -56,7 +56,7 @@ describe("the addresses of published ports", () => {
     assert.throws(() => stored({ ...spec, EndpointSpec }), /read-only/);
   });
 
-  it("stay in an update, and come and go with their ports", () => {
+  it("survive an update, and are added and removed with their ports", () => {
     const lookups = { networksAdd: [], networksRm: [], secretsAdd: [], configsAdd: [] };
     const after = (flags: UpdateFlags): readonly string[] =>
       stored(updateServiceSpec(publishing("lo:1:80", "lo:2:81"), flags, lookups));

@@ -54,7 +54,7 @@ describe("service rebalance", () => {
     assert.deepEqual(asked, { Services: ["s2".padEnd(25, "0")], MaxMoves: 3, DryRun: true });
   });
 
-  it("prints an object a line for programs", async () => {
+  it("prints one JSON object per line", async () => {
     const { out } = await run("--dry-run --format json");
     assert.deepEqual(JSON.parse(out), {
       ID: "t1",
@@ -85,7 +85,7 @@ describe("service rebalance", () => {
     ]);
   });
 
-  it("fails when a task stays where it is, and says why", async () => {
+  it("fails with the reason when a task is not moved", async () => {
     looks = [{ ...MOVE, State: "given-up", Reason: "the other node is down" }];
     const { out, err, status } = await run("");
     assert.equal(status, 1);
@@ -93,7 +93,7 @@ describe("service rebalance", () => {
     assert.match(err, /1 of 1 tasks were not moved/);
   });
 
-  it("waits for nothing when told so", async () => {
+  it("does not wait when detached", async () => {
     const { out, status } = await run("-d");
     assert.equal(status, 0);
     assert.match(out, /api\.2 +n1 +n2 +waiting/);

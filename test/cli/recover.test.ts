@@ -44,7 +44,7 @@ describe("swarm recover", () => {
   });
   afterEach(() => api.close());
 
-  it("shows who has what and what may be lost, and only that with --plan", async () => {
+  it("shows each manager's state and what may be lost, and stops there with --plan", async () => {
     const run = await recover(["--plan"]);
     assert.deepEqual([run.status, run.err], [0, ""]);
     assert.match(run.out, /^host2 +3 +2\/42 +41 +2 minutes ago +from m2:2377$/m);
@@ -56,7 +56,7 @@ describe("swarm recover", () => {
     assert.deepEqual(begun(), []);
   });
 
-  it("begins when someone says so, and tells what to do with the others", async () => {
+  it("starts after confirmation, and explains what to do with the other managers", async () => {
     const unasked = await recover();
     assert.equal(unasked.status, 1);
     assert.match(unasked.err, /run the command on a terminal, or with --yes/);

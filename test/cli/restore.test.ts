@@ -15,7 +15,7 @@ describe("swarm restore", () => {
     return runSwarm([...host, ...args], undefined, { files: { b: "the whole state" } });
   }
 
-  it("hands the backup to a node, and tells what is left to do", async () => {
+  it("sends the backup to a node, and prints the remaining steps", async () => {
     const args = ["--advertise-addr", "10.0.0.7", "--node-grace", "90s", "b"];
     const { status, out, err } = await swarm("restore", ...args);
     assert.equal(status, 0, err);
@@ -32,7 +32,7 @@ describe("swarm restore", () => {
     assert.match(out, /have not come back after 1m30s is started elsewhere/);
   });
 
-  it("is refused where there is a swarm, and says why a backup is no good", async () => {
+  it("is refused on a swarm member, and explains why a backup is invalid", async () => {
     rig.node.failure = new SwarmError("invalid", "the backup is damaged: it is cut short");
     const damaged = await swarm("restore", "--advertise-addr", "10.0.0.7", "b");
     const text = "swarm: the backup is damaged: it is cut short\n";
@@ -44,13 +44,13 @@ describe("swarm restore", () => {
     assert.deepEqual(rig.node.restores, []);
   });
 
-  it("does not take the backup and its passphrase from the same place", async () => {
+  it("does not read the backup and its passphrase from the same source", async () => {
     const { status, err } = await swarm("restore", "--passphrase-file", "-", "-");
     assert.equal(status, 1);
     assert.match(err, /cannot both come from standard input/);
   });
 
-  it("has a worker look for its managers at another address", async () => {
+  it("gives a worker a new address for its managers", async () => {
     rig.node.activate();
     const { status, err } = await swarm("rejoin", "10.0.0.9", "m2:99");
     assert.equal(status, 0, err);

@@ -3,7 +3,7 @@ import { FakeDockerApi } from "../fakes/docker-api.ts";
 import { runSwarm, words } from "./harness.ts";
 
 describe("swarm service autoscale", () => {
-  it("says what the load would change, why, and what it has changed", async () => {
+  it("shows the next scaling decision, its reason, and past steps", async () => {
     const api = await FakeDockerApi.open();
     try {
       const Steps = [

@@ -23,7 +23,7 @@ describe("swarm service create", () => {
   afterEach(() => api.close());
 
   for (const { args, body } of GOLDEN)
-    it(`asks for what docker's client asks for: ${args}`, async () => {
+    it(`sends the same request as docker: ${args}`, async () => {
       const run = await runSwarm(["service", "create", "-d", ...words(args)], api, {
         files: FILES,
       });
@@ -55,7 +55,7 @@ describe("swarm service create", () => {
     assert.deepEqual(sent.Labels, { "skep.scheduler": "gang" });
   });
 
-  it("carries what Docker has no field for as labels", async () => {
+  it("sends settings without a Docker field as labels", async () => {
     const flags = [
       "--affinity=tier=db --affinity=cache --anti-affinity=noisy --depends-on=db:healthy",
       "--depends-on=init:completed --mode=replicated-job --schedule-concurrency=forbid",

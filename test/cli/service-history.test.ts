@@ -36,7 +36,7 @@ describe("service history", () => {
 
   const run = (line: string) => runSwarm(words(`service ${line}`), api, { clock: CLOCK });
 
-  it("tells what each revision changed, and which one is in force", async () => {
+  it("shows what each revision changed, and which one is current", async () => {
     const { out } = await run("history web");
     assert.deepEqual(
       out.split("\n").map((line) => line.trimEnd()),
@@ -49,7 +49,7 @@ describe("service history", () => {
     );
   });
 
-  it("leads to a rollback by number", async () => {
+  it("supports rollback by revision number", async () => {
     assert.equal((await run("rollback -d --to 1 web")).status, 0);
     assert.equal(rollback, "1");
     const { status, err } = await run("rollback -d --to 0 web");
@@ -82,7 +82,7 @@ describe("service history", () => {
     assert.equal(row?.["Changes"], "Configs./app.conf v1 → v2, Mounts./data.Source old → new");
   });
 
-  it("names what differs in a few words, and no variable's value", () => {
+  it("summarises differences without the values of variables", () => {
     const before = {
       Labels: { a: "1" },
       TaskTemplate: { ContainerSpec: { Env: ["PW=old", "X=1"], User: "me" } },

@@ -43,7 +43,7 @@ describe("swarm service update", () => {
   afterEach(() => api.close());
 
   for (const { args, query, body } of GOLDEN.filter((c) => !IGNORED_BY_DOCKER.has(c.args)))
-    it(`asks for what docker's client asks for: ${args}`, async () => {
+    it(`sends the same request as docker: ${args}`, async () => {
       const run = await runSwarm(["service", "update", "-d", ...words(args), "web"], api);
       assert.equal(run.status, 0, run.err);
       assert.equal(run.out, "web\n");
@@ -70,7 +70,7 @@ describe("swarm service update", () => {
     assert.deepEqual(await update("--memory-swap", "-1"), [-1, 7]);
   });
 
-  describe("taking things away", () => {
+  describe("removal flags", () => {
     const [secret] = (BASE as { Spec: { TaskTemplate: { ContainerSpec: { Secrets: Json[] } } } })
       .Spec.TaskTemplate.ContainerSpec.Secrets as [{ SecretID: string; SecretName: string }];
     const update = (...flags: readonly string[]) =>
@@ -80,7 +80,7 @@ describe("swarm service update", () => {
       return body.TaskTemplate["ContainerSpec"] as Json;
     };
 
-    it("takes a secret's name and its id", async () => {
+    it("accept a secret's name or id", async () => {
       for (const text of [secret.SecretName, secret.SecretID]) {
         const run = await update("--secret-rm", text);
         assert.equal(run.status, 0, run.err);
@@ -90,7 +90,7 @@ describe("swarm service update", () => {
       }
     });
 
-    it("refuses a secret or config that there is none of, and changes nothing", async () => {
+    it("reject an unknown secret or config, and change nothing", async () => {
       for (const kind of ["secret", "config"]) {
         const run = await update(`--${kind}-rm`, "no-such", "--env-add", "A=1");
         assert.equal(run.status, 1);
@@ -99,7 +99,7 @@ describe("swarm service update", () => {
       }
     });
 
-    it("says so where a secret is not the service's, and goes on", async () => {
+    it("warn and continue if the service does not use the secret", async () => {
       api.objects.secrets.push({ ID: "other1", Spec: { Name: "other" } });
       const run = await update("--secret-rm", "other");
       assert.equal(run.status, 0, run.err);
@@ -107,7 +107,7 @@ describe("swarm service update", () => {
       assert.ok(JSON.stringify(container()["Secrets"]).includes(secret.SecretID));
     });
 
-    it("says where there was nothing to remove", async () => {
+    it("warn when there is nothing to remove", async () => {
       const run = await update("--env-rm", "NO_SUCH", "--label-rm", "none", "--mount-rm", "/x");
       assert.equal(run.status, 0, run.err);
       assert.match(run.err, /^--env-rm NO_SUCH: nothing was removed, the service has /m);
@@ -116,7 +116,7 @@ describe("swarm service update", () => {
       assert.match(apart.err, /^--network-rm back: nothing was removed, the service is not on it/);
     });
 
-    it("minds no blanks around a constraint's operator", async () => {
+    it("ignore spaces around a constraint's operator", async () => {
       await update("--constraint-add", "node.role == manager");
       const run = await update("--constraint-rm", "node.role==manager");
       assert.equal(run.err, "");
@@ -125,7 +125,7 @@ describe("swarm service update", () => {
     });
   });
 
-  it("replaces what Docker has no field for, and takes it away with an empty value", async () => {
+  it("replaces settings without a Docker field, and removes them with an empty value", async () => {
     const [service] = api.objects.services as [{ Spec: { Labels: Record<string, string> } }];
     service.Spec.Labels = {
       own: "",
@@ -172,7 +172,7 @@ describe("swarm service update", () => {
     );
   });
 
-  it("sends how clients are led to tasks as labels", async () => {
+  it("sends load-balancing settings as labels", async () => {
     const flags = "--external-policy local --proxy-protocol v1 --session-affinity client-address";
     await runSwarm(words(`service update -d ${flags} web`), api);
     const sent = api.received("POST", "/services/")[0]?.body as { Labels: Record<string, string> };
@@ -183,7 +183,7 @@ describe("swarm service update", () => {
     assert.match(wrong.err, /"--proxy-protocol" flag: use one of none, v1, v2/);
   });
 
-  it("sends by what a service is scaled as a label, and takes that away with an empty value", async () => {
+  it("sends the autoscaling setting as a label, and removes it with an empty value", async () => {
     const sent = async (value: string): Promise<string | undefined> => {
       await runSwarm(["service", "update", "-d", "--autoscale", value, "web"], api);
       const { body } = api.received("POST", "/services/").at(-1) ?? {};
@@ -224,7 +224,7 @@ describe("swarm service update", () => {
     assert.deepEqual(sent["Later"], { x: 1 });
   });
 
-  it("changes the service anew when it changed meanwhile", async () => {
+  it("retries after a concurrent update", async () => {
     let refusals = 2;
     api.script(({ method }) =>
       method === "POST" && refusals-- > 0
@@ -236,7 +236,7 @@ describe("swarm service update", () => {
     assert.equal(api.received("GET", "/services/web").length, 3, "read again before each try");
   });
 
-  it("tells a race that it keeps losing, and the next step", async () => {
+  it("reports repeated version conflicts, and the next step", async () => {
     api.script(({ method }) =>
       method === "POST"
         ? {

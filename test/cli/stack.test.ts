@@ -164,7 +164,7 @@ volumes: { rows: {} }
     );
   });
 
-  it("changes nothing when nothing has changed, and says so before", async () => {
+  it("changes nothing when nothing has changed, and reports that in advance", async () => {
     await succeeds("stack", "deploy", "--resolve-image", "never", "-d", "app");
     const tasks = await succeeds("stack", "ps", "-q", "app");
     assert.equal(await succeeds("stack", "diff", "app"), "Nothing would change.\n");
@@ -178,7 +178,7 @@ volumes: { rows: {} }
     );
   });
 
-  it("makes a new version of a config whose file has changed, and keeps the one to go back to", async () => {
+  it("versions a config whose file has changed, and keeps the old version for rollback", async () => {
     await succeeds("stack", "deploy", "--resolve-image", "never", "-d", "app");
     files[resolve("c.txt")] = "two";
     files[resolve("s.txt")] = "changed";
@@ -202,7 +202,7 @@ volumes: { rows: {} }
     assert.equal(used, "app_c\n");
   });
 
-  it("plans what is replaced, where, and what that needs meanwhile", async () => {
+  it("plans which tasks are replaced, where, and the extra resources needed", async () => {
     const withImage = (tag: string): string => `services:
   web:
     image: "nginx:${tag}"
@@ -260,7 +260,7 @@ networks: { host: { external: true } }
     );
   });
 
-  it("applies a plan that was agreed to, and nothing else", async () => {
+  it("applies only the confirmed plan", async () => {
     const apply = ["apply", "-f", "compose.yaml", "--resolve-image", "never", "-d", "app"];
     const unasked = await swarm(...apply);
     assert.equal(unasked.status, 1);
@@ -280,7 +280,7 @@ networks: { host: { external: true } }
     assert.match(await succeeds(...apply, "--planned", now), /Updating service app_web/);
   });
 
-  it("removes all of a stack, and services that the files no longer name when it is told to", async () => {
+  it("removes a whole stack, and prunes services missing from the files on request", async () => {
     await succeeds("stack", "deploy", "--resolve-image", "never", "-d", "app");
     files["compose.yaml"] = "services: { db: { image: 'pg:1' } }";
     const kept = await succeeds("stack", "deploy", "--plan", "app");
@@ -304,7 +304,7 @@ networks: { host: { external: true } }
     );
   });
 
-  it("sends nothing when a file is wrong, and names each place", async () => {
+  it("sends nothing when a file is invalid, and locates each error", async () => {
     files["compose.yaml"] = "services:\n  web:\n    imge: nginx\n";
     const run = await swarm("stack", "deploy", "app");
     assert.equal(run.status, 1);
@@ -317,7 +317,7 @@ networks: { host: { external: true } }
     assert.match(none.err, /cannot read none\.yml/);
   });
 
-  it("tells a file that cannot be read from one that is not there", async () => {
+  it("distinguishes an unreadable file from a missing one", async () => {
     await mkdir(join(directory, "compose.yaml"));
     const command = [RUN_TYPESCRIPT, resolve("cli/main.ts"), "stack", "config", "app"];
     const { status, stderr } = spawnSync(process.execPath, command, { cwd: directory });
@@ -325,7 +325,7 @@ networks: { host: { external: true } }
     assert.match(stderr.toString(), /cannot read compose\.yaml: EISDIR/);
   });
 
-  it("prints what the files mean", async () => {
+  it("prints the resolved configuration", async () => {
     files["compose.yaml"] = `${APP}networks: { host: { external: true } }`;
     type Named = readonly { readonly Name: string }[];
     const config = JSON.parse(await succeeds("stack", "config", "app")) as {
@@ -337,7 +337,7 @@ networks: { host: { external: true } }
     assert.deepEqual(names(config.Networks), ["app_default"]);
   });
 
-  it("prints the names that a deployment would use, and makes one up for a file without", async () => {
+  it("prints the names that a deployment would use, with a placeholder for an unnamed stack", async () => {
     assert.match(await succeeds("stack", "config"), /"stack_web"/);
     files["compose.yaml"] = `name: shop\n${APP}`;
     assert.match(await succeeds("stack", "config"), /"shop_web"/);

@@ -34,7 +34,7 @@ function task(id: string, slot: number, fields: { node?: string; state?: string 
   };
 }
 
-describe("choosing a task to reach into", () => {
+describe("choosing a task to connect to", () => {
   const tasks = [
     task("c3", 3),
     task("b2", 2, { node: "n2" }),
@@ -52,14 +52,14 @@ describe("choosing a task to reach into", () => {
     assert.equal(chooseTask("web", tasks, { taskId: "d" }).ID, "d4");
   });
 
-  it("says which one does not run", () => {
+  it("names the task that is not running", () => {
     assert.throws(() => chooseTask("web", tasks, { slot: 1 }), /no running task in slot 1/);
     assert.throws(() => chooseTask("web", [], {}), /service web has no running task:/);
   });
 });
 
 describe("ports to forward", () => {
-  it("are read as docker and others write them", () => {
+  it("are parsed in the syntax of docker and other tools", () => {
     const read = (text: string): unknown => Object.values(parseForward(text, "127.0.0.1"));
     assert.deepEqual(read("8080:80"), ["127.0.0.1", 8080, 80]);
     assert.deepEqual(read("80"), ["127.0.0.1", 80, 80]);
@@ -72,7 +72,7 @@ describe("ports to forward", () => {
       assert.throws(() => read(bad), /invalid ports/, bad);
   });
 
-  it("carry what comes after the other side has ended", async () => {
+  it("keep forwarding after a half-close", async () => {
     const server = net.createServer({ allowHalfOpen: true }, (socket) => {
       socket.resume();
       socket.once("end", () => socket.end("after the end"));
@@ -98,7 +98,7 @@ describe("ports to forward", () => {
   });
 });
 
-describe("a command at the other end", () => {
+describe("a remote command", () => {
   /** Runs the command against a fake swarmd. */
   async function session(): Promise<{
     readonly far: net.Socket;
@@ -144,7 +144,7 @@ describe("a command at the other end", () => {
     return found;
   }
 
-  it("reads what is typed, shows what it prints, and passes its exit status on", async () => {
+  it("forwards input, output and exit status", async () => {
     const { far, typed, shown, code } = await session();
     typed.end("hello");
     assert.deepEqual(await frames(far, 2), [
@@ -157,7 +157,7 @@ describe("a command at the other end", () => {
     assert.equal(String(shown.read()), "out");
   });
 
-  it("gets the first Ctrl-C, and is left at the second", async () => {
+  it("gets the first Ctrl-C, and is disconnected by the second", async () => {
     const { far, interrupt, code } = await session();
     const seen = frames(far, 1);
     interrupt("SIGINT");
@@ -167,7 +167,7 @@ describe("a command at the other end", () => {
     far.destroy();
   });
 
-  it("tells why it was cut off", async () => {
+  it("reports why it was disconnected", async () => {
     const { far, code } = await session();
     far.end(encodeFrame(EXEC_FRAMES.error, Buffer.from("the leader of the swarm has changed")));
     await assert.rejects(code, /the leader of the swarm has changed/);
@@ -177,8 +177,8 @@ describe("a command at the other end", () => {
   });
 });
 
-describe("what tasks use", () => {
-  it("is shown in docker's columns, with a dash where nobody knows", () => {
+describe("task resource usage", () => {
+  it("is shown in docker's columns, with a dash for unknown values", () => {
     const sample = {
       TaskID: "t1",
       CPUNanoseconds: 1e9,

@@ -9,7 +9,7 @@ import { openListener, type Listener } from "../../api/listener.ts";
 import { createTestCa, type TestCa } from "../fakes/certificates.ts";
 import { refused } from "../manager/control/harness.ts";
 
-describe("an engine behind TLS", () => {
+describe("a server behind TLS", () => {
   const { signal } = new AbortController();
   let directory: string;
   let ca: TestCa;
@@ -56,7 +56,7 @@ describe("an engine behind TLS", () => {
     await again.ping();
   });
 
-  it("is shown a token in the place of a certificate, over TLS alone", async () => {
+  it("is sent a token instead of a certificate, only over TLS", async () => {
     const token = join(directory, "token");
     await writeFile(token, "t0ken\n");
     await writeClient(ca);
@@ -80,7 +80,7 @@ describe("an engine behind TLS", () => {
     );
   });
 
-  it("is not trusted when another CA signed for it", async () => {
+  it("is not trusted when another CA signed its certificate", async () => {
     await writeClient(await createTestCa("other"));
     const env = { SWARM_CERT_PATH: directory };
     const engine = await openApi(parseEndpoint(url, certificateFiles({}, env)), signal);

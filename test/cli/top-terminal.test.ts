@@ -10,7 +10,7 @@ import * as api from "./objects.ts";
 
 const MAIN = path.join(import.meta.dirname, "..", "..", "cli", "main.ts");
 
-/** Longest time for a test: each starts the command, on a machine that may be busy. */
+/** Test timeout: each starts the command, on a machine that may be busy. */
 const LIMIT_MS = 120_000;
 
 const TAKEN = "\u001b[?1049h";
@@ -154,7 +154,7 @@ describe("swarm top on a terminal", function () {
     await isRestored(0);
   });
 
-  it("gives the terminal back when it is terminated", async () => {
+  it("restores the terminal when it is terminated", async () => {
     process.kill(Number(pid), "SIGTERM");
     await isRestored(0);
   });

@@ -22,7 +22,7 @@ const SCREEN: Canvas = { rows: 24, columns: 80, isColoured: false };
 const counted = (name: string, RunningTasks: number, DesiredTasks: number, memory = 0): Service =>
   service(name, { ServiceStatus: { RunningTasks, DesiredTasks } }, memory);
 
-/** A drained node and one that is down; a service that fails, one that lacks room, one that is well. */
+/** A drained node and one that is down; a service that fails, one that lacks room, one that is healthy. */
 function ailing(): Shown {
   const drained: Node = { ...node("n2"), Spec: { Role: "worker", Availability: "drain" } };
   const runs = [1, 2].map((Slot) => task("running", MINUTE, { Slot }));
@@ -54,14 +54,14 @@ const after = (keys: string, shown: Shown, from: State = START): State =>
 const screen = (state: State, shown: Shown, canvas: Canvas = SCREEN): readonly string[] =>
   draw(state, shown, "", canvas).map((line) => line.trimEnd());
 
-/** The chosen line of the screen. */
+/** The selected line of the screen. */
 const chosen = (state: State, shown: Shown): string =>
   screen(state, shown).find((line) => line.startsWith("> ")) ?? "";
 
 describe("the screen of swarm top", () => {
   const shown = ailing();
 
-  it("shows what is wrong first, and what can be done about the chosen line", () => {
+  it("shows problems first, and commands for the selected line", () => {
     assert.deepEqual(screen(START, shown), [
       "3 nodes, 1 in trouble · 3 services, 2 in trouble · 1 waiting task",
       "  NODE  STATE  TASKS  CPU USED  RESERVED  MEMORY USED  RESERVED",
@@ -85,7 +85,7 @@ describe("the screen of swarm top", () => {
     ]);
   });
 
-  it("fits any terminal, whatever is shown, and always has the chosen line", () => {
+  it("fits any terminal in every view, and keeps the selected line visible", () => {
     const many = Array.from({ length: 50 }, (_, i) =>
       counted(`服务-${i}`.repeat(1 + (i % 9)), 1, 1),
     );
@@ -112,14 +112,14 @@ describe("the screen of swarm top", () => {
       }
   });
 
-  it("has colours for states unless they are not wanted, and says when it is not current", () => {
+  it("colours states unless colour is off, and reports stale data", () => {
     const coloured = draw(START, shown, "", { ...SCREEN, isColoured: true }).join("\n");
     assert.ok(coloured.includes("\u001b[31mdown"));
     assert.ok(!draw(START, shown, "", SCREEN).join("\n").includes("\u001b"));
     assert.match(draw(START, shown, "no\nleader", SCREEN)[0] ?? "", /^Not current: no\\nleader/);
   });
 
-  it("gives lists a fair share, and what is left to the one in use", () => {
+  it("shares lines equally among lists, and gives the remainder to the focused one", () => {
     assert.deepEqual(shares([3, 50, 50], 21, 2), [3, 7, 11]);
     assert.deepEqual(shares([3, 50, 2], 21, 0), [3, 16, 2]);
     assert.deepEqual(shares([9, 9, 9], 8, 1), [0, 8, 0]);
@@ -129,7 +129,7 @@ describe("the screen of swarm top", () => {
 describe("the keys of swarm top", () => {
   const shown = ailing();
 
-  it("choose a line, which stays chosen when the list changes", () => {
+  it("select a line, which stays selected when the list changes", () => {
     assert.match(chosen(START, shown), /^> api /);
     const state = after("j", shown);
     assert.match(chosen(state, shown), /^> web /);
@@ -143,7 +143,7 @@ describe("the keys of swarm top", () => {
     assert.match(chosen(after("end down k up home", shown), shown), /^> api /);
   });
 
-  it("go round the three lists, and show the tasks of a node or service", () => {
+  it("cycle through the three lists, and show the tasks of a node or service", () => {
     assert.match(
       chosen(after("tab", shown), shown),
       /^> web\.3 .* no suitable node\. It would fit/,
@@ -164,7 +164,7 @@ describe("the keys of swarm top", () => {
     assert.match(chosen(after("escape", shown, kept), shown), /^> api /);
   });
 
-  it("read a log, whose end is shown and which can be left before it arrives", () => {
+  it("open a log at its end, and can close it while it loads", () => {
     const { state, action } = press(START, "l", shown);
     const subject = { kind: "service", id: "api", name: "api" } as const;
     assert.deepEqual(action, { kind: "read-log", subject });
@@ -178,7 +178,7 @@ describe("the keys of swarm top", () => {
     assert.match(screen(after("tab tab l", shown), shown).at(-1) ?? "", /^A node has no log/);
   });
 
-  it("leave with q and Ctrl-C, and stop with Ctrl-Z, also while typing", () => {
+  it("quit with q and Ctrl-C, and suspend with Ctrl-Z, also while typing", () => {
     const typing = after("/", shown);
     assert.equal(press(START, "q", shown).action?.kind, "leave");
     assert.equal(press(typing, "q", shown).action, undefined);
@@ -200,7 +200,7 @@ describe("swarm top without a terminal", () => {
     );
   });
 
-  it("asks the engine for lists, usage and advice", async () => {
+  it("asks swarmd for lists, usage and advice", async () => {
     const engine = await FakeDockerApi.open();
     try {
       api.fillSwarm(engine);

@@ -50,7 +50,7 @@ describe("swarm version", () => {
     assert.equal(json.Server.ApiVersion, "1.47");
   });
 
-  it("shows itself and fails when nobody answers", async () => {
+  it("prints the client's version and fails when swarmd is unreachable", async () => {
     const { out, err, status } = await runSwarm(["version"], undefined);
     assert.equal(status, 1);
     assert.match(out, /^Client:\n(?: .*\n)+$/);

@@ -51,7 +51,7 @@ describe("commands that remove data", () => {
     assert.deepEqual(removed, ["old outdated"]);
   });
 
-  it("volume prune --all goes on after a failure, and fails", async () => {
+  it("volume prune --all continues after a failure, and exits with an error", async () => {
     refused = "old";
     const run = await swarm("volume prune --all --force");
     assert.deepEqual(removed, ["gone unused"]);

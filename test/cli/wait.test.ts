@@ -7,7 +7,7 @@ import { FakeDockerApi, type Json } from "../fakes/docker-api.ts";
 import { runSwarm, words, type Run } from "./harness.ts";
 import { fillSwarm, service, task } from "./objects.ts";
 
-/** A clock on which ten seconds pass between two looks. */
+/** A clock on which ten seconds pass between two polls. */
 function hastyClock(): Clock {
   let now = 0;
   return {
@@ -35,7 +35,7 @@ describe("commands that wait", () => {
   });
   afterEach(() => api.close());
 
-  it("end with 0 when a service has converged, and with 2 when one fits on no node", async () => {
+  it("exit with 0 when a service has converged, and with 2 when one fits on no node", async () => {
     const good = await swarm("service wait web");
     assert.deepEqual([good.status, good.err], [0, ""]);
     const both = await swarm("service wait web db");
@@ -46,7 +46,7 @@ describe("commands that wait", () => {
     assert.deepEqual([missing.status, missing.out], [1, ""]);
   });
 
-  it("take a rollback for a failure unless a user asked for it", async () => {
+  it("treat a rollback as a failure unless a user asked for it", async () => {
     web()["UpdateStatus"] = { State: "rollback_completed", Message: "rollback completed" };
     const revisions = (...current: readonly boolean[]) => ({
       json: { Revisions: current.map((Current, at) => ({ Revision: at + 1, Current, Spec: {} })) },
@@ -97,7 +97,7 @@ describe("commands that wait", () => {
     assert.deepEqual(sent, ["4", "previous"]);
   });
 
-  it("drain nodes, and give them back", async () => {
+  it("drain and reactivate nodes", async () => {
     api.script(({ path }) => (path === "/tasks" ? { json: [] } : undefined));
     const drained = await swarm("node drain --wait alpha beta");
     assert.deepEqual([drained.status, drained.err], [0, ""]);

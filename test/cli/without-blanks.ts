@@ -1,8 +1,8 @@
 const MODES = new Set(["Replicated", "Global", "ReplicatedJob", "GlobalJob"]);
 
 /**
- * Normalises a request body: removes blank fields, which the engine treats as absent, and sorts the ports, whose
- * order in docker's client is random.
+ * Normalises a request body: removes blank fields, which the server treats as absent, and sorts the ports, whose order
+ * in docker's client is random.
  */
 export function withoutBlanks(value: unknown): unknown {
   if (Array.isArray(value)) return value.map(withoutBlanks).toSorted(byPort);

@@ -18,7 +18,7 @@ const spec = (Name: string, more: Partial<ServiceSpec> = {}): ServiceSpec => ({
   ...more,
 });
 
-describe("the client library, and the routes that it shares its work with", function () {
+describe("the client library, and the routes built on it", function () {
   this.timeout(20_000);
   let directory: string;
   let cluster: PocketCluster;
@@ -119,7 +119,7 @@ secrets: { key: { environment: KEY } }`;
     await assert.rejects(client.stackFiles("app"), { code: "not-found" });
   });
 
-  it("keeps no file that spells out a secret, and no earlier one in its place", async () => {
+  it("keeps no file with an inline secret, and drops the earlier file", async () => {
     const web = "services: { web: { image: x } }";
     await client.deployStack(await load(web), NEVER);
     for (const secrets of [
@@ -181,7 +181,7 @@ secrets: { key: { external: true } }
     assert.deepEqual(await names(), ["app_c"]);
   });
 
-  it("honours privileged only if that is allowed, and plans its gain and its loss", async () => {
+  it("honours privileged only if allowed, and shows changes of it in the plan", async () => {
     const text = "services: { web: { image: x, privileged: true } }";
     const planned = async (more: object) => {
       const body = {
@@ -234,7 +234,7 @@ secrets: { key: { external: true } }
     assert.deepEqual(await names(), []);
   });
 
-  it("is told what a service waits for, in its status, its tasks and the findings", async () => {
+  it("reports what a service waits for, in its status, its tasks and the findings", async () => {
     await client.createService(spec("web", { Labels: { "skep.depends-on": "db:healthy" } }));
     const found = await eventually("the task is held", async () =>
       (await client.health()).Findings.find(({ Code }) => Code === "dependency-unmet"),

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import type { Call } from "../../client/api.ts";
 import { Mirror } from "../../client/follow/mirror.ts";
 
-describe("the copy of a swarm that a screen shows", () => {
+describe("the client's cache of a swarm", () => {
   /** The queries for tasks in one refresh. */
   async function asked(mirror: Mirror, calls: Call[]) {
     calls.length = 0;

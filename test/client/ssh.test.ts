@@ -79,7 +79,7 @@ describe("the API through swarm dial-stdio", () => {
     fs.rmSync(dir, { recursive: true });
   });
 
-  it("uses one process for requests in a row, however large", async () => {
+  it("uses one process for consecutive requests, however large", async () => {
     const api = apiAt("api.sock");
     const before = connections;
     for (const body of [["x".repeat(2_000_000)], ["y"]])
@@ -102,7 +102,7 @@ describe("the API through swarm dial-stdio", () => {
     assert.equal((await socket.end("echo").toArray()).join(""), "echo");
   });
 
-  it("reports what the other side has said", () =>
+  it("reports the remote error message", () =>
     assert.rejects(
       apiAt("none.sock").ping(),
       /cannot reach ssh:\/\/far: .*the socket does not exist/,

@@ -12,7 +12,7 @@ import type {
 import type { Task } from "../../lib/docker-api/types.ts";
 import { MINUTE, node, service, swarm, task } from "../fakes/lists.ts";
 
-describe("what can be done about a rollout", () => {
+describe("the set of actions for a rollout", () => {
   const possible = (State: string, Release?: ReleaseStatus): string =>
     steering(service("web", { UpdateStatus: { State, Release } })).join(" ");
 
@@ -27,7 +27,7 @@ describe("what can be done about a rollout", () => {
   });
 });
 
-describe("the room of a swarm", () => {
+describe("the capacity of a swarm", () => {
   it("names the ready node with the most reservations", () => {
     const services = [service("web", {}, 400), service("light")];
     const on = (NodeID: string, ServiceID: string): Task =>
@@ -41,8 +41,8 @@ describe("the room of a swarm", () => {
   });
 });
 
-describe("the pace of readings", () => {
-  it("is one for a burst of events, and a tenth of the time at most", () => {
+describe("refresh pacing", () => {
+  it("coalesces a burst of events, and uses at most a tenth of the time", () => {
     assert.equal(waitMs(0, undefined), 0);
     assert.equal(waitMs(100, { endedAt: 0, tookMs: 1 }), 900);
     assert.equal(waitMs(60_000, { endedAt: 0, tookMs: 1 }), BURST_MS);
@@ -64,7 +64,7 @@ describe("the stacks of a swarm", () => {
     member("db"),
     service("alone"),
   ];
-  /** The service as a manager lists it while the dependencies in `met` are. */
+  /** The service as a manager lists it while the dependencies in `met` are met. */
   const judged = (one: Service, met: readonly string[] = []): Service => {
     const needs = one.Spec.Labels?.["skep.depends-on"]?.split(", ").filter(Boolean) ?? [];
     const Dependencies = needs.map((need) => {
@@ -90,7 +90,7 @@ describe("the stacks of a swarm", () => {
   };
   const job = { DesiredState: "complete", Slot: 0 };
 
-  it("have their services in the order of their dependencies, and wait for what holds the others", () => {
+  it("order their services by dependency, and name the blocking ones", () => {
     assert.deepEqual(
       shop([of("db", "starting"), of("migrate", "ready", job), of("web", "ready")]),
       {

@@ -10,7 +10,7 @@ import { jobsOf, plannedRuns } from "../../dashboard/core/jobs.ts";
 import { findingsIn, MINUTE, NOW, service, swarm, task } from "../fakes/lists.ts";
 
 describe("the map of a swarm", () => {
-  it("draws the tasks that are to run, and counts those that are too many", () => {
+  it("draws the desired tasks, and counts those above the limit", () => {
     const tasks = Array.from({ length: TILES_MAX + 2 }, (_, i) =>
       task("running", MINUTE, { Slot: i + 1 }),
     );
@@ -48,7 +48,7 @@ describe("an edit of variables", () => {
   const entries = ["A=1", "KEY=two\nlines", "B=x=y", "BARE"];
   const before = editable(entries.map(pairOf));
 
-  it("changes only the lines that were changed, also of what others have written meanwhile", () => {
+  it("applies only the edited lines, preserving concurrent changes", () => {
     const changes = changesOf(before, "A=2\r\n\nBARE=\n C=3");
     assert.deepEqual(changedEntries([...entries, "NEW=theirs"], changes), [
       "A=2",
@@ -74,7 +74,7 @@ describe("an uploaded Compose file", () => {
 });
 
 describe("the addresses of a swarm", () => {
-  it("are those of services and of tasks that have not ended, with their owners", () => {
+  it("cover services and active tasks, with their owners", () => {
     const on = (Addresses: readonly string[]): Partial<Task> => ({
       NetworksAttachments: [{ Network: { ID: "n", Spec: { Name: "backend" } }, Addresses }],
     });
@@ -130,7 +130,7 @@ describe("the jobs of a swarm", () => {
     assert.equal(found?.schedule, undefined);
   });
 
-  it("are planned by days, with no more runs of a day than can be shown", () => {
+  it("are planned per day, up to the display limit", () => {
     const labels = { "skep.schedule": "0 */5 * * *", "skep.schedule.time-zone": "Asia/Tokyo" };
     const [found] = jobsOf(swarm({ services: [job(labels)] }));
     assert.deepEqual(found?.schedule, { cron: "0 */5 * * *", timeZone: "Asia/Tokyo" });

@@ -14,7 +14,7 @@ import { chromiumPath, linkOf, openBrowser } from "./open-browser.ts";
 import { assertReadable } from "./readable.ts";
 
 const WAIT_MS = 90_000;
-/** A directory for a picture of every screen. */
+/** A directory for a screenshot of every screen. */
 const PICTURES = process.env["SKEP_PICTURES"];
 
 const LOOKS = {
@@ -123,7 +123,7 @@ describe("daily work in the dashboard, without a terminal", function () {
   const specOf = async (name: string): Promise<string> =>
     JSON.stringify((await cluster.service(name)).Spec);
 
-  /** Checks what the page shows in each look, and keeps pictures of it if they are wanted. */
+  /** Checks the page in each display variant, and saves screenshots on request. */
   async function look(name: string): Promise<void> {
     for (const [title, { colorScheme, ...size }] of Object.entries(LOOKS)) {
       await page.emulateMedia({ colorScheme });
@@ -159,7 +159,7 @@ describe("daily work in the dashboard, without a terminal", function () {
     await row("api_key").getByText("unused").waitFor();
   });
 
-  it("deploys a stack, after an error at its line and a look at the plan", async () => {
+  it("deploys a stack, after showing an inline error and the plan", async () => {
     await go("Stacks");
     await page.getByRole("link", { name: "Deploy a stack" }).click();
     await page.getByLabel("Name", { exact: true }).fill("shop");
@@ -356,7 +356,7 @@ describe("daily work in the dashboard, without a terminal", function () {
     ]);
   });
 
-  it("removes the stack, after saying what goes with it", async () => {
+  it("removes the stack, after listing what will be removed", async () => {
     await search("remove stack", "Remove stack shop");
     await dialog()
       .getByText(/This removes 2 services: shop_(api|db), shop_(db|api)\./)

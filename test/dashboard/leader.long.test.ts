@@ -14,7 +14,7 @@ describe("the dashboard of a swarm that loses its leader", function () {
   });
   const cluster = useCluster(path === "" ? 0 : 3, 0).withRealTimeouts();
 
-  it("goes on when the leader is killed, and says that no more manager may fail", async () => {
+  it("survives the leader's loss, and warns that no further manager may fail", async () => {
     await using browser = await openBrowser(path);
     const page = await browser.newPage();
     page.setDefaultTimeout(WAIT_MS);

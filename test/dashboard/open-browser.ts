@@ -3,7 +3,7 @@ import { chromium, type Browser, type Page } from "playwright-core";
 import type { RunningCommand } from "../system/swarm-process.ts";
 import { until } from "../system/until.ts";
 
-/** Keeps the browser from asking anybody for updates. */
+/** Disables the browser's update checks. */
 const QUIET = ["--disable-background-networking", "--disable-component-update", "--disable-sync"];
 
 /** Flags of a swarmd that serves the dashboard itself. */
@@ -18,7 +18,7 @@ export function chromiumPath(): string {
   }
 }
 
-/** Starts a browser without a window. Chromium's own sandbox does not work for root. */
+/** Starts a headless browser. Chromium's own sandbox does not work for root. */
 export function openBrowser(executablePath: string): Promise<Browser> {
   const chromiumSandbox = process.getuid?.() !== 0;
   return chromium.launch({ executablePath, args: QUIET, chromiumSandbox });
@@ -29,7 +29,7 @@ export async function linkOf(command: RunningCommand): Promise<string> {
   return until("the link is printed", async () => /http:\S+/.exec(command.text())?.[0]);
 }
 
-/** Resolves when the page shows what happens as it happens. */
+/** Resolves when the page receives live updates. */
 export function isLive(page: Page): Promise<void> {
   return page.getByText("live", { exact: true }).waitFor();
 }

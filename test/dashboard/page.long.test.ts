@@ -87,7 +87,7 @@ describe("the dashboard in a browser", function () {
       .waitFor();
   });
 
-  it("is at most 100 kB, and asks nobody but the command that serves it", async () => {
+  it("is at most 100 kB, and contacts only the command that serves it", async () => {
     await open();
     const names = requests.map((url) => new URL(url).pathname.split("/").at(-1) || "index.html");
     const files = [...readPage()].filter(([name]) => names.includes(name));
@@ -103,7 +103,7 @@ describe("the dashboard in a browser", function () {
   });
 
   it("follows a link while it is first drawn", async () => {
-    // What the page does after it was drawn comes late, as on a busy machine.
+    // Delays the page's post-render effects, as on a busy machine.
     await page.addInitScript(`
       const { setTimeout } = window;
       window.requestAnimationFrame = () => 0;
@@ -138,7 +138,7 @@ describe("the dashboard in a browser", function () {
     assert.match(JSON.stringify(Spec), /echo hello/);
   });
 
-  it("tells who changed what, as it happens", async () => {
+  it("shows the change history live", async () => {
     await cluster.create("changed", { script: "exec sleep 1000", replicas: 0 });
     await cluster.update("changed", { script: "exec sleep 2000", replicas: 0 });
     await open();
@@ -166,7 +166,7 @@ describe("the dashboard in a browser", function () {
     assert.equal(await page.title(), "shop – Skep");
   });
 
-  it("is renewed for people who may not read events", async () => {
+  it("refreshes for users who may not read events", async () => {
     const refusal = { status: 403, json: { message: "operators with a label get no events" } };
     await page.route("**/api/events*", (route) => route.fulfill(refusal));
     await page.goto(address);
@@ -189,7 +189,7 @@ describe("the dashboard in a browser", function () {
     await page.locator(".run.completed").waitFor();
   });
 
-  it("tells who has which address, how many are left, and what nodes find wrong", async () => {
+  it("shows address owners, free addresses and the nodes' network faults", async () => {
     const manager = await cluster.manager();
     const { Id } = await manager.post<{ Id: string }>("/networks/create", {
       Name: "backend",
@@ -250,7 +250,7 @@ describe("the dashboard in a browser", function () {
       }
     });
 
-  it("writes out characters that would reorder its own text", async () => {
+  it("escapes bidirectional control characters", async () => {
     await cluster.create("reversed", { script: 'echo "$TEXT"; exit 3', env: ["TEXT=a\u202eb"] });
     await page.goto(`${address}#/services/reversed`);
     await page
@@ -263,7 +263,7 @@ describe("the dashboard in a browser", function () {
     assert.doesNotMatch(await page.content(), /\u202e/);
   });
 
-  it("opens for nobody without the link, and for nobody twice", async () => {
+  it("requires the link, which works only once", async () => {
     const other = await browser.newContext();
     const stranger = await other.newPage();
     const link = await linkOf(command);

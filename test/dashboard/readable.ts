@@ -6,7 +6,7 @@ import type { Page } from "playwright-core";
 export async function assertReadable(page: Page, what: string): Promise<void> {
   const width = await page.evaluate<number>("document.documentElement.scrollWidth");
   assert.equal(width, page.viewportSize()?.width, `the width of ${what}`);
-  // Evaluated, because the page loads no scripts of others.
+  // Evaluated, because the page loads no third-party scripts.
   await page.evaluate(axe.source);
   const { violations } = await page.evaluate<axe.AxeResults>("axe.run()");
   const found = violations.map(({ help, nodes }) => [help, ...nodes.map(({ html }) => html)]);

@@ -89,7 +89,7 @@ describe("a terminal in the dashboard", function () {
     await browser?.close();
   });
 
-  it("opens with one key, runs what is typed, and names the command that does the same", async () => {
+  it("opens with one key, runs what is typed, and names the equivalent command", async () => {
     await open("web");
     await type('echo "$((6 * 7)) is the answer"');
     await shown("42 is the answer");
@@ -126,7 +126,7 @@ describe("a terminal in the dashboard", function () {
     await prompted();
   });
 
-  it("copies what is selected with the key that otherwise interrupts, and pastes", async () => {
+  it("copies the selection with Ctrl-C, and pastes", async () => {
     await type("clear; echo se''lected");
     await shown("selected");
     await prompted();
@@ -155,14 +155,14 @@ describe("a terminal in the dashboard", function () {
     await shown("another");
   });
 
-  it("ends the program when the page shows something else", async () => {
+  it("ends the program when the user navigates away", async () => {
     await type("LEFT=1 exec /bin/sleep 1000");
     await until("it runs", async () => cluster.processes("LEFT=1").length === 1 || undefined);
     await page.getByRole("link", { name: "History" }).click();
     await until("it has ended", async () => cluster.processes("LEFT=1").length === 0 || undefined);
   });
 
-  it("takes sh where there is no bash", async () => {
+  it("falls back to sh without bash", async () => {
     await open("small");
     await page.getByText(/^swarm task exec -it \w+ sh$/).waitFor();
     await type("echo sm''all");
@@ -175,7 +175,7 @@ describe("a terminal in the dashboard", function () {
     await page.locator("button:focus", { hasText: "Open it again" }).waitFor();
   });
 
-  it("leads to the task that has taken the place of an ended one", async () => {
+  it("links to the replacement of an ended task", async () => {
     await open("small");
     await cluster.update("small", { script: "exec /bin/sleep 2000" });
     await page.getByRole("link", { name: "Open a terminal there" }).click();

@@ -36,9 +36,9 @@ function differences(found: unknown, fact: unknown, path = ""): readonly string[
 }
 
 for (const release of RELEASES)
-  describe(`what the release ${release} has written`, () => {
+  describe(`the state written by release ${release}`, () => {
     for (const name of goldenStates(release))
-      it(`opens whole: ${name}`, async () => {
+      it(`opens intact: ${name}`, async () => {
         const directory = await unpackGolden(name, release);
         try {
           assert.deepEqual(
@@ -51,14 +51,14 @@ for (const release of RELEASES)
       });
 
     for (const name of goldenBackups(release))
-      it(`opens whole: ${name}.backup`, async () => {
+      it(`opens intact: ${name}.backup`, async () => {
         const found = await readBackup(goldenFile(`${name}.backup`, release));
         assert.deepEqual(differences(found, await factsOf(name, release)), []);
       });
   });
 
 describe("the golden files of 0.2.0", () => {
-  it("have what 0.1.0 did not store", async () => {
+  it("cover data that 0.1.0 did not store", async () => {
     assert.deepEqual(goldenBackups("0.2.0").toSorted(), ["encrypted", "plain"]);
     const { changes, networks } = (await factsOf("manager-killed", "0.2.0")) as Facts;
     assert.match(JSON.stringify(changes), /"kind":"join-token".*"broken":""/);

@@ -82,7 +82,7 @@ for (const release of RELEASES)
       }
     });
 
-    it("continues from its manager's state, with everything it had, and knows its tasks", async () => {
+    it("resumes from its manager's state with all objects and tasks", async () => {
       const facts = await factsOf("manager-killed", release);
       const { objects } = (facts as { readonly manager: { readonly objects: Objects } }).manager;
       directory = await unpackGolden("manager-killed", release);
@@ -103,7 +103,7 @@ for (const release of RELEASES)
     });
 
     if (release === "0.3.0")
-      it("gets records of its volumes, also of a stopped replica and of a node that is away", async () => {
+      it("gets records of its volumes, also of a stopped replica and of an unreachable node", async () => {
         const facts = await factsOf("manager-stopped", release);
         directory = await unpackGolden("manager-stopped", release);
         await move(directory);

@@ -27,7 +27,7 @@ const FIT: HostFacts = {
 };
 
 describe("hosts", () => {
-  it("are judged by all prerequisites at once", () => {
+  it("are checked for all prerequisites at once", () => {
     assert.deepEqual(hostObstacles("a", FIT, true), []);
     const unfit = {
       ...FIT,
@@ -41,7 +41,7 @@ describe("hosts", () => {
     assert.ok(found.some(({ Remedy }) => Remedy === "apt install nftables tar"));
   });
 
-  it("are fit without rsync and GNU tar, but get a note", () => {
+  it("pass without rsync and GNU tar, but get a note", () => {
     const bare = { ...FIT, missingDataTools: ["rsync", "tar"] };
     assert.deepEqual([hostObstacles("a", bare, true), hostNotes("a", FIT)], [[], []]);
     assert.deepEqual(hostNotes("a", bare), [
@@ -72,7 +72,7 @@ describe("hosts", () => {
     assert.throws(() => packageFile("/nowhere/skep.deb"), /no such file/);
   });
 
-  it("are reached at their addresses, unless the user names another way or is on them", () => {
+  it("are reached at their addresses, unless they are local or the user names a destination", () => {
     const node = (name: string, Addr: string, manager?: string) =>
       ({
         ID: name,
@@ -94,7 +94,7 @@ describe("hosts", () => {
     assert.throws(() => destinationsOf(nodes, { ...logins, named: { e: "x" } }), /--ssh names e/);
   });
 
-  it("are all worked on although some fail, and each failure is reported", async () => {
+  it("are all processed even if some fail, and each failure is reported", async () => {
     const done: number[] = [];
     const work = async (n: number): Promise<void> => {
       if (n % 2 === 1) throw new SwarmError("unavailable", `no ${n}`);

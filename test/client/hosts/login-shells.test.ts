@@ -11,7 +11,7 @@ import { shellWord } from "../../../lib/words.ts";
 import { skipWhere } from "../../skip-where.ts";
 import { withEnv } from "../../with-env.ts";
 
-/** What some shell takes for its own. */
+/** Characters that are special in some shell. */
 const AWKWARD = "a'b\"c\\d\\\\e\\n !1 !! $HOME `id` (x) {a,b} * ~ %s #\n\\\nü";
 const { signal } = new AbortController();
 
@@ -39,7 +39,7 @@ describe("commands over ssh", () => {
   after(() => fs.rmSync(dir, { recursive: true }));
 
   for (const shell of ["sh", "bash", "tcsh", "fish"])
-    describe(`with the login shell ${shell}, which greets`, () => {
+    describe(`with the login shell ${shell}, which prints a banner`, () => {
       before(function () {
         skipWhere(
           this,
@@ -87,7 +87,7 @@ describe("commands over ssh", () => {
     await assert.rejects(fail("echo secret; exit 3"), { message: "ssh ended with exit code 3" });
   });
 
-  it("fail with the words of a login that does not run them", async () => {
+  it("fail with the message of a login shell that does not run them", async () => {
     const login = "echo Please log in as ubuntu";
     await assert.rejects(
       over(login, () => run("true")),

@@ -42,7 +42,7 @@ describe("installing a .deb", () => {
     });
   });
 
-  it("gives up after ten minutes, and names who has the lock", async () => {
+  it("gives up after ten minutes, and names the lock's holder", async () => {
     assert.match((await install(Infinity)).result, /busy after 10 minutes \(.*pid 77\)\. Next: /);
   });
 

@@ -64,7 +64,7 @@ const described = (Spec: ServiceSpec, tasks: readonly Task[] = [], more: Partial
   );
 
 describe("migrate: a service in a snapshot", () => {
-  it("has each slot where it has last run, not where it waits", () => {
+  it("records the host where each slot last ran, not where it is pending", () => {
     const tasks = [
       task(1, "a", "failed", "shutdown"),
       task(1, "b", "ready", "ready"),
@@ -89,7 +89,7 @@ describe("migrate: a service in a snapshot", () => {
     assert.deepEqual(described(aSpec("db", 2, "part-{{ .Task.Slot }}")).slots, ["", "m1"]);
   });
 
-  it("is not bound by the tasks that are left when it is scaled to 0, and has all copies", () => {
+  it("ignores leftover tasks when scaled to 0, and lists all volume copies", () => {
     const { slots, copies } = described(aSpec("db", 0, "twice"), [
       task(1, "a", "failed", "shutdown"),
     ]);
@@ -100,7 +100,7 @@ describe("migrate: a service in a snapshot", () => {
     );
   });
 
-  it("has each slot where Skep has recorded its data, whatever its old tasks say", () => {
+  it("prefers Skep's volume records to old tasks for each slot's host", () => {
     const old = [task(1, "a", "failed", "shutdown")];
     assert.deepEqual(described(aSpec("db", 0, "moved"), old).slots, ["w1"]);
     assert.deepEqual(described(aSpec("db", 1, "moved"), old).slots, ["w1"]);
@@ -109,7 +109,7 @@ describe("migrate: a service in a snapshot", () => {
     assert.deepEqual(described(aSpec("db", 1, "unclear"), old).slots, [""]);
   });
 
-  it("has a running replica where it runs, before the record says so", () => {
+  it("uses the host of a running replica before its record is written", () => {
     assert.deepEqual(described(aSpec("db", 1, "moved"), [task(1, "a")]).slots, ["m1"]);
   });
 
@@ -169,7 +169,7 @@ describe("migrate: the choice of a volume's current copy in Skep", () => {
     assert.deepEqual(chosen("own", ["w1", "m1"]), []);
   });
 
-  it("is not a guess, and does not take a replica back", () => {
+  it("is never guessed, and does not move a replica back", () => {
     assert.deepEqual(chosen("unclear", [""]), []);
     assert.deepEqual(chosen("stale", ["m1"]), []);
   });

@@ -23,7 +23,7 @@ function planned(reference: string, hosts: readonly ImageOnHost[], more: Partial
   return { name, copies: copies.map(({ from, to }) => `${from}>${to}`), blockers: blockers.length };
 }
 
-describe("migrate: an image on its way to Docker", () => {
+describe("migrate: an image migrated to Docker", () => {
   it("that is pinned to its id gets a tag on every host of its architecture", () => {
     const hosts = [host("m1", { id: ID }), host("m2"), host("pi", { architecture: "arm64" })];
     assert.deepEqual(planned(`site:1@${ID}`, hosts), {
@@ -33,7 +33,7 @@ describe("migrate: an image on its way to Docker", () => {
     });
   });
 
-  it("is taken for a built one although containerd's store has made up a digest", () => {
+  it("is treated as locally built despite a digest from containerd's store", () => {
     const hosts = [host("m1", { id: ID, isNamed: true, digests: [`site@${ID}`] }), host("m2")];
     assert.deepEqual(planned(`site:1@${ID}`, hosts).copies, ["m1>m1", "m1>m2"]);
   });

@@ -23,7 +23,7 @@ describe("migrate: the journal", () => {
   });
   afterEach(() => fs.rmSync(path.dirname(file), { recursive: true }));
 
-  it("opens format 1, and writes it for its owner alone", async () => {
+  it("opens format 1, and writes it with owner-only permissions", async () => {
     const record = read();
     assert.equal(record?.route, "to-skep");
     const redis = planOf(record.snapshot, "skep", []).Services.find(
@@ -68,14 +68,14 @@ describe("migrate: the journal", () => {
     assert.deepEqual(reversed(back("finish")), back("finish"));
   });
 
-  it("is not continued for another swarm", async () => {
+  it("is not resumed for another swarm", async () => {
     const args = ["migrate", "run", "--journal", file, "--from", "other.example"];
     const { status, err } = await runSwarm(args, undefined);
     assert.equal(status, 1);
     assert.match(err, /does not reach machine1 at other\.example/);
   });
 
-  it("is continued as another user, on the same machines", () => {
+  it("can be resumed as another user, on the same machines", () => {
     const nodes = [
       aMovedNode("m1", "manager", { destination: "root@10.0.0.1" }),
       aMovedNode("m2", "worker", { address: "10.0.0.2", destination: "root@10.0.0.2" }),
@@ -108,7 +108,7 @@ describe("migrate: the journal", () => {
     assert.deepEqual(journal.read(), back);
   });
 
-  it("keeps a move in the other direction from beginning", async () => {
+  it("blocks a migration in the opposite direction", async () => {
     const { status, err } = await runSwarm(["migrate", "export", "--journal", file], undefined);
     assert.equal(status, 1);
     assert.match(err, /unfinished move to Skep.*swarm migrate undo/);

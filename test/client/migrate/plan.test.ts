@@ -61,12 +61,12 @@ describe("migrate: the plan", () => {
   for (const [what, [more, subject]] of Object.entries(cases))
     it(`is blocked by ${what}`, () => assert.deepEqual(blocked(more), [subject]));
 
-  it("is not blocked by a secret that the user supplies, nor by gaps that name nothing", () => {
+  it("is not blocked by a secret that the user supplies, nor by slot gaps that affect no name", () => {
     const services = [aMovedService(aSpec("db", 2, "data"), { isRenumbered: true })];
     assert.deepEqual(blocked({ secrets: [TEMPLATED], services }, "skep", ["key"]), []);
   });
 
-  it("is blocked on the way back by what Docker would do wrongly, and notes what it would ignore", () => {
+  it("is blocked on export by settings that Docker would mishandle, and notes ignored ones", () => {
     const withLabel = (label: string) => ({
       services: [aMovedService({ ...aSpec("web"), Labels: { [label]: "x" } })],
     });
@@ -112,7 +112,7 @@ describe("migrate: the plan", () => {
     const text = (more: Partial<Snapshot>, target: Product = "skep") =>
       planText(planOf(aSnapshot(more), target, []));
 
-    it("names both, and the command that chooses if nothing tells which is current", () => {
+    it("names both, and the command to choose one if the current copy is unknown", () => {
       const shown = text(swarm(aSpec("db", 0, "data"), ""));
       assert.match(shown, /^db +0 +data \(copies on m1, m2\)$/m);
       assert.match(shown, /swarm volume choose data --node NODE/);
@@ -154,12 +154,12 @@ describe("migrate: the plan", () => {
     });
   });
 
-  it("prints no control characters of the swarm", () => {
+  it("prints no control characters from the swarm's data", () => {
     const services = [aMovedService(aSpec("db", 1, "data"), { anonymousVolumes: ["/\x1b[2J"] })];
     assert.ok(!planText(planOf(aSnapshot({ services }), "skep", [])).includes("\x1b"));
   });
 
-  it("is outdated by changes of users, not by tasks that have moved", () => {
+  it("is invalidated by user changes, but not by moved tasks", () => {
     const before = aSnapshot({ services: [aMovedService(aSpec("web"))], secrets: [TEMPLATED] });
     const moved = { ...before, services: [aMovedService(aSpec("web"), { slots: ["w1"] })] };
     assert.deepEqual(changesBetween(before, moved), []);

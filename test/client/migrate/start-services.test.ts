@@ -12,7 +12,7 @@ import { startServices } from "../../../client/migrate/steps/services.ts";
 import { SimClock } from "../../fakes/sim-clock.ts";
 import { aMovedNode, aMovedService, aSnapshot, aSpec } from "./snapshots.ts";
 
-/** As much of Docker's swarm as starting services needs. A new replica goes to the first active node. */
+/** A minimal fake of Docker's swarm for starting services. A new replica goes to the first active node. */
 class DockerModel {
   readonly nodes = new Map(
     ["m1", "m2"].map((id): [string, NodeSpec] => [id, { Role: "worker", Availability: "active" }]),
@@ -116,7 +116,7 @@ describe("migrate: starting the services in Docker", () => {
 
   const availabilities = () => [...docker.nodes.values()].map(({ Availability }) => Availability);
 
-  it("goes on past a replica that does not start, and starts it when repeated", async () => {
+  it("continues after a replica fails to start, and starts it on a rerun", async () => {
     docker.fates.set("bad", "rejected");
     assert.deepEqual(await start(SERVICES), {
       bad: "replica 1 has not started on m1: No such image",
@@ -132,13 +132,13 @@ describe("migrate: starting the services in Docker", () => {
     assert.deepEqual(docker.replicas(), { bad: 1, db: 2, web: 1 });
   });
 
-  it("gives up a replica that waits for ever", async () => {
+  it("gives up on a replica that stays pending", async () => {
     docker.fates.set("bad", "pending");
     assert.match((await start(SERVICES))["bad"] ?? "", /^after 90 s: replica 1 has not started/);
     assert.deepEqual(docker.replicas(), { bad: 0, db: 2, web: 1 });
   });
 
-  it("goes on past a service that Docker refuses", async () => {
+  it("continues after Docker rejects a service", async () => {
     docker.fates.set("bad", "refused");
     assert.deepEqual(await start(SERVICES), { bad: "no such setting" });
     assert.deepEqual(docker.replicas(), { db: 2, web: 1 });
