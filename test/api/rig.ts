@@ -1,4 +1,3 @@
-import assert from "node:assert/strict";
 import { mkdtemp, rm } from "node:fs/promises";
 import http from "node:http";
 import { tmpdir } from "node:os";
@@ -11,18 +10,9 @@ import { silentLog } from "../../lib/log.ts";
 import { SeededRandom } from "../../lib/random.ts";
 import { FakeControl } from "../fakes/control.ts";
 import { FakeSwarmNode } from "../fakes/swarm-node.ts";
+import { checkedRequest, type RawReply } from "./openapi/checked-request.ts";
 
-/** A reply as it was received. */
-export interface RawReply {
-  readonly status: number;
-  readonly headers: http.IncomingHttpHeaders;
-  readonly bytes: Buffer;
-  readonly text: string;
-  /** The parsed body. */
-  json(): never;
-  /** The message in the parsed error body. */
-  message(): string;
-}
+export type { RawReply };
 
 /** The HTTP API with fake collaborators, on a socket in a temporary directory. */
 export class Rig {
@@ -78,19 +68,7 @@ export class Rig {
     body?: unknown,
     headers: Record<string, string> = {},
   ): Promise<RawReply> {
-    const payload = typeof body === "string" ? body : body && JSON.stringify(body);
-    const type: Record<string, string> = payload ? { "Content-Type": "application/json" } : {};
-    return new Promise((resolve, reject) => {
-      const options = { socketPath: this.socketPath, method, path, agent: false };
-      const request = http.request({ ...options, headers: { ...type, ...headers } }, (response) => {
-        const chunks: Buffer[] = [];
-        response.on("data", (chunk: Buffer) => chunks.push(chunk));
-        response.on("error", reject);
-        response.on("end", () => resolve(toReply(response, Buffer.concat(chunks))));
-      });
-      request.on("error", reject);
-      request.end(payload);
-    });
+    return checkedRequest(this.socketPath, method, path, body, headers);
   }
 
   get(path: string): Promise<RawReply> {
@@ -110,18 +88,3 @@ export class Rig {
   }
 }
 
-function toReply(response: http.IncomingMessage, bytes: Buffer): RawReply {
-  const text = bytes.toString("utf8");
-  return {
-    status: response.statusCode ?? 0,
-    headers: response.headers,
-    bytes,
-    text,
-    json: () => JSON.parse(text) as never,
-    message: () => {
-      const body: unknown = JSON.parse(text);
-      assert.deepEqual(Object.keys(body as object), ["message"]);
-      return (body as { message: string }).message;
-    },
-  };
-}
