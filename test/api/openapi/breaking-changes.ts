@@ -45,22 +45,29 @@ function* ofVariant(at: string, [old, now]: Pair<Schema>, context: Context): Ite
   for (const value of old.enum ?? [])
     if (now.enum?.includes(value) === false) yield `${at}: value ${value} removed`;
   if (context.isRequest && isNarrower([old, now])) yield `${at}: accepts fewer values`;
-  if (old.contentEncoding && old.contentEncoding !== now.contentEncoding) yield `${at}: encoding changed`;
+  if (old.contentEncoding && old.contentEncoding !== now.contentEncoding)
+    yield `${at}: encoding changed`;
   for (const key of ["items", "additionalProperties"] as const)
     if (old[key]) yield* ofSchema(`${at}[]`, [old[key], now[key] ?? {}], context);
   yield* ofFields(at, [old, now], context);
 }
 
-/** Each variant that one side may send needs a compatible variant on the side that reads it. */
+function sharedFields(a: Schema, b: Schema): number {
+  return Object.keys(a.properties ?? {}).filter((name) => b.properties?.[name]).length;
+}
+
+/** Each variant that one side may send needs a compatible variant on the side that reads it. Reports the most similar one. */
 function* ofSchema(at: string, [old, now]: Pair<Schema>, context: Context): Iterable<string> {
   const { documents, isRequest } = context;
   const [before, after] = [variantsOf(documents[0], old), variantsOf(documents[1], now)];
   for (const sent of isRequest ? before : after) {
-    const [closest] = (isRequest ? after : before)
-      .filter(({ type }) => !type || type === sent.type || (type === "number" && sent.type === "integer"))
-      .map((read) => [...ofVariant(at, isRequest ? [sent, read] : [read, sent], context)])
-      .toSorted((a, b) => a.length - b.length);
-    yield* closest ?? [`${at}: type changed`];
+    const results = (isRequest ? after : before)
+      .filter(
+        ({ type }) => !type || type === sent.type || (type === "number" && sent.type === "integer"),
+      )
+      .toSorted((a, b) => sharedFields(b, sent) - sharedFields(a, sent))
+      .map((read) => [...ofVariant(at, isRequest ? [sent, read] : [read, sent], context)]);
+    if (results.every(({ length }) => length > 0)) yield* results[0] ?? [`${at}: type changed`];
   }
 }
 

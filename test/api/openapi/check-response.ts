@@ -32,7 +32,11 @@ for (const [name, schema] of Object.entries(OPENAPI.components.schemas))
 const routeOf = matcherOf(SKEP_ROUTES);
 
 /** Throws unless the status, content type and body are as documented. Ignores Docker's routes. */
-export function checkResponse(method: string, url: string, { status, headers, text }: Received): void {
+export function checkResponse(
+  method: string,
+  url: string,
+  { status, headers, text }: Received,
+): void {
   const key = routeOf(method, url.replace(/^\/v[\d.]+|\?.*/g, ""));
   if (!key) return;
   const response = operationOf(key)?.responses[status >= 400 ? "default" : status];
@@ -44,7 +48,7 @@ export function checkResponse(method: string, url: string, { status, headers, te
   // OpenAPI's own schema describes the document.
   if (!schema || key === "GET /skep/v1/openapi.json") return;
   const validate = ajv.compile(closed(schema));
-  for (const json of type === "application/x-ndjson" ? text.match(/.+/g) ?? [] : [text]) {
+  for (const json of type === "application/x-ndjson" ? (text.match(/.+/g) ?? []) : [text]) {
     validate(JSON.parse(json));
     const errors = (validate.errors ?? []).map(
       ({ instancePath, message, params }) => `${instancePath} ${message} ${JSON.stringify(params)}`,

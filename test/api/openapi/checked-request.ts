@@ -31,24 +31,30 @@ function toReply(response: http.IncomingMessage, bytes: Buffer): RawReply {
 }
 
 /** Sends a request, and checks the reply against the OpenAPI document. An upgraded connection is closed at once. */
-export async function checkedRequest(socketPath: string, method: string, path: string, body?: unknown, headers: Record<string, string> = {}): Promise<RawReply> {
-    const payload = typeof body === "string" ? body : body && JSON.stringify(body);
-    const type: Record<string, string> = payload ? { "Content-Type": "application/json" } : {};
-    const reply = await new Promise<RawReply>((resolve, reject) => {
-      const options = { socketPath, method, path, agent: false };
-      const request = http.request({ ...options, headers: { ...type, ...headers } }, (response) => {
-        const chunks: Buffer[] = [];
-        response.on("data", (chunk: Buffer) => chunks.push(chunk));
-        response.on("error", reject);
-        response.on("end", () => resolve(toReply(response, Buffer.concat(chunks))));
-      });
-request.on("upgrade", (response, socket) => {
-socket.destroy();
-resolve(toReply(response, Buffer.alloc(0)));
-});
-request.on("error", reject);
-      request.end(payload);
+export async function checkedRequest(
+  socketPath: string,
+  method: string,
+  path: string,
+  body?: unknown,
+  headers: Record<string, string> = {},
+): Promise<RawReply> {
+  const payload = typeof body === "string" ? body : body && JSON.stringify(body);
+  const type: Record<string, string> = payload ? { "Content-Type": "application/json" } : {};
+  const reply = await new Promise<RawReply>((resolve, reject) => {
+    const options = { socketPath, method, path, agent: false };
+    const request = http.request({ ...options, headers: { ...type, ...headers } }, (response) => {
+      const chunks: Buffer[] = [];
+      response.on("data", (chunk: Buffer) => chunks.push(chunk));
+      response.on("error", reject);
+      response.on("end", () => resolve(toReply(response, Buffer.concat(chunks))));
     });
-checkResponse(method, path, reply);
-return reply;
+    request.on("upgrade", (response, socket) => {
+      socket.destroy();
+      resolve(toReply(response, Buffer.alloc(0)));
+    });
+    request.on("error", reject);
+    request.end(payload);
+  });
+  checkResponse(method, path, reply);
+  return reply;
 }

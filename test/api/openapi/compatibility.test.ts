@@ -64,7 +64,10 @@ describe("compatibility of the OpenAPI document", () => {
   for (const [where, value, change] of BREAKING)
     it(`detects "${change}"`, () => {
       const changes = changesAfter(where, value);
-      assert(changes.some((one) => one.endsWith(` ${change}`)), changes.join("\n"));
+      assert(
+        changes.some((one) => one.endsWith(` ${change}`)),
+        changes.join("\n"),
+      );
     });
 
   for (const [what, where, value] of COMPATIBLE)

@@ -11,7 +11,12 @@ const ANNOTATIONS = ["type", "description", "deprecated", "format"];
 
 /** The keywords that api/route-input.ts applies, by type. */
 const PLAIN_STRING: Keywords = { string: [] };
-const IN_QUERY: Keywords = { string: ["enum"], boolean: [], integer: ["minimum", "maximum"], array: ["items"] };
+const IN_QUERY: Keywords = {
+  string: ["enum"],
+  boolean: [],
+  integer: ["minimum", "maximum"],
+  array: ["items"],
+};
 const IN_LIST: Keywords = { string: [], object: ["properties", "required"] };
 const IN_BODY: Keywords = {
   string: ["enum", "contentEncoding"],
@@ -32,7 +37,8 @@ function assertDecodable(at: string, given: Schema, keywords: Keywords): void {
   only(schema, known);
   if (given.$ref) only(given, ["$ref"]);
   assert.equal(schema.minimum ?? 0, 0, `${at}: the only supported minimum is 0`);
-  if (schema.items) assertDecodable(`${at}[]`, schema.items, keywords === IN_QUERY ? PLAIN_STRING : IN_LIST);
+  if (schema.items)
+    assertDecodable(`${at}[]`, schema.items, keywords === IN_QUERY ? PLAIN_STRING : IN_LIST);
   if (schema.additionalProperties) {
     only(schema, ["additionalProperties"]);
     assertDecodable(`${at}[]`, schema.additionalProperties, PLAIN_STRING);
@@ -62,7 +68,11 @@ describe("the OpenAPI document", () => {
       // Only strings and lists are checked for presence.
       const { properties = {}, required = [] } = resolved(body);
       for (const name of required)
-        assert.match(String(resolved(properties[name] ?? {}).type), /^(string|array)$/, `${id}.${name}`);
+        assert.match(
+          String(resolved(properties[name] ?? {}).type),
+          /^(string|array)$/,
+          `${id}.${name}`,
+        );
     }
   });
 });

@@ -38,7 +38,10 @@ const NOT_CALLED: Partial<Record<Key, string>> = {
   "POST /skep/v1/recovery": "needs a swarm that has lost its quorum",
   "POST /skep/v1/restore": "needs a node outside the swarm",
 };
-const NEED_ROOT: readonly Key[] = ["POST /skep/v1/volumes/:name/backup", "DELETE /skep/v1/volumes/:name"];
+const NEED_ROOT: readonly Key[] = [
+  "POST /skep/v1/volumes/:name/backup",
+  "DELETE /skep/v1/volumes/:name",
+];
 
 const COMPOSE = `
 services:
@@ -78,17 +81,33 @@ describe("the OpenAPI document and a real swarmd", () => {
     const { method, path: pattern } = splitKey(key);
     const query = new URLSearchParams(input.query as Record<string, string>).toString();
     const url = `${pattern.replace(/:\w+/, input.ref ?? "")}?${query}`;
-    const headers = SKEP_ROUTES[key].traits.includes("upgrades") ? { Connection: "Upgrade", Upgrade: "tcp" } : undefined;
-    const reply = await checkedRequest(cluster.node(input.node ?? "m1").socket, method, url, input.body, headers);
+    const headers = SKEP_ROUTES[key].traits.includes("upgrades")
+      ? { Connection: "Upgrade", Upgrade: "tcp" }
+      : undefined;
+    const reply = await checkedRequest(
+      cluster.node(input.node ?? "m1").socket,
+      method,
+      url,
+      input.body,
+      headers,
+    );
     assert(reply.status < 300, `${key}: ${reply.status} ${reply.text}`);
     called.add(key);
-    return (reply.headers["content-type"]?.endsWith("json") ? reply.json() : undefined) as ResponseOf<K>;
+    return (
+      reply.headers["content-type"]?.endsWith("json") ? reply.json() : undefined
+    ) as ResponseOf<K>;
   }
 
-  async function fetchOverSocket(url: string, { method = "GET", body, headers }: RequestInit): Promise<Response> {
+  async function fetchOverSocket(
+    url: string,
+    { method = "GET", body, headers }: RequestInit,
+  ): Promise<Response> {
     const sent = Object.fromEntries(new Headers(headers));
     const reply = await checkedRequest(cluster.node("m1").socket, method, url, body, sent);
-    return new Response(reply.text, { status: reply.status, headers: reply.headers as Record<string, string> });
+    return new Response(reply.text, {
+      status: reply.status,
+      headers: reply.headers as Record<string, string>,
+    });
   }
 
   before(() => once(webhook.listen(0, "127.0.0.1"), "listening"));
@@ -102,9 +121,19 @@ describe("the OpenAPI document and a real swarmd", () => {
 
   it("plans and deploys a stack for a generated client", async () => {
     const file = path.join(cluster.root, "client.mts");
-    fs.writeFileSync(file, await generateSource((await call("GET /skep/v1/openapi.json")) as never));
-    fs.symlinkSync(path.join(import.meta.dirname, "../../../node_modules"), path.join(cluster.root, "node_modules"));
-    const client = (await import(file)) as { defaults: object; planStack: Generated<PlannedStack>; deployStack: Generated<DeployedStack> };
+    fs.writeFileSync(
+      file,
+      await generateSource((await call("GET /skep/v1/openapi.json")) as never),
+    );
+    fs.symlinkSync(
+      path.join(import.meta.dirname, "../../../node_modules"),
+      path.join(cluster.root, "node_modules"),
+    );
+    const client = (await import(file)) as {
+      defaults: object;
+      planStack: Generated<PlannedStack>;
+      deployStack: Generated<DeployedStack>;
+    };
     Object.assign(client.defaults, { fetch: fetchOverSocket });
 
     const plan = await client.planStack("shop", stackOf("1"));
@@ -127,12 +156,17 @@ describe("the OpenAPI document and a real swarmd", () => {
   it("describes a service that cannot be scheduled", async () => {
     const shape = {
       script: "true",
-      template: { Placement: { Constraints: ["node.labels.disk==ssd"] }, Resources: { Reservations: { NanoCPUs: 1e8 } } },
+      template: {
+        Placement: { Constraints: ["node.labels.disk==ssd"] },
+        Resources: { Reservations: { NanoCPUs: 1e8 } },
+      },
       spec: { Labels: { "skep.runtime": "process", "skep.autoscale": "min=1,max=2,cpu=70%" } },
     };
     await call("POST /skep/v1/services/plan", { body: cluster.spec("stuck", shape) as never });
     await cluster.create("stuck", shape);
-    const { ID: ref } = await until("the task is pending", async () => (await cluster.tasks("stuck")).find(({ Status }) => Status.Err));
+    const { ID: ref } = await until("the task is pending", async () =>
+      (await cluster.tasks("stuck")).find(({ Status }) => Status.Err),
+    );
     assertFilled((await call("GET /skep/v1/tasks/:id/why", { ref })).Nodes[0]?.Lacks);
     assertFilled((await call("GET /skep/v1/health", { query: { fresh: true } })).Findings);
     await call("GET /skep/v1/services/:id/autoscale", { ref: "stuck" });
@@ -147,7 +181,11 @@ describe("the OpenAPI document and a real swarmd", () => {
     assertFilled(await call("GET /skep/v1/managers"));
     assertFilled((await call("GET /skep/v1/recovery")).Managers);
     assertFilled((await call("GET /skep/v1/nodes/what-if", { query: { down: ["m1"] } })).Services);
-    await until("a move is planned", async () => (await call("POST /skep/v1/services/rebalance", { body: { DryRun: true } })).Moves[0]);
+    await until(
+      "a move is planned",
+      async () =>
+        (await call("POST /skep/v1/services/rebalance", { body: { DryRun: true } })).Moves[0],
+    );
     await call("GET /skep/v1/moves");
     await call("GET /skep/v1/host");
     await call("GET /skep/v1/images");
@@ -166,7 +204,9 @@ describe("the OpenAPI document and a real swarmd", () => {
     await cluster.create("db", { script: "exec sleep 3600", container });
     const ref = (await cluster.running("db", 1))[0]?.NodeID;
     assertFilled((await call("GET /skep/v1/volumes", { query: { size: true } })).Volumes[0]?.Users);
-    assertFilled((await call("GET /skep/v1/nodes/:id/drain-plan", { ref, query: { withData: true } })).Moves);
+    assertFilled(
+      (await call("GET /skep/v1/nodes/:id/drain-plan", { ref, query: { withData: true } })).Moves,
+    );
     await call("POST /skep/v1/volumes/:name/backup", { ref: "data" });
     await cluster.removeService("db");
     await until("the volume is unused", async () => {
@@ -177,7 +217,12 @@ describe("the OpenAPI document and a real swarmd", () => {
 
   it("describes networks", async () => {
     await cluster.node("m1").post("/networks/create", { Name: "back", Driver: "overlay" });
-    await until("the network has a subnet", async () => (await call("GET /skep/v1/networks/usage")).Networks.find(({ Name }) => Name === "back")?.Subnets[0]);
+    await until(
+      "the network has a subnet",
+      async () =>
+        (await call("GET /skep/v1/networks/usage")).Networks.find(({ Name }) => Name === "back")
+          ?.Subnets[0],
+    );
     const body = { AddSubnets: [{ Subnet: "10.99.0.0/24" }] };
     await call("POST /skep/v1/networks/:id/update", { ref: "back", body });
     await call("GET /skep/v1/nodes/:id/networks", m1);
@@ -187,10 +232,14 @@ describe("the OpenAPI document and a real swarmd", () => {
   it("describes access, notifications and the record of changes", async () => {
     await call("GET /skep/v1/whoami");
     await call("POST /skep/v1/dashboard/links", { body: { Origin: "https://swarm.example.com" } });
-    const token = await call("POST /skep/v1/join-tokens", { body: { Name: "a", Lifetime: 3600e9 } });
+    const token = await call("POST /skep/v1/join-tokens", {
+      body: { Name: "a", Lifetime: 3600e9 },
+    });
     assertFilled(await call("GET /skep/v1/join-tokens"));
     await call("DELETE /skep/v1/join-tokens/:id", { ref: token.ID });
-    await call("POST /skep/v1/receivers", { body: { Name: "ops", URL: `http://127.0.0.1:${port()}` } });
+    await call("POST /skep/v1/receivers", {
+      body: { Name: "ops", URL: `http://127.0.0.1:${port()}` },
+    });
     await call("POST /skep/v1/receivers/:id/test", { ref: "ops" });
     assertFilled(await call("GET /skep/v1/receivers"));
     await call("DELETE /skep/v1/receivers/:id", { ref: "ops" });
@@ -212,12 +261,17 @@ describe("the OpenAPI document and a real swarmd", () => {
     await call("GET /skep/v1/usage");
     await call("GET /skep/v1/nodes/:id/usage", m1);
     await call("GET /skep/v1/services/:id/usage", web);
-    assertFilled((await call("DELETE /skep/v1/stacks/:name", { ref, query: { detach: true } })).Steps);
+    assertFilled(
+      (await call("DELETE /skep/v1/stacks/:name", { ref, query: { detach: true } })).Steps,
+    );
   });
 
   it("describes changes of addresses", async () => {
     await call("POST /skep/v1/managers", { node: "w1", body: { Addrs: [cluster.addr] } });
-    await call("POST /skep/v1/addresses", { node: "w1", body: { AdvertiseAddr: cluster.node("w1").address } });
+    await call("POST /skep/v1/addresses", {
+      node: "w1",
+      body: { AdvertiseAddr: cluster.node("w1").address },
+    });
   });
 
   it("has been compared on every route but those listed with a reason", () => {

@@ -11,7 +11,11 @@ const PUSH = "POST /skep/v1/images/push";
 /** `input` is a query or a body. */
 function read<K extends RouteKey>(key: K, input: string | object, params = {}): RouteInput<K> {
   const [query, body] = typeof input === "string" ? [input, {}] : ["", input];
-  return readInput(key, { params, query: new URLSearchParams(query), body: new JsonObject(body) }) as RouteInput<K>;
+  return readInput(key, {
+    params,
+    query: new URLSearchParams(query),
+    body: new JsonObject(body),
+  }) as RouteInput<K>;
 }
 
 const REFUSED: readonly (readonly [RouteKey, string | object, RegExp])[] = [
@@ -37,12 +41,23 @@ const REFUSED: readonly (readonly [RouteKey, string | object, RegExp])[] = [
 describe("validation of requests", () => {
   it("matches field names in any case, and keeps the case of map keys", () => {
     const { body } = read(TOKEN, { name: "a", LABELS: { Key: "b" }, usesmax: 2, role: "manager" });
-    assert.deepEqual([body.Name, body.Labels, body.UsesMax, body.Role], ["a", { Key: "b" }, 2, "manager"]);
+    assert.deepEqual(
+      [body.Name, body.Labels, body.UsesMax, body.Role],
+      ["a", { Key: "b" }, 2, "manager"],
+    );
   });
 
   it("decodes null and absent fields as empty, and drops unknown ones", () => {
     const { body } = read(TOKEN, { Name: null, Labels: null, UsesMax: null, From: null, New: 1 });
-    assert.deepEqual(body, { Name: "", Labels: {}, Role: "", Availability: "", Lifetime: 0, UsesMax: 0, From: [] });
+    assert.deepEqual(body, {
+      Name: "",
+      Labels: {},
+      Role: "",
+      Availability: "",
+      Lifetime: 0,
+      UsesMax: 0,
+      From: [],
+    });
     assert.equal(read(PUSH, { Name: "a", Upload: null }).body.Upload, undefined);
   });
 
@@ -54,8 +69,10 @@ describe("validation of requests", () => {
   it("decodes the numbers, lists and booleans of a query", () => {
     assert.equal(read(CHANGES, "limit=999999999").query.limit, 999_999_999);
     assert.deepEqual(read("GET /skep/v1/moves", "services=a,,b").query.services, ["a", "b"]);
-    for (const text of ["1", "true", "True", "yes"]) assert.equal(read(CHANGES, `verify=${text}`).query.verify, true, text);
-    for (const text of ["", "0", "f", "False", "no"]) assert.equal(read(CHANGES, `verify=${text}`).query.verify, false, text);
+    for (const text of ["1", "true", "True", "yes"])
+      assert.equal(read(CHANGES, `verify=${text}`).query.verify, true, text);
+    for (const text of ["", "0", "f", "False", "no"])
+      assert.equal(read(CHANGES, `verify=${text}`).query.verify, false, text);
   });
 
   it("refuses an empty path parameter, which is a prefix of every ID", () => {

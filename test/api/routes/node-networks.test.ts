@@ -45,7 +45,7 @@ describe("/skep/v1/nodes/ID/networks", () => {
         ...report,
       });
     assert.deepEqual((await rig.post("/skep/v1/nodes/self/networks/repair")).json(), {
-      Findings: [{ Level: "mended", ...finding }],
+      Findings: [{ Level: "mended", Repaired: true, ...finding }],
       ...report,
     });
     assert.deepEqual(leader.asked, []);
