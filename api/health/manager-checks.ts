@@ -74,8 +74,9 @@ export const ports: Check = (facts) => {
   const findings = managers.flatMap((manager): Finding[] => {
     const { NodeID, Addr, RaftAddr = "", RaftReachable, Error: error } = manager;
     if (error === undefined && RaftReachable) return [];
-    const Subject = { ...aboutNode(facts, NodeID), ...(NodeID === "" && { Name: Addr }) };
-    const seen =
+    const node = aboutNode(facts, NodeID);
+    const Subject: typeof node = NodeID === "" ? { ...node, Name: Addr } : node;
+    const seen: Pick<Finding, "Cause" | "Evidence" | "Next"> =
       error === undefined
         ? {
             Cause: `manager ${Subject.Name} cannot be reached at its Raft port`,

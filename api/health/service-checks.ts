@@ -164,7 +164,7 @@ function findingsOf(examined: Examined): readonly Finding[] {
   const waits = unplaced(examined) ?? held(examined) ?? stranded(examined);
   const ofUpdate = update(examined);
   // The update's own message has only the id of a task, which may be gone.
-  const explained =
+  const explained: readonly (typeof failure)[] =
     failure && ofUpdate?.Code === "update-paused"
       ? [{ ...failure, ...ofUpdate, Evidence: `its tasks keep failing: ${failure.Evidence}` }]
       : [failure, ofUpdate];

@@ -16,7 +16,8 @@ export async function withSteps<T>(
       onStep: (step) => Steps.push(step),
       onWarning: (text) => Warnings.push(text),
     });
-    return { ...result, ...(Steps.length > 0 && { Steps }), Warnings };
+    const report: StackReport = Steps.length > 0 ? { Steps, Warnings } : { Warnings };
+    return { ...result, ...report };
   } catch (error) {
     throw nodeError(error);
   }

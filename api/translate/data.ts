@@ -45,8 +45,8 @@ export function keptImageJson(kept: KeptImage): Json.KeptImage {
     Image: kept.id,
     ID: kept.imageId,
     NodeIDs: kept.nodeIds,
-    ...(kept.taggedAtMs > 0 && { TaggedAt: new Date(kept.taggedAtMs).toISOString() }),
-    ...(kept.error !== "" && { Error: kept.error }),
+    TaggedAt: timeOf(kept.taggedAtMs),
+    Error: kept.error || undefined,
   };
 }
 
@@ -59,12 +59,12 @@ export function nodeImageJson(image: NodeImage): Json.NodeImage {
     Digests: image.digests,
     Size: image.sizeBytes,
     CreatedAt: new Date(image.createdAtMs).toISOString(),
-    ...(image.taggedAtMs > 0 && { TaggedAt: new Date(image.taggedAtMs).toISOString() }),
+    TaggedAt: timeOf(image.taggedAtMs),
     OS: image.os,
     Architecture: image.architecture,
     Layers: image.layers,
-    ...(image.configId !== "" && { ConfigID: image.configId }),
-    ...(image.engineId !== "" && { EngineID: image.engineId }),
+    ConfigID: image.configId || undefined,
+    EngineID: image.engineId || undefined,
   };
 }
 
@@ -89,7 +89,7 @@ export function nodeVolumeJson({ volume, users, record, ...found }: NodeVolume):
     Labels: found.labels,
     IsLocal: found.isLocal,
     IsMounted: found.isMounted,
-    Users: users.map((user) => ({
+    Users: users.map((user): Json.NodeVolume["Users"][number] => ({
       Service: user.serviceName,
       Slot: user.slot,
       TaskID: user.taskId,

@@ -103,7 +103,7 @@ export async function planStack(
       Name: name,
       Spec: withVersions(spec, prepared.versions),
       Fields: changes,
-      ...(access && { HostAccess: access }),
+      ...(access && ({ HostAccess: access } satisfies Partial<ServiceChange>)),
       Tasks,
       Running: places.get(service?.ID ?? "") ?? [],
     });

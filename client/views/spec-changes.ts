@@ -54,8 +54,8 @@ function* differences(before: unknown, after: unknown, path: string): Iterable<F
   else
     yield {
       Field,
-      ...(before !== undefined && { Before: textOf(before) }),
-      ...(after !== undefined && { After: textOf(after) }),
+      ...(before !== undefined && ({ Before: textOf(before) } satisfies Partial<FieldChange>)),
+      ...(after !== undefined && ({ After: textOf(after) } satisfies Partial<FieldChange>)),
     };
 }
 
