@@ -8,11 +8,6 @@ const WITH_CAUSE = new Set(["status", "verbose", "insertDefaults"]);
 const GO_TRUE = new Set(["1", "t", "T", "TRUE", "true", "True"]);
 const GO_FALSE = new Set(["0", "f", "F", "FALSE", "false", "False"]);
 
-/** Whether either of Docker's parsers of booleans takes `text` for false. */
-export function isFalse(text: string): boolean {
-  return GO_FALSE.has(text) || FALSE_TEXTS.has(text.trim().toLowerCase());
-}
-
 /** A lenient boolean (`force`, `follow`, `stdout` …): true for everything but Docker's words for false. */
 export function looseFlag(query: URLSearchParams, key: string): boolean {
   return !FALSE_TEXTS.has((query.get(key) ?? "").trim().toLowerCase());

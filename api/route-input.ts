@@ -3,7 +3,6 @@ import { OPENAPI, operationOf, resolved, type Schema } from "../lib/routes/opena
 import type { BodyOf, ParamsOf, QueryOf, RouteKey } from "../lib/routes/table.ts";
 import { pageNotFound } from "./api-version.ts";
 import { JsonObject } from "./json-object.ts";
-import { isFalse } from "./query.ts";
 import { badRequest } from "./request-error.ts";
 
 /** `T` as Go would decode it: an absent field is empty, 0 or false. Only an object can stay undefined. */
@@ -54,8 +53,15 @@ function fields(json: JsonObject, { properties = {} }: Schema): Record<string, u
   );
 }
 
+/** Unlike Docker, it does not take an unknown word for true: `force=off` would delete data. */
+function flag(name: string, text: string): boolean {
+  if (/^(?:1|t|true|y|yes|on)$/i.test(text.trim())) return true;
+  if (/^(?:0|f|false|n|no|none|off|)$/i.test(text.trim())) return false;
+  throw badRequest(`invalid ${name} "${text}": use true or false`);
+}
+
 function parameter(name: string, text: string, schema: Schema): unknown {
-  if (schema.type === "boolean") return !isFalse(text);
+  if (schema.type === "boolean") return flag(name, text);
   if (schema.type === "array") return text.split(",").filter((item) => item !== "");
   if (schema.type === "string") return textField(new JsonObject({ [name]: text }), name, schema);
   if (/^\d{0,15}$/.test(text) && Number(text) <= (schema.maximum ?? Infinity)) return Number(text);

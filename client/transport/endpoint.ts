@@ -8,7 +8,7 @@ export interface SshHost {
   readonly port?: number | undefined;
 }
 
-/** Address of the engine's API. */
+/** Address of the server's API. */
 export type Endpoint =
   | { readonly kind: "unix"; readonly path: string; readonly url: string }
   | {
@@ -28,7 +28,7 @@ export type Endpoint =
       readonly certificates: CertificateFiles | undefined;
     };
 
-/** File names of the CA that signs the engine's certificate, and of the client's credentials. */
+/** File names of the CA that signs the server's certificate, and of the client's credentials. */
 export interface CertificateFiles {
   /** Undefined means the CAs that Node.js trusts. */
   readonly ca?: string | undefined;

@@ -86,7 +86,7 @@ function messageIn(body: string): string {
 }
 
 /**
- * The engine's messages have a gRPC prefix that means nothing to users, and name docker's commands because docker's
+ * The server's messages have a gRPC prefix that means nothing to users, and name docker's commands because docker's
  * clients print them unchanged.
  */
 function translated(text: string): string {

@@ -14,7 +14,7 @@ const ERROR_BYTES_MAX = 64 * 1024;
 /** Options for a connection that becomes a stream: each side can end its direction and keep reading. */
 const OWN_CONNECTION = { agent: false, allowHalfOpen: true } as const;
 
-/** An engine and how to reach it. */
+/** A server and how to reach it. */
 export interface Target {
   readonly endpoint: Endpoint;
   readonly certificates: Certificates | undefined;
@@ -26,7 +26,7 @@ export interface Target {
   readonly onLeaderless?: (() => void) | undefined;
 }
 
-/** The engine's response: a body to read, or the connection itself when the request was an upgrade. */
+/** The server's response: a body to read, or the connection itself when the request was an upgrade. */
 type Exchange =
   | { readonly kind: "response"; readonly body: Readable }
   | { readonly kind: "upgrade"; readonly socket: Duplex };

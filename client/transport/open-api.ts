@@ -6,7 +6,7 @@ import { unreachable } from "./errors.ts";
 import type { Call, Api } from "../api.ts";
 import { streamsOf, textOf, type Target } from "./exchange.ts";
 
-/** Opens a client for the engine at `endpoint` without sending anything. `signal` aborts its requests. */
+/** Opens a client for the server at `endpoint` without sending anything. `signal` aborts its requests. */
 export async function openApi(
   endpoint: Endpoint,
   signal: AbortSignal,

@@ -11,7 +11,7 @@ const HEAD = {
     title: "Skep",
     version: "1",
     description:
-      "What Skep adds to Docker's Engine API. Later releases may add fields and enum values.",
+      "What Skep adds to Docker's Engine API. Reads also accept `?consistency=local`, `recent` or `linearizable`. Later releases may add fields and enum values.",
     license: { name: "Apache-2.0", identifier: "Apache-2.0" },
   },
   servers: [{ url: "/" }],

@@ -71,8 +71,12 @@ describe("validation of requests", () => {
     assert.deepEqual(read("GET /skep/v1/moves", "services=a,,b").query.services, ["a", "b"]);
     for (const text of ["1", "true", "True", "yes"])
       assert.equal(read(CHANGES, `verify=${text}`).query.verify, true, text);
-    for (const text of ["", "0", "f", "False", "no"])
+    for (const text of ["", "0", "f", "False", "no", "off"])
       assert.equal(read(CHANGES, `verify=${text}`).query.verify, false, text);
+    assert.throws(() => read(CHANGES, "verify=maybe"), {
+      status: 400,
+      message: /use true or false/,
+    });
   });
 
   it("refuses an empty path parameter, which is a prefix of every ID", () => {

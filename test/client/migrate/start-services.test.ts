@@ -37,7 +37,7 @@ class DockerModel {
       return { ID: id, Version: {}, Spec: this.nodes.get(id), Status: { State: "ready" } };
     if (kind === "tasks")
       return this.tasks.filter(({ ServiceID }) =>
-        `${query?.["filters"]}`.includes(`"${ServiceID}"`),
+        String(query?.["filters"]).includes(`"${ServiceID}"`),
       );
     if (kind !== "services") return [];
     if (body) return this.#write(body as ServiceSpec);
