@@ -18,7 +18,7 @@ export function findingsText(
   isColoured = false,
 ): string {
   const shown = (level: string): string => {
-    const text = level.padEnd("warning".length);
+    const text = (level === "mended" ? "repaired" : level).padEnd("warning".length);
     return isColoured ? colouredState(text) : text;
   };
   const lines = findings.map(({ Level, Cause, Evidence, Next }) => {

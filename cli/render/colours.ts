@@ -18,7 +18,7 @@ const BY_STATE: Readonly<Record<string, Colour>> = {
   failed: red,
   "given-up": red,
   leader: green,
-  mended: green,
+  repaired: green,
   needs: yellow,
   note: plain,
   ok: green,

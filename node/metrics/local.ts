@@ -30,8 +30,13 @@ export function networkFamilies(counts: NodeNetworkCounts | undefined): readonly
       counts?.unreachable ?? 0,
     ),
     counter(
-      "swarm_node_network_mended_total",
+      "swarm_node_network_repaired_total",
       "Kernel entries that other programs had changed and swarmd restored",
+      counts?.mended ?? 0,
+    ),
+    counter(
+      "swarm_node_network_mended_total",
+      "Deprecated name of swarm_node_network_repaired_total",
       counts?.mended ?? 0,
     ),
     gauge(

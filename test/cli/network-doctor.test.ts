@@ -83,8 +83,15 @@ describe("swarm network doctor", () => {
   it("repairs only on request, and succeeds if no fault remains", async () => {
     reports[`POST ${TWO}`] = { Findings: [MENDED], Well: [], Peers: [] };
     const { out, status } = await runSwarm(["network", "doctor", "machine2", "--fix"], api);
-    assert.equal(out, "mended   an entry is missing: found nothing\n");
+    assert.equal(out, "repaired  an entry is missing: found nothing\n");
     assert.equal(status, 0);
+    const json = await runSwarm(
+      ["network", "doctor", "machine2", "--fix", "--format", "json"],
+      api,
+    );
+    assert.deepEqual(JSON.parse(json.out).Nodes[0].Findings, [
+      { ...MENDED, Next: "", Repaired: true },
+    ]);
   });
 
   it("reports why a node cannot be queried, and prints JSON", async () => {

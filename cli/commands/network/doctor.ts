@@ -35,7 +35,7 @@ function jsonOf({ nodes }: Examined): object {
     Nodes: nodes.map(({ nodeId, name, findings, well, peers }) => ({
       NodeID: nodeId,
       Hostname: name,
-      Findings: findings,
+      Findings: findings.map((one) => (one.Level === "mended" ? { ...one, Repaired: true } : one)),
       Passed: well,
       Well: well,
       Peers: peers,

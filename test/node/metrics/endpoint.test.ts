@@ -63,6 +63,7 @@ describe("the metrics of a node", () => {
     assert.deepEqual(Object.fromEntries(found), {
       swarm_node_network_findings: 6,
       swarm_node_network_mended_total: 4,
+      swarm_node_network_repaired_total: 4,
       swarm_node_network_narrow_paths: 8,
       swarm_node_network_silent_paths: 7,
       swarm_node_network_port_troubles: 5,
