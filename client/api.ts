@@ -1,5 +1,5 @@
 import type { Duplex, Readable } from "node:stream";
-import { SwarmError } from "../lib/errors.ts";
+import { isSwarmError, SwarmError } from "../lib/errors.ts";
 import { splitKey } from "../lib/routes/route.ts";
 import type { BodyOf, ParamsOf, QueryOf, ResponseOf, RouteKey } from "../lib/routes/table.ts";
 import type { Endpoint } from "./transport/endpoint.ts";
@@ -38,21 +38,33 @@ export type Requests = Pick<Api, "request">;
 export type ApiStreams = Pick<Api, "stream" | "upgrade">;
 
 /** Escapes a name or ID for use in a path. Image names keep their `:` and `@`. Throws when it is empty. */
-export function segment(name: string): string {
+function segment(name: string): string {
   // An empty segment would address the whole collection.
   if (name.trim() === "") throw new SwarmError("invalid", "a name is empty: give a name or an id");
   return encodeURIComponent(name).replaceAll("%3A", ":").replaceAll("%40", "@");
 }
 
+/** Docker's filters of a list, such as `{ label: ["team=shop"] }`. */
+export type Filters = Readonly<Record<string, readonly string[]>>;
+
+/** A query as callers write it: `filters` need not be encoded, and 1 means true. */
+type Written<Q> = {
+  readonly [P in keyof Q]: Q[P] | (P extends "filters" ? Filters : true extends Q[P] ? 1 : never);
+};
+
 /** What a request to the route `K` consists of: the parameter of its path, and the rest. */
 export type Input<K extends RouteKey> = ParamsOf<K> & {
-  readonly query?: QueryOf<K> & { readonly consistency?: "local" | "recent" | "linearizable" };
+  readonly query?: Written<QueryOf<K>> & {
+    readonly consistency?: "local" | "recent" | "linearizable";
+  };
   readonly body?: BodyOf<K>;
   readonly headers?: Call["headers"];
 };
 
 /** The input is optional unless the path has a parameter. */
-export type Inputs<K extends RouteKey> = object extends ParamsOf<K> ? [Input<K>?] : [Input<K>];
+export type Inputs<K extends RouteKey> =
+  | [Input<K>]
+  | (K extends `${string}:${string}` ? never : []);
 
 /** The request to a route of the table. */
 export function callTo<K extends RouteKey>(key: K, ...[input]: Inputs<K>): Call {
@@ -62,7 +74,10 @@ export function callTo<K extends RouteKey>(key: K, ...[input]: Inputs<K>): Call 
     const value = String(params[name]);
     return name === "image" ? value.split("/").map(segment).join("/") : segment(value);
   });
-  return { method, path, query, body, headers } as Call;
+  const { filters } = (query ?? {}) as { filters?: Filters | string };
+  const encoded =
+    typeof filters === "object" ? { ...query!, filters: filtersQuery(filters) } : query;
+  return { method, path, query: encoded, body, headers } as Call;
 }
 
 /** Sends a request to a route of the table, and returns the JSON of the response. */
@@ -75,9 +90,7 @@ export async function send<K extends RouteKey>(
 }
 
 /** The `filters` parameter in the form that Go clients send; undefined when there are no filters. */
-export function filtersQuery(
-  filters: Readonly<Record<string, readonly string[]>>,
-): string | undefined {
+function filtersQuery(filters: Filters): string | undefined {
   const present = Object.entries(filters).filter(([, values]) => values.length > 0);
   if (present.length === 0) return undefined;
   return JSON.stringify(
@@ -85,4 +98,14 @@ export function filtersQuery(
       present.map(([key, values]) => [key, Object.fromEntries(values.map((v) => [v, true]))]),
     ),
   );
+}
+
+/** The result of `request`; undefined if the object or the route does not exist. */
+export async function ifFound<T>(request: Promise<T>): Promise<T | undefined> {
+  try {
+    return await request;
+  } catch (error) {
+    if (isSwarmError(error, "not-found")) return undefined;
+    throw error;
+  }
 }

@@ -10,7 +10,7 @@ import type { Node, Task } from "../lib/docker-api/types.ts";
 import { SwarmError } from "../lib/errors.ts";
 import { systemRandom } from "../lib/random.ts";
 import { readInput } from "../lib/read-input.ts";
-import { filtersQuery, segment, type Api } from "./api.ts";
+import { send, type Api, type Filters, type Inputs } from "./api.ts";
 import { readHealth } from "./calls/health.ts";
 import { readNode } from "./calls/nodes.ts";
 import { readModifyWrite } from "./calls/read-modify-write.ts";
@@ -27,9 +27,7 @@ import type { StackWork } from "./stack/steps.ts";
 import { waitForStack, type ServiceProgress } from "./stack/watch.ts";
 import { parseEndpoint, type CertificateFiles } from "./transport/endpoint.ts";
 import { openApi } from "./transport/open-api.ts";
-
-/** Docker's filters of a list, such as `{ label: ["team=shop"] }`. */
-export type Filters = Readonly<Record<string, readonly string[]>>;
+import type { RouteKey, ResponseOf } from "../lib/routes/table.ts";
 
 export interface ConnectOptions {
   /** `unix:///path`, `ssh://user@host` or `tcp://host:port`. @default `SWARM_HOST`, or else the user's default socket */
@@ -68,7 +66,7 @@ async function readFile(path: string): Promise<Uint8Array> {
 
 /** A connection to a swarm. Its methods throw {@link SwarmError}s; objects are named by name, id or a prefix of the id. */
 export class Client {
-  /** For the requests that have no method here. */
+  /** For streams, and for requests that {@link Client.send} does not know. */
   readonly api: Api;
   readonly #work: StackWork;
 
@@ -91,13 +89,18 @@ export class Client {
     return new Client({ api, clock: systemClock, signal, onWarning, onStep: () => {} });
   }
 
+  /** Sends a request to a route that responds with JSON or nothing: `send("GET /nodes/:id", { id })`. */
+  send<K extends RouteKey>(route: K, ...input: Inputs<K>): Promise<ResponseOf<K>> {
+    return send(this.api, route, ...input);
+  }
+
   /** What is wrong with the node and its swarm. */
   health(): Promise<Health> {
     return readHealth(this.api, true);
   }
 
   nodes(filters: Filters = {}): Promise<readonly Node[]> {
-    return this.#list("/nodes", filters);
+    return this.send("GET /nodes", { query: { filters } });
   }
 
   node(name: string): Promise<Node> {
@@ -114,7 +117,7 @@ export class Client {
   }
 
   tasks(filters: Filters = {}): Promise<readonly Task[]> {
-    return this.#list("/tasks", filters);
+    return this.send("GET /tasks", { query: { filters } });
   }
 
   task(name: string): Promise<Task> {
@@ -139,7 +142,7 @@ export class Client {
   }
 
   async removeService(name: string): Promise<void> {
-    await this.api.request({ method: "DELETE", path: `/services/${segment(name)}` });
+    await send(this.api, "DELETE /services/:id", { id: name });
   }
 
   /** Reads Compose files of this machine; later ones are merged into earlier ones. The result has the warnings. */
@@ -182,10 +185,6 @@ export class Client {
       life.abort();
       life[Symbol.dispose]();
     };
-  }
-
-  #list<T>(path: string, filters: Filters): Promise<readonly T[]> {
-    return this.api.request({ method: "GET", path, query: { filters: filtersQuery(filters) } });
   }
 
   #stepped({ onStep }: Stepped): StackWork {

@@ -1,16 +1,17 @@
-import type { Call, Query, Requests } from "../client/api.ts";
+import { send, type Call, type Requests, type Input } from "../client/api.ts";
 import type { FollowModules } from "../client/follow/follow.ts";
 import { refused } from "../client/transport/errors.ts";
 import { SwarmError } from "../lib/errors.ts";
 import { jsonWithoutBidi } from "./core/text.ts";
 import { ERROR_HEADER } from "../lib/docker-api/extensions.ts";
+import type { RouteKey, ResponseOf } from "../lib/routes/table.ts";
 
 /** The message shown when the server does not respond. */
 export const ENDED =
   "The program that serves this page has stopped, or cannot be reached. For a new link: swarm dashboard";
 
 /** Sends a request to swarmd. Throws on an error response. */
-export async function send(call: Call, signal: AbortSignal): Promise<Response> {
+export async function fetchCall(call: Call, signal: AbortSignal): Promise<Response> {
   const { method, path, query = {}, body } = call;
   const pairs = Object.entries(query).flatMap(([key, value]) =>
     value === undefined ? [] : [[key, String(value)]],
@@ -32,16 +33,24 @@ export async function send(call: Call, signal: AbortSignal): Promise<Response> {
  * Reads JSON that is to be shown. Unless `query` has another `consistency`, the queried manager answers from its local
  * state, without contacting other managers.
  */
-export async function read<T>(path: string, query: Query, signal: AbortSignal): Promise<T> {
-  const call = { method: "GET", path, query: { consistency: "local", ...query } } as const;
-  return JSON.parse(jsonWithoutBidi(await (await send(call, signal)).text())) as T;
+export function read<K extends RouteKey>(
+  route: K,
+  input: Input<K>,
+  signal: AbortSignal,
+): Promise<ResponseOf<K>> {
+  return send(pageApi(signal), route, input);
+}
+
+async function readLocal<T>(asked: Call, signal: AbortSignal): Promise<T> {
+  const call = { ...asked, query: { consistency: "local", ...asked.query } };
+  return JSON.parse(jsonWithoutBidi(await (await fetchCall(call, signal)).text())) as T;
 }
 
 /** The API for following the swarm. */
 export function pageApi(signal: AbortSignal): FollowModules["api"] {
   return {
-    request: ({ path, query = {} }) => read(path, query, signal),
-    stream: async (call) => chunksOf(await send(call, signal)),
+    request: (call) => readLocal(call, signal),
+    stream: async (call) => chunksOf(await fetchCall(call, signal)),
   };
 }
 
@@ -49,19 +58,10 @@ export function pageApi(signal: AbortSignal): FollowModules["api"] {
 export function changeApi(signal: AbortSignal): Requests {
   return {
     async request<T>(call: Call): Promise<T> {
-      const text = await (await send(call, signal)).text();
+      const text = await (await fetchCall(call, signal)).text();
       return (text === "" ? undefined : JSON.parse(text)) as T;
     },
   };
-}
-
-/** The chunks of a streaming response. */
-export async function* chunks(
-  path: string,
-  query: Query,
-  signal: AbortSignal,
-): AsyncGenerator<Uint8Array> {
-  yield* chunksOf(await send({ method: "GET", path, query }, signal));
 }
 
 /** The chunks of an answer, as they arrive. */

@@ -1,6 +1,5 @@
 import { render, type JSX } from "preact";
 import { useEffect, useLayoutEffect, useMemo, useState } from "preact/hooks";
-import type { Caller } from "../lib/docker-api/skep-types.ts";
 import type { Action } from "./actions/action.ts";
 import { browserClock } from "./browser-clock.ts";
 import { PageContext, type Page } from "./page-context.ts";
@@ -24,11 +23,7 @@ function App(): JSX.Element {
   const [done, setDone] = useState(0);
   const known = useSwarm(route, done);
   // A role may change during a session.
-  const { value: caller } = useAnswer<Caller>(
-    "/skep/v1/whoami",
-    {},
-    `${route.screen} ${known.error}`,
-  );
+  const { value: caller } = useAnswer("GET /skep/v1/whoami", {}, `${route.screen} ${known.error}`);
   const page = useMemo<Page>(
     () => ({ may: (needs) => caller?.Allowed.includes(needs) ?? false, begin, done }),
     [caller?.Allowed.join(), done],

@@ -1,4 +1,5 @@
 import type { Route } from "./route.ts";
+import type { OwnRouteKey } from "../lib/routes/table.ts";
 
 /** A menu entry. */
 export interface MenuItem {
@@ -7,10 +8,10 @@ export interface MenuItem {
   /** The screens that belong to it. */
   readonly screens: readonly Route["screen"][];
   /** The route that the user's role must allow. @default every role does */
-  readonly needs?: string;
+  readonly needs?: OwnRouteKey;
 }
 
-function item(title: string, needs?: string, ...others: readonly Route["screen"][]): MenuItem {
+function item(title: string, needs?: OwnRouteKey, ...others: readonly Route["screen"][]): MenuItem {
   const screen = title.toLowerCase() as Route["screen"];
   return { title, link: `#/${screen}`, screens: [screen, ...others], ...(needs && { needs }) };
 }

@@ -1,11 +1,12 @@
 import { createContext } from "preact";
 import { useContext } from "preact/hooks";
 import type { Action } from "./actions/action.ts";
+import type { OwnRouteKey } from "../lib/routes/table.ts";
 
 /** The context shared by all components. */
 export interface Page {
   /** Whether the user's role allows a route, such as `DELETE /services/:id`. False until that is known. */
-  readonly may: (route: string) => boolean;
+  readonly may: (route: OwnRouteKey) => boolean;
   /** Opens the dialog of an action. */
   readonly begin: (action: Action) => void;
   /** Incremented when an action has ended, so that lists without events are read again. */

@@ -11,6 +11,7 @@ import { removeStack, rolloutActions, serviceActions } from "./actions/service.t
 import { volumeActions } from "./actions/volume.ts";
 import { MENU } from "./menu.ts";
 import { editorLink, nodeLink, serviceLink, stackLink } from "./route.ts";
+import type { OwnRouteKey } from "../lib/routes/table.ts";
 
 /** Entries that are shown, and objects whose actions are searched. */
 const SHOWN_MAX = 30;
@@ -29,7 +30,7 @@ export interface Others {
 export interface Entry {
   readonly title: string;
   readonly kind: string;
-  readonly needs?: string | undefined;
+  readonly needs?: OwnRouteKey | undefined;
   readonly link?: string;
   readonly action?: Action;
 }
@@ -96,7 +97,7 @@ function objectsOf(swarm: Swarm, others: Others): readonly Found[] {
 export function search(
   query: string,
   { swarm, others }: { readonly swarm: Swarm; readonly others: Others },
-  may: (route: string) => boolean,
+  may: (route: OwnRouteKey) => boolean,
 ): readonly Entry[] {
   const words = query.toLowerCase().split(/\s+/).filter(Boolean);
   const has = ({ kind, title }: Entry, word: string): boolean =>

@@ -1,6 +1,8 @@
 import { useEffect, useState } from "preact/hooks";
 import { read } from "./api.ts";
-import type { Query } from "../client/api.ts";
+import type { Input } from "../client/api.ts";
+import type { RouteKey, ResponseOf } from "../lib/routes/table.ts";
+import { messageOf } from "../lib/errors.ts";
 
 /** The server's latest response. */
 export interface Answer<T> {
@@ -10,22 +12,25 @@ export interface Answer<T> {
 }
 
 /**
- * Reads `path` from the server when a screen opens, and again when `key` changes. The previous response is shown until
+ * Reads `route` from the server when a screen opens, and again when `key` changes. The previous response is shown until
  * a new one arrives.
  */
-export function useAnswer<T>(path: string, query: Query, key: unknown): Answer<T> {
-  const [answer, setAnswer] = useState<Answer<T>>({ value: undefined, error: "" });
+export function useAnswer<K extends RouteKey>(
+  route: K,
+  input: Input<K>,
+  key: unknown,
+): Answer<ResponseOf<K>> {
+  const [answer, setAnswer] = useState<Answer<ResponseOf<K>>>({ value: undefined, error: "" });
   useEffect(() => {
     const closing = new AbortController();
-    read<T>(path, query, closing.signal).then(
+    read(route, input, closing.signal).then(
       (value) => setAnswer({ value, error: "" }),
       (cause: unknown) => {
         if (closing.signal.aborted) return;
-        const error = cause instanceof Error ? cause.message : String(cause);
-        setAnswer(({ value }) => ({ value, error }));
+        setAnswer(({ value }) => ({ value, error: messageOf(cause) }));
       },
     );
     return () => closing.abort();
-  }, [path, key]);
+  }, [route, "id" in input && input.id, key]);
   return answer;
 }

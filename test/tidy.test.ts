@@ -281,6 +281,22 @@ describe("the source tree", () => {
     assert.deepEqual([...new Set(readers)].toSorted(), MESSAGE_READERS);
   });
 
+  it("sends requests only by the route table, which clients import only as types", () => {
+    const clients = sources.filter((file) =>
+      /^(?:cli|client|dashboard|node|api\/health)\//.test(file),
+    );
+    const raw =
+      /\.request(?:<|\((?!\)))|\.(?:stream|upgrade)\(\s*\{(?!\s*\.\.\.call\b)|\bmethod: "\w+",\s*path\b/;
+    assert.deepEqual(
+      clients.filter((file) => raw.test(read(file))),
+      ["client/api.ts", "client/transport/exchange.ts", "client/transport/open-api.ts"],
+    );
+    const loading = clients.filter((file) =>
+      loadedBy(file).some((name) => /^lib\/routes\/(?!route\.ts)/.test(name)),
+    );
+    assert.deepEqual(loading, ["dashboard/server/calls.ts", "dashboard/server/pass-on.ts"]);
+  });
+
   it("has no markers of unfinished work", () => {
     const words = /\b(?:TODO|FIXME|XXX|HACK)\b|not implemented|@ts-ignore|@ts-expect-error/;
     const found = sources.filter((file) => file !== "test/tidy.test.ts" && words.test(read(file)));

@@ -1,11 +1,11 @@
 import { nodeName } from "../../client/views/swarm.ts";
-import type { Finding, Subject } from "../../lib/docker-api/skep-types.ts";
+import type { KnownFinding, Subject } from "../../lib/docker-api/skep-types.ts";
 import type { LostAddress } from "../../lib/docker-api/types.ts";
 import { shellWord } from "../../lib/words.ts";
 import { aboutNode, on, type Check } from "./check.ts";
 import type { Facts } from "./facts.ts";
 
-function lostFinding(facts: Facts, Subject: Subject, lost: readonly LostAddress[]): Finding[] {
+function lostFinding(facts: Facts, Subject: Subject, lost: readonly LostAddress[]): KnownFinding[] {
   if (lost.length === 0) return [];
   const flags = lost.map(
     ({ Use, Successor }) => `--${Use}-addr ${shellWord(Successor || "ADDRESS")}`,
@@ -33,7 +33,7 @@ export const ownAddresses: Check = (facts) => {
   if (!host?.LostAddresses) return undefined;
   const self = aboutNode(facts, swarm.NodeID);
   const others = nodes.filter(({ ID, Status }) => ID !== swarm.NodeID && Status.State === "ready");
-  const listeners = (host.AwaitedListeners ?? []).map(({ Flag, Address }): Finding => ({
+  const listeners = (host.AwaitedListeners ?? []).map(({ Flag, Address }): KnownFinding => ({
     Code: "listener-waits",
     Level: "warning",
     Subject: self,
@@ -58,7 +58,7 @@ export const knownManagers: Check = (facts) => {
   const others = managers.filter(({ NodeID }) => NodeID !== swarm.NodeID);
   if (others.length === 0 || others.some(({ Error: error }) => error === undefined))
     return undefined;
-  const finding: Finding = {
+  const finding: KnownFinding = {
     Code: "managers-not-found",
     Level: "warning",
     Subject: aboutNode(facts, swarm.NodeID),

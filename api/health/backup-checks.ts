@@ -2,8 +2,9 @@ import { serviceName } from "../../client/views/swarm.ts";
 import { humanDuration } from "../../lib/ago.ts";
 import { nextRunAt, type Schedule } from "../../lib/cron.ts";
 import type { Service } from "../../lib/docker-api/service-types.ts";
-import type { Finding } from "../../lib/docker-api/skep-types.ts";
+import type { KnownFinding } from "../../lib/docker-api/skep-types.ts";
 import { aboutService, type Check } from "./check.ts";
+import type { FindingCode } from "../../lib/docker-api/finding-codes.ts";
 
 /** A backup is overdue after a grace period of one schedule interval, within these limits. */
 const GRACE_MS = { min: 120_000, max: 3 * 3_600_000 };
@@ -36,17 +37,17 @@ function lateness(service: Service, schedule: Schedule, nowMs: number): string {
     : "";
 }
 
-function findingsOf(service: Service, nowMs: number): readonly Finding[] {
+function findingsOf(service: Service, nowMs: number): readonly KnownFinding[] {
   const { Error: error, LastSuccessAt, Warning, NotCopied } = service.BackupStatus ?? {};
   const [name, schedule] = [serviceName(service), scheduleOf(service)];
   const last =
     LastSuccessAt === undefined ? "there is none yet" : `the last one is from ${LastSuccessAt}`;
   const found = (
-    Code: string,
+    Code: FindingCode,
     Cause: string,
     Evidence: string | undefined,
     Next: string,
-  ): readonly Finding[] =>
+  ): readonly KnownFinding[] =>
     Evidence
       ? [{ Code, Level: "warning", Subject: aboutService(service), Cause, Evidence, Next }]
       : [];

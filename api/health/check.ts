@@ -1,13 +1,13 @@
 import { serviceName } from "../../client/views/swarm.ts";
 import type { Service } from "../../lib/docker-api/service-types.ts";
-import type { Finding, Subject } from "../../lib/docker-api/skep-types.ts";
+import type { KnownFinding, Subject } from "../../lib/docker-api/skep-types.ts";
 import type { Facts } from "./facts.ts";
 
 /** Result of a check: a description of what is fine, and the problems found. */
 export interface Checked {
   /** Description of what is healthy; empty if not worth reporting. */
   readonly well: string;
-  readonly findings: readonly Finding[];
+  readonly findings: readonly KnownFinding[];
 }
 
 /** A check evaluates the facts. Undefined when the facts it needs are missing, or there is nothing to check. */

@@ -2,7 +2,7 @@
 import { reportsConditions } from "../../client/views/conditions.ts";
 import { someNames } from "../../client/views/node-versions.ts";
 import { isMany } from "../../lib/brake.ts";
-import type { Finding, Subject } from "../../lib/docker-api/skep-types.ts";
+import type { KnownFinding, Subject } from "../../lib/docker-api/skep-types.ts";
 import type { Node, NodeCondition } from "../../lib/docker-api/types.ts";
 import { PRIVATE_MOUNTS_COMMAND } from "../../lib/engine-mounts.ts";
 import { conditionText, ruleOf } from "../../lib/node-conditions.ts";
@@ -12,7 +12,7 @@ import { aboutNode, CLUSTER, on, SET_CLOCK, SHOW_LOG, type Check } from "./check
 import type { Facts } from "./facts.ts";
 
 interface Advice {
-  readonly level: Finding["Level"];
+  readonly level: KnownFinding["Level"];
   /** The command to run on the node. `subject` is that of the condition, quoted for a shell; `raw` is not quoted. */
   readonly command: (subject: string, raw: string) => string;
   /** The subject is the address of another machine, on which the command is to be run. @default false */
@@ -79,13 +79,14 @@ const EFFECTS: Readonly<Record<ConditionEffect, string>> = {
   none: "",
 };
 
-function findingOf(facts: Facts, about: Subject, condition: NodeCondition): Finding {
+function findingOf(facts: Facts, about: Subject, condition: NodeCondition): KnownFinding {
   const { Reason, Subject: subject = "", Detail = "" } = condition;
   const rule = ruleOf(Reason);
   const { level, command, isElsewhere } = rule ? ADVICE[Reason as AdvisedReason] : OTHER;
   const next = command(shellWord(subject || "/"), subject);
   return {
-    Code: Reason,
+    // The unknown reason of a newer node is passed on.
+    Code: Reason as ConditionReason,
     Level: level,
     Subject: about,
     Cause: `on node ${about.Name}, ${conditionText(Reason, subject)}`,
@@ -95,7 +96,7 @@ function findingOf(facts: Facts, about: Subject, condition: NodeCondition): Find
 }
 
 /** Reports that the brake delays replacing the tasks of nodes whose engines failed together. */
-function brakeFindings(nodes: readonly Node[]): readonly Finding[] {
+function brakeFindings(nodes: readonly Node[]): readonly KnownFinding[] {
   const up = nodes.filter(({ Status }) => Status.State !== "down");
   const failed = up.filter(({ Status }) =>
     Status.Conditions?.some(({ Type }) => Type === "Runtime"),
@@ -114,7 +115,7 @@ function brakeFindings(nodes: readonly Node[]): readonly Finding[] {
 }
 
 /** Names the ready nodes whose version is too old to report conditions. */
-function unreportedFindings(nodes: readonly Node[]): readonly Finding[] {
+function unreportedFindings(nodes: readonly Node[]): readonly KnownFinding[] {
   const older = nodes.filter((node) => node.Status.State === "ready" && !reportsConditions(node));
   if (older.length === 0) return [];
   return [

@@ -4,7 +4,7 @@ import { serviceName } from "../../client/views/swarm.ts";
 import { localVolumes } from "../../client/views/volumes.ts";
 import { ago } from "../../lib/ago.ts";
 import type { NodeVolume } from "../../lib/docker-api/data-types.ts";
-import type { Finding } from "../../lib/docker-api/skep-types.ts";
+import type { KnownFinding } from "../../lib/docker-api/skep-types.ts";
 import { formatBytes } from "../../lib/units.ts";
 import { shellWord } from "../../lib/words.ts";
 import { aboutService, CLUSTER } from "./check.ts";
@@ -14,7 +14,7 @@ import type { Facts } from "./facts.ts";
 const DESCRIBED_MAX = 6;
 
 type User = NodeVolume["Users"][number];
-type Words = Pick<Finding, "Code" | "Cause" | "Evidence" | "Next">;
+type Words = Pick<KnownFinding, "Code" | "Cause" | "Evidence" | "Next">;
 
 function nodeOf({ Node, NodeID }: NodeVolume): string {
   return Node || NodeID;
@@ -150,7 +150,10 @@ function findingsOf(
 }
 
 /** Each lasts until a user has chosen a copy, restored one, or removed the service. */
-export function copyFindings(volumes: readonly NodeVolume[], facts: Facts): readonly Finding[] {
+export function copyFindings(
+  volumes: readonly NodeVolume[],
+  facts: Facts,
+): readonly KnownFinding[] {
   const byName = new Map<string, NodeVolume[]>();
   for (const copy of volumes) {
     const key = `${copy.Runtime}/${copy.Name}`;

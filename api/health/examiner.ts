@@ -1,23 +1,15 @@
-import { filtersQuery, type Api, type Query } from "../../client/api.ts";
+import { send, type Api, type Inputs } from "../../client/api.ts";
 import { abortable } from "../../lib/abort.ts";
 import type { Clock } from "../../lib/clock.ts";
 import { deadline } from "../../lib/deadline.ts";
-import type { KeptImage, SwarmVolumes } from "../../lib/docker-api/data-types.ts";
 import { TROUBLED_FILTER } from "../../lib/docker-api/extensions.ts";
-import type { Receiver } from "../../lib/docker-api/notify-types.ts";
-import type { Service } from "../../lib/docker-api/service-types.ts";
-import type {
-  AddressUsage,
-  Health,
-  Host,
-  Manager,
-  NodeTimes,
-} from "../../lib/docker-api/skep-types.ts";
-import type { Info, Node, Task } from "../../lib/docker-api/types.ts";
+import type { Health, Manager } from "../../lib/docker-api/skep-types.ts";
+import type { Node } from "../../lib/docker-api/types.ts";
 import { isSwarmError, messageOf } from "../../lib/errors.ts";
 import { NS_PER_MS } from "../../lib/units.ts";
 import { diagnose } from "./diagnose.ts";
 import type { Facts } from "./facts.ts";
+import type { RouteKey, ResponseOf } from "../../lib/routes/table.ts";
 
 /** Timeout of one request. The request for the managers itself waits three seconds for each manager. */
 const ANSWER_LIMIT_MS = 8_000;
@@ -26,7 +18,7 @@ const ANSWER_LIMIT_MS = 8_000;
 const PROBES_KEPT_MS = 15_000;
 
 /** Reads this manager's own copy, because there may be no leader. */
-const LOCAL = { consistency: "local" } as const;
+const LOCAL = { query: { consistency: "local" } } as const;
 
 /** The facts that need a disk write and a call to every manager. They are the same for every role. */
 type Probed = Pick<Facts, "host" | "managers" | "failures">;
@@ -44,15 +36,19 @@ class Reader {
     this.#signal = signal;
   }
 
-  async get<T>(path: string, query: Query = {}): Promise<T> {
+  async get<K extends RouteKey>(key: K, ...input: Inputs<K>): Promise<ResponseOf<K>> {
     using limit = deadline(this.#clock, ANSWER_LIMIT_MS, this.#signal);
-    return await abortable(this.#api.request<T>({ method: "GET", path, query }), limit.signal);
+    return await abortable(send(this.#api, key, ...input), limit.signal);
   }
 
   /** Data that the caller's role may not read is undefined too, but does not count as a failure. */
-  async settled<T>(what: string, path: string, query?: Query): Promise<T | undefined> {
+  async settled<K extends RouteKey>(
+    what: string,
+    key: K,
+    ...input: Inputs<K>
+  ): Promise<ResponseOf<K> | undefined> {
     try {
-      return await this.get<T>(path, query);
+      return await this.get(key, ...input);
     } catch (error) {
       this.#signal.throwIfAborted();
       if (!isSwarmError(error, "denied")) this.failures[what] = messageOf(error);
@@ -62,14 +58,14 @@ class Reader {
 }
 
 async function readCluster(reader: Reader): Promise<Partial<Facts>> {
-  const filters = filtersQuery({ [TROUBLED_FILTER]: ["true"] });
+  const filters = { [TROUBLED_FILTER]: ["true"] };
   const [times, services, tasks, addressUsage, receivers, keptImages] = await Promise.all([
-    reader.settled<NodeTimes[]>("the nodes' certificates", "/skep/v1/nodes/times", LOCAL),
-    reader.settled<Service[]>("services", "/services", { ...LOCAL, status: true }),
-    reader.settled<Task[]>("tasks", "/tasks", { ...LOCAL, filters }),
-    reader.settled<AddressUsage>("the networks' addresses", "/skep/v1/networks/usage", LOCAL),
-    reader.settled<Receiver[]>("receivers", "/skep/v1/receivers", LOCAL),
-    reader.settled<KeptImage[]>("the records of images", "/skep/v1/images/kept", LOCAL),
+    reader.settled("the nodes' certificates", "GET /skep/v1/nodes/times", LOCAL),
+    reader.settled("services", "GET /services", { query: { ...LOCAL.query, status: true } }),
+    reader.settled("tasks", "GET /tasks", { query: { ...LOCAL.query, filters } }),
+    reader.settled("the networks' addresses", "GET /skep/v1/networks/usage", LOCAL),
+    reader.settled("receivers", "GET /skep/v1/receivers", LOCAL),
+    reader.settled("the records of images", "GET /skep/v1/images/kept", LOCAL),
   ]);
   return { times, services, tasks, addressUsage, receivers, keptImages };
 }
@@ -77,8 +73,8 @@ async function readCluster(reader: Reader): Promise<Partial<Facts>> {
 /** Only the leader can measure volumes. A missing leader is reported as its own finding. */
 async function readVolumes(reader: Reader, nodes: readonly Node[] = []): Promise<Facts["volumes"]> {
   if (!nodes.some(({ ManagerStatus }) => ManagerStatus?.Leader)) return undefined;
-  const found = await reader.settled<SwarmVolumes>("the records of volumes", "/skep/v1/volumes", {
-    troubled: true,
+  const found = await reader.settled("the records of volumes", "GET /skep/v1/volumes", {
+    query: { troubled: true },
   });
   return found?.HasRecords ? found.Volumes : undefined;
 }
@@ -107,9 +103,9 @@ export class Examiner {
   /** The facts that {@link examine} judges. */
   async gather(api: Api, isFresh: boolean, signal: AbortSignal): Promise<Facts> {
     const reader = new Reader(api, this.#clock, signal);
-    const { Swarm: swarm } = await reader.get<Info>("/info");
+    const { Swarm: swarm } = await reader.get("GET /info");
     const isManager = swarm.ControlAvailable;
-    const nodes = isManager ? await reader.settled<Node[]>("nodes", "/nodes", LOCAL) : undefined;
+    const nodes = isManager ? await reader.settled("nodes", "GET /nodes", LOCAL) : undefined;
     const members = JSON.stringify([
       swarm.LocalNodeState,
       nodes?.flatMap(({ ManagerStatus }) => ManagerStatus ?? []),
@@ -138,8 +134,8 @@ export class Examiner {
     const known = this.#probed;
     if (known?.members === members && atMs - known.atMs < PROBES_KEPT_MS) return known;
     const [host, managers] = await Promise.all([
-      reader.settled<Host>("the host", "/skep/v1/host"),
-      reader.settled<Manager[]>("managers", "/skep/v1/managers"),
+      reader.settled("the host", "GET /skep/v1/host"),
+      reader.settled("managers", "GET /skep/v1/managers"),
     ]);
     this.#probed = { host, managers, failures: reader.failures, atMs, members };
     return this.#probed;

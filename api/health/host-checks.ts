@@ -1,11 +1,12 @@
 /** Checks of the node that is asked, and of the managers' disks. */
 import { localVolumes } from "../../client/views/volumes.ts";
 import { dataToolsText } from "../../lib/data-tools.ts";
-import type { Disk, Finding, Subject } from "../../lib/docker-api/skep-types.ts";
+import type { Disk, KnownFinding, Subject } from "../../lib/docker-api/skep-types.ts";
 import { formatBytes, NS_PER_MS } from "../../lib/units.ts";
 import { shellWord } from "../../lib/words.ts";
 import { aboutNode, on, SHOW_LOG, type Check } from "./check.ts";
 import type { Facts } from "./facts.ts";
+import type { FindingCode } from "../../lib/docker-api/finding-codes.ts";
 
 /** Warn when free space falls below this multiple of what managers need to accept changes. */
 const FREE_FACTOR = 8;
@@ -14,7 +15,7 @@ const FREE_FACTOR = 8;
 const SYNC_SLOW_NS = 100e6;
 const SYNC_BROKEN_NS = 1e9;
 
-const MEMBERSHIPS: Readonly<Record<string, Omit<Finding, "Subject" | "Evidence">>> = {
+const MEMBERSHIPS: Readonly<Record<string, Omit<KnownFinding, "Subject" | "Evidence">>> = {
   locked: {
     Code: "node-locked",
     Level: "broken",
@@ -40,7 +41,7 @@ const aboutSelf = (facts: Facts): Subject => aboutNode(facts, facts.swarm.NodeID
 /** A leader change takes less time than this. */
 const DISCONNECTED_NS_MIN = 10e9;
 
-function disconnected(facts: Facts, forNs: number): Finding {
+function disconnected(facts: Facts, forNs: number): KnownFinding {
   return {
     Code: "node-disconnected",
     Level: "broken",
@@ -68,16 +69,16 @@ export const membership: Check = (facts) => {
 };
 
 /** Finds problems of a node's disk. `stateDir` is empty if it is not known. */
-function diskFindings(facts: Facts, Subject: Subject, disk: Disk, stateDir = ""): Finding[] {
+function diskFindings(facts: Facts, Subject: Subject, disk: Disk, stateDir = ""): KnownFinding[] {
   const { FreeBytes, NeededBytes, SyncTime, Error: error } = disk;
   const free = `${formatBytes(FreeBytes)} free, managers accept no changes below ${formatBytes(NeededBytes)}`;
   const found = (
-    Code: string,
-    Level: Finding["Level"],
+    Code: FindingCode,
+    Level: KnownFinding["Level"],
     what: string,
     Evidence: string,
     command = stateDir === "" ? "df -h" : `df -h ${shellWord(stateDir)}`,
-  ): Finding[] => {
+  ): KnownFinding[] => {
     const Cause = `the disk of ${stateDir || `manager ${Subject.Name}`} ${what}`;
     return [{ Code, Level, Subject, Cause, Evidence, Next: on(facts, Subject, command) }];
   };
@@ -117,7 +118,7 @@ export const dockerEngine: Check = (facts) => {
   if (!Required || facts.host?.Conditions?.some(({ Type }) => Type === "Runtime")) return undefined;
   // Notifications wait for the condition, which distinguishes a stopped engine from a hung one.
   if (facts.isReadElsewhere) return undefined;
-  const finding: Finding = {
+  const finding: KnownFinding = {
     Code: "engine-down",
     Level: "broken",
     Subject: aboutSelf(facts),
@@ -132,7 +133,7 @@ export const dockerEngine: Check = (facts) => {
 /** Checks that the Docker Engine of this node is in no swarm of its own. */
 export const dockerSwarm: Check = (facts) => {
   if (!facts.host?.Engine?.InSwarm) return undefined;
-  const finding: Finding = {
+  const finding: KnownFinding = {
     Code: "engine-in-swarm",
     Level: facts.swarm.LocalNodeState === "inactive" ? "warning" : "broken",
     Subject: aboutSelf(facts),
@@ -151,7 +152,7 @@ export const dataTools: Check = (facts) => {
   );
   if (missing.length === 0 || !services.some(({ Spec }) => localVolumes(Spec).length > 0))
     return undefined;
-  const finding: Finding = {
+  const finding: KnownFinding = {
     Code: "data-tools-missing",
     Level: "note",
     Subject: aboutSelf(facts),

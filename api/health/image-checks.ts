@@ -2,7 +2,7 @@ import { serviceName } from "../../client/views/swarm.ts";
 import type { KeptImage } from "../../lib/docker-api/data-types.ts";
 import { nameIn } from "../../lib/docker-api/image.ts";
 import type { Service, ServiceSpec } from "../../lib/docker-api/service-types.ts";
-import type { Finding } from "../../lib/docker-api/skep-types.ts";
+import type { KnownFinding } from "../../lib/docker-api/skep-types.ts";
 import { shellWord } from "../../lib/words.ts";
 import { aboutNode, aboutService, type Check } from "./check.ts";
 import type { Facts } from "./facts.ts";
@@ -15,7 +15,7 @@ function troubleOf(
   { Image, NodeIDs, Error: error }: KeptImage,
   user: string,
   facts: Facts,
-): Pick<Finding, "Code" | "Cause" | "Evidence" | "Next"> | undefined {
+): Pick<KnownFinding, "Code" | "Cause" | "Evidence" | "Next"> | undefined {
   const image = `the image ${nameIn(Image) || Image} of ${user}`;
   const holders = NodeIDs.map((id) => aboutNode(facts, id).Name).join(" and ");
   const isDown = (id: string): boolean =>
@@ -42,7 +42,7 @@ function findingsOf(
   service: Service,
   kept: ReadonlyMap<string, KeptImage>,
   facts: Facts,
-): readonly Finding[] {
+): readonly KnownFinding[] {
   const [name, Subject] = [serviceName(service), aboutService(service)];
   const [current, previous] = [service.Spec, service.PreviousSpec].map((spec) =>
     kept.get(imageOf(spec)),

@@ -1,11 +1,12 @@
 import { reportsConditions } from "../../client/views/conditions.ts";
 import { nodesByVersion, someNames } from "../../client/views/node-versions.ts";
-import type { Finding, Manager } from "../../lib/docker-api/skep-types.ts";
+import type { KnownFinding, Manager } from "../../lib/docker-api/skep-types.ts";
 import { splitHostPort } from "../../lib/host-port.ts";
 import { CLOCK_SKEW_MS_MAX, skewText } from "../../lib/node-conditions.ts";
 import { quorumOf } from "../../lib/quorum.ts";
 import { NS_PER_MS } from "../../lib/units.ts";
 import { aboutNode, CLUSTER, on, SET_CLOCK, SHOW_LOG, type Check, type Checked } from "./check.ts";
+import type { FindingCode } from "../../lib/docker-api/finding-codes.ts";
 
 /** Number of log entries that a manager may lag behind: about a second's worth under load. */
 const LAG_ENTRIES_MAX = 1_000;
@@ -35,7 +36,12 @@ export const quorum: Check = ({ managers = [], swarm }) => {
   const spare = up - needed;
   const Evidence = `${up} of ${total} managers ${up === 1 ? "is" : "are"} up, ${needed} needed`;
   const well = `quorum (${Evidence}: ${spare} more may fail)`;
-  const found = (Code: string, Level: Finding["Level"], Cause: string, Next: string): Checked => ({
+  const found = (
+    Code: FindingCode,
+    Level: KnownFinding["Level"],
+    Cause: string,
+    Next: string,
+  ): Checked => ({
     well,
     findings: [{ Code, Level, Subject: CLUSTER, Cause, Evidence, Next }],
   });
@@ -71,7 +77,7 @@ function probeCommand(addr: string): string {
 export const ports: Check = (facts) => {
   const { managers = [] } = facts;
   if (managers.length === 0) return undefined;
-  const findings = managers.flatMap((manager): Finding[] => {
+  const findings = managers.flatMap((manager): KnownFinding[] => {
     const { NodeID, Addr, RaftAddr = "", RaftReachable, Error: error } = manager;
     if (error === undefined && RaftReachable) return [];
     const node = aboutNode(facts, NodeID);
@@ -99,7 +105,7 @@ export const lag: Check = (facts) => {
   if (reports.length < 2) return undefined;
   const last = Math.max(...reports.map(({ Report }) => Report?.LastIndex ?? 0));
   const behind = reports.filter(({ Report }) => last - (Report?.LastIndex ?? 0) > LAG_ENTRIES_MAX);
-  const findings = behind.map(({ NodeID, Report }): Finding => {
+  const findings = behind.map(({ NodeID, Report }): KnownFinding => {
     const Subject = aboutNode(facts, NodeID);
     return {
       Code: "manager-lags",
@@ -140,7 +146,7 @@ export const clocks: Check = (facts) => {
   );
   const findings = skewed
     .filter(({ NodeID, Report }) => !(isMeasured && Report?.LeaderID && reporting.has(NodeID)))
-    .map((manager): Finding => {
+    .map((manager): KnownFinding => {
       const Subject = aboutNode(facts, manager.NodeID);
       return {
         Code: "clock-skew",
@@ -166,7 +172,7 @@ export const versions: Check = (facts) => {
   const kind = { Code: "version-differs", Level: "warning" } as const;
   const managers = [...reported]
     .filter(([, version]) => version !== own)
-    .map(([nodeId, version]): Finding => {
+    .map(([nodeId, version]): KnownFinding => {
       const Subject = aboutNode(facts, nodeId);
       return {
         ...kind,
@@ -178,7 +184,7 @@ export const versions: Check = (facts) => {
     });
   const others = [...nodesByVersion((facts.nodes ?? []).filter(({ ID }) => !reported.has(ID)))]
     .filter(([version]) => version !== own)
-    .map(([version, nodes]): Finding => ({
+    .map(([version, nodes]): KnownFinding => ({
       ...kind,
       Subject: CLUSTER,
       Cause: `another version runs on ${someNames(nodes)}`,

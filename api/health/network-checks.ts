@@ -1,6 +1,6 @@
 import { scarcities } from "../../client/views/scarcity.ts";
 import { nodeName } from "../../client/views/swarm.ts";
-import type { Finding } from "../../lib/docker-api/skep-types.ts";
+import type { KnownFinding } from "../../lib/docker-api/skep-types.ts";
 import { shellWord } from "../../lib/words.ts";
 import type { Check } from "./check.ts";
 
@@ -10,7 +10,7 @@ export const overlays: Check = ({ nodes = [], services = [] }) => {
   if (ready.length < 2) return undefined;
   const findings = ready
     .filter(({ Status }) => Status.UnreachableFrom !== undefined)
-    .map((node): Finding => ({
+    .map((node): KnownFinding => ({
       Code: "node-unreachable",
       Level: "broken",
       Subject: { Kind: "node", ID: node.ID, Name: nodeName(node) },

@@ -1,7 +1,7 @@
 import { someNames } from "../../client/views/node-versions.ts";
 import { nodeName } from "../../client/views/swarm.ts";
 import { humanDuration } from "../../lib/ago.ts";
-import type { Finding, Host } from "../../lib/docker-api/skep-types.ts";
+import type { KnownFinding, Host } from "../../lib/docker-api/skep-types.ts";
 import type { Node } from "../../lib/docker-api/types.ts";
 import { shellWord } from "../../lib/words.ts";
 import { aboutNode, CLUSTER, on, type Check } from "./check.ts";
@@ -18,7 +18,7 @@ export const certificates: Check = (facts) => {
   if (!nodes || !times) return undefined;
   // An unreachable node renews its certificate when it comes back.
   const ready = new Set(nodes.filter(({ Status }) => Status.State === "ready").map(({ ID }) => ID));
-  const findings = times.flatMap(({ ID, Certificate }): Finding[] => {
+  const findings = times.flatMap(({ ID, Certificate }): KnownFinding[] => {
     const [begins, ends] = [Certificate.NotBefore, Certificate.NotAfter].map((time) =>
       Date.parse(time ?? ""),
     );
@@ -64,7 +64,7 @@ export const nodesUp: Check = ({ nodes, times = [], nowMs, host }) => {
   const timesOf = new Map(times.map((one) => [one.ID, one]));
   const held = nodes.filter(({ ID }) => timesOf.get(ID)?.Held);
   const away = nodes.filter(({ ID, Status }) => Status.State !== "ready" && !timesOf.get(ID)?.Held);
-  const findings = away.map((node): Finding => {
+  const findings = away.map((node): KnownFinding => {
     const { ID, Status } = node;
     const since = Date.parse(timesOf.get(ID)?.StateSince ?? "");
     const span = since > 0 ? humanDuration(nowMs - since).toLowerCase() : "a long time";

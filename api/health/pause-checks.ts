@@ -1,5 +1,5 @@
 import { serviceName } from "../../client/views/swarm.ts";
-import type { Finding } from "../../lib/docker-api/skep-types.ts";
+import type { KnownFinding } from "../../lib/docker-api/skep-types.ts";
 import { shellWord } from "../../lib/words.ts";
 import { aboutNode, on, type Check } from "./check.ts";
 
@@ -9,7 +9,7 @@ export const pauses: Check = (facts) => {
   const names = new Map(services.map((service) => [service.ID, serviceName(service)]));
   const findings = tasks
     .filter(({ Paused }) => Paused)
-    .map(({ ID, NodeID = "", ServiceID = "", Status }): Finding => {
+    .map(({ ID, NodeID = "", ServiceID = "", Status }): KnownFinding => {
       const Subject = aboutNode(facts, NodeID);
       const container = Status.ContainerStatus?.ContainerID?.slice(0, 12) ?? "";
       return {

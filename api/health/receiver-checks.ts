@@ -1,4 +1,4 @@
-import type { Finding } from "../../lib/docker-api/skep-types.ts";
+import type { KnownFinding } from "../../lib/docker-api/skep-types.ts";
 import type { Check } from "./check.ts";
 
 /** Finds receivers of notifications that keep failing. */
@@ -6,7 +6,7 @@ export const receivers: Check = ({ receivers: all = [] }) => ({
   well: all.length > 0 ? `receivers (${all.length})` : "",
   findings: all
     .filter(({ Delivery }) => Delivery?.Failing)
-    .map(({ ID, Name = ID, Host, Heartbeat, Delivery }): Finding => ({
+    .map(({ ID, Name = ID, Host, Heartbeat, Delivery }): KnownFinding => ({
       Code: "receiver-failing",
       Level: "warning",
       Subject: { Kind: "receiver", ID, Name },

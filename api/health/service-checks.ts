@@ -15,7 +15,7 @@ import { placeOf } from "../../client/views/task-place.ts";
 import { humanDuration } from "../../lib/ago.ts";
 import { SLOTS_SHOWN_MAX } from "../../lib/docker-api/extensions.ts";
 import type { Service } from "../../lib/docker-api/service-types.ts";
-import type { Finding } from "../../lib/docker-api/skep-types.ts";
+import type { KnownFinding } from "../../lib/docker-api/skep-types.ts";
 import type { Task } from "../../lib/docker-api/types.ts";
 import { shellWord } from "../../lib/words.ts";
 import { aboutService, type Check } from "./check.ts";
@@ -37,7 +37,7 @@ interface Examined {
 }
 
 /** A finding about a service. Without a level, it is broken if none of the service's tasks runs. */
-type Found = Omit<Finding, "Subject" | "Level"> & Partial<Pick<Finding, "Level">>;
+type Found = Omit<KnownFinding, "Subject" | "Level"> & Partial<Pick<KnownFinding, "Level">>;
 
 const counted = (count: number): string => (count >= SLOTS_SHOWN_MAX ? "many" : String(count));
 
@@ -158,7 +158,7 @@ function update({ service, name, word, now }: Examined): Found | undefined {
   return { Code: "update-rolled-back", Level: "note", Cause, Evidence, Next };
 }
 
-function findingsOf(examined: Examined): readonly Finding[] {
+function findingsOf(examined: Examined): readonly KnownFinding[] {
   const { service } = examined;
   const failure = failedRun(examined) ?? failing(examined);
   const waits = unplaced(examined) ?? held(examined) ?? stranded(examined);

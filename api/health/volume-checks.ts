@@ -9,14 +9,14 @@ import {
 } from "../../client/views/volumes.ts";
 import { STACK_LABEL } from "../../lib/docker-api/labels.ts";
 import type { Service } from "../../lib/docker-api/service-types.ts";
-import type { Finding } from "../../lib/docker-api/skep-types.ts";
+import type { KnownFinding } from "../../lib/docker-api/skep-types.ts";
 import type { Task } from "../../lib/docker-api/types.ts";
 import { shellWord } from "../../lib/words.ts";
 import { aboutService, type Check } from "./check.ts";
 import { copyFindings } from "./copy-findings.ts";
 
 /** Without volume records, only a running task's label shows that it has left its volumes. */
-function leftVolumes(service: Service, tasks: readonly Task[]): Finding | undefined {
+function leftVolumes(service: Service, tasks: readonly Task[]): KnownFinding | undefined {
   const away = tasks.filter((task) => volumesLeftOn(task) !== "");
   const [first] = away;
   if (!first) return undefined;
@@ -36,7 +36,7 @@ function leftVolumes(service: Service, tasks: readonly Task[]): Finding | undefi
   };
 }
 
-function unpinned(service: Service): Finding | undefined {
+function unpinned(service: Service): KnownFinding | undefined {
   const names = unpinnedVolumes(service.Spec);
   if (names.length === 0) return undefined;
   const name = serviceName(service);

@@ -1,13 +1,13 @@
 import { outdatedTexts, outdatedVolumes } from "../../client/views/outdated-volumes.ts";
 import { nodeName, tasksByService } from "../../client/views/swarm.ts";
-import type { Finding } from "../../lib/docker-api/skep-types.ts";
+import type { KnownFinding } from "../../lib/docker-api/skep-types.ts";
 import { aboutService, type Check } from "./check.ts";
 
 /** Finds services that run with a volume whose options differ from their spec. */
 export const volumeOptions: Check = ({ services = [], nodes = [], tasks = [] }) => {
   const byService = tasksByService(tasks);
   const names = new Map(nodes.map((node) => [node.ID, nodeName(node)]));
-  const findings = services.flatMap((service): readonly Finding[] => {
+  const findings = services.flatMap((service): readonly KnownFinding[] => {
     const [first] = outdatedVolumes(service, byService.get(service.ID) ?? [], names);
     if (!first) return [];
     const { cause: Cause, advice: Evidence, next: Next } = outdatedTexts(first);

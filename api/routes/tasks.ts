@@ -1,6 +1,6 @@
 import { assert } from "../../lib/assert.ts";
 import { BoundedMap } from "../../lib/bounded-map.ts";
-import { TROUBLED_FILTER } from "../../lib/docker-api/extensions.ts";
+import { TROUBLED_FILTER, UP_TO_DATE_FILTER } from "../../lib/docker-api/extensions.ts";
 import { ID_LENGTH } from "../../lib/ids.ts";
 import { make } from "../../proto/codec.ts";
 import type { ListFilter, Network, Task } from "../../proto/generated.ts";
@@ -22,7 +22,7 @@ const FILTER_KEYS = [
   "service",
   "node",
   "desired-state",
-  "_up-to-date",
+  UP_TO_DATE_FILTER,
   "runtime",
   TROUBLED_FILTER,
 ];
@@ -66,7 +66,7 @@ async function readFilter(request: ApiRequest): Promise<ListFilter> {
     serviceIds,
     nodeIds,
     desiredStates: enumFilter(filters, "desired-state", TASK_STATES),
-    upToDate: filters.has("_up-to-date"),
+    upToDate: filters.has(UP_TO_DATE_FILTER),
     troubled: filters.has(TROUBLED_FILTER),
     runtimes: filters.get("runtime") ?? SHOWN_RUNTIMES,
   });

@@ -84,7 +84,7 @@ export function nodeVolumeJson({ volume, users, record, ...found }: NodeVolume):
   return {
     NodeID: found.nodeId,
     Name: volume?.name ?? "",
-    Runtime: volume?.runtime ?? "",
+    Runtime: (volume?.runtime ?? "") as Json.NodeVolume["Runtime"],
     Size: found.sizeBytes,
     Labels: found.labels,
     IsLocal: found.isLocal,

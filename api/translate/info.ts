@@ -8,7 +8,8 @@ import type { Docker, Json } from "./common.ts";
 export function infoJson(
   facts: HostInfo,
   release: string,
-): Json & Required<Omit<Docker.Info, "Swarm" | "ID" | "SystemTime" | "Warnings">> {
+): Json &
+  Required<Omit<Docker.Info, "Swarm" | "ID" | "SystemTime" | "Warnings" | "FirewallBackend">> {
   return {
     Containers: 0,
     ContainersRunning: 0,

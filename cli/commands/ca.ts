@@ -1,9 +1,9 @@
 import { sleep } from "../../lib/clock.ts";
 import { SwarmError } from "../../lib/errors.ts";
-import type { Api } from "../../client/api.ts";
-import { nameOfNode } from "../../client/calls/names.ts";
+import { send, type Api } from "../../client/api.ts";
+import { nodeName } from "../../client/views/swarm.ts";
 import { updateSwarm } from "../../client/calls/swarm.ts";
-import type { Cluster, ExternalCa, Node, SwarmSpec, TlsInfo } from "../../lib/docker-api/types.ts";
+import type { ExternalCa, Node, SwarmSpec, TlsInfo } from "../../lib/docker-api/types.ts";
 import { apiOf, givenFlags, type SwarmCommand } from "../command.ts";
 import { readText, type Context } from "../context.ts";
 import { boolFlag, textFlag } from "../flags/option.ts";
@@ -41,7 +41,7 @@ export function addCa(command: SwarmCommand, context: Context): void {
       const api = await apiOf(command, context);
       if (flags.rotate) await rotate(flags, api, context);
       else refuseRotationFlags(command);
-      const cluster = await readCluster(api);
+      const cluster = await send(api, "GET /swarm");
       if (!flags.detach) context.out.write(`${(cluster.TLSInfo?.TrustRoot ?? "").trimEnd()}\n`);
     });
 }
@@ -49,10 +49,6 @@ export function addCa(command: SwarmCommand, context: Context): void {
 function refuseRotationFlags(command: SwarmCommand): void {
   if (givenFlags(command).some((flag) => flag !== "--quiet" && flag !== "--rotate"))
     throw new SwarmError("invalid", "the other flags require --rotate");
-}
-
-function readCluster(api: Api): Promise<Cluster> {
-  return api.request<Cluster>({ method: "GET", path: "/swarm" });
 }
 
 async function rotate(flags: CaFlags, api: Api, context: Context): Promise<void> {
@@ -93,8 +89,8 @@ function rotatedSpec(
 async function waitForRotation(api: Api, isQuiet: boolean, context: Context): Promise<void> {
   let shown = "";
   for (;;) {
-    const cluster = await readCluster(api);
-    const listed = await api.request<Node[]>({ method: "GET", path: "/nodes" });
+    const cluster = await send(api, "GET /swarm");
+    const listed = await send(api, "GET /nodes");
     // A node whose join was cut short has no name. The rotation does not wait for it.
     const nodes = listed.filter(
       ({ Description, Status }) => Description.Hostname || Status.State !== "down",
@@ -114,7 +110,7 @@ async function waitForRotation(api: Api, isQuiet: boolean, context: Context): Pr
  */
 function unreachableAdvice(behind: readonly Node[]): string {
   if (behind.length === 0 || behind.some(({ Status }) => Status.State === "ready")) return "";
-  const names = behind.map(nameOfNode).join(", ");
+  const names = behind.map(nodeName).join(", ");
   const isManager = behind.some(({ Spec }) => Spec.Role === "manager");
   const demote = isManager ? '"swarm node demote" (a manager) and ' : "";
   return (

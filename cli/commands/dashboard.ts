@@ -1,5 +1,5 @@
 import { readPage } from "../../dashboard/server/page-files.ts";
-import type { Api } from "../../client/api.ts";
+import { send, type Api } from "../../client/api.ts";
 import { CLIENT_HEADER } from "../../lib/docker-api/extensions.ts";
 import { linked } from "../../lib/abort.ts";
 import { sleep } from "../../lib/clock.ts";
@@ -26,9 +26,7 @@ async function askForLink(
   client: string,
 ): Promise<string | undefined> {
   try {
-    const { URL } = await api.request<{ readonly URL: string }>({
-      method: "POST",
-      path: "/skep/v1/dashboard/links",
+    const { URL } = await send(api, "POST /skep/v1/dashboard/links", {
       body: { Origin: origin },
       headers: { [CLIENT_HEADER]: client },
     });

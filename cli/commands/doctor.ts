@@ -1,7 +1,7 @@
 import { readHealth } from "../../client/calls/health.ts";
 import { abortable } from "../../lib/abort.ts";
 import { deadline } from "../../lib/deadline.ts";
-import type { Finding, Health } from "../../lib/docker-api/skep-types.ts";
+import type { KnownFinding, Health } from "../../lib/docker-api/skep-types.ts";
 import { isSwarmError, messageOf } from "../../lib/errors.ts";
 import { apiOf, type SwarmCommand } from "../command.ts";
 import type { Context } from "../context.ts";
@@ -33,7 +33,7 @@ async function examine(command: SwarmCommand, context: Context): Promise<Health>
     const advice = await systemSwarmdAdvice(error, context);
     const isDenied =
       advice !== undefined || ["EACCES", "EPERM"].includes(error.details["errno"] ?? "");
-    const finding: Finding = {
+    const finding: KnownFinding = {
       Code: isDenied ? "swarmd-denied" : "swarmd-down",
       Level: "broken",
       Subject: { Kind: "node", ID: "", Name: "" },

@@ -1,6 +1,6 @@
 import type { SwarmEvent } from "../../lib/docker-api/types.ts";
 import { messageOf, SwarmError } from "../../lib/errors.ts";
-import { filtersQuery } from "../../client/api.ts";
+import { callTo } from "../../client/api.ts";
 import { linesOf } from "../../client/transport/lines.ts";
 import { apiOf, type SwarmCommand } from "../command.ts";
 import type { Context } from "../context.ts";
@@ -44,12 +44,12 @@ async function printEvents(
   const print = printerOf(flags);
   const now = context.clock.now();
   const query = {
-    filters: filtersQuery(groupFilters(filter)),
+    filters: groupFilters(filter),
     since: since === undefined ? undefined : sinceSeconds(since, now),
     until: until === undefined ? undefined : sinceSeconds(until, now),
   };
   const api = await apiOf(command, context);
-  const stream = await api.stream({ method: "GET", path: "/events", query });
+  const stream = await api.stream(callTo("GET /events", { query }));
   let last = Math.floor(now / 1000);
   try {
     for await (const json of linesOf(stream)) {

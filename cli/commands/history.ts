@@ -1,5 +1,4 @@
 import { SwarmError } from "../../lib/errors.ts";
-import type { Changes } from "../../lib/docker-api/skep-types.ts";
 import { apiOf, type SwarmCommand } from "../command.ts";
 import type { Context } from "../context.ts";
 import { boolFlag, choiceFlag, textFlag, uintFlag } from "../flags/option.ts";
@@ -7,6 +6,7 @@ import { listOutputFlag } from "../flags/output.ts";
 import { sinceSeconds } from "../flags/since.ts";
 import { CHANGE_LISTING, changeRows, proofText } from "../render/change-rows.ts";
 import { renderListing, type ListOptions } from "../render/listing.ts";
+import { send } from "../../client/api.ts";
 
 /** Kinds of objects that users change. */
 const KINDS = [
@@ -69,8 +69,7 @@ export function addHistory(command: SwarmCommand, context: Context): void {
         limit: verify ? 1 : limit,
         verify,
       };
-      const path = "/skep/v1/changes";
-      const { Changes, Proof } = await api.request<Changes>({ method: "GET", path, query });
+      const { Changes, Proof } = await send(api, "GET /skep/v1/changes", { query });
       if (!Proof) context.out.write(renderListing(CHANGE_LISTING, changeRows(Changes, now), flags));
       else if (Proof.Broken === "") context.out.write(proofText(Proof));
       else

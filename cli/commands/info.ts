@@ -4,12 +4,13 @@ import type { Cluster, Info, Labels, SwarmInfo } from "../../lib/docker-api/type
 import { apiOf, type SwarmCommand } from "../command.ts";
 import type { Context } from "../context.ts";
 import { addAnswerFlags, printAnswer, type AnswerFlags } from "../verbs/answer.ts";
+import { send } from "../../client/api.ts";
 
 /** `swarm info`: prints what this node knows about its swarm. */
 export function addInfo(command: SwarmCommand, context: Context): void {
   addAnswerFlags(command, "f").action(async (flags: AnswerFlags) => {
     const api = await apiOf(command, context);
-    const info = await api.request<Info>({ method: "GET", path: "/info" });
+    const info = await send(api, "GET /info");
     printAnswer(info, flags, () => infoText(info, api.endpoint.url), context);
     for (const warning of info.Swarm.Warnings ?? []) context.err.write(`${warning}\n`);
   });

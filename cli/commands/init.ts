@@ -1,9 +1,7 @@
 import { DEFAULTS } from "../../lib/defaults.ts";
 import { updateSwarm } from "../../client/calls/swarm.ts";
 import { undoAdvice } from "../../lib/advice.ts";
-import { segment, type Api } from "../../client/api.ts";
-import type { Host } from "../../lib/docker-api/skep-types.ts";
-import type { Cluster, Info, Node } from "../../lib/docker-api/types.ts";
+import { send, type Api } from "../../client/api.ts";
 import { readUnlockKey, unlockAdvice } from "../verbs/unlock-key.ts";
 import type { SwarmCommand } from "../command.ts";
 import type { Context } from "../context.ts";
@@ -43,9 +41,8 @@ export function addInit(command: SwarmCommand, context: Context): void {
 
 async function runInit(flags: InitFlags, command: SwarmCommand, context: Context): Promise<void> {
   const { api, nodeId, isNew } = await withDaemon(command, flags, context, async (found) => {
-    const { Swarm } = await found.request<Info>({ method: "GET", path: "/info" });
-    const call = { method: "POST", path: "/swarm/init", body: initBody(flags) } as const;
-    const id = await found.request<string>(call);
+    const { Swarm } = await send(found, "GET /info");
+    const id = await send(found, "POST /swarm/init", { body: initBody(flags) });
     return { api: found, nodeId: id, isNew: Swarm.LocalNodeState === "inactive" };
   });
   context.out.write(`Swarm initialized: current node (${nodeId}) is now a manager.\n\n`);
@@ -55,8 +52,8 @@ async function runInit(flags: InitFlags, command: SwarmCommand, context: Context
         "swarm and start swarmd with the --state-dir that holds it.\n\n",
     );
   const [node, cluster] = [
-    await api.request<Node>({ method: "GET", path: `/nodes/${segment(nodeId)}` }),
-    await api.request<Cluster>({ method: "GET", path: "/swarm" }),
+    await send(api, "GET /nodes/:id", { id: nodeId }),
+    await send(api, "GET /swarm"),
   ];
   // A forced new cluster keeps autolock: the API cannot tell `false` from a request that does not name the setting.
   if (flags.autolock === false && cluster.Spec.EncryptionConfig?.AutoLockManagers)
@@ -66,7 +63,7 @@ async function runInit(flags: InitFlags, command: SwarmCommand, context: Context
     'To add a manager to this swarm, run "swarm join-token manager" and follow the instructions.\n',
   );
   if (flags.forceNewCluster && !isNew) {
-    const { ReplacedStates } = await api.request<Host>({ method: "GET", path: "/skep/v1/host" });
+    const { ReplacedStates } = await send(api, "GET /skep/v1/host");
     const replaced = ReplacedStates.at(-1);
     if (replaced !== undefined) context.out.write(`\n${undoAdvice(replaced)}`);
   }
@@ -77,7 +74,7 @@ async function runInit(flags: InitFlags, command: SwarmCommand, context: Context
 
 /** Prints swarmd's warnings about the swarm and this node. */
 export async function printWarnings(api: Api, context: Context): Promise<void> {
-  const { Swarm } = await api.request<Info>({ method: "GET", path: "/info" });
+  const { Swarm } = await send(api, "GET /info");
   for (const warning of Swarm.Warnings ?? []) context.err.write(`${warning}\n`);
 }
 

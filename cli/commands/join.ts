@@ -1,10 +1,10 @@
 import { SwarmError } from "../../lib/errors.ts";
-import type { Info } from "../../lib/docker-api/types.ts";
 import type { SwarmCommand } from "../command.ts";
 import { readText, type Context } from "../context.ts";
 import { addDaemonFlags, withDaemon, type DaemonFlags } from "../daemon/ensure.ts";
 import { addAddressFlags, addressBody, type AddressFlags } from "../daemon/membership.ts";
 import { textFlag } from "../flags/option.ts";
+import { send } from "../../client/api.ts";
 
 interface JoinFlags extends AddressFlags, DaemonFlags {
   readonly token?: string;
@@ -35,8 +35,8 @@ async function runJoin(
     );
   const { Swarm } = await withDaemon(command, flags, context, async (api) => {
     const body = { ...addressBody(flags), RemoteAddrs: [remote], JoinToken: token };
-    await api.request({ method: "POST", path: "/swarm/join", body });
-    return api.request<Info>({ method: "GET", path: "/info" });
+    await send(api, "POST /swarm/join", { body });
+    return send(api, "GET /info");
   });
   const role = Swarm.ControlAvailable ? "manager" : "worker";
   context.out.write(`This node joined a swarm as a ${role}.\n`);

@@ -1,6 +1,7 @@
 import { apiOf, type SwarmCommand } from "../command.ts";
 import type { Context } from "../context.ts";
 import { boolFlag } from "../flags/option.ts";
+import { send } from "../../client/api.ts";
 
 /** `swarm leave`: removes this node from its swarm. */
 export function addLeave(command: SwarmCommand, context: Context): void {
@@ -8,11 +9,7 @@ export function addLeave(command: SwarmCommand, context: Context): void {
     .addOption(boolFlag("f,force", "Leave even as a manager, ignoring warnings"))
     .action(async (flags: { readonly force?: boolean }) => {
       const api = await apiOf(command, context);
-      await api.request({
-        method: "POST",
-        path: "/swarm/leave",
-        query: { force: flags.force ? 1 : undefined },
-      });
+      await send(api, "POST /swarm/leave", { query: { force: flags.force ? 1 : undefined } });
       context.out.write("Node left the swarm.\n");
     });
 }

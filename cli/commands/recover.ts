@@ -1,13 +1,13 @@
 import { sleep } from "../../lib/clock.ts";
 import { isSwarmError, SwarmError } from "../../lib/errors.ts";
 import { undoAdvice } from "../../lib/advice.ts";
-import type { Api } from "../../client/api.ts";
-import type { Host, Manager, RecoveryPlan } from "../../lib/docker-api/skep-types.ts";
-import type { Info, Node } from "../../lib/docker-api/types.ts";
+import { send, type Api } from "../../client/api.ts";
+import type { Manager } from "../../lib/docker-api/skep-types.ts";
 import { apiOf, type SwarmCommand } from "../command.ts";
 import type { Context } from "../context.ts";
 import { boolFlag } from "../flags/option.ts";
-import { recoveryText, unreachableText, type NameOf } from "../render/recovery-text.ts";
+import { recoveryText, unreachableText } from "../render/recovery-text.ts";
+import { readNodeNames } from "../../client/calls/nodes.ts";
 
 interface RecoverFlags {
   readonly plan?: boolean;
@@ -33,15 +33,14 @@ async function runRecover(
   context: Context,
 ): Promise<void> {
   const api = await apiOf(command, context);
-  const path = "/skep/v1/recovery";
-  const plan = await api.request<RecoveryPlan>({ method: "GET", path });
+  const plan = await send(api, "GET /skep/v1/recovery");
   const { Refusal, Best, Managers } = plan;
-  const nameOf = Managers.length > 0 ? await readNames(api) : String;
+  const nameOf = Managers.length > 0 ? await readNodeNames(api, "local") : String;
   if (Managers.length > 0) context.out.write(recoveryText(plan, nameOf, context.clock.now()));
   if (Refusal !== undefined || Best === undefined)
     throw new SwarmError("failed-precondition", Refusal ?? "no manager answers");
   if (flags.plan || !(await isConfirmed(flags, nameOf(Best), context))) return;
-  await api.request({ method: "POST", path, body: { Best } });
+  await send(api, "POST /skep/v1/recovery", { body: { Best } });
   const survivors = Managers.filter(({ Report }) => Report).map(({ NodeID }) => NodeID);
   const missing = await waitForManagers(api, survivors, context);
   if (missing.length > 0)
@@ -53,18 +52,10 @@ async function runRecover(
   context.out.write(
     `\nThe swarm has a leader again. Its managers: ${survivors.map(nameOf).join(", ")}.\n`,
   );
-  const { ReplacedStates } = await api.request<Host>({ method: "GET", path: "/skep/v1/host" });
+  const { ReplacedStates } = await send(api, "GET /skep/v1/host");
   const replaced = ReplacedStates.at(-1);
   if (replaced !== undefined) context.out.write(undoAdvice(replaced));
   context.out.write(unreachableText(plan, nameOf));
-}
-
-/** Host names of the nodes, as this manager knows them. */
-async function readNames(api: Api): Promise<NameOf> {
-  const query = { consistency: "local" };
-  const nodes = await api.request<readonly Node[]>({ method: "GET", path: "/nodes", query });
-  const names = new Map(nodes.map(({ ID, Description }) => [ID, Description.Hostname]));
-  return (nodeId) => names.get(nodeId) || nodeId;
 }
 
 async function isConfirmed(
@@ -105,12 +96,9 @@ async function waitForManagers(
 /** The managers that follow a leader; none while this node is joining. */
 async function managersOf(api: Api): Promise<ReadonlySet<string>> {
   try {
-    const { Swarm } = await api.request<Info>({ method: "GET", path: "/info" });
+    const { Swarm } = await send(api, "GET /info");
     if (!Swarm.ControlAvailable || Swarm.Error) return new Set();
-    const all = await api.request<readonly Manager[]>({
-      method: "GET",
-      path: "/skep/v1/managers",
-    });
+    const all = await send(api, "GET /skep/v1/managers");
     const isIn = ({ Report, Learner }: Manager): boolean => Boolean(Report?.LeaderID) && !Learner;
     return new Set(all.filter(isIn).map(({ NodeID }) => NodeID));
   } catch (error) {

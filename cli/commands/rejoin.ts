@@ -2,6 +2,7 @@ import { SwarmError } from "../../lib/errors.ts";
 import { apiOf, type SwarmCommand } from "../command.ts";
 import type { Context } from "../context.ts";
 import { addPlaceFlags, placeBody, type PlaceFlags } from "../daemon/membership.ts";
+import { send } from "../../client/api.ts";
 
 /** The answer to `POST /skep/v1/addresses`. */
 interface Moved {
@@ -40,10 +41,9 @@ export function addRejoin(command: SwarmCommand, context: Context): void {
       const api = await apiOf(command, context);
       if (isMove) {
         const body = { ...placeBody(flags), ListenAddr: flags.listenAddr ?? "", Addrs };
-        const path = "/skep/v1/addresses";
-        return report(await api.request<Moved>({ method: "POST", path, body }), context);
+        return report(await send(api, "POST /skep/v1/addresses", { body }), context);
       }
-      await api.request({ method: "POST", path: "/skep/v1/managers", body: { Addrs } });
+      await send(api, "POST /skep/v1/managers", { body: { Addrs } });
       context.out.write("This node has reconnected to its swarm. Its tasks kept running.\n");
     });
 }

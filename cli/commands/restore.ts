@@ -4,8 +4,7 @@ import { SwarmError } from "../../lib/errors.ts";
 import type { BackupSummary } from "../../lib/prove-backup.ts";
 import { formatDuration, NS_PER_MS } from "../../lib/units.ts";
 import { write } from "../../lib/stream-write.ts";
-import type { Api } from "../../client/api.ts";
-import type { Info } from "../../lib/docker-api/types.ts";
+import { send, callTo, type Api } from "../../client/api.ts";
 import { openBackup } from "../backup/open-backup.ts";
 import { addPassphraseFlag, type PassphraseFlags } from "../backup/passphrase.ts";
 import type { SwarmCommand } from "../command.ts";
@@ -14,6 +13,7 @@ import { addDaemonFlags, withDaemon, type DaemonFlags } from "../daemon/ensure.t
 import { addPlaceFlags, placeBody, type PlaceFlags } from "../daemon/membership.ts";
 import { durationFlag } from "../flags/option.ts";
 import { backupText } from "../render/backup-text.ts";
+import type { SwarmRestoreRequest } from "../../lib/docker-api/request-types.ts";
 
 interface RestoreFlags extends PlaceFlags, DaemonFlags, PassphraseFlags {
   /** Nanoseconds. */
@@ -43,8 +43,8 @@ async function runRestore(
   const graceNs = flags.nodeGrace ?? DEFAULTS.restoredNodeGraceMs * NS_PER_MS;
   const body = { ...placeBody(flags), NodeGrace: formatDuration(graceNs) };
   const { restored, addr } = await withDaemon(command, flags, context, async (api) => {
-    const summary = await send(api, body, backup, context.signal);
-    const { Swarm } = await api.request<Info>({ method: "GET", path: "/info" });
+    const summary = await upload(api, body, backup, context.signal);
+    const { Swarm } = await send(api, "GET /info");
     const own = Swarm.RemoteManagers?.find(({ NodeID }) => NodeID === summary.nodeId);
     return { restored: summary, addr: own?.Addr ?? "" };
   });
@@ -66,13 +66,13 @@ function adviceFor({ managers, objects }: BackupSummary, addr: string, graceNs: 
   return `${known}${grace}The other earlier managers are no longer members: each has to leave the swarm and join it again.\n`;
 }
 
-async function send(
+async function upload(
   api: Api,
-  body: object,
+  body: SwarmRestoreRequest,
   backup: AsyncIterable<Uint8Array>,
   signal: AbortSignal,
 ): Promise<BackupSummary> {
-  const socket = await api.upgrade({ method: "POST", path: "/skep/v1/restore", body });
+  const socket = await api.upgrade(callTo("POST /skep/v1/restore", { body }));
   try {
     const answer = text(socket);
     answer.catch(() => {}); // it is awaited once all is sent

@@ -5,6 +5,7 @@ import { contextName } from "../connection.ts";
 import type { Context } from "../context.ts";
 import { versionText } from "../render/version-text.ts";
 import { addAnswerFlags, printAnswer, type AnswerFlags } from "../verbs/answer.ts";
+import { send } from "../../client/api.ts";
 
 /** Node's names of architectures → those of docker's versions. */
 const ARCHITECTURES: Readonly<Record<string, string>> = { x64: "amd64", ia32: "386" };
@@ -24,7 +25,7 @@ export function addVersion(command: SwarmCommand, context: Context): void {
     let server: ServerVersion;
     try {
       const api = await apiOf(command, context);
-      server = await api.request<ServerVersion>({ method: "GET", path: "/version" });
+      server = await send(api, "GET /version");
     } catch (error) {
       print(null);
       throw error;

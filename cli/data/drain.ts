@@ -1,13 +1,13 @@
 /** What `node drain` does about the data on a node. */
-import type { Api } from "../../client/api.ts";
+import { send, ifFound, type Api } from "../../client/api.ts";
 import { listVolumes, replicasUsing } from "../../client/calls/inventory.ts";
 import { planDrain } from "../../client/calls/move-plans.ts";
-import { isForbidden } from "../../client/calls/rights.ts";
 import type { LeftData, MovesPlan } from "../../lib/docker-api/data-types.ts";
 import { isSwarmError, SwarmError } from "../../lib/errors.ts";
 import { shellWord } from "../../lib/words.ts";
 import type { Context } from "../context.ts";
 import { leftLines, runMove } from "./move.ts";
+import type { OwnRouteKey } from "../../lib/routes/table.ts";
 
 interface DataFlags {
   readonly leaveData?: boolean;
@@ -63,7 +63,9 @@ export async function moveAllData(
   flags: DataFlags,
   context: Context,
 ): Promise<void> {
-  if (await isForbidden(api, "POST /nodes/:id/update"))
+  // Managers before 0.3.0 cannot tell.
+  const caller = await ifFound(send(api, "GET /skep/v1/whoami"));
+  if (caller && !caller.Allowed.includes("POST /nodes/:id/update" satisfies OwnRouteKey))
     throw new SwarmError(
       "denied",
       "a drain requires the role admin, so nothing was moved. To move one replica: swarm service move",

@@ -1,11 +1,20 @@
 import type { Api } from "../../client/api.ts";
 import type { Replica } from "../../client/calls/inventory.ts";
-import { moveReplica, type MoveOptions } from "../../client/calls/volumes.ts";
 import type { LeftData, WorkProgress } from "../../lib/docker-api/data-types.ts";
 import { leftDataText } from "../../lib/left-data.ts";
 import type { Context } from "../context.ts";
 import { printable } from "../render/printable.ts";
 import { dataWorkOf } from "./data-work.ts";
+import { operate } from "../../client/calls/operation.ts";
+
+interface MoveOptions {
+  /** @default the suitable node with the fewest tasks */
+  readonly to?: string | undefined;
+  readonly overwrite?: boolean | undefined;
+  /** Whether to go on although some data cannot be copied. */
+  readonly leaveData?: boolean | undefined;
+  readonly quiet?: boolean;
+}
 
 /** One indented line for each entry. */
 export function leftLines(left: readonly LeftData[]): string {
@@ -31,7 +40,7 @@ export function interruptionText(steps: readonly WorkProgress[]): string {
 export async function runMove(
   api: Api,
   replica: Replica,
-  options: MoveOptions & { readonly quiet?: boolean },
+  options: MoveOptions,
   context: Context,
 ): Promise<readonly string[]> {
   using work = dataWorkOf(api, context, options);
@@ -41,7 +50,9 @@ export async function runMove(
     work.onProgress(progress);
   };
   try {
-    await moveReplica({ ...work, onProgress }, replica, options);
+    const { to: Node, overwrite: Overwrite, leaveData: LeaveData } = options;
+    const input = { id: replica.service, body: { Slot: replica.slot, Node, Overwrite, LeaveData } };
+    await operate({ ...work, onProgress }, "POST /skep/v1/services/:id/move", input);
   } catch (error) {
     const text = interruptionText(steps);
     if (context.signal.aborted && text !== "") work.onWarning(text);

@@ -1,7 +1,6 @@
 import { isSwarmError, messageOf } from "../../lib/errors.ts";
 import { Limit } from "../../lib/limit.ts";
-import type { Info, Node } from "../../lib/docker-api/types.ts";
-import { segment, type Api } from "../../client/api.ts";
+import { send, type Api } from "../../client/api.ts";
 import { readNode } from "../../client/calls/nodes.ts";
 import type { NetworkReport } from "../../lib/docker-api/skep-types.ts";
 import { renderTable } from "../render/table.ts";
@@ -26,10 +25,7 @@ export async function examineNetworks(
   { node, isRepair }: { readonly node: string | undefined; readonly isRepair: boolean },
   signal: AbortSignal,
 ): Promise<Examined> {
-  const { Swarm: swarm, Name: hostname } = await api.request<Info>({
-    method: "GET",
-    path: "/info",
-  });
+  const { Swarm: swarm, Name: hostname } = await send(api, "GET /info");
   if (!swarm.ControlAvailable) {
     const ref = node ?? "self";
     const report = await ask(api, ref, isRepair);
@@ -37,7 +33,7 @@ export async function examineNetworks(
     const nameOf = (id: string): string => (id === swarm.NodeID ? own.name : id);
     return { nodes: [diagnosisOf(own, report, nameOf, swarm.NodeID)], nameOf };
   }
-  const all = await api.request<Node[]>({ method: "GET", path: "/nodes" });
+  const all = await send(api, "GET /nodes");
   const names = new Map(all.map(({ ID, Description }) => [ID, Description.Hostname || ID]));
   const nameOf = (id: string): string => names.get(id) ?? id;
   const chosen = node === undefined ? all : [await readNode(api, node)];
@@ -62,10 +58,9 @@ export async function examineNetworks(
 }
 
 function ask(api: Api, ref: string, isRepair: boolean): Promise<NetworkReport> {
-  const path = `/skep/v1/nodes/${segment(ref)}/networks`;
   return isRepair
-    ? api.request({ method: "POST", path: `${path}/repair` })
-    : api.request({ method: "GET", path });
+    ? send(api, "POST /skep/v1/nodes/:id/networks/repair", { id: ref })
+    : send(api, "GET /skep/v1/nodes/:id/networks", { id: ref });
 }
 
 const TITLES = ["FROM", "TO", "NETWORK", "ADDRESS", "LATENCY", "LOSS", "MTU"];

@@ -1,9 +1,6 @@
 import { shortId } from "../../lib/ids.ts";
-import { isSwarmError } from "../../lib/errors.ts";
-import { segment, type Api } from "../../client/api.ts";
-import type { Service } from "../../lib/docker-api/service-types.ts";
+import { send, ifFound, type Api } from "../../client/api.ts";
 import { slotOf } from "../../client/views/task-place.ts";
-import type { Node, Task } from "../../lib/docker-api/types.ts";
 import type { LogLine } from "../../client/logs/line.ts";
 
 /** Flags for the origin of a line. */
@@ -24,20 +21,12 @@ export interface LogNames {
 /** Reads each task once. Objects that no longer exist are shown by their IDs. */
 export function openLogNames(api: Api, flags: LogNameFlags, slotDigits: number): LogNames {
   const known = new Map<string, Promise<string>>();
-  const read = async <T>(collection: string, id: string): Promise<T | undefined> => {
-    try {
-      return await api.request<T>({ method: "GET", path: `/${collection}/${segment(id)}` });
-    } catch (error) {
-      if (isSwarmError(error, "not-found")) return undefined;
-      throw error;
-    }
-  };
   const nameOf = async (line: LogLine): Promise<string> => {
     const isPlain = flags.resolve === false;
     const [task, service, node] = await Promise.all([
-      read<Task>("tasks", line.taskId),
-      isPlain ? undefined : read<Service>("services", line.serviceId),
-      isPlain ? undefined : read<Node>("nodes", line.nodeId),
+      ifFound(send(api, "GET /tasks/:id", { id: line.taskId })),
+      isPlain ? undefined : ifFound(send(api, "GET /services/:id", { id: line.serviceId })),
+      isPlain ? undefined : ifFound(send(api, "GET /nodes/:id", { id: line.nodeId })),
     ]);
     const shorten = (id: string): string => (flags.trunc === false ? id : shortId(id));
     const place = String((task && slotOf(task)) ?? line.nodeId);

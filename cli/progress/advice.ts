@@ -1,4 +1,4 @@
-import { segment, type Api } from "../../client/api.ts";
+import { send, callTo, type Api } from "../../client/api.ts";
 import type { Service } from "../../lib/docker-api/service-types.ts";
 import type { TaskVerdicts } from "../../lib/docker-api/skep-types.ts";
 import type { Task } from "../../lib/docker-api/types.ts";
@@ -15,11 +15,12 @@ const OUTPUT_LINES = 5;
 export async function lastOutput(api: Api, { ID, Spec }: Task): Promise<readonly string[]> {
   let [text, failure] = ["", ""];
   try {
-    const stream = await api.stream({
-      method: "GET",
-      path: `/tasks/${segment(ID)}/logs`,
-      query: { stdout: 1, stderr: 1, tail: OUTPUT_LINES },
-    });
+    const stream = await api.stream(
+      callTo("GET /tasks/:id/logs", {
+        id: ID,
+        query: { stdout: 1, stderr: 1, tail: OUTPUT_LINES },
+      }),
+    );
     const reader = new FrameReader();
     for await (const chunk of stream) {
       if (Spec.ContainerSpec?.TTY) text += String(chunk).replaceAll("\r", "");
@@ -46,8 +47,7 @@ export async function verdictsOn(
   { ID }: Pick<Task, "ID">,
 ): Promise<TaskVerdicts | undefined> {
   try {
-    const path = `/skep/v1/tasks/${segment(ID)}/why`;
-    return await api.request<TaskVerdicts>({ method: "GET", path });
+    return await send(api, "GET /skep/v1/tasks/:id/why", { id: ID });
   } catch {
     return undefined;
   }

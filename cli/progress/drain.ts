@@ -1,7 +1,8 @@
 import { isSwarmError, SwarmError } from "../../lib/errors.ts";
 import type { Node, Task } from "../../lib/docker-api/types.ts";
-import { filtersQuery, type Api } from "../../client/api.ts";
-import { nameOfNode, readNames, type Names } from "../../client/calls/names.ts";
+import type { Api } from "../../client/api.ts";
+import { readNames, type Names } from "../../client/calls/names.ts";
+import { nodeName } from "../../client/views/swarm.ts";
 import { placeOf } from "../../client/views/task-place.ts";
 import type { Context } from "../context.ts";
 import { byName } from "../../lib/by-name.ts";
@@ -11,6 +12,7 @@ import { createdAt } from "../../client/progress/failures.ts";
 import { polls } from "../../client/progress/poll.ts";
 import { workOf } from "../work.ts";
 import { hasEnded, stateRank, type ProgressLine } from "../../client/progress/snapshot.ts";
+import { listTasks } from "../../client/calls/tasks.ts";
 
 /** With more tasks than this, only the first are shown. */
 const LINES_MAX = 20;
@@ -25,7 +27,7 @@ export async function watchDrain(
   context: Context,
   isQuiet: boolean,
 ): Promise<void> {
-  const where = nodes.map(nameOfNode).join(", ");
+  const where = nodes.map(nodeName).join(", ");
   const display = isQuiet ? undefined : openDisplay(context);
   let left: readonly ProgressLine[] = [];
   try {
@@ -54,16 +56,14 @@ export async function watchDrain(
 
 /** A line for each task that the nodes still have. */
 async function readLeft(api: Api, nodes: readonly Node[]): Promise<readonly ProgressLine[]> {
-  const list = (filters: Readonly<Record<string, readonly string[]>>): Promise<readonly Task[]> => {
-    const query = { filters: filtersQuery(filters) };
-    return api.request<Task[]>({ method: "GET", path: "/tasks", query });
-  };
   const ids = nodes.map(({ ID }) => ID);
   // Containers of `docker run --network` have tasks without a service. Nobody moves them.
-  const left = (await list({ node: ids })).filter((task) => task.ServiceID && !hasEnded(task));
+  const left = (await listTasks(api, { node: ids })).filter(
+    (task) => task.ServiceID && !hasEnded(task),
+  );
   if (left.length === 0) return [];
   const services = new Set(left.map(({ ServiceID }) => ServiceID ?? ""));
-  const all = await list({ service: [...services] });
+  const all = await listTasks(api, { service: [...services] });
   return drainLines(left, all, await readNames(api, all));
 }
 

@@ -1,4 +1,4 @@
-import type { Api } from "../../client/api.ts";
+import { send, type Api } from "../../client/api.ts";
 import type { TaskMove, Moves } from "../../lib/docker-api/skep-types.ts";
 import type { Context } from "../context.ts";
 import { moveName } from "../render/move-rows.ts";
@@ -22,9 +22,8 @@ export async function watchMoves(
   context: Context,
   isQuiet: boolean,
 ): Promise<readonly TaskMove[] | undefined> {
-  const services = [...new Set(moves.map(({ ServiceID }) => ServiceID))].join(",");
-  const read = (): Promise<Moves> =>
-    api.request<Moves>({ method: "GET", path: "/skep/v1/moves", query: { services } });
+  const services = [...new Set(moves.map(({ ServiceID }) => ServiceID))];
+  const read = (): Promise<Moves> => send(api, "GET /skep/v1/moves", { query: { services } });
   let printed: ReadonlyMap<string, string> = new Map();
   try {
     for await (const { Moves: seen } of polls(read, workOf(api, context))) {

@@ -1,9 +1,6 @@
 import { SwarmError } from "../../lib/errors.ts";
-import { filtersQuery, segment, type Api } from "../../client/api.ts";
-import { nameOfNode } from "../../client/calls/names.ts";
-import type { Service } from "../../lib/docker-api/service-types.ts";
-import { tasksOf } from "../../client/calls/tasks.ts";
-import type { Node, Task } from "../../lib/docker-api/types.ts";
+import { send, type Api } from "../../client/api.ts";
+import { tasksOf, listTasks } from "../../client/calls/tasks.ts";
 import type { Context } from "../context.ts";
 import { outdatedVolumes, outdatedWarning } from "../../client/views/outdated-volumes.ts";
 import { printable } from "../render/printable.ts";
@@ -14,6 +11,8 @@ import { workOf } from "../work.ts";
 import { needsOtherSpecs, newestTasks, type Snapshot } from "../../client/progress/snapshot.ts";
 import { PROGRESS_START, stepProgress, type ProgressState } from "../../client/progress/step.ts";
 import { isUnplaced, type Trouble } from "../../client/progress/trouble.ts";
+import { nodeName } from "../../client/views/swarm.ts";
+import { UP_TO_DATE_FILTER } from "../../lib/docker-api/extensions.ts";
 
 export interface WatchOptions {
   /** Prints no progress. */
@@ -92,17 +91,9 @@ export async function awaitService(
 
 async function readSnapshot(api: Api, id: string): Promise<Snapshot> {
   const [service, tasks, nodes] = await Promise.all([
-    api.request<Service>({
-      method: "GET",
-      path: `/services/${segment(id)}`,
-      query: { insertDefaults: false },
-    }),
-    api.request<Task[]>({
-      method: "GET",
-      path: "/tasks",
-      query: { filters: filtersQuery({ service: [id], "_up-to-date": ["true"] }) },
-    }),
-    api.request<Node[]>({ method: "GET", path: "/nodes" }),
+    send(api, "GET /services/:id", { id, query: { insertDefaults: false } }),
+    listTasks(api, { service: [id], [UP_TO_DATE_FILTER]: ["true"] }),
+    send(api, "GET /nodes"),
   ]);
   const all = needsOtherSpecs(service, tasks) ? await tasksOf(api, id) : tasks;
   const active = nodes.filter((node) => node.Status.State !== "down");
@@ -110,6 +101,6 @@ async function readSnapshot(api: Api, id: string): Promise<Snapshot> {
     service,
     tasks,
     newest: newestTasks(all),
-    activeNodes: new Map(active.map((node) => [node.ID, nameOfNode(node)])),
+    activeNodes: new Map(active.map((node) => [node.ID, nodeName(node)])),
   };
 }

@@ -1,13 +1,12 @@
 import { SwarmError } from "../../lib/errors.ts";
 import { linesOf, utf8Of } from "../../lib/text-file.ts";
 import { notFound } from "../../client/transport/errors.ts";
-import { filtersQuery, segment, type Api } from "../../client/api.ts";
+import { send, type Api } from "../../client/api.ts";
 import type {
   ConfigReference,
   NetworkAttachment,
   SecretReference,
 } from "../../lib/docker-api/service-types.ts";
-import type { SecretOrConfig, Network } from "../../lib/docker-api/types.ts";
 import { readText, type Context } from "../context.ts";
 import type { FileReference } from "../flags/references.ts";
 
@@ -18,9 +17,8 @@ export function resolveNetworks(
 ): Promise<readonly NetworkAttachment[]> {
   return Promise.all(
     networks.map(async (attachment) => {
-      const network = await api.request<Network>({
-        method: "GET",
-        path: `/networks/${segment(attachment.Target ?? "")}`,
+      const network = await send(api, "GET /networks/:id", {
+        id: attachment.Target ?? "",
         query: { scope: "swarm" },
       });
       return { ...attachment, Target: network.Id };
@@ -65,11 +63,7 @@ async function resolveIds(
   if (twice !== undefined)
     throw new SwarmError("invalid", `duplicate ${kind} target for ${twice} not allowed`);
   const names = [...new Set(references.map((reference) => reference.source))];
-  const found = await api.request<SecretOrConfig[]>({
-    method: "GET",
-    path: `/${kind}s`,
-    query: { filters: filtersQuery({ name: names }) },
-  });
+  const found = await send(api, `GET /${kind}s`, { query: { filters: { name: names } } });
   // The filter also matches prefixes.
   const ids = new Map(found.map((object) => [object.Spec.Name, object.ID]));
   const missing = names.find((name) => !ids.has(name));

@@ -1,21 +1,15 @@
-import type { Api } from "../../client/api.ts";
-import type { ServicePlan } from "../../lib/docker-api/skep-types.ts";
+import { send, type Api } from "../../client/api.ts";
 import type { Context } from "../context.ts";
 import { planText } from "../render/forecast-text.ts";
+import type { ServiceSpec } from "../../lib/docker-api/service-types.ts";
 
 /** Prints the effects that writing `spec` would have. `id` is the service to be updated. */
 export async function printPlan(
   api: Api,
-  spec: unknown,
+  spec: ServiceSpec,
   id: string | undefined,
   context: Context,
 ): Promise<void> {
-  const path = "/skep/v1/services/plan";
-  const plan = await api.request<ServicePlan>({
-    method: "POST",
-    path,
-    query: { id },
-    body: spec,
-  });
+  const plan = await send(api, "POST /skep/v1/services/plan", { query: { id }, body: spec });
   context.out.write(planText(plan));
 }

@@ -1,11 +1,10 @@
-import type { Api } from "../../client/api.ts";
+import { send, type Api } from "../../client/api.ts";
 import { deployStack } from "../../client/stack/deploy.ts";
 import { planStack } from "../../client/stack/plan.ts";
 import type { DeployOptions, ResolveImage } from "../../client/stack/prepare.ts";
 import { STICKY, unpinnedVolumes, waitsForVolumes } from "../../client/views/volumes.ts";
 import type { Stack } from "../../client/compose/load.ts";
 import type { StackPlan } from "../../lib/docker-api/stack-types.ts";
-import type { Info } from "../../lib/docker-api/types.ts";
 import type { Context } from "../context.ts";
 import { readLogins } from "../service/registry-logins.ts";
 import { isEmpty, planText } from "./plan-text.ts";
@@ -63,7 +62,7 @@ export async function applyStack(
 async function noteUnpinned(api: Api, { services }: Stack, { err }: Context): Promise<void> {
   const unpinned = services.filter((spec) => unpinnedVolumes(spec).length > 0);
   if (unpinned.length === 0) return;
-  const { Swarm } = await api.request<Info>({ method: "GET", path: "/info" });
+  const { Swarm } = await send(api, "GET /info");
   if ((Swarm.Nodes ?? 1) < 2 || waitsForVolumes(Swarm.Cluster?.Spec.Labels)) return;
   for (const spec of unpinned)
     err.write(

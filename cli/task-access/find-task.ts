@@ -1,11 +1,11 @@
 import type { Option } from "commander";
-import { isSwarmError, SwarmError } from "../../lib/errors.ts";
-import { segment, type Api } from "../../client/api.ts";
+import { SwarmError } from "../../lib/errors.ts";
+import { send, ifFound, type Api } from "../../client/api.ts";
 import { readNode } from "../../client/calls/nodes.ts";
 import type { Service } from "../../lib/docker-api/service-types.ts";
 import { readTask, tasksOf } from "../../client/calls/tasks.ts";
 import { withLostTasks } from "../../client/views/swarm.ts";
-import type { Node, Task } from "../../lib/docker-api/types.ts";
+import type { Task } from "../../lib/docker-api/types.ts";
 import { textFlag, uintFlag } from "../flags/option.ts";
 import { chooseTask } from "../../client/views/choose-task.ts";
 
@@ -25,25 +25,14 @@ export function choiceFlags(): readonly Option[] {
   ];
 }
 
-/** Returns the result of `read`; undefined when the object does not exist. */
-async function ifThere<T>(read: Promise<T>): Promise<T | undefined> {
-  try {
-    return await read;
-  } catch (error) {
-    if (isSwarmError(error, "not-found")) return undefined;
-    throw error;
-  }
-}
-
 /** Finds the service that `name` refers to, or else the task. Throws `not-found`. */
 export async function findTarget(
   api: Api,
   name: string,
 ): Promise<{ readonly service: Service } | { readonly task: Task }> {
-  const path = `/services/${segment(name)}`;
-  const service = await ifThere(api.request<Service>({ method: "GET", path }));
+  const service = await ifFound(send(api, "GET /services/:id", { id: name }));
   if (service) return { service };
-  const task = await ifThere(readTask(api, name));
+  const task = await ifFound(readTask(api, name));
   if (task) return { task };
   throw new SwarmError(
     "not-found",
@@ -61,10 +50,7 @@ export async function findTask(api: Api, name: string, flags: ChoiceFlags): Prom
   }
   const { service } = target;
   const nodeId = flags.node === undefined ? undefined : (await readNode(api, flags.node)).ID;
-  const [tasks, nodes] = await Promise.all([
-    tasksOf(api, service.ID),
-    api.request<readonly Node[]>({ method: "GET", path: "/nodes" }),
-  ]);
+  const [tasks, nodes] = await Promise.all([tasksOf(api, service.ID), send(api, "GET /nodes")]);
   return chooseTask(service.Spec.Name ?? service.ID, withLostTasks(tasks, nodes), {
     ...(flags.slot === undefined ? {} : { slot: flags.slot }),
     ...(flags.task === undefined ? {} : { taskId: flags.task }),

@@ -2,7 +2,7 @@ import type { Readable } from "node:stream";
 import { messageOf } from "../../lib/errors.ts";
 import { shortId } from "../../lib/ids.ts";
 import { shellWord } from "../../lib/words.ts";
-import { segment, type Api } from "../../client/api.ts";
+import { callTo, type Api } from "../../client/api.ts";
 import { LogReader, merge, type Line } from "../../client/logs/log-lines.ts";
 import { serviceName, type Swarm } from "../../client/views/swarm.ts";
 import { printable } from "../render/printable.ts";
@@ -30,11 +30,12 @@ export class LogTail {
       return [`It writes to a terminal of its own: swarm logs --raw ${shellWord(name)}`];
     let lines: readonly Line[] = [];
     try {
-      const stream = await this.#api.stream({
-        method: "GET",
-        path: `/${kind}s/${segment(id)}/logs`,
-        query: { details: 1, stdout: 1, stderr: 1, tail: TAIL, timestamps: 1, warnings: 1 },
-      });
+      const stream = await this.#api.stream(
+        callTo(kind === "task" ? "GET /tasks/:id/logs" : "GET /services/:id/logs", {
+          id,
+          query: { details: 1, stdout: 1, stderr: 1, tail: TAIL, timestamps: 1, warnings: 1 },
+        }),
+      );
       this.#stream = stream;
       const reader = new LogReader();
       for await (const chunk of stream) lines = merge(lines, reader.push(chunk as Uint8Array));

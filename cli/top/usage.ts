@@ -2,7 +2,7 @@ import type { Readable } from "node:stream";
 import { AutoResetEvent } from "../../lib/auto-reset-event.ts";
 import type { Clock } from "../../lib/clock.ts";
 import type { Task } from "../../lib/docker-api/types.ts";
-import type { Api } from "../../client/api.ts";
+import { callTo, type Api } from "../../client/api.ts";
 import { CLIENT_HEADER } from "../../lib/docker-api/extensions.ts";
 import { linesOf } from "../../client/transport/lines.ts";
 import type { Context } from "../context.ts";
@@ -64,12 +64,12 @@ export class UsageMeter {
 
   async #read(ids: string): Promise<void> {
     try {
-      const stream = await this.#api.stream({
-        method: "GET",
-        path: "/skep/v1/stats",
-        query: { task: ids, stream: 1 },
-        headers: { [CLIENT_HEADER]: this.#client },
-      });
+      const stream = await this.#api.stream(
+        callTo("GET /skep/v1/stats", {
+          query: { task: ids.split(","), stream: 1 },
+          headers: { [CLIENT_HEADER]: this.#client },
+        }),
+      );
       if (ids !== this.#ids) return void stream.destroy();
       this.#stream = stream;
       for await (const line of linesOf(stream)) this.#add(JSON.parse(line) as Sample);

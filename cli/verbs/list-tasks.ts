@@ -1,5 +1,5 @@
 import { isSwarmError } from "../../lib/errors.ts";
-import { filtersQuery, type Api } from "../../client/api.ts";
+import { send, type Api, type Filters } from "../../client/api.ts";
 import { NO_NAMES, readNames } from "../../client/calls/names.ts";
 import { readNode } from "../../client/calls/nodes.ts";
 import { readService } from "../../client/calls/services.ts";
@@ -62,8 +62,8 @@ export async function findTasks(
 ): Promise<readonly Task[]> {
   // The values of one filter are ORed, so the API cannot take both the user's and these.
   const filters = { ...among, ...(await resolveSelf(api, groupFilters(filter))) };
-  const query = { filters: filtersQuery(filters) };
-  const tasks = await api.request<Task[]>({ method: "GET", path: "/tasks", query });
+  const query = { filters };
+  const tasks = await send(api, "GET /tasks", { query });
   return tasks.filter(
     ({ ServiceID = "", NodeID = "" }) =>
       (among.service?.includes(ServiceID) ?? true) && (among.node?.includes(NodeID) ?? true),
@@ -116,7 +116,7 @@ async function findServices(
 /** Replaces `self` in `--filter node=self`, which the server does not know. */
 async function resolveSelf(
   api: Api,
-  filters: Readonly<Record<string, readonly string[]>>,
+  filters: Filters,
 ): Promise<Readonly<Record<string, readonly string[]>>> {
   if (!filters["node"]?.includes("self")) return filters;
   const self = await readNode(api, "self");

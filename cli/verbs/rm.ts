@@ -1,14 +1,14 @@
-import { segment } from "../../client/api.ts";
+import { send } from "../../client/api.ts";
 import { apiOf, type SwarmCommand } from "../command.ts";
 import type { Context } from "../context.ts";
 import { forEachName } from "./each.ts";
+import type { RouteKey } from "../../lib/routes/table.ts";
 
 /** A kind of object that `rm` removes. */
 export interface Removable {
   /** Upper-case noun for the usage line, such as SERVICE. */
   readonly noun: string;
-  /** Path of the collection, such as services. */
-  readonly collection: string;
+  readonly route: Extract<RouteKey, `DELETE ${string}/:id`>;
   readonly description: string;
 }
 
@@ -23,7 +23,7 @@ export function addRm(parent: SwarmCommand, context: Context, what: Removable): 
   command.action(async (first: string, rest: readonly string[]) => {
     const api = await apiOf(command, context);
     await forEachName([first, ...rest], context, async (name) => {
-      await api.request({ method: "DELETE", path: `/${what.collection}/${segment(name)}` });
+      await send(api, what.route, { id: name });
       context.out.write(`${name}\n`);
     });
   });

@@ -1,13 +1,9 @@
-import type { Api } from "../../client/api.ts";
-import { nameOfNode } from "../../client/calls/names.ts";
-import type { Node } from "../../lib/docker-api/types.ts";
+import { send, type Api } from "../../client/api.ts";
+import { nodeName } from "../../client/views/swarm.ts";
 
 /** Reads the key that managers of an autolocked swarm need to start; empty when autolock is off. */
 export async function readUnlockKey(api: Api): Promise<string> {
-  const { UnlockKey } = await api.request<{ readonly UnlockKey: string }>({
-    method: "GET",
-    path: "/swarm/unlockkey",
-  });
+  const { UnlockKey } = await send(api, "GET /swarm/unlockkey");
   return UnlockKey;
 }
 
@@ -17,13 +13,13 @@ export async function readUnlockKey(api: Api): Promise<string> {
  */
 export async function oldKeyAdvice(api: Api, old: string): Promise<string> {
   if (old === "") return "";
-  const nodes = await api.request<Node[]>({ method: "GET", path: "/nodes" });
+  const nodes = await send(api, "GET /nodes");
   const away = nodes.filter(
     ({ ManagerStatus: status }) => status && status.Reachability !== "reachable",
   );
   if (away.length === 0) return "";
   return (
-    `These managers are away: ${away.map(nameOfNode).join(", ")}. To unlock them, use the key that was valid when they\n` +
+    `These managers are away: ${away.map(nodeName).join(", ")}. To unlock them, use the key that was valid when they\n` +
     `last ran; they then receive the new one by themselves. Keep the previous key:\n\n    ${old}\n`
   );
 }

@@ -9,8 +9,9 @@ import {
   type Frame,
 } from "../../lib/frames.ts";
 import { write } from "../../lib/stream-write.ts";
-import { segment, type Api, type Call } from "../api.ts";
+import { callTo, type Api } from "../api.ts";
 import { CLIENT_HEADER } from "../../lib/docker-api/extensions.ts";
+import type { ExecRequest } from "../../lib/docker-api/request-types.ts";
 
 /** How the user's terminal is connected. */
 export interface ExecMode {
@@ -62,21 +63,9 @@ export interface ServiceCommand extends Command {
 
 type Size = ReturnType<ExecTerminal["size"]>;
 
-function callOf(
-  path: string,
-  command: Command,
-  { rows, columns }: Size,
-  client: string,
-  more: object = {},
-): Call {
+function bodyOf(command: Command, { rows: Rows, columns: Columns }: Size): ExecRequest {
   const { words, env, user, dir, stdin, tty } = command;
-  const body = { Command: words, Env: env, User: user, Dir: dir, Stdin: stdin, Tty: tty };
-  return {
-    method: "POST",
-    path,
-    body: { ...body, Rows: rows, Columns: columns, ...more },
-    headers: { [CLIENT_HEADER]: client },
-  };
+  return { Command: words, Env: env, User: user, Dir: dir, Stdin: stdin, Tty: tty, Rows, Columns };
 }
 
 /** Starts a command in a task; the result is for {@link runExec}. `client` names the caller for the audit log. */
@@ -86,8 +75,8 @@ export function startExec(
   size: Size,
   client: string,
 ): Promise<Duplex> {
-  const path = `/skep/v1/tasks/${segment(command.taskId)}/exec`;
-  return api.upgrade(callOf(path, command, size, client));
+  const input = { body: bodyOf(command, size), headers: { [CLIENT_HEADER]: client } };
+  return api.upgrade(callTo("POST /skep/v1/tasks/:id/exec", { id: command.taskId, ...input }));
 }
 
 /** Like {@link startExec}, in a one-off task based on the service. It is removed with the connection. */
@@ -97,12 +86,15 @@ export function startRun(
   size: Size,
   client: string,
 ): Promise<Duplex> {
-  const path = `/skep/v1/services/${segment(command.service)}/run`;
-  const more = {
+  const headers = { [CLIENT_HEADER]: client };
+  const body = {
+    ...bodyOf(command, size),
     ...(command.replacesEntrypoint && { ReplacesEntrypoint: true }),
     ...(command.volumesOfSlot && { VolumesOfSlot: command.volumesOfSlot }),
   };
-  return api.upgrade(callOf(path, command, size, client, more));
+  return api.upgrade(
+    callTo("POST /skep/v1/services/:id/run", { id: command.service, body, headers }),
+  );
 }
 
 /** Copies the user's input until it or the command ends. */

@@ -1,6 +1,5 @@
 import type { Health } from "../../lib/docker-api/skep-types.ts";
-import { isSwarmError } from "../../lib/errors.ts";
-import { type Api, send } from "../api.ts";
+import { send, ifFound, type Api } from "../api.ts";
 
 const TOO_OLD: Health = {
   Findings: [
@@ -19,13 +18,8 @@ const TOO_OLD: Health = {
 
 /** Reads what is wrong with the node and its swarm. Unless `isFresh`, probes of disks and managers may be 15 s old. */
 export async function readHealth(api: Pick<Api, "request">, isFresh = false): Promise<Health> {
-  try {
-    const query = { fresh: isFresh || undefined };
-    const health = await send(api, "GET /skep/v1/health", { query });
-    // A swarmd of 0.3.0 sends only the deprecated name.
-    return { ...health, Passed: health.Passed ?? health.Well };
-  } catch (error) {
-    if (isSwarmError(error, "not-found")) return TOO_OLD;
-    throw error;
-  }
+  const query = { fresh: isFresh || undefined };
+  const health = await ifFound(send(api, "GET /skep/v1/health", { query }));
+  // A swarmd of 0.3.0 sends only the deprecated name.
+  return health ? { ...health, Passed: health.Passed ?? health.Well } : TOO_OLD;
 }

@@ -1,6 +1,6 @@
 import type { EngineImage } from "../../lib/docker-api/data-types.ts";
 import { withDefaultTag } from "../../lib/docker-api/image.ts";
-import { finish, operation, type DataWork, type Uploads } from "./operation.ts";
+import { operate, type DataWork, type Uploads } from "./operation.ts";
 
 export interface ImagePush {
   readonly name: string;
@@ -25,7 +25,11 @@ export async function pushImage(
     else work.onProgress(progress);
   };
   const body = { Name: name, Nodes: nodes, ToOneNode: toOneNode, Upload: upload?.image };
-  const call = { path: "/skep/v1/images/push", body };
-  await finish(operation({ ...work, onProgress }, call, upload && { image: upload.archive }));
+  await operate(
+    { ...work, onProgress },
+    "POST /skep/v1/images/push",
+    { body },
+    { image: upload?.archive },
+  );
   return `${withDefaultTag(name.replace(/@.*/, ""))}@${id}`;
 }

@@ -1,32 +1,20 @@
 /** The images and local volumes of all nodes. */
-import type {
-  KeptImage,
-  PruneClass,
-  SwarmImages,
-  SwarmVolumes,
-} from "../../lib/docker-api/data-types.ts";
-import { segment, type Call, type Requests, send } from "../api.ts";
+import type { SwarmImages, SwarmVolumes } from "../../lib/docker-api/data-types.ts";
+import { send, type Requests } from "../api.ts";
 import { readService } from "./services.ts";
+import type {
+  VolumesQuery,
+  VolumeQuery,
+  RemovalTerms,
+} from "../../lib/docker-api/request-types.ts";
 
 /** A local volume. The node and the runtime are needed only if there are several of that name. */
-export interface VolumeRef {
-  readonly name: string;
-  readonly node?: string | undefined;
-  readonly runtime?: string | undefined;
-}
+export type VolumeRef = VolumeQuery & { readonly name: string };
 
 /** One replica of a service; slot 0 is its only one. */
 export interface Replica {
   readonly service: string;
   readonly slot: number;
-}
-
-/** The API path of a volume or of an operation on it, such as `/backup`. */
-export function volumeCall(
-  { name, node, runtime }: VolumeRef,
-  verb = "",
-): Required<Pick<Call, "path" | "query">> {
-  return { path: `/skep/v1/volumes/${segment(name)}${verb}`, query: { node, runtime } };
 }
 
 /** A swarmd of 0.3.0 sends only the deprecated name. */
@@ -39,44 +27,18 @@ export function listImages(api: Requests, reference?: string): Promise<SwarmImag
   return send(api, "GET /skep/v1/images", { query: { reference } }).then(withSkipped);
 }
 
-/** The images of services that exist only on the nodes. */
-export function listKeptImages(api: Requests): Promise<readonly KeptImage[]> {
-  return api.request<KeptImage[]>({ method: "GET", path: "/skep/v1/images/kept" });
-}
-
-/** Which volumes are listed, and how. */
-export type VolumeQuery = {
-  readonly name?: string | undefined;
-  readonly node?: string | undefined;
-  /** To measure them, each node reads all their directories. */
-  readonly size: boolean;
-  /** Answers from the records alone, without asking the nodes. */
-  readonly recorded?: boolean | undefined;
-  /** Only the recorded copies of volumes that need attention. */
-  readonly troubled?: boolean | undefined;
-};
-
 /** The volumes of all nodes, or of one. */
-export function listVolumes(api: Requests, query: VolumeQuery): Promise<SwarmVolumes> {
+export function listVolumes(api: Requests, query: VolumesQuery): Promise<SwarmVolumes> {
   return send(api, "GET /skep/v1/volumes", { query }).then(withSkipped);
 }
-
-/** Conditions for removing a volume. */
-export type RemovalTerms = {
-  /** Even if an existing service needs its data, or if only its record is left. */
-  readonly force?: boolean | undefined;
-  /** Only if it still has that class, or is outdated. */
-  readonly prune?: PruneClass | undefined;
-};
 
 /** Removes a volume that nothing uses. */
 export function removeVolume(
   api: Requests,
-  volume: VolumeRef,
+  { name, node, runtime }: VolumeRef,
   terms: RemovalTerms = {},
 ): Promise<void> {
-  const { path, query } = volumeCall(volume);
-  return api.request({ method: "DELETE", path, query: { ...query, ...terms } });
+  return send(api, "DELETE /skep/v1/volumes/:name", { name, query: { node, runtime, ...terms } });
 }
 
 /** The replicas of replicated services that use the local ones of `volumes`. */

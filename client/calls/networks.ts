@@ -1,9 +1,8 @@
 import { isSwarmError } from "../../lib/errors.ts";
 import type { ServiceSpec } from "../../lib/docker-api/service-types.ts";
 import type { Network } from "../../lib/docker-api/types.ts";
-import { filtersQuery, segment, type Api } from "../api.ts";
+import { send, ifFound, type Api, type Filters } from "../api.ts";
 import { scarcities } from "../views/scarcity.ts";
-import type { AddressUsage } from "../../lib/docker-api/skep-types.ts";
 
 /** A list of networks. */
 export interface NetworkList {
@@ -13,12 +12,9 @@ export interface NetworkList {
 }
 
 /** Lists the networks that match `filters`; only those of the swarm if the node's engine does not answer. */
-export async function listNetworks(
-  api: Api,
-  filters: Readonly<Record<string, readonly string[]>> = {},
-): Promise<NetworkList> {
+export async function listNetworks(api: Api, filters: Filters = {}): Promise<NetworkList> {
   const read = (all: typeof filters): Promise<readonly Network[]> =>
-    api.request({ method: "GET", path: "/networks", query: { filters: filtersQuery(all) } });
+    send(api, "GET /networks", { query: { filters: all } });
   try {
     return { networks: await read(filters), missing: "" };
   } catch (error) {
@@ -30,11 +26,7 @@ export async function listNetworks(
 
 /** Reads the network that `name` refers to: an ID, a name or a prefix of an ID. */
 export function readNetwork(api: Api, name: string, verbose = false): Promise<Network> {
-  return api.request<Network>({
-    method: "GET",
-    path: `/networks/${segment(name)}`,
-    query: { verbose: verbose ? true : undefined },
-  });
+  return send(api, "GET /networks/:id", { id: name, query: { verbose: verbose || undefined } });
 }
 
 /**
@@ -53,12 +45,7 @@ export async function networkNames(
 }
 
 async function nameOfNetwork(api: Api, id: string): Promise<string> {
-  try {
-    return (await readNetwork(api, id)).Name;
-  } catch (error) {
-    if (isSwarmError(error, "not-found")) return id;
-    throw error;
-  }
+  return (await ifFound(readNetwork(api, id)))?.Name ?? id;
 }
 
 /**
@@ -67,10 +54,7 @@ async function nameOfNetwork(api: Api, id: string): Promise<string> {
  */
 export async function scarcityWarnings(api: Api, name?: string): Promise<string> {
   try {
-    const usage = await api.request<AddressUsage>({
-      method: "GET",
-      path: "/skep/v1/networks/usage",
-    });
+    const usage = await send(api, "GET /skep/v1/networks/usage");
     const networks = usage.Networks.filter(
       ({ ID, Name }) => name === undefined || Name === name || ID.startsWith(name),
     );

@@ -6,9 +6,10 @@ import { CLIENT_HEADER } from "../../lib/docker-api/extensions.ts";
 import { SwarmError } from "../../lib/errors.ts";
 import { encodeFrame, EXEC_FRAMES, EXEC_PAYLOAD_BYTES_MAX } from "../../lib/frames.ts";
 import { write } from "../../lib/stream-write.ts";
-import type { Api, Call } from "../api.ts";
+import { callTo, type Api, type Call, type Input } from "../api.ts";
 import type { Work } from "../work.ts";
 import { framesOf } from "./exec.ts";
+import type { RouteKey } from "../../lib/routes/table.ts";
 
 /** The context of an operation. */
 export interface DataWork extends Pick<Work, "signal" | "onWarning"> {
@@ -26,7 +27,7 @@ export interface Uploads {
   readonly image?: (knownLayers: number, signal: AbortSignal) => AsyncIterable<Uint8Array>;
 }
 
-async function send(
+async function sendFrames(
   socket: Duplex,
   chunks: AsyncIterable<Uint8Array>,
   signal: AbortSignal,
@@ -42,15 +43,16 @@ async function send(
 /** Runs an operation and yields the bytes that it sends. It is cancelled when the reader stops, or an upload fails. */
 export async function* operation(
   { api, signal, client, onProgress, onWarning }: DataWork,
-  call: Omit<Call, "method" | "headers">,
+  call: Call,
   { bytes, image }: Uploads = {},
 ): AsyncIterable<Uint8Array> {
   const headers = { [CLIENT_HEADER]: client };
-  const socket = await api.upgrade({ ...call, method: "POST", headers });
+  const socket = await api.upgrade({ ...call, headers });
   using link = linked(signal);
   onAbort(link.signal, () => socket.destroy());
   const upload = (chunks: AsyncIterable<Uint8Array> | undefined): void => {
-    if (chunks) send(socket, chunks, link.signal).catch((error: unknown) => link.abort(error));
+    if (chunks)
+      sendFrames(socket, chunks, link.signal).catch((error: unknown) => link.abort(error));
   };
   try {
     upload(bytes);
@@ -77,4 +79,14 @@ export async function* operation(
 /** Waits for the end of an operation that sends no bytes. */
 export async function finish(outputs: AsyncIterable<Uint8Array>): Promise<void> {
   for await (const _ of outputs);
+}
+
+/** Runs the operation of a route until it ends. */
+export function operate<K extends RouteKey>(
+  work: DataWork,
+  key: K,
+  input: Input<K>,
+  uploads?: Uploads,
+): Promise<void> {
+  return finish(operation(work, callTo(key, input), uploads));
 }

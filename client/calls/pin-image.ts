@@ -3,9 +3,10 @@ import { pinnedId, PROCESS_IMAGE, registryOf, withDefaultTag } from "../../lib/d
 import type { Placement, ServiceSpec } from "../../lib/docker-api/service-types.ts";
 import type { RegistryLogin } from "../../lib/docker-api/stack-types.ts";
 import { isSwarmError, type SwarmError } from "../../lib/errors.ts";
-import { segment, type Requests } from "../api.ts";
+import { send, type Requests } from "../api.ts";
 import type { Work } from "../work.ts";
-import { listImages, listKeptImages } from "./inventory.ts";
+import { listImages } from "./inventory.ts";
+import type { Distribution } from "../../lib/docker-api/engine-types.ts";
 
 /** Finds the login for a registry: a host, or `https://index.docker.io/v1/`. Undefined if there is none. */
 export type RegistryLogins = (registry: string) => RegistryLogin | undefined;
@@ -14,19 +15,6 @@ export interface PinOptions {
   readonly headers: Readonly<Record<string, string>>;
   /** The service's current spec. */
   readonly before?: ServiceSpec | undefined;
-}
-
-interface Distribution {
-  readonly Descriptor?: { readonly digest?: string; readonly Digest?: string };
-  /** Null for a single OCI manifest. */
-  readonly Platforms?:
-    | readonly {
-        readonly architecture?: string;
-        readonly os?: string;
-        readonly Architecture?: string;
-        readonly OS?: string;
-      }[]
-    | null;
 }
 
 const imageOf = (spec: ServiceSpec | undefined): string =>
@@ -137,7 +125,9 @@ async function findBuilt(
   if (before === undefined) return last;
   const [earlier, pinned] = [await copiesOf(api, before), pinnedId(before)];
   const contentOf = ({ ID, ConfigID }: NodeImage): string => ConfigID ?? ID;
-  const kept = (await listKeptImages(api).catch(orNothing))?.find(({ Image }) => Image === before);
+  const kept = (await send(api, "GET /skep/v1/images/kept").catch(orNothing))?.find(
+    ({ Image }) => Image === before,
+  );
   // The service's image is newer, and lost or out of reach.
   if (earlier.length === 0 && taggedAt(last) < (kept?.TaggedAt ?? "")) return undefined;
   const wasBuilt = kept || earlier.some(({ ID, Digests }) => ID === pinned && Digests.length === 0);
@@ -151,8 +141,7 @@ async function readDistribution(
   headers: PinOptions["headers"],
 ): Promise<Distribution | SwarmError> {
   try {
-    const path = `/distribution/${image.split("/").map(segment).join("/")}/json`;
-    return await api.request<Distribution>({ method: "GET", path, headers });
+    return await send(api, "GET /distribution/:image/json", { image, headers });
   } catch (error) {
     // Like docker's client, the command continues after any response, and stops only without one.
     if (isSwarmError(error) && error.details["errno"] === undefined) return error;

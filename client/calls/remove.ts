@@ -1,15 +1,11 @@
 import { isSwarmError, messageOf } from "../../lib/errors.ts";
-import { segment, type Api } from "../api.ts";
+import { send, ifFound, type Api } from "../api.ts";
 
 type Kind = "configs" | "networks" | "secrets" | "services";
 
 /** Removes an object unless it is gone already. */
 export async function removeIfThere(api: Api, kind: Kind, ref: string): Promise<void> {
-  try {
-    await api.request({ method: "DELETE", path: `/${kind}/${segment(ref)}` });
-  } catch (error) {
-    if (!isSwarmError(error, "not-found")) throw error;
-  }
+  await ifFound(send(api, `DELETE /${kind}/:id`, { id: ref }));
 }
 
 /** The same for an object that stopping tasks may still use. Returns true, or the refusal. */

@@ -1,31 +1,20 @@
-import { isSwarmError } from "../../lib/errors.ts";
-import { filtersQuery, segment, type Requests } from "../api.ts";
-import type { Revision, Revisions } from "../../lib/docker-api/skep-types.ts";
+import { send, ifFound, type Requests, type Filters } from "../api.ts";
+import type { Revision } from "../../lib/docker-api/skep-types.ts";
 import type { Service, ServiceSpec } from "../../lib/docker-api/service-types.ts";
 
 /** Reads the service that `name` refers to: an ID, a name or a prefix of an ID. */
 export function readService(api: Requests, name: string, insertDefaults = false): Promise<Service> {
-  return api.request<Service>({
-    method: "GET",
-    path: `/services/${segment(name)}`,
-    query: { insertDefaults },
-  });
+  return send(api, "GET /services/:id", { id: name, query: { insertDefaults } });
 }
 
 /** Reads the kept revisions of a service, the newest last. */
 export async function readRevisions(api: Requests, name: string): Promise<readonly Revision[]> {
-  const path = `/skep/v1/services/${segment(name)}/history`;
-  return (await api.request<Revisions>({ method: "GET", path })).Revisions;
+  return (await send(api, "GET /skep/v1/services/:id/history", { id: name })).Revisions;
 }
 
 /** Like {@link readRevisions}; empty from a server that keeps none, such as docker's. */
 export async function revisionsIfKept(api: Requests, name: string): Promise<readonly Revision[]> {
-  try {
-    return await readRevisions(api, name);
-  } catch (error) {
-    if (isSwarmError(error, "not-found")) return [];
-    throw error;
-  }
+  return (await ifFound(readRevisions(api, name))) ?? [];
 }
 
 /** Options for writing a service. */
@@ -43,12 +32,7 @@ export async function createService(
   spec: ServiceSpec,
   headers: WriteOptions["headers"] = {},
 ): Promise<{ readonly ID: string; readonly Warnings: readonly string[] }> {
-  const { ID, Warnings } = await api.request<{ ID: string; Warnings?: readonly string[] | null }>({
-    method: "POST",
-    path: "/services/create",
-    body: spec,
-    headers,
-  });
+  const { ID, Warnings } = await send(api, "POST /services/create", { body: spec, headers });
   return { ID, Warnings: Warnings ?? [] };
 }
 
@@ -57,18 +41,13 @@ export async function writeService(
   api: Requests,
   service: Service,
   spec: ServiceSpec,
-  options: WriteOptions = {},
+  { rollback, registryAuthFrom, headers }: WriteOptions = {},
 ): Promise<readonly string[]> {
-  const reply = await api.request<{ readonly Warnings?: readonly string[] | null } | undefined>({
-    method: "POST",
-    path: `/services/${segment(service.ID)}/update`,
-    query: {
-      version: service.Version.Index,
-      rollback: options.rollback,
-      registryAuthFrom: options.registryAuthFrom,
-    },
+  const reply = await send(api, "POST /services/:id/update", {
+    id: service.ID,
+    query: { version: service.Version.Index, rollback, registryAuthFrom },
     body: spec,
-    headers: options.headers ?? {},
+    headers,
   });
   return reply?.Warnings ?? [];
 }
@@ -76,12 +55,10 @@ export async function writeService(
 /** Lists the services that match `filters`. `withStatus` adds the task counts. */
 export function listServices(
   api: Requests,
-  filters: Readonly<Record<string, readonly string[]>>,
+  filters: Filters,
   withStatus: boolean,
-): Promise<Service[]> {
-  return api.request<Service[]>({
-    method: "GET",
-    path: "/services",
-    query: { filters: filtersQuery(filters), status: withStatus ? true : undefined },
+): Promise<readonly Service[]> {
+  return send(api, "GET /services", {
+    query: { filters: filters, status: withStatus || undefined },
   });
 }

@@ -1,15 +1,18 @@
 import { isSwarmError } from "../../lib/errors.ts";
 import { byTime } from "../views/by-time.ts";
 import { notFound } from "../transport/errors.ts";
-import { filtersQuery, segment, type Api } from "../api.ts";
-import type { Service } from "../../lib/docker-api/service-types.ts";
+import { send, ifFound, type Api, type Filters } from "../api.ts";
 import { placeOf } from "../views/task-place.ts";
 import type { Task } from "../../lib/docker-api/types.ts";
 
+/** Lists the tasks that match `filters`. */
+export function listTasks(api: Api, filters: Filters): Promise<readonly Task[]> {
+  return send(api, "GET /tasks", { query: { filters } });
+}
+
 /** Lists all tasks of a service, including ended ones. */
 export function tasksOf(api: Api, serviceId: string): Promise<readonly Task[]> {
-  const filters = filtersQuery({ service: [serviceId] });
-  return api.request<Task[]>({ method: "GET", path: "/tasks", query: { filters } });
+  return listTasks(api, { service: [serviceId] });
 }
 
 /**
@@ -18,10 +21,10 @@ export function tasksOf(api: Api, serviceId: string): Promise<readonly Task[]> {
  */
 export async function readTask(api: Api, name: string): Promise<Task> {
   try {
-    return await api.request<Task>({ method: "GET", path: `/tasks/${segment(name)}` });
+    return await send(api, "GET /tasks/:id", { id: name });
   } catch (error) {
     if (!isSwarmError(error, "not-found")) throw error;
-    const task = await newestAt(api, name);
+    const task = await ifFound(newestAt(api, name));
     if (task) return task;
     throw notFound("task", name, error);
   }
@@ -31,14 +34,8 @@ async function newestAt(api: Api, name: string): Promise<Task | undefined> {
   const at = name.lastIndexOf(".");
   if (at <= 0) return undefined;
   const place = name.slice(at + 1);
-  try {
-    const path = `/services/${segment(name.slice(0, at))}`;
-    const { ID } = await api.request<Service>({ method: "GET", path });
-    return (await tasksOf(api, ID))
-      .filter((task) => placeOf(task) === place)
-      .toSorted((a, b) => byTime(b.OrderedAt ?? b.CreatedAt, a.OrderedAt ?? a.CreatedAt))[0];
-  } catch (error) {
-    if (isSwarmError(error, "not-found")) return undefined;
-    throw error;
-  }
+  const { ID } = await send(api, "GET /services/:id", { id: name.slice(0, at) });
+  return (await tasksOf(api, ID))
+    .filter((task) => placeOf(task) === place)
+    .toSorted((a, b) => byTime(b.OrderedAt ?? b.CreatedAt, a.OrderedAt ?? a.CreatedAt))[0];
 }

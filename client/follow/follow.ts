@@ -1,12 +1,13 @@
 import type { Finding } from "../../lib/docker-api/skep-types.ts";
 import { isSwarmError, messageOf, SwarmError } from "../../lib/errors.ts";
-import type { Api, Call } from "../api.ts";
+import { callTo, type Api, type Call } from "../api.ts";
 import { readHealth } from "../calls/health.ts";
 import { linesOf } from "../transport/lines.ts";
 import type { Swarm } from "../views/swarm.ts";
 import type { Focus } from "./large-swarm.ts";
-import { Mirror, type SwarmEvent } from "./mirror.ts";
+import { Mirror } from "./mirror.ts";
 import { Pacer, type PaceModules } from "./pacer.ts";
+import type { SwarmEvent } from "../../lib/docker-api/types.ts";
 
 const EVENT_TYPES = ["config", "network", "node", "secret", "service"];
 
@@ -92,7 +93,7 @@ export function followSwarm(modules: FollowModules, show: (known: Followed) => v
     const wasPartial = isPartial();
     const filters = JSON.stringify({ type: wasPartial ? EVENT_TYPES : [...EVENT_TYPES, "task"] });
     try {
-      const events = await api.stream({ method: "GET", path: "/events", query: { filters } });
+      const events = await api.stream(callTo("GET /events", { query: { filters } }));
       stop = () => events.destroy?.();
       if (signal.aborted) return stop();
       hasEvents = true;

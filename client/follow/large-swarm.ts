@@ -2,7 +2,7 @@ import { TROUBLED_FILTER } from "../../lib/docker-api/extensions.ts";
 import type { Service } from "../../lib/docker-api/service-types.ts";
 import type { NodeLoad } from "../../lib/docker-api/skep-types.ts";
 import type { Task } from "../../lib/docker-api/types.ts";
-import { filtersQuery, type Query } from "../api.ts";
+import { send, type Requests } from "../api.ts";
 import { isJob } from "../views/swarm.ts";
 
 /** A swarm with more tasks than this is large: a screen reads only those that it shows. */
@@ -17,8 +17,8 @@ export interface Focus {
   readonly id: string;
 }
 
-/** Reads a list. */
-export type ReadList = <T>(path: string, query?: Query) => Promise<readonly T[]>;
+/** The queried manager answers from its own state. */
+export const LOCAL = { consistency: "local" } as const;
 
 /** Whether the services, which were read with their status, make the swarm large. */
 export function isLarge(services: readonly Service[]): boolean {
@@ -28,7 +28,7 @@ export function isLarge(services: readonly Service[]): boolean {
 
 /** The load of each node, and the tasks that need attention, those of jobs and those in focus. */
 export async function readShown(
-  list: ReadList,
+  api: Requests,
   services: readonly Service[],
   focus: Focus | undefined,
 ): Promise<{ readonly tasks: readonly Task[]; readonly loads: readonly NodeLoad[] }> {
@@ -37,9 +37,9 @@ export async function readShown(
   if (jobs.length > 0) filters.push({ service: jobs.map(({ ID }) => ID) });
   if (focus) filters.push({ [focus.kind === "task" ? "id" : focus.kind]: [focus.id] });
   const [loads, ...lists] = await Promise.all([
-    list<NodeLoad>("/skep/v1/nodes/load"),
+    send(api, "GET /skep/v1/nodes/load", { query: LOCAL }),
     ...filters.map((one) =>
-      list<Task>("/tasks", { filters: filtersQuery(one), limit: SHOWN_TASKS_MAX }),
+      send(api, "GET /tasks", { query: { ...LOCAL, filters: one, limit: SHOWN_TASKS_MAX } }),
     ),
   ]);
   return { tasks: [...new Map(lists.flat().map((task) => [task.ID, task])).values()], loads };

@@ -1,21 +1,13 @@
-import type { Service } from "../../lib/docker-api/service-types.ts";
-import type { Node, Task } from "../../lib/docker-api/types.ts";
-import { filtersQuery, type Api, type Query } from "../api.ts";
+import type { Node, Task, SwarmEvent } from "../../lib/docker-api/types.ts";
+import { send, type Requests } from "../api.ts";
 import { withLostTasks, type Swarm } from "../views/swarm.ts";
-import { isLarge, readShown, type Focus } from "./large-swarm.ts";
-
-/** With more changed tasks than this, all are read: their ids have to fit into one URL. */
-const CHANGED_TASKS_MAX = 200;
-
-/** An event of `GET /events`. */
-export interface SwarmEvent {
-  readonly Type: string;
-  readonly Actor: { readonly ID: string };
-}
+import { OutdatedTasks, TASK_IDS_MAX } from "./outdated.ts";
+import { isLarge, LOCAL, readShown, type Focus } from "./large-swarm.ts";
 
 /** A cache of the queried manager's lists. It reloads the objects that events name. */
 export class Mirror {
-  readonly #api: Pick<Api, "request">;
+  readonly #api: Requests;
+  readonly #outdated = new OutdatedTasks();
   #nodes: readonly Node[] = [];
   #tasks = new Map<string, Task>();
   #areNodesStale = true;
@@ -25,7 +17,7 @@ export class Mirror {
   readonly #focus: (() => Focus | undefined) | undefined;
 
   /** With `focus`, only a part of a large swarm's tasks is read: see {@link Swarm.loads}. */
-  constructor(api: Pick<Api, "request">, focus?: () => Focus | undefined) {
+  constructor(api: Requests, focus?: () => Focus | undefined) {
     this.#api = api;
     this.#focus = focus;
   }
@@ -35,7 +27,7 @@ export class Mirror {
     // Tasks show the names of their networks.
     if (Type === "network") this.#staleTasks = undefined;
     if (Type === "task") this.#staleTasks?.add(Actor.ID);
-    if ((this.#staleTasks?.size ?? 0) > CHANGED_TASKS_MAX) this.#staleTasks = undefined;
+    if ((this.#staleTasks?.size ?? 0) > TASK_IDS_MAX) this.#staleTasks = undefined;
   }
 
   /** Events may have been missed. */
@@ -46,20 +38,25 @@ export class Mirror {
 
   /** Reads what has changed. Services are always read, because they come with the counts of their tasks. */
   async refresh(): Promise<Swarm> {
+    const swarm = await this.#lists();
+    return { ...swarm, outdated: await this.#outdated.read(this.#api, swarm) };
+  }
+
+  async #lists(): Promise<Swarm> {
     const [areNodesStale, stale] = [this.#areNodesStale, this.#staleTasks];
     this.#areNodesStale = false;
     this.#staleTasks = new Set();
     try {
       const [nodes, services] = await Promise.all([
-        areNodesStale ? this.#list<Node>("/nodes") : this.#nodes,
-        this.#list<Service>("/services", { status: true }),
+        areNodesStale ? send(this.#api, "GET /nodes", { query: LOCAL }) : this.#nodes,
+        send(this.#api, "GET /services", { query: { ...LOCAL, status: true } }),
       ]);
       this.#nodes = nodes;
       if (!this.#focus || !isLarge(services))
         return { nodes, services, tasks: withLostTasks(await this.#allTasks(stale), nodes) };
       this.#tasks.clear();
       this.#staleTasks = undefined;
-      const { tasks, loads } = await readShown(this.#list.bind(this), services, this.#focus());
+      const { tasks, loads } = await readShown(this.#api, services, this.#focus());
       return { nodes, services, tasks: withLostTasks(tasks, nodes), loads };
     } catch (error) {
       this.forget();
@@ -68,8 +65,8 @@ export class Mirror {
   }
 
   async #allTasks(stale: ReadonlySet<string> | undefined): Promise<readonly Task[]> {
-    const filters = stale && filtersQuery({ id: [...stale] });
-    const tasks = stale?.size === 0 ? [] : await this.#list<Task>("/tasks", { filters });
+    const query = { ...LOCAL, filters: stale && { id: [...stale] } };
+    const tasks = stale?.size === 0 ? [] : await send(this.#api, "GET /tasks", { query });
     const found = new Map(tasks.map((task) => [task.ID, task]));
     if (!stale) this.#tasks = found;
     for (const id of stale ?? []) {
@@ -78,9 +75,5 @@ export class Mirror {
       else this.#tasks.delete(id);
     }
     return [...this.#tasks.values()];
-  }
-
-  #list<T>(path: string, query: Query = {}): Promise<readonly T[]> {
-    return this.#api.request({ method: "GET", path, query: { consistency: "local", ...query } });
   }
 }

@@ -1,8 +1,8 @@
 /** Node operations common to Docker and Skep. Each waits for its effect and is idempotent. */
 import { isDeepStrictEqual } from "node:util";
-import type { Api } from "../api.ts";
+import { send, type Api } from "../api.ts";
 import { readNode, writeNode } from "../calls/nodes.ts";
-import type { Info, Labels, Node, NodeSpec, SwarmInfo } from "../../lib/docker-api/types.ts";
+import type { Labels, Node, NodeSpec, SwarmInfo } from "../../lib/docker-api/types.ts";
 import { messageOf, SwarmError } from "../../lib/errors.ts";
 import { NS_PER_MS } from "../../lib/units.ts";
 import { until, type HostWork } from "./until.ts";
@@ -15,12 +15,12 @@ const TOKEN_MS = 5 * 60_000;
 
 /** A node's swarm membership. */
 export async function swarmInfo(api: Api): Promise<SwarmInfo> {
-  return (await api.request<Info>({ method: "GET", path: "/info" })).Swarm;
+  return (await send(api, "GET /info")).Swarm;
 }
 
 /** All nodes, as a manager sees them. */
 export function listNodes(manager: Api): Promise<readonly Node[]> {
-  return manager.request({ method: "GET", path: "/nodes" });
+  return send(manager, "GET /nodes");
 }
 
 /** The address at which nodes join. */
@@ -29,10 +29,13 @@ export function joinAddress(nodes: readonly Node[]): string {
 }
 
 /** A token with which one node can join a Skep swarm. */
-export async function singleUseToken(manager: Api, Role: string, Labels: Labels): Promise<string> {
+export async function singleUseToken(
+  manager: Api,
+  Role: "worker" | "manager",
+  Labels: Labels,
+): Promise<string> {
   const body = { Role, Labels, UsesMax: 1, Lifetime: TOKEN_MS * NS_PER_MS };
-  const call = { method: "POST", path: "/skep/v1/join-tokens", body } as const;
-  return (await manager.request<{ readonly Token: string }>(call)).Token;
+  return (await send(manager, "POST /skep/v1/join-tokens", { body })).Token;
 }
 
 /** Sends `POST /swarm/init` or `/swarm/join` if the node is in no swarm. Returns its id when it is active. */
@@ -49,8 +52,7 @@ export async function enter(
     nodeId = NodeID;
     if (state === "active") return true;
     if (state !== "inactive" || isSent) return error || `the node is ${state}`;
-    const call = { method: "POST", path: `/swarm/${verb}`, body: await body() } as const;
-    await api.request(call).catch((cause: unknown) => {
+    await send(api, `POST /swarm/${verb}`, { body: await body() }).catch((cause: unknown) => {
       // Retrying a refused request would not help.
       throw new SwarmError("failed-precondition", messageOf(cause), { cause });
     });

@@ -1,11 +1,10 @@
 /** Tests that overlay traffic passes between nodes, which an open port does not prove. */
-import { segment, type Api } from "../api.ts";
+import { send, type Api } from "../api.ts";
 import { removeIfThere, removeWhenUnused } from "../calls/remove.ts";
 import { tasksOf } from "../calls/tasks.ts";
 import { diagnosisOf } from "../views/network-diagnosis.ts";
 import { nodeName } from "../views/swarm.ts";
 import { PROCESS_IMAGE } from "../../lib/docker-api/image.ts";
-import type { NetworkReport } from "../../lib/docker-api/skep-types.ts";
 import type { Node } from "../../lib/docker-api/types.ts";
 import { shortId } from "../../lib/ids.ts";
 import { forEach } from "./each.ts";
@@ -61,7 +60,7 @@ async function startProbes(
   nodes: readonly Node[],
 ): Promise<void> {
   const network = { Name, Driver: "overlay" };
-  await manager.request({ method: "POST", path: "/networks/create", body: network });
+  await send(manager, "POST /networks/create", { body: network });
   const body = {
     Name,
     Labels: { "skep.runtime": "process" },
@@ -73,7 +72,7 @@ async function startProbes(
     Mode: { Replicated: { Replicas: nodes.length } },
     Imported: { SlotNodes: nodes.map(({ ID }) => ID) },
   };
-  await manager.request({ method: "POST", path: "/services/create", body });
+  await send(manager, "POST /services/create", { body });
   await until(work, async () => {
     const tasks = await tasksOf(manager, Name);
     const late = tasks.find(({ Status }) => Status.State !== "running");
@@ -83,8 +82,7 @@ async function startProbes(
 }
 
 async function examine(manager: Api, node: Node, all: readonly Node[]): Promise<true | string> {
-  const path = `/skep/v1/nodes/${segment(node.ID)}/networks`;
-  const report = await manager.request<NetworkReport>({ method: "GET", path });
+  const report = await send(manager, "GET /skep/v1/nodes/:id/networks", { id: node.ID });
   const nameOf = (id: string): string => nodeName(all.find(({ ID }) => ID === id) ?? node);
   const { findings } = diagnosisOf({ nodeId: node.ID, name: nodeName(node) }, report, nameOf, "");
   const broken = findings.find(({ Level }) => Level === "broken");

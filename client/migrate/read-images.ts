@@ -1,5 +1,5 @@
 /** Asks the engines and the registries for the images of a swarm's services. It changes nothing. */
-import { segment, type Api } from "../api.ts";
+import { send, ifFound, type Api } from "../api.ts";
 import { listImages } from "../calls/inventory.ts";
 import { registryHeaders, type RegistryLogins } from "../calls/pin-image.ts";
 import { forEach } from "../hosts/each.ts";
@@ -16,31 +16,16 @@ import type { ServiceSpec } from "../../lib/docker-api/service-types.ts";
 import { isSwarmError } from "../../lib/errors.ts";
 import type { ImageFacts, ImageOnHost } from "./core/images.ts";
 import type { MovedService } from "./core/snapshot.ts";
-import { get } from "./read-swarm.ts";
-
-interface InspectedImage {
-  readonly Id: string;
-  readonly RepoDigests?: readonly string[] | null;
-}
+import type { InspectedImage } from "../../lib/docker-api/engine-types.ts";
 
 const imageOf = ({ TaskTemplate }: ServiceSpec): string => TaskTemplate.ContainerSpec?.Image ?? "";
-
-/** An image's name as a part of a path. */
-export function imagePath(reference: string): string {
-  return reference.split("/").map(segment).join("/");
-}
 
 /** Undefined if the engine does not have it. */
 export async function inspectImage(
   engine: Api,
   reference: string,
 ): Promise<InspectedImage | undefined> {
-  try {
-    return await get<InspectedImage>(engine, `/images/${imagePath(reference)}/json`);
-  } catch (error) {
-    if (isSwarmError(error, "not-found")) return undefined;
-    throw error;
-  }
+  return ifFound(send(engine, "GET /images/:image/json", { image: reference }));
 }
 
 /**
@@ -64,7 +49,7 @@ async function readEngine(
   engine: Api,
   references: ReadonlyMap<string, readonly string[]>,
 ): Promise<ReadonlyMap<string, ImageOnHost>> {
-  const { Arch: architecture } = await get<{ readonly Arch: string }>(engine, "/version");
+  const { Arch: architecture = "" } = await send(engine, "GET /version");
   const images = new Map<string, ImageOnHost>();
   for (const [reference, otherNames] of references) {
     const named = await inspectImage(engine, reference);
@@ -82,8 +67,10 @@ async function isServed(
   logins: RegistryLogins | undefined,
 ): Promise<boolean> {
   try {
-    const path = `/distribution/${imagePath(imageOf(spec))}/json`;
-    await engine.request({ method: "GET", path, headers: registryHeaders(spec, logins) });
+    await send(engine, "GET /distribution/:image/json", {
+      image: imageOf(spec),
+      headers: registryHeaders(spec, logins),
+    });
     return true;
   } catch (error) {
     if (isSwarmError(error) && error.code !== "cancelled") return false;

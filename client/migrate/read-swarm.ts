@@ -1,5 +1,5 @@
 /** Reads a running swarm, of Docker or of Skep. It changes nothing. */
-import { filtersQuery, segment, type Api, type Query } from "../api.ts";
+import { send, ifFound, type Api } from "../api.ts";
 import { listVolumes } from "../calls/inventory.ts";
 import { networkNames } from "../calls/networks.ts";
 import { nodeName } from "../views/swarm.ts";
@@ -8,14 +8,7 @@ import { forEach } from "../hosts/each.ts";
 import { listNodes, swarmInfo } from "../hosts/membership.ts";
 import type { NodeVolume } from "../../lib/docker-api/data-types.ts";
 import type { Service, ServiceSpec } from "../../lib/docker-api/service-types.ts";
-import type {
-  Cluster,
-  Labels,
-  Network,
-  Node,
-  SecretOrConfig,
-  Task,
-} from "../../lib/docker-api/types.ts";
+import type { Network, Node } from "../../lib/docker-api/types.ts";
 import { isSwarmError } from "../../lib/errors.ts";
 import {
   describeNetwork,
@@ -25,6 +18,7 @@ import {
 } from "./core/describe.ts";
 import type { AttachedContainer, MovedFile, MovedNode, Snapshot } from "./core/snapshot.ts";
 import type { KnownCopies, KnownCopy } from "./core/volumes.ts";
+import type { ListedContainer, InspectedContainer } from "../../lib/docker-api/engine-types.ts";
 
 /** The service that reads secrets. It is no part of the swarm that is moved. */
 export const READER_SERVICE = "skep-migrate-secrets";
@@ -34,27 +28,6 @@ export const SERVICE_NAME = "com.docker.swarm.service.name";
 
 const SERVICE_ID = "com.docker.swarm.service.id";
 
-/** An element of `GET /containers/json`. */
-export interface ListedContainer {
-  readonly Id: string;
-  readonly Names: readonly string[];
-  readonly Labels: Labels | null;
-  readonly Mounts?: readonly { readonly Name?: string; readonly Destination: string }[] | null;
-  readonly NetworkSettings?: { readonly Networks?: Readonly<Record<string, unknown>> | null };
-}
-
-interface InspectedContainer {
-  readonly NetworkSettings: {
-    readonly Networks: Readonly<
-      Record<string, { readonly Aliases?: unknown; readonly IPAMConfig?: unknown }>
-    > | null;
-  };
-}
-
-interface Volumes {
-  readonly Volumes: readonly { readonly Name: string; readonly ClusterVolume?: object }[] | null;
-}
-
 /** What the engine of one host has. */
 interface OnHost {
   readonly hostname: string;
@@ -63,14 +36,9 @@ interface OnHost {
   readonly attached: readonly AttachedContainer[];
 }
 
-/** Sends a GET request. */
-export function get<T>(api: Api, path: string, query: Query = {}): Promise<T> {
-  return api.request<T>({ method: "GET", path, query });
-}
-
 /** The networks of the swarm. A manager also lists those of its own engine. */
 export async function swarmNetworks(manager: Api): Promise<readonly Network[]> {
-  const all = await get<Network[]>(manager, "/networks");
+  const all = await send(manager, "GET /networks");
   return all.filter(({ Scope }) => Scope === "swarm");
 }
 
@@ -79,7 +47,7 @@ export async function endpointsOf(
   engine: Api,
   id: string,
 ): Promise<NonNullable<InspectedContainer["NetworkSettings"]["Networks"]>> {
-  const found = await get<InspectedContainer>(engine, `/containers/${segment(id)}/json`);
+  const found = await send(engine, "GET /containers/:id/json", { id });
   return found.NetworkSettings.Networks ?? {};
 }
 
@@ -88,8 +56,8 @@ async function readHost(
   engine: Api,
   networks: readonly string[],
 ): Promise<OnHost> {
-  const { Volumes } = await get<Volumes>(engine, "/volumes");
-  const containers = await get<ListedContainer[]>(engine, "/containers/json", { all: true });
+  const { Volumes } = await send(engine, "GET /volumes");
+  const containers = await send(engine, "GET /containers/json", { query: { all: true } });
   const attached: AttachedContainer[] = [];
   for (const { Id: id, Names, Labels, NetworkSettings } of containers) {
     const own = Object.keys(NetworkSettings?.Networks ?? {}).filter((one) =>
@@ -128,13 +96,8 @@ export function anonymousMounts({
 
 /** The volumes of the engines, as Skep lists them. Docker, and Skep before 0.3.0, do not have the route. */
 export async function engineVolumes(manager: Api): Promise<readonly NodeVolume[]> {
-  try {
-    const { Volumes } = await listVolumes(manager, { size: false });
-    return Volumes.filter(({ Runtime }) => Runtime === "docker");
-  } catch (error) {
-    if (isSwarmError(error, "not-found")) return [];
-    throw error;
-  }
+  const found = await ifFound(listVolumes(manager, { size: false }));
+  return found?.Volumes.filter(({ Runtime }) => Runtime === "docker") ?? [];
 }
 
 /** Adds to `copies` what the swarm has recorded of them. `hostnames` are by node id. */
@@ -180,13 +143,13 @@ async function namesOfNetworks(
 
 /** The specs of all services, by name, as a snapshot has them. */
 export async function readSpecs(manager: Api): Promise<ReadonlyMap<string, ServiceSpec>> {
-  const services = await get<Service[]>(manager, "/services");
+  const services = await send(manager, "GET /services");
   const names = await namesOfNetworks(manager, services);
   return new Map(services.map((one) => [one.Spec.Name ?? one.ID, portableSpec(one, names)]));
 }
 
 async function readFiles(manager: Api, kind: "configs" | "secrets"): Promise<readonly MovedFile[]> {
-  return (await get<SecretOrConfig[]>(manager, `/${kind}`)).map(({ ID, Spec }) => {
+  return (await send(manager, `GET /${kind}`)).map(({ ID, Spec }) => {
     const { Name, Labels, Templating, Driver } = Spec;
     return { id: ID, Name, Labels: Labels ?? {}, Templating, Driver };
   });
@@ -195,8 +158,8 @@ async function readFiles(manager: Api, kind: "configs" | "secrets"): Promise<rea
 /** Skep has no such services, and refuses to list them. */
 async function pluginServices(manager: Api): Promise<readonly string[]> {
   try {
-    const filters = filtersQuery({ runtime: ["plugin"] });
-    return (await get<Service[]>(manager, "/services", { filters })).map(
+    const filters = { runtime: ["plugin"] };
+    return (await send(manager, "GET /services", { query: { filters } })).map(
       ({ Spec }) => Spec.Name ?? "",
     );
   } catch (error) {
@@ -237,15 +200,15 @@ export async function readSwarm(
   signal: AbortSignal,
 ): Promise<Snapshot> {
   const { NodeID } = await swarmInfo(manager);
-  const { Spec, DefaultAddrPool, SubnetSize, DataPathPort } = await get<Cluster>(manager, "/swarm");
+  const { Spec, DefaultAddrPool, SubnetSize, DataPathPort } = await send(manager, "GET /swarm");
   const networks = (await swarmNetworks(manager)).map(describeNetwork);
   const names = networks.map(({ Name }) => Name);
   const hosts = await forEach([...engines], signal, ([name, engine]) =>
     readHost(name, engine, names),
   );
-  const listed = await get<Service[]>(manager, "/services", { status: true });
+  const listed = await send(manager, "GET /services", { query: { status: true } });
   const services = listed.filter((service) => service.Spec.Name !== READER_SERVICE);
-  const all = await get<Task[]>(manager, "/tasks");
+  const all = await send(manager, "GET /tasks");
   const tasks = grouped(all.map((task) => [task.ServiceID ?? "", task] as const));
   const hostnames = new Map(nodes.map(({ id, hostname }) => [id, hostname]));
   const copies = hosts.flatMap(({ hostname, volumes }) =>
@@ -257,7 +220,7 @@ export async function readSwarm(
     copies: await readCopies(manager, copies, hostnames),
     anonymousVolumes: anonymousVolumes(hosts),
   };
-  const { Volumes } = await get<Volumes>(manager, "/volumes");
+  const { Volumes } = await send(manager, "GET /volumes");
   return {
     cluster: {
       Spec,

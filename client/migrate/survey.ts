@@ -1,5 +1,5 @@
 /** Inspects a swarm and its hosts, and plans the migration. It changes nothing. */
-import type { Api } from "../api.ts";
+import { send, type Api } from "../api.ts";
 import { destinationsOf, type Logins } from "../hosts/destinations.ts";
 import { readFacts } from "../hosts/facts.ts";
 import type { Host } from "../hosts/host.ts";
@@ -26,7 +26,7 @@ import {
 } from "./core/snapshot.ts";
 import { apiOf, type MoveModules } from "./move.ts";
 import { readImages } from "./read-images.ts";
-import { get, readNodes, readSwarm } from "./read-swarm.ts";
+import { readNodes, readSwarm } from "./read-swarm.ts";
 import { SIDE_PORT } from "./steps/nodes.ts";
 
 export interface SurveyOptions {
@@ -116,10 +116,7 @@ function ipvsNotes(Subject: string, { hasIpvs }: HostFacts): readonly Obstacle[]
 }
 
 async function engineObstacles(Subject: string, engine: Api): Promise<readonly Obstacle[]> {
-  const info = await get<{
-    readonly LiveRestoreEnabled?: boolean;
-    readonly FirewallBackend?: { readonly Driver?: string };
-  }>(engine, "/info");
+  const info = await send(engine, "GET /info");
   const settings = [
     ...(info.LiveRestoreEnabled ? ["live-restore"] : []),
     ...(info.FirewallBackend?.Driver?.startsWith("nftables") ? ["firewall-backend"] : []),

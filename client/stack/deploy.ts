@@ -3,7 +3,7 @@ import type { Stack } from "../compose/load.ts";
 import type { Service } from "../../lib/docker-api/service-types.ts";
 import { SwarmError } from "../../lib/errors.ts";
 import { Limit } from "../../lib/limit.ts";
-import { segment } from "../api.ts";
+import { send } from "../api.ts";
 import { createService, readService, writeService } from "../calls/services.ts";
 import { serviceName } from "../views/swarm.ts";
 import {
@@ -78,7 +78,7 @@ async function createNetworks(
   for (const { name, isExternal, create } of stack.networks) {
     if (isExternal || present.networks.some(({ Name }) => Name === name)) continue;
     onStep({ Action: "create", Kind: "network", Name: name, ID: "" });
-    await api.request({ method: "POST", path: "/networks/create", body: create });
+    await send(api, "POST /networks/create", { body: create });
   }
 }
 
@@ -150,6 +150,6 @@ async function sameSpec(api: StackWork["api"], service: Service): Promise<Servic
 async function remove({ api, onStep }: StackWork, services: readonly Service[]): Promise<void> {
   for (const service of inOrder(services, ({ Spec }) => Spec).toReversed()) {
     onStep({ Action: "remove", Kind: "service", Name: serviceName(service), ID: service.ID });
-    await api.request({ method: "DELETE", path: `/services/${segment(service.ID)}` });
+    await send(api, "DELETE /services/:id", { id: service.ID });
   }
 }

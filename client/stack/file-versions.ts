@@ -1,7 +1,7 @@
 import type { Stack } from "../compose/load.ts";
 import { NAMESPACE_LABEL, type StackFile } from "../compose/objects.ts";
 import { isSwarmError } from "../../lib/errors.ts";
-import { filtersQuery, segment, type Api } from "../api.ts";
+import { send, type Api } from "../api.ts";
 import { revisionsIfKept } from "../calls/services.ts";
 import type { ServiceSpec } from "../../lib/docker-api/service-types.ts";
 import type { StackWork } from "./steps.ts";
@@ -30,11 +30,7 @@ function versionOf(name: string, base: string): number | undefined {
 }
 
 async function versionsOf(api: Api, kind: Kind, base: string): Promise<readonly SecretOrConfig[]> {
-  const found = await api.request<readonly SecretOrConfig[]>({
-    method: "GET",
-    path: `/${kind}`,
-    query: { filters: filtersQuery({ name: [base] }) },
-  });
+  const found = await send(api, `GET /${kind}`, { query: { filters: { name: [base] } } });
   const number = (blob: SecretOrConfig): number => versionOf(blob.Spec.Name, base) ?? 0;
   return found.filter((blob) => number(blob) > 0).toSorted((a, b) => number(b) - number(a));
 }
@@ -61,9 +57,8 @@ async function holdsSame(
   version: number,
 ): Promise<boolean> {
   try {
-    await api.request({
-      method: "POST",
-      path: `/${kind}/${segment(ID)}/update`,
+    await send(api, `POST /${kind}/:id/update`, {
+      id: ID,
       query: { version },
       body: { ...specOf(file), Name: Spec.Name },
     });
@@ -109,20 +104,13 @@ export async function writeVersions(
       const key = `${kind}s/${file.name}`;
       const { ID = "", name = file.name } = versions.get(key) ?? {};
       if (ID !== "") {
-        const stored = await api.request<SecretOrConfig>({
-          method: "GET",
-          path: `/${kind}s/${segment(ID)}`,
-        });
+        const stored = await send(api, `GET /${kind}s/:id`, { id: ID });
         await holdsSame(api, `${kind}s`, stored, file, stored.Version.Index);
         continue;
       }
       onStep({ Action: "create", Kind: kind, Name: name, ID });
       const body = { ...specOf(file), Name: name };
-      const made = await api.request<{ ID: string }>({
-        method: "POST",
-        path: `/${kind}s/create`,
-        body,
-      });
+      const made = await send(api, `POST /${kind}s/create`, { body });
       written.set(key, { ID: made.ID, name });
     }
   return written;
@@ -179,7 +167,7 @@ export async function removeOldVersions(
   for (const { kind, id } of old) {
     if (needed.has(id)) continue;
     try {
-      await api.request({ method: "DELETE", path: `/${kind}/${segment(id)}` });
+      await send(api, `DELETE /${kind}/:id`, { id });
     } catch (error) {
       // Another service uses it.
       if (!isSwarmError(error, "invalid") && !isSwarmError(error, "not-found")) throw error;

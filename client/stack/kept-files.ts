@@ -5,7 +5,7 @@ import { NAMESPACE_LABEL } from "../compose/objects.ts";
 import { STACK_FILES_LABEL } from "../../lib/docker-api/labels.ts";
 import type { SecretOrConfig } from "../../lib/docker-api/types.ts";
 import { isSwarmError, SwarmError } from "../../lib/errors.ts";
-import { filtersQuery, segment, type Api } from "../api.ts";
+import { send, type Api } from "../api.ts";
 import type { Work } from "../work.ts";
 import { stackFilters } from "./stack-objects.ts";
 
@@ -22,12 +22,8 @@ const versionOf = ({ Spec }: SecretOrConfig): number =>
 
 /** The configs with the stack's files, the newest first. There are several only after an interrupted deployment. */
 async function readConfigs(api: Api, stack: string): Promise<readonly SecretOrConfig[]> {
-  const query = { filters: filtersQuery(stackFilters(stack)) };
-  const all = await api.request<readonly SecretOrConfig[]>({
-    method: "GET",
-    path: "/configs",
-    query,
-  });
+  const query = { filters: stackFilters(stack) };
+  const all = await send(api, "GET /configs", { query });
   return all.filter((one) => versionOf(one) > 0).toSorted((a, b) => versionOf(b) - versionOf(a));
 }
 
@@ -57,9 +53,9 @@ export async function keepFiles({ api, onWarning }: Work, stack: Stack): Promise
     [STACK_FILES_LABEL]: version,
   };
   const body = { Name: `${stack.name}.compose.${version}`, Labels, Data };
-  const attempt = async (method: "POST" | "DELETE", path: string): Promise<void> => {
+  const attempt = async (request: Promise<unknown>): Promise<void> => {
     try {
-      await api.request({ method, path, ...(method === "POST" && { body }) });
+      await request;
     } catch (error) {
       if (!isSwarmError(error, "invalid", "exists", "not-found", "denied", "exhausted"))
         throw error;
@@ -72,9 +68,9 @@ export async function keepFiles({ api, onWarning }: Work, stack: Stack): Promise
     onWarning(
       "The Compose files are not kept with the stack, because they contain the content of a secret.",
     );
-  else if (!isSame) await attempt("POST", "/configs/create");
+  else if (!isSame) await attempt(send(api, "POST /configs/create", { body }));
   for (const { ID } of earlier.slice(isSame ? 1 : 0))
-    await attempt("DELETE", `/configs/${segment(ID)}`);
+    await attempt(send(api, "DELETE /configs/:id", { id: ID }));
 }
 
 /**

@@ -2,8 +2,7 @@
 import type { Stack } from "../compose/load.ts";
 import { GPU_KIND, isGpuKind } from "../../lib/docker-api/host-access.ts";
 import type { GenericResource, ServiceSpec } from "../../lib/docker-api/service-types.ts";
-import type { Node } from "../../lib/docker-api/types.ts";
-import type { Api } from "../api.ts";
+import { send, type Api } from "../api.ts";
 import { serviceChanges } from "../views/service-changes.ts";
 import { changeText } from "../views/spec-changes.ts";
 import type { Prepared } from "./prepared.ts";
@@ -30,7 +29,7 @@ export async function withOfferedGpus(
 ): Promise<readonly ServiceSpec[]> {
   const reserves = ({ Name = "" }: ServiceSpec): boolean => keys?.get(Name)?.reservesGpus === true;
   if (!services.some(reserves)) return services;
-  const nodes = await api.request<readonly Node[]>({ method: "GET", path: "/nodes" });
+  const nodes = await send(api, "GET /nodes");
   const kinds = nodes
     .flatMap(({ Description }) => Description?.Resources?.GenericResources ?? [])
     .map((one) => (one.NamedResourceSpec ?? one.DiscreteResourceSpec)?.Kind ?? "")

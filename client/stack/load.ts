@@ -1,7 +1,7 @@
 import { dirname, join, resolve } from "node:path";
 import { loadStack, type LoadOptions, type Stack } from "../compose/load.ts";
 import type { ComposeFile } from "../compose/source-files.ts";
-import { isSwarmError } from "../../lib/errors.ts";
+import { ifFound } from "../api.ts";
 
 /** Reads a file; `-` is standard input. Throws `not-found` if there is none. */
 export type ReadFile = (path: string) => Promise<Uint8Array>;
@@ -11,12 +11,7 @@ export async function readIfThere(
   readFile: ReadFile,
   path: string,
 ): Promise<Uint8Array | undefined> {
-  try {
-    return await readFile(path);
-  } catch (error) {
-    if (isSwarmError(error, "not-found")) return undefined;
-    throw error;
-  }
+  return ifFound(readFile(path));
 }
 
 /**

@@ -3,14 +3,15 @@ import type { ObjectChange, ServiceChange, StackPlan } from "../../lib/docker-ap
 import type { Stack } from "../compose/load.ts";
 import type { Service } from "../../lib/docker-api/service-types.ts";
 import type { ServicePlan } from "../../lib/docker-api/skep-types.ts";
-import type { Node, Task } from "../../lib/docker-api/types.ts";
-import { filtersQuery, type Api } from "../api.ts";
+import type { Task } from "../../lib/docker-api/types.ts";
+import { send, type Api } from "../api.ts";
 import { nodeName, serviceName, tasksByService } from "../views/swarm.ts";
 import type { Work } from "../work.ts";
 import { withVersions } from "./file-versions.ts";
 import { newKeyWarnings } from "./keys.ts";
 import { prepare, type DeployOptions } from "./prepare.ts";
 import { judgeable, type Prepared } from "./prepared.ts";
+import { listTasks } from "../calls/tasks.ts";
 
 const PLAN_ID_CHARS = 12;
 
@@ -57,11 +58,8 @@ async function readPlaces(
 ): Promise<ReadonlyMap<string, ServicePlan["Placements"]>> {
   if (services.length === 0) return new Map();
   const filters = { service: services.map(({ ID }) => ID), "desired-state": ["running"] };
-  const query = { filters: filtersQuery(filters) };
-  const [tasks, nodes] = await Promise.all([
-    api.request<readonly Task[]>({ method: "GET", path: "/tasks", query }),
-    api.request<readonly Node[]>({ method: "GET", path: "/nodes" }),
-  ]);
+
+  const [tasks, nodes] = await Promise.all([listTasks(api, filters), send(api, "GET /nodes")]);
   const names = new Map(nodes.map((node) => [node.ID, nodeName(node)]));
   const placesOf = (own: readonly Task[]): ServicePlan["Placements"] => {
     const counts = new Map<string, number>();
@@ -92,9 +90,7 @@ export async function planStack(
   const Services: ServiceChange[] = [];
   for (const { name, spec, service, changes, access } of prepared.services) {
     if (service && changes.length === 0) continue;
-    const Tasks = await api.request<ServicePlan>({
-      method: "POST",
-      path: "/skep/v1/services/plan",
+    const Tasks = await send(api, "POST /skep/v1/services/plan", {
       query: { id: service?.ID },
       body: judgeable(spec, prepared),
     });

@@ -3,7 +3,7 @@ import { NS_PER_MS } from "../../lib/units.ts";
 import type { Service } from "../../lib/docker-api/service-types.ts";
 import type { Node, Task } from "../../lib/docker-api/types.ts";
 import { DEFAULTS } from "../../lib/defaults.ts";
-import { filtersQuery, segment } from "../api.ts";
+import { send } from "../api.ts";
 import { polls } from "../progress/poll.ts";
 import { hasEnded } from "../progress/snapshot.ts";
 import { inOrder, neededBy } from "./order.ts";
@@ -24,9 +24,13 @@ export async function removeStack(
 ): Promise<void> {
   const { api, onStep } = work;
   const { services, networks, secrets, configs } = await readKnownStack(api, stack);
-  const remove = async (Kind: StackStep["Kind"], ID: string, Name: string): Promise<void> => {
+  const remove = async (
+    Kind: Exclude<StackStep["Kind"], "job">,
+    ID: string,
+    Name: string,
+  ): Promise<void> => {
     onStep({ Action: "remove", Kind, Name, ID });
-    await api.request({ method: "DELETE", path: `/${Kind}s/${segment(ID)}` });
+    await send(api, `DELETE /${Kind}s/:id`, { id: ID });
   };
   for (const service of inOrder(services, ({ Spec }) => Spec).toReversed()) {
     const name = service.Spec.Name ?? service.ID;
@@ -51,12 +55,9 @@ async function stopped(
   const graceMs = Math.max(...graces.map((ns) => (ns ? ns / NS_PER_MS : DEFAULTS.stopGraceMs)));
   const deadline = clock.monotonic() + graceMs + STOP_MARGIN_MS;
   const ids = new Set(users.map(({ ID }) => ID));
-  const query = { filters: filtersQuery(stackFilters(stack)) };
+  const query = { filters: stackFilters(stack) };
   const read = (): Promise<readonly [readonly Task[], readonly Node[]]> =>
-    Promise.all([
-      api.request<readonly Task[]>({ method: "GET", path: "/tasks", query }),
-      api.request<readonly Node[]>({ method: "GET", path: "/nodes" }),
-    ]);
+    Promise.all([send(api, "GET /tasks", { query }), send(api, "GET /nodes")]);
   for await (const [tasks, nodes] of polls(read, work)) {
     const up = new Set(nodes.filter(({ Status }) => Status.State !== "down").map(({ ID }) => ID));
     const running = tasks.filter(

@@ -1,5 +1,5 @@
 import { NAMESPACE_LABEL } from "../compose/objects.ts";
-import { filtersQuery, type Api } from "../api.ts";
+import { send, type Api, type Filters } from "../api.ts";
 import { listNetworks, networkNames } from "../calls/networks.ts";
 import type { Service } from "../../lib/docker-api/service-types.ts";
 import type { SecretOrConfig, Network } from "../../lib/docker-api/types.ts";
@@ -16,20 +16,18 @@ export interface StackObjects {
 }
 
 /** The filters that find the objects of stack `name`; of every stack when it is empty. */
-export function stackFilters(name: string): Readonly<Record<string, readonly string[]>> {
+export function stackFilters(name: string): Filters {
   return { label: [name === "" ? NAMESPACE_LABEL : `${NAMESPACE_LABEL}=${name}`] };
 }
 
 /** Reads the objects of a stack. */
 export async function readStackObjects(api: Api, name: string): Promise<StackObjects> {
-  const query = { filters: filtersQuery(stackFilters(name)) };
-  const read = <T>(path: string): Promise<readonly T[]> =>
-    api.request<readonly T[]>({ method: "GET", path, query });
+  const query = { filters: stackFilters(name) };
   const [services, allNetworks, secrets, configs] = await Promise.all([
-    read<Service>("/services"),
+    send(api, "GET /services", { query }),
     listNetworks(api).then((list) => list.networks),
-    read<SecretOrConfig>("/secrets"),
-    read<SecretOrConfig>("/configs"),
+    send(api, "GET /secrets", { query }),
+    send(api, "GET /configs", { query }),
   ]);
   const networks = allNetworks.filter(({ Labels }) => Labels?.[NAMESPACE_LABEL] === name);
   const listed = new Map(allNetworks.map(({ Id, Name }) => [Id, Name]));

@@ -4,6 +4,7 @@ import type { Limit } from "../../lib/limit.ts";
 import { readNetwork } from "../calls/networks.ts";
 import type { Work } from "../work.ts";
 import { ingressPorts, judgeable, type Prepared } from "./prepared.ts";
+import { send, ifFound } from "../api.ts";
 
 /** Errors caused by the Compose files. */
 const REFUSALS: readonly ErrorCode[] = ["invalid", "exists", "failed-precondition"];
@@ -40,17 +41,13 @@ export async function validate(work: Work, prepared: Prepared, limit: Limit): Pr
     for (const { name, isExternal } of stack[`${kind}s`])
       if (isExternal && versions.get(`${kind}s/${name}`)?.ID === "") refuse(kind, name, missing);
   for (const { name } of stack.networks.filter(({ isExternal }) => isExternal))
-    await readNetwork(api, name).catch((error: unknown) => {
-      if (!isSwarmError(error, "not-found")) throw error;
-      refuse("network", name, missing);
-    });
+    if (!(await ifFound(readNetwork(api, name)))) refuse("network", name, missing);
   checkPorts(prepared, refuse);
   const results = await Promise.allSettled(
     services.map(({ spec, service }) => {
       const query = { id: service?.ID, check: true };
       const body = judgeable(spec, prepared);
-      const path = "/skep/v1/services/plan";
-      return limit.run(() => api.request({ method: "POST", path, query, body }), signal);
+      return limit.run(() => send(api, "POST /skep/v1/services/plan", { query, body }), signal);
     }),
   );
   for (const [at, result] of results.entries()) {

@@ -1,8 +1,7 @@
 import type { Service } from "../../lib/docker-api/service-types.ts";
 import type { Deployed } from "../../lib/docker-api/stack-types.ts";
-import type { Node, Task } from "../../lib/docker-api/types.ts";
-import { filtersQuery, type Api } from "../api.ts";
-import { tasksOf } from "../calls/tasks.ts";
+import { send, type Api } from "../api.ts";
+import { tasksOf, listTasks } from "../calls/tasks.ts";
 import { polls } from "../progress/poll.ts";
 import { needsOtherSpecs, newestTasks, type Snapshot } from "../progress/snapshot.ts";
 import { PROGRESS_START, stepProgress, type ProgressState } from "../progress/step.ts";
@@ -11,6 +10,7 @@ import { isUnplaced, PLACEMENT_PATIENCE_MS, type Trouble } from "../progress/tro
 import { outdatedVolumes, type OutdatedVolume } from "../views/outdated-volumes.ts";
 import { nodeName, tasksByService } from "../views/swarm.ts";
 import type { Work } from "../work.ts";
+import { UP_TO_DATE_FILTER } from "../../lib/docker-api/extensions.ts";
 
 /** The progress of a deployed service. */
 export interface ServiceProgress {
@@ -96,16 +96,11 @@ async function readSnapshots(
   api: Api,
   ids: readonly string[],
 ): Promise<ReadonlyMap<string, Snapshot>> {
-  const read = <T>(
-    path: string,
-    filters: Readonly<Record<string, readonly string[]>> = {},
-  ): Promise<readonly T[]> =>
-    api.request({ method: "GET", path, query: { filters: filtersQuery(filters) } });
-  const services = await read<Service>("/services", { id: ids });
+  const services = await send(api, "GET /services", { query: { filters: { id: ids } } });
   if (services.length === 0) return new Map();
   const [tasks, nodes] = await Promise.all([
-    read<Task>("/tasks", { service: services.map(({ ID }) => ID), "_up-to-date": ["true"] }),
-    read<Node>("/nodes"),
+    listTasks(api, { service: services.map(({ ID }) => ID), [UP_TO_DATE_FILTER]: ["true"] }),
+    send(api, "GET /nodes"),
   ]);
   const active = nodes.filter((node) => node.Status.State !== "down");
   const activeNodes = new Map(active.map((node) => [node.ID, nodeName(node)]));

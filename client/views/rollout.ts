@@ -1,5 +1,4 @@
-import type { Service, TaskTemplate } from "../../lib/docker-api/service-types.ts";
-import type { Task } from "../../lib/docker-api/types.ts";
+import type { Service } from "../../lib/docker-api/service-types.ts";
 
 /** What a user can do about an update that is under way. */
 export type Steering = "continue" | "pause" | "abort";
@@ -33,11 +32,4 @@ export function releaseText(service: Service): string | undefined {
 export function steering(service: Service): readonly Steering[] {
   const possible = POSSIBLE[service.UpdateStatus?.State ?? ""] ?? [];
   return isInPause(service) ? ["continue", ...possible] : possible;
-}
-
-/** Whether the task runs the service's current spec. */
-export function isCurrent(task: Task, { Spec }: Service): boolean {
-  const textOf = ({ ContainerSpec, Resources, ForceUpdate = 0 }: TaskTemplate): string =>
-    JSON.stringify([ContainerSpec, Resources?.Limits, Resources?.Reservations, ForceUpdate]);
-  return textOf(task.Spec) === textOf(Spec.TaskTemplate);
 }

@@ -1,4 +1,4 @@
-import type { AddressUsage, Finding, SubnetUsage } from "../../lib/docker-api/skep-types.ts";
+import type { AddressUsage, KnownFinding, SubnetUsage } from "../../lib/docker-api/skep-types.ts";
 import { isScarce } from "../../lib/subnet.ts";
 
 function sum(subnets: readonly SubnetUsage[], key: "Used" | "Free"): number {
@@ -6,8 +6,8 @@ function sum(subnets: readonly SubnetUsage[], key: "Used" | "Free"): number {
 }
 
 /** The networks with less than a tenth of their addresses left, and the pools with under a tenth of their subnets. */
-export function scarcities({ Networks, Pools }: AddressUsage): readonly Finding[] {
-  const networks = Networks.flatMap(({ ID, Name, Subnets }): Finding[] => {
+export function scarcities({ Networks, Pools }: AddressUsage): readonly KnownFinding[] {
+  const networks = Networks.flatMap(({ ID, Name, Subnets }): KnownFinding[] => {
     const [used, free] = [sum(Subnets, "Used"), sum(Subnets, "Free")];
     if (!isScarce(used, free)) return [];
     return [
@@ -22,7 +22,7 @@ export function scarcities({ Networks, Pools }: AddressUsage): readonly Finding[
     ];
   });
   const pools = Pools.filter(({ Used, Free }) => isScarce(Used, Free)).map(
-    ({ Subnet, Used, Free }): Finding => ({
+    ({ Subnet, Used, Free }): KnownFinding => ({
       Code: "subnets-scarce",
       Level: "warning",
       Subject: { Kind: "cluster", ID: "", Name: "" },

@@ -12,6 +12,8 @@ export interface Swarm {
   readonly tasks: readonly Task[];
   /** Set if the swarm is so large that `tasks` has only those that need attention, those of jobs and those in focus. */
   readonly loads?: readonly NodeLoad[];
+  /** The IDs of the tasks that do not match their service, among those of unfinished updates and rollbacks. */
+  readonly outdated?: ReadonlySet<string>;
 }
 
 /** The tasks that a slot of a service has had, or a node for a global service; the oldest first, at least one. */

@@ -2,6 +2,7 @@ import type { Requests } from "../../client/api.ts";
 import type { Retrying } from "../../client/calls/read-modify-write.ts";
 import { shellWord } from "../../lib/words.ts";
 import type { PairChanges } from "../core/pairs.ts";
+import type { OwnRouteKey } from "../../lib/routes/table.ts";
 
 /** An input field of an action. */
 export interface Field {
@@ -36,7 +37,7 @@ export interface Action {
   readonly label: string;
   readonly title: string;
   /** The route that the user's role must allow. */
-  readonly needs: string;
+  readonly needs: OwnRouteKey;
   readonly isDestructive?: boolean;
   readonly fields?: readonly Field[];
   /** Its effects on the swarm, in sentences, and further effects fetched from the manager. */

@@ -3,13 +3,14 @@ import { readNode, writeNode } from "../../client/calls/nodes.ts";
 import { readModifyWrite } from "../../client/calls/read-modify-write.ts";
 import { nodeName, type Swarm } from "../../client/views/swarm.ts";
 import { capitalize } from "../../lib/ago.ts";
-import type { JoinToken, NodeLoss } from "../../lib/docker-api/skep-types.ts";
+import type { JoinToken } from "../../lib/docker-api/skep-types.ts";
 import type { Node, NodeSpec } from "../../lib/docker-api/types.ts";
 import { NS_PER_MS } from "../../lib/units.ts";
 import { pageApi, read } from "../api.ts";
 import { changesOf, editable, linesText } from "../core/pairs.ts";
 import { counted } from "../core/text.ts";
 import { pairFlags, swarmLine, type Action, type ActionWork } from "./action.ts";
+import { send } from "../../client/api.ts";
 
 const UPDATE = "POST /nodes/:id/update";
 const HOUR_NS = 3_600_000 * NS_PER_MS;
@@ -27,7 +28,7 @@ function edit(
 
 /** The scheduler's forecast for the tasks of a node that becomes unavailable. */
 async function lossOf({ ID }: Node, signal: AbortSignal): Promise<readonly string[]> {
-  const { Services } = await read<NodeLoss>("/skep/v1/nodes/what-if", { down: ID }, signal);
+  const { Services } = await read("GET /skep/v1/nodes/what-if", { query: { down: [ID] } }, signal);
   const moved = Services.reduce((sum, { Moved }) => sum + Moved, 0);
   const lost = Services.filter(({ Lost }) => Lost > 0).map(
     ({ Name, Lost, Explanation }) =>
@@ -96,8 +97,7 @@ function remove(node: Node): Action {
     forecast: async (signal) =>
       (await Promise.all([lossOf(node, signal), dataOf(node, signal)])).flat(),
     command: () => swarmLine(force ? "node rm --force" : "node rm", name),
-    run: (_, { api }) =>
-      api.request({ method: "DELETE", path: `/nodes/${node.ID}`, query: { force } }),
+    run: (_, { api }) => send(api, "DELETE /nodes/:id", { id: node.ID, query: { force } }),
     leadsTo: "#/nodes",
   };
 }
@@ -152,9 +152,9 @@ export function addNode({ nodes }: Swarm): Action {
       ),
     async run(values, { api, onWarning, onNext }) {
       const Lifetime = Number(values("hours")) * HOUR_NS;
-      const body = { Role: values("role"), UsesMax: Number(values("uses")), Lifetime };
-      const path = "/skep/v1/join-tokens";
-      const { Token } = await api.request<{ Token: string }>({ method: "POST", path, body });
+      const Role = values("role") === "manager" ? "manager" : "worker";
+      const body = { Role, UsesMax: Number(values("uses")), Lifetime } as const;
+      const { Token } = await send(api, "POST /skep/v1/join-tokens", { body });
       onWarning("Run this on the new machine. The token is not shown again.");
       onNext(swarmLine("join --token", Token, addr));
     },
@@ -170,6 +170,6 @@ export function revoke({ ID, Name = ID }: JoinToken): Action {
     isDestructive: true,
     affects: ["No further node can join with it. Nodes that have joined stay."],
     command: () => swarmLine("join-token rm", Name),
-    run: (_, { api }) => api.request({ method: "DELETE", path: `/skep/v1/join-tokens/${ID}` }),
+    run: (_, { api }) => send(api, "DELETE /skep/v1/join-tokens/:id", { id: ID }),
   };
 }

@@ -8,13 +8,19 @@ import type { SecretOrConfig } from "../../lib/docker-api/types.ts";
 import { messageOf, SwarmError } from "../../lib/errors.ts";
 import { namesText, swarmLine, type Action, type ActionWork, type Field } from "./action.ts";
 import { edit } from "./service.ts";
+import { send } from "../../client/api.ts";
+import type { BodyOf } from "../../lib/routes/table.ts";
 
 export type ObjectKind = "secret" | "config";
 
 const CONTENT: Field = { name: "content", label: "Content", kind: "content" };
 
-async function create(kind: ObjectKind, body: object, { api }: ActionWork): Promise<string> {
-  return (await api.request<{ ID: string }>({ method: "POST", path: `/${kind}s/create`, body })).ID;
+async function create(
+  kind: ObjectKind,
+  body: BodyOf<"POST /secrets/create">,
+  { api }: ActionWork,
+): Promise<string> {
+  return (await send(api, `POST /${kind}s/create`, { body })).ID;
 }
 
 /** Creates a secret or config. */
@@ -100,7 +106,7 @@ export function objectActions(
       "Its content is deleted. No service uses it, but a rollback to a revision that did will fail.",
     ],
     command: () => swarmLine(`${kind} rm`, object.Spec.Name),
-    run: (_, { api }) => api.request({ method: "DELETE", path: `/${kind}s/${object.ID}` }),
+    run: (_, { api }) => send(api, `DELETE /${kind}s/:id`, { id: object.ID }),
   };
   return [remove];
 }
@@ -136,6 +142,6 @@ export const CREATE_NETWORK: Action = {
       Options: values("encrypted") ? { encrypted: "" } : {},
       IPAM: { Config: values("subnet") ? [{ Subnet: values("subnet") }] : [] },
     };
-    return api.request({ method: "POST", path: "/networks/create", body });
+    return send(api, "POST /networks/create", { body });
   },
 };

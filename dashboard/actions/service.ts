@@ -1,4 +1,4 @@
-import { segment } from "../../client/api.ts";
+import { send } from "../../client/api.ts";
 import { editService, scaled, withContainer } from "../../client/calls/edit-service.ts";
 import { pinImage } from "../../client/calls/pin-image.ts";
 import { readModifyWrite } from "../../client/calls/read-modify-write.ts";
@@ -99,7 +99,7 @@ export function restart(service: Service): Action {
       readModifyWrite(async () => {
         const { ID, Version } = await readService(work.api, service.ID);
         const query = { version: Version.Index, restart: true };
-        await work.api.request({ method: "POST", path: `/services/${ID}/update`, query });
+        await send(work.api, "POST /services/:id/update", { id: ID, query });
       }, work),
   };
 }
@@ -137,7 +137,7 @@ function remove(service: Service): Action {
       "Named volumes stay.",
     ],
     command: () => swarmLine("service rm", name),
-    run: (_, { api }) => api.request({ method: "DELETE", path: `/services/${service.ID}` }),
+    run: (_, { api }) => send(api, "DELETE /services/:id", { id: service.ID }),
     leadsTo: "#/services",
   };
 }
@@ -150,8 +150,7 @@ export function rolloutActions(service: Service): readonly Action[] {
     title: `${capitalize(verb)} the rollout of ${name}`,
     needs: `POST /skep/v1/services/:id/${verb}`,
     command: () => swarmLine(`service update --${verb}`, name),
-    run: (_, { api }) =>
-      api.request({ method: "POST", path: `/skep/v1/services/${service.ID}/${verb}` }),
+    run: (_, { api }) => send(api, `POST /skep/v1/services/:id/${verb}`, { id: service.ID }),
   }));
 }
 
@@ -180,8 +179,7 @@ export function removeStack(name: string, services: readonly string[]): Action {
       "The stack's networks, secrets, configs and stored Compose files are deleted. Named volumes stay.",
     ],
     command: () => swarmLine("stack rm", name),
-    run: (_, { api }) =>
-      api.request({ method: "DELETE", path: `/skep/v1/stacks/${segment(name)}` }),
+    run: (_, { api }) => send(api, "DELETE /skep/v1/stacks/:name", { name }),
     leadsTo: "#/stacks",
   };
 }

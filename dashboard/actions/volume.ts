@@ -1,12 +1,12 @@
-import { segment } from "../../client/api.ts";
-import { removeVolume, volumeCall, type VolumeRef } from "../../client/calls/inventory.ts";
+import { callTo } from "../../client/api.ts";
+import { removeVolume, type VolumeRef } from "../../client/calls/inventory.ts";
 import { linesOf } from "../../client/transport/lines.ts";
 import { isUnused, userName } from "../../client/views/inventory.ts";
 import { nodeName, serviceName, type Swarm } from "../../client/views/swarm.ts";
 import { sentText, stepText } from "../../client/views/work-progress.ts";
 import type { NodeVolume } from "../../lib/docker-api/data-types.ts";
 import { SwarmError } from "../../lib/errors.ts";
-import { chunksOf, ENDED, send } from "../api.ts";
+import { chunksOf, ENDED, fetchCall } from "../api.ts";
 import { sizeText } from "../core/text.ts";
 import type { OperationLine } from "../server/calls.ts";
 import { swarmLine, type Action, type ActionWork } from "./action.ts";
@@ -46,9 +46,14 @@ function move(user: NodeVolume["Users"][number], others: readonly string[]): Act
     command: (values) =>
       swarmLine(`service move${values("overwrite") && " --overwrite"} --to`, values("to"), replica),
     async run(values, work) {
-      const path = `/skep/v1/services/${segment(user.Service)}/move`;
       const body = { Slot: user.Slot, Node: values("to"), Overwrite: values("overwrite") !== "" };
-      await follow(await send({ method: "POST", path, body }, work.signal), work);
+      await follow(
+        await fetchCall(
+          callTo("POST /skep/v1/services/:id/move", { id: user.Service, body }),
+          work.signal,
+        ),
+        work,
+      );
     },
   };
 }
@@ -78,10 +83,9 @@ function backUp(volume: VolumeRef, node: string, isUsed: boolean): Action {
       swarmLine(`volume backup${values("stop") && " --stop"} --node`, node, volume.name, file),
     async run(values, { signal, onStep }) {
       const body = { Stop: values("stop") !== "" };
-      const response = await send(
-        { method: "POST", ...volumeCall(volume, "/backup"), body },
-        signal,
-      );
+      const { name, ...query } = volume;
+      const call = callTo("POST /skep/v1/volumes/:name/backup", { name, query, body });
+      const response = await fetchCall(call, signal);
       onStep(`Downloading ${file}`);
       save(await response.blob(), file);
     },

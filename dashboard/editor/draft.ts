@@ -1,11 +1,12 @@
 /** A stack that is being edited, and the requests for it. */
-import { segment } from "../../client/api.ts";
-import type { KeptFile, StackPlan, FileProblem } from "../../lib/docker-api/stack-types.ts";
+import { send } from "../../client/api.ts";
+import type { KeptFile, StackPlan } from "../../lib/docker-api/stack-types.ts";
 import { shellWord } from "../../lib/words.ts";
 import { swarmLine } from "../actions/action.ts";
 import { changeApi } from "../api.ts";
 import { readPairs } from "../core/pairs.ts";
 import { base64Of, fileText } from "../core/text.ts";
+import type { ResponseOf, BodyOf } from "../../lib/routes/table.ts";
 
 export interface Draft {
   readonly name: string;
@@ -23,9 +24,7 @@ export interface Draft {
 }
 
 /** The manager's answer to a draft: its errors, or its plan. */
-export type Review =
-  | { readonly Problems: readonly FileProblem[] }
-  | (StackPlan & { readonly Warnings: readonly string[] });
+export type Review = ResponseOf<"POST /skep/v1/stacks/:name/plan">;
 
 const EXAMPLE = `services:
   web:
@@ -54,7 +53,7 @@ export function draftOf(name: string, kept: readonly KeptFile[] = []): Draft {
 const profilesOf = ({ profiles }: Draft): readonly string[] =>
   profiles.split(/[\s,]+/).filter(Boolean);
 
-function bodyOf(draft: Draft): object {
+function bodyOf(draft: Draft): BodyOf<"POST /skep/v1/stacks/:name"> {
   const { files, others, variables, directory, prune } = draft;
   return {
     Files: [...others, ...files.map(({ path, text }) => ({ Path: path, Data: base64Of(text) }))],
@@ -69,16 +68,16 @@ function bodyOf(draft: Draft): object {
 
 /** The Compose files that a stack was deployed from. */
 export async function readDraft(name: string, signal: AbortSignal): Promise<Draft> {
-  const call = { method: "GET", path: `/skep/v1/stacks/${segment(name)}/files` } as const;
-  return draftOf(name, (await changeApi(signal).request<{ Files: KeptFile[] }>(call)).Files);
+  return draftOf(
+    name,
+    (await send(changeApi(signal), "GET /skep/v1/stacks/:name/files", { name })).Files,
+  );
 }
 
 /** Asks what deploying the draft would change. */
 export async function review(draft: Draft, signal: AbortSignal): Promise<Review> {
-  const path = `/skep/v1/stacks/${segment(draft.name)}/plan`;
-  return changeApi(signal).request({
-    method: "POST",
-    path,
+  return send(changeApi(signal), "POST /skep/v1/stacks/:name/plan", {
+    name: draft.name,
     query: { problems: true },
     body: bodyOf(draft),
   });
@@ -87,11 +86,7 @@ export async function review(draft: Draft, signal: AbortSignal): Promise<Review>
 /** Deploys the draft, unless its plan is no longer `plan`. */
 export async function deploy(draft: Draft, plan: StackPlan, signal: AbortSignal): Promise<void> {
   const body = { ...bodyOf(draft), Planned: plan.ID };
-  await changeApi(signal).request({
-    method: "POST",
-    path: `/skep/v1/stacks/${segment(draft.name)}`,
-    body,
-  });
+  await send(changeApi(signal), "POST /skep/v1/stacks/:name", { name: draft.name, body });
 }
 
 /** The command that deploys the same files. */

@@ -22,9 +22,13 @@ const MEASURES: readonly Measure[] = [
 
 const seconds = ({ Time }: { readonly Time: string }): number => Date.parse(Time) / 1000;
 
-/** The history of the swarm, or of `object`, such as `/nodes/ID`. */
-export function useUsage(object: string, now: number): Answer<Usage> {
-  return useAnswer<Usage>(`/skep/v1${object}/usage`, {}, Math.floor(now / REFRESH_MS));
+/** The history of the swarm, or of one node or service. */
+export function useUsage(
+  now: number,
+  of?: { kind: "nodes" | "services"; id: string },
+): Answer<Usage> {
+  const route = of ? (`GET /skep/v1/${of.kind}/:id/usage` as const) : "GET /skep/v1/usage";
+  return useAnswer(route, { id: of?.id }, Math.floor(now / REFRESH_MS));
 }
 
 /** The time of a point, and the services that were deployed since the one before. */

@@ -1,13 +1,14 @@
 import type { JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
-import type { Finding, Problem, TaskVerdicts } from "../../lib/docker-api/skep-types.ts";
+import type { Finding, Problem } from "../../lib/docker-api/skep-types.ts";
 import { LogReader, merge, type Line } from "../../client/logs/log-lines.ts";
 import { capitalize } from "../../lib/ago.ts";
 import { isSwarmError, messageOf } from "../../lib/errors.ts";
-import { chunks, read } from "../api.ts";
+import { read, fetchCall, chunksOf } from "../api.ts";
 import { LogText } from "../ui/log-text.tsx";
 import { nodeLink, serviceLink } from "../route.ts";
 import { Command } from "../ui/command.tsx";
+import { callTo } from "../../client/api.ts";
 
 /** Findings shown at first. */
 const SHOWN = 3;
@@ -23,7 +24,7 @@ function SmallestChange({
   const [text, setText] = useState("");
   useEffect(() => {
     const closing = new AbortController();
-    read<TaskVerdicts>(`/skep/v1/tasks/${task}/why`, {}, closing.signal).then(
+    read("GET /skep/v1/tasks/:id/why", { id: task }, closing.signal).then(
       ({ SmallestChange }) => setText(SmallestChange),
       // The reason is still shown, and the command gives details.
       () => {},
@@ -43,10 +44,11 @@ function LastOutput({ task }: { readonly task: string }): JSX.Element {
   const [failure, setFailure] = useState("");
   useEffect(() => {
     const closing = new AbortController();
-    const query = { stdout: 1, stderr: 1, timestamps: 1, details: 1, tail: OUTPUT_LINES };
+    const query = { stdout: 1, stderr: 1, timestamps: 1, details: 1, tail: OUTPUT_LINES } as const;
+    const call = callTo("GET /tasks/:id/logs", { id: first, query });
     const readAll = async (): Promise<void> => {
       const reader = new LogReader();
-      for await (const chunk of chunks(`/tasks/${first}/logs`, query, closing.signal)) {
+      for await (const chunk of chunksOf(await fetchCall(call, closing.signal))) {
         const more = reader.push(chunk);
         if (more.length > 0) setLines((known) => merge(known, more));
       }

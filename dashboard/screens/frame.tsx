@@ -1,6 +1,5 @@
 import type { JSX } from "preact";
 import type { Caller } from "../../lib/docker-api/skep-types.ts";
-import type { Info } from "../../lib/docker-api/types.ts";
 import { MENU } from "../menu.ts";
 import { usePage } from "../page-context.ts";
 import type { Route } from "../route.ts";
@@ -14,7 +13,7 @@ export function Header(props: {
   readonly onSearch: () => void;
 }): JSX.Element {
   const { caller, isLive, onSearch } = props;
-  const { value: info } = useAnswer<Info>("/info", {}, isLive);
+  const { value: info } = useAnswer("GET /info", {}, isLive);
   const { ID = "", Spec } = info?.Swarm.Cluster ?? {};
   const name = Spec?.Name === undefined || Spec.Name === "default" ? ID.slice(0, 12) : Spec.Name;
   return (

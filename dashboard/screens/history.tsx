@@ -2,7 +2,7 @@ import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 import { nodeName } from "../../client/views/swarm.ts";
 import { ago } from "../../lib/ago.ts";
-import type { Change, Changes } from "../../lib/docker-api/skep-types.ts";
+import type { Change } from "../../lib/docker-api/skep-types.ts";
 import { clockText } from "../core/text.ts";
 import { usePage } from "../page-context.ts";
 import { serviceLink } from "../route.ts";
@@ -30,11 +30,11 @@ export function HistoryScreen({ swarm, changes, now }: View): JSX.Element {
   const [kind, setKind] = useState("");
   const [hours, setHours] = useState("");
   const [only, setOnly] = useState("");
-  const since = hours === "" ? undefined : Math.floor(now / 1000) - Number(hours) * 3600;
+  const since = hours === "" ? undefined : String(Math.floor(now / 1000) - Number(hours) * 3600);
   const key = [changes, usePage().done, kind, hours].join();
-  const { value, error } = useAnswer<Changes>(
-    "/skep/v1/changes",
-    { limit: LIMIT, kind, since },
+  const { value, error } = useAnswer(
+    "GET /skep/v1/changes",
+    { query: { limit: LIMIT, kind, since } },
     key,
   );
   const names = new Map(swarm.nodes.map((node) => [node.ID, nodeName(node)]));

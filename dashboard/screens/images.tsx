@@ -2,7 +2,6 @@ import type { JSX } from "preact";
 import { swarmImages, usesImage, type SwarmImage } from "../../client/views/inventory.ts";
 import { nodeName } from "../../client/views/swarm.ts";
 import { ago } from "../../lib/ago.ts";
-import type { SwarmImages } from "../../lib/docker-api/data-types.ts";
 import { namesText } from "../actions/action.ts";
 import { sizeText } from "../core/text.ts";
 import { Title } from "../ui/layout.tsx";
@@ -14,7 +13,7 @@ import type { View } from "./view.ts";
 
 /** The images of all nodes, and the services that use them. */
 export function ImagesScreen({ swarm, now }: View): JSX.Element {
-  const answer = useAnswer<SwarmImages>("/skep/v1/images", {}, "");
+  const answer = useAnswer("GET /skep/v1/images", {}, "");
   const names = new Map(swarm.nodes.map((node) => [node.ID, nodeName(node)]));
   const columns: readonly Column<SwarmImage>[] = [
     { title: "Name", key: ({ Name }) => Name, cell: ({ Name }) => Name },

@@ -1,9 +1,10 @@
 import type { JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import { LogReader, merge, type Line } from "../../client/logs/log-lines.ts";
-import { chunks } from "../api.ts";
+import { fetchCall, chunksOf } from "../api.ts";
 import { Card, Filter } from "../ui/layout.tsx";
 import { LogText, plainText } from "../ui/log-text.tsx";
+import { callTo } from "../../client/api.ts";
 
 /** Number of earlier log lines to read per slot. */
 const TAIL = 100;
@@ -24,11 +25,21 @@ export function ServiceLog(props: {
   const [attempt, setAttempt] = useState(0);
   useEffect(() => {
     const closing = new AbortController();
-    const query = { stdout: 1, stderr: 1, follow: 1, timestamps: 1, details: 1, tail: TAIL };
+    const query = {
+      stdout: 1,
+      stderr: 1,
+      follow: 1,
+      timestamps: 1,
+      details: 1,
+      tail: TAIL,
+    } as const;
     const follow = async (): Promise<void> => {
       const reader = new LogReader();
-      const path = `/services/${serviceId}/logs`;
-      for await (const chunk of chunks(path, { ...query, warnings: 1 }, closing.signal)) {
+      const call = callTo("GET /services/:id/logs", {
+        id: serviceId,
+        query: { ...query, warnings: 1 },
+      });
+      for await (const chunk of chunksOf(await fetchCall(call, closing.signal))) {
         const more = reader.push(chunk);
         if (more.length > 0) setLines((known) => merge(known, more));
       }

@@ -45,8 +45,8 @@ export function ManagersScreen({ swarm }: { readonly swarm: Swarm }): JSX.Elemen
       status ? `${ID} ${status.Reachability} ${status.Leader ?? false}` : [],
     )
     .join();
-  const { value: managers = [], error } = useAnswer<readonly Manager[]>(
-    "/skep/v1/managers",
+  const { value: managers = [], error } = useAnswer(
+    "GET /skep/v1/managers",
     {},
     `${round} ${members}`,
   );

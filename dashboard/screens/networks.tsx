@@ -1,13 +1,13 @@
 import type { JSX } from "preact";
 import { useEffect, useMemo, useState } from "preact/hooks";
-import type { AddressUsage, NetworkReport, SubnetUsage } from "../../lib/docker-api/skep-types.ts";
+import type { SubnetUsage } from "../../lib/docker-api/skep-types.ts";
 import { diagnosisOf, lost, type NodeDiagnosis } from "../../client/views/network-diagnosis.ts";
 import { nodeName, type Swarm } from "../../client/views/swarm.ts";
 import type { Finding } from "../../lib/docker-api/skep-types.ts";
 import { capitalize } from "../../lib/ago.ts";
 import type { Node } from "../../lib/docker-api/types.ts";
 import { addressesOf } from "../core/addresses.ts";
-import { isSwarmError } from "../../lib/errors.ts";
+import { isSwarmError, messageOf } from "../../lib/errors.ts";
 import { CREATE_NETWORK } from "../actions/objects.ts";
 import { Actions, Title } from "../ui/layout.tsx";
 import { read } from "../api.ts";
@@ -40,7 +40,7 @@ function UsageRow({ name, usage }: { name: string; usage: SubnetUsage }): JSX.El
 
 /** How much of the subnets, and of the pools that they come from, is in use. */
 function Usage({ swarm }: { readonly swarm: Swarm }): JSX.Element {
-  const { value, error } = useAnswer<AddressUsage>("/skep/v1/networks/usage", {}, swarm);
+  const { value, error } = useAnswer("GET /skep/v1/networks/usage", {}, swarm);
   if (!value)
     return (
       <>
@@ -147,13 +147,12 @@ async function examine(
   if (State !== "ready")
     return lost(who, `node ${who.name} is ${State}`, Message || "it does not answer its manager");
   try {
-    const path = `/skep/v1/nodes/${node.ID}/networks`;
-    return diagnosisOf(who, await read<NetworkReport>(path, {}, signal), nameOf, "");
+    const report = await read("GET /skep/v1/nodes/:id/networks", { id: node.ID }, signal);
+    return diagnosisOf(who, report, nameOf, "");
   } catch (error) {
     // The other nodes would return the same error.
     if (isSwarmError(error, "denied")) throw error;
-    const reason = error instanceof Error ? error.message : String(error);
-    return lost(who, `node ${who.name} cannot be examined`, reason);
+    return lost(who, `node ${who.name} cannot be examined`, messageOf(error));
   }
 }
 
@@ -182,7 +181,7 @@ function Doctor({ nodes }: { readonly nodes: readonly Node[] }): JSX.Element {
       await Promise.all(Array.from({ length: AT_ONCE }, examineNext));
       setError("");
     } catch (cause) {
-      setError(cause instanceof Error ? cause.message : String(cause));
+      setError(messageOf(cause));
     }
     setBusy(false);
   };

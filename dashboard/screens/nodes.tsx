@@ -39,9 +39,9 @@ const TOKEN_COLUMNS: readonly Column<JoinToken>[] = [
 
 function JoinTokens({ changes }: { readonly changes: number }): JSX.Element {
   const key = `${changes} ${usePage().done}`;
-  const { value = [] } = useAnswer<readonly JoinToken[]>(
-    "/skep/v1/join-tokens",
-    { consistency: "recent" },
+  const { value = [] } = useAnswer(
+    "GET /skep/v1/join-tokens",
+    { query: { consistency: "recent" } },
     key,
   );
   if (value.length === 0) return <></>;
@@ -57,7 +57,7 @@ export function NodesScreen({ swarm, changes, now }: View): JSX.Element {
   const { may } = usePage();
   const [only, setOnly] = useState("");
   const rows = useMemo(() => columnsOf(swarm), [swarm]);
-  const { value: usage } = useUsage("", now);
+  const { value: usage } = useUsage(now);
   const gauge = (
     title: string,
     of: "cpu" | "memory",
@@ -109,7 +109,7 @@ export function NodesScreen({ swarm, changes, now }: View): JSX.Element {
 /** A node: what is wrong, what its tasks use, and which they are. */
 export function NodeScreen({ id, ...view }: View & { readonly id: string }): JSX.Element {
   const { swarm, findings, now } = view;
-  const usage = useUsage(`/nodes/${encodeURIComponent(id)}`, now);
+  const usage = useUsage(now, { kind: "nodes", id });
   const row = useMemo(() => columnsOf(swarm).find(({ node }) => node.ID === id), [swarm, id]);
   if (!row) return <Missing kind="node" name={id} />;
   const { node, name, tasks, allocated } = row;

@@ -17,7 +17,7 @@ export function ObjectsScreen({
 }: View & { readonly kind: ObjectKind }): JSX.Element {
   const { swarm, changes, now } = view;
   const key = `${changes} ${usePage().done}`;
-  const { value, error } = useAnswer<readonly SecretOrConfig[]>(`/${kind}s`, {}, key);
+  const { value, error } = useAnswer(`GET /${kind}s`, {}, key);
   const rows = value?.filter((one) => !isStackFiles(one)) ?? [];
   const columns: readonly Column<SecretOrConfig>[] = [
     { title: "Name", key: ({ Spec }) => Spec.Name, cell: ({ Spec }) => Spec.Name },

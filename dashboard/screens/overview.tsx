@@ -3,7 +3,6 @@ import { useMemo } from "preact/hooks";
 import { quorumNow } from "../../client/views/quorum.ts";
 import { fullestNode } from "../../client/views/room.ts";
 import { nodeName, type Swarm } from "../../client/views/swarm.ts";
-import type { NodeLoss } from "../../lib/docker-api/skep-types.ts";
 import type { Node } from "../../lib/docker-api/types.ts";
 import { serviceRows } from "../core/service-rows.ts";
 import type { Tone } from "../core/states.ts";
@@ -35,7 +34,7 @@ function Figure(props: {
 function Loss({ node, swarm }: { readonly node: Node; readonly swarm: Swarm }): JSX.Element {
   const states = swarm.nodes.map(({ Version }) => Version.Index).join();
   const key = `${node.ID} ${states} ${swarm.tasks.length}`;
-  const { value } = useAnswer<NodeLoss>("/skep/v1/nodes/what-if", { down: node.ID }, key);
+  const { value } = useAnswer("GET /skep/v1/nodes/what-if", { query: { down: [node.ID] } }, key);
   // Not every role may ask.
   if (!value) return <></>;
   const lost = value.Services.reduce((total, { Lost }) => total + Lost, 0);
@@ -91,7 +90,7 @@ function Figures({ swarm, findings }: View): JSX.Element {
 /** The first screen: the swarm in figures, what is wrong now, and where everything runs. */
 export function OverviewScreen(view: View & { readonly isChecked: boolean }): JSX.Element {
   const { swarm, findings, isChecked, now } = view;
-  const usage = useUsage("", now);
+  const usage = useUsage(now);
   const fullest = useLater(() => fullestNode(swarm), [swarm]);
   const isWell = findings.every(({ Level }) => Level === "note");
   return (

@@ -1,5 +1,4 @@
 import type { JSX } from "preact";
-import type { Revisions } from "../../lib/docker-api/skep-types.ts";
 import { ago } from "../../lib/ago.ts";
 import { serviceChanges } from "../../client/views/service-changes.ts";
 import { changeText } from "../../client/views/spec-changes.ts";
@@ -12,8 +11,11 @@ import { useAnswer } from "../use-answer.ts";
 /** The revisions of a service, the newest first, with what each changed and a rollback button. */
 export function RevisionList({ service, now }: { service: Service; now: number }): JSX.Element {
   const { ID, Version } = service;
-  const path = `/skep/v1/services/${ID}/history`;
-  const { value, error } = useAnswer<Revisions>(path, {}, Version.Index);
+  const { value, error } = useAnswer(
+    "GET /skep/v1/services/:id/history",
+    { id: ID },
+    Version.Index,
+  );
   const revisions = value?.Revisions ?? [];
   if (error !== "") return <p class="quiet">{error}</p>;
   const rows = revisions.map((revision, at) => {

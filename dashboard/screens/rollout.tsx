@@ -1,10 +1,8 @@
 import type { JSX } from "preact";
 import { isRunning } from "../../client/views/choose-task.ts";
-import { isCurrent } from "../../client/views/rollout.ts";
-import { serviceName } from "../../client/views/swarm.ts";
+import { serviceName, type Swarm } from "../../client/views/swarm.ts";
 import { ago } from "../../lib/ago.ts";
 import type { ReleaseStatus, Service } from "../../lib/docker-api/service-types.ts";
-import type { Task } from "../../lib/docker-api/types.ts";
 import { rolloutActions } from "../actions/service.ts";
 import { Actions, Card } from "../ui/layout.tsx";
 
@@ -38,11 +36,11 @@ function Steps({ Step, Steps: count, Phase }: ReleaseStatus): JSX.Element {
 /** The progress of the service's rollout, and its actions. */
 export function Rollout(props: {
   readonly service: Service;
-  readonly tasks: readonly Task[];
+  readonly swarm: Swarm;
   readonly goal: number;
   readonly now: number;
 }): JSX.Element {
-  const { service, tasks, goal, now } = props;
+  const { service, swarm, goal, now } = props;
   const {
     State = "",
     Message = "",
@@ -59,8 +57,8 @@ export function Rollout(props: {
       <></>
     );
   if (State === "") return <></>;
-  const running = tasks.filter((task) => task.ServiceID === service.ID && isRunning(task));
-  const current = running.filter((task) => isCurrent(task, service)).length;
+  const running = swarm.tasks.filter((task) => task.ServiceID === service.ID && isRunning(task));
+  const current = running.filter(({ ID }) => !swarm.outdated?.has(ID)).length;
   return (
     <Card
       title={`Rollout of ${serviceName(service)}: ${State.replaceAll("_", " ")}`}

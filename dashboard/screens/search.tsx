@@ -1,7 +1,6 @@
 import type { JSX } from "preact";
 import { useEffect, useLayoutEffect, useState } from "preact/hooks";
 import type { Swarm } from "../../client/views/swarm.ts";
-import type { SwarmImages, SwarmVolumes } from "../../lib/docker-api/data-types.ts";
 import { read } from "../api.ts";
 import { usePage } from "../page-context.ts";
 import { search, type Entry, type Others } from "../search-entries.ts";
@@ -17,18 +16,17 @@ function useOthers(asksNodes: boolean): Others {
   const [others, setOthers] = useState(NONE);
   useEffect(() => {
     const closing = new AbortController();
-    const add = <T,>(path: string, partOf: (answer: T) => Partial<Others>): void => {
-      read<T>(path, {}, closing.signal).then(
-        (answer) => setOthers((known) => ({ ...known, ...partOf(answer) })),
-        () => {},
-      );
-    };
-    for (const kind of ["secrets", "configs", "networks"])
-      add(`/${kind}`, (list) => ({ [kind]: list }));
-    if (asksNodes) {
-      add<SwarmVolumes>("/skep/v1/volumes", ({ Volumes }) => ({ volumes: Volumes }));
-      add<SwarmImages>("/skep/v1/images", ({ Images }) => ({ images: Images }));
-    }
+    const { signal } = closing;
+    const add = (part: Partial<Others>): void => setOthers((known) => ({ ...known, ...part }));
+    void Promise.allSettled([
+      read("GET /secrets", {}, signal).then((secrets) => add({ secrets })),
+      read("GET /configs", {}, signal).then((configs) => add({ configs })),
+      read("GET /networks", {}, signal).then((networks) => add({ networks })),
+      asksNodes &&
+        read("GET /skep/v1/volumes", {}, signal).then((all) => add({ volumes: all.Volumes })),
+      asksNodes &&
+        read("GET /skep/v1/images", {}, signal).then((all) => add({ images: all.Images })),
+    ]);
     return () => closing.abort();
   }, [asksNodes]);
   return others;

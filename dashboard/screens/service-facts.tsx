@@ -2,7 +2,7 @@ import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 import { formatPorts } from "../../client/views/ports.ts";
 import type { Mount, Resources, Service } from "../../lib/docker-api/service-types.ts";
-import type { Network, Task } from "../../lib/docker-api/types.ts";
+import type { Task } from "../../lib/docker-api/types.ts";
 import { pairOf } from "../core/pairs.ts";
 import { whatRuns } from "../core/service-rows.ts";
 import { cpusText, sizeText } from "../core/text.ts";
@@ -43,9 +43,9 @@ export function ServiceFacts({
     User,
   } = task.ContainerSpec ?? {};
   const [isShown, setShown] = useState(false);
-  const { value: networks } = useAnswer<readonly Network[]>(
-    "/networks",
-    OF_SWARM,
+  const { value: networks } = useAnswer(
+    "GET /networks",
+    { query: OF_SWARM },
     service.Version.Index,
   );
   // The list lacks the swarm's own names for the engine's networks, such as `host`.

@@ -19,7 +19,7 @@ import { TerminalKey } from "./terminal.tsx";
 import type { View } from "./view.ts";
 
 function UsageOf({ id, now }: { readonly id: string; readonly now: number }): JSX.Element {
-  return <Charts usage={useUsage(`/services/${id}`, now)} />;
+  return <Charts usage={useUsage(now, { kind: "services", id })} />;
 }
 
 /** A service: what is wrong, its rollout, tasks and log, what it uses, its settings and revisions. */
@@ -59,14 +59,14 @@ export function ServiceScreen({ name, ...view }: View & { readonly name: string 
         <Actions of={serviceActions(service)} />
       </Title>
       <Findings findings={findings.filter(({ Subject }) => Subject.ID === service.ID)} />
-      <Rollout service={service} tasks={tasks} goal={goal} now={now} />
+      <Rollout service={service} swarm={swarm} goal={goal} now={now} />
       <div class="columns">
         <div>
           <Card title="Tasks" tools={<TerminalKey slots={slots} />}>
             {swarm.loads && goal > SHOWN_TASKS_MAX && (
               <p class="quiet">A sample of its tasks, and those that need attention.</p>
             )}
-            <SlotTable service={service} slots={slots} names={names} now={now} />
+            <SlotTable outdated={swarm.outdated} slots={slots} names={names} now={now} />
           </Card>
           {may("GET /services/:id/logs") && <ServiceLog serviceId={service.ID} places={places} />}
           <UsageOf id={service.ID} now={now} />

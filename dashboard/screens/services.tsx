@@ -79,7 +79,7 @@ export function ServiceTable(props: {
   readonly now: number;
   readonly isGrouped?: boolean;
 }): JSX.Element {
-  const { value: usage } = useUsage("", props.now);
+  const { value: usage } = useUsage(props.now);
   const group = {
     of: ({ service }: ServiceRow) => stackOf(service),
     head: (name: string) => (

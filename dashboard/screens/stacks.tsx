@@ -130,7 +130,7 @@ export function StackScreen({ name, ...view }: View & { readonly name: string })
         )}
       />
       {rows.map(({ service, goal }) => (
-        <Rollout key={service.ID} service={service} goal={goal} now={now} tasks={swarm.tasks} />
+        <Rollout key={service.ID} service={service} goal={goal} now={now} swarm={swarm} />
       ))}
       <ServiceTable rows={rows} now={now} />
       <Card title="Order of start">

@@ -1,8 +1,6 @@
 import type { JSX } from "preact";
-import { isCurrent } from "../../client/views/rollout.ts";
 import { hasFailed, isWanted, reasonOf, type Slot } from "../../client/views/swarm.ts";
 import { ago } from "../../lib/ago.ts";
-import type { Service } from "../../lib/docker-api/service-types.ts";
 import type { Task } from "../../lib/docker-api/types.ts";
 import { taskState } from "../core/states.ts";
 import { clockText } from "../core/text.ts";
@@ -60,20 +58,20 @@ function Earlier({ tasks, now }: { tasks: readonly Task[]; now: number }): JSX.E
 
 /** One row for each slot of a service, with its newest task. */
 export function SlotTable(props: {
-  readonly service: Service;
+  readonly outdated: ReadonlySet<string> | undefined;
   readonly slots: readonly Slot[];
   readonly names: NodeNames;
   readonly now: number;
 }): JSX.Element {
-  const { service, slots, names, now } = props;
+  const { outdated, slots, names, now } = props;
   const rows = slots.flatMap((slot) => slot.tasks.slice(-1).map((task) => ({ ...slot, task })));
   type Row = (typeof rows)[number];
   const isMixed = slots.some(({ tasks }) =>
-    tasks.some((one) => isWanted(one) && !isCurrent(one, service)),
+    tasks.some((one) => isWanted(one) && outdated?.has(one.ID)),
   );
   const nodeOf = ({ task }: Row): string => names.get(task.NodeID ?? "") ?? "";
   const slotCell = ({ place, task }: Row): JSX.Element => {
-    const age = isCurrent(task, service) ? "new" : "old";
+    const age = outdated?.has(task.ID) ? "old" : "new";
     return (
       <>
         {names.has(place) ? "–" : place} {isMixed && <span class={`badge ${age}`}>{age}</span>}

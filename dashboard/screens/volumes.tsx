@@ -2,7 +2,7 @@ import type { JSX } from "preact";
 import { isUnused, userName, userText } from "../../client/views/inventory.ts";
 import { nodeName } from "../../client/views/swarm.ts";
 import { ago } from "../../lib/ago.ts";
-import type { NodeVolume, SwarmVolumes } from "../../lib/docker-api/data-types.ts";
+import type { NodeVolume } from "../../lib/docker-api/data-types.ts";
 import { volumeActions } from "../actions/volume.ts";
 import { copyState } from "../core/states.ts";
 import { sizeText } from "../core/text.ts";
@@ -51,7 +51,7 @@ function usersOf(volume: NodeVolume): JSX.Element {
 
 /** The volumes of all nodes. Measuring them is expensive, so they are read again only after an action. */
 export function VolumesScreen({ swarm, now }: View): JSX.Element {
-  const answer = useAnswer<SwarmVolumes>("/skep/v1/volumes", { size: true }, usePage().done);
+  const answer = useAnswer("GET /skep/v1/volumes", { query: { size: true } }, usePage().done);
   const names = new Map(swarm.nodes.map((node) => [node.ID, nodeName(node)]));
   const nodeOf = ({ NodeID, Node }: NodeVolume): string => names.get(NodeID) ?? (Node || NodeID);
   const columns: readonly Column<NodeVolume>[] = [

@@ -50,8 +50,7 @@ export type PruneClass = "outdated" | "unused";
 export interface NodeVolume {
   readonly NodeID: string;
   readonly Name: string;
-  /** `docker` or `process`. */
-  readonly Runtime: string;
+  readonly Runtime: "docker" | "process";
   /** Bytes on the disk; -1 = not measured. */
   readonly Size: number;
   readonly Labels: Readonly<Record<string, string>>;

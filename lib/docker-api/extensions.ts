@@ -18,3 +18,6 @@ export const LEADERLESS_HEADER = "Skep-Leaderless";
 
 /** A header of refusals, whose bodies are Docker's: their `code`, `reason`, `kind` and `name`, encoded like a query. */
 export const ERROR_HEADER = "Skep-Error";
+
+/** Docker's filter for the tasks that match their service's current spec. */
+export const UP_TO_DATE_FILTER = "_up-to-date";

@@ -1,5 +1,6 @@
 import type { ServiceSpec } from "./service-types.ts";
 import type { Labels, LostAddress, NodeCondition, NodeSpec, Stored } from "./types.ts";
+import type { FindingCode } from "./finding-codes.ts";
 
 /** The origin of a change. */
 export interface Origin {
@@ -353,12 +354,15 @@ export interface Subject {
 
 /** A problem of the swarm. Its code and subject stay the same while it lasts; its wording may change. */
 export interface Finding extends Problem {
-  /** docs/troubleshooting.md lists them. */
-  readonly Code: string;
+  /** docs/troubleshooting.md lists them. A newer node may report others. @asType string */
+  readonly Code: FindingCode | (string & {});
   readonly Subject: Subject;
   /** A task that has failed or waits, and shows the problem. */
   readonly TaskID?: string;
 }
+
+/** A finding that this version creates. */
+export type KnownFinding = Finding & { readonly Code: FindingCode };
 
 /** Response of `GET /skep/v1/health`. */
 export interface Health {

@@ -98,6 +98,8 @@ export interface Info extends Readonly<Partial<Record<HostText, string>>> {
   readonly ID?: string;
   readonly SystemTime?: string;
   readonly Warnings?: readonly string[] | null;
+  readonly LiveRestoreEnabled?: boolean;
+  readonly FirewallBackend?: { readonly Driver?: string };
   readonly Swarm: SwarmInfo;
 }
 

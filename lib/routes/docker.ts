@@ -1,5 +1,6 @@
 /** Docker's routes. Docker documents them, so the types cover only what swarmd writes and Skep's clients use. */
 import type { Service, ServiceRequest, ServiceSpec } from "../docker-api/service-types.ts";
+import type * as Engine from "../docker-api/engine-types.ts";
 import type * as Docker from "../docker-api/types.ts";
 import type { Volume } from "../docker-api/volume-types.ts";
 import { ADMIN, operate, route, view } from "./route.ts";
@@ -92,8 +93,11 @@ export const DOCKER_ROUTES = {
   "POST /volumes/prune": route<Opaque>(ADMIN, "untimed", "ignores-body"),
   "POST /images/prune": route<Opaque>(ADMIN, "untimed", "ignores-body"),
 
-  "GET /containers/json": route<List<unknown>>(view("everything"), "untimed"),
-  "GET /containers/:id/json": route<One<unknown>>(view("everything"), "untimed"),
+  "GET /containers/json": route<List<Engine.ListedContainer, { all?: Flag }>>(
+    view("everything"),
+    "untimed",
+  ),
+  "GET /containers/:id/json": route<One<Engine.InspectedContainer>>(view("everything"), "untimed"),
   "POST /containers/create": route<Opaque>(ADMIN, "untimed"),
   "POST /containers/:id/start": route(ADMIN, "untimed", "ignores-body"),
   "POST /containers/:id/restart": route(ADMIN, "untimed", "ignores-body"),
@@ -104,7 +108,10 @@ export const ENGINE_ROUTES = {
   // These only read, and return no files.
   "GET /containers/:id/top": route(view("everything")),
   "GET /images/json": route(view("everything")),
-  "GET /images/:image/json": route(view("everything")),
+  "GET /images/:image/json": route<One<Engine.InspectedImage>>(view("everything")),
   "GET /images/:image/history": route(view("everything")),
-  "GET /distribution/:image/json": route<One<unknown>>(ADMIN, "dashboard"),
+  "GET /distribution/:image/json": route<One<Engine.Distribution>>(ADMIN, "dashboard"),
+
+  "GET /images/:image/get": route(ADMIN),
+  "DELETE /containers/:id": route(ADMIN),
 };

@@ -4,7 +4,7 @@ import { FakeDockerApi } from "../fakes/docker-api.ts";
 import { runSwarm, type World } from "./harness.ts";
 
 function copy(Name: string, fields: Partial<NodeVolume>): NodeVolume {
-  const place = { Name, NodeID: "n1", Runtime: "docker", Labels: {}, IsLocal: true };
+  const place = { Name, NodeID: "n1", Runtime: "docker" as const, Labels: {}, IsLocal: true };
   return { ...place, Size: 2048, IsMounted: false, Users: [], State: "current", ...fields };
 }
 

@@ -4,6 +4,7 @@ import { request } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Client, type Followed, type ServiceSpec, type StackPlan } from "../../client/index.ts";
+import { Mirror } from "../../client/follow/mirror.ts";
 import { call } from "../../tools/demo/api.ts";
 import type { SecretOrConfig } from "../../lib/docker-api/types.ts";
 import { PocketCluster } from "../api/pocket-cluster.ts";
@@ -56,6 +57,31 @@ describe("the client library, and the routes built on it", function () {
     await client.removeStack("app");
     assert.deepEqual(await names(), []);
   });
+
+  const { TaskTemplate: task } = spec("web");
+  const CHANGES: Record<string, Partial<ServiceSpec>> = {
+    network: { TaskTemplate: { ...task, Networks: [{ Target: "back" }] } },
+    port: { EndpointSpec: { Ports: [{ TargetPort: 80 }] } },
+    constraint: { TaskTemplate: { ...task, Placement: { Constraints: ["node.role==worker"] } } },
+  };
+  for (const [what, change] of Object.entries(CHANGES))
+    it(`tells old tasks from new ones while an update adds a ${what}`, async () => {
+      await client.send("POST /networks/create", { body: { Name: "back", Driver: "overlay" } });
+      const UpdateConfig = { Parallelism: 1, Delay: 3_600e9, MaxFailureRatio: 0 };
+      await client.createService(
+        spec("web", { Mode: { Replicated: { Replicas: 2 } }, UpdateConfig }),
+      );
+      await eventually(
+        "both tasks run",
+        async () => (await client.services())[0]?.ServiceStatus?.RunningTasks === 2,
+      );
+      // The task on the worker satisfies the constraint.
+      const node = what === "constraint" ? ["m".repeat(25)] : [];
+      const old = new Set((await client.tasks({ node })).map(({ ID }) => ID));
+      await client.updateService("web", (before) => ({ ...before, ...change }));
+      await eventually("one is replaced", async () => (await client.tasks()).length > 2);
+      assert.deepEqual((await new Mirror(client.api).refresh()).outdated, old);
+    });
 
   it("gets the code and reason of a refusal from a header, beside Docker's body", async () => {
     await client.createService(spec("web"));

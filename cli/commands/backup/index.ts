@@ -5,7 +5,7 @@ import { writeProved } from "../../../lib/proved-file.ts";
 import { sealed, unsealed } from "../../../lib/sealed-stream.ts";
 import { formatBytes } from "../../../lib/units.ts";
 import { write } from "../../../lib/stream-write.ts";
-import type { Api } from "../../../client/api.ts";
+import { callTo, type Api } from "../../../client/api.ts";
 import { addPassphraseFlag, newPassphrase, type PassphraseFlags } from "../../backup/passphrase.ts";
 import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
@@ -71,7 +71,7 @@ async function runBackup(
 
 /** Streams the swarm's state from swarmd. */
 async function readState(api: Api, { signal }: Context): Promise<AsyncIterable<Uint8Array>> {
-  const body = await api.stream({ method: "GET", path: "/skep/v1/backup" });
+  const body = await api.stream(callTo("GET /skep/v1/backup"));
   return (async function* () {
     try {
       for await (const chunk of body) yield chunk as Uint8Array;

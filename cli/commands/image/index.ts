@@ -3,11 +3,12 @@ import { listImages } from "../../../client/calls/inventory.ts";
 import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { dataWorkOf } from "../../data/data-work.ts";
-import { readNodeNames, warnOfSkipped } from "../../data/inventory.ts";
+import { warnOfSkipped } from "../../data/inventory.ts";
 import { addFormatFlags } from "../../flags/list.ts";
 import { boolFlag, listFlag } from "../../flags/option.ts";
 import { IMAGE_LISTING, imageRows } from "../../render/data-rows.ts";
 import { renderListing, type ListOptions } from "../../render/listing.ts";
+import { readNodeNames } from "../../../client/calls/nodes.ts";
 
 interface PushFlags {
   readonly fromNodes?: boolean;

@@ -1,6 +1,5 @@
 import { SwarmError } from "../../../lib/errors.ts";
 import { readNode } from "../../../client/calls/nodes.ts";
-import type { JoinToken } from "../../../lib/docker-api/skep-types.ts";
 import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { toMap } from "../../flags/fields.ts";
@@ -13,9 +12,11 @@ import {
   uintFlag,
 } from "../../flags/option.ts";
 import { joinAdvice, type Role } from "../../render/join-advice.ts";
+import { send } from "../../../client/api.ts";
+import type { JoinTokenRequest } from "../../../lib/docker-api/request-types.ts";
 
 interface CreateFlags {
-  readonly availability?: string;
+  readonly availability?: JoinTokenRequest["Availability"];
   readonly expires?: number;
   readonly from?: readonly string[];
   readonly label?: readonly string[];
@@ -53,9 +54,7 @@ export function addJoinTokenCreate(command: SwarmCommand, context: Context): voi
         if (flags[flag] === 0)
           throw new SwarmError("invalid", `--${flag} must be above 0: for no limit, leave it out`);
       const api = await apiOf(command, context);
-      const made = await api.request<JoinToken & { readonly Token: string }>({
-        method: "POST",
-        path: "/skep/v1/join-tokens",
+      const made = await send(api, "POST /skep/v1/join-tokens", {
         body: {
           Name: flags.name,
           Labels: toMap(flags.label ?? []),

@@ -1,8 +1,7 @@
 import { SwarmError } from "../../../lib/errors.ts";
-import type { Api } from "../../../client/api.ts";
+import { send, type Api } from "../../../client/api.ts";
 import { readNode } from "../../../client/calls/nodes.ts";
 import { updateSwarm } from "../../../client/calls/swarm.ts";
-import type { Cluster } from "../../../lib/docker-api/types.ts";
 import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { boolFlag } from "../../flags/option.ts";
@@ -51,7 +50,7 @@ async function runJoinToken(
     });
     if (!flags.quiet) context.out.write(`Successfully rotated ${role} join token.\n\n`);
   }
-  const cluster = await api.request<Cluster>({ method: "GET", path: "/swarm" });
+  const cluster = await send(api, "GET /swarm");
   if (flags.quiet) {
     context.out.write(`${tokenOf(role, cluster)}\n`);
     return;

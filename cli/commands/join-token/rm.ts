@@ -6,7 +6,7 @@ import { addRm } from "../../verbs/rm.ts";
 export function addJoinTokenRm(parent: SwarmCommand, context: Context): void {
   addRm(parent, context, {
     noun: "JOIN-TOKEN",
-    collection: "skep/v1/join-tokens",
+    route: "DELETE /skep/v1/join-tokens/:id",
     description: "Revoke one or more join tokens that users created",
   });
 }

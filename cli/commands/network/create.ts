@@ -5,6 +5,7 @@ import { poolsOf, type PoolFlags } from "../../flags/address-pools.ts";
 import { toMap } from "../../flags/fields.ts";
 import { boolFlag, listFlag, textFlag } from "../../flags/option.ts";
 import { present } from "../../spec/present.ts";
+import { send } from "../../../client/api.ts";
 
 interface NetworkCreateFlags extends PoolFlags {
   readonly attachable?: boolean;
@@ -49,11 +50,7 @@ export function addNetworkCreate(parent: SwarmCommand, context: Context): void {
     .action(async (name: string, flags: NetworkCreateFlags) => {
       const body = networkBody(name, flags);
       const api = await apiOf(command, context);
-      const { Id, Warning } = await api.request<{ Id: string; Warning?: string }>({
-        method: "POST",
-        path: "/networks/create",
-        body,
-      });
+      const { Id, Warning } = await send(api, "POST /networks/create", { body });
       if (Warning) context.err.write(`WARNING: ${Warning}\n`);
       context.out.write(`${Id}\n`);
     });

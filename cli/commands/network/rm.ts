@@ -1,5 +1,5 @@
 import { isSwarmError, SwarmError } from "../../../lib/errors.ts";
-import { segment } from "../../../client/api.ts";
+import { send } from "../../../client/api.ts";
 import { readNetwork } from "../../../client/calls/networks.ts";
 import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
@@ -39,7 +39,7 @@ export function addNetworkRm(parent: SwarmCommand, context: Context): void {
             );
           if (!/^y(es)?$/i.test(answer.trim())) return;
         }
-        await api.request({ method: "DELETE", path: `/networks/${segment(network.Id)}` });
+        await send(api, "DELETE /networks/:id", { id: network.Id });
         context.out.write(`${name}\n`);
       });
     });

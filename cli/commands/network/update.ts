@@ -1,5 +1,5 @@
 import { SwarmError } from "../../../lib/errors.ts";
-import { segment } from "../../../client/api.ts";
+import { send } from "../../../client/api.ts";
 import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { listFlag } from "../../flags/option.ts";
@@ -17,9 +17,8 @@ export function addNetworkUpdate(parent: SwarmCommand, context: Context): void {
       if (subnetAdd.length === 0)
         throw new SwarmError("invalid", "nothing to update: name a subnet with --subnet-add");
       const api = await apiOf(command, context);
-      await api.request({
-        method: "POST",
-        path: `/skep/v1/networks/${segment(name)}/update`,
+      await send(api, "POST /skep/v1/networks/:id/update", {
+        id: name,
         body: { AddSubnets: subnetAdd.map((Subnet) => ({ Subnet })) },
       });
       context.out.write(`${name}\n`);

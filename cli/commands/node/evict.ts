@@ -2,6 +2,7 @@ import { apiOf, UsageError, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { boolFlag } from "../../flags/option.ts";
 import { forEachName } from "../../verbs/each.ts";
+import { send } from "../../../client/api.ts";
 
 /** `swarm node evict`: stops waiting for unreachable nodes. */
 export function addNodeEvict(command: SwarmCommand, context: Context): void {
@@ -12,7 +13,7 @@ export function addNodeEvict(command: SwarmCommand, context: Context): void {
       if (held === names.length > 0) throw new UsageError(command, "name nodes, or give --held");
       const api = await apiOf(command, context);
       const evict = (Nodes: readonly string[]): Promise<{ readonly Nodes: readonly string[] }> =>
-        api.request({ method: "POST", path: "/skep/v1/nodes/evict", body: { Nodes } });
+        send(api, "POST /skep/v1/nodes/evict", { body: { Nodes } });
       if (held) {
         const { Nodes } = await evict([]);
         if (Nodes.length === 0) context.err.write("No node is held.\n");

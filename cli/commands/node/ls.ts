@@ -1,5 +1,5 @@
-import { filtersQuery } from "../../../client/api.ts";
-import type { Info, Node } from "../../../lib/docker-api/types.ts";
+import { send } from "../../../client/api.ts";
+import type { Node } from "../../../lib/docker-api/types.ts";
 import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { groupFilters, addListFlags, type ListFlags } from "../../flags/list.ts";
@@ -14,14 +14,8 @@ export function addNodeLs(parent: SwarmCommand, context: Context): void {
   const command = parent.command("ls").alias("list").description("List nodes in the swarm");
   addListFlags(command).action(async (flags: ListFlags) => {
     const api = await apiOf(command, context);
-    const nodes = await api.request<Node[]>({
-      method: "GET",
-      path: "/nodes",
-      query: { filters: filtersQuery(groupFilters(flags.filter)) },
-    });
-    const info = flags.quiet
-      ? undefined
-      : await api.request<Info>({ method: "GET", path: "/info" });
+    const nodes = await send(api, "GET /nodes", { query: { filters: groupFilters(flags.filter) } });
+    const info = flags.quiet ? undefined : await send(api, "GET /info");
     context.out.write(renderListing(NODE_LISTING, nodeRows(nodes, info?.Swarm), flags));
     if (flags.quiet || flags.format) return;
     printFaults(nodes, context);

@@ -1,4 +1,4 @@
-import { segment } from "../../../client/api.ts";
+import { send } from "../../../client/api.ts";
 import { copyLines, readNodeData, type NodeData } from "../../../client/calls/node-data.ts";
 import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
@@ -20,9 +20,8 @@ export function addNodeRm(parent: SwarmCommand, context: Context): void {
       const api = await apiOf(command, context);
       await forEachName([first, ...rest], context, async (name) => {
         const data = await readNodeData(api, name);
-        await api.request({
-          method: "DELETE",
-          path: `/nodes/${segment(name)}`,
+        await send(api, "DELETE /nodes/:id", {
+          id: name,
           query: { force: flags.force ? 1 : undefined },
         });
         context.out.write(`${name}\n`);

@@ -1,9 +1,9 @@
 import { readNode } from "../../../client/calls/nodes.ts";
-import type { NodeLoss } from "../../../lib/docker-api/skep-types.ts";
 import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { whatIfText } from "../../render/forecast-text.ts";
 import { addAnswerFlags, printAnswer, type AnswerFlags } from "../../verbs/answer.ts";
+import { send } from "../../../client/api.ts";
 
 interface WhatIfFlags extends AnswerFlags {
   readonly down: readonly string[];
@@ -19,9 +19,8 @@ export function addNodeWhatIf(parent: SwarmCommand, context: Context): void {
     const api = await apiOf(command, context);
     const ids: string[] = [];
     for (const name of down) ids.push((await readNode(api, name)).ID);
-    const query = { down: ids.join(",") };
-    const path = "/skep/v1/nodes/what-if";
-    const loss = await api.request<NodeLoss>({ method: "GET", path, query });
+    const query = { down: ids };
+    const loss = await send(api, "GET /skep/v1/nodes/what-if", { query });
     printAnswer(loss, flags, whatIfText, context);
   });
 }

@@ -1,5 +1,4 @@
-import { segment } from "../../../client/api.ts";
-import type { Receiver } from "../../../lib/docker-api/notify-types.ts";
+import { send } from "../../../client/api.ts";
 import { SwarmError } from "../../../lib/errors.ts";
 import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
@@ -9,8 +8,6 @@ import { renderListing, type ListOptions } from "../../render/listing.ts";
 import { RECEIVER_LISTING, receiverRows } from "../../render/receiver-rows.ts";
 import { forEachName } from "../../verbs/each.ts";
 import { addRm } from "../../verbs/rm.ts";
-
-const PATH = "/skep/v1/receivers";
 
 interface AddFlags {
   readonly heartbeat?: boolean;
@@ -45,7 +42,7 @@ function addAdd(parent: SwarmCommand, context: Context): void {
       Heartbeat: flags.heartbeat,
     };
     const api = await apiOf(command, context);
-    const { ID } = await api.request<Receiver>({ method: "POST", path: PATH, body });
+    const { ID } = await send(api, "POST /skep/v1/receivers", { body });
     context.out.write(`${ID}\n`);
   });
 }
@@ -57,7 +54,7 @@ function addLs(parent: SwarmCommand, context: Context): void {
     .description("List receivers with their last results") as SwarmCommand;
   addFormatFlags(command, "Only display IDs").action(async (flags: ListOptions) => {
     const api = await apiOf(command, context);
-    const all = await api.request<Receiver[]>({ method: "GET", path: PATH });
+    const all = await send(api, "GET /skep/v1/receivers");
     context.out.write(
       renderListing(RECEIVER_LISTING, receiverRows(all, context.clock.now()), flags),
     );
@@ -74,16 +71,14 @@ function addTest(parent: SwarmCommand, context: Context): void {
     const names =
       given.length > 0
         ? given
-        : (await api.request<Receiver[]>({ method: "GET", path: PATH })).map(
-            ({ ID, Name }) => Name ?? ID,
-          );
+        : (await send(api, "GET /skep/v1/receivers")).map(({ ID, Name }) => Name ?? ID);
     if (names.length === 0)
       throw new SwarmError(
         "failed-precondition",
         "there are no receivers: add one with swarm notify add",
       );
     await forEachName(names, context, async (name) => {
-      await api.request({ method: "POST", path: `${PATH}/${segment(name)}/test` });
+      await send(api, "POST /skep/v1/receivers/:id/test", { id: name });
       context.out.write(`${name}: accepted\n`);
     });
   });
@@ -95,7 +90,7 @@ export function addNotifyCommands(notify: SwarmCommand, context: Context): void 
   addLs(notify, context);
   addRm(notify, context, {
     noun: "RECEIVER",
-    collection: PATH.slice(1),
+    route: "DELETE /skep/v1/receivers/:id",
     description: "Remove one or more receivers",
   });
   addTest(notify, context);

@@ -4,6 +4,8 @@ import type { Context } from "../../context.ts";
 import { toMap } from "../../flags/fields.ts";
 import { listFlag, textFlag } from "../../flags/option.ts";
 import type { SecretKind } from "../../render/secret-rows.ts";
+import { send } from "../../../client/api.ts";
+import type { BodyOf } from "../../../lib/routes/table.ts";
 
 interface CreateFlags {
   readonly driver?: string;
@@ -24,11 +26,7 @@ export function addSecretCreate(parent: SwarmCommand, context: Context, kind: Se
   command.action(async (name: string, file: string | undefined, flags: CreateFlags) => {
     const body = await requestBody(name, file, flags, context);
     const api = await apiOf(command, context);
-    const { ID } = await api.request<{ readonly ID: string }>({
-      method: "POST",
-      path: `/${kind}s/create`,
-      body,
-    });
+    const { ID } = await send(api, `POST /${kind}s/create`, { body });
     context.out.write(`${ID}\n`);
   });
 }
@@ -38,7 +36,7 @@ async function requestBody(
   file: string | undefined,
   flags: CreateFlags,
   context: Context,
-): Promise<object> {
+): Promise<BodyOf<"POST /secrets/create">> {
   if (flags.driver !== undefined && file !== undefined)
     throw new SwarmError(
       "invalid",

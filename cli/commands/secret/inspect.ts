@@ -1,4 +1,4 @@
-import { segment } from "../../../client/api.ts";
+import { send } from "../../../client/api.ts";
 import type { SecretOrConfig } from "../../../lib/docker-api/types.ts";
 import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
@@ -17,7 +17,7 @@ export function addSecretInspect(parent: SwarmCommand, context: Context, kind: S
     async (first: string, rest: readonly string[], flags: InspectFlags) => {
       const api = await apiOf(command, context);
       const read = (name: string): Promise<SecretOrConfig> =>
-        api.request<SecretOrConfig>({ method: "GET", path: `/${kind}s/${segment(name)}` });
+        send(api, `GET /${kind}s/:id`, { id: name });
       await inspectEach([first, ...rest], flags, { read, pretty: secretText }, context);
     },
   );

@@ -1,5 +1,4 @@
-import { filtersQuery } from "../../../client/api.ts";
-import type { SecretOrConfig } from "../../../lib/docker-api/types.ts";
+import { send } from "../../../client/api.ts";
 import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { groupFilters, addListFlags, type ListFlags } from "../../flags/list.ts";
@@ -11,10 +10,8 @@ export function addSecretLs(parent: SwarmCommand, context: Context, kind: Secret
   const command = parent.command("ls").alias("list").description(`List ${kind}s`);
   addListFlags(command).action(async (flags: ListFlags) => {
     const api = await apiOf(command, context);
-    const found = await api.request<SecretOrConfig[]>({
-      method: "GET",
-      path: `/${kind}s`,
-      query: { filters: filtersQuery(groupFilters(flags.filter)) },
+    const found = await send(api, `GET /${kind}s`, {
+      query: { filters: groupFilters(flags.filter) },
     });
     const rows = secretRows(kind, found, context.clock.now());
     context.out.write(renderListing(SECRET_LISTINGS[kind], rows, flags));

@@ -7,7 +7,7 @@ import { addRm } from "../../verbs/rm.ts";
 export function addSecretRm(parent: SwarmCommand, context: Context, kind: SecretKind): void {
   addRm(parent, context, {
     noun: kind.toUpperCase(),
-    collection: `${kind}s`,
+    route: `DELETE /${kind}s/:id`,
     description: `Remove one or more ${kind}s`,
   });
 }

@@ -1,4 +1,4 @@
-import { segment } from "../../../client/api.ts";
+import { send } from "../../../client/api.ts";
 import type { LoadScaling } from "../../../lib/docker-api/skep-types.ts";
 import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
@@ -13,8 +13,7 @@ export function addServiceAutoscale(parent: SwarmCommand, context: Context): voi
     .argument("SERVICE");
   addAnswerFlags(command).action(async (name: string, flags: AnswerFlags) => {
     const api = await apiOf(command, context);
-    const path = `/skep/v1/services/${segment(name)}/autoscale`;
-    const scaling = await api.request<LoadScaling>({ method: "GET", path });
+    const scaling = await send(api, "GET /skep/v1/services/:id/autoscale", { id: name });
     const toText = (answer: LoadScaling): string => scaleText(name, answer, context.clock.now());
     printAnswer(scaling, flags, toText, context);
   });

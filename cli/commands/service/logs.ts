@@ -1,6 +1,6 @@
 import type { Readable } from "node:stream";
 import { SwarmError } from "../../../lib/errors.ts";
-import { segment, type Api } from "../../../client/api.ts";
+import { callTo, type Api } from "../../../client/api.ts";
 import { slotOf } from "../../../client/views/task-place.ts";
 import { readTask } from "../../../client/calls/tasks.ts";
 import type { Task } from "../../../lib/docker-api/types.ts";
@@ -75,20 +75,17 @@ export async function runLogs(
 ): Promise<void> {
   if (source.tty && !flags.raw)
     throw new SwarmError("invalid", "logs of a service with a TTY are only shown with --raw");
-  const stream = await api.stream({
-    method: "GET",
-    path: `${source.path}/logs`,
-    query: {
-      details: flags.raw && !flags.details ? undefined : 1,
-      follow: flags.follow ? 1 : undefined,
-      since: flags.since === undefined ? undefined : sinceSeconds(flags.since, context.clock.now()),
-      stdout: 1,
-      stderr: 1,
-      tail: flags.tail ?? "all",
-      timestamps: flags.timestamps ? 1 : undefined,
-      warnings: 1,
-    },
-  });
+  const query = {
+    details: flags.raw && !flags.details ? undefined : 1,
+    follow: flags.follow ? 1 : undefined,
+    since: flags.since === undefined ? undefined : sinceSeconds(flags.since, context.clock.now()),
+    stdout: 1,
+    stderr: 1,
+    tail: flags.tail ?? "all",
+    timestamps: flags.timestamps ? 1 : undefined,
+    warnings: 1,
+  } as const;
+  const stream = await api.stream(callTo(`GET /${source.kind}/:id/logs`, { id: source.id, query }));
   try {
     if (source.tty) await copyRaw(stream, context);
     else await printFrames(stream, flags, openLogNames(api, flags, source.slotDigits), context);
@@ -99,7 +96,8 @@ export async function runLogs(
 }
 
 interface Source {
-  readonly path: string;
+  readonly kind: "services" | "tasks";
+  readonly id: string;
   readonly tty: boolean;
   /** Number of digits of the largest slot, to align the names. */
   readonly slotDigits: number;
@@ -115,7 +113,8 @@ async function findSource(api: Api, name: string): Promise<Source> {
 export function serviceSource(service: Service): Source {
   const replicas = service.Spec.Mode?.Replicated?.Replicas ?? 1;
   return {
-    path: `/services/${segment(service.ID)}`,
+    kind: "services",
+    id: service.ID,
     tty: service.Spec.TaskTemplate.ContainerSpec?.TTY ?? false,
     slotDigits: String(replicas).length,
   };
@@ -123,7 +122,8 @@ export function serviceSource(service: Service): Source {
 
 function taskSource(task: Task): Source {
   return {
-    path: `/tasks/${segment(task.ID)}`,
+    kind: "tasks",
+    id: task.ID,
     tty: task.Spec.ContainerSpec?.TTY ?? false,
     slotDigits: String(slotOf(task) ?? 1).length,
   };

@@ -1,6 +1,6 @@
 import type { Duplex } from "node:stream";
 import { isSwarmError } from "../../../lib/errors.ts";
-import { segment, type Api } from "../../../client/api.ts";
+import { callTo, type Api } from "../../../client/api.ts";
 import { CLIENT_HEADER } from "../../../lib/docker-api/extensions.ts";
 import type { Task } from "../../../lib/docker-api/types.ts";
 import { apiOf, type SwarmCommand } from "../../command.ts";
@@ -85,11 +85,12 @@ class TaskRoute {
   }
 
   #dial(port: number, task: Task): Promise<Duplex> {
-    return this.#api.upgrade({
-      method: "POST",
-      path: `/skep/v1/tasks/${segment(task.ID)}/dial`,
-      query: { port },
-      headers: { [CLIENT_HEADER]: this.#client },
-    });
+    return this.#api.upgrade(
+      callTo("POST /skep/v1/tasks/:id/dial", {
+        id: task.ID,
+        query: { port },
+        headers: { [CLIENT_HEADER]: this.#client },
+      }),
+    );
   }
 }

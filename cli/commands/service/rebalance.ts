@@ -1,7 +1,7 @@
 import { SwarmError } from "../../../lib/errors.ts";
-import type { Api } from "../../../client/api.ts";
+import { send, type Api } from "../../../client/api.ts";
 import { readService } from "../../../client/calls/services.ts";
-import type { TaskMove, Moves } from "../../../lib/docker-api/skep-types.ts";
+import type { TaskMove } from "../../../lib/docker-api/skep-types.ts";
 import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { boolFlag, textFlag, uintFlag } from "../../flags/option.ts";
@@ -51,10 +51,9 @@ async function requestMoves(
   services: readonly string[],
   flags: RebalanceFlags,
 ): Promise<readonly TaskMove[]> {
-  const path = "/skep/v1/services/rebalance";
   const { dryRun = false, maxMoves = 0 } = flags;
   const body = { Services: services, MaxMoves: maxMoves, DryRun: dryRun };
-  return (await api.request<Moves>({ method: "POST", path, body })).Moves;
+  return (await send(api, "POST /skep/v1/services/rebalance", { body })).Moves;
 }
 
 const isPlain = ({ format, output, quiet }: RebalanceFlags): boolean =>

@@ -6,7 +6,7 @@ import { addRm } from "../../verbs/rm.ts";
 export function addServiceRm(parent: SwarmCommand, context: Context): void {
   addRm(parent, context, {
     noun: "SERVICE",
-    collection: "services",
+    route: "DELETE /services/:id",
     description: "Remove one or more services",
   });
 }

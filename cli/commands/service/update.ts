@@ -1,8 +1,7 @@
-import { type Api, segment } from "../../../client/api.ts";
+import { send, type Api } from "../../../client/api.ts";
 import { readModifyWrite } from "../../../client/calls/read-modify-write.ts";
 import type { Service } from "../../../lib/docker-api/service-types.ts";
 import { readService, writeService, type WriteOptions } from "../../../client/calls/services.ts";
-import type { SecretOrConfig, Network } from "../../../lib/docker-api/types.ts";
 import { apiOf, givenFlags, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { parseMount } from "../../flags/mount.ts";
@@ -110,7 +109,7 @@ async function steer(
   context: Context,
 ): Promise<void> {
   const { ID: id } = await readService(api, name);
-  await api.request({ method: "POST", path: `/skep/v1/services/${segment(id)}/${action}` });
+  await send(api, `POST /skep/v1/services/:id/${action}`, { id });
   context.out.write(`${name}\n`);
   if (detach || action === "pause") return;
   await watchService(api, id, context, {
@@ -164,12 +163,14 @@ async function refuseUnknownRemovals(
   api: Api,
 ): Promise<void> {
   const container = task.ContainerSpec ?? {};
-  const refuse = (kind: string, attached: readonly Attached[], wanted: readonly string[]) =>
+  const refuse = (
+    kind: "secret" | "config",
+    attached: readonly Attached[],
+    wanted: readonly string[],
+  ) =>
     wanted
       .filter((text) => !attached.some(({ id, name }) => text === id || text === name))
-      .map((text) =>
-        api.request<SecretOrConfig>({ method: "GET", path: `/${kind}s/${segment(text)}` }),
-      );
+      .map((text) => send(api, `GET /${kind}s/:id`, { id: text }));
   await Promise.all([
     ...refuse("secret", secretsOf(container), secretRm),
     ...refuse("config", configsOf(container), configRm),
@@ -187,11 +188,7 @@ async function readLookups(api: Api, flags: UpdateFlags): Promise<UpdateLookups>
 }
 
 async function findNetwork(api: Api, name: string): Promise<Attached> {
-  const network = await api.request<Network>({
-    method: "GET",
-    path: `/networks/${segment(name)}`,
-    query: { scope: "swarm" },
-  });
+  const network = await send(api, "GET /networks/:id", { id: name, query: { scope: "swarm" } });
   return { id: network.Id, name: network.Name };
 }
 

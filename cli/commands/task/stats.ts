@@ -1,6 +1,6 @@
 import { createInterface } from "node:readline";
 import { SwarmError } from "../../../lib/errors.ts";
-import type { Api } from "../../../client/api.ts";
+import { send, callTo, type Api } from "../../../client/api.ts";
 import { CLIENT_HEADER } from "../../../lib/docker-api/extensions.ts";
 import { readNames } from "../../../client/calls/names.ts";
 import { slotOf } from "../../../client/views/task-place.ts";
@@ -48,7 +48,7 @@ export function addTaskStats(parent: SwarmCommand, context: Context): void {
 
 async function tasksNamed(api: Api, names: readonly string[]): Promise<readonly Task[]> {
   if (names.length === 0) {
-    const all = await api.request<Task[]>({ method: "GET", path: "/tasks" });
+    const all = await send(api, "GET /tasks");
     return all.filter(isRunning);
   }
   const found = new Map<string, Task>();
@@ -85,12 +85,12 @@ async function watch(
   context: Context,
 ): Promise<void> {
   const measured = await unmeasured(api, tasks);
-  const stream = await api.stream({
-    method: "GET",
-    path: "/skep/v1/stats",
-    query: { task: [...measured.keys()].join(","), stream: 1 },
-    headers: { [CLIENT_HEADER]: context.client },
-  });
+  const stream = await api.stream(
+    callTo("GET /skep/v1/stats", {
+      query: { task: [...measured.keys()], stream: 1 },
+      headers: { [CLIENT_HEADER]: context.client },
+    }),
+  );
   // A second sample of a task starts a new round.
   const sampled = new Set<string>();
   try {

@@ -1,4 +1,4 @@
-import { segment } from "../../../client/api.ts";
+import { send } from "../../../client/api.ts";
 import { CLIENT_HEADER } from "../../../lib/docker-api/extensions.ts";
 import { readTask } from "../../../client/calls/tasks.ts";
 import { apiOf, type SwarmCommand } from "../../command.ts";
@@ -14,12 +14,8 @@ export function addTaskTop(parent: SwarmCommand, context: Context): void {
   command.action(async (name: string) => {
     const api = await apiOf(command, context);
     const { ID } = await readTask(api, name);
-    const { Titles, Processes } = await api.request<{
-      readonly Titles: readonly string[];
-      readonly Processes: readonly (readonly string[])[];
-    }>({
-      method: "GET",
-      path: `/skep/v1/tasks/${segment(ID)}/top`,
+    const { Titles, Processes } = await send(api, "GET /skep/v1/tasks/:id/top", {
+      id: ID,
       headers: { [CLIENT_HEADER]: context.client },
     });
     context.out.write(renderTable([Titles, ...Processes]));

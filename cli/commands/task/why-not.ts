@@ -1,6 +1,5 @@
-import { segment } from "../../../client/api.ts";
+import { send } from "../../../client/api.ts";
 import { readNode } from "../../../client/calls/nodes.ts";
-import type { TaskVerdicts } from "../../../lib/docker-api/skep-types.ts";
 import { readTask } from "../../../client/calls/tasks.ts";
 import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
@@ -17,9 +16,8 @@ export function addTaskWhyNot(parent: SwarmCommand, context: Context): void {
   addAnswerFlags(command).action(async (name: string, node: string, flags: AnswerFlags) => {
     const api = await apiOf(command, context);
     const { ID } = await readTask(api, name);
-    const path = `/skep/v1/tasks/${segment(ID)}/why`;
     const query = { node: (await readNode(api, node)).ID };
-    const verdicts = await api.request<TaskVerdicts>({ method: "GET", path, query });
+    const verdicts = await send(api, "GET /skep/v1/tasks/:id/why", { id: ID, query });
     printAnswer(verdicts, flags, whyNotText, context);
   });
 }

@@ -1,7 +1,5 @@
 import { isSwarmError, SwarmError } from "../../../lib/errors.ts";
-import { segment, type Api } from "../../../client/api.ts";
-import type { Service } from "../../../lib/docker-api/service-types.ts";
-import type { TaskVerdicts } from "../../../lib/docker-api/skep-types.ts";
+import { send, ifFound, type Api } from "../../../client/api.ts";
 import { placeOf } from "../../../client/views/task-place.ts";
 import { readTask, tasksOf } from "../../../client/calls/tasks.ts";
 import type { Task } from "../../../lib/docker-api/types.ts";
@@ -23,8 +21,7 @@ export function addTaskWhy(parent: SwarmCommand, context: Context): void {
   addAnswerFlags(command).action(async (name: string, flags: AnswerFlags) => {
     const api = await apiOf(command, context);
     const task = await findTask(api, name);
-    const path = `/skep/v1/tasks/${segment(task.ID)}/why`;
-    const verdicts = await api.request<TaskVerdicts>({ method: "GET", path });
+    const verdicts = await send(api, "GET /skep/v1/tasks/:id/why", { id: task.ID });
     printAnswer(verdicts, flags, whyText, context);
     if (!flags.format && !flags.output) context.out.write(await failuresText(api, task));
   });
@@ -32,21 +29,16 @@ export function addTaskWhy(parent: SwarmCommand, context: Context): void {
 
 /** Finds the task. For a service, this is the task that best shows what is wrong. */
 async function findTask(api: Api, name: string): Promise<Task> {
-  try {
-    return await readTask(api, name);
-  } catch (error) {
+  const named = await ifFound(readTask(api, name));
+  if (named) return named;
+  const { ID } = await send(api, "GET /services/:id", { id: name }).catch((error: unknown) => {
     if (!isSwarmError(error, "not-found")) throw error;
-  }
-  const { ID } = await api
-    .request<Service>({ method: "GET", path: `/services/${segment(name)}` })
-    .catch((error: unknown) => {
-      if (!isSwarmError(error, "not-found")) throw error;
-      throw new SwarmError(
-        "not-found",
-        `no such task or service: ${name}. "swarm task ls" and "swarm service ls" list them`,
-        { cause: error },
-      );
-    });
+    throw new SwarmError(
+      "not-found",
+      `no such task or service: ${name}. "swarm task ls" and "swarm service ls" list them`,
+      { cause: error },
+    );
+  });
   const tasks = [...newestTasks(await tasksOf(api, ID)).values()];
   const isRunning = ({ Status }: Task): boolean => Status.State === "running";
   const task =

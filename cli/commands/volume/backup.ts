@@ -1,4 +1,3 @@
-import { backUpVolume } from "../../../client/calls/volumes.ts";
 import { SwarmError } from "../../../lib/errors.ts";
 import { writeProved } from "../../../lib/proved-file.ts";
 import { sealed, unsealed } from "../../../lib/sealed-stream.ts";
@@ -11,6 +10,8 @@ import type { Context } from "../../context.ts";
 import { dataWorkOf } from "../../data/data-work.ts";
 import { boolFlag, textFlag } from "../../flags/option.ts";
 import { addPlaceFlags, CURRENT_COPY, type PlaceFlags } from "./place.ts";
+import { callTo } from "../../../client/api.ts";
+import { operation } from "../../../client/calls/operation.ts";
 
 interface BackupFlags extends PlaceFlags, PassphraseFlags {
   readonly encrypt?: boolean;
@@ -60,8 +61,9 @@ async function backUp(
   const passphrase = isSealed ? await newPassphrase(flags, context) : undefined;
   const random = await context.random();
   using work = dataWorkOf(api, context, flags);
-  const volume = { name, node: flags.node, runtime: flags.runtime };
-  const archive = backUpVolume(work, volume, { stop: flags.stop, command: flags.exec });
+  const query = { node: flags.node, runtime: flags.runtime };
+  const input = { name, query, body: { Stop: flags.stop, Command: flags.exec } };
+  const archive = operation(work, callTo("POST /skep/v1/volumes/:name/backup", input));
   const content = passphrase === undefined ? archive : sealed(archive, passphrase, random);
   if (path !== "-") {
     const verify = (written: AsyncIterable<Uint8Array>): Promise<unknown> =>

@@ -1,8 +1,3 @@
-import {
-  listVolumeBackups,
-  readVolumeBackup,
-  removeVolumeBackup,
-} from "../../../client/calls/volume-backups.ts";
 import { ago } from "../../../lib/ago.ts";
 import { byName } from "../../../lib/by-name.ts";
 import type { VolumeBackup } from "../../../lib/docker-api/data-types.ts";
@@ -28,6 +23,8 @@ import {
 } from "../../render/listing.ts";
 import { printable } from "../../render/printable.ts";
 import { forEachName } from "../../verbs/each.ts";
+import { send, callTo } from "../../../client/api.ts";
+import { operation } from "../../../client/calls/operation.ts";
 
 interface FileFlags {
   readonly force?: boolean;
@@ -71,10 +68,9 @@ function rowsOf(backups: readonly VolumeBackup[], nowMs: number): readonly Row[]
 export function addVolumeBackups(command: SwarmCommand, context: Context): void {
   addFormatFlags(command.argument("[VOLUME]"), "Only display IDs").action(
     async (volume: string | undefined, flags: ListOptions) => {
-      const { Backups, SkippedNodes } = await listVolumeBackups(
-        await apiOf(command, context),
-        volume,
-      );
+      const api = await apiOf(command, context);
+      const query = { volume };
+      const { Backups, SkippedNodes } = await send(api, "GET /skep/v1/volume-backups", { query });
       context.out.write(renderListing(LISTING, rowsOf(Backups, context.clock.now()), flags));
       warnOfSkipped(SkippedNodes, context);
     },
@@ -93,7 +89,9 @@ function addRm(command: SwarmCommand, context: Context): void {
     .action(async (first: string, rest: readonly string[], { node }: FileFlags) => {
       const api = await apiOf(command, context);
       await forEachName([first, ...rest], context, async (id) => {
-        const [silent] = (await removeVolumeBackup(api, { id, node })).SkippedNodes;
+        const query = { id, node };
+        const [silent] = (await send(api, "DELETE /skep/v1/volume-backups", { query }))
+          .SkippedNodes;
         context.out.write(`${id}\n`);
         if (silent) context.err.write(`A file of it may be left: ${printable(silent.Reason)}\n`);
       });
@@ -115,7 +113,8 @@ function addSave(command: SwarmCommand, context: Context): void {
           "standard output is a terminal: redirect it, or name a file",
         );
       using work = dataWorkOf(await apiOf(command, context), context, {});
-      const content = readVolumeBackup(work, { id, node });
+      const call = callTo("POST /skep/v1/volume-backups/read", { query: { id, node } });
+      const content = operation(work, call);
       if (path === "-") {
         for await (const chunk of content) await write(context.terminal.output, chunk, signal);
         return;

@@ -1,4 +1,3 @@
-import { chooseVolume } from "../../../client/calls/choose-volume.ts";
 import { SwarmError } from "../../../lib/errors.ts";
 import { shellWord } from "../../../lib/words.ts";
 import { apiOf, type SwarmCommand } from "../../command.ts";
@@ -7,6 +6,7 @@ import { dataWorkOf } from "../../data/data-work.ts";
 import { replicaNamed } from "../../data/replica-name.ts";
 import { boolFlag, textFlag } from "../../flags/option.ts";
 import { addPlaceFlags, type PlaceFlags } from "./place.ts";
+import { operate } from "../../../client/calls/operation.ts";
 
 interface ChooseFlags extends PlaceFlags {
   readonly empty?: boolean;
@@ -37,7 +37,9 @@ export function addVolumeChoose(command: SwarmCommand, context: Context): void {
         );
       const replica = flags.replica === undefined ? undefined : replicaNamed(flags.replica);
       using work = dataWorkOf(await apiOf(command, context), context, flags);
-      await chooseVolume(work, { name, node, runtime }, { replica, empty });
+      const query = { node, runtime };
+      const body = { Service: replica?.service, Slot: replica?.slot, Empty: empty };
+      await operate(work, "POST /skep/v1/volumes/:name/choose", { name, query, body });
     },
   );
 }

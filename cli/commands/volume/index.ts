@@ -2,12 +2,13 @@ import { listVolumes } from "../../../client/calls/inventory.ts";
 import { isUnused } from "../../../client/views/inventory.ts";
 import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
-import { readNodeNames, warnOfSkipped } from "../../data/inventory.ts";
+import { warnOfSkipped } from "../../data/inventory.ts";
 import { addFormatFlags } from "../../flags/list.ts";
 import { boolFlag, textFlag } from "../../flags/option.ts";
 import { VOLUME_LISTING, volumeRows } from "../../render/data-rows.ts";
 import { renderListing, type ListOptions } from "../../render/listing.ts";
 import { addVolumeRm } from "./rm.ts";
+import { readNodeNames } from "../../../client/calls/nodes.ts";
 
 interface LsFlags extends ListOptions {
   readonly node?: string;

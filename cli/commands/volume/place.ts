@@ -1,11 +1,12 @@
 import { InvalidArgumentError, type Option } from "commander";
 import type { SwarmCommand } from "../../command.ts";
 import { choiceFlag, textFlag } from "../../flags/option.ts";
+import type { VolumeQuery } from "../../../lib/docker-api/request-types.ts";
 
 /** Selects among volumes with the same name. */
 export interface PlaceFlags {
   readonly node?: string;
-  readonly runtime?: string;
+  readonly runtime?: VolumeQuery["runtime"];
 }
 
 /** `--node`. It applies to every name on the command line, so two different values are refused. */

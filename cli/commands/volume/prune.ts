@@ -9,11 +9,12 @@ import { formatBytes } from "../../../lib/units.ts";
 import { apiOf, type SwarmCommand } from "../../command.ts";
 import { confirm } from "../../confirm.ts";
 import type { Context } from "../../context.ts";
-import { readNodeNames, warnOfSkipped } from "../../data/inventory.ts";
+import { warnOfSkipped } from "../../data/inventory.ts";
 import { boolFlag } from "../../flags/option.ts";
 import { OBJECT, renderListing, type Listing } from "../../render/listing.ts";
 import { forEachName } from "../../verbs/each.ts";
 import { nodeFlag } from "./place.ts";
+import { readNodeNames } from "../../../client/calls/nodes.ts";
 
 interface PruneFlags {
   readonly all?: boolean;

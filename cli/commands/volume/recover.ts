@@ -1,9 +1,9 @@
-import { recoverVolumes } from "../../../client/calls/volume-backups.ts";
 import { knownPassphrase, type PassphraseFlags } from "../../backup/passphrase.ts";
 import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { dataWorkOf } from "../../data/data-work.ts";
 import { boolFlag, textFlag } from "../../flags/option.ts";
+import { operate } from "../../../client/calls/operation.ts";
 
 interface RecoverFlags extends PassphraseFlags {
   readonly partial?: boolean;
@@ -30,6 +30,7 @@ export function addVolumeRecover(command: SwarmCommand, context: Context): void 
       const passphrase =
         flags.passphraseFile === undefined ? undefined : await knownPassphrase("", flags, context);
       using work = dataWorkOf(api, context, {});
-      await recoverVolumes(work, node, { to: flags.to, partial: flags.partial, passphrase });
+      const body = { To: flags.to, Partial: flags.partial, Passphrase: passphrase };
+      await operate(work, "POST /skep/v1/nodes/:id/recover-volumes", { id: node, body });
     });
 }

@@ -1,5 +1,4 @@
 import { stat } from "node:fs/promises";
-import { restoreVolume } from "../../../client/calls/volumes.ts";
 import { openArchive } from "../../backup/open-archive.ts";
 import { addPassphraseFlag, type PassphraseFlags } from "../../backup/passphrase.ts";
 import { apiOf, type SwarmCommand } from "../../command.ts";
@@ -7,6 +6,7 @@ import type { Context } from "../../context.ts";
 import { dataWorkOf } from "../../data/data-work.ts";
 import { boolFlag } from "../../flags/option.ts";
 import { addPlaceFlags, CURRENT_COPY, type PlaceFlags } from "./place.ts";
+import { operate } from "../../../client/calls/operation.ts";
 
 interface RestoreFlags extends PlaceFlags, PassphraseFlags {
   readonly overwrite?: boolean;
@@ -31,7 +31,9 @@ export function addVolumeRestore(command: SwarmCommand, context: Context): void 
       const archive = await openArchive(file, flags, context);
       const sizeBytes = file === "-" ? 0 : (await stat(file)).size;
       using work = dataWorkOf(api, context, flags);
-      await restoreVolume(work, { name, node, runtime }, { archive, sizeBytes, stop, overwrite });
+      const body = { Stop: stop, Overwrite: overwrite, Size: sizeBytes };
+      const input = { name, query: { node, runtime }, body };
+      await operate(work, "POST /skep/v1/volumes/:name/restore", input, { bytes: archive });
     },
   );
 }

@@ -2,10 +2,11 @@
  * Keeps the anonymous volumes of tasks. Both swarms delete them with their container, unless another container has them. So
  * each is held by a container that is never started, until the old tasks are gone.
  */
-import { filtersQuery, segment, type Api } from "../../api.ts";
+import { send, type Api } from "../../api.ts";
 import type { Move } from "../move.ts";
-import { anonymousMounts, get, SERVICE_NAME, type ListedContainer } from "../read-swarm.ts";
+import { anonymousMounts, SERVICE_NAME } from "../read-swarm.ts";
 import { emptyImage } from "./empty-image.ts";
+import type { ListedContainer } from "../../../lib/docker-api/engine-types.ts";
 
 /** Labels of a holder: the volume, and the container and path at which it was. */
 const VOLUME = "skep.migrate.volume";
@@ -13,7 +14,9 @@ const CONTAINER = "skep.migrate.container";
 const PATH = "skep.migrate.path";
 
 function containersWith(engine: Api, label: string): Promise<readonly ListedContainer[]> {
-  return get(engine, "/containers/json", { all: true, filters: filtersQuery({ label: [label] }) });
+  return send(engine, "GET /containers/json", {
+    query: { all: true, filters: { label: [label] } },
+  });
 }
 
 /** Holds the anonymous volumes that the containers of services have now. */
@@ -41,7 +44,7 @@ export async function holdAnonymousVolumes(move: Move): Promise<void> {
             Mounts: [{ Type: "volume", Source: Name, Target: "/held" }],
           },
         };
-        await host.engine.request({ method: "POST", path: "/containers/create", body });
+        await send(host.engine, "POST /containers/create", { body });
       }
   });
 }
@@ -54,7 +57,7 @@ export async function releaseAnonymousVolumes(move: Move): Promise<void> {
       move.work.onWarning(
         `what ${Labels?.[CONTAINER]} had in ${Labels?.[PATH]} is kept on ${node.hostname} in the volume ${Labels?.[VOLUME]}, until that is pruned`,
       );
-      await engine.request({ method: "DELETE", path: `/containers/${segment(Id)}` });
+      await send(engine, "DELETE /containers/:id", { id: Id });
     }
   });
 }

@@ -6,7 +6,8 @@ import { SwarmError } from "../../../lib/errors.ts";
 import { shellWord } from "../../../lib/words.ts";
 import { planImage, type ImageCopy } from "../core/images.ts";
 import type { Move } from "../move.ts";
-import { imagePath, inspectImage, readImages } from "../read-images.ts";
+import { inspectImage, readImages } from "../read-images.ts";
+import { callTo } from "../../api.ts";
 
 /** The archive has the name, because an engine with another image store gives the image another id. */
 async function copyImage(move: Move, name: string, { id, from, to }: ImageCopy): Promise<void> {
@@ -14,10 +15,7 @@ async function copyImage(move: Move, name: string, { id, from, to }: ImageCopy):
   if (name !== id) await source.run(`docker tag ${shellWord(id)} ${shellWord(name)}`);
   if (await inspectImage(target.engine, name)) return;
   move.work.onStep(`gets the image ${name} from ${from}`, to);
-  const archive = await source.engine.stream({
-    method: "GET",
-    path: `/images/${imagePath(name)}/get`,
-  });
+  const archive = await source.engine.stream(callTo("GET /images/:image/get", { image: name }));
   await target.run("docker load --quiet", archive);
   if (!(await inspectImage(target.engine, name)))
     throw new SwarmError(

@@ -1,5 +1,5 @@
 /** The steps that change which swarm a host is in, and its role there. */
-import { segment, type Api } from "../../api.ts";
+import { send, type Api } from "../../api.ts";
 import { readFacts } from "../../hosts/facts.ts";
 import {
   changeNode,
@@ -13,15 +13,13 @@ import {
 import { setUp } from "../../hosts/package.ts";
 import type { HostFacts } from "../../hosts/prerequisites.ts";
 import { about, until } from "../../hosts/until.ts";
-import type { Host } from "../../../lib/docker-api/skep-types.ts";
-import type { Cluster, Network, NodeSpec } from "../../../lib/docker-api/types.ts";
+import type { Network, NodeSpec } from "../../../lib/docker-api/types.ts";
 import { SwarmError } from "../../../lib/errors.ts";
 import { hostPortText, splitHostPort } from "../../../lib/host-port.ts";
 import { shellWord } from "../../../lib/words.ts";
 import { leavingOrder } from "../core/plan.ts";
 import { PRODUCT_NAMES, type MovedNode, type Product } from "../core/snapshot.ts";
 import type { Move } from "../move.ts";
-import { get } from "../read-swarm.ts";
 
 /** Where Skep listens on a single host while Docker's manager has the usual port. */
 export const SIDE_PORT = 2477;
@@ -80,7 +78,7 @@ export async function moveManager(move: Move, port: number): Promise<void> {
   await until(move.work, async () => {
     if (splitHostPort(joinAddress(await listNodes(api))).port === port) return true;
     const body = { ...addresses(move, move.last, port), ForceNewCluster: true };
-    await api.request({ method: "POST", path: "/swarm/init", body });
+    await send(api, "POST /swarm/init", { body });
     return `Skep has not moved to port ${port}`;
   });
   await removeReplacedStates(move);
@@ -88,7 +86,7 @@ export async function moveManager(move: Move, port: number): Promise<void> {
 
 /** A change of the port leaves a copy of the state. It has the secrets, and `--autolock` would not protect it. */
 async function removeReplacedStates(move: Move): Promise<void> {
-  const { ReplacedStates } = await get<Host>(move.api(move.last, "skep"), "/skep/v1/host");
+  const { ReplacedStates } = await send(move.api(move.last, "skep"), "GET /skep/v1/host");
   const script = `rm -rf -- ${ReplacedStates.map(shellWord).join(" ")}`;
   await about(move.last.hostname, move.host(move.last).run(script));
 }
@@ -108,7 +106,7 @@ async function joinBody(move: Move, manager: Api, node: MovedNode): Promise<obje
   const token =
     move.target === "skep"
       ? await singleUseToken(manager, "worker", {})
-      : (await get<Cluster>(manager, "/swarm")).JoinTokens?.Worker;
+      : (await send(manager, "GET /swarm")).JoinTokens?.Worker;
   return {
     ...addresses(move, node, MANAGER_PORT),
     RemoteAddrs: [joinAddress(await listNodes(manager))],
@@ -155,7 +153,7 @@ export async function networksGone(move: Move, node: MovedNode, product: Product
   const isOfSwarm = ({ Scope, Driver }: Network): boolean =>
     product === "skep" ? Driver === "skep" : Scope === "swarm";
   await until(move.work, async () => {
-    const left = (await get<Network[]>(move.host(node).engine, "/networks")).find(isOfSwarm);
+    const left = (await send(move.host(node).engine, "GET /networks")).find(isOfSwarm);
     return (
       !left || `the engine still has the network ${left.Name}: docker network inspect ${left.Name}`
     );
@@ -176,7 +174,7 @@ export async function leave(
     await until(move.work, async () => {
       if ((await swarmInfo(api)).LocalNodeState === "inactive") return true;
       move.work.onStep(`leaves ${PRODUCT_NAMES[product]}`, node.hostname);
-      await api.request({ method: "POST", path: "/swarm/leave", query: { force: 1 } });
+      await send(api, "POST /swarm/leave", { query: { force: 1 } });
       return true;
     });
     await networksGone(move, node, product);
@@ -219,11 +217,7 @@ export async function restoreRoles(move: Move): Promise<void> {
   const current = new Set(ids.values());
   for (const { ID, Description } of await listNodes(manager))
     if (!current.has(ID) && ids.has(Description.Hostname ?? ""))
-      await manager.request({
-        method: "DELETE",
-        path: `/nodes/${segment(ID)}`,
-        query: { force: 1 },
-      });
+      await send(manager, "DELETE /nodes/:id", { id: ID, query: { force: 1 } });
 }
 
 /** Puts Skep at Docker's socket, or gives that back to the engine. One host at a time, because swarmd restarts. */

@@ -1,22 +1,21 @@
 /** Copies networks, configs and secrets. No service of the new swarm uses them yet, so outdated copies are replaced. */
-import { segment, type Api } from "../../api.ts";
+import { send, type Api } from "../../api.ts";
 import { removeIfThere, removeWhenUnused } from "../../calls/remove.ts";
 import { forEach } from "../../hosts/each.ts";
 import { about, until } from "../../hosts/until.ts";
-import type { SecretOrConfig } from "../../../lib/docker-api/types.ts";
 import { isSwarmError, messageOf, SwarmError } from "../../../lib/errors.ts";
 import { describeNetwork } from "../core/describe.ts";
 import type { MovedFile, MovedNetwork } from "../core/snapshot.ts";
 import { isSame } from "../core/translate.ts";
 import type { Move } from "../move.ts";
-import { get, swarmNetworks } from "../read-swarm.ts";
+import { swarmNetworks } from "../read-swarm.ts";
 
 /** How long the name and the subnets of a removed network may stay taken. */
 const RELEASE_MS = 10_000;
 
 async function createNetwork(manager: Api, body: MovedNetwork): Promise<true | string> {
   try {
-    await manager.request({ method: "POST", path: "/networks/create", body });
+    await send(manager, "POST /networks/create", { body });
     return true;
   } catch (error) {
     if (isSwarmError(error, "exists")) return messageOf(error);
@@ -46,14 +45,14 @@ async function copyFiles(
   dataOf: (file: MovedFile) => Promise<string | undefined>,
 ): Promise<void> {
   const { signal } = move.work;
-  const present = await get<SecretOrConfig[]>(manager, `/${kind}`);
+  const present = await send(manager, `GET /${kind}`);
   await forEach(present, signal, ({ ID }) => removeIfThere(manager, kind, ID));
   const copy = async (file: MovedFile): Promise<void> => {
     const { Name, Labels, Templating } = file;
     const Data = await dataOf(file);
     if (Data === undefined) throw new SwarmError("not-found", "the old swarm no longer has it");
     const body = { Name, Labels, Templating, Data };
-    await manager.request({ method: "POST", path: `/${kind}/create`, body });
+    await send(manager, `POST /${kind}/create`, { body });
   };
   await forEach(move.snapshot[kind], signal, (file) =>
     about(`${kind.slice(0, -1)} ${file.Name}`, copy(file)),
@@ -65,7 +64,7 @@ export async function copyObjects(move: Move): Promise<void> {
   const manager = await move.newManager();
   await copyNetworks(move, manager);
   await copyFiles(move, manager, "configs", async ({ Name }) => {
-    return (await get<SecretOrConfig>(move.oldManager, `/configs/${segment(Name)}`)).Spec.Data;
+    return (await send(move.oldManager, "GET /configs/:id", { id: Name })).Spec.Data;
   });
   await copyFiles(move, manager, "secrets", ({ Name }) => Promise.resolve(move.secrets.get(Name)));
 }

@@ -12,8 +12,9 @@ import type { Node, SecretOrConfig } from "../../../lib/docker-api/types.ts";
 import { SwarmError } from "../../../lib/errors.ts";
 import { shellWord } from "../../../lib/words.ts";
 import type { Move } from "../move.ts";
-import { get, READER_SERVICE } from "../read-swarm.ts";
+import { READER_SERVICE } from "../read-swarm.ts";
 import { emptyImage } from "./empty-image.ts";
+import { send } from "../../api.ts";
 
 /** Maximum number of secrets per task. Each has up to 500 KB. */
 const BATCH = 50;
@@ -110,7 +111,7 @@ export async function readSecrets(move: Move): Promise<void> {
   for (const [name, file] of Object.entries(move.record.settings.secretFiles))
     move.secrets.set(name, (await move.work.readFile(file)).toString("base64"));
   const wanted = new Set(move.snapshot.secrets.map(({ Name }) => Name));
-  const missing = (await get<SecretOrConfig[]>(move.oldManager, "/secrets")).filter(
+  const missing = (await send(move.oldManager, "GET /secrets")).filter(
     ({ Spec }) => wanted.has(Spec.Name) && !move.secrets.has(Spec.Name),
   );
   if (missing.length === 0) return;

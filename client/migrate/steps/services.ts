@@ -1,5 +1,5 @@
 /** The steps that stop the services in the old swarm, and start them in the new one. */
-import type { Api } from "../../api.ts";
+import { send, type Api } from "../../api.ts";
 import { registryHeaders } from "../../calls/pin-image.ts";
 import { removeIfThere } from "../../calls/remove.ts";
 import { createService, listServices } from "../../calls/services.ts";
@@ -7,8 +7,6 @@ import { isWanted } from "../../views/swarm.ts";
 import { forEach } from "../../hosts/each.ts";
 import { about, SETTLE_MS, until } from "../../hosts/until.ts";
 import type { ServiceSpec } from "../../../lib/docker-api/service-types.ts";
-import type { ServicePlan } from "../../../lib/docker-api/skep-types.ts";
-import type { SecretOrConfig, Task } from "../../../lib/docker-api/types.ts";
 import { isSwarmError, SwarmError } from "../../../lib/errors.ts";
 import { slotsOf } from "../core/describe.ts";
 import { graceMsOf, stoppingOrder } from "../core/plan.ts";
@@ -21,22 +19,14 @@ import {
   type NewIds,
 } from "../core/translate.ts";
 import type { Move } from "../move.ts";
-import {
-  get,
-  readCopies,
-  readNodes,
-  readSwarm,
-  SERVICE_NAME,
-  type ListedContainer,
-} from "../read-swarm.ts";
+import { readCopies, readNodes, readSwarm, SERVICE_NAME } from "../read-swarm.ts";
 import { placeInDocker, withReplicas } from "./docker-placement.ts";
+import type { ListedContainer } from "../../../lib/docker-api/engine-types.ts";
 
 /** The new swarm's ids for the objects that specs refer to. */
 export async function newIdsOf(move: Move, manager: Api): Promise<NewIds> {
-  const byName = async (kind: string): Promise<ReadonlyMap<string, string>> =>
-    new Map(
-      (await get<SecretOrConfig[]>(manager, `/${kind}`)).map(({ ID, Spec }) => [Spec.Name, ID]),
-    );
+  const byName = async (kind: "secrets" | "configs"): Promise<ReadonlyMap<string, string>> =>
+    new Map((await send(manager, `GET /${kind}`)).map(({ ID, Spec }) => [Spec.Name, ID]));
   const ids = await move.newNodeIds();
   return {
     nodes: new Map(move.snapshot.nodes.map(({ id, hostname }) => [id, ids.get(hostname) ?? ""])),
@@ -60,12 +50,9 @@ export async function checkServices(move: Move): Promise<void> {
     const SlotNodes = hasData(service)
       ? slots.map((hostname) => newNodeId(move, ids, hostname))
       : [];
-    const call = {
-      method: "POST",
-      path: "/skep/v1/services/plan",
+    const { Placements, Explanation } = await send(manager, "POST /skep/v1/services/plan", {
       body: { ...withoutRoles(translateSpec(spec, ids)), Imported: { SlotNodes } },
-    } as const;
-    const { Placements, Explanation } = await manager.request<ServicePlan>(call);
+    });
     const placed = Placements.reduce((sum, { Tasks }) => sum + Tasks, 0);
     if (placed < runningOn.length)
       throw new SwarmError(
@@ -115,7 +102,7 @@ async function stillRunning(
   const found = await move.onHosts(move.snapshot.nodes, async (node) => {
     let left: readonly ListedContainer[] = [];
     const attempt = async (): Promise<true | string> => {
-      const running = await get<ListedContainer[]>(move.host(node).engine, "/containers/json");
+      const running = await send(move.host(node).engine, "GET /containers/json");
       left = running.filter((one) => names.has(serviceOf(one)));
       return left.length === 0 || "containers are still running";
     };
@@ -135,7 +122,7 @@ async function stillRunning(
 
 /** Notes where the replicas with data run at the last moment: one may have failed over since the snapshot. */
 async function noteSlots(move: Move): Promise<void> {
-  const tasks = await get<Task[]>(move.oldManager, "/tasks");
+  const tasks = await send(move.oldManager, "GET /tasks");
   const hostnames = new Map(move.snapshot.nodes.map(({ id, hostname }) => [id, hostname]));
   const copies = await readCopies(move.oldManager, [], hostnames);
   const services = move.snapshot.services.map((service) => {

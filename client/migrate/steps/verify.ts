@@ -1,16 +1,15 @@
 /** Compares the new swarm with the snapshot. What differs is reported, and does not hold up the move. */
-import type { Api } from "../../api.ts";
+import { send, type Api } from "../../api.ts";
 import { readHealth } from "../../calls/health.ts";
 import { isWanted } from "../../views/swarm.ts";
 import { listNodes, readiness } from "../../hosts/membership.ts";
 import { until } from "../../hosts/until.ts";
-import type { Service } from "../../../lib/docker-api/service-types.ts";
 import type { Task } from "../../../lib/docker-api/types.ts";
 import { isSwarmError, messageOf } from "../../../lib/errors.ts";
 import { hasData, type MovedService } from "../core/snapshot.ts";
 import { specDifferences, specFor, translateSpec } from "../core/translate.ts";
 import type { Move } from "../move.ts";
-import { get, readSpecs } from "../read-swarm.ts";
+import { readSpecs } from "../read-swarm.ts";
 import { newIdsOf } from "./services.ts";
 
 /** How long services may take to run again, with their health checks. */
@@ -21,8 +20,8 @@ const HEALTH_MS = 15_000;
 
 /** The tasks of a service of the snapshot in the new swarm. */
 async function readTasks(manager: Api): Promise<(service: MovedService) => readonly Task[]> {
-  const services = await get<Service[]>(manager, "/services");
-  const tasks = await get<Task[]>(manager, "/tasks");
+  const services = await send(manager, "GET /services");
+  const tasks = await send(manager, "GET /tasks");
   const ids = new Map(services.map(({ ID, Spec }) => [Spec.Name, ID]));
   return ({ name }) => tasks.filter(({ ServiceID }) => ServiceID === ids.get(name));
 }

@@ -1,11 +1,11 @@
 /** Makes Skep's records of volumes agree with what the move knows. No data is touched. */
-import { chooseVolume } from "../../calls/choose-volume.ts";
 import { removeVolume } from "../../calls/inventory.ts";
 import { listNodes } from "../../hosts/membership.ts";
 import { about } from "../../hosts/until.ts";
 import { choicesOf } from "../core/volumes.ts";
 import type { Move } from "../move.ts";
 import { engineVolumes, readCopies } from "../read-swarm.ts";
+import { operate } from "../../calls/operation.ts";
 
 /** The caller, for the audit log. */
 const CLIENT = "swarm migrate";
@@ -37,7 +37,8 @@ export async function chooseVolumes(move: Move): Promise<void> {
   const work = { api, signal, onWarning, client: CLIENT, onProgress: (): void => {} };
   for (const { volume: name, hostname, ...replica } of choicesOf(move.snapshot.services, known)) {
     onStep(`has the current copy of volume ${name}`, hostname);
-    const volume = { name, node: ids.get(hostname), runtime: "docker" };
-    await about(`volume ${name}`, chooseVolume(work, volume, { replica }));
+    const query = { node: ids.get(hostname), runtime: "docker" } as const;
+    const input = { name, query, body: { Service: replica?.service, Slot: replica?.slot } };
+    await about(`volume ${name}`, operate(work, "POST /skep/v1/volumes/:name/choose", input));
   }
 }
