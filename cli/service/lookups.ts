@@ -26,7 +26,7 @@ export function resolveNetworks(
   );
 }
 
-/** Adds the IDs to secret references. Refuses two with the same target. */
+/** Adds the IDs to secret references. Rejects duplicate targets. */
 export async function resolveSecrets(
   api: Api,
   references: readonly FileReference[] = [],
@@ -39,7 +39,7 @@ export async function resolveSecrets(
   }));
 }
 
-/** Adds the IDs to config references. Refuses two with the same target. */
+/** Adds the IDs to config references. Rejects duplicate targets. */
 export async function resolveConfigs(
   api: Api,
   references: readonly FileReference[] = [],
@@ -101,7 +101,7 @@ export async function readEnvFiles(
   return lines;
 }
 
-/** Completes `KEY` without a value from this process's environment, and drops it when it is not set there. */
+/** Expands a bare `KEY` from this process's environment, or drops it if it is unset. */
 export function fromEnvironment(item: string, { env }: Context): readonly string[] {
   if (item.includes("=")) return [item];
   const value = env[item];

@@ -3,7 +3,7 @@ import type { Context } from "../context.ts";
 import { planText } from "../render/forecast-text.ts";
 import type { ServiceSpec } from "../../lib/docker-api/service-types.ts";
 
-/** Prints the effects that writing `spec` would have. `id` is the service to be updated. */
+/** Prints a dry run of `spec`. `id` identifies the service to update. */
 export async function printPlan(
   api: Api,
   spec: ServiceSpec,

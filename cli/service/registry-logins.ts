@@ -38,13 +38,13 @@ async function readAuths(context: Context): Promise<Auths> {
     return (JSON.parse(text) as { readonly auths?: Auths } | null)?.auths ?? {};
   } catch (error) {
     if (isSwarmError(error, "not-found")) return {};
-    // The parser's message would quote the file.
+    // Omit the parser's message: it could quote credentials.
     if (error instanceof SyntaxError) throw new SwarmError("invalid", `${file} is not valid JSON`);
     throw error;
   }
 }
 
-/** The user's logins in docker's configuration file. Warns once of each registry that has none. */
+/** The user's logins in docker's configuration file. Warns once per registry without a login. */
 export async function readLogins(context: Context): Promise<RegistryLogins> {
   const auths = await readAuths(context);
   const missed = new Set<string>();

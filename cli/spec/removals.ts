@@ -6,10 +6,10 @@ import type {
 import { splitPair } from "../flags/fields.ts";
 import type { UpdateFlags } from "./service-flags.ts";
 
-/** Limit for the number of names that a message lists. */
+/** Maximum number of names in a message. */
 const NAMES_MAX = 10;
 
-/** Lists names for a message: `a, b, c`, and the number of the others. */
+/** Formats names as `a, b, c`, followed by a count of the omitted ones. */
 export function namesText(names: readonly string[]): string {
   const more = names.length - NAMES_MAX;
   return names.slice(0, NAMES_MAX).join(", ") + (more > 0 ? ` and ${more} more` : "");
@@ -21,10 +21,7 @@ export interface Attached {
   readonly name: string;
 }
 
-/**
- * The names of the attachments that `--secret-rm` or `--config-rm` refer to by ID or name. Other values are
- * returned unchanged.
- */
+/** Resolves the IDs in `--secret-rm` or `--config-rm` to names. Other values are returned unchanged. */
 export function removedNames(
   attached: readonly Attached[],
   wanted: readonly string[] = [],
@@ -42,7 +39,7 @@ export function configsOf({ Configs = [] }: ContainerSpec): readonly Attached[] 
   return Configs.map(({ ConfigID, ConfigName }) => ({ id: ConfigID, name: ConfigName }));
 }
 
-/** Returns a test for attachments to that network, which refer to it by ID or by name. */
+/** Returns a predicate that matches attachments by the network's ID or name. */
 export function isOn({ id, name }: Attached): (attachment: NetworkAttachment) => boolean {
   return ({ Target }) => Target === id || Target === name;
 }
@@ -57,7 +54,7 @@ const firsts = (pairs: readonly string[] = []): readonly string[] =>
 
 const keys = (map: object | null | undefined): readonly string[] => Object.keys(map ?? {});
 
-/** For each flag that removes something: its values, and the names that the service has. */
+/** For each `-rm` flag: the values given, and the service's current entries. */
 function removals(
   { TaskTemplate: task, Labels, EndpointSpec }: ServiceSpec,
   flags: UpdateFlags,
@@ -104,7 +101,7 @@ function removals(
   ];
 }
 
-/** One message for each value to be removed that the service does not have. As in docker, this is not an error. */
+/** One warning for each `-rm` value that matches nothing. As in docker, this is not an error. */
 export function unmatchedRemovals(
   spec: ServiceSpec,
   flags: UpdateFlags,

@@ -31,7 +31,7 @@ import {
 import type { UpdateFlags } from "./service-flags.ts";
 import { applyShared } from "./shared.ts";
 
-/** Values that the flags refer to, read from the engine. */
+/** The objects that the flags name, looked up through the API. */
 export interface UpdateLookups extends UpdateReferences {
   readonly networksAdd: readonly NetworkAttachment[];
   /** The networks of `--network-rm`. */
@@ -53,7 +53,7 @@ export function updateServiceSpec(
   };
 }
 
-/** Older clients put the networks beside the template. They move into it when they are edited. */
+/** Older clients set `Spec.Networks`. Editing the networks moves them to `TaskTemplate.Networks`. */
 function withNetworksInTask(spec: ServiceSpec, flags: UpdateFlags): ServiceSpec {
   const { Networks, ...rest } = spec;
   if (!Networks || !(flags.networkAdd ?? flags.networkRm)) return spec;
@@ -134,7 +134,7 @@ function updateMode(mode: ServiceMode, flags: UpdateFlags): ServiceMode {
   return { Replicated: { Replicas: flags.replicas } };
 }
 
-/** The labels with the addresses of ports come and go with them. */
+/** Adding or removing a port also adds or removes its `skep.publish.` label. */
 function updatePorts(spec: ServiceSpec, flags: UpdateFlags): ServiceSpec {
   const editable = withPortAddresses(spec);
   return withPortLabels({
@@ -224,7 +224,7 @@ function imageOf(image: string): string {
   return image === PROCESS_IMAGE ? image : withDefaultTag(image);
 }
 
-/** `--host-rm` takes `name:address` or only the name. The lines are `address name`. */
+/** `--host-rm` takes `name:address` or only the name. Stored entries have the form `address name`. */
 function updateHosts(hosts: readonly string[] | undefined, flags: UpdateFlags): readonly string[] {
   const isRemoved = (line: string): boolean => {
     const [address = "", ...names] = line.split(" ");
