@@ -1,5 +1,6 @@
 import type { Command, Option } from "commander";
 import { examplesOf, FIRST_STEPS } from "./examples.ts";
+import { COMMAND_GROUPS, seeAlso } from "./help-index.ts";
 import { byName } from "../lib/by-name.ts";
 
 /** Width of the help. The terminal's width is ignored, so that the help is the same everywhere. */
@@ -11,20 +12,28 @@ const GAP = 3;
 /** Longer terms have their description on the next line. */
 const TERM_COLUMNS_MAX = 36;
 
+type Row = readonly [term: string, description: string];
+
 /** Whether a command only groups others is known before those are loaded. */
 interface HelpedCommand extends Command {
   readonly isGroup: boolean;
 }
 
-/** Formats help in docker's layout: usage, description, aliases, options, commands. */
+/** Formats help in docker's layout: usage, description, aliases, options, commands. The first page has its options last. */
 export function formatHelp(command: HelpedCommand): string {
   const parts = [
     `Usage:  ${usageLine(command)}`,
     command.description(),
-    command.parent ? "" : section("First steps:", FIRST_STEPS),
+    ...(command.parent ? [] : firstPage(command)),
+    section("See also:", seeAlso(nameOf(command))),
     aliasLine(command),
     section("Options:", optionRows(command)),
-    ...commandSections(command),
+    command.parent
+      ? section(
+          "Commands:",
+          visibleCommands(command).map((sub) => [sub.name(), sub.description()]),
+        )
+      : "",
     isOnlyGroup(command) ? "" : section("Examples:", examplesOf(nameOf(command))),
     isGroup(command)
       ? `Run '${nameOf(command)} COMMAND --help' for more information on a command.`
@@ -71,7 +80,7 @@ function visibleOptions(command: Command): readonly Option[] {
 }
 
 /** The flags of a command, each with its description. */
-export function optionRows(command: Command): readonly (readonly [string, string])[] {
+export function optionRows(command: Command): readonly Row[] {
   return visibleOptions(command)
     .toSorted((a, b) => byName(a.long ?? "", b.long ?? ""))
     .map((option) => [optionTerm(option), option.description] as const);
@@ -90,17 +99,17 @@ export function visibleCommands(command: Command): readonly Command[] {
   );
 }
 
-function commandSections(command: Command): readonly string[] {
-  const visible = visibleCommands(command);
-  const rows = (subs: readonly Command[]): readonly (readonly [string, string])[] =>
-    subs.map((sub) => [sub.name(), sub.description()] as const);
+function firstPage(root: Command): readonly string[] {
+  const descriptions = new Map(visibleCommands(root).map((sub) => [sub.name(), sub.description()]));
+  const width = Math.max(...[...descriptions.keys()].map(({ length }) => length));
+  const row = (name: string): Row => [name.padEnd(width), descriptions.get(name) ?? ""];
   return [
-    section("Management Commands:", rows(visible.filter(isGroup))),
-    section("Commands:", rows(visible.filter((sub) => !isGroup(sub)))),
+    section("First steps:", FIRST_STEPS),
+    ...Object.entries(COMMAND_GROUPS).map(([task, names]) => section(`${task}:`, names.map(row))),
   ];
 }
 
-function section(title: string, rows: readonly (readonly [string, string])[]): string {
+function section(title: string, rows: readonly Row[]): string {
   if (rows.length === 0) return "";
   const widths = rows.map(([term]) => term.length).filter((width) => width <= TERM_COLUMNS_MAX);
   const indent = 2 + Math.max(...widths, 0) + GAP;

@@ -29,13 +29,13 @@ export function buildProgram(context: Context): SwarmCommand {
 }
 
 function addGroups(root: SwarmCommand, context: Context): void {
-  root.laterGroup("config", "Manage Swarm configs", async (command) => {
+  root.laterGroup("config", "Manage configuration files for services", async (command) => {
     (await import("./commands/config/index.ts")).addConfigCommands(command, context);
   });
   root.laterGroup("context", "Manage contexts: named addresses of swarms", async (command) => {
     (await import("./commands/context/index.ts")).addContextCommands(command, context);
   });
-  root.laterGroup("secret", "Manage Swarm secrets", async (command) => {
+  root.laterGroup("secret", "Manage passwords and keys for services", async (command) => {
     (await import("./commands/secret/index.ts")).addSecretCommands(command, context, "secret");
   });
   root.laterGroup("image", "Manage the images on the nodes", async (command) => {
@@ -47,13 +47,13 @@ function addGroups(root: SwarmCommand, context: Context): void {
   root.laterGroup("network", "Manage networks", async (command) => {
     (await import("./commands/network/index.ts")).addNetworkCommands(command, context);
   });
-  root.laterGroup("node", "Manage Swarm nodes", async (command) => {
+  root.laterGroup("node", "Manage nodes: the machines of the swarm", async (command) => {
     (await import("./commands/node/index.ts")).addNodeCommands(command, context);
   });
   root.laterGroup("notify", "Send the doctor's findings to webhooks", async (command) => {
     (await import("./commands/notify/index.ts")).addNotifyCommands(command, context);
   });
-  root.laterGroup("service", "Manage Swarm services", async (command) => {
+  root.laterGroup("service", "Create, scale and update services", async (command) => {
     (await import("./commands/service/index.ts")).addServiceCommands(command, context);
   });
   root.laterGroup("stack", "Manage applications made of several services", async (command) => {
@@ -71,9 +71,13 @@ function addVerbs(root: SwarmCommand, context: Context): void {
   root.later("apply", "Show what a Compose file would change, and apply it", async (command) => {
     (await import("./commands/apply.ts")).addApply(command, context);
   });
-  root.later("backup", "Write the swarm's whole state to a file", async (command) => {
-    (await import("./commands/backup/index.ts")).addBackup(command, context);
-  });
+  root.later(
+    "backup",
+    "Write the swarm's state to a file, without volume data",
+    async (command) => {
+      (await import("./commands/backup/index.ts")).addBackup(command, context);
+    },
+  );
   root.later("ca", "Display and rotate the root CA", async (command) => {
     (await import("./commands/ca.ts")).addCa(command, context);
   });
@@ -130,18 +134,14 @@ function addVerbs(root: SwarmCommand, context: Context): void {
   });
   root.later(
     "recover",
-    "Start a new cluster after most managers are lost for good",
+    "Regain the quorum after losing most managers for good",
     async (command) => {
       (await import("./commands/recover.ts")).addRecover(command, context);
     },
   );
-  root.later(
-    "rejoin",
-    "Reconnect this node after its own or its managers' address has changed",
-    async (command) => {
-      (await import("./commands/rejoin.ts")).addRejoin(command, context);
-    },
-  );
+  root.later("rejoin", "Reconnect this node after an address has changed", async (command) => {
+    (await import("./commands/rejoin.ts")).addRejoin(command, context);
+  });
   root.later("restore", "Restore a swarm from a backup", async (command) => {
     (await import("./commands/restore.ts")).addRestore(command, context);
   });
@@ -154,13 +154,13 @@ function addVerbs(root: SwarmCommand, context: Context): void {
   root.later("uninstall", "Remove what 'swarm install' set up", async (command) => {
     (await import("./commands/uninstall.ts")).addUninstall(command, context);
   });
-  root.later("unlock", "Unlock swarm", async (command) => {
+  root.later("unlock", "Unlock a manager that autolock has locked", async (command) => {
     (await import("./commands/unlock.ts")).addUnlock(command, context);
   });
   root.later("unlock-key", "Manage the unlock key", async (command) => {
     (await import("./commands/unlock-key.ts")).addUnlockKey(command, context);
   });
-  root.later("update", "Update the swarm", async (command) => {
+  root.later("update", "Change the settings of the swarm", async (command) => {
     (await import("./commands/update.ts")).addUpdate(command, context);
   });
   root.later("upgrade", "Upgrade Skep on all nodes, one at a time, over SSH", async (command) => {

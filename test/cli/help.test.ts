@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import { examplesOf, FIRST_STEPS } from "../../cli/examples.ts";
 import { fullName, type SwarmCommand } from "../../cli/command.ts";
+import { seeAlso } from "../../cli/help-index.ts";
+import { visibleCommands } from "../../cli/help.ts";
 import { buildProgram } from "../../cli/program.ts";
 import { contextOf, runSwarm, words } from "./harness.ts";
 
@@ -43,6 +45,49 @@ describe("help", () => {
       await program.parseAsync(words(line.replace(/ > .*/, "")).slice(1), { from: "user" });
       assert.ok(`${line} `.startsWith(`${ran} `), line);
     }
+  });
+
+  it("lists every command once, on one line, in small groups before the options", async () => {
+    const { out } = await runSwarm(["--help"], undefined);
+    const groups = out.slice(out.indexOf("Set up a swarm:"), out.indexOf("\n\nOptions:"));
+    const rows = groups.split("\n\n").map((group) => group.split("\n").slice(1));
+    assert.ok(
+      rows.every(({ length }) => length <= 7),
+      groups,
+    );
+    assert.deepEqual(
+      rows
+        .flat()
+        .map((row) => row.trim().replace(/ +/, " "))
+        .toSorted(),
+      visibleCommands(buildProgram(contextOf(undefined)))
+        .map((command) => `${command.name()} ${command.description()}`)
+        .toSorted(),
+    );
+  });
+
+  it("names confusable commands before the options", async () => {
+    const pairs = [
+      ["update", "upgrade"],
+      ["restore", "recover"],
+      ["recover", "rejoin"],
+      ["rejoin", "restore"],
+      ["volume recover", "recover"],
+      ["backup", "volume backup"],
+    ];
+    for (const [name, other] of pairs) {
+      const { out } = await runSwarm(words(`${name} --help`), undefined);
+      assert.match(out, new RegExp(`\nSee also:\n(  .*\n)*  swarm ${other}  [^]*\nOptions:`));
+    }
+  });
+
+  it("refers only to commands that exist and refer back", async () => {
+    const names = (await actors(buildProgram(contextOf(undefined)))).map(fullName);
+    for (const name of names)
+      for (const [other] of seeAlso(name)) {
+        assert.ok(names.includes(other) && other !== name, `${name}: ${other}`);
+        assert.ok(new Map(seeAlso(other)).has(name), `${other}: ${name}`);
+      }
   });
 
   it("ends with the examples", async () => {

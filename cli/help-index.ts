@@ -1,0 +1,58 @@
+/** The sections of `swarm --help`. Every top-level command is in exactly one. */
+export const COMMAND_GROUPS: Readonly<Record<string, readonly string[]>> = {
+  "Set up a swarm": ["install", "init", "join-token", "join", "node", "migrate"],
+  "Run applications": ["service", "stack", "apply", "run"],
+  "Provide what applications need": ["network", "volume", "image", "secret", "config"],
+  "See what is running": ["ps", "logs", "top", "dashboard", "info"],
+  "Find problems": ["doctor", "task", "events", "history", "notify"],
+  "Maintain the swarm": ["update", "upgrade", "ca", "unlock", "unlock-key", "leave", "uninstall"],
+  "Back up and recover": ["backup", "restore", "recover", "rejoin"],
+  "Set up this client": ["context", "completion", "version"],
+};
+
+/** Commands that are easily confused, with what sets each apart. The help of one lists the others of its set. */
+const CONFUSABLE: readonly Readonly<Record<string, string>>[] = [
+  {
+    update: "change the settings of the swarm",
+    upgrade: "install another version of Skep on the nodes",
+    "service update": "change a service, such as its image",
+  },
+  {
+    restore: "rebuild the swarm from a backup file",
+    recover: "regain the quorum from a surviving manager",
+    rejoin: "reconnect a node after an address has changed",
+    "volume restore": "fill one volume from an archive",
+    "volume recover": "restore a lost node's volumes on other nodes",
+  },
+  {
+    backup: "save the swarm's state, without volume data",
+    "volume backup": "save the data of one volume now",
+    "volume backups": "list the scheduled backups of volumes",
+  },
+  { "backup verify": "check a swarm backup", "volume backups verify": "check a volume backup" },
+  { join: "add this machine to a swarm", "node add": "add other machines, over SSH" },
+  {
+    "node drain": "move the tasks off a node, which stays a member",
+    "node evict": "replace the tasks of a disconnected node now",
+    "node rm": "remove another node from the swarm",
+    leave: "take this node out of the swarm",
+  },
+  { apply: "show the changes and ask, then deploy", "stack deploy": "deploy without asking" },
+  { run: "run a command in a new task", "service exec": "run a command in a running task" },
+  { "service move": "move one replica with its data", "service rebalance": "even out the tasks" },
+  {
+    events: "follow what happens now",
+    history: "list who changed what",
+    "service history": "list the revisions of one service",
+  },
+  { top: "watch the whole swarm", "task top": "list the processes of one task" },
+  { unlock: "enter the key on a locked manager", "unlock-key": "print or rotate the key" },
+];
+
+/** The commands that may be confused with `name`, such as `swarm update`, and what each is for. */
+export function seeAlso(name: string): readonly (readonly [command: string, purpose: string])[] {
+  const own = name.replace(/^swarm /, "");
+  return CONFUSABLE.filter((set) => own in set)
+    .flatMap((set) => Object.entries(set).filter(([other]) => other !== own))
+    .map(([other, purpose]) => [`swarm ${other}`, purpose]);
+}
