@@ -1,4 +1,4 @@
-import { briefDuration } from "../lib/units.ts";
+import { stepText } from "../lib/options/release.ts";
 import {
   UpdateStatusState,
   type Release,
@@ -22,17 +22,6 @@ export function shareAt(steps: Steps, at: number): number {
 /** The number of slots in a share of `perCent`, rounded up so that the smallest share is one task. */
 export function slotsOf(perCent: number, slots: number): number {
   return Math.ceil((perCent * slots) / 100);
-}
-
-/** A step as users write it: `10%`, `pause 5m`, `wait`. */
-export function stepText(step: ReleaseStep): string {
-  if (step.action === "perCent") return `${step.perCent}%`;
-  return step.action === "pauseNs" ? `pause ${briefDuration(step.pauseNs)}` : "wait";
-}
-
-/** The steps as users write them: `10%, pause 5m, 50%, wait`. */
-export function stepsText(steps: Steps): string {
-  return steps.map(stepText).join(", ");
 }
 
 /** What the status of an update says at step `at`. */

@@ -1,4 +1,5 @@
 import { isHarmlessTmpfsOption } from "../../lib/docker-api/tmpfs.ts";
+import { SERVICE_OPTIONS } from "../../lib/options/table.ts";
 import { tmpfsOptionsOf } from "../../model/tmpfs.ts";
 import { codec } from "../../proto/codec.ts";
 import {
@@ -9,6 +10,7 @@ import {
   type TaskSpec,
 } from "../../proto/generated.ts";
 import { withRegistryAuth, type Workload } from "../../model/workload.ts";
+import { optionValue } from "../translate/extensions.ts";
 
 /** Options of a volume driver can mount any path or device of the node. */
 function mountPrivileges(mount: Mount): readonly string[] {
@@ -22,26 +24,21 @@ function mountPrivileges(mount: Mount): readonly string[] {
   return options.length > 0 ? [`options of the volume ${source}`] : [];
 }
 
-function commonPrivileges({ mounts, capabilityAdd, devices, sysctls }: Workload) {
+function commonPrivileges({ mounts, capabilityAdd, sysctls }: Workload): readonly string[] {
   return [
     ...mounts.flatMap(mountPrivileges),
     ...capabilityAdd.map((capability) => `the capability ${capability}`),
-    ...devices.map((device) => `the device ${device}`),
     ...Object.keys(sysctls).map((key) => `the sysctl ${key}`),
   ];
 }
 
 function containerPrivileges(container: ContainerSpec): readonly string[] {
-  const { privileged, privileges, hostNamespaces, deviceCgroupRules } = container;
-  const { seccomp, apparmor, selinuxContext } = privileges ?? {};
+  const { seccomp, apparmor, selinuxContext } = container.privileges ?? {};
   // An SELinux type such as spc_t is unconfined, and a level gives access to the files of other containers.
   const isRelabelled = Object.values(selinuxContext ?? {}).some(Boolean);
   const isOpen = seccomp || apparmor?.mode === "disabled" || isRelabelled;
   return [
     ...commonPrivileges(container),
-    ...(privileged ? ["a privileged container"] : []),
-    ...hostNamespaces.map((name) => `the node's ${name} namespace`),
-    ...deviceCgroupRules.map((rule) => `the devices ${rule}`),
     ...(isOpen ? ["a container with reduced protection"] : []),
   ];
 }
@@ -78,6 +75,10 @@ export function hostPrivileges(
   networks: readonly string[],
 ): readonly string[] {
   const host = networks.includes("host") ? ["the node's own network"] : [];
+  for (const option of Object.values(SERVICE_OPTIONS))
+    if (option.adminOnly)
+      for (const value of [optionValue({ task }, option) ?? []].flat())
+        host.push(option.adminOnly(typeof value === "string" ? value : "")[1]);
   switch (task?.runtime) {
     case "container":
       return [...host, ...containerPrivileges(task.container)];

@@ -1,4 +1,4 @@
-import { make, type Fields } from "../../proto/codec.ts";
+import { make } from "../../proto/codec.ts";
 import type { ContainerSpec } from "../../proto/generated.ts";
 import { badRequest } from "../request-error.ts";
 import type { JsonObject } from "../json-object.ts";
@@ -30,20 +30,8 @@ function readIsolation(json: JsonObject): string {
   return isolation === "default" ? "" : isolation;
 }
 
-/**
- * Reads `ContainerSpec`. `registryAuth` is the X-Registry-Auth header, which is stored with the spec; `extensions`
- * come from labels of the service.
- */
-export function readContainer(
-  json: JsonObject,
-  registryAuth: string,
-  extensions: Fields<
-    Pick<
-      ContainerSpec,
-      "devices" | "privileged" | "ownEngineSocket" | "hostNamespaces" | "deviceCgroupRules"
-    >
-  > = {},
-): ContainerSpec {
+/** Reads `ContainerSpec`. `registryAuth` is the X-Registry-Auth header, which is stored with the spec. */
+export function readContainer(json: JsonObject, registryAuth: string): ContainerSpec {
   return make("ContainerSpec", {
     ...readWorkload(json),
     image: json.text("Image"),
@@ -54,7 +42,6 @@ export function readContainer(
     tty: json.flag("TTY") ?? false,
     openStdin: json.flag("OpenStdin") ?? false,
     registryAuth,
-    ...extensions,
     isolation: readIsolation(json),
     oomScoreAdj: json.integer("OomScoreAdj"),
   });

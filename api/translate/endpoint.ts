@@ -68,7 +68,9 @@ export function withAddresses(
   labels: Docker.Labels,
 ): EndpointSpec | null {
   const known = spec?.ports.map(labelOf) ?? [];
-  const stray = Object.keys(labels).find((label) => !known.includes(label));
+  const stray = Object.keys(labels).find(
+    (label) => label.startsWith(PORT_LABEL_PREFIX) && !known.includes(label),
+  );
   if (stray !== undefined) {
     const others = known.length > 0 ? `, or use ${known.slice(0, LABELS_NAMED).join(" or ")}` : "";
     throw badRequest(`label "${stray}" names no published port of the service: remove it${others}`);

@@ -38,14 +38,8 @@ function containerOnly(spec: ContainerSpec): Readonly<Record<string, boolean>> {
   };
 }
 
-/**
- * Reads a `ContainerSpec` that describes a process; `extensions` come from labels of the service. Throws 400 on
- * fields that a process does not support.
- */
-export function readProcess(
-  json: JsonObject,
-  extensions: Pick<ProcessSpec, "rootFs" | "devices">,
-): ProcessSpec {
+/** Reads a `ContainerSpec` that describes a process. Throws 400 on fields that a process does not support. */
+export function readProcess(json: JsonObject): ProcessSpec {
   const container = readContainer(json, "");
   const image = container.image.replace(/[:@].*$/s, "");
   if (image !== PROCESS_IMAGE)
@@ -60,5 +54,5 @@ export function readProcess(
   if (command.length === 0)
     throw badRequest("a process service needs a command: give it in ContainerSpec.Args");
   const noNewPrivileges = container.privileges?.noNewPrivileges ?? false;
-  return make("ProcessSpec", { ...readWorkload(json), command, noNewPrivileges, ...extensions });
+  return make("ProcessSpec", { ...readWorkload(json), command, noNewPrivileges });
 }

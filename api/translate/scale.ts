@@ -1,6 +1,6 @@
 import type * as Skep from "../../lib/docker-api/skep-types.ts";
 import type { Autoscale, ExplainScaleResponse } from "../../proto/generated.ts";
-import { autoscaleLabel } from "./autoscale.ts";
+import { AUTOSCALE } from "../../lib/options/autoscale.ts";
 import { timeText } from "./common.ts";
 
 /** How the autoscaler would scale a service now, and its past steps. */
@@ -9,7 +9,7 @@ export function scaleJson(
   { replicas, planned, reason, steps }: ExplainScaleResponse,
 ): Skep.LoadScaling {
   return {
-    Setting: autoscaleLabel(setting),
+    Setting: setting ? AUTOSCALE.format(setting) : "",
     Replicas: replicas,
     Planned: planned,
     Reason: reason,

@@ -8,8 +8,8 @@ import {
 import { badRequest } from "../request-error.ts";
 import { JsonObject } from "../json-object.ts";
 import { optional, some, type Docker } from "./common.ts";
-import { endpointSpecJson, readEndpointSpec, withAddresses } from "./endpoint.ts";
-import { readServiceLabels, serviceLabelsJson } from "./extensions.ts";
+import { endpointSpecJson, portLabelsJson, readEndpointSpec, withAddresses } from "./endpoint.ts";
+import { labelsJson, withOptions } from "./extensions.ts";
 import { Names } from "./names.ts";
 import { readNetworkTarget, readTaskSpec, runtimeWord, taskSpecJson } from "./task-spec.ts";
 
@@ -98,9 +98,10 @@ function readMode(json: JsonObject, defaultReplicas: number) {
 export function serviceSpecJson(spec: ServiceSpec): Docker.ServiceSpec {
   const { task, networksBesideTask: isBeside } = spec;
   const { Networks, ...template } = task ? taskSpecJson(task) : {};
+  const runtime = task?.runtime === "process" && { "skep.runtime": "process" };
   return {
     Name: some(spec.annotations?.name ?? ""),
-    Labels: serviceLabelsJson(spec),
+    Labels: { ...labelsJson("ServiceSpec", spec), ...runtime, ...portLabelsJson(spec.endpoint) },
     TaskTemplate: task
       ? { ...template, Networks: isBeside ? undefined : Networks, Runtime: runtimeWord(task) }
       : {},
@@ -121,30 +122,23 @@ export function readServiceSpec(
   registryAuth: string,
   replicas?: number,
 ): ServiceSpec {
-  const { own, extensions } = readServiceLabels(json.map("Labels"));
+  const labels = json.map("Labels");
   const template = json.object("TaskTemplate") ?? new JsonObject({});
-  const task = readTaskSpec(template, extensions, registryAuth);
+  const task = readTaskSpec(template, labels["skep.runtime"] === "process", registryAuth);
   // Before API 1.44, networks could also be given outside the template.
   const beside = json.list("Networks").map(readNetworkTarget);
-  const { autoscale } = extensions;
-  const defaultReplicas = autoscale
-    ? (replicas ?? Math.max(1, autoscale.replicasMin))
-    : DEFAULT_REPLICAS;
   const networksBesideTask = task.networks.length === 0 && beside.length > 0;
-  return make("ServiceSpec", {
-    annotations: { name: json.text("Name"), labels: own },
+  const labelled = make("ServiceSpec", {
+    annotations: { name: json.text("Name"), labels },
     task: networksBesideTask ? { ...task, networks: beside } : task,
     networksBesideTask,
-    ...readMode(json.object("Mode") ?? new JsonObject({}), defaultReplicas),
     update: readUpdateConfig(json.object("UpdateConfig")),
     rollback: readUpdateConfig(json.object("RollbackConfig")),
-    endpoint: withAddresses(readEndpointSpec(json.object("EndpointSpec")), extensions.portLabels),
-    schedule: extensions.schedule,
-    dependsOn: extensions.dependsOn,
-    release: extensions.release,
-    clientPolicy: extensions.clientPolicy,
-    autoscale,
-    replaceAfter: extensions.replaceAfter,
-    volumeBackup: extensions.volumeBackup,
+    endpoint: withAddresses(readEndpointSpec(json.object("EndpointSpec")), labels),
   });
+  const spec = withOptions("ServiceSpec", labelled);
+  const defaultReplicas = spec.autoscale
+    ? (replicas ?? Math.max(1, spec.autoscale.replicasMin))
+    : DEFAULT_REPLICAS;
+  return { ...spec, ...readMode(json.object("Mode") ?? new JsonObject({}), defaultReplicas) };
 }

@@ -10,7 +10,7 @@ import {
 import type { JsonObject } from "../json-object.ts";
 import { metaJson, optional, some, timeText, type Docker } from "./common.ts";
 import { endpointJson } from "./endpoint.ts";
-import { CONDITIONS } from "./extensions.ts";
+import { DEPENDENCY_CONDITION } from "../../lib/options/values.ts";
 import { Names } from "./names.ts";
 import { serviceSpecJson } from "./service-spec.ts";
 
@@ -85,7 +85,7 @@ function countsJson(counts: ServiceTaskCounts | undefined): Docker.Service["Serv
     Dependencies: some(
       counts.dependencies.map(({ dependency, met }): Docker.DependencyStatus => ({
         Service: dependency?.serviceName ?? "",
-        Condition: CONDITIONS.word(
+        Condition: DEPENDENCY_CONDITION.format(
           dependency?.condition ?? 0,
         ) as Docker.DependencyStatus["Condition"],
         Met: met,

@@ -4,7 +4,7 @@ import type { CaConfig, ClusterSpec, ExternalCa } from "../../proto/generated.ts
 import { badRequest } from "../request-error.ts";
 import { JsonObject } from "../json-object.ts";
 import { driverJson, readDriver, some, type Docker } from "./common.ts";
-import { readSwarmLabels, swarmLabelsJson } from "./extensions.ts";
+import { labelsJson, withOptions } from "./extensions.ts";
 import { DEFAULTS } from "../../lib/defaults.ts";
 import { CLUSTER_NAME, CLUSTER_NAME_REFUSAL } from "../../model/cluster-name.ts";
 
@@ -44,12 +44,7 @@ export function swarmSpecJson(spec: ClusterSpec | null): Docker.SwarmSpec {
   const logDriver = driverJson(spec?.taskDefaults?.logDriver ?? null);
   return {
     Name: spec?.annotations?.name || CLUSTER_NAME,
-    Labels: swarmLabelsJson(spec?.annotations?.labels ?? {}, {
-      strategy: spec?.taskDefaults?.strategy ?? 0,
-      rebalance: spec?.rebalance ?? null,
-      graces: spec?.graces ?? null,
-      volumePolicy: spec?.volumePolicy ?? 0,
-    }),
+    Labels: labelsJson("ClusterSpec", spec),
     Orchestration: { TaskHistoryRetentionLimit: spec?.orchestration?.taskHistoryRetentionLimit },
     Raft: {
       SnapshotInterval: some(raft?.snapshotInterval ?? 0),
@@ -94,10 +89,8 @@ export function readSwarmSpec(json: JsonObject): ClusterSpec {
   const part = (key: string): JsonObject => json.object(key) ?? new JsonObject({});
   const name = json.text("Name") || CLUSTER_NAME;
   if (name !== CLUSTER_NAME) throw badRequest(CLUSTER_NAME_REFUSAL);
-  const { own, extensions } = readSwarmLabels(json.map("Labels"));
-  const { strategy, rebalance, graces, volumePolicy } = extensions;
-  return make("ClusterSpec", {
-    annotations: { name, labels: own },
+  const spec = make("ClusterSpec", {
+    annotations: { name, labels: json.map("Labels") },
     orchestration: {
       taskHistoryRetentionLimit:
         part("Orchestration").integerOf("TaskHistoryRetentionLimit") ?? DEFAULTS.taskHistoryLimit,
@@ -108,12 +101,12 @@ export function readSwarmSpec(json: JsonObject): ClusterSpec {
         part("Dispatcher").integer("HeartbeatPeriod") || DEFAULTS.heartbeatPeriodMs * NS_PER_MS,
     },
     ca: readCa(part("CAConfig")),
-    taskDefaults: { logDriver: readDriver(part("TaskDefaults").object("LogDriver")), strategy },
+    taskDefaults: make("TaskDefaults", {
+      logDriver: readDriver(part("TaskDefaults").object("LogDriver")),
+    }),
     encryption: { autoLockManagers: part("EncryptionConfig").flag("AutoLockManagers") ?? false },
-    rebalance,
-    graces,
-    volumePolicy,
   });
+  return withOptions("ClusterSpec", spec);
 }
 
 /** Clients send zeros for settings that the user has not given, except for the one that may be 0. */

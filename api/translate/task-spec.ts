@@ -10,7 +10,6 @@ import { badRequest, RequestError } from "../request-error.ts";
 import type { JsonObject } from "../json-object.ts";
 import { driverJson, optional, readDriver, some, type Docker } from "./common.ts";
 import { containerJson, readContainer } from "./container.ts";
-import type { ServiceExtensions } from "./extensions.ts";
 import { Names } from "./names.ts";
 import { processJson, readProcess } from "./process.ts";
 import { readRequirements, requirementsJson } from "./resources.ts";
@@ -58,11 +57,8 @@ function placementJson(placement: Placement): Docker.Placement {
   };
 }
 
-function readPlacement(
-  json: JsonObject | undefined,
-  extensions: ServiceExtensions["placement"],
-): Placement | null {
-  if (!json) return extensions ? make("Placement", extensions) : null;
+function readPlacement(json: JsonObject | undefined): Placement | null {
+  if (!json) return null;
   return make("Placement", {
     constraints: json.texts("Constraints"),
     preferences: json.list("Preferences").flatMap((preference) => {
@@ -74,7 +70,6 @@ function readPlacement(
       os: platform.text("OS"),
     })),
     maxReplicas: json.unsigned("MaxReplicas"),
-    ...extensions,
   });
 }
 
@@ -137,7 +132,7 @@ export function taskSpecJson(spec: TaskSpec): Docker.TaskTemplate {
   };
 }
 
-function readRuntime(json: JsonObject, extensions: ServiceExtensions, registryAuth: string) {
+function readRuntime(json: JsonObject, isProcess: boolean, registryAuth: string) {
   const container = json.object("ContainerSpec");
   const attachment = json.object("NetworkAttachmentSpec");
   const word = json.text("Runtime");
@@ -152,30 +147,18 @@ function readRuntime(json: JsonObject, extensions: ServiceExtensions, registryAu
     const containerId = attachment.text("ContainerID");
     return { runtime: "attachment", attachment: { containerId } } as const;
   }
-  if (extensions.runtime === "process" && container) {
-    const { rootFs, devices } = extensions;
-    return { runtime: "process", process: readProcess(container, { rootFs, devices }) } as const;
-  }
   if (!container) return {};
-  const { devices, privileged, ownEngineSocket, hostNamespaces, deviceCgroupRules } = extensions;
-  const own = { devices, privileged, ownEngineSocket, hostNamespaces, deviceCgroupRules };
-  return {
-    runtime: "container",
-    container: readContainer(container, registryAuth, own),
-  } as const;
+  if (isProcess) return { runtime: "process", process: readProcess(container) } as const;
+  return { runtime: "container", container: readContainer(container, registryAuth) } as const;
 }
 
 /** Reads `TaskTemplate`. Throws 400 in Docker's words. */
-export function readTaskSpec(
-  json: JsonObject,
-  extensions: ServiceExtensions,
-  registryAuth: string,
-): TaskSpec {
+export function readTaskSpec(json: JsonObject, isProcess: boolean, registryAuth: string): TaskSpec {
   return make("TaskSpec", {
-    ...readRuntime(json, extensions, registryAuth),
+    ...readRuntime(json, isProcess, registryAuth),
     resources: readRequirements(json.object("Resources")),
     restart: readRestart(json.object("RestartPolicy")),
-    placement: readPlacement(json.object("Placement"), extensions.placement),
+    placement: readPlacement(json.object("Placement")),
     networks: json.list("Networks").map(readNetworkTarget),
     logDriver: readDriver(json.object("LogDriver")),
     forceUpdate: json.unsigned("ForceUpdate"),

@@ -12,6 +12,7 @@ import { addSwarmFlags, applySwarmFlags, type SwarmFlags } from "../flags/swarm.
 import { joinAdvice, tokenOf } from "../render/join-advice.ts";
 
 interface InitFlags extends SwarmFlags, DaemonFlags, AddressFlags {
+  readonly volumePolicy?: string;
   readonly dataPathPort?: number;
   readonly defaultAddrPool?: readonly (readonly string[])[];
   readonly defaultAddrPoolMaskLength?: number;

@@ -1,13 +1,14 @@
 import { updateSwarm } from "../../client/calls/swarm.ts";
 import { oldKeyAdvice, readUnlockKey, unlockAdvice } from "../verbs/unlock-key.ts";
-import { apiOf, UsageError, type SwarmCommand } from "../command.ts";
+import { apiOf, givenFlags, UsageError, type SwarmCommand } from "../command.ts";
 import type { Context } from "../context.ts";
-import { addSwarmFlags, applySwarmFlags, hasSwarmFlags, type SwarmFlags } from "../flags/swarm.ts";
+import { addSwarmFlags, applySwarmFlags, type SwarmFlags } from "../flags/swarm.ts";
 
 /** `swarm update`: changes the swarm's settings. */
 export function addUpdate(command: SwarmCommand, context: Context): void {
   addSwarmFlags(command).action(async (flags: SwarmFlags) => {
-    if (!hasSwarmFlags(flags)) throw new UsageError(command, "nothing to update: give a flag");
+    if (givenFlags(command).length === 0)
+      throw new UsageError(command, "nothing to update: give a flag");
     const api = await apiOf(command, context);
     const old = flags.autolock === false ? await readUnlockKey(api) : "";
     await updateSwarm(api, (spec) => applySwarmFlags(spec, flags), context);

@@ -1,24 +1,12 @@
 import type { Option } from "commander";
 import { SwarmError } from "../../lib/errors.ts";
-import { formatDuration } from "../../lib/units.ts";
-import { VOLUME_POLICY_LABEL } from "../../lib/docker-api/labels.ts";
+import { SWARM_OPTIONS } from "../../lib/options/table.ts";
 import type { ExternalCa, SwarmSpec } from "../../lib/docker-api/types.ts";
 import type { SwarmCommand } from "../command.ts";
-import { STRATEGY_LABEL } from "../spec/extension-labels.ts";
-import { given, isAnyGiven } from "../spec/present.ts";
+import { given } from "../spec/present.ts";
 import { needValue, parseFields } from "./fields.ts";
-import {
-  boolFlag,
-  choiceFlag,
-  durationFlag,
-  intFlag,
-  repeatedFlag,
-  textFlag,
-  uintFlag,
-} from "./option.ts";
-
-/** The placement strategies. Docker has only `spread`. */
-export const STRATEGIES = ["spread", "binpack", "random"];
+import { boolFlag, durationFlag, intFlag, repeatedFlag, uintFlag } from "./option.ts";
+import { addOptionFlags, optionLabels } from "./skep-options.ts";
 
 /** Flags of `init` and `update` that set the cluster's spec. Durations are nanoseconds. */
 export interface SwarmFlags {
@@ -27,17 +15,8 @@ export interface SwarmFlags {
   readonly dispatcherHeartbeat?: number;
   readonly externalCa?: readonly ExternalCa[];
   readonly maxSnapshots?: number;
-  readonly rebalanceInterval?: number;
-  readonly rebalanceMaxMoves?: number;
-  readonly rebalanceWarmUp?: number;
-  readonly rebootGrace?: string;
-  readonly replaceStatefulAfter?: string;
-  readonly replaceStatelessAfter?: string;
-  readonly restartGrace?: string;
   readonly snapshotInterval?: number;
-  readonly strategy?: string;
   readonly taskHistoryLimit?: number;
-  readonly volumePolicy?: string;
 }
 
 /** `--cert-expiry`. */
@@ -58,12 +37,9 @@ export function externalCaFlag(): Option {
   );
 }
 
-function graceFlag(name: string, what: string, byDefault: string): Option {
-  return textFlag(name, `How long ${what}, or "never" (default ${byDefault})`, "duration");
-}
-
-/** Adds {@link SwarmFlags}. */
+/** Adds {@link SwarmFlags} and the flags of the swarm's `skep.` options. */
 export function addSwarmFlags(command: SwarmCommand): SwarmCommand {
+  addOptionFlags(command, SWARM_OPTIONS);
   return command
     .addOption(boolFlag("autolock", "Require an unlock key to start a stopped manager"))
     .addOption(certExpiryFlag())
@@ -76,90 +52,14 @@ export function addSwarmFlags(command: SwarmCommand): SwarmCommand {
     .addOption(externalCaFlag())
     .addOption(uintFlag("max-snapshots", "Number of additional Raft snapshots to retain"))
     .addOption(
-      uintFlag(
-        "rebalance-max-moves",
-        "Maximum number of tasks to rebalance automatically per interval (default 0 = off)",
-      ),
-    )
-    .addOption(
-      durationFlag(
-        "rebalance-interval",
-        "Interval of automatic rebalancing (ns|us|ms|s|m|h) (default 10m)",
-      ),
-    )
-    .addOption(
-      durationFlag(
-        "rebalance-warm-up",
-        "How long a node must be up before tasks are moved to it (ns|us|ms|s|m|h) (default 5m)",
-      ),
-    )
-    .addOption(
-      graceFlag(
-        "reboot-grace",
-        "tasks with data on a machine wait for it after its shutdown",
-        "5m",
-      ),
-    )
-    .addOption(
-      graceFlag(
-        "replace-stateful-after",
-        "a node may be silent before stateful tasks, single replicas and jobs are replaced",
-        "4 heartbeats",
-      ),
-    )
-    .addOption(
-      graceFlag(
-        "replace-stateless-after",
-        "a node may be silent before stateless replicas are replaced",
-        "3s",
-      ),
-    )
-    .addOption(graceFlag("restart-grace", "a node keeps its tasks while swarmd restarts", "2m"))
-    .addOption(
       uintFlag("snapshot-interval", "Number of log entries between Raft snapshots (default 10000)"),
     )
-    .addOption(
-      choiceFlag(
-        "strategy",
-        "Placement strategy of services that name none (spread, binpack, random) (default spread)",
-        STRATEGIES,
-      ),
-    )
-    .addOption(intFlag("task-history-limit", "Task history retention limit (default 5)"))
-    .addOption(
-      choiceFlag(
-        "volume-policy",
-        "What a replica does if it cannot run on the node with its local volumes (start-empty, wait) (default start-empty)",
-        ["start-empty", "wait"],
-      ),
-    ) as SwarmCommand;
-}
-
-/** Whether any flag that changes the spec was given. */
-export function hasSwarmFlags(flags: SwarmFlags): boolean {
-  return isAnyGiven(
-    flags.autolock,
-    flags.certExpiry,
-    flags.dispatcherHeartbeat,
-    flags.externalCa,
-    flags.maxSnapshots,
-    flags.rebalanceInterval,
-    flags.rebalanceMaxMoves,
-    flags.rebalanceWarmUp,
-    flags.rebootGrace,
-    flags.replaceStatefulAfter,
-    flags.replaceStatelessAfter,
-    flags.restartGrace,
-    flags.snapshotInterval,
-    flags.strategy,
-    flags.taskHistoryLimit,
-    flags.volumePolicy,
-  );
+    .addOption(intFlag("task-history-limit", "Task history retention limit (default 5)"));
 }
 
 /** Applies the flags to `spec`. */
 export function applySwarmFlags(spec: SwarmSpec, flags: SwarmFlags): SwarmSpec {
-  const labels = labelsOf(flags);
+  const labels = optionLabels(SWARM_OPTIONS, flags);
   return {
     ...spec,
     ...(Object.keys(labels).length === 0 ? {} : { Labels: { ...spec.Labels, ...labels } }),
@@ -181,23 +81,6 @@ export function applySwarmFlags(spec: SwarmSpec, flags: SwarmFlags): SwarmSpec {
     },
     EncryptionConfig: { ...spec.EncryptionConfig, ...given({ AutoLockManagers: flags.autolock }) },
   } as SwarmSpec;
-}
-
-/** Labels for the settings that Docker's spec has no field for. */
-function labelsOf(flags: SwarmFlags): Readonly<Record<string, string>> {
-  const duration = (value: number | undefined) =>
-    value === undefined ? undefined : formatDuration(value);
-  return given({
-    [STRATEGY_LABEL]: flags.strategy,
-    "skep.rebalance.max-moves": flags.rebalanceMaxMoves?.toString(),
-    "skep.rebalance.interval": duration(flags.rebalanceInterval),
-    "skep.rebalance.warm-up": duration(flags.rebalanceWarmUp),
-    "skep.reboot-grace": flags.rebootGrace,
-    "skep.replace-after.stateful": flags.replaceStatefulAfter,
-    "skep.replace-after.stateless": flags.replaceStatelessAfter,
-    "skep.restart-grace": flags.restartGrace,
-    [VOLUME_POLICY_LABEL]: flags.volumePolicy,
-  }) as Readonly<Record<string, string>>;
 }
 
 /** Parses `--external-ca protocol=cfssl,url=…`. */

@@ -13,10 +13,11 @@ import {
   unlimitedBytesFlag,
   valueFlag,
 } from "../flags/option.ts";
-import { STRATEGIES } from "../flags/swarm.ts";
+import { addOptionFlags } from "../flags/skep-options.ts";
+import { SERVICE_OPTIONS } from "../../lib/options/table.ts";
 import { splitWords } from "../../lib/words.ts";
 
-/** Flags that control the command itself. */
+/** Flags that affect how the command runs, not the service spec. */
 export interface RunFlags {
   readonly detach?: boolean;
   /** Print what would happen instead of doing it. */
@@ -39,7 +40,7 @@ export function addSharedFlags(command: SwarmCommand): SwarmCommand {
   addRolloutFlags(command, "update", [...ACTIONS, "rollback"]);
   addRolloutFlags(command, "rollback", ACTIONS);
   addRestartFlags(command);
-  addExtensionFlags(command);
+  addOptionFlags(command, SERVICE_OPTIONS);
   return command
     .addOption(choiceFlag("endpoint-mode", "Endpoint mode (vip or dnsrr)", ["vip", "dnsrr"]))
     .addOption(cpusFlag("limit-cpu", "Limit CPUs"))
@@ -183,101 +184,4 @@ function addRolloutFlags(
         `Maximum number of tasks in ${kind} simultaneously (0 for all at once) (default 1)`,
       ),
     );
-}
-
-const CONCURRENCIES = ["allow", "forbid", "replace"];
-const EXTERNAL_POLICIES = ["cluster", "local"];
-const PROXY_PROTOCOLS = ["none", "v1", "v2"];
-const SESSION_AFFINITIES = ["none", "client-address"];
-
-/** Adds the flags for settings that Docker does not have. In an update, an empty value removes the setting. */
-export function addExtensionFlags(command: SwarmCommand): SwarmCommand {
-  return command
-    .addOption(
-      listFlag("affinity", "Place near tasks of services with this label (key or key=value)"),
-    )
-    .addOption(listFlag("anti-affinity", "Place apart from tasks of services with this label"))
-    .addOption(
-      textFlag(
-        "autoscale",
-        "Scale by load, as min=2,max=20,cpu=70%,memory=80% (add dry-run to try)",
-      ),
-    )
-    .addOption(
-      listFlag(
-        "depends-on",
-        "Start after SERVICE[:CONDITION]: started (default), healthy or completed",
-      ),
-    )
-    .addOption(
-      listFlag(
-        "device",
-        "Give each task a device of its node (/dev/x[:/dev/y[:rwm]] or a CDI name)",
-      ),
-    )
-    .addOption(
-      choiceFlag(
-        "external-policy",
-        "Route published ports to tasks on any node, or only to local ones (cluster, local)",
-        EXTERNAL_POLICIES,
-      ),
-    )
-    .addOption(boolFlag("privileged", "Give the containers every capability and device"))
-    .addOption(
-      choiceFlag(
-        "proxy-protocol",
-        "PROXY protocol header for connections to published ports (none, v1, v2)",
-        PROXY_PROTOCOLS,
-      ),
-    )
-    .addOption(textFlag("schedule", "Cron expression for the runs of a job"))
-    .addOption(
-      choiceFlag(
-        "schedule-concurrency",
-        "What to do when the previous run has not ended (allow, forbid, replace)",
-        CONCURRENCIES,
-      ),
-    )
-    .addOption(durationFlag("schedule-starting-deadline", "How late a missed run may still start"))
-    .addOption(
-      textFlag(
-        "replace-after",
-        'How long a node may be silent before the tasks on it are replaced, or "never"',
-        "duration",
-      ),
-    )
-    .addOption(textFlag("schedule-time-zone", "IANA name of the schedule's time zone"))
-    .addOption(textFlag("scheduler", "Name of the external scheduler that places the tasks"))
-    .addOption(
-      choiceFlag(
-        "session-affinity",
-        "Send a client's connections to the same task (none, client-address)",
-        SESSION_AFFINITIES,
-      ),
-    )
-    .addOption(
-      choiceFlag(
-        "strategy",
-        "Placement strategy (spread, binpack, random) (default: the swarm's)",
-        STRATEGIES,
-      ),
-    )
-    .addOption(
-      durationFlag("update-deadline", "How long an update may take before its failure action"),
-    )
-    .addOption(
-      textFlag(
-        "update-gate-command",
-        "Command that has to succeed in a new task before an update continues",
-      ),
-    )
-    .addOption(
-      textFlag(
-        "update-gate-metric",
-        'Condition on a metric that must hold for an update to continue ("URL < NUMBER", also <=, >, >=)',
-      ),
-    )
-    .addOption(
-      textFlag("update-steps", 'Steps of an update, such as "10%, pause 5m, 50%, wait"'),
-    ) as SwarmCommand;
 }

@@ -14,10 +14,7 @@ import { present } from "./present.ts";
 import type { CreateFlags } from "./service-flags.ts";
 import { applyShared } from "./shared.ts";
 
-/** The label that selects the process runtime, and the placeholder for its image. */
-const RUNTIME_LABEL = "skep.runtime";
-
-/** Values that the flags refer to, read from the engine and from files. */
+/** The objects and files that the flags name, already looked up. */
 export interface Lookups {
   readonly networks: readonly NetworkAttachment[];
   readonly secrets: readonly SecretReference[];
@@ -40,10 +37,7 @@ export function buildServiceSpec(
   const mode = serviceMode(flags);
   const base: ServiceSpec = {
     ...present({ Name: flags.name }),
-    Labels: {
-      ...toMap(flags.label ?? []),
-      ...(isProcess ? { [RUNTIME_LABEL]: "process" } : {}),
-    },
+    Labels: toMap(flags.label ?? []),
     TaskTemplate: {
       ContainerSpec: container(flags, isProcess ? image : withDefaultTag(image), rest, lookups),
       Resources: {

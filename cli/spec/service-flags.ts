@@ -6,13 +6,12 @@ import type {
 } from "../../lib/docker-api/service-types.ts";
 import type { Port } from "../../lib/docker-api/types.ts";
 import type { FileReference } from "../flags/references.ts";
-import type { ExtensionFlags } from "./extension-labels.ts";
 
 /**
  * Flags that `service create` and `service update` share. Undefined means "not given". Durations are nanoseconds,
  * memory is in bytes, CPUs are nano-CPUs.
  */
-export interface SharedFlags extends ExtensionFlags {
+export interface SharedFlags {
   readonly endpointMode?: string;
   readonly entrypoint?: readonly string[];
   readonly credentialSpec?: string;

@@ -12,7 +12,7 @@ import type {
   UpdateConfig,
 } from "../../lib/docker-api/service-types.ts";
 import { toMap } from "../flags/fields.ts";
-import { withExtensions } from "./extension-labels.ts";
+import { withServiceOptions } from "../flags/skep-options.ts";
 import { given, isAnyGiven, present } from "./present.ts";
 import type { SharedFlags } from "./service-flags.ts";
 
@@ -35,7 +35,7 @@ const DEFAULT_UPDATE_CONFIG: UpdateConfig = {
 export function applyShared(spec: ServiceSpec, flags: SharedFlags): ServiceSpec {
   return {
     ...spec,
-    Labels: withExtensions(spec.Labels, flags),
+    Labels: withServiceOptions(spec.Labels, flags),
     TaskTemplate: applyTask(spec.TaskTemplate, flags),
     ...given({
       UpdateConfig: rollout(spec.UpdateConfig, {
@@ -83,7 +83,7 @@ function applyTask(task: TaskTemplate, flags: SharedFlags): TaskTemplate {
   };
 }
 
-/** A new driver starts without options. Options alone are for the current driver, or else for the engine's default. */
+/** `--log-driver` resets the options. `--log-opt` alone applies to the current or the default driver. */
 function logDriver(
   current: TaskTemplate["LogDriver"],
   flags: SharedFlags,
@@ -167,7 +167,7 @@ function healthcheck(
     return { Test: ["NONE"] };
   }
   if (!isChanged) return current;
-  // A disabled health check is enabled again with the image's command.
+  // Re-enabling a disabled health check falls back to the image's command.
   const before = current?.Test?.[0] === "NONE" ? { ...current, Test: [] } : current;
   return present({ ...before, ...changes }) as Healthcheck;
 }

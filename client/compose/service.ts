@@ -1,5 +1,7 @@
 import { withPortLabels } from "../../lib/docker-api/port-labels.ts";
 import { isSwarmError } from "../../lib/errors.ts";
+import { isSkepLabel, optionOf, unknownLabel } from "../../lib/options/labels.ts";
+import { SERVICE_OPTIONS } from "../../lib/options/table.ts";
 import type { ServiceSpec } from "../../lib/docker-api/service-types.ts";
 import type { Build } from "./build.ts";
 import { containerSpec } from "./container.ts";
@@ -70,6 +72,9 @@ export function serviceSpec(
     ...(rollback && { RollbackConfig: rollback }),
     EndpointSpec: endpointOf(service, deploy, context),
   };
+  const skepLabels = Object.keys(spec.Labels ?? {}).filter(isSkepLabel);
+  const unknown = skepLabels.find((label) => !optionOf(SERVICE_OPTIONS, label));
+  if (unknown) deploy.error("labels", unknownLabel(SERVICE_OPTIONS, unknown));
   const result = withKeys(withAddresses(spec, service), service, context);
   deploy.finish();
   service.finish();

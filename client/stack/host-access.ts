@@ -1,13 +1,6 @@
 /** What `--allow-privileged` can give to a service, and how a deployment changes that. */
-import {
-  DEVICE_RULES_LABEL,
-  DEVICES_LABEL,
-  entriesOf,
-  HOST_NAMESPACES_LABEL,
-  NODE_NETWORKS,
-  PRIVILEGED_LABEL,
-  reservedGpus,
-} from "../../lib/docker-api/host-access.ts";
+import { entriesOf, NODE_NETWORKS, reservedGpus } from "../../lib/docker-api/host-access.ts";
+import { SERVICE_OPTIONS } from "../../lib/options/table.ts";
 import type { ServiceSpec } from "../../lib/docker-api/service-types.ts";
 import type { HostAccessChange } from "../../lib/docker-api/stack-types.ts";
 import { isHarmlessTmpfsOption } from "../../lib/docker-api/tmpfs.ts";
@@ -28,13 +21,12 @@ function accessOf(
     words.join("="),
   );
   return new Set([
-    ...(labels?.[PRIVILEGED_LABEL] === "true" ? ["privileged"] : []),
-    ...networks.filter((name) => NODE_NETWORKS.includes(name)).map((name) => `network=${name}`),
-    ...entriesOf(labels?.[HOST_NAMESPACES_LABEL]).map(
-      (name) => `${name === "user" ? "userns" : name}=host`,
+    ...Object.entries(SERVICE_OPTIONS).flatMap(([label, { adminOnly }]) =>
+      adminOnly && labels?.[label] !== "false"
+        ? entriesOf(labels?.[label]).map((value) => adminOnly(value)[0])
+        : [],
     ),
-    ...entriesOf(labels?.[DEVICES_LABEL]).map((device) => `device=${device}`),
-    ...entriesOf(labels?.[DEVICE_RULES_LABEL]).map((rule) => `device-cgroup-rule=${rule}`),
+    ...networks.filter((name) => NODE_NETWORKS.includes(name)).map((name) => `network=${name}`),
     ...(gpus > 0 ? [`gpus=${gpus}`] : []),
     ...(seccomp === "default" ? [] : [`seccomp=${seccomp}`]),
     ...(privileges?.AppArmor?.Mode === "disabled" ? ["apparmor=unconfined"] : []),

@@ -96,7 +96,7 @@ volumes: { rows: {} }
     const deploy = ["stack", "deploy", "--resolve-image", "never", "-d", "app"];
     const labels = async (): Promise<string> =>
       succeeds("service", "inspect", "-f", "{{json .Spec.Labels}}", "app_web");
-    const access = "access to its nodes: privileged, network=host, pid=host";
+    const access = "access to its nodes: privileged, pid=host, network=host";
     const first = await swarm(...deploy);
     assert.equal(first.status, 0);
     assert.equal(first.err.match(/has no effect without .* --allow-privileged/g)?.length, 3);

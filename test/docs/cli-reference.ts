@@ -1,12 +1,14 @@
 /** Generates docs/cli-reference.md from the commands: `npm run docs`. */
-import { writeFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { fullName, type SwarmCommand } from "../../cli/command.ts";
 import { examplesOf } from "../../cli/examples.ts";
+import { seeAlso } from "../../cli/help-index.ts";
 import { optionRows, usageLine, visibleCommands } from "../../cli/help.ts";
 import { buildProgram } from "../../cli/program.ts";
 import { contextOf } from "../cli/harness.ts";
 import { ROOT } from "./blocks.ts";
+import { API_FILE, withOptionTables } from "./option-tables.ts";
 
 export const REFERENCE_FILE = path.join(ROOT, "docs", "cli-reference.md");
 
@@ -34,6 +36,7 @@ async function sections(command: SwarmCommand): Promise<readonly string[]> {
   const parts = [
     `## ${name}`,
     `\`${usageLine(command)}\`: ${prose(command.description())}`,
+    ...table("see also", seeAlso(name)),
     ...table("flag", optionRows(command)),
     ...table(
       "example",
@@ -51,5 +54,7 @@ export async function cliReference(): Promise<string> {
   return `${HEAD}\n${parts.join("\n\n")}\n`;
 }
 
-if (process.argv[1] === import.meta.filename)
+if (process.argv[1] === import.meta.filename) {
+  writeFileSync(API_FILE, withOptionTables(readFileSync(API_FILE, "utf8")));
   void cliReference().then((text) => writeFileSync(REFERENCE_FILE, text));
+}

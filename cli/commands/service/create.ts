@@ -45,14 +45,6 @@ export function addServiceCreate(command: SwarmCommand, context: Context): void 
       ),
     )
     .addOption(textFlag("name", "Service name"))
-    .addOption(
-      choiceFlag(
-        "runtime",
-        "Runtime of the tasks: container, or process (no image: -- COMMAND [ARG...]) " +
-          "(default container)",
-        ["container", "process"],
-      ),
-    )
     .action(async (image: string, first: string | undefined, rest: string[], flags: AllFlags) => {
       const operands = [image, first, ...rest].filter((operand) => operand !== undefined);
       await runCreate(operands, flags, await apiOf(command, context), context);

@@ -2,8 +2,9 @@
 import { isDockersTmpfsOption } from "../../../lib/docker-api/tmpfs.ts";
 import { STICKY, unpinnedVolumes } from "../../views/volumes.ts";
 import type { Obstacle } from "../../hosts/prerequisites.ts";
-import { PORT_LABEL_PREFIX } from "../../../lib/docker-api/port-labels.ts";
-import { SCHEDULE_LABEL, STACK_LABEL } from "../../../lib/docker-api/labels.ts";
+import { isSkepLabel, optionOf } from "../../../lib/options/labels.ts";
+import { SERVICE_OPTIONS } from "../../../lib/options/table.ts";
+import { STACK_LABEL } from "../../../lib/docker-api/labels.ts";
 import {
   constraintsOf,
   dataOf,
@@ -22,31 +23,16 @@ import { copiesText, onlyHost } from "./volumes.ts";
 /** A rule: when it applies, its cause and its remedy. */
 type Rule = readonly [applies: unknown, cause: string, remedy: string];
 
-/** Skep's labels without which a service would do harm, or not run, in Docker. A final dot matches what follows. */
-const ESSENTIAL_LABELS: readonly (readonly [label: string, what: string])[] = [
-  ["skep.runtime", "run processes without a container"],
-  ["skep.devices", "give devices to a service"],
-  ["skep.privileged", "run a service privileged"],
-  ["skep.host-namespaces", "run a service in namespaces of its node"],
-  ["skep.device-cgroup-rules", "give device cgroup rules to a service"],
-  [SCHEDULE_LABEL, "run a job on a schedule"],
-  ["skep.scheduler", "use an external scheduler"],
-  ["skep.network.proxy-protocol", "send the PROXY protocol"],
-  [PORT_LABEL_PREFIX, "publish a port on some addresses only"],
-];
-
 function applied(Subject: string, rules: readonly Rule[]): readonly Obstacle[] {
   return rules.flatMap(([applies, Cause, Remedy]) => (applies ? { Subject, Cause, Remedy } : []));
 }
 
 function skepLabels(labels: object | null | undefined): readonly string[] {
-  return Object.keys(labels ?? {}).filter((label) => label.startsWith("skep."));
+  return Object.keys(labels ?? {}).filter(isSkepLabel);
 }
 
 function essential(label: string): string | undefined {
-  return ESSENTIAL_LABELS.find(([name]) =>
-    name.endsWith(".") ? label.startsWith(name) : label === name,
-  )?.[1];
+  return optionOf(SERVICE_OPTIONS, label)?.blocksExport;
 }
 
 function serviceBlockers(service: MovedService, target: Product): readonly Obstacle[] {

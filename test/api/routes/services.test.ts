@@ -341,12 +341,20 @@ describe("/services", () => {
         { ...process, OpenStdin: true },
         /cannot have ContainerSpec.OpenStdin/,
       ],
-      [{ "skep.runtime": "process", "skep.privileged": "true" }, process, /is for containers/],
-      [{ "skep.runtime": "process", "skep.host-namespaces": "pid" }, process, /is for containers/],
+      [{ "skep.runtime": "process", "skep.privileged": "true" }, process, /container, not process/],
+      [
+        { "skep.runtime": "process", "skep.host-namespaces": "pid" },
+        process,
+        /container, not process/,
+      ],
       [{ "skep.engine-socket": "theirs" }, { Image: "x" }, /"theirs" is not own/],
-      [{ "skep.runtime": "process", "skep.engine-socket": "own" }, process, /is for containers/],
+      [
+        { "skep.runtime": "process", "skep.engine-socket": "own" },
+        process,
+        /container, not process/,
+      ],
       [{ "skep.privileged": "yes" }, { Image: "x" }, /"yes" is neither true nor false/],
-      [{ "skep.schedule.concurrency": "forbid" }, process, /need skep.schedule/],
+      [{ "skep.schedule.concurrency": "forbid" }, process, /needs skep.schedule/],
     ];
     for (const [Labels, ContainerSpec, message] of cases) {
       const spec = { Name: "x", Labels, TaskTemplate: { ContainerSpec } };

@@ -95,6 +95,10 @@ describe("values of a Compose file", () => {
       assert.equal(containerOf(service(`read_only: ${word}`)).ReadOnly, true);
     assert.equal(containerOf(service("init: off")).Init, false);
     assert.match(refusal(service("init: maybe")), /4:5: .*init: "maybe" is neither true nor false/);
+    assert.match(
+      refusal(service("deploy: { labels: { skep.volme: sticky } }")),
+      /4:15: .*deploy.labels: unknown label "skep.volme".*did you mean skep.volume\?/,
+    );
   });
 
   it("treat 22:22 as a port mapping, not as a YAML 1.1 number", () => {

@@ -1,8 +1,18 @@
-import { isSwarmError } from "../../lib/errors.ts";
-import { briefDuration, parseDuration } from "../../lib/units.ts";
-import { make } from "../../proto/codec.ts";
-import type { Autoscale, ScaleMetric } from "../../proto/generated.ts";
-import { badRequest } from "../request-error.ts";
+import { isSwarmError } from "../errors.ts";
+import { briefDuration, parseDuration } from "../units.ts";
+import { refuse, type ValueType } from "./values.ts";
+
+const DEFAULTS = {
+  replicasMin: 1,
+  replicasMax: 0,
+  cpuPerCent: 0,
+  memoryPerCent: 0,
+  dryRun: false,
+  coolDownNs: 0,
+  metric: null as { readonly url: string; readonly perTask: number } | null,
+  connectionsPerTask: 0,
+};
+type Autoscale = Readonly<typeof DEFAULTS>;
 
 /** Settings whose value is a number: the field that each is stored in, and the form of its value. */
 const NUMBERS = {
@@ -20,8 +30,6 @@ const METRIC_FORM = '"metric=URL / NUMBER"';
 
 const isNumber = (name: string): name is keyof typeof NUMBERS => Object.hasOwn(NUMBERS, name);
 
-const invalid = (text: string): Error => badRequest(`invalid skep.autoscale: ${text}`);
-
 function readCoolDown(value: string): number {
   try {
     const nanoseconds = parseDuration(value);
@@ -29,58 +37,46 @@ function readCoolDown(value: string): number {
   } catch (error) {
     if (!isSwarmError(error)) throw error;
   }
-  throw invalid(`"${COOL_DOWN}=${value}" is not a duration like 5m or 90s`);
+  return refuse(`"${COOL_DOWN}=${value}" is not a duration like 5m or 90s`);
 }
 
-function readMetric(text: string): ScaleMetric {
+function readMetric(text: string): Autoscale["metric"] {
   const [, url = "", perTask = ""] = /^(\S+)\s+\/\s*(\S+)$/.exec(text.trim()) ?? [];
   if (url === "" || !(Number(perTask) > 0))
-    throw invalid(
+    refuse(
       `"metric=${text}" is not of the form ${METRIC_FORM}, with how much of the metric one task ` +
         "can take. It comes last",
     );
-  return make("ScaleMetric", { url, perTask: Number(perTask) });
+  return { url, perTask: Number(perTask) };
 }
 
-/** The setting that the label `skep.autoscale` describes; null if it is empty. Throws 400. */
-export function readAutoscale(label: string): Autoscale | null {
+function parse(label: string): Autoscale | null {
   if (label.trim() === "") return null;
   const [metricText, metric] = METRIC.exec(label) ?? [];
-  const read = {
-    replicasMin: 1,
-    replicasMax: 0,
-    cpuPerCent: 0,
-    memoryPerCent: 0,
-    connectionsPerTask: 0,
-    coolDownNs: 0,
-    dryRun: false,
-    metric: metric === undefined ? null : readMetric(metric),
-  };
+  const read = { ...DEFAULTS, metric: metric === undefined ? null : readMetric(metric) };
   const others = label.slice(0, label.length - (metricText?.length ?? 0));
   const seen = new Set<string>();
   for (const part of others === "" ? [] : others.split(",").map((text) => text.trim())) {
     const [name = "", value] = part.split("=", 2);
-    if (seen.has(name)) throw invalid(`"${name}" is given twice`);
+    if (seen.has(name)) refuse(`"${name}" is given twice`);
     seen.add(name);
     if (name === DRY_RUN && value === undefined) read.dryRun = true;
     else if (name === COOL_DOWN) read.coolDownNs = readCoolDown(value ?? "");
     else if (isNumber(name)) {
       const [field, form, example] = NUMBERS[name];
       const [, digits] = form.exec(value ?? "") ?? [];
-      if (digits === undefined) throw invalid(`"${part}" is not of the form ${example}`);
+      if (digits === undefined) refuse(`"${part}" is not of the form ${example}`);
       read[field] = Number(digits);
     } else {
       const examples = Object.values(NUMBERS).map(([, , example]) => example);
       const known = [...examples, `${COOL_DOWN}=5m`, DRY_RUN, METRIC_FORM].join(", ");
-      throw invalid(`"${part}" is not one of its settings: ${known}`);
+      refuse(`"${part}" is not one of its settings: ${known}`);
     }
   }
-  return make("Autoscale", read);
+  return read;
 }
 
-/** The label for `autoscale`; empty if there is none. */
-export function autoscaleLabel(autoscale: Autoscale | null): string {
-  if (!autoscale) return "";
+function format(autoscale: Autoscale): string {
   const { replicasMin, replicasMax, cpuPerCent, memoryPerCent } = autoscale;
   const { connectionsPerTask, coolDownNs, dryRun, metric } = autoscale;
   const parts = [`min=${replicasMin}`, `max=${replicasMax}`];
@@ -92,3 +88,6 @@ export function autoscaleLabel(autoscale: Autoscale | null): string {
   if (metric) parts.push(`metric=${metric.url} / ${metric.perTask}`);
   return parts.join(",");
 }
+
+/** The value type of `skep.autoscale`. */
+export const AUTOSCALE: ValueType<Autoscale | null> = { kind: "string", parse, format };

@@ -1,0 +1,49 @@
+/** The flags of lib/options/table.ts, and the labels that they set. */
+import { Option, type Command } from "commander";
+import { isSkepLabel } from "../../lib/options/labels.ts";
+import { SERVICE_OPTIONS, type OptionTable } from "../../lib/options/table.ts";
+import { formatDuration } from "../../lib/units.ts";
+import { boolFlag, choiceFlag, durationFlag, listFlag, textFlag, uintFlag } from "./option.ts";
+
+type Labels = Readonly<Record<string, string>>;
+type FlagValues = Readonly<Record<string, string | number | boolean | readonly string[]>>;
+
+const FLAG_KINDS = {
+  string: textFlag,
+  list: listFlag,
+  bool: boolFlag,
+  uint: uintFlag,
+  duration: durationFlag,
+  grace: (name: string, help: string): Option => textFlag(name, help, "duration"),
+};
+
+/** Adds the flags of `table`. */
+export function addOptionFlags(command: Command, table: OptionTable): void {
+  for (const { flag, help, type, createOnly } of Object.values(table)) {
+    if (!flag || (createOnly && command.name() !== "create")) continue;
+    if (typeof type.kind === "string") command.addOption(FLAG_KINDS[type.kind](flag, help));
+    else command.addOption(choiceFlag(flag, `${help} (${type.kind.join(", ")})`, type.kind));
+  }
+}
+
+/** The labels for the flags that were given. An empty value clears the option. */
+export function optionLabels(table: OptionTable, flags: object): Labels {
+  const labels: Record<string, string> = {};
+  for (const [label, { flag, type, needs }] of Object.entries(table)) {
+    if (needs && labels[needs] === "") labels[label] = "";
+    const value = flag && (flags as FlagValues)[new Option(`--${flag}`).attributeName()];
+    if (value === undefined) continue;
+    // The swarm's zeros are sent, because `init --force-new-cluster` keeps the old value of an empty label.
+    const isDefault = value === 0 && table === SERVICE_OPTIONS && !type.parse("0");
+    if (value === false || isDefault) labels[label] = "";
+    else if (typeof value === "object") labels[label] = value.filter(Boolean).join(",");
+    else labels[label] = type.kind === "duration" ? formatDuration(Number(value)) : String(value);
+  }
+  return labels;
+}
+
+/** A service's labels, with the options that `flags` set and without those that they clear. */
+export function withServiceOptions(labels: Labels | null | undefined, flags: object): Labels {
+  const all = Object.entries({ ...labels, ...optionLabels(SERVICE_OPTIONS, flags) });
+  return Object.fromEntries(all.filter(([label, text]) => text !== "" || !isSkepLabel(label)));
+}

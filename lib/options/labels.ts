@@ -1,0 +1,23 @@
+import { PORT_LABEL_PREFIX } from "../docker-api/port-labels.ts";
+import { nearest } from "../nearest.ts";
+import type { OptionTable, SkepOption } from "./table.ts";
+
+const ANY_PORT = "PORT/PROTOCOL";
+
+/** Whether the label has the reserved prefix. */
+export const isSkepLabel = (label: string): boolean => label.startsWith("skep.");
+
+/** The row of a `skep.` label. */
+export function optionOf(table: OptionTable, label: string): SkepOption | undefined {
+  return table[label.startsWith(PORT_LABEL_PREFIX) ? PORT_LABEL_PREFIX + ANY_PORT : label];
+}
+
+/** The error message for a `skep.` label that `table` lacks. Suggests the option with the nearest label or flag. */
+export function unknownLabel(table: OptionTable, label: string): string {
+  const spellings = new Map(Object.keys(table).map((known) => [known, known]));
+  for (const [known, { flag }] of Object.entries(table))
+    if (flag) spellings.set(`skep.${flag}`, known);
+  const near = nearest(label.replace(/\d{1,5}\/[a-z]{3,4}$/, ANY_PORT), spellings.keys());
+  const advice = near ? `did you mean ${spellings.get(near)}?` : "docs/api.md lists its labels";
+  return `unknown label "${label}": the prefix skep. is reserved; ${advice}`;
+}

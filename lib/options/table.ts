@@ -1,0 +1,291 @@
+/** Settings for which Docker's API has no field. They travel as `skep.` labels and are stored in protobuf fields. */
+import { briefDuration } from "../units.ts";
+import { AUTOSCALE } from "./autoscale.ts";
+import { METRIC_GATE, STEPS } from "./release.ts";
+import * as values from "./values.ts";
+
+/** One row. Flags, API translation, role checks, `migrate export` and the manual derive from it. */
+export interface SkepOption {
+  /**
+   * Path in `ServiceSpec` or `ClusterSpec`. The name of a oneof stands for the member that is set. Absent if the label
+   * changes how Docker's own fields are read (api/translate/service-spec.ts).
+   */
+  readonly field?: string;
+  readonly type: values.ValueType;
+  /** Flag of `service create` and `service update`, or of `init` and `update`. */
+  readonly flag?: string;
+  /** `service update` does not have the flag. */
+  readonly createOnly?: true;
+  readonly help: string;
+  /** A label that must be set too. Clearing that one with its flag also clears this one. */
+  readonly needs?: string;
+  /** Requires the admin role. Describes the access to the node that one value gives. The field must be in `task`. */
+  readonly adminOnly?: (value: string) => readonly [inPlan: string, inRefusal: string];
+  /** Set if Docker would run the service wrongly without the option. Completes "Docker cannot …". */
+  readonly blocksExport?: string;
+}
+
+/** Options by label. */
+export type OptionTable = Readonly<Record<string, SkepOption>>;
+
+const STRATEGY = values.choice("", "spread", "binpack", "random");
+
+export const SERVICE_OPTIONS: OptionTable = {
+  "skep.runtime": {
+    type: values.choice("container", "process"),
+    flag: "runtime",
+    help: "Runtime of the tasks, container by default. A process has no image: -- COMMAND [ARG...]",
+    createOnly: true,
+    blocksExport: "run processes without a container",
+  },
+  "skep.root-fs": {
+    field: "task.process.rootFs",
+    type: values.TEXT,
+    help: "Root file system: the absolute path of a directory or tar file on the node",
+  },
+  "skep.privileged": {
+    field: "task.container.privileged",
+    type: values.BOOLEAN,
+    flag: "privileged",
+    help: "Give the containers every capability and device",
+    adminOnly: () => ["privileged", "a privileged container"],
+    blocksExport: "run a service privileged",
+  },
+  "skep.host-namespaces": {
+    field: "task.container.hostNamespaces",
+    type: values.LIST,
+    help: "Namespaces to share with the node: cgroup, ipc, pid, user, uts",
+    adminOnly: (ns) => [`${ns === "user" ? "userns" : ns}=host`, `the node's ${ns} namespace`],
+    blocksExport: "run a service in namespaces of its node",
+  },
+  "skep.devices": {
+    field: "task.runtime.devices",
+    type: values.LIST,
+    flag: "device",
+    help: "Give each task a device of its node (/dev/x[:/dev/y[:rwm]] or a CDI name)",
+    adminOnly: (device) => [`device=${device}`, `the device ${device}`],
+    blocksExport: "give devices to a service",
+  },
+  "skep.device-cgroup-rules": {
+    field: "task.container.deviceCgroupRules",
+    type: values.LIST,
+    help: 'Device cgroup rules, such as "c 189:* rwm"',
+    adminOnly: (rule) => [`device-cgroup-rule=${rule}`, `the devices ${rule}`],
+    blocksExport: "give device cgroup rules to a service",
+  },
+  "skep.engine-socket": {
+    field: "task.container.ownEngineSocket",
+    type: values.keyword("own"),
+    help: "Connect a bind mount of the engine's socket to the engine itself instead of Skep",
+  },
+  "skep.strategy": {
+    field: "task.placement.strategy",
+    type: STRATEGY,
+    flag: "strategy",
+    help: "Placement strategy, by default the swarm's",
+  },
+  "skep.affinity": {
+    field: "task.placement.affinities",
+    type: values.affinities(false),
+    flag: "affinity",
+    help: "Place near tasks of services with this label (key or key=value)",
+  },
+  "skep.anti-affinity": {
+    field: "task.placement.affinities",
+    type: values.affinities(true),
+    flag: "anti-affinity",
+    help: "Place apart from tasks of services with this label",
+  },
+  "skep.scheduler": {
+    field: "task.placement.scheduler",
+    type: values.TEXT,
+    flag: "scheduler",
+    help: "Name of the external scheduler that places the tasks",
+    blocksExport: "use an external scheduler",
+  },
+  "skep.volume": {
+    field: "task.placement.stickyVolumes",
+    type: values.keyword("sticky"),
+    help: "Return a replica to the node that holds the local volumes of its slot",
+  },
+  "skep.schedule": {
+    field: "schedule.cron",
+    type: values.TEXT,
+    flag: "schedule",
+    help: "Cron expression for the runs of a job",
+    blocksExport: "run a job on a schedule",
+  },
+  "skep.schedule.time-zone": {
+    field: "schedule.timeZone",
+    type: values.TEXT,
+    flag: "schedule-time-zone",
+    help: "IANA name of the schedule's time zone",
+    needs: "skep.schedule",
+  },
+  "skep.schedule.concurrency": {
+    field: "schedule.concurrency",
+    type: values.choice("allow", "forbid", "replace"),
+    flag: "schedule-concurrency",
+    help: "What to do when the previous run has not ended",
+    needs: "skep.schedule",
+  },
+  "skep.schedule.starting-deadline": {
+    field: "schedule.startingDeadlineNs",
+    type: values.DURATION,
+    flag: "schedule-starting-deadline",
+    help: "How late a missed run may still start",
+    needs: "skep.schedule",
+  },
+  "skep.depends-on": {
+    field: "dependsOn",
+    type: values.DEPENDENCIES,
+    flag: "depends-on",
+    help: "Start after SERVICE[:CONDITION]: started (default), healthy or completed",
+  },
+  "skep.update.deadline": {
+    field: "release.deadlineNs",
+    type: { ...values.DURATION, format: briefDuration },
+    flag: "update-deadline",
+    help: "How long an update may take before its failure action",
+  },
+  "skep.update.gate.command": {
+    field: "release.gateCommand",
+    type: values.TEXT,
+    flag: "update-gate-command",
+    help: "Command that has to succeed in a new task before an update continues",
+  },
+  "skep.update.gate.metric": {
+    field: "release.gateMetric",
+    type: METRIC_GATE,
+    flag: "update-gate-metric",
+    help: 'Condition on a metric that must hold for an update to continue ("URL < NUMBER", also <=, >, >=)',
+  },
+  "skep.update.steps": {
+    field: "release.steps",
+    type: STEPS,
+    flag: "update-steps",
+    help: 'Steps of an update, such as "10%, pause 5m, 50%, wait"',
+  },
+  "skep.network.external-policy": {
+    field: "clientPolicy.externalPolicy",
+    type: values.choice("cluster", "local"),
+    flag: "external-policy",
+    help: "Route published ports to tasks on any node, or only to local ones",
+  },
+  "skep.network.proxy-protocol": {
+    field: "clientPolicy.proxyProtocol",
+    type: values.choice("none", "v1", "v2"),
+    flag: "proxy-protocol",
+    help: "PROXY protocol header for connections to published ports",
+    blocksExport: "send the PROXY protocol",
+  },
+  "skep.network.session-affinity": {
+    field: "clientPolicy.sessionAffinity",
+    type: values.choice("none", "client-address"),
+    flag: "session-affinity",
+    help: "Send a client's connections to the same task",
+  },
+  "skep.publish.PORT/PROTOCOL": {
+    type: values.LIST,
+    help: "IP addresses, subnets and interfaces on which nodes publish the port",
+    blocksExport: "publish a port on some addresses only",
+  },
+  "skep.autoscale": {
+    field: "autoscale",
+    type: AUTOSCALE,
+    flag: "autoscale",
+    help: "Scale by load, as min=2,max=20,cpu=70%,memory=80% (add dry-run to try)",
+  },
+  "skep.replace-after": {
+    field: "replaceAfter",
+    type: values.GRACE,
+    flag: "replace-after",
+    help: 'How long a node may be silent before the tasks on it are replaced, or "never"',
+  },
+  "skep.backup.schedule": {
+    field: "volumeBackup.cron",
+    type: values.TEXT,
+    help: "Cron expression for backups of the local volumes",
+  },
+  "skep.backup.time-zone": {
+    field: "volumeBackup.timeZone",
+    type: values.TEXT,
+    help: "IANA name of the backup schedule's time zone",
+    needs: "skep.backup.schedule",
+  },
+  "skep.backup.command": {
+    field: "volumeBackup.command",
+    type: values.TEXT,
+    help: "Command to run in the task before each backup",
+    needs: "skep.backup.schedule",
+  },
+  "skep.backup.keep": {
+    field: "volumeBackup.keep",
+    type: values.count(1, 9999),
+    help: "Number of backups to keep",
+    needs: "skep.backup.schedule",
+  },
+  "skep.backup.stop": {
+    field: "volumeBackup.stop",
+    type: values.BOOLEAN,
+    help: "Stop the task for the backup",
+    needs: "skep.backup.schedule",
+  },
+};
+
+export const SWARM_OPTIONS: OptionTable = {
+  "skep.strategy": {
+    field: "taskDefaults.strategy",
+    type: STRATEGY,
+    flag: "strategy",
+    help: "Placement strategy of services that name none, spread by default",
+  },
+  "skep.rebalance.max-moves": {
+    field: "rebalance.movesMax",
+    type: values.count(0, 999_999),
+    flag: "rebalance-max-moves",
+    help: "Maximum number of tasks to rebalance automatically per interval (default 0 = off)",
+  },
+  "skep.rebalance.interval": {
+    field: "rebalance.intervalNs",
+    type: values.DURATION,
+    flag: "rebalance-interval",
+    help: "Interval of automatic rebalancing (default 10m)",
+  },
+  "skep.rebalance.warm-up": {
+    field: "rebalance.warmUpNs",
+    type: values.OPTIONAL_DURATION,
+    flag: "rebalance-warm-up",
+    help: "How long a node must be up before tasks are moved to it (default 5m)",
+  },
+  "skep.replace-after.stateless": {
+    field: "graces.stateless",
+    type: values.GRACE,
+    flag: "replace-stateless-after",
+    help: 'How long a node may be silent before stateless replicas are replaced, or "never" (default 3s)',
+  },
+  "skep.replace-after.stateful": {
+    field: "graces.stateful",
+    type: values.GRACE,
+    flag: "replace-stateful-after",
+    help: 'How long a node may be silent before stateful tasks, single replicas and jobs are replaced, or "never" (default 4 heartbeats)',
+  },
+  "skep.restart-grace": {
+    field: "graces.restart",
+    type: values.GRACE,
+    flag: "restart-grace",
+    help: 'How long a node keeps its tasks while swarmd restarts, or "never" (default 2m)',
+  },
+  "skep.reboot-grace": {
+    field: "graces.reboot",
+    type: values.GRACE,
+    flag: "reboot-grace",
+    help: 'How long tasks with data on a machine wait for it after its shutdown, or "never" (default 5m)',
+  },
+  "skep.volume-policy": {
+    field: "volumePolicy",
+    type: values.choice("start-empty", "wait"),
+    flag: "volume-policy",
+    help: "What a replica does if it cannot run on the node with its local volumes, start-empty by default",
+  },
+};

@@ -1,0 +1,133 @@
+/** lib/ cannot import proto/, so these tests check the option table against the messages. */
+import assert from "node:assert/strict";
+import type { Enum, Field, Type } from "protobufjs";
+import { hostPrivileges } from "../../api/access/host-privileges.ts";
+import { JsonObject } from "../../api/json-object.ts";
+import { readServiceSpec, serviceSpecJson } from "../../api/translate/service-spec.ts";
+import { readSwarmSpec, swarmSpecJson } from "../../api/translate/swarm-spec.ts";
+import { SERVICE_OPTIONS, SWARM_OPTIONS, type SkepOption } from "../../lib/options/table.ts";
+import { codec, messageType } from "../../proto/codec.ts";
+import { MetricGateComparison, ServiceDependencyCondition } from "../../proto/generated.ts";
+
+const SAMPLES: Readonly<Record<string, readonly string[]>> = {
+  string: ["text"],
+  list: ["a,b"],
+  bool: ["true"],
+  uint: ["7"],
+  duration: ["1m30s"],
+  grace: ["1m30s", "0s", "never"],
+  "skep.autoscale": ["min=2,max=9,cpu=70%,cool-down=5m,dry-run,metric=http://m/a,b / 5"],
+  "skep.depends-on": ["a,b:healthy,c:completed"],
+  "skep.rebalance.warm-up": ["0s", "5m0s"],
+  "skep.update.gate.metric": ["http://m <= 0.5"],
+  "skep.update.steps": ["10%, pause 5m, wait"],
+};
+
+/** Labels that set the option to values other than its default. */
+function samplesOf(label: string, { type, needs, field }: SkepOption): Record<string, string>[] {
+  const { kind } = type;
+  const texts = typeof kind === "string" ? SAMPLES[kind] : kind.filter((word) => type.parse(word));
+  assert.ok(texts?.length, label);
+  return (SAMPLES[label] ?? texts).map((text) => ({
+    own: "kept",
+    [label]: text,
+    ...(needs && { [needs]: "text" }),
+    ...(field?.startsWith("task.process.") && { "skep.runtime": "process" }),
+  }));
+}
+
+const json = (value: object): JsonObject => JsonObject.parse(JSON.stringify(value));
+const ContainerSpec = { Image: "process", Args: ["true"], User: "app" };
+const service = (Labels: object) =>
+  readServiceSpec(json({ Labels, TaskTemplate: { ContainerSpec } }), "");
+
+function fieldAt(type: Type, [name = "", ...rest]: readonly string[]): Field | undefined {
+  const field = type.fields[type.oneofs?.[name]?.oneof[0] ?? name];
+  return rest.length === 0 ? field : fieldAt(field?.resolvedType as Type, rest);
+}
+
+describe("the table of skep. options", () => {
+  for (const [label, option] of Object.entries(SERVICE_OPTIONS).filter(([, { field }]) => field))
+    it(`stores ${label} of a service, and requires the role of its row`, () => {
+      for (const labels of samplesOf(label, option)) {
+        const spec = service(labels);
+        const stored = codec("ServiceSpec").decode(codec("ServiceSpec").encode(spec));
+        assert.deepEqual(stored, spec);
+        assert.deepEqual(stored.annotations?.labels, { own: "kept" });
+        assert.deepEqual(serviceSpecJson(stored).Labels, labels);
+        assert.equal(hostPrivileges(stored.task, []).length > 0, Boolean(option.adminOnly));
+      }
+    });
+
+  for (const [label, option] of Object.entries(SWARM_OPTIONS))
+    it(`stores ${label} of the swarm`, () => {
+      for (const Labels of samplesOf(label, option)) {
+        const spec = readSwarmSpec(json({ Labels }));
+        const stored = codec("ClusterSpec").decode(codec("ClusterSpec").encode(spec));
+        assert.deepEqual(stored, spec);
+        assert.deepEqual(swarmSpecJson(stored).Labels, Labels);
+      }
+    });
+
+  it("names a field for every option but the two that service-spec.ts reads", () => {
+    const without = Object.keys(SERVICE_OPTIONS).filter((label) => !SERVICE_OPTIONS[label]?.field);
+    assert.deepEqual(without, ["skep.runtime", "skep.publish.PORT/PROTOCOL"]);
+  });
+
+  it("numbers the words of each choice as its enum does", () => {
+    const tables = { ServiceSpec: SERVICE_OPTIONS, ClusterSpec: SWARM_OPTIONS };
+    for (const [name, table] of Object.entries(tables))
+      for (const { field, type } of Object.values(table)) {
+        if (!field || typeof type.kind === "string" || type.kind.length === 1) continue;
+        const values = fieldAt(messageType(name), field.split("."))?.resolvedType as Enum;
+        for (const word of type.kind) {
+          const constant = values.valuesById[Number(type.parse(word))] ?? "";
+          assert.match(constant, new RegExp(`(^|_)${word.replaceAll("-", "_")}$`, "i"));
+        }
+      }
+    const { STARTED, HEALTHY, COMPLETED } = ServiceDependencyCondition;
+    const { dependsOn } = service({ "skep.depends-on": "a,b:healthy,c:completed" });
+    assert.deepEqual(
+      dependsOn.map(({ condition }) => condition),
+      [STARTED, HEALTHY, COMPLETED],
+    );
+    const { LESS, AT_MOST, GREATER, AT_LEAST } = MetricGateComparison;
+    const comparison = (sign: string) =>
+      service({ "skep.update.gate.metric": `u ${sign} 1` }).release?.gateMetric?.comparison;
+    assert.deepEqual(["<", "<=", ">", ">="].map(comparison), [LESS, AT_MOST, GREATER, AT_LEAST]);
+  });
+
+  it("counts a device of a process as a host privilege", () => {
+    const { task } = service({ "skep.runtime": "process", "skep.devices": "/dev/x" });
+    assert.deepEqual(hostPrivileges(task, []), ["the device /dev/x"]);
+  });
+
+  it("stores nothing for empty and default values", () => {
+    const labels = {
+      "skep.affinity": " , ",
+      "skep.backup.stop": "false",
+      "skep.network.proxy-protocol": "none",
+      "skep.runtime": "container",
+      "skep.strategy": "",
+    };
+    assert.deepEqual(service(labels), service({}));
+  });
+
+  it("suggests the nearest name for a misspelled label", () => {
+    const meant = {
+      "skep.stategy": "skep.strategy",
+      "skep.volmue": "skep.volume",
+      "skep.backup.timezone": "skep.backup.time-zone",
+      "skep.proxy-protocol": "skep.network.proxy-protocol",
+      "skep.pubish.80/tcp": "skep.publish.PORT/PROTOCOL",
+    };
+    for (const [label, name] of Object.entries(meant))
+      assert.throws(() => service({ [label]: "x" }), {
+        status: 400,
+        message: `unknown label "${label}": the prefix skep. is reserved; did you mean ${name}?`,
+      });
+    assert.throws(() => service({ "skep.xyz": "" }), /docs\/api.md lists its labels$/);
+    const Labels = { "skep.reboot_grace": "1m" };
+    assert.throws(() => readSwarmSpec(json({ Labels })), /did you mean skep.reboot-grace\?/);
+  });
+});
