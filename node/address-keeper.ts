@@ -19,7 +19,7 @@ import type { Membership } from "./membership.ts";
 import { dataPathOf, followed, movedTo, needsDetection } from "./own-addresses.ts";
 import type { SavedMembership } from "./state-dir.ts";
 
-/** Time between two looks at the machine's addresses, milliseconds. */
+/** Interval for polling the machine's addresses, milliseconds. */
 export const ADDRESS_LOOK_MS = 2_000;
 /** How long a moved manager waits for a leader. There is none until most managers have moved. */
 const LEADER_WAIT_MS = 6_000;
@@ -29,8 +29,8 @@ const MOVED_GRACE_MS = 300_000;
 type Restart = Pick<MemberStart, "peerHosts" | "nodeGraceMs">;
 
 /**
- * Keeps a membership at addresses that the machine has: waits for one that is late, follows those that change, and
- * moves the node when a user asks. A node moves by starting its member again, as after a restart of swarmd, so its
+ * Keeps the node's addresses in line with the machine's: waits for a late address, follows address changes, and
+ * moves the node on request. A move restarts the member, like a restart of swarmd, so its
  * tasks keep running.
  */
 export class AddressKeeper {
@@ -102,7 +102,7 @@ export class AddressKeeper {
     };
   }
 
-  /** Returns the membership as it was before. */
+  /** Returns the previous membership. */
   async #move(request: MoveRequest, signal: AbortSignal): Promise<SavedMembership> {
     const { member, awaited, state } = this.#membership;
     if (state === "locked")
@@ -118,7 +118,7 @@ export class AddressKeeper {
         `this node would listen on ${listen.host}, which is not an address of this machine: ` +
           "name one with --listen-addr, or 0.0.0.0 for all",
       );
-    // A full disk refuses the move here, while the node still runs.
+    // On a full disk the move fails here, before the node is stopped.
     await this.#modules.state.save(before);
     const material = member?.tls.material ?? awaited?.material;
     const [peerHosts] = await Promise.all([
@@ -191,7 +191,7 @@ export class AddressKeeper {
       dataPathAddr,
     });
     await this.#change(async (signal) => {
-      // The leader is more patient with a node that has announced its restart.
+      // An announced restart gets a longer grace period from the leader.
       if (member.manager) await member.depart(Departure.RESTART, signal);
       await this.#restart(change, {}, signal);
     });
@@ -262,7 +262,7 @@ export class AddressKeeper {
     }
   }
 
-  /** The hosts of those of `addrs` at which managers of this swarm answer, by node id. */
+  /** Probes `addrs`, and returns the host of each manager of this swarm that answers, by node id. */
   async #locate(
     addrs: readonly string[],
     material: TlsMaterial,

@@ -12,7 +12,7 @@ export type ManagerConnection = Pick<RpcConnection, "api" | "close">;
 
 export interface LeaderModules {
   readonly clock: Clock;
-  /** Control addresses of the known managers, the best to ask first. */
+  /** Control addresses of the known managers, in order of preference. */
   readonly managers: () => readonly string[];
   /** Opens a connection to the manager at `addr` with the node's current credentials. */
   readonly connect: (addr: string) => ManagerConnection;

@@ -36,7 +36,7 @@ function timeOf(clusterId: string, name: string): number | undefined {
 /**
  * Decides by the files in the directory, so a restart changes nothing, and managers that share a directory take
  * turns.
- * @returns when the next backup is due, in milliseconds since the epoch, and the surplus ones, oldest first
+ * @returns when the next backup is due, in milliseconds since the epoch, and the backups to delete, oldest first
  */
 export function planBackups(
   names: readonly string[],
@@ -115,7 +115,7 @@ export class BackupSchedule {
     }
   }
 
-  /** Makes a backup if one is due; returns when to look again. */
+  /** Makes a backup if one is due; returns the time of the next check. */
   async #step(signal: AbortSignal): Promise<number> {
     const { clock, node } = this.#modules;
     const { dir } = this.#options;

@@ -15,7 +15,7 @@ export interface NodeDashboardModules extends Omit<DashboardModules, "page"> {
   readonly apiAs: (person: Person, signal: AbortSignal) => Promise<ApiStreams>;
 }
 
-/** The dashboard of swarmd: on the addresses of the API, and on a port of its own if it is given one. */
+/** The dashboard of swarmd, served on the API's addresses and optionally on its own port. */
 export class NodeDashboard implements Dashboard {
   readonly #hostname: string;
   readonly #modules: NodeDashboardModules;
@@ -26,7 +26,7 @@ export class NodeDashboard implements Dashboard {
   constructor(hostname: string, modules: NodeDashboardModules) {
     this.#hostname = hostname;
     this.#modules = modules;
-    // Each request of a page is a listener.
+    // Each request adds an abort listener.
     setMaxListeners(0, this.#life.signal);
   }
 

@@ -6,7 +6,7 @@ import { runProgram } from "../lib/run-program.ts";
 /** How long `tar --version` may take. */
 const VERSION_MS = 5_000;
 
-/** The paths that have proved to be GNU's tar. Others are asked again, so that an installation is noticed. */
+/** Paths known to be GNU tar. Negative results are not cached, so a later installation is noticed. */
 const gnuTars = new Set<string>();
 
 function find(program: string, searchPath: string): string | undefined {
@@ -23,7 +23,7 @@ async function isGnuTar(file: string): Promise<boolean> {
   return gnuTars.has(file);
 }
 
-/** Those of `rsync` and GNU's `tar` that are not in the directories of `searchPath`. */
+/** Returns which of `rsync` and GNU `tar` are missing from `searchPath`. */
 export async function missingDataTools(searchPath: string): Promise<readonly string[]> {
   const tar = find("tar", searchPath);
   return [

@@ -23,7 +23,7 @@ function operatingSystem(): string {
   return `${os.type()} ${os.release()}`;
 }
 
-/** Facts about this machine, together with those that the caller knows. */
+/** Collects facts about this machine, and merges in the caller's. */
 export function hostFacts(
   told: Pick<HostInfo, "hostname" | "version" | "labels" | "runtimes" | "stateDir">,
 ): HostInfo {

@@ -18,7 +18,7 @@ function lacksAddress(error: unknown): boolean {
   return error instanceof Error && lacksAddress(error.cause);
 }
 
-/** Opens the listeners of swarmd's flags. The node does not wait for one whose address the machine lacks so far. */
+/** Opens swarmd's listeners. If the machine does not have a listener's address yet, the node starts without it. */
 export class LateListeners {
   readonly #modules: LateListenersModules;
   readonly #life = new AbortController();
@@ -32,7 +32,7 @@ export class LateListeners {
     return [...this.#waits.keys()];
   }
 
-  /** Calls `listen`, and again when the host of `addr` (`[tcp://]host:port`) appears. Throws its other errors. */
+  /** Calls `listen`. If the host of `addr` (`[tcp://]host:port`) is missing, retries when it appears. Throws other errors. */
   async open(flag: string, addr: string, listen: () => Promise<void>): Promise<void> {
     try {
       await listen();

@@ -54,11 +54,11 @@ const ALONE_GRACE_MS = 60_000;
 /** A leader that has lost its quorum steps down within this time. */
 const STEP_DOWN_MS = 5_000;
 const ASK_AGAIN_MS = 500;
-/** How long a join waits for the new manager to become a voter, and how often it looks. */
+/** Timeout and polling interval while a joining manager becomes a voter. */
 const VOTER_WAIT_MS = 10_000;
 const VOTER_LOOK_MS = 20;
 
-/** For how long after a start requests wait until the node is a member again, instead of being refused. */
+/** For this long after a start, requests wait for the membership to resume instead of failing. */
 export const RESUME_WAIT_MS = 15_000;
 
 /**
@@ -80,7 +80,7 @@ export class LocalNode implements SwarmNode {
   /** Like {@link #resuming}, but also pending before {@link resume} is called, when the API already answers. */
   readonly #resumeEnded = new Promise<unknown>((resolve) => (this.#endResume = resolve));
   readonly #createdAtMs: number;
-  /** Aborts a join that still asks the managers, and so has stored nothing. */
+  /** Aborts a join that is still contacting the managers and has stored nothing yet. */
   #asking: Linked | undefined;
 
   /**
@@ -293,7 +293,7 @@ export class LocalNode implements SwarmNode {
     });
   }
 
-  /** A new manager counts in the quorum only once it has caught up, and whoever joined it may stop another one next. */
+  /** Waits until a new manager has caught up and counts in the quorum, because the user may stop another manager next. */
   async #untilVoter(nodeId: string, signal: AbortSignal): Promise<void> {
     const { clock, log } = this.#modules;
     const endMs = clock.monotonic() + VOTER_WAIT_MS;
@@ -466,7 +466,7 @@ export class LocalNode implements SwarmNode {
       const forced = await forceNewCluster(state.join("raft"), unlockKey, this.#modules.clock);
       log.warn(forced, "forced a new cluster");
       const start = await this.#membership.earlierMembership(saved, unlockKey);
-      // Raft's port follows that of the manager.
+      // The Raft port is derived from the control port.
       const raftPort = listen.port === before.listen.port ? before.raftPort : 0;
       const moved = { ...start, saved: { ...start.saved, raftPort } };
       await this.#membership.enter({ ...moved, nodeGraceMs: ALONE_GRACE_MS }, signal);

@@ -31,7 +31,7 @@ function limitStop(log: Logger): Cancel {
 }
 
 /**
- * Resolves when a signal asks the process to stop, with the means to lift the limit for that. A second signal ends the
+ * Resolves on SIGTERM or SIGINT, with a function that cancels the stop timeout. A second signal ends the
  * process immediately.
  */
 function stopSignal(log: Logger): Promise<Cancel> {
@@ -53,7 +53,7 @@ function fail(log: Logger, error: unknown): never {
   process.exit(exitStatus(error));
 }
 
-/** Sends traces if OpenTelemetry's variables name a collector. A mistake in them keeps no swarmd from starting. */
+/** Sends traces if OpenTelemetry's variables name a collector. Invalid variables are logged, and swarmd still starts. */
 async function openTraces(modules: ExporterModules): Promise<TraceExporter | undefined> {
   const { env } = process;
   if (!env["OTEL_EXPORTER_OTLP_ENDPOINT"] && !env["OTEL_EXPORTER_OTLP_TRACES_ENDPOINT"])

@@ -37,7 +37,7 @@ export interface ManagerRoleStart {
   readonly managers: readonly string[];
   /** Unlocks the Raft directory; null when it is not locked. */
   readonly unlockKey: Uint8Array | null;
-  /** The objects that a new cluster starts with. Its first manager asks no other for admission. */
+  /** The initial objects of a new cluster, whose first manager needs no admission. */
   readonly bootstrap: readonly BootstrapObject[] | undefined;
   /**
    * How long nodes have to find this manager once it leads for the first time. @default as after any change of

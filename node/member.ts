@@ -179,12 +179,12 @@ export class Member {
     return Promise.reject(new SwarmError("unavailable", "the node is starting: try again"));
   }
 
-  /** What the running tasks of this node use; undefined until it has a worker. */
+  /** Resource usage of this node's running tasks; undefined before the worker runs. */
   async measureTasks(signal: AbortSignal): Promise<MeasuredTasks | undefined> {
     return this.#workerHalf.worker?.measureTasks(signal);
   }
 
-  /** The managers that the node knows, the best to ask first. */
+  /** The known managers, in order of preference. */
   get managers(): readonly RemoteManager[] {
     const { manager } = this;
     const members = manager?.raft.status().members ?? [];
@@ -199,7 +199,7 @@ export class Member {
     return known.map((addr) => ({ nodeId: "", addr }));
   }
 
-  /** Why the managers no longer know the node; empty while they do. */
+  /** Why the managers no longer know this node; empty while it is a member. */
   get trouble(): string {
     return this.#renewal.trouble;
   }
@@ -426,7 +426,7 @@ export class Member {
   }
 
   /**
-   * Opens the manager that the certificate calls for. A node that was stopped during its promotion may find no
+   * Opens the manager if the certificate has that role. A node that was stopped during its promotion may find no
    * leader to admit it to the group. It runs as a worker until a leader tells it its role.
    */
   async #beginManager(start: MemberStart, signal: AbortSignal): Promise<void> {

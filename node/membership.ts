@@ -74,12 +74,12 @@ export class Membership {
     await this.#change?.catch(() => {});
   }
 
-  /** Lets go of a member that has left or stopped. */
+  /** Drops the reference to a member that has left or stopped. */
   dropMember(): void {
     this.#member = undefined;
   }
 
-  /** Lets go of a member that has stopped and will start again. `reason` tells users what it waits for. */
+  /** Drops the reference to a stopped member that will restart. `reason` tells users what it waits for. */
   suspend(reason: string, awaited?: MemberStart): void {
     this.#member = undefined;
     this.#awaited = awaited;
@@ -142,7 +142,7 @@ export class Membership {
   }
 
   /**
-   * Brings a node that is in no swarm into one. Its state is `pending` from the start, since this can take long.
+   * Creates or joins a swarm. The node's state is `pending` from the start, since this can take long.
    */
   beginFirst<T>(asker: AbortSignal, change: (signal: AbortSignal) => Promise<T>): Promise<T> {
     return this.begin(asker, async (signal) => {

@@ -20,7 +20,7 @@ import { NodeState } from "../proto/generated.ts";
 import type { TlsMaterial } from "../proto/node-tls.ts";
 import type { SavedMembership } from "./state-dir.ts";
 
-/** The first node's part in a new cluster, and the objects that its store starts with. */
+/** The first node's identity in a new cluster, and the store's initial objects. */
 export interface NewCluster {
   readonly saved: SavedMembership;
   readonly material: TlsMaterial;
@@ -66,7 +66,7 @@ export async function createCluster(
   return { saved, material: made.material, bootstrap };
 }
 
-/** Checks the first node for about five seconds in all. */
+/** The first node is polled for about five seconds in total. */
 const READY_CHECK = {
   backoff: { firstMs: 20, maxMs: 100, factor: 2 },
   attemptsMax: 100,

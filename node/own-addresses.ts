@@ -1,4 +1,4 @@
-/** How the addresses of a membership relate to those of the machine, and how they move. Pure. */
+/** Pure rules for comparing a node's addresses with the machine's, and for changing them. */
 import { isIP } from "node:net";
 import { isOfHost } from "../api/addresses.ts";
 import type { HostAddress, MoveRequest } from "../api/swarm-node.ts";
@@ -21,7 +21,7 @@ function addressesOf(saved: SavedMembership): readonly (readonly [AddressUse, st
   ];
 }
 
-/** Notes which addresses the machine has. One that it never had is forwarded to it, and cannot be lost. */
+/** Records which addresses are local. An address that was never local counts as forwarded (NAT), and is never reported lost. */
 export function withHolders(saved: SavedMembership, host: readonly HostAddress[]): SavedMembership {
   const holders = addressesOf(saved).flatMap(([, address]) => {
     const own = host.find((one) => isOfHost(address, [one]) && !isOfHost(address, []));
@@ -38,7 +38,7 @@ function candidates(address: string, name: string, host: readonly HostAddress[])
     .map((one) => one.address);
 }
 
-/** The addresses that the node needs, and that the machine had but has no longer. */
+/** The addresses that the node needs and the machine has lost. */
 export function lostAddresses(
   saved: SavedMembership,
   host: readonly HostAddress[],
@@ -72,7 +72,7 @@ export function needsDetection(saved: SavedMembership, host: readonly HostAddres
 }
 
 /**
- * The membership at the addresses that its interfaces have now; the same object if they have not changed. A manager
+ * Returns the membership with the current addresses of its interfaces; the same object if none has changed. A manager
  * keeps its advertised address, because the other nodes look for it there.
  * @param detected the new address of a node that {@link needsDetection}; empty if there is none
  */
@@ -105,7 +105,7 @@ function advertising(saved: SavedMembership, host: string): SavedMembership {
   };
 }
 
-/** The membership at the addresses that a user has named. */
+/** Returns the membership with the addresses that a user has given. */
 export function movedTo(saved: SavedMembership, request: MoveRequest): SavedMembership {
   const { advertise, listen, dataPathAddr, interfaces } = request;
   const base = advertise ? advertising(saved, advertise.host) : saved;
@@ -128,7 +128,7 @@ export function movedTo(saved: SavedMembership, request: MoveRequest): SavedMemb
       advertise: (advertise ? interfaces : saved.interfaces)?.advertise,
       dataPath: (dataPathAddr || isCarried ? interfaces : saved.interfaces)?.dataPath,
     },
-    // An address that is named again may be a forwarded one now.
+    // An address that is given again may now be forwarded instead of local.
     holders,
   };
 }

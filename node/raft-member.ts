@@ -159,7 +159,7 @@ export async function leaveRaft(
     try {
       return await askToLeave(manager, modules, limit.signal);
     } catch (error) {
-      // The limit ends the pause early.
+      // The timeout has interrupted the pause.
       await sleep(clock, LEAVE_RETRY_MS, limit.signal).catch(() => {});
       if (!limit.signal.aborted) continue;
       log.warn({ reason: messageOf(error) }, "left the Raft group without its consent");

@@ -3,13 +3,13 @@ import { quorumOf } from "../lib/quorum.ts";
 
 /**
  * Chooses the manager that a swarm without a quorum is restarted from: the one with the most up-to-date log, by
- * Raft's rule (§5.4.1). Among equals it is the manager that was asked.
+ * Raft's rule (§5.4.1). On a tie, the manager that received the request wins.
  */
 export function planRecovery(managers: readonly ManagerAnswer[], selfId: string): RecoveryPlan {
   const voters = managers.filter(({ isLearner }) => !isLearner);
   const needed = quorumOf(voters.length);
   const up = voters.filter(({ told }) => told).length;
-  // A majority has every committed change. Enough answering managers overlap with any majority in at least one.
+  // Every committed change is on a majority. Nothing is lost if the managers that answer overlap every majority.
   const plan = { managers, needed, mayLackChanges: up + needed <= voters.length };
   const refusal = refusalOf(managers, up, needed);
   if (refusal !== "") return { ...plan, refusal, best: "" };

@@ -12,7 +12,7 @@ import { IssuanceState, NodeRole } from "../proto/generated.ts";
 import type { TlsMaterial } from "../proto/node-tls.ts";
 import { seedState } from "../raft/shell/offline/seed-state.ts";
 
-/** What a node that is restored from a backup starts with. */
+/** The initial state of a node that is restored from a backup. */
 export interface Restored {
   readonly summary: BackupSummary;
   readonly material: TlsMaterial;

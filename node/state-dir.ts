@@ -37,7 +37,7 @@ export interface SavedMembership {
 /** Error codes of a disk that is full, or became read-only after an error. */
 const NO_WRITES = ["ENOSPC", "EDQUOT", "EROFS"];
 const MEMBERSHIP_FILE = "node.json";
-/** What this manager has told receivers while it had no leader. */
+/** The notifications that this manager sent while it had no leader. */
 export const NOTIFICATIONS_FILE = "notifications.json";
 const LOCK_FILE = "swarmd.pid";
 /** Exists while the node leaves its swarm. */
@@ -52,7 +52,7 @@ const MEMBERSHIP_DIRS = ["certificates", "changes", "runtime", "worker"];
  */
 const DATA_DIRS = ["runtime/processes/volumes", "worker/volumes"];
 
-/** Start time of a process in clock ticks, which tells it from a later process with the same id. */
+/** Start time of a process in clock ticks, to detect a reused pid. */
 async function startTime(pid: number): Promise<string | undefined> {
   try {
     const stat = await fs.readFile(`/proc/${pid}/stat`, "utf8");
@@ -104,12 +104,12 @@ export class StateDir {
     return this.#writeFailure;
   }
 
-  /** The file with which a manager holds space for the time when the disk is full. */
+  /** The file that reserves disk space for a manager, for use when the disk is full. */
   get reserveFile(): string {
     return this.join("disk-reserve");
   }
 
-  /** Path of a directory or file inside. */
+  /** Path of an entry in the state directory. */
   join(...names: string[]): string {
     return path.join(this.path, ...names);
   }

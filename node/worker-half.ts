@@ -174,7 +174,7 @@ function openNodeRuntime(
 }
 
 /**
- * Removes what a membership that is over has left on this machine: tasks and everything that belongs to them,
+ * Cleans up after a membership has ended: removes tasks and everything that belongs to them,
  * networks, and volumes that are still mounted. Contacts no manager, so it needs no certificate. Waits for the
  * Docker Engine if containers of the membership ran there.
  */

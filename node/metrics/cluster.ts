@@ -30,7 +30,7 @@ import {
   type Sample,
 } from "./family.ts";
 
-/** Services and networks that have series of their own: the oldest ones. */
+/** Maximum services and networks with their own series; the oldest are chosen. */
 export const SERVICES_MAX = 2_000;
 export const NETWORKS_MAX = 1_000;
 
@@ -218,7 +218,7 @@ function updateStateOf(service: Service): string | undefined {
   return SETTLED.has(state) ? undefined : labelsOf(state).state;
 }
 
-/** Usage of the networks' subnets, and of the pools that these come from. */
+/** Usage of the networks' subnets and of the address pools. */
 function addressFamilies(view: StoreView, held: HeldAddresses): readonly Family[] {
   held.addOthers(view);
   const { networks, pools } = addressUsage(view, held);

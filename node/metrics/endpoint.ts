@@ -43,7 +43,7 @@ export interface MetricsModules {
 }
 
 /**
- * Reads the values of all metrics from their owners. What does not answer in time has no values.
+ * Collects all metrics. A source that times out contributes no values.
  * @param signal ends the wait
  */
 async function readFamilies(
@@ -115,7 +115,7 @@ export async function openMetrics(
     const families = await readFamilies(node, modules, ended.signal);
     return `${await ofProcess.metrics()}\n${await textOf([delay, ...families], modules.clock)}`;
   };
-  /** The scrape in progress, which answers everyone who asks meanwhile. */
+  /** The scrape in progress; concurrent requests share its result. */
   let scrape: Promise<string> | undefined;
   const server = http.createServer((request, response) => {
     if (request.method !== "GET" || request.url !== "/metrics") {

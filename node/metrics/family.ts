@@ -26,12 +26,12 @@ export function gauge(name: string, help: string, values: Values): Family {
   return { name, help, type: "gauge", values: samplesOf(values) };
 }
 
-/** A value that only grows, until `swarmd` starts anew. */
+/** A value that only grows until `swarmd` restarts. */
 export function counter(name: string, help: string, values: Values): Family {
   return { name, help, type: "counter", values: samplesOf(values) };
 }
 
-/** Durations in buckets; without values if nothing keeps them here. */
+/** A histogram of durations; empty if this node does not record them. */
 export function histogram(name: string, help: string, read: HistogramCounts | undefined): Family {
   if (!read) return { name, help, type: "histogram", values: [] };
   let total = 0;
@@ -45,7 +45,7 @@ export function histogram(name: string, help: string, read: HistogramCounts | un
   return { name, help, type: "histogram", values: [...buckets, sum, count] };
 }
 
-/** The counts as samples that `label` tells apart. */
+/** One sample for each count, with its key as the value of `label`. */
 export function samplesBy(
   label: string,
   counts: Iterable<readonly [string, number]>,
@@ -53,7 +53,7 @@ export function samplesBy(
   return [...counts].map(([key, value]) => ({ value, labels: { [label]: key } }));
 }
 
-/** The counts of an enumeration's members under their names in lower case, with 0 for those that are missing. */
+/** One sample for each member of an enum, labelled with its lower-case name; missing counts are 0. */
 export function samplesByState(
   names: Readonly<Record<string, number>>,
   counts: ReadonlyMap<number, number>,
@@ -65,7 +65,7 @@ export function samplesByState(
   );
 }
 
-/** Adds `more` to what `counts` has under `key`. */
+/** Increments the count of `key` by `more`. */
 export function add<K>(counts: Map<K, number>, key: K, more = 1): void {
   counts.set(key, (counts.get(key) ?? 0) + more);
 }

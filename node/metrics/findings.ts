@@ -2,10 +2,10 @@ import type { Finding, Health } from "../../lib/docker-api/skep-types.ts";
 import { messageOf } from "../../lib/errors.ts";
 import { gauge, type Family, type Sample } from "./family.ts";
 
-/** Findings that have series of their own: the most severe ones. */
+/** Maximum findings with their own series; the most severe are chosen. */
 const FINDINGS_MAX = 1_000;
 
-/** The result of an examination that has failed. Without a finding, the swarm would look healthy. */
+/** Reported when the health check itself fails. Without a finding, the swarm would look healthy. */
 export function failedCheck(error: unknown): Health {
   const finding: Finding = {
     Code: "check-failed",

@@ -4,7 +4,7 @@ import type { BackupSchedule } from "../backup-schedule.ts";
 import type { TraceExporter } from "../traces/exporter.ts";
 import { counter, gauge, samplesBy, type Family, type Sample } from "./family.ts";
 
-/** The identity of this node in its swarm; without a value in no swarm. */
+/** The identity of this node; no value outside a swarm. */
 export function identityFamily(swarmId: string, nodeId: string): Family {
   const labels = { swarm_id: swarmId, node_id: nodeId };
   const help = "Ids of this node and of its swarm";
@@ -62,7 +62,7 @@ export function networkFamilies(counts: NodeNetworkCounts | undefined): readonly
   ];
 }
 
-/** What the tasks of this node use. */
+/** Resource usage of this node's tasks. */
 export function usageFamilies({ measured, unmeasured }: MeasuredTasks): readonly Family[] {
   const samples = (
     valueOf: (usage: MeasuredTasks["measured"][number]["usage"]) => number | null,
@@ -125,7 +125,7 @@ export function backupFamilies(
   ];
 }
 
-/** What has become of this node's spans; without values while traces are off. */
+/** Counts of this node's spans by outcome; no values while tracing is off. */
 export function traceFamily(tracer: Pick<TraceExporter, "counts"> | undefined): Family {
   const counts = tracer ? Object.entries(tracer.counts) : [];
   const help = "Spans of traces since the start, by result";

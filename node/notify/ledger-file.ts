@@ -31,7 +31,7 @@ export class LedgerFile {
     }
   }
 
-  /** The keeper of a receiver's ledger. It does not record the results of requests. */
+  /** Loads and saves one receiver's ledger. Delivery results are not recorded. */
   keeper(receiverId: string): Keeper {
     let written = this.#ledgers.get(receiverId) ?? EMPTY_LEDGER;
     return {

@@ -16,20 +16,20 @@ import { LedgerFile } from "./ledger-file.ts";
 import { Outbox, type Keeper, type OutboxModules } from "./outbox.ts";
 import { storeKeeper } from "./store-keeper.ts";
 
-/** What the notifier uses of a manager. */
+/** The part of a manager that the notifier uses. */
 export interface NotifyingManager {
   readonly store: Pick<Store, "view" | "update">;
   readonly raft: { status(): Pick<RaftStatus, "id" | "members" | "leaderId" | "leading"> };
 }
 
 export interface NotifierModules extends OutboxModules {
-  /** Undefined while this node is no manager. */
+  /** Undefined while this node is not a manager. */
   readonly manager: () => NotifyingManager | undefined;
   /** Examines the swarm as an admin. */
   readonly facts: (signal: AbortSignal) => Promise<Facts>;
 }
 
-/** The outboxes of one time as leader, by receiver. */
+/** The outboxes of one leadership term, by receiver. */
 interface Leadership {
   readonly manager: NotifyingManager;
   readonly term: number;
@@ -47,13 +47,13 @@ function senderOf({ store: { view }, raft }: NotifyingManager): Sender {
 }
 
 /**
- * Tells receivers of findings. The leader reports all of them and keeps its ledgers in the store. The lack of a leader
+ * Sends findings to receivers. The leader reports all findings and keeps its ledgers in the store. A missing leader
  * is reported by each manager that notices it, with ledgers in a file.
  */
 export class Notifier {
   readonly #modules: NotifierModules;
   readonly #file: LedgerFile;
-  /** For the lack of a leader, by receiver. */
+  /** Outboxes for reporting a missing leader, by receiver. */
   readonly #own = new Map<string, Outbox>();
   #leadership: Leadership | undefined;
 
@@ -100,7 +100,7 @@ export class Notifier {
     }
   }
 
-  /** Gives `outboxes` one for each of `receivers`, and no others. */
+  /** Adds and removes outboxes so that there is exactly one for each receiver. */
   #outboxesOf(
     receivers: readonly Receiver[],
     outboxes: Map<string, Outbox>,

@@ -20,7 +20,7 @@ const TEXT_CHARS_MAX = 300;
 /** Where the ledger of a receiver is kept. */
 export interface Keeper {
   readonly ledger: Ledger;
-  /** `result` is that of a request since the last call: its error, or empty. */
+  /** `result` is the outcome of a request made since the last call: its error, or empty on success. */
   save(ledger: Ledger, result: string | undefined, signal: AbortSignal): Promise<void>;
 }
 
@@ -64,7 +64,7 @@ export class Outbox {
     this.#ledger = this.#saved = keeper.ledger;
   }
 
-  /** Takes in a survey, `elapsedMs` after the last one, and makes one request if that is due. */
+  /** Processes a survey, `elapsedMs` after the previous one, and sends at most one request. */
   async step(
     survey: Survey,
     elapsedMs: number,

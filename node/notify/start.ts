@@ -5,10 +5,10 @@ import type { Notifier, NotifierModules } from "./notifier.ts";
 /** Time from one round to the next. */
 const ROUND_MS = 10_000;
 
-/** Pause after a round that took all of its time. */
+/** Pause after a round that overran its interval. */
 const PAUSE_MIN_MS = 1_000;
 
-/** A longer time between two rounds is a stall of this process, and says nothing about the findings. */
+/** A longer gap between rounds means that this process stalled, and does not count towards the age of findings. */
 const COUNTED_MS_MAX = 20_000;
 
 async function run(file: string, modules: NotifierModules, signal: AbortSignal): Promise<void> {

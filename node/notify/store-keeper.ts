@@ -8,7 +8,7 @@ import { deliveryAfter } from "../../model/delivery.ts";
 import type { Receiver, ReportedFinding } from "../../proto/generated.ts";
 import type { Keeper } from "./outbox.ts";
 
-/** How long a message waits for the write that precedes it. */
+/** How long a notification waits for its ledger to be saved. */
 const WRITE_LIMIT_MS = 3_000;
 
 interface KeeperModules {

@@ -17,7 +17,7 @@ import { exportRequest, SPAN_BYTES, type Attributes } from "./otlp.ts";
 import { isSampled } from "./sampler.ts";
 import type { TraceSettings } from "./settings.ts";
 
-/** Spans that wait for the collector; further ones are dropped. */
+/** Maximum queued spans; further ones are dropped. */
 export const SPANS_MAX = 8_192;
 /** Spans in one request: encoding them takes a few milliseconds. */
 const BATCH_MAX = 512;
@@ -53,7 +53,7 @@ export interface SpanCounts {
   readonly dropped: number;
 }
 
-/** The number of spans that the collector has left out of a request that it took. */
+/** The number of rejected spans in a partially successful request. */
 async function rejectedIn(response: Response): Promise<number> {
   try {
     const { partialSuccess } = JSON.parse(await replyText(response, REPLY_BYTES_MAX)) as {
@@ -65,10 +65,10 @@ async function rejectedIn(response: Response): Promise<number> {
   }
 }
 
-/** What became of a batch: how many spans the collector left out, or that it has to be sent again. */
+/** The outcome of a batch: the number of rejected spans, or that it must be retried. */
 type Outcome = number | "again";
 
-/** Sends spans to an OpenTelemetry collector, in batches. Nobody waits for it: what finds no room is dropped. */
+/** Sends spans to an OpenTelemetry collector, in batches. It never blocks: spans are dropped when the queue is full. */
 export class TraceExporter implements RequestTracer {
   readonly #settings: TraceSettings;
   readonly #modules: ExporterModules;
@@ -81,7 +81,7 @@ export class TraceExporter implements RequestTracer {
   #dropped = 0;
   /** How long a busy collector asked to wait; 0 = it did not say. */
   #askedPauseMs = 0;
-  /** Whether the last request failed, so that the log tells each outage once. */
+  /** Whether the last request failed, so that each outage is logged once. */
   #isFailing = false;
 
   constructor(settings: TraceSettings, modules: ExporterModules) {
@@ -115,7 +115,7 @@ export class TraceExporter implements RequestTracer {
     if (this.#waiting.length === 1) this.#wakeup.set();
   }
 
-  /** Sends what is waiting, for a second at most. */
+  /** Flushes the queue, for at most a second. */
   async close(): Promise<void> {
     this.#life.abort(cancelled("swarmd stops"));
     this.#wakeup.set();
@@ -139,7 +139,7 @@ export class TraceExporter implements RequestTracer {
     }
   }
 
-  /** Sends batches until nothing waits; false if one has to be repeated. */
+  /** Sends batches until the queue is empty; false if one must be retried. */
   async #flush(signal: AbortSignal): Promise<boolean> {
     while (this.#waiting.length > 0 && !signal.aborted) {
       const batch = this.#waiting.slice(0, BATCH_MAX);

@@ -11,7 +11,7 @@ const FAILED = 2;
 
 const NS_DIGITS_PER_MS = "000000";
 
-/** What describes a span or a process. */
+/** Attributes of a span or a process. */
 export type Attributes = Span["attributes"];
 
 const nanos = (ms: number): string => `${Math.round(ms)}${NS_DIGITS_PER_MS}`;
@@ -22,7 +22,7 @@ const attributesJson = (attributes: Attributes): readonly object[] =>
     value: typeof value === "number" ? { intValue: String(value) } : { stringValue: value },
   }));
 
-/** The ids of a span: that of the request is in the `traceparent`, the others are hashes of what they are about. */
+/** The ids of a span. The request's span id comes from `traceparent`; other span ids are hashes of their subject. */
 function idsOf({ traceparent, subject, parent = "", clientSpanId }: Span): object {
   const request = readTraceparent(traceparent);
   const idOf = (about: string): string | undefined =>

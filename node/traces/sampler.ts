@@ -2,13 +2,13 @@ import type { SpanContext } from "../../lib/tracer.ts";
 
 /** Which requests are traced. */
 export interface Sampler {
-  /** The part of the traces that is recorded, 0 to 1. */
+  /** Sampling ratio, 0 to 1. */
   readonly share: number;
-  /** Whether the client decides if it has a trace itself. */
+  /** Whether the client's sampling decision applies, if it sends one. */
   readonly followsClient: boolean;
 }
 
-/** The digits of a trace's id that decide: as many as a double holds exactly. OpenTelemetry defines them as random. */
+/** Digits of the trace id used for sampling: as many as a double holds exactly. OpenTelemetry defines them as random. */
 const RANDOM_DIGITS = 13;
 const RANDOM_END = 16 ** RANDOM_DIGITS;
 

@@ -8,7 +8,7 @@ export interface TraceSettings {
   /** Headers of each request; they may contain credentials. */
   readonly headers: Readonly<Record<string, string>>;
   readonly sampler: Sampler;
-  /** What describes this process to the collector; `service.name` is always there. */
+  /** Resource attributes of this process; always includes `service.name`. */
   readonly resource: Readonly<Record<string, string>>;
 }
 
@@ -17,7 +17,7 @@ type Env = Readonly<Record<string, string | undefined>>;
 const OTLP = "OTEL_EXPORTER_OTLP_";
 const SAMPLER = "OTEL_TRACES_SAMPLER";
 
-/** OpenTelemetry's names. A share of undefined is given by another variable. */
+/** OpenTelemetry's samplers by name. If the share is undefined, another variable sets it. */
 const SAMPLERS: Readonly<Record<string, Partial<Sampler>>> = {
   always_on: { share: 1 },
   always_off: { share: 0 },
@@ -37,7 +37,7 @@ function otlpVariable(env: Env, what: string): readonly [name: string, value: st
   return own ? [`${OTLP}TRACES_${what}`, own] : [`${OTLP}${what}`, env[`${OTLP}${what}`] ?? ""];
 }
 
-/** `key=value,key2=value2` with percent-encoded values, which an error does not show. */
+/** Parses `key=value,key2=value2` with percent-encoded values. Errors omit the values, which may be secret. */
 function readPairs(name: string, text: string): readonly (readonly [string, string])[] {
   const entries = text.split(",").filter((entry) => entry.trim() !== "");
   return entries.map((entry) => {

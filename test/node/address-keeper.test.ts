@@ -41,14 +41,14 @@ describe("a manager whose address changes", () => {
     await rm(dir, { recursive: true });
   });
 
-  it("stays where it is if it cannot listen at the new one", async () => {
+  it("keeps its old address if it cannot listen on the new one", async () => {
     await assert.rejects(move({ AdvertiseAddr: ABSENT }), /not an address of this machine/);
     await using _ = await serveTcp(OTHER_ADDRESS, () => {}, swarmd.node.member?.saved.listen.port);
     await assert.rejects(move({ AdvertiseAddr: OTHER_ADDRESS }), /keeps its former addresses/);
     await leadsAt(OWN_ADDRESS);
   });
 
-  it("waits for absent addresses, and is moved meanwhile with its state", async () => {
+  it("waits for a missing address, and can be moved meanwhile without losing state", async () => {
     await swarmd.stop();
     const file = join(dir, "node.json");
     await writeFile(file, (await readFile(file, "utf8")).replaceAll(OWN_ADDRESS, ABSENT));

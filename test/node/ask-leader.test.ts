@@ -26,7 +26,7 @@ describe("a node's call to the leader", () => {
   const notLeader = (leader = ""): SwarmError =>
     new SwarmError("not-leader", "no", { details: leader === "" ? {} : { leader } });
 
-  it("goes where a manager says that the leader is", async () => {
+  it("follows a manager's redirect to the leader", async () => {
     const said = await ask((addr) => {
       if (addr === "c") return "done";
       throw notLeader("c");
@@ -34,7 +34,7 @@ describe("a node's call to the leader", () => {
     assert.deepEqual([said, asked], ["done", ["a", "c"]]);
   });
 
-  it("waits for an election, but not for ever", async () => {
+  it("waits for an election, up to a timeout", async () => {
     let elected = false;
     const late = ask((addr) => {
       if (elected && addr === "b") return "done";
@@ -54,7 +54,7 @@ describe("a node's call to the leader", () => {
     await never;
   });
 
-  it("is not made again once it may have taken effect", async () => {
+  it("is not retried if it may have taken effect", async () => {
     const lost = new SwarmError("unavailable", "the connection broke");
     await assert.rejects(
       ask(() => {

@@ -14,7 +14,7 @@ const peer = (nodeId: string) => {
   return { nodeId, ...addrs, reachable: true, learner: false };
 };
 
-describe("asking the managers how they stand", () => {
+describe("querying the status of managers", () => {
   it("separates clock offset from latency, and has a timeout", async () => {
     const clock = new SimClock();
     const wait = (ms: number): Promise<void> => new Promise((resolve) => clock.after(ms, resolve));

@@ -20,11 +20,11 @@ import { FakeSwarmNode } from "../fakes/swarm-node.ts";
 const HOUR = 3_600_000;
 const START = Date.parse("2026-12-24T18:00:00Z");
 
-describe("the plan of backups", () => {
+describe("backup planning", () => {
   const rule = { everyMs: 6 * HOUR, keep: 2 };
   const names = [0, 6, 12].map((hours) => backupName("c1", START + hours * HOUR));
 
-  it("goes by the names of the files", () => {
+  it("reads backup times from the file names", () => {
     assert.equal(names[0], "swarm-c1-20261224T180000Z.backup");
     const others = [backupName("c2", START), "notes", "swarm-c1.backup"];
     const { dueMs, expired } = planBackups([...others, ...names], "c1", rule, START + 13 * HOUR);
@@ -101,7 +101,7 @@ describe("scheduled backups", () => {
     assert.equal(schedule.counts.failed, 0);
   });
 
-  it("go on when the clock is set back by a year, and none is deleted for that", async () => {
+  it("continue without extra deletions when the clock is set back by a year", async () => {
     node.activate();
     const schedule = start();
     await eventually("one was made", () => schedule.counts.made === 1);

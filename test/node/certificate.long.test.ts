@@ -125,7 +125,7 @@ describe("a manager started again without a usable certificate", () => {
     return api("GET", "/swarm/unlockkey");
   }
 
-  it("asks for the unlock key first when its state is locked, whatever a crash has left of the lock", async () => {
+  it("requires the unlock key if its state is locked, even after a crash left the lock incomplete", async () => {
     const keyFile = file("swarm-node.key");
     const inClear = await readFile(keyFile, "utf8");
     const answer = await autolock(true);
@@ -168,7 +168,7 @@ describe("a manager started again without a usable certificate", () => {
     assert.equal(isSealed(await readFile(keyFile, "utf8")), false);
   });
 
-  it("takes only the identity in its own state, and otherwise waits to be told to leave", async () => {
+  it("uses only the identity in its own Raft state, and otherwise waits for swarm leave", async () => {
     await stop();
     await rm(file("swarm-node.crt"));
     const nodeId = "another";

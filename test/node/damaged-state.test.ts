@@ -50,7 +50,7 @@ describe("a locked manager whose state is damaged", () => {
     await rm(dir, { recursive: true });
   });
 
-  it("begins a new cluster with what is left, by the key that it was unlocked with", async () => {
+  it("forces a new cluster from the remaining state, using the unlock key given earlier", async () => {
     const first = await start();
     await api("POST", "/swarm/init", AT_OWN_ADDRESS);
     const { nodeId } = first.node.localState();

@@ -102,7 +102,7 @@ describe("the dashboard of swarmd", () => {
     beforeEach(prepare);
     afterEach(remove);
 
-    it("is on the socket, for a browser whose address is named", async () => {
+    it("is served on the socket if the request names an origin", async () => {
       swarmd = await openLocalSwarmd(dir);
       await assert.rejects(post(LINKS, {}), /start swarmd with --dashboard-addr/);
       const { URL: link } = await post(LINKS, { Origin: " HTTP://LocalHost:8080/" });
@@ -112,7 +112,7 @@ describe("the dashboard of swarmd", () => {
       assert.match((await page.ask("api/nodes")).text, /not a swarm manager/);
     });
 
-    it("is never reached without TLS from other machines", async () => {
+    it("refuses remote access without TLS", async () => {
       await assert.rejects(openLocalSwarmd(dir, { dashboardAddr: ":0" }), /needs TLS/);
       swarmd = await openLocalSwarmd(dir);
       await assert.rejects(post(LINKS, { Origin: "http://example.com" }), /use https/);
@@ -151,7 +151,7 @@ describe("the dashboard of swarmd", () => {
     });
     after(remove);
 
-    it("answers nothing on its port but the requests of a session", async () => {
+    it("serves only requests with a session on its port", async () => {
       assert.equal((await linkFor("nobody")).status, 403);
       const [vera, otto] = [await pageOf("vera"), await pageOf("otto")];
       assert.match(vera.cookie, /; Secure$/);
@@ -160,7 +160,7 @@ describe("the dashboard of swarmd", () => {
         assert.equal((await ask(vera.url, { path, headers: vera.headers })).status, 404, path);
     });
 
-    it("lets each person do what their role allows, in their name", async () => {
+    it("applies each user's role and identity to their requests", async () => {
       const [vera, otto, wendy] = [
         await pageOf("vera"),
         await pageOf("otto"),
@@ -183,7 +183,7 @@ describe("the dashboard of swarmd", () => {
       assert.match(String(said), /vera is a viewer here/);
     });
 
-    it("passes events on as they happen", async () => {
+    it("streams events", async () => {
       const { url, headers } = await pageOf("vera");
       const events = await begin(`${url}api/events`, { headers });
       let text = "";
@@ -193,7 +193,7 @@ describe("the dashboard of swarmd", () => {
       events.destroy();
     });
 
-    it("follows the access file within a session", async () => {
+    it("applies changes of the access file to open sessions", async () => {
       const [vera, otto] = [await pageOf("vera"), await pageOf("otto")];
       await writeFile(join(dir, "access"), line("viewer", "otto"));
       await eventually("the file is read", async () =>

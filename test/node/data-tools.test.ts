@@ -11,7 +11,7 @@ describe("the programs for volumes", () => {
   });
   after(() => fs.rmSync(dir, { recursive: true }));
 
-  it("are missing until rsync and the tar of GNU are installed", async () => {
+  it("are reported missing until rsync and GNU tar are installed", async () => {
     const install = (name: string, says: string) =>
       fs.writeFileSync(path.join(dir, name), `#!/bin/sh\necho '${says}'\n`, { mode: 0o755 });
     assert.deepEqual(await missingDataTools(dir), ["rsync", "tar"]);

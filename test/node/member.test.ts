@@ -56,7 +56,7 @@ describe("a member's certificate", () => {
     await rm(root, { recursive: true });
   });
 
-  it("is renewed by a manager that a person names, when those known are gone", async () => {
+  it("is renewed through a manager that the user names when all known managers are gone", async () => {
     const home = await start("home");
     await post("home", "/swarm/init", AT_OWN_ADDRESS);
     const { controlAddr, store } = managerOf(home);
@@ -94,7 +94,7 @@ describe("a member's certificate", () => {
     assert.equal(tls.material.certificate, onRecord);
   });
 
-  it("is not told that it has rejoined at an address without a manager", async () => {
+  it("does not report a successful rejoin at an address without a manager", async () => {
     const home = await start("home");
     await post("home", "/swarm/init", AT_OWN_ADDRESS);
     await assert.rejects(home.node.rejoin(["127.0.0.1:1"], life.signal), {
@@ -103,7 +103,7 @@ describe("a member's certificate", () => {
     });
   });
 
-  it("is renewed in any session in which the managers have another one on record", async () => {
+  it("is renewed whenever the managers have a different certificate on record", async () => {
     const home = await start("home");
     await post("home", "/swarm/init", AT_OWN_ADDRESS);
     const { controlAddr, store } = managerOf(home);
@@ -124,7 +124,7 @@ describe("a member's certificate", () => {
     });
   });
 
-  it("lets a node that was stopped while it became a manager become one when there is a leader", async () => {
+  it("completes an interrupted promotion once there is a leader", async () => {
     const home = await start("home");
     await post("home", "/swarm/init", AT_OWN_ADDRESS);
     const { controlAddr, store } = managerOf(home);

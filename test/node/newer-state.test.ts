@@ -60,7 +60,7 @@ async function contentOf(directory: string): Promise<ReadonlyMap<string, string>
   return new Map(await Promise.all(paths.map(read)));
 }
 
-describe("a state directory in which a newer version has written", () => {
+describe("a state directory written by a newer version", () => {
   let directory: string;
   before(async () => {
     directory = await unpackGolden("manager-killed");
@@ -69,7 +69,7 @@ describe("a state directory in which a newer version has written", () => {
 
   for (const { path, newest } of STATE_FORMATS)
     for (const at of DIGITS[path] ?? [undefined])
-      it(`is called newer and left alone by every command: ${path}${at ? `, byte ${at}` : ""}`, async () => {
+      it(`is refused as newer and left unchanged by every command: ${path}${at ? `, byte ${at}` : ""}`, async () => {
         const name = await oneOf(directory, path);
         const file = join(directory, name);
         const old = existsSync(file) ? await readFile(file) : undefined;

@@ -130,7 +130,7 @@ describe("the notifier", () => {
   });
   afterEach(() => rmSync(dir, { recursive: true }));
 
-  it("sends findings in one batch after 30 s, then their end, and writes nothing in between", async () => {
+  it("sends findings in one batch after 30 s, then their resolution, and writes nothing in between", async () => {
     const both = { ...DOWN, ...withFree(1) };
     assert.deepEqual(await during(30, both), []);
     assert.deepEqual(await during(10, both), [["new disk-full", "new node-away"]]);
@@ -141,7 +141,7 @@ describe("the notifier", () => {
     assert.deepEqual([stored().open, stored().queue], [[], []]);
   });
 
-  it("ignores short findings, and sends a flapping one less and less often", async () => {
+  it("ignores short-lived findings, and backs off on a flapping one", async () => {
     const cycles = async (on: number, off: number): Promise<number> => {
       let count = 0;
       for (let n = 0; n < 20; n++)
@@ -152,13 +152,13 @@ describe("the notifier", () => {
     assert.equal(await cycles(60, 60), 3);
   });
 
-  it("reports a warning again when it has become broken, once", async () => {
+  it("notifies once more when a warning escalates to broken", async () => {
     assert.equal((await during(60, withFree(100e6))).length, 1);
     assert.deepEqual(await during(600, withFree(1)), [["new disk-full"]]);
     assert.deepEqual(await during(600, withFree(100e6)), []);
   });
 
-  it("does not resolve what could not be checked", async () => {
+  it("does not resolve a finding whose check could not run", async () => {
     await during(40, withFree(1));
     const unknown = [
       { failures: { managers: "late" } },
@@ -202,7 +202,7 @@ describe("the notifier", () => {
     assert.equal((await during(30, { ...restarting, times: [] })).flat().length, 3);
   });
 
-  it("keeps what a failing receiver has missed for the next leader, without writing for each attempt", async () => {
+  it("keeps undelivered notifications for the next leader, without a write for each attempt", async () => {
     failure = "status 500";
     await during(120, DOWN);
     await during(60);
@@ -216,7 +216,7 @@ describe("the notifier", () => {
     assert.equal(stored().delivery?.error, "");
   });
 
-  it("leaves it to the next leader to resolve a finding, and does not repeat it", async () => {
+  it("lets the next leader resolve a finding without repeating it", async () => {
     await during(40, DOWN);
     role = { leading: 0, leaderId: 2 };
     assert.deepEqual(await during(60), []);
@@ -226,7 +226,7 @@ describe("the notifier", () => {
     assert.deepEqual(await during(60), [["resolved node-away"]]);
   });
 
-  it("sends although nothing can be stored, and stores it later", async () => {
+  it("sends notifications while the store is unwritable, and saves them later", async () => {
     isFull = true;
     assert.deepEqual(await during(120, DOWN), [["new node-away"]]);
     isFull = false;
@@ -246,7 +246,7 @@ describe("the notifier", () => {
     assert.deepEqual(await during(60), [["resolved quorum-lost"]]);
   });
 
-  it("bounds what it stores, and sends the rest later", async () => {
+  it("limits the stored queue, and sends the remaining findings later", async () => {
     const nodes = Array.from({ length: OPEN_MAX + 5 }, (_, n) => aNode(`w${n}`, "down"));
     failure = "status 500";
     await during(40, { nodes });

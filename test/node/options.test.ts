@@ -17,7 +17,7 @@ async function parse(...args: readonly string[]): Promise<SwarmdOptions> {
 }
 
 describe("the command line of swarmd", () => {
-  it("takes the factor of its timeouts from the flag, else from the environment", async () => {
+  it("reads the timeout factor from the flag, or else from the environment", async () => {
     const factor = (variable: string, ...args: string[]): Promise<number> =>
       withEnv({ SKEP_TIMEOUT_FACTOR: variable }, async () => (await parse(...args)).timeoutFactor);
     assert.equal((await parse()).timeoutFactor, 1);
@@ -29,7 +29,7 @@ describe("the command line of swarmd", () => {
     }
   });
 
-  it("takes the rules for images and for the logs of tasks", async () => {
+  it("parses the options for images and task logs", async () => {
     const given = await parse(
       "--prefer-local-images",
       "--image-gc-unused",
@@ -57,14 +57,14 @@ describe("the command line of swarmd", () => {
     ]);
   });
 
-  it("refuses its own flags before a tool", async () => {
+  it("rejects daemon flags before a subcommand", async () => {
     const command = swarmdCommand(DEFAULTS, () => Promise.resolve());
     command.command("tool").action(() => {});
     const run = command.parseAsync(["--state-dir", "/other", "tool"], { from: "user" });
     await assert.rejects(run, /--state-dir before "tool" has no effect/);
   });
 
-  it("takes CSI plugins by the names that volumes call their drivers", async () => {
+  it("parses CSI plugins as driver name and socket", async () => {
     const { csiPlugins } = await parse(
       "--csi-plugin",
       "disks=unix:///run/disks/csi.sock",
@@ -88,7 +88,7 @@ describe("the command line of swarmd", () => {
     await assert.rejects(parse(...twice), /there is a plugin a already/);
   });
 
-  it("takes the Docker Engine as a URL, and says so of a path", async () => {
+  it("accepts a URL for --docker-host, and rejects a plain path", async () => {
     assert.equal((await parse()).dockerHost, "unix:///var/run/docker.sock");
     const own = await parse("--docker-host", "unix:///run/user/1000/docker.sock");
     assert.equal(own.dockerHost, "unix:///run/user/1000/docker.sock");
@@ -97,7 +97,7 @@ describe("the command line of swarmd", () => {
     await assert.rejects(parse("--docker-host", "/var/run/docker.sock"), /use unix:/);
   });
 
-  it("reads CDI specifications where it is told, and else where everybody does", async () => {
+  it("uses the standard CDI directories unless --cdi-spec-dir is given", async () => {
     assert.deepEqual((await parse()).cdiDirs, ["/etc/cdi", "/var/run/cdi"]);
     assert.deepEqual((await parse("--cdi-spec-dir", "/a", "--cdi-spec-dir", "/b")).cdiDirs, [
       "/a",
@@ -105,7 +105,7 @@ describe("the command line of swarmd", () => {
     ]);
   });
 
-  it("takes generic resources as names or one count a kind", async () => {
+  it("parses generic resources as names, or as one count for each kind", async () => {
     const flags = ["gpu=GPU-1", "gpu=GPU-2", "ssd=3"].flatMap((it) => ["--generic-resource", it]);
     assert.deepEqual((await parse(...flags)).genericResources, [
       make("GenericResource", { resource: "named", named: { kind: "gpu", value: "GPU-1" } }),
@@ -117,7 +117,7 @@ describe("the command line of swarmd", () => {
     await assert.rejects(parse("--generic-resource", "ssd"), /kind=name or kind=count/);
   });
 
-  it("makes backups by itself where it is told to, as often and as many as it is told", async () => {
+  it("parses the directory, interval and retention of scheduled backups", async () => {
     assert.equal((await parse()).backups, undefined);
     const dir = ["--backup-dir", "/b"];
     const usual = { dir: "/b", everyMs: 21_600_000, keep: 28, passphraseFile: undefined };

@@ -31,7 +31,7 @@ function member(fields: Partial<SavedMembership> = {}): SavedMembership {
 describe("a node's own addresses", () => {
   const after = machine("eth0", NEW, "2001:db8::2");
 
-  it("are lost if the machine had them, with the only other one of the interface as successor", () => {
+  it("are reported lost if they were local, with the interface's only other address as replacement", () => {
     const lost = { use: AddressUse.ADVERTISE, address: OLD, device: "eth0", successor: NEW };
     assert.deepEqual(lostAddresses(member(), machine("eth0", OLD)), []);
     assert.deepEqual(lostAddresses(withHolders(member(), after), after), [lost]);
@@ -47,7 +47,7 @@ describe("a node's own addresses", () => {
     ]);
   });
 
-  it("are detected again only by a worker that has lost a detected one, also one of 0.3.0", () => {
+  it("are detected again only on a worker that lost an auto-detected address, including state from 0.3.0", () => {
     for (const detected of [{ isDetected: true }, { advertise: at(OLD, 0) }]) {
       assert.ok(needsDetection(member(detected), after));
       assert.ok(!needsDetection(member(detected), machine("eth0", NEW, OLD)));
@@ -58,14 +58,14 @@ describe("a node's own addresses", () => {
     assert.deepEqual([advertise, listen], [at(NEW), at(NEW)]);
   });
 
-  it("follow a named interface, and stay while it has the old one or none", () => {
+  it("follow a named interface, unless it still has the old address or has none", () => {
     const worker = member({ interfaces: { advertise: "eth0" } });
     assert.equal(followed(worker, after, "").advertise.host, NEW);
     for (const host of [machine("eth0", NEW, OLD), machine("eth1", NEW)])
       assert.equal(followed(worker, host, ""), worker);
   });
 
-  it("follow only for the data path on a manager", () => {
+  it("follow an interface only for the data path on a manager", () => {
     const interfaces = { advertise: "eth0", dataPath: "eth0" };
     const manager = member({ raftPort: 2_378, dataPathAddr: OLD, interfaces });
     const moved = followed(manager, after, "");
@@ -73,7 +73,7 @@ describe("a node's own addresses", () => {
     assert.equal(lostAddresses(moved, after)[0]?.successor, "eth0");
   });
 
-  it("move together and keep their ports, and no longer follow once one is named", () => {
+  it("move together, keep their ports, and stop following an interface once set explicitly", () => {
     const before = member({ listen: at(OLD, 9), advertise: at(OLD, 9), isDetected: true });
     const moved = movedTo(before, { ...SAME, advertise: at(NEW, 0) });
     assert.deepEqual([moved.advertise, moved.listen], [at(NEW, 9), at(NEW, 9)]);

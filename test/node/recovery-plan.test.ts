@@ -17,7 +17,7 @@ function manager(
 }
 
 describe("the plan of a recovery", () => {
-  it("begins with the manager whose log is the most up to date: the later term, then the longer log", () => {
+  it("chooses the manager with the most up-to-date log: the later term, then the longer log", () => {
     const [b, c] = [manager("b", [3, 90]), manager("c", [4, 70])];
     const silent = [manager("x"), manager("y"), manager("z"), manager("u")];
     assert.equal(planRecovery([manager("a", [4, 60]), b, c, ...silent], "a").best, "c");
@@ -25,7 +25,7 @@ describe("the plan of a recovery", () => {
     assert.equal(planRecovery([manager("a", [4, 70]), c, ...silent], "a").best, "a");
   });
 
-  it("knows when nothing can be lost: the managers that do not answer are too few for a quorum", () => {
+  it("reports no possible data loss if the unreachable managers are fewer than a quorum", () => {
     const a = manager("a", [2, 9]);
     const lacks = (...managers: ManagerAnswer[]): boolean =>
       planRecovery(managers, "a").mayLackChanges;
@@ -43,7 +43,7 @@ describe("the plan of a recovery", () => {
     assert.equal(isDoubtful(manager("b", [2, 9]), manager("c")), false);
   });
 
-  it("refuses when there is a quorum, or can be one, and on a worker", () => {
+  it("refuses on a worker, and when a quorum exists or is possible", () => {
     const refusal = (...managers: ManagerAnswer[]): string => {
       const plan = planRecovery(managers, "a");
       assert.equal(plan.best, "");

@@ -29,7 +29,7 @@ const ORIGIN = {
   isCurrent: true,
 };
 
-describe("a backup from the time of a root rotation", () => {
+describe("a backup made during a root rotation", () => {
   let dir: string;
   beforeEach(async () => {
     dir = await mkdtemp(join(tmpdir(), "skep-restore-"));

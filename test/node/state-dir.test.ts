@@ -17,7 +17,7 @@ describe("a state directory", () => {
     await rm(dir, { recursive: true });
   });
 
-  it("is wiped of everything that belongs to a membership, and of nothing else", async () => {
+  it("deletes only the membership's files when it is wiped", async () => {
     await state.save({
       version: 1,
       nodeId: "n1",
@@ -39,7 +39,7 @@ describe("a state directory", () => {
     assert.deepEqual((await readdir(dir)).sort(), left);
   });
 
-  it("never loses what is in a volume, be it local or one that is still mounted", async () => {
+  it("keeps the data of local and still mounted volumes", async () => {
     const data = ["runtime/processes/volumes/db/_data", "worker/volumes/v1/target"];
     for (const path of [...data, "runtime/processes/logs", "worker/tasks"]) {
       await mkdir(state.join(path), { recursive: true });

@@ -46,7 +46,7 @@ describe("swarmd, before it has resumed its membership", () => {
     return { swarmd, docker: new Docker({ socketPath: join(dir, "swarm.sock") }) };
   }
 
-  it("creates no new swarm in place of its own", async () => {
+  it("refuses to create a new swarm over the saved one", async () => {
     const state = await StateDir.open(dir);
     await state.save(SAVED);
     await state.close();
@@ -65,7 +65,7 @@ describe("swarmd, before it has resumed its membership", () => {
     }
   });
 
-  it("lets requests wait for it", async () => {
+  it("holds requests until the membership has resumed", async () => {
     const first = await started();
     await first.docker.swarmInit(AT_OWN_ADDRESS);
     await first.swarmd.stop();
@@ -131,7 +131,7 @@ describe("swarmd, before it has resumed its membership", () => {
     }
   });
 
-  it("ends with the reason when a manager's worker cannot go on", async () => {
+  it("exits with the cause when a manager's worker fails", async () => {
     const genericResources = {
       [Symbol.iterator](): never {
         throw new Error("a broken invariant");
@@ -150,7 +150,7 @@ describe("swarmd, before it has resumed its membership", () => {
     }
   });
 
-  it("leaves nothing running of a swarm that could not be made", async () => {
+  it("leaves nothing running after a failed init", async () => {
     const hours = new Set<object>();
     const clock: Clock = {
       ...systemClock,
@@ -182,7 +182,7 @@ describe("swarmd, before it has resumed its membership", () => {
     }
   });
 
-  it("ends a join that no manager answers when it is told to leave", async () => {
+  it("cancels an unanswered join on leave", async () => {
     const silent = createServer().listen(0, "127.0.0.1");
     await once(silent, "listening");
     const RemoteAddrs = [`127.0.0.1:${(silent.address() as AddressInfo).port}`];
@@ -201,7 +201,7 @@ describe("swarmd, before it has resumed its membership", () => {
     }
   });
 
-  it("answers at a socket for containers too, beside an engine", async () => {
+  it("also serves a socket for containers if there is an engine", async () => {
     const { swarmd } = await started({ runtime: "auto", dockerHost: `unix://${dir}/engine.sock` });
     try {
       const forTasks = new Docker({ socketPath: join(dir, "api", "docker.sock") });

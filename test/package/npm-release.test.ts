@@ -60,7 +60,7 @@ describe("the npm package", function () {
       });
     });
 
-  it("is built from sources without git, and has the plain version then", async () => {
+  it("builds without git, and then has no commit in its version", async () => {
     const sources = path.join(directory, "sources");
     const archive = path.join(directory, "sources.tar");
     await mkdir(sources);

@@ -70,7 +70,7 @@ describe("the npm package, installed without a compiler", function () {
 
   it("names source files and lines in stack traces", () => checkStackTraces(installed));
 
-  it("gives systemd a program that runs", async () => {
+  it("writes systemd units whose programs run", async () => {
     await outputOf(installed.run("swarm", "install", "--root", directory));
     const unit = await readFile(path.join(directory, "etc/systemd/system/swarmd.service"), "utf8");
     const [, program = ""] = /^ExecStart=(\S+)/m.exec(unit) ?? [];
@@ -106,7 +106,7 @@ describe("the npm package, installed without a compiler", function () {
     assert.deepEqual(new Set(imported.map(packageOf)), new Set(loaded));
   });
 
-  it("has no code of other packages in its programs", async () => {
+  it("bundles no third-party code into its programs", async () => {
     const programs = packed.files.filter((file) => /^dist\/(?!dashboard).*\.js$/.test(file.path));
     assert.notEqual(programs.length, 0);
     // esbuild begins each bundled module with its path.

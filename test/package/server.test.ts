@@ -200,7 +200,7 @@ describe("the packages for servers", function () {
         pristine = await pathsOn(machine);
       });
 
-      it("gives a swarmd that answers and starts at boot", async () => {
+      it("installs a swarmd that answers and starts at boot", async () => {
         await machine.run(kind.install);
         assert.match(await machine.run("swarm version"), /Server/);
         assert.equal(await runtimeOn(machine), `${kind.home}/runtime/node`);
@@ -246,7 +246,7 @@ describe("the packages for servers", function () {
         await machine.run("systemctl enable --now swarmd");
       });
 
-      it("keeps the state and tasks of a member when it is removed, for a new installation", async () => {
+      it("keeps a member's state and tasks across removal and reinstallation", async () => {
         assert.match(await machine.run(kind.remove), /still in its swarm.*swarm leave/);
         assert.equal((await machine.try("systemctl is-active swarmd")).out, "inactive\n");
         const ofTasks = /^\/(?:var\/lib\/skep|run\/swarm|run\/netns\/skep|dev\/shm\/)/;
@@ -305,7 +305,7 @@ describe("the packages for servers", function () {
       execFileSync("npm", ["pack", "--silent", "--pack-destination", site().dir], options);
     });
 
-    it("npm's own is started and removed", async () => {
+    it("the npm package starts swarmd and uninstalls cleanly", async () => {
       const machine = await boot("npm");
       await type(machine, install);
       assert.equal(await runtimeOn(machine), "/usr/bin/node");

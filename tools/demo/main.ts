@@ -92,7 +92,7 @@ async function run(options: DemoOptions, cluster: DemoCluster, measures: Measure
   await new Promise<void>((resolve) => onAbort(signal, resolve));
 }
 
-/** Removes everything that the demo created. The service goes first, so that its tasks are stopped properly. */
+/** Removes everything that the demo created. The service is removed first, so that its tasks stop cleanly. */
 async function cleanUp(options: DemoOptions, cluster: DemoCluster): Promise<void> {
   cluster.modules.say("removing the service, the nodes and their state");
   cluster.follow(new AbortController().signal);

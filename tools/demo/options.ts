@@ -12,7 +12,7 @@ export interface DemoOptions {
   readonly port: number;
 }
 
-/** More nodes or replicas on one machine show nothing new. */
+/** Upper limits: a larger demo on one machine would show nothing new. */
 const NODES_MAX = 9;
 const REPLICAS_MAX = 500;
 /** Lower ports need a privilege that ordinary users do not have. */

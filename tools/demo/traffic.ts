@@ -78,7 +78,7 @@ export class Traffic {
   }
 
   async #ask(node: AskedNode, signal: AbortSignal): Promise<void> {
-    /** The process that has answered. One that was just started may not serve the port yet. */
+    /** The process that last answered. A restarted node may not serve the port yet. */
     let up: number | undefined;
     while (!signal.aborted) {
       const { pid } = node;

@@ -6,7 +6,7 @@ import { SWARMD_NODE_FLAGS } from "../../lib/node-flags.ts";
 import type { Runtime } from "./runtime.ts";
 import { runTool } from "./tool.ts";
 
-/** What is used of package.json. */
+/** The fields of package.json that are used here. */
 interface Manifest {
   readonly version: string;
   readonly description: string;
@@ -22,7 +22,7 @@ export interface Bundle {
   readonly runtime: Runtime;
 }
 
-/** The files that npm packs without being told, and the lock file. */
+/** The files that npm always packs, and the lock file. */
 const ALWAYS = ["package.json", "package-lock.json", "LICENSE", "README.md"];
 
 /**

@@ -7,7 +7,7 @@ import { runTool } from "./tool.ts";
 /** A Node.js that can be copied to another machine. */
 export interface Runtime {
   readonly program: string;
-  /** Path of its licence, which includes those of its parts. */
+  /** Path of its licence file, which also covers its bundled libraries. */
   readonly licence: string;
   /** As `process.version` and `process.arch`. */
   readonly version: string;

@@ -47,7 +47,7 @@ const aWorker = (more: object = {}): object => ({
 });
 
 describe("the metrics of a node", () => {
-  it("tell what its networks do", async () => {
+  it("include network counters", async () => {
     const networkCounts: NodeNetworkCounts = {
       open: 3,
       refused: 1,
@@ -75,7 +75,7 @@ describe("the metrics of a node", () => {
     assert.equal(values.get('swarm_node_info{swarm_id="c1",node_id="n1"}'), 1);
   });
 
-  it("tell what has become of its traces, if it sends any", async () => {
+  it("include span counts if tracing is on", async () => {
     const tracer = { counts: { sent: 7, dropped: 2 } };
     const values = await valuesOf(aWorker(), { tracer });
     assert.equal(values.get('swarm_trace_spans_total{result="sent"}'), 7);
@@ -84,7 +84,7 @@ describe("the metrics of a node", () => {
     assert.ok(!names.some((name) => name.startsWith("swarm_trace_")));
   });
 
-  it("tell what its tasks use, as far as their runtime knows", async () => {
+  it("include the task usage that the runtime reports", async () => {
     const task = aTask("t1", aService("s1", { name: "web" }));
     const usage = { cpuNs: 2.5e9, memoryBytes: 1024, memoryLimitBytes: 4096 };
     const unknown = { networkReceivedBytes: null, networkSentBytes: null };
@@ -168,7 +168,7 @@ describe("the metrics of a manager", () => {
     assert.deepEqual(Object.fromEntries(found), expected);
   });
 
-  it("have histograms whose buckets include the smaller ones", async () => {
+  it("have cumulative histogram buckets", async () => {
     const values = await scrape();
     const name = "swarm_raft_log_write_seconds";
     const found = [...values].filter(([key]) => key.startsWith(name));

@@ -61,7 +61,7 @@ describe("the files for Prometheus and Grafana", () => {
   const missing = (names: readonly string[]): readonly string[] =>
     names.filter((name) => !served.has(name));
 
-  it("ask only for metrics that swarmd serves", async () => {
+  it("query only metrics that swarmd serves", async () => {
     const queries = boardQueries(await read("contrib/monitoring/grafana-board.json"));
     assert.ok(queries.length > 20, "the board was read");
     assert.deepEqual(missing(queries.flatMap(metricsIn)), []);
@@ -82,7 +82,7 @@ describe("the files for Prometheus and Grafana", () => {
     assert.deepEqual(bare, []);
   });
 
-  it("are explained: the documentation lists exactly the swarm's metrics", async () => {
+  it("have documentation that lists exactly the swarm's metrics", async () => {
     const page = await read("docs/monitoring.md");
     const rows = page.split("\n").filter((line) => line.startsWith("| `swarm_"));
     const listed = rows.flatMap((row) => row.split("|")[1]?.match(/swarm_\w+/g) ?? []);

@@ -54,7 +54,7 @@ describe("the exporter of traces", () => {
     await collector.close();
   });
 
-  it("sends spans as OTLP's JSON has them", async () => {
+  it("sends spans as OTLP JSON", async () => {
     const clientSpanId = "00f067aa0ba902b7";
     const attributes = { "swarm.node.id": "n1", size: 7 };
     exporter.add(aSpan("root", { subject: "", clientSpanId, isServer: true, attributes }));
@@ -113,7 +113,7 @@ describe("the exporter of traces", () => {
     assert.equal(request?.headers["x-tenant"], "7");
   });
 
-  it("repeats what a busy collector does not take, after the pause that it asks for", async () => {
+  it("retries after the delay that a busy collector requests", async () => {
     collector.status = 503;
     collector.headers = { "retry-after": "30" };
     exporter.add(aSpan("a"));
@@ -129,7 +129,7 @@ describe("the exporter of traces", () => {
     assert.ok(clock.now() - from >= 30_000);
   });
 
-  it("waits longer each time while no collector answers, and tells it once", async () => {
+  it("backs off while the collector is unreachable, and logs the outage once", async () => {
     await collector.close();
     const pauses: number[] = [];
     let [last, outages] = [clock.now(), 0];
@@ -154,7 +154,7 @@ describe("the exporter of traces", () => {
     await collector.open();
   });
 
-  it("counts what a collector refuses, or leaves out", async () => {
+  it("counts spans that the collector rejects", async () => {
     const afterwards = (dropped: number): Promise<unknown> =>
       eventually(`${dropped} are counted`, async () => {
         await clock.advance(PERIOD_MS);
@@ -186,7 +186,7 @@ describe("the exporter of traces", () => {
     }
   });
 
-  it("drops what finds no room, and sends the rest when it is closed", async () => {
+  it("drops spans when the queue is full, and flushes on close", async () => {
     for (let i = 0; i < SPANS_MAX + 3; i++) exporter.add(aSpan(`s${i}`));
     assert.deepEqual(exporter.counts, { sent: 0, dropped: 3 });
     await exporter.close();
@@ -198,7 +198,7 @@ describe("the exporter of traces", () => {
 describe("OpenTelemetry's variables", () => {
   const endpoint = "OTEL_EXPORTER_OTLP_ENDPOINT";
 
-  it("name the collector, its headers, the part to record and this process", () => {
+  it("set the endpoint, headers, sampling ratio and resource attributes", () => {
     const found = readTraceSettings({
       [endpoint]: "http://127.0.0.1:1",
       OTEL_EXPORTER_OTLP_TRACES_ENDPOINT: "https://example.test/own",
@@ -218,7 +218,7 @@ describe("OpenTelemetry's variables", () => {
     });
   });
 
-  it("may be empty, which is as if they were not set", () => {
+  it("count as unset when empty", () => {
     const found = readTraceSettings({
       [endpoint]: "http://127.0.0.1:1/all/?tenant=7",
       OTEL_EXPORTER_OTLP_TRACES_ENDPOINT: "",
@@ -240,7 +240,7 @@ describe("OpenTelemetry's variables", () => {
     assert.equal(readTraceSettings({ ...url, OTEL_TRACES_EXPORTER: "none" }), undefined);
   });
 
-  it("are refused with the one to change, and without secrets", () => {
+  it("are rejected with an error that names the variable and omits secrets", () => {
     const refused = (env: Record<string, string>, text: RegExp): void =>
       assert.throws(
         () => readTraceSettings({ [endpoint]: "http://127.0.0.1:1", ...env }),
@@ -268,14 +268,14 @@ describe("the sampler of traces", () => {
   const sampled = (share: number): readonly string[] =>
     traces.filter((traceId) => isSampled({ share, followsClient: true }, traceId, undefined));
 
-  it("records the given part of the traces, and a larger part contains the smaller", () => {
+  it("samples the given ratio, and a higher ratio includes the traces of a lower one", () => {
     assert.deepEqual([sampled(0).length, sampled(1).length], [0, traces.length]);
     const [some, more] = [sampled(0.25), sampled(0.5)];
     assert.ok(some.length > 200 && some.length < 300, String(some.length));
     assert.ok(some.every((traceId) => more.includes(traceId)));
   });
 
-  it("leaves the decision to the client, unless told otherwise", () => {
+  it("follows the client's sampling decision unless configured otherwise", () => {
     const client = { ...CLIENT, isSampled: true };
     const decide = (share: number, followsClient: boolean, isClientsSampled: boolean): boolean =>
       isSampled({ share, followsClient }, CLIENT.traceId, {
