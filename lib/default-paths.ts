@@ -11,6 +11,12 @@ export interface DefaultPaths {
 /** Socket of a swarmd that is run by root. */
 export const SYSTEM_SOCKET = "/run/swarm/swarm.sock";
 
+/** State directory of a swarmd that is run by root. */
+export const SYSTEM_STATE = "/var/lib/skep";
+
+/** Configuration file of the swarmd that uses {@link SYSTEM_STATE}. */
+export const SYSTEM_CONFIG = "/etc/skep/swarmd.yaml";
+
 /** Where Docker's clients look for the engine. */
 export const DOCKER_SOCKET = "/run/docker.sock";
 
@@ -26,7 +32,7 @@ export function defaultPaths(user: {
   readonly home: string;
   readonly env: Readonly<Record<string, string | undefined>>;
 }): DefaultPaths {
-  if (user.uid === 0) return { stateDir: "/var/lib/skep", socket: SYSTEM_SOCKET };
+  if (user.uid === 0) return { stateDir: SYSTEM_STATE, socket: SYSTEM_SOCKET };
   const state = user.env["XDG_STATE_HOME"] || path.join(user.home, ".local", "state");
   const stateDir = path.join(state, "skep");
   const runtime = user.env["XDG_RUNTIME_DIR"];

@@ -3,7 +3,7 @@ import path from "node:path";
 import { cancelled } from "../lib/abort.ts";
 import { every, systemClock, type Cancel } from "../lib/clock.ts";
 import { currentUser } from "../lib/current-user.ts";
-import { defaultPaths } from "../lib/default-paths.ts";
+import { defaultPaths, SYSTEM_CONFIG, SYSTEM_STATE } from "../lib/default-paths.ts";
 import { exitStatus, messageOf } from "../lib/errors.ts";
 import { lingerAdvice } from "../lib/advice.ts";
 import { openLog, type Logger } from "../lib/log.ts";
@@ -16,6 +16,7 @@ import { swarmdCommand, type SwarmdOptions } from "./options.ts";
 import { raftCommand, verifyBackupCommand } from "./subcommands.ts";
 import { Swarmd } from "./swarmd.ts";
 import type { ExporterModules, TraceExporter } from "./traces/exporter.ts";
+import { validate } from "./validate.ts";
 
 const VERSION = buildVersion();
 
@@ -70,10 +71,19 @@ async function openTraces(modules: ExporterModules): Promise<TraceExporter | und
   }
 }
 
-async function run(options: SwarmdOptions): Promise<void> {
+async function printValidation(options: SwarmdOptions): Promise<void> {
+  for (const [flag, reason] of Object.entries(options.unusedFlags ?? {}))
+    process.stderr.write(`warning: ${flag}: ${reason}\n`);
+  await validate(options);
+  process.stdout.write(`configuration OK: ${options.configFile ?? "no file was read"}\n`);
+}
+
+async function run(options: SwarmdOptions, isValidation: boolean): Promise<void> {
+  if (isValidation) return printValidation(options);
   const log = openLog({ level: options.logLevel, format: options.logFormat });
   for (const [flag, reason] of Object.entries(options.unusedFlags ?? {}))
-    log.warn({ flag, reason }, "a flag has no effect");
+    log.warn({ flag, reason }, "a setting has no effect");
+  if (options.configFile) log.info({ file: options.configFile }, "read the configuration file");
   const starting = new AbortController();
   const stopped = stopSignal(log);
   const modules = { clock: systemClock, random: systemRandom, log, version: VERSION };
@@ -103,7 +113,11 @@ async function run(options: SwarmdOptions): Promise<void> {
 
 const user = currentUser(process.env);
 const paths = defaultPaths({ ...user, env: process.env });
-const command = swarmdCommand({ ...paths, hostname: os.hostname(), version: VERSION }, run);
+const machine = { configFile: SYSTEM_CONFIG, stateDir: SYSTEM_STATE };
+const command = swarmdCommand(
+  { ...paths, machine, hostname: os.hostname(), version: VERSION },
+  run,
+);
 command.addCommand(raftCommand(paths.stateDir, systemClock));
 command.addCommand(verifyBackupCommand(systemClock));
 process.on("uncaughtException", (error) => fail(openLog({}), error));

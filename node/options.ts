@@ -1,13 +1,20 @@
-import { PORT_MAX } from "../lib/host-port.ts";
+import { PORT_MAX, splitHostPort } from "../lib/host-port.ts";
 import { Command, InvalidArgumentError, Option } from "commander";
 import { existsSync } from "node:fs";
 import { isIP } from "node:net";
-import { SwarmError } from "../lib/errors.ts";
+import { resolve } from "node:path";
+import { isSwarmError, SwarmError } from "../lib/errors.ts";
 import { make } from "../proto/codec.ts";
 import type { ScheduleOptions } from "./backup-schedule.ts";
+import type { Setting } from "./config-file.ts";
 import type { CsiPluginOptions } from "../proto/csi-plugin.ts";
 import type { GenericResource } from "../proto/generated.ts";
-import { ENGINE_SOCKET, type DefaultPaths } from "../lib/default-paths.ts";
+import {
+  ENGINE_SOCKET,
+  SYSTEM_CONFIG,
+  SYSTEM_STATE,
+  type DefaultPaths,
+} from "../lib/default-paths.ts";
 import type { LogFormat, LogLevel } from "../lib/log.ts";
 import {
   CDI_DIRS,
@@ -65,16 +72,33 @@ export interface SwarmdOptions {
   readonly dashboardAddr?: string | undefined;
   /** Scheduled backups, made while this node is a manager. @default none */
   readonly backups?: ScheduleOptions | undefined;
-  /** Multiplies the timeouts after which a manager takes a node or the leader for dead; a whole number. */
+  /** Multiplies the timeouts after which a manager considers a node or the leader dead; a whole number. */
   readonly timeoutFactor: number;
-  /** Flags that were given and have no effect, each with the reason. @default none */
+  /** Settings that were given and have no effect: the reason for each, by flag. @default none */
   readonly unusedFlags?: Readonly<Record<string, string>>;
+  /** The configuration file that was read. @default none */
+  readonly configFile?: string | undefined;
+}
+
+interface Defaults extends DefaultPaths {
+  readonly hostname: string;
+  readonly version: string;
+  /** The machine's configuration file, and the state directory to which it applies. @default no such file */
+  readonly machine?: { readonly configFile: string; readonly stateDir: string };
+}
+
+/** An error about `flags`, separated by ", ". If the configuration file sets one of them, its line is added later. */
+export function flagError(flags: string, text: string): SwarmError {
+  return new SwarmError("invalid", text, { details: { flags } });
 }
 
 const LOG_LEVELS = ["trace", "debug", "info", "warn", "error", "silent"];
 
 function host(value: string, before: readonly string[] | undefined): readonly string[] {
-  if (!/^unix:\/\/\/.|^tcp:\/\/[^/]+:\d+$/.test(value))
+  if (
+    !/^unix:\/\/\/.|^tcp:\/\/[^/]+:\d+$/.test(value) ||
+    (value.startsWith("tcp:") && splitHostPort(value).port > PORT_MAX)
+  )
     throw new InvalidArgumentError("use unix:///path/to.sock or tcp://host:port.");
   return [...(before ?? []), value];
 }
@@ -148,18 +172,23 @@ function backupOptions(flags: SwarmdFlags): ScheduleOptions | undefined {
   const { backupDir: dir, backupEvery: everyMs, backupKeep: keep } = flags;
   if (dir !== undefined) return { dir, everyMs, keep, passphraseFile: flags.backupPassphraseFile };
   if (flags.backupPassphraseFile === undefined) return undefined;
-  throw new SwarmError("invalid", "--backup-passphrase-file needs a --backup-dir");
+  throw flagError("--backup-passphrase-file", "--backup-passphrase-file needs a --backup-dir");
 }
 
 /** All three files or none. Clients are always verified, because the API gives control of the swarm. */
 function tlsFiles(flags: SwarmdFlags): TlsFiles | undefined {
   const { tlsverify, tlscacert: ca, tlscert: cert, tlskey: key } = flags;
+  if (tlsverify === false && cert)
+    throw flagError("--tlsverify", "TLS always verifies clients: remove tlsverify");
   if (ca && cert && key) return { ca, cert, key };
   if (!tlsverify && !ca && !cert && !key) return undefined;
   const missing = Object.entries({ "--tlscacert": ca, "--tlscert": cert, "--tlskey": key })
     .filter(([, file]) => !file)
     .map(([flag]) => flag);
-  throw new SwarmError("invalid", `TLS needs ${missing.join(" and ")} as well`);
+  throw flagError(
+    "--tlsverify, --tlscacert, --tlscert, --tlskey",
+    `TLS needs ${missing.join(" and ")} as well`,
+  );
 }
 
 function unusedTime(value: string): number {
@@ -190,6 +219,8 @@ function imageOptions(flags: SwarmdFlags): ImageOptions {
 
 /** The flags as commander parses them. */
 interface SwarmdFlags {
+  readonly configFile?: string;
+  readonly validate?: boolean;
   readonly stateDir: string;
   readonly host?: readonly string[];
   readonly runtime: RuntimeChoice;
@@ -225,7 +256,8 @@ interface SwarmdFlags {
 function optionsFrom(flags: SwarmdFlags, defaultHost: string): SwarmdOptions {
   return {
     stateDir: flags.stateDir,
-    hosts: flags.host ?? [defaultHost],
+    configFile: flags.configFile,
+    hosts: flags.host?.length ? flags.host : [defaultHost],
     tls: tlsFiles(flags),
     access: flags.access,
     runtime: flags.runtime,
@@ -255,7 +287,7 @@ function givenFlags(command: Command): readonly string[] {
     .flatMap(({ long }) => long ?? []);
 }
 
-/** These are reported, not refused: a node that does not start after an upgrade is worse. */
+/** Settings without an effect only get a warning, so that a node still starts after an upgrade. */
 function unusedFlags(flags: SwarmdFlags, given: readonly string[]): Record<string, string> {
   const hasTcp =
     flags.host?.some((url) => url.startsWith("tcp:")) || flags.dashboardAddr !== undefined;
@@ -301,15 +333,57 @@ function refuseDaemonFlags(swarmd: Command, tool: Command): void {
     );
 }
 
-/** The command line of swarmd. `run` gets the checked options. */
+/** Applies the configuration file to the options of `command`. `unused` has the reasons for settings that do not apply. */
+async function configure(
+  command: Command,
+  { machine, socket }: Defaults,
+): Promise<{ settings: readonly Setting[]; unused?: Readonly<Record<string, string>> }> {
+  const flags = command.opts<SwarmdFlags>();
+  let file = flags.configFile;
+  if (file === undefined) {
+    if (!machine || !existsSync(machine.configFile)) return { settings: [] };
+    const reason = `${machine.configFile} is not read, because the state directory is not ${machine.stateDir}; name the file to use it`;
+    // An ordinary user's plain `swarmd --validate` also means the machine's file.
+    const isPlainCheck = flags.validate && !givenFlags(command).includes("--state-dir");
+    if (resolve(flags.stateDir) !== machine.stateDir && !isPlainCheck)
+      return { settings: [], unused: { "--config-file": reason } };
+    file = machine.configFile;
+    command.setOptionValue("configFile", file);
+  }
+  // Loaded on demand, with the YAML parser.
+  const { applySettings, readSettings } = await import("./config-file.ts");
+  const settings = await readSettings(file, command.options);
+  if (resolve(file) === machine?.configFile) {
+    // `swarm`, `swarmd raft` and the packages rely on the machine's state directory and socket.
+    const dir = settings.find(({ option }) => option.long === "--state-dir");
+    if (dir && resolve(String(dir.value)) !== machine.stateDir)
+      throw errorAt(
+        dir,
+        `state-dir cannot be changed here: mount your disk at ${machine.stateDir}`,
+      );
+    if (!flags.host) command.setOptionValue("host", [`unix://${socket}`]);
+  }
+  return { settings, unused: applySettings(settings, command) };
+}
+
+function errorAt({ at }: Setting, text: string): SwarmError {
+  return new SwarmError("invalid", `${at.file}:${at.line}:${at.column}: ${text}`);
+}
+
+/** The command line of swarmd. `run` gets the checked options, and whether it is only to validate them. */
 export function swarmdCommand(
-  defaults: DefaultPaths & { readonly hostname: string; readonly version: string },
-  run: (options: SwarmdOptions) => Promise<void>,
+  defaults: Defaults,
+  run: (options: SwarmdOptions, isValidation: boolean) => Promise<void>,
 ): Command {
   const defaultHost = `unix://${defaults.socket}`;
   return new Command("swarmd")
     .description("Runs a node of a Skep swarm and its HTTP API.")
     .version(defaults.version, "-v, --version")
+    .option(
+      "--config-file <file>",
+      `YAML file with these options (default: ${SYSTEM_CONFIG}, if the state is in ${SYSTEM_STATE})`,
+    )
+    .option("--validate", "check the configuration and exit")
     .option("--state-dir <dir>", "directory for all state", defaults.stateDir)
     .addOption(
       new Option("-H, --host <url>", "address of the HTTP API (repeatable)")
@@ -325,7 +399,7 @@ export function swarmdCommand(
       new Option("--docker-host <url>", "socket of the Docker Engine")
         .env("SKEP_DOCKER_HOST")
         .argParser(engineHost)
-        // Where Skep has taken Docker's socket, swarmd would meet itself there.
+        // If Skep serves Docker's socket, swarmd would connect to itself there.
         .default(`unix://${existsSync(ENGINE_SOCKET) ? ENGINE_SOCKET : "/var/run/docker.sock"}`),
     )
     .addOption(
@@ -439,10 +513,19 @@ export function swarmdCommand(
     .showHelpAfterError("(swarmd --help lists the options)")
     .allowExcessArguments(false)
     .hook("preSubcommand", refuseDaemonFlags)
-    .action((flags: SwarmdFlags, command: Command) =>
-      run({
-        ...optionsFrom(flags, defaultHost),
-        unusedFlags: unusedFlags(flags, givenFlags(command)),
-      }),
-    );
+    .action(async (_: unknown, command: Command) => {
+      const given = givenFlags(command);
+      const { settings, unused } = await configure(command, defaults);
+      const inFile = settings.map(({ option }) => `--${option.name()}`);
+      const flags = command.opts<SwarmdFlags>();
+      const all = { ...unusedFlags(flags, [...given, ...inFile]), ...unused };
+      try {
+        await run({ ...optionsFrom(flags, defaultHost), unusedFlags: all }, !!flags.validate);
+      } catch (error) {
+        if (!isSwarmError(error)) throw error;
+        const about = error.details["flags"]?.split(", ") ?? [];
+        const setting = settings[inFile.findIndex((flag) => about.includes(flag))];
+        throw setting ? errorAt(setting, error.message) : error;
+      }
+    });
 }

@@ -75,7 +75,8 @@ async function readPem(path: string): Promise<string> {
   }
 }
 
-async function readTls(files: SwarmdOptions["tls"]): Promise<TlsOptions | undefined> {
+/** Reads the PEM files. Throws `invalid` if one cannot be read. */
+export async function readTls(files: SwarmdOptions["tls"]): Promise<TlsOptions | undefined> {
   if (!files) return undefined;
   const { ca, cert, key } = files;
   return { ca: await readPem(ca), cert: await readPem(cert), key: await readPem(key) };

@@ -1,10 +1,12 @@
 import { existsSync, readFileSync, realpathSync } from "node:fs";
 import path from "node:path";
+import { SYSTEM_CONFIG } from "../../lib/default-paths.ts";
 import { SwarmError } from "../../lib/errors.ts";
 import { packageRoot } from "../../lib/package-root.ts";
 import { readIfThere } from "../../lib/read-if-there.ts";
 import { refuseOtherHost, type SwarmCommand } from "../command.ts";
 import type { Context } from "../context.ts";
+import { SWARMD } from "../daemon/start.ts";
 import { boolFlag, textFlag } from "../flags/option.ts";
 import { BUNDLE_BIN, BUNDLE_NODE, DEB_BUNDLE, isBundle, LOCAL_BUNDLE } from "../install/bundle.ts";
 import {
@@ -77,6 +79,8 @@ export function addInstall(command: SwarmCommand, context: Context): void {
       const source = packageRoot(import.meta.dirname);
       const bundle = needsCopy(source, options.root) ? source : undefined;
       const modules = modulesOf(context);
+      // After a restart with an invalid file, swarmd would stay down.
+      if (existsSync(SYSTEM_CONFIG)) await runner(options, modules)([...SWARMD, "--validate"]);
       const hadSocket = hasDockerSocket(options.root);
       if (dockerSocket && !hadSocket && options.isLive) await checkDockerSocket(modules);
       await installOn(

@@ -1,6 +1,6 @@
 import { existsSync, readdirSync, rmdirSync } from "node:fs";
 import path from "node:path";
-import { SYSTEM_SOCKET } from "../../lib/default-paths.ts";
+import { SYSTEM_SOCKET, SYSTEM_STATE as STATE } from "../../lib/default-paths.ts";
 import { SwarmError } from "../../lib/errors.ts";
 import type { SwarmCommand } from "../command.ts";
 import type { Context } from "../context.ts";
@@ -16,9 +16,6 @@ import {
 import { mountsBelow, removeState } from "../install/remove-state.ts";
 import { machineOf, modulesOf, type MachineFlags } from "../install/running.ts";
 import { addMachineFlags } from "./install.ts";
-
-/** The state directory of the unit in `contrib/`. */
-const STATE = "/var/lib/skep";
 
 const FABRIC_STATE = "/var/lib/skep-fabric";
 

@@ -3,7 +3,7 @@
  * its hard links, and systemd keeps a unit's socket open when its new path is the same file as the old one. So the
  * engine's socket has both paths while systemd reloads. Each step can be repeated after an interruption.
  */
-import { DOCKER_SOCKET, ENGINE_SOCKET } from "../../lib/default-paths.ts";
+import { DOCKER_SOCKET, ENGINE_SOCKET, SYSTEM_CONFIG } from "../../lib/default-paths.ts";
 import { SwarmError } from "../../lib/errors.ts";
 import {
   DOCKER_SOCKET_FILES,
@@ -31,6 +31,11 @@ const OBSTACLES: readonly (readonly [test: string, text: string])[] = [
   [
     `systemctl show --property ExecStart ${UNIT} | grep -q -e --docker-host -e docker.sock`,
     `your ${UNIT} names a socket of Docker. Remove that from the unit, and your overrides of docker.socket: systemctl cat swarmd docker.socket`,
+  ],
+  [
+    // Without its zero bytes, UTF-16 matches too.
+    `cat ${SYSTEM_CONFIG} 2>/dev/null | tr -d '\\0' | LC_ALL=C grep -Eq '^[^#]*docker-host.? *:'`,
+    `${SYSTEM_CONFIG} sets docker-host. Remove that line`,
   ],
 ];
 

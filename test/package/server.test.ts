@@ -18,6 +18,7 @@ const DEB = `skep_${VERSION}_${process.arch === "x64" ? "amd64" : process.arch}.
 const UNPACKED = `skep-${VERSION}-linux-${process.arch}`;
 const TARBALL = `${UNPACKED}.tar.gz`;
 const STATE = "/var/lib/skep";
+const CONFIG = "/etc/skep/swarmd.yaml";
 
 const SET_NEXT = `sed -i 's/^  "version": .*/  "version": "${NEXT}",/'`;
 
@@ -237,6 +238,25 @@ describe("the packages for servers", function () {
         assert.equal(await runtimeOn(machine), `${kind.home}/runtime/node`);
         assert.equal(await swarmOn(machine), swarm);
         assert.deepEqual(await programsOn(machine), programs);
+      });
+
+      it("fails an upgrade before the restart if the configuration file is invalid", async () => {
+        const pid = await machine.run("systemctl show -P MainPID swarmd");
+        await machine.run(`mkdir /etc/skep && echo 'hots: tcp://127.0.0.1:2375' >${CONFIG}`);
+        const { code, err } = await machine.try(kind.upgrade);
+        assert.notEqual(code, 0);
+        assert.match(err, /swarmd\.yaml:1:1: hots: unknown key/);
+        assert.equal(await machine.run("systemctl show -P MainPID swarmd"), pid);
+      });
+
+      it("keeps and applies the configuration file in an upgrade, without a prompt", async () => {
+        const text = "host: tcp://127.0.0.1:2375\ndocker-host: unix:///run/docker.sock";
+        await machine.run(`echo '${text}' >${CONFIG} && (${kind.upgrade}) </dev/null`);
+        assert.equal(await machine.run("cat /etc/skep/*"), text);
+        assert.equal(await swarmOn(machine), swarm);
+        assert.equal(await machine.run("curl -sS http://127.0.0.1:2375/_ping"), "OK");
+        assert.match((await machine.try("swarm install --docker-socket")).err, /sets docker-host/);
+        await machine.run("rm -r /etc/skep");
       });
 
       it("leaves a unit stopped and disabled in an upgrade", async () => {
