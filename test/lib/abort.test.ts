@@ -1,5 +1,17 @@
 import assert from "node:assert/strict";
-import { abortable, cancelled } from "../../lib/abort.ts";
+import { getEventListeners } from "node:events";
+import { abortable, cancelled, linked } from "../../lib/abort.ts";
+
+describe("a linked signal", () => {
+  it("aborts with its parent, and leaves no listener there once disposed", () => {
+    const parent = new AbortController();
+    linked(parent.signal)[Symbol.dispose]();
+    assert.deepEqual(getEventListeners(parent.signal, "abort"), []);
+    const child = linked(parent.signal);
+    parent.abort("why");
+    assert.equal(child.signal.reason, "why");
+  });
+});
 
 describe("an abortable promise", () => {
   const reason = cancelled("given up");

@@ -1,0 +1,94 @@
+/** Checks docs/workarounds.md, and tests the workarounds that have no test file of their own. */
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { once } from "node:events";
+import fs from "node:fs";
+import http2 from "node:http2";
+import type { AddressInfo } from "node:net";
+import path from "node:path";
+import { GCProfiler } from "node:v8";
+import { systemClock } from "../lib/clock.ts";
+import { StateDir } from "../node/state-dir.ts";
+import { asBulk } from "../proto/bulk-garbage.ts";
+import { widenWindow, WINDOW_BYTES } from "../proto/connection.ts";
+import { Tools } from "../worker/network/kernel/tools.ts";
+import { ROOT } from "./docs/blocks.ts";
+import { eventually } from "./fakes/eventually.ts";
+
+describe("workarounds", () => {
+  it("are each listed with an existing place and test, and a condition for removal", () => {
+    const page = fs.readFileSync(path.join(ROOT, "docs/workarounds.md"), "utf8");
+    const rows = page.match(/^\| (?!workaround ).*/gm);
+    assert.ok(rows);
+    for (const row of rows) {
+      const [, , place = "", test = "", condition = ""] = row.split("|");
+      assert.match(condition, /\w/, row);
+      for (const cell of [place, test]) {
+        const files = cell.match(/(?<=`)[\w/-]*\.[\w./-]+(?=`)/g);
+        assert.ok(files, row);
+        for (const file of files) assert.ok(fs.existsSync(path.join(ROOT, file)), file);
+      }
+    }
+  });
+
+  it("asBulk collects the young generation after every 2 MiB", () => {
+    const message = Buffer.alloc(1 << 20);
+    const profiler = new GCProfiler();
+    profiler.start();
+    for (let count = 0; count < 20; count++) assert.equal(asBulk(message), message);
+    const minor = profiler.stop().statistics.filter(({ gcType }) => gcType === "Scavenge");
+    assert.ok(minor.length >= 10 && minor.length < 20, `${minor.length} collections`);
+  });
+
+  it("widenWindow raises the windows of the connection and its streams", async () => {
+    const server = http2.createServer().on("session", widenWindow).listen(0, "127.0.0.1");
+    await once(server, "listening");
+    const client = http2.connect(`http://127.0.0.1:${(server.address() as AddressInfo).port}`);
+    try {
+      await eventually(
+        "the client knows both windows",
+        () =>
+          client.state.remoteWindowSize === WINDOW_BYTES &&
+          client.remoteSettings.initialWindowSize === WINDOW_BYTES,
+      );
+    } finally {
+      client.close();
+      await once(server.close(), "close");
+    }
+  });
+
+  it("TLS works in a new process that has read a certificate's subject first", async () => {
+    const { rootCertificates } = await import("node:tls");
+    const contents = `import "./ca/identity.ts";
+      import { X509Certificate } from "node:crypto";
+      new X509Certificate(${JSON.stringify(rootCertificates[0])}).toLegacyObject();
+      console.log(typeof (await import("node:tls")).createSecureContext());`;
+    const options = { input: contents, cwd: ROOT, encoding: "utf8" } as const;
+    assert.equal(
+      execFileSync(process.execPath, ["--import=tsx", "--input-type=module"], options),
+      "object\n",
+    );
+  });
+
+  it("a state directory below /proc fails instead of hanging", async () => {
+    await assert.rejects(StateDir.open("/proc/self/skep/state"), { code: "denied" });
+  });
+
+  it("the tools' shell keeps the arguments, input, output and failure of programs apart", async () => {
+    const tools = new Tools(systemClock);
+    const text = `it's "$HOME" \\\nsecond line\n`;
+    try {
+      const [failed, printed, copied] = await Promise.all([
+        tools.try("sh", ["-c", "printf out; printf err >&2; exit 3"]),
+        tools.run("printf", ["%s", text]),
+        tools.run("cat", [], text),
+      ]);
+      assert.deepEqual(
+        [failed, printed, copied],
+        [{ out: "out", failure: "err", isMissing: false }, text, text],
+      );
+    } finally {
+      tools.close();
+    }
+  });
+});
