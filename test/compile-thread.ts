@@ -25,6 +25,7 @@ export async function mochaGlobalSetup(): Promise<void> {
     outdir: dir,
     outExtension: { ".js": ".mjs" },
     bundle: true,
+    sourcemap: process.env["NODE_V8_COVERAGE"] !== undefined,
     packages: "external",
     platform: "node",
     format: "esm",
