@@ -206,6 +206,11 @@ export class SystemCluster extends TestSwarm<SwarmProcess> {
 
   /** Kills every process by its id and removes all files. */
   async remove(): Promise<void> {
+    // A killed process writes no coverage.
+    if (process.env["NODE_V8_COVERAGE"]) {
+      for (const node of this.nodes) node.thaw();
+      await Promise.all(this.nodes.map((node) => node.stop("SIGTERM")));
+    }
     await Promise.all(this.nodes.map((node) => node.stop("SIGKILL")));
     this.killTasks();
     for (const node of this.nodes) node.removeTaskFiles();

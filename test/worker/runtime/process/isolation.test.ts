@@ -9,7 +9,8 @@ describe("a program without a sandbox", () => {
     const { argv, env: given } = plainStart(program, { MARK: "x" });
     const [file = "", ...args] = argv;
     const { stdout } = spawnSync(file, args, {
-      env: given,
+      // Node.js adds this variable unless the key is present.
+      env: { NODE_V8_COVERAGE: undefined, ...given },
       encoding: "utf8",
       stdio: ["ignore", "pipe", "pipe", "pipe", "pipe"],
     });
