@@ -82,7 +82,7 @@ export const ports: Check = (facts) => {
     if (error === undefined && RaftReachable) return [];
     const node = aboutNode(facts, NodeID);
     const Subject: typeof node = NodeID === "" ? { ...node, Name: Addr } : node;
-    const seen: Pick<Finding, "Cause" | "Evidence" | "Next"> =
+    const seen: Pick<KnownFinding, "Cause" | "Evidence" | "Next"> =
       error === undefined
         ? {
             Cause: `manager ${Subject.Name} cannot be reached at its Raft port`,
