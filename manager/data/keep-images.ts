@@ -143,7 +143,7 @@ export class ImageKeeper {
     const records = [kept, keptFor(reference, store.view.keptImage.all())];
     const taggedAtMs = taggedAtMsOf(reference, imageId, found, records);
     const nodeIds = holdersOf(kept, found);
-    if (pinnedId(reference) !== undefined) await this.#tag(reference, images, !kept, signal);
+    if (pinnedId(reference) !== undefined) await this.#tag(reference, images, signal);
     await this.#record(reference, { imageId, nodeIds, error, taggedAtMs }, signal);
     this.#startCopy(reference, images, targets, scope);
     return KEPT_PERIOD_MS;
@@ -171,25 +171,12 @@ export class ImageKeeper {
     );
   }
 
-  /**
-   * Tags the originals of a pinned image as copies; otherwise a build or a prune at the engine deletes them. A new tag
-   * makes an image look like the newest of its name, so an image with that name is tagged only while it is the newest.
-   */
-  async #tag(
-    reference: string,
-    images: readonly NodeImage[],
-    isNew: boolean,
-    signal: AbortSignal,
-  ): Promise<void> {
+  /** Tags the originals of a pinned image as copies; otherwise a build or a prune at the engine deletes them. */
+  async #tag(reference: string, images: readonly NodeImage[], signal: AbortSignal): Promise<void> {
     const { store, clock, log } = this.#modules;
     const name = listedName(reference);
     for (const image of images.filter(({ tags }) => name !== "" && !tags.some(isCopyTag))) {
       if (!hasFeature(store.view.node.get(image.nodeId), "image-configs")) continue;
-      if (image.tags.includes(name)) {
-        const nodes = isNew ? engineNodes(store.view) : [];
-        const newest = newestOf((await listImages(this.#modules, name, nodes, signal)).images);
-        if (!newest || newest.taggedAtMs > image.taggedAtMs) continue;
-      }
       using limit = deadline(clock, TAG_LIMIT_MS, signal);
       await this.#modules.images.tagOwn(reference, image, limit.signal).catch((error: unknown) => {
         if (signal.aborted || !isSwarmError(error)) throw error;

@@ -163,6 +163,49 @@ describe("images on both stores of Docker Engine", function () {
         assert.equal(await node.find(configId), undefined);
       });
 
+      it("changes the tag time for a user's tag or push, but never for a copy tag", async () => {
+        const { docker } = engine();
+        const { archive, configId } = build(layer(), "tagged");
+        await text(await docker.loadImage(archive));
+        const image = (await nodeOn(engine()).find(configId))!;
+        const tagByHand = (tag = "1") => docker.getImage(image.id).tag({ repo: "old", tag });
+        // Reads the records from disk, as after a crash.
+        const time = async () => (await nodeOn(engine()).find("old:1"))!.taggedAtMs;
+        /** `meanwhile` runs when the engine has added a tag and the node still waits for the response. */
+        function tagByNode(name: string, meanwhile: () => Promise<unknown>, isPushed = false) {
+          const getImage = (id: string) =>
+            Object.assign(docker.getImage(id), {
+              tag: (to: { repo: string }) => docker.getImage(id).tag(to).then(meanwhile),
+            });
+          const slow = Object.assign(Object.create(docker), { getImage });
+          const work = make("LoadImageWork", { image, name, isBuilt: true, isPushed });
+          return nodeOn({ ...engine(), docker: slow }).store.load(work, null, signal);
+        }
+
+        await tagByHand();
+        const times = [await time()];
+        for (const name of ["old:1", "other:1"]) {
+          await tagByNode(name, async () => times.push(await time()));
+          times.push(await time());
+        }
+        assert.deepEqual(times, Array(5).fill(times[0]));
+
+        for (const tagByUser of [
+          // containerd ignores a tag that the image already has.
+          () =>
+            docker
+              .getImage("old:1")
+              .remove()
+              .then(() => tagByHand()),
+          () => tagByNode("old:3", time, true),
+          () => tagByNode("old:1", () => tagByHand("2")),
+        ]) {
+          const before = await time();
+          await tagByUser();
+          assert.ok((await time()) > before);
+        }
+      });
+
       it("knows that a pulled image is from a registry, and collects it", async () => {
         const registry = await TestRegistry.open(engine().imageTar, null);
         const node = nodeOn(engine());

@@ -162,15 +162,12 @@ describe("an image that exists only on nodes", () => {
     assert.deepEqual(disks["a"]![0]!.tags, ["shop:1", COPY]);
   });
 
-  it("is not tagged while that would make it look newer than another build", async () => {
+  it("is tagged also when another node has a newer build", async () => {
     give("a", { id: digest("1") });
     give("c", { id: digest("2"), taggedAtMs: 1 });
     await deploy(ONE);
     await records();
-    assert.deepEqual(disks["a"]![0]!.tags, ["shop:1"]);
-    disks["a"] = [{ ...disks["a"]![0]!, tags: [] }];
-    await records();
-    assert.deepEqual(disks["a"]![0]!.tags, [COPY]);
+    assert.deepEqual(disks["a"]![0]!.tags, ["shop:1", COPY]);
   });
 
   it("excludes images that a registry serves or that no node ever had", async () => {

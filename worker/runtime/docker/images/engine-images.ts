@@ -21,9 +21,11 @@ import {
   isCopyTag,
   nameIn,
   pinnedId,
+  splitTag,
 } from "../../../../lib/docker-api/image.ts";
 import { isErrnoException } from "../../../../lib/errno.ts";
 import { isSwarmError } from "../../../../lib/errors.ts";
+import { Limit } from "../../../../lib/limit.ts";
 import { make } from "../../../../proto/codec.ts";
 import type { NodeImage } from "../../../../proto/generated.ts";
 import { engineCall } from "../engine-client.ts";
@@ -32,6 +34,8 @@ import type { ImageRecords } from "./image-records.ts";
 
 /** Maximum number of images whose id pair is cached. */
 const IDS_MAX = 5_000;
+/** How long after a request that was interrupted the engine may still add the tag. */
+const TAG_DELAY_MAX_MS = 60_000;
 
 /** The fields shared by the image list and image inspection. */
 interface Named {
@@ -66,7 +70,11 @@ function filesIn(dirs: readonly string[]): ReadBlob {
 
 const timeOf = (text = ""): number => Math.max(0, Date.parse(text) || 0);
 
-/** Finds, lists and saves images, and remembers which ids belong together. */
+/** The classic store has no tag time for an image from `docker load`. */
+const tagTimeOf = (image: Inspected | undefined): number =>
+  timeOf(image?.Metadata?.LastTagTime) || timeOf(image?.Created);
+
+/** Finds, lists, tags and saves images, and remembers which ids belong together. */
 export class EngineImages {
   readonly #modules: EngineImagesModules;
   /** Keyed by the engine's id, and the reverse map. */
@@ -74,6 +82,7 @@ export class EngineImages {
   readonly #engineIds = new BoundedMap<string, string>(IDS_MAX);
   /** Archives that are being read, by the engine's id. */
   readonly #scans = new Map<string, Promise<string>>();
+  readonly #tagging = new Limit(1);
 
   constructor(modules: EngineImagesModules) {
     this.#modules = modules;
@@ -121,6 +130,22 @@ export class EngineImages {
     return archive.once("close", release);
   }
 
+  /** Adds tags. Copy tags leave `taggedAtMs` unchanged: otherwise an old build would look like the newest of its name. */
+  tag(id: string, names: readonly string[], nowMs: number, signal: AbortSignal): Promise<void> {
+    const { docker, records } = this.#modules;
+    return this.#tagging.run(async () => {
+      const before = await this.#inspect(id, signal);
+      const taggedAtMs = records.taggedAtMs(id, tagTimeOf(before));
+      records.tagged({ id, taggedAtMs, untilMs: nowMs + TAG_DELAY_MAX_MS });
+      for (const [repo, tag] of names.map(splitTag))
+        await engineCall(() => docker.getImage(id).tag({ repo, tag }), signal);
+      const after = await this.#inspect(id, signal);
+      const added = (after?.RepoTags ?? []).filter((name) => !before?.RepoTags?.includes(name));
+      const isOwn = [...names, ...added].every(isCopyTag);
+      records.tagged({ id, taggedAtMs, untilMs: isOwn ? tagTimeOf(after) : 0 });
+    }, signal);
+  }
+
   #contentDirs(info: StorageInfo): readonly string[] {
     return usesContainerd(info) ? (this.#modules.contentDirs ?? contentDirs)(info) : [];
   }
@@ -143,7 +168,7 @@ export class EngineImages {
       ...this.#described(found, configId),
       sizeBytes: found.Size,
       createdAtMs: timeOf(found.Created),
-      taggedAtMs: timeOf(found.Metadata?.LastTagTime),
+      taggedAtMs: this.#modules.records.taggedAtMs(found.Id, tagTimeOf(found)),
       os: found.Os,
       architecture: found.Architecture,
       layers: found.RootFS.Layers ?? [],

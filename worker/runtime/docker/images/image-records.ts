@@ -17,6 +17,20 @@ export interface PulledImage {
   readonly isBuilt?: boolean;
 }
 
+/** An engine has one tag time for all tags of an image. Up to `untilMs`, it is that of a tag that this node added. */
+export interface OwnTag {
+  readonly id: string;
+  readonly untilMs: number;
+  /** The tag time before that. */
+  readonly taggedAtMs: number;
+}
+
+interface Stored {
+  readonly images?: readonly PulledImage[];
+  readonly built?: readonly PulledImage[];
+  readonly ownTags?: readonly OwnTag[];
+}
+
 /** Maximum images recorded. Beyond that, the least recently used one is forgotten and never removed automatically. */
 const IMAGES_MAX = 1_000;
 
@@ -28,11 +42,14 @@ export class ImageRecords {
   readonly #file: string;
   readonly #log: Logger;
   readonly #images: Map<string, PulledImage>;
+  #ownTags: readonly OwnTag[];
 
   constructor(file: string, log: Logger) {
     this.#file = file;
     this.#log = log;
-    this.#images = new Map(load(file, log).map((image) => [image.id, image]));
+    const { images = [], ownTags = [] } = load(file, log);
+    this.#images = new Map(images.map((image) => [image.id, image]));
+    this.#ownTags = ownTags;
   }
 
   get(id: string): PulledImage | undefined {
@@ -71,6 +88,18 @@ export class ImageRecords {
     this.save();
   }
 
+  /** Records, also on disk, that this node tags an image. */
+  tagged(tag: OwnTag): void {
+    this.#ownTags = [tag, ...this.#ownTags.filter(({ id }) => id !== tag.id)].slice(0, IMAGES_MAX);
+    this.save();
+  }
+
+  /** When a user last tagged the image, given the engine's tag time. */
+  taggedAtMs(id: string, engineMs: number): number {
+    const own = this.#ownTags.find((tag) => tag.id === id && engineMs <= tag.untilMs);
+    return own?.taggedAtMs ?? engineMs;
+  }
+
   /** Records that a task needs the image now. Does nothing for an image that was not pulled here. */
   used(id: string, nowMs: number): void {
     const known = this.#images.get(id);
@@ -95,7 +124,7 @@ export class ImageRecords {
       // Built images are listed separately: versions before 0.4.0 would remove them without asking if they are needed.
       const images = this.all().filter(({ isBuilt }) => !isBuilt);
       const built = this.all().filter(({ isBuilt }) => isBuilt);
-      replaceFileSync(this.#file, JSON.stringify({ images, built }));
+      replaceFileSync(this.#file, JSON.stringify({ images, built, ownTags: this.#ownTags }));
     } catch (error) {
       this.#log.warn({ err: error }, "the list of pulled images could not be written");
     }
@@ -109,19 +138,19 @@ export class ImageRecords {
   }
 }
 
-function load(file: string, log: Logger): readonly PulledImage[] {
+function load(file: string, log: Logger): Omit<Stored, "built"> {
   try {
-    const { images, built } = JSON.parse(readFileSync(file, "utf8")) as {
-      images?: readonly PulledImage[];
-      built?: readonly PulledImage[];
+    const stored = JSON.parse(readFileSync(file, "utf8")) as Stored;
+    return {
+      images: [...(stored.images ?? []), ...(stored.built ?? [])],
+      ownTags: [...(stored.ownTags ?? [])],
     };
-    return [...(images ?? []), ...(built ?? [])];
   } catch (error) {
-    if (isErrnoException(error, "ENOENT")) return [];
+    if (isErrnoException(error, "ENOENT")) return {};
     log.warn(
       { file, reason: messageOf(error) },
       "the list of pulled images is unreadable and starts over",
     );
-    return [];
+    return {};
   }
 }

@@ -2,13 +2,7 @@ import type { Readable } from "node:stream";
 import { text } from "node:stream/consumers";
 import { BoundedMap } from "../../../../lib/bounded-map.ts";
 import { configsOf, Documents } from "../../../../lib/docker-api/image-config.ts";
-import {
-  aliasTag,
-  copyTag,
-  isCopyTag,
-  pinnedTo,
-  splitTag,
-} from "../../../../lib/docker-api/image.ts";
+import { aliasTag, copyTag, isCopyTag, pinnedTo } from "../../../../lib/docker-api/image.ts";
 import { isSwarmError, SwarmError } from "../../../../lib/errors.ts";
 import { make } from "../../../../proto/codec.ts";
 import type { LoadImageWork, NodeImage } from "../../../../proto/generated.ts";
@@ -96,7 +90,6 @@ export class EngineImageStore implements ImageStore {
       ? await this.#receive(work, archive, signal)
       : await this.#modules.engine.find(pinnedTo(name, image?.id ?? ""), signal);
     if (!found) throw new SwarmError("not-found", `image ${image?.id} was removed meanwhile`);
-    // An extra tag would make an existing image look like the newest build.
     if (name !== "" && (archive || isPushed || isBuilt)) await this.#name(found, work, signal);
     return found;
   }
@@ -129,12 +122,11 @@ export class EngineImageStore implements ImageStore {
     { image, name, isPushed, isBuilt }: LoadImageWork,
     signal: AbortSignal,
   ): Promise<void> {
-    const { docker, records, clock } = this.#modules;
+    const { engine, records, clock } = this.#modules;
     const sentAs = image?.nodeId ? image.id : id;
     const alias = sentAs === id || sentAs === configId ? [] : [aliasTag(name, sentAs)];
     const copies = [copyTag(name, configId || id), ...alias];
-    for (const [repo, tag] of (isPushed ? [...copies, name] : copies).map(splitTag))
-      await engineCall(() => docker.getImage(id).tag({ repo, tag }), signal);
+    await engine.tag(id, isPushed ? [...copies, name] : copies, clock.now(), signal);
     // An existing copy without a record was pushed to be kept, and only a user removes it.
     const isKept = !records.has(id) && tags.some(isCopyTag);
     if (isKept || (isPushed && !isBuilt)) return records.forget(id);
