@@ -6647,7 +6647,7 @@ export const descriptor = JSON.parse(`{
          "type": "bool",
          "id": 5
         },
-        "mustRest": {
+        "requireUnmounted": {
          "type": "bool",
          "id": 6
         },

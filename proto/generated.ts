@@ -2910,7 +2910,7 @@ export interface VolumeWork {
   /** Whether data in the volume may be replaced. */
   readonly overwrite: boolean;
   /** SEND and EXPORT fail while a container mounts the volume. */
-  readonly mustRest: boolean;
+  readonly requireUnmounted: boolean;
   /** PREPARE: the new data starts as a copy of the volume's current data, so that only differences are sent. */
   readonly seed: boolean;
   /** COMMIT: the old data is an earlier state of the new data, and is deleted once the new data is in place. */

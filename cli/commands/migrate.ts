@@ -4,7 +4,7 @@ import { THIS_HOST, type Host } from "../../client/hosts/host.ts";
 import { isSwarmError, SwarmError } from "../../lib/errors.ts";
 import { PRODUCT_NAMES, sourceOf, type Product } from "../../client/migrate/core/snapshot.ts";
 import { Journal, type MoveRecord, type MoveSettings } from "../../client/migrate/journal.ts";
-import { Move, type MoveModules } from "../../client/migrate/move.ts";
+import { Migration, type MoveModules } from "../../client/migrate/move.ts";
 import { catchUp, reversed, towardsSkep, withLogins } from "../../client/migrate/resume.ts";
 import { runSteps } from "../../client/migrate/routes.ts";
 import { survey, swarmsOf, type Survey } from "../../client/migrate/survey.ts";
@@ -180,18 +180,18 @@ function nextSteps(record: MoveRecord): string {
 }
 
 /** Where the user can look at the swarm: this machine may be a worker by now. */
-function managerText({ inCharge: { product, manager } }: Move): string {
+function managerText({ inCharge: { product, manager } }: Migration): string {
   const cli = product === "skep" ? "swarm" : "docker";
   return `The manager of ${PRODUCT_NAMES[product]}'s swarm is ${manager.hostname}: run "${cli} service ls" there`;
 }
 
 /** The failures that did not stop the migration. */
-function failuresOf({ failedServices, failedSteps }: Move): readonly string[] {
+function failuresOf({ failedServices, failedSteps }: Migration): readonly string[] {
   return [...[...failedServices].map(([name, why]) => `service ${name}: ${why}`), ...failedSteps];
 }
 
 /** Removes the journal, unless a part of the migration is unfinished. Throws if anything is wrong. */
-function conclude(move: Move, journal: Journal, context: Context): void {
+function conclude(move: Migration, journal: Journal, context: Context): void {
   const failures = failuresOf(move);
   if (failures.length === 0) journal.remove();
   const done = `The swarm runs on ${PRODUCT_NAMES[move.target]}`;
@@ -220,7 +220,7 @@ async function migrate(verb: Verb, flags: Flags, context: Context): Promise<void
     ? continued(verb, found, flags, journal.path)
     : await begin(verb === "run" ? "skep" : "docker", flags, work, context);
   if (!record) return;
-  const move = new Move(record, journal, work);
+  const move = new Migration(record, journal, work);
   try {
     if (found) {
       context.out.write(`Continuing from ${journal.path}\n`);

@@ -27,7 +27,7 @@ import {
   portObstacles,
   refuseObstacles,
   unreachableHost,
-  type HostFacts,
+  type RemoteHostFacts,
   type Obstacle,
 } from "./prerequisites.ts";
 import { about, type HostWork } from "./until.ts";
@@ -46,7 +46,7 @@ export interface AddOptions {
 
 interface Examined {
   readonly host: Host;
-  readonly facts: HostFacts;
+  readonly facts: RemoteHostFacts;
 }
 
 /** The obstacle of a host that cannot connect to `address`. Without bash, the join itself finds that out. */

@@ -1,7 +1,7 @@
 import { PRIVATE_MOUNTS_SCRIPT } from "../../lib/engine-mounts.ts";
 import { isSwarmError, messageOf } from "../../lib/errors.ts";
 import type { Host } from "./host.ts";
-import type { HostFacts, Installation } from "./prerequisites.ts";
+import type { RemoteHostFacts, Installation } from "./prerequisites.ts";
 
 /** Prints a line `name=value` for each fact. It changes nothing. */
 const SCRIPT = `
@@ -23,7 +23,10 @@ const SCRIPT = `
   echo "udp=$(ports -u)"`;
 
 /** Reads what decides whether Skep can run on a host. Returns the reason if the host cannot be used as root. */
-export async function readFacts(host: Host, nowMs: () => number): Promise<HostFacts | string> {
+export async function readFacts(
+  host: Host,
+  nowMs: () => number,
+): Promise<RemoteHostFacts | string> {
   let text: string;
   const beforeMs = nowMs();
   try {

@@ -10,7 +10,7 @@ import { SwarmError } from "../../lib/errors.ts";
 /** How Skep was installed. */
 export type Installation = "none" | "deb" | "tar" | "npm";
 
-export interface HostFacts {
+export interface RemoteHostFacts {
   /** Lower bound of its clock skew relative to this machine. */
   readonly clockOffMs: number;
   readonly hasSystemd: boolean;
@@ -63,7 +63,7 @@ export function unreachableHost(Subject: string, reason: string): Obstacle {
 /** What keeps Skep from running on a host. `hasPackage` is whether it can be installed from here. */
 export function hostObstacles(
   Subject: string,
-  facts: HostFacts,
+  facts: RemoteHostFacts,
   hasPackage: boolean,
 ): readonly Obstacle[] {
   const { missingTools, clockOffMs } = facts;
@@ -94,13 +94,16 @@ export function hostObstacles(
 }
 
 /** What keeps a host from becoming a node of Skep, but not of Docker's swarm mode. */
-export function mountObstacles(Subject: string, facts: HostFacts): readonly Obstacle[] {
+export function mountObstacles(Subject: string, facts: RemoteHostFacts): readonly Obstacle[] {
   const Cause = `${PRIVATE_MOUNTS}, so ${PRIVATE_MOUNTS_EFFECT}`;
   return facts.hasPrivateMounts ? [{ Subject, Cause, Remedy: PRIVATE_MOUNTS_REMEDY }] : [];
 }
 
 /** Missing optional prerequisites of a host. */
-export function hostNotes(Subject: string, { missingDataTools }: HostFacts): readonly Obstacle[] {
+export function hostNotes(
+  Subject: string,
+  { missingDataTools }: RemoteHostFacts,
+): readonly Obstacle[] {
   if (missingDataTools.length === 0) return [];
   const Cause = `its volumes cannot be ${dataToolsText(missingDataTools)}`;
   return [{ Subject, Cause, Remedy: `apt install ${missingDataTools.join(" ")}` }];
@@ -109,8 +112,8 @@ export function hostNotes(Subject: string, { missingDataTools }: HostFacts): rea
 /** The obstacles for ports that a node needs, and that another program is using. */
 export function portObstacles(
   Subject: string,
-  facts: HostFacts,
-  needed: Pick<HostFacts, "tcpPorts" | "udpPorts">,
+  facts: RemoteHostFacts,
+  needed: Pick<RemoteHostFacts, "tcpPorts" | "udpPorts">,
 ): readonly Obstacle[] {
   return (["tcp", "udp"] as const).flatMap((protocol) =>
     needed[`${protocol}Ports`]

@@ -33,7 +33,7 @@ export function apiOf(host: Host, product: Product): Api {
 }
 
 /** A running migration: the context of its steps. */
-export class Move {
+export class Migration {
   readonly work: MoveModules;
   /** The values of secrets by name, in base64. They are in memory only. */
   readonly secrets: Map<string, string> = new Map();
@@ -89,8 +89,8 @@ export class Move {
   }
 
   /** The same move with another signal. */
-  withSignal(signal: AbortSignal): Move {
-    return new Move(this.#record, this.#journal, this.work.withSignal(signal));
+  withSignal(signal: AbortSignal): Migration {
+    return new Migration(this.#record, this.#journal, this.work.withSignal(signal));
   }
 
   /** Waits for `work` on a service. A failure is recorded and the migration continues. Returns true on success. */

@@ -5,7 +5,7 @@ import { SwarmError } from "../../lib/errors.ts";
 import { blockersOf } from "./core/findings.ts";
 import type { MovedNode, Snapshot } from "./core/snapshot.ts";
 import type { MoveRecord } from "./journal.ts";
-import type { Move } from "./move.ts";
+import type { Migration } from "./move.ts";
 import { readAgain } from "./steps/services.ts";
 
 /** The record that reverts an unfinished move to Skep. Once it finishes, Docker's last manager may be gone. */
@@ -68,7 +68,7 @@ export function withLogins(
  * Picks up changes that users made to the old swarm during preparation. With `isChecked`, throws `failed-precondition`
  * if they block the migration.
  */
-export async function catchUp(move: Move, isChecked: boolean): Promise<void> {
+export async function catchUp(move: Migration, isChecked: boolean): Promise<void> {
   if (move.record.phase !== "prepare") return;
   const now = await readAgain(move);
   const known = new Set(move.snapshot.nodes.map(({ id }) => id));

@@ -7,7 +7,7 @@ import { about } from "../hosts/until.ts";
 import { isSwarmError } from "../../lib/errors.ts";
 import { constraintsOf, isAboutRole, type MovedNode } from "./core/snapshot.ts";
 import { PHASES, type Phase, type Route } from "./journal.ts";
-import type { Move } from "./move.ts";
+import type { Migration } from "./move.ts";
 import { holdAnonymousVolumes, releaseAnonymousVolumes } from "./steps/anonymous-volumes.ts";
 import { connectContainers, disconnectContainers } from "./steps/containers.ts";
 import { removeEmptyImage } from "./steps/empty-image.ts";
@@ -33,14 +33,15 @@ import { checkServices, checkUnchanged, startServices, stopServices } from "./st
 import { awaitTasks, verify } from "./steps/verify.ts";
 import { chooseVolumes, forgetFormerNodes } from "./steps/volume-records.ts";
 
-type Action = (move: Move) => Promise<void>;
+type Action = (move: Migration) => Promise<void>;
 
 /** A step: its title and its actions. */
 type Step = readonly [title: string, ...actions: readonly Action[]];
 
-const all = ({ snapshot }: Move): readonly MovedNode[] => snapshot.nodes;
+const all = ({ snapshot }: Migration): readonly MovedNode[] => snapshot.nodes;
 
-const others = (move: Move): readonly MovedNode[] => all(move).filter((node) => node !== move.last);
+const others = (move: Migration): readonly MovedNode[] =>
+  all(move).filter((node) => node !== move.last);
 
 /** An action whose failure is recorded and does not stop later actions. */
 const attempt =
@@ -55,7 +56,7 @@ const attempt =
  * Roles are restored last, which shortens the downtime, unless they decide where a service runs. If that fails, only those
  * services stay down.
  */
-async function restoreNeededRoles(move: Move): Promise<void> {
+async function restoreNeededRoles(move: Migration): Promise<void> {
   const waiting = move.snapshot.services.filter(({ spec }) =>
     constraintsOf(spec).some(isAboutRole),
   );
@@ -184,7 +185,7 @@ const ROUTES: Readonly<Record<Route, typeof TO_SKEP>> = {
 };
 
 /** Runs the steps that are left. The journal records each phase before its first step is taken. */
-export async function runSteps(move: Move): Promise<void> {
+export async function runSteps(move: Migration): Promise<void> {
   for (const phase of PHASES.slice(PHASES.indexOf(move.record.phase))) {
     await move.save({ phase });
     for (const [title, ...actions] of ROUTES[move.record.route][phase]) {

@@ -10,7 +10,7 @@ import {
   mountObstacles,
   portObstacles,
   unreachableHost,
-  type HostFacts,
+  type RemoteHostFacts,
   type Obstacle,
 } from "../hosts/prerequisites.ts";
 import { SwarmError } from "../../lib/errors.ts";
@@ -109,7 +109,7 @@ async function examineHost(
   };
 }
 
-function ipvsNotes(Subject: string, { hasIpvs }: HostFacts): readonly Obstacle[] {
+function ipvsNotes(Subject: string, { hasIpvs }: RemoteHostFacts): readonly Obstacle[] {
   const Cause =
     "its kernel has no IPVS, which Docker needs for virtual addresses and the routing mesh";
   return hasIpvs ? [] : [{ Subject, Cause, Remedy: "install the kernel's module ip_vs" }];

@@ -1,6 +1,7 @@
 import type { Clock } from "../../lib/clock.ts";
 import { isSwarmError } from "../../lib/errors.ts";
 import type { Logger } from "../../lib/log.ts";
+import { stateOf } from "../../model/task-state.ts";
 import {
   ChangeKind,
   TaskState,
@@ -298,8 +299,6 @@ class Allocator implements Controller {
 
 /** Wait key of tasks that request a specific address, which may become free while the network is otherwise full. */
 const specificOf = (networkId: string): string => `specific/${networkId}`;
-
-const stateOf = ({ status }: Task): TaskState => status?.state ?? TaskState.NEW;
 
 /** Runs the allocator until `signal` aborts. */
 export function runAllocator(modules: AllocatorModules, signal: AbortSignal): Promise<void> {

@@ -30,7 +30,7 @@ import {
 import { isActive, NodeInfo } from "../scheduler/node-info.ts";
 import type { NodeSet } from "../scheduler/node-set.ts";
 import { Pace } from "../scheduler/pace.ts";
-import { judge, smallestChange, type Verdict } from "../scheduler/verdict.ts";
+import { judge, smallestChange, type NodeFit } from "../scheduler/verdict.ts";
 import type { ControlModules } from "./context.ts";
 import { keepsQuorum } from "./manager-status.ts";
 import { checkReferences } from "./service-references.ts";
@@ -50,7 +50,7 @@ import { dataOn, dataRulesOf } from "./volume-forecast.ts";
 import { clusterMounts } from "../../model/workload.ts";
 import { checkImported } from "./validate/imported.ts";
 
-function verdictOf(task: Task, { info, lacks }: Verdict, isCutOff: boolean): NodeVerdict {
+function verdictOf(task: Task, { info, lacks }: NodeFit, isCutOff: boolean): NodeVerdict {
   const reasons = conditionsOf(info.node)
     .filter(makesLastChoice)
     .map(({ reason }) => reason);
@@ -93,7 +93,7 @@ async function explainTask(
   const nodes =
     request.node === "" ? [...store.view.node.all()] : [store.view.node.resolve(request.node)];
   const pace = new Pace(clock);
-  const verdicts: Verdict[] = [];
+  const verdicts: NodeFit[] = [];
   const facts = factsOf(store);
   // Only the availability of a volume depends on all nodes.
   const picture =

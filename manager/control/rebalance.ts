@@ -15,7 +15,7 @@ import {
 import { SwarmError } from "../../lib/errors.ts";
 import { Pace } from "../scheduler/pace.ts";
 import { hasOpenMove, isAtRest } from "../scheduler/rebalance/candidates.ts";
-import type { Move } from "../scheduler/rebalance/choose-moves.ts";
+import type { RebalanceMove } from "../scheduler/rebalance/choose-moves.ts";
 import { proposeMoves, writeMoves } from "../scheduler/rebalance/rebalance.ts";
 import type { StoreView } from "../store/tables.ts";
 import { readView, type ControlModules } from "./context.ts";
@@ -79,7 +79,11 @@ function hostname(view: StoreView, nodeId: string): string {
   return view.node.get(nodeId)?.description?.hostname || nodeId;
 }
 
-function plannedState(view: StoreView, { task, toNodeId }: Move, now: number): TaskMoveState {
+function plannedState(
+  view: StoreView,
+  { task, toNodeId }: RebalanceMove,
+  now: number,
+): TaskMoveState {
   const stored = view.task.get(task.id);
   const requestedAtMs = stored?.move?.requestedAtMs ?? now;
   return make("TaskMoveState", {
@@ -130,8 +134,8 @@ function movesOf(view: StoreView, service: Service): readonly TaskMoveState[] {
     ({ origin }) => !known.has(origin?.movedTaskId ?? ""),
   );
   return [
-    ...moved.map((task) => stateOf(view, task, successors.get(moveKey(task)))),
-    ...forgotten.map((task) => stateOfForgotten(view, task)),
+    ...moved.map((task) => moveStateOf(view, task, successors.get(moveKey(task)))),
+    ...forgotten.map((task) => moveStateOfForgotten(view, task)),
   ];
 }
 
@@ -140,7 +144,7 @@ const keyOf = (origin: { readonly movedTaskId: string; readonly moveRequestedAtM
 
 const moveKey = ({ id, move }: Task): string => `${id}/${move?.requestedAtMs ?? 0}`;
 
-function stateOf(view: StoreView, task: Task, successor: Task | undefined): TaskMoveState {
+function moveStateOf(view: StoreView, task: Task, successor: Task | undefined): TaskMoveState {
   const fields = {
     ...placeOf(view, task, task.move?.nodeId ?? ""),
     requestedAtMs: task.move?.requestedAtMs ?? 0,
@@ -164,7 +168,7 @@ function ended(
   return say(TaskMoveStatePhase.GIVEN_UP, "the task ended before its successor ran");
 }
 
-function stateOfForgotten(view: StoreView, successor: Task): TaskMoveState {
+function moveStateOfForgotten(view: StoreView, successor: Task): TaskMoveState {
   return make("TaskMoveState", {
     ...placeOf(view, successor, successor.nodeId),
     taskId: successor.origin?.movedTaskId ?? "",

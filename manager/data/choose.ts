@@ -153,7 +153,7 @@ async function switchOver(
     taken.add(leaseVolume(modules, placeOf(copy)));
   for (const one of held) taken.add(leases.take(slotLease(one.service.id, one.slot), nameOf(one)));
   for (const copy of planned.others.filter(isOutdated)) await records.lock(placeOf(copy), signal);
-  for (const one of held) client.tell({ step: "stop-replica", subject: nameOf(one) });
+  for (const one of held) client.report({ step: "stop-replica", subject: nameOf(one) });
   await store.update((tx) => setHolds(tx, held, undefined), decidedBy(OCCASION, signal));
   const isSettled = (view: StoreView): true | undefined =>
     (held.every(
@@ -190,12 +190,12 @@ export async function chooseVolume(
   );
   for (const replica of starting) mustFit(modules, replica, nodeId);
   const { current, others } = await switchOver(choice, planned, modules, client);
-  for (const { name } of current) client.tell({ step: "chosen", subject: name, node });
+  for (const { name } of current) client.report({ step: "chosen", subject: name, node });
   for (const { name, hostname } of others.filter(isOutdated))
-    client.tell({ step: "superseded", subject: name, node: hostname });
+    client.report({ step: "superseded", subject: name, node: hostname });
   for (const replica of starting.filter(({ service }) => service.spec?.mode === "replicated")) {
     const task = replicaOf(replica.service, replica.slot);
     if (await untilRunsAgain(modules, { task, nodeId }, client))
-      client.tell({ step: "moved", subject: nameOf(replica), node });
+      client.report({ step: "moved", subject: nameOf(replica), node });
   }
 }

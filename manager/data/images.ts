@@ -40,7 +40,7 @@ const ATTEMPTS_MAX = 3;
 type Archive = (knownLayers: number, signal: AbortSignal) => AsyncIterable<Uint8Array>;
 
 /** The client that waits for a copy. */
-type Waiter = Pick<Client, "signal" | "tell">;
+type Waiter = Pick<Client, "signal" | "report">;
 
 /** The image of a task; empty for a process. */
 export function imageOf(task: Task | undefined): string {
@@ -100,7 +100,7 @@ export class ImageCopies {
     if (sources.length === 0) return "";
     try {
       const work = { name: nameIn(reference), isPushed: false, isBuilt: false };
-      return (await this.#copy(sources, nodeId, work, { signal, tell: () => {} })).id;
+      return (await this.#copy(sources, nodeId, work, { signal, report: () => {} })).id;
     } catch (error) {
       if (signal.aborted || !isSwarmError(error)) throw error;
       log.warn({ nodeId, image: reference, reason: error.message }, "an image could not be copied");
@@ -132,7 +132,7 @@ export class ImageCopies {
     signal: AbortSignal,
   ): Promise<void> {
     const work = { name: nameIn(reference), isPushed: false, isBuilt: false };
-    await this.#copy(sources, nodeId, work, { signal, tell: () => {} });
+    await this.#copy(sources, nodeId, work, { signal, report: () => {} });
   }
 
   /** Makes a node tag one of its images as a copy, which it keeps while the swarm needs it. */
@@ -141,7 +141,7 @@ export class ImageCopies {
     const gone = (): never => {
       throw new SwarmError("not-found", `image ${reference} was removed meanwhile`);
     };
-    await this.#load(image.nodeId, work, gone, { signal, tell: () => {} });
+    await this.#load(image.nodeId, work, gone, { signal, report: () => {} });
   }
 
   /** See `PushImageWork`. Returns the image as the nodes have it. */
@@ -176,10 +176,10 @@ export class ImageCopies {
     throw new SwarmError("failed-precondition", text);
   }
 
-  #warnOfAbsent(image: NodeImage, { tell }: Waiter): void {
+  #warnOfAbsent(image: NodeImage, { report }: Waiter): void {
     for (const node of engineNodes(this.#modules.store.view))
       if (node.status?.state !== NodeState.READY && isRunnableOn(image, node))
-        tell({
+        report({
           step: "warning",
           message: `node ${hostnameOf(node)} is not ready, and does not get the image`,
         });
@@ -256,7 +256,7 @@ export class ImageCopies {
     nodeId: string,
     work: LoadImageWork,
     archive: Archive,
-    { signal, tell }: Waiter,
+    { signal, report }: Waiter,
   ): Promise<NodeImage> {
     const { nodes } = this.#modules;
     const step = { subject: work.name || (work.image?.id ?? ""), node: nodes.nameOf(nodeId) };
@@ -265,7 +265,7 @@ export class ImageCopies {
     let doneBytes = 0;
     const fill = async (knownLayers: number): Promise<void> => {
       for await (const chunk of archive(knownLayers, link.signal)) {
-        tell({ ...step, step: "image", doneBytes: (doneBytes += chunk.length) });
+        report({ ...step, step: "image", doneBytes: (doneBytes += chunk.length) });
         await feed.put(chunk, link.signal);
       }
       feed.end();
@@ -286,7 +286,7 @@ export class ImageCopies {
     const own = make("NodeImage", { ...loaded, nodeId });
     const image = withCommonId(own, asked, hasOlderEngineNodes(this.#modules.store.view));
     this.#note(image);
-    tell({ ...step, step: "image-done", doneBytes });
+    report({ ...step, step: "image-done", doneBytes });
     return image;
   }
 }

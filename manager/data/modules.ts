@@ -30,5 +30,5 @@ export interface Client {
   /** Resolves when there is room for more. */
   send(output: AccessOutput): Promise<void>;
   /** Reports progress on a step. Further reports on the same step are throttled. */
-  tell(progress: Fields<WorkProgress>): void;
+  report(progress: Fields<WorkProgress>): void;
 }

@@ -87,20 +87,25 @@ export class VolumeTransfer {
 
   #onTarget(fields: Fields<VolumeWork>): Promise<Inventory> {
     const { nodeId, volume } = this.to;
-    const work = volumeWork({ volume, labels: this.#found.labels, mustRest: true, ...fields });
+    const work = volumeWork({
+      volume,
+      labels: this.#found.labels,
+      requireUnmounted: true,
+      ...fields,
+    });
     return this.#modules.nodes.call({ nodeId, work }, this.#client.signal);
   }
 
-  #run(step: keyof typeof RUNS, mustRest: boolean): Promise<void> {
+  #run(step: keyof typeof RUNS, requireUnmounted: boolean): Promise<void> {
     const { from, to } = this;
     const { nodes } = this.#modules;
     const totalBytes = step === "copy" ? this.#found.sizeBytes : 0;
     const progress = { step, subject: to.volume.name, node: nodes.nameOf(to.nodeId), totalBytes };
     let doneBytes = 0;
     const onSent = (bytes: number): void =>
-      this.#client.tell({ ...progress, doneBytes: (doneBytes += bytes) });
+      this.#client.report({ ...progress, doneBytes: (doneBytes += bytes) });
     onSent(0);
-    const send = volumeWork({ step: Step.SEND, volume: from.volume, mustRest });
+    const send = volumeWork({ step: Step.SEND, volume: from.volume, requireUnmounted });
     const receive = volumeWork({ step: RUNS[step], volume: to.volume });
     const ends = {
       sender: { nodeId: from.nodeId, work: send },

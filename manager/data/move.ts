@@ -47,7 +47,7 @@ const REFRESH_WAIT_MS = 10_000;
  * Moves replicas together with the volumes that they share. They belong to the source until the single write that
  * releases their holds and hands over the records. If the move ends before that, they restart on the source.
  */
-class Move {
+class ReplicaMove {
   readonly transfers: readonly VolumeTransfer[];
   readonly #contents: NodeContents;
   readonly #modules: DataModules;
@@ -97,7 +97,7 @@ class Move {
     };
     check(store.view);
     const hasRecords = records.areKept;
-    client.tell({ step: "switch", node: hostnameOf(plan.target) });
+    client.report({ step: "switch", node: hostnameOf(plan.target) });
     for (const transfer of this.transfers) await this.#commit(transfer, hasRecords);
     await this.#write((tx) => {
       check(tx.view);
@@ -121,7 +121,7 @@ class Move {
       } catch (error) {
         if (this.#client.signal.aborted || !isSwarmError(error)) throw error;
         const message = `the image of ${name} was not sent ahead, so it may take longer to start: ${error.message}`;
-        this.#client.tell({ step: "warning", message });
+        this.#client.report({ step: "warning", message });
       }
   }
 
@@ -135,7 +135,7 @@ class Move {
         .map(replicaName)[0];
     const subject = jobIn(store.view);
     if (subject === undefined) return;
-    this.#client.tell({ step: "wait", subject, node: hostnameOf(this.#plan.source) });
+    this.#client.report({ step: "wait", subject, node: hostnameOf(this.#plan.source) });
     const late = refusal(
       `${subject} still uses a volume that is to be moved: try again when it has ended`,
     );
@@ -176,7 +176,7 @@ class Move {
       ? await this.#write((tx) => markIncoming(tx, plan, from, newId(this.#modules.random)))
       : { overwrite: plan.overwrite, dropReplaced: false };
     for (const { name } of await transfer.commit(replacement))
-      this.#client.tell({ step: "replaced", subject: name, node: hostnameOf(plan.target) });
+      this.#client.report({ step: "replaced", subject: name, node: hostnameOf(plan.target) });
   }
 
   #write<T>(build: (tx: Transaction) => T): Promise<T> {
@@ -196,7 +196,7 @@ function announce(
   { leaveData }: MoveWork,
   client: Client,
 ): void {
-  const warn = (message: string): void => client.tell({ step: "warning", message });
+  const warn = (message: string): void => client.report({ step: "warning", message });
   const texts = group.left.map(({ kind, name, serviceName, slot, reason }) =>
     leftDataText({ Kind: kind, Name: name, Service: serviceName, Slot: slot, Reason: reason }),
   );
@@ -213,11 +213,15 @@ function announce(
   if (overwrite && !hasFeature(target, "keeps-replaced"))
     warn(`swarmd on ${hostnameOf(target)} is too old to keep the data that is replaced`);
   for (const { name } of group.members)
-    client.tell({ step: "move", subject: name, node: hostnameOf(source) });
+    client.report({ step: "move", subject: name, node: hostnameOf(source) });
 }
 
 /** Removes the leftovers of the transfers on the target and updates its records, even if the client has gone. */
-async function cleanUp({ transfers }: Move, nodeId: string, modules: DataModules): Promise<void> {
+async function cleanUp(
+  { transfers }: ReplicaMove,
+  nodeId: string,
+  modules: DataModules,
+): Promise<void> {
   for (const { to } of transfers) await discardIncoming(modules, to);
   using limit = deadline(modules.clock, REFRESH_WAIT_MS, new AbortController().signal);
   await modules.records.refresh(nodeId, limit.signal).catch((error: unknown) => {
@@ -233,7 +237,7 @@ export async function moveReplica(
 ): Promise<void> {
   const { contents, ...first } = await planMove(modules, request, client.signal);
   const { source, target } = first;
-  const move = new Move(first, contents, modules, client);
+  const move = new ReplicaMove(first, contents, modules, client);
   using targets = new LeaseSet();
   using sources = new LeaseSet();
   for (const { from, to } of move.transfers) {
@@ -245,16 +249,16 @@ export async function moveReplica(
     await move.prepare(images);
     const { group } = await move.switch();
     const node = hostnameOf(target);
-    client.tell({ step: "switched", node });
+    client.report({ step: "switched", node });
     const tasks = heldTasks(group);
     for (const task of tasks) await untilRunsAgain(modules, { task, nodeId: target.id }, client);
     for (const { name, tasks: own } of group.members)
-      client.tell({ step: own.length > 0 ? "moved" : "moved-stopped", subject: name, node });
+      client.report({ step: own.length > 0 ? "moved" : "moved-stopped", subject: name, node });
   } finally {
     // The locks end with these leases, and the replicas must not wait for an unreachable target.
     sources[Symbol.dispose]();
     await cleanUp(move, target.id, modules);
   }
   for (const { from } of move.transfers)
-    client.tell({ step: "kept", subject: from.volume.name, node: hostnameOf(source) });
+    client.report({ step: "kept", subject: from.volume.name, node: hostnameOf(source) });
 }

@@ -34,7 +34,7 @@ export async function* operate(
     signal,
     inputs,
     send: async (output) => void (await queue.put(output, signal)),
-    tell: (fields) => {
+    report: (fields) => {
       const progress = make("WorkProgress", fields);
       const key = [progress.step, progress.subject, progress.node].join("\0");
       const isCount = progress.doneBytes > 0 && toldAtMs.has(key);

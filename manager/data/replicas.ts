@@ -89,7 +89,7 @@ export async function hold(
   client: Client,
 ): Promise<void> {
   const { serviceId, slot, nodeId } = task;
-  client.tell({ step: "stop", subject: replicaName(task), node: nodes.nameOf(nodeId) });
+  client.report({ step: "stop", subject: replicaName(task), node: nodes.nameOf(nodeId) });
   await store.update(
     (tx) => {
       mustBeHoldable(store, task);
@@ -152,7 +152,7 @@ export async function untilRunsAgain(
       `${subject} has its data on node ${node}, but ${why}. Next: swarm service ps ${task.serviceAnnotations?.name}`,
     );
   const service = store.view.service.get(task.serviceId);
-  if (service && replicasOf(service) > 0) client.tell({ step: "start", subject, node });
+  if (service && replicasOf(service) > 0) client.report({ step: "start", subject, node });
   using limit = deadline(clock, START_WAIT_MS, client.signal, failure("does not run yet"));
   const runs = (view: StoreView): boolean | undefined => {
     if (view.service.get(task.serviceId)?.holds.some(({ slot }) => slot === task.slot))

@@ -128,7 +128,7 @@ export class DataWork {
         return sendInventory(await images.list(work.listImages.reference, signal), client);
       case "pushImage": {
         const pushed = await images.push(work.pushImage, client);
-        return client.tell({ step: "pushed", subject: pushed.id });
+        return client.report({ step: "pushed", subject: pushed.id });
       }
       case "listVolumes":
         return sendInventory(await this.#listVolumes(work.listVolumes, signal), client);

@@ -39,19 +39,19 @@ const DOWN_MESSAGES: Readonly<Record<Cause, string>> = {
 };
 
 /** A status to be written. */
-export type Verdict = Pick<NodeStatus, "state" | "message" | "absence">;
+export type StatusVerdict = Pick<NodeStatus, "state" | "message" | "absence">;
 
-const SUSPECTED: Verdict = {
+const SUSPECTED: StatusVerdict = {
   state: NodeState.DISCONNECTED,
   message: "connection lost, waiting for the node to reconnect",
   absence: null,
 };
-const UNKNOWN: Verdict = {
+const UNKNOWN: StatusVerdict = {
   state: NodeState.UNKNOWN,
   message: `Node moved to "unknown" state due to leadership change in cluster`,
   absence: null,
 };
-const HELD: Verdict = {
+const HELD: StatusVerdict = {
   state: NodeState.DISCONNECTED,
   message: "many nodes are silent at once, so its tasks are not replaced yet",
   absence: { countedMs: 0, held: true, mayBeBooting: false },
@@ -97,7 +97,7 @@ interface Entry {
   readonly spreadMs: number;
   readonly mayBeBooting: boolean;
   /** What the store has, or is about to get. */
-  verdict: Verdict | null;
+  verdict: StatusVerdict | null;
   isSilent: boolean;
   /** Of a node that is DOWN: its count is `baseMs` until it has been away for `fromMs`, and then runs. */
   count: { readonly baseMs: number; readonly fromMs: number } | undefined;
@@ -186,13 +186,13 @@ export class Absences {
 
   /** The verdicts that are new by now, and whether time alone can bring further ones. */
   judge(facts: Circumstances): {
-    readonly verdicts: ReadonlyMap<string, Verdict>;
+    readonly verdicts: ReadonlyMap<string, StatusVerdict>;
     readonly isPending: boolean;
   } {
     let counted: Census | undefined;
     const census = (): Census => (counted ??= { nodes: facts.countNodes(), silent: this.#silent });
     if (this.#brake.isEngaged) this.#brake.observe(census(), this.#now.openMs);
-    const verdicts = new Map<string, Verdict>();
+    const verdicts = new Map<string, StatusVerdict>();
     let isPending = false;
     for (const [nodeId, entry] of this.#entries) {
       const isDown = entry.verdict?.state === NodeState.DOWN;
@@ -248,7 +248,7 @@ export class Absences {
     entry: Entry,
     facts: Circumstances,
     census: () => Census,
-  ): Verdict | undefined {
+  ): StatusVerdict | undefined {
     const { suspectMs, brokenStreamGraceMs, newLeaderGraceMs } = this.#times;
     const { cause, verdict } = entry;
     const awakeMs = this.#now.awakeMs - entry.began.awakeMs;
@@ -266,7 +266,7 @@ export class Absences {
     return cause === "new-leader" && awayMs >= newLeaderGraceMs ? UNKNOWN : undefined;
   }
 
-  #down(entry: Entry, message: string, dueMs: number, { graces }: Circumstances): Verdict {
+  #down(entry: Entry, message: string, dueMs: number, { graces }: Circumstances): StatusVerdict {
     const fromMs = Math.max(dueMs, extraMs(entry, graces));
     entry.count = { baseMs: DEFAULTS.statelessGraceMs, fromMs };
     const absence = { countedMs: this.#countOf(entry, graces), held: false, mayBeBooting: false };
@@ -278,7 +278,7 @@ export class Absences {
   }
 
   /** The verdict on a node that is DOWN, if it has passed its next deadline. */
-  #counted(nodeId: string, entry: Entry, facts: Circumstances): Verdict | undefined {
+  #counted(nodeId: string, entry: Entry, facts: Circumstances): StatusVerdict | undefined {
     const countedMs = this.#countOf(entry, facts.graces);
     if (!entry.verdict || countedMs < this.#nextMs(nodeId, entry, facts)) return undefined;
     const { state, message } = entry.verdict;
@@ -306,7 +306,10 @@ export class Absences {
 }
 
 /** The verdict `found`, or else the `last` one, with the mark of a node that may be booting. Undefined if that is no news. */
-function asBooting(found: Verdict | undefined, last: Verdict | null): Verdict | undefined {
+function asBooting(
+  found: StatusVerdict | undefined,
+  last: StatusVerdict | null,
+): StatusVerdict | undefined {
   const unmarked = found ?? last;
   if (!unmarked || unmarked.absence?.mayBeBooting) return undefined;
   const { state, message, absence } = unmarked;

@@ -103,7 +103,7 @@ export class AssignmentSet {
       for (const [kind, id] of dependenciesOf(task)) wanted.set(`${kind}/${id}`, [kind, id]);
       const sent = this.#tasks.get(task.id);
       if (sent && !differs(sent, task)) continue;
-      tasks.push(this.#tell(task, view));
+      tasks.push(this.#assign(task, view));
     }
     for (const sent of this.#tasks.values()) {
       const task = view.task.get(sent.id);
@@ -135,12 +135,12 @@ export class AssignmentSet {
       }
     }
     return [
-      ...updates.map((task) => this.#tell(task, view)),
+      ...updates.map((task) => this.#assign(task, view)),
       ...gone.map((sent) => this.#takeBack(sent)),
     ];
   }
 
-  #tell(task: Task, view: StoreView): AssignmentChange {
+  #assign(task: Task, view: StoreView): AssignmentChange {
     this.#remember(task, this.#tasks.get(task.id));
     return update({ item: "task", task: asSent(task, view) });
   }

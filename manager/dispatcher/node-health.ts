@@ -12,7 +12,7 @@ import type { Node, NodeDescription, NodeStatus } from "../../proto/generated.ts
 import type { Controller } from "../store/controller.ts";
 import { isLeadershipLoss } from "../store/store.ts";
 import type { StoreEvent, StoreView } from "../store/tables.ts";
-import { Absences, type Cause, type Circumstances, type Verdict } from "./absences.ts";
+import { Absences, type Cause, type Circumstances, type StatusVerdict } from "./absences.ts";
 import { reconnectSpreadMs } from "./admission.ts";
 import {
   CHANGES_PER_TRANSACTION_MAX,
@@ -33,7 +33,7 @@ const ABSENCES_PER_TICK = 500;
 const TICK_LATE_MAX_MS = 50;
 
 /** The status of a node with a session, by what it has announced. */
-const CONNECTED: Readonly<Record<Departure, Verdict>> = {
+const CONNECTED: Readonly<Record<Departure, StatusVerdict>> = {
   [Departure.NONE]: { state: NodeState.READY, message: "", absence: null },
   [Departure.RESTART]: {
     state: NodeState.DISCONNECTED,
@@ -52,7 +52,11 @@ const CONNECTED: Readonly<Record<Departure, Verdict>> = {
   },
 };
 
-const EVICTED: Verdict = { state: NodeState.DOWN, message: "evicted by a user", absence: null };
+const EVICTED: StatusVerdict = {
+  state: NodeState.DOWN,
+  message: "evicted by a user",
+  absence: null,
+};
 
 /** A write of verdicts; `done` settles when the store shows the result. */
 interface Writing {
@@ -69,7 +73,7 @@ export interface Presence {
   readonly isColdStart?: boolean | undefined;
 }
 
-function shows(status: NodeStatus | null, { state, message, absence }: Verdict): boolean {
+function shows(status: NodeStatus | null, { state, message, absence }: StatusVerdict): boolean {
   if (status?.state !== state || status.message !== message) return false;
   return isDeepStrictEqual(status.absence ?? null, absence);
 }
@@ -107,7 +111,7 @@ export class NodeHealth implements Controller {
   readonly #presence: Presence;
   readonly #absences: Absences;
   /** Not written yet. */
-  readonly #verdicts = new Map<string, Verdict>();
+  readonly #verdicts = new Map<string, StatusVerdict>();
   /** The latest write, in progress or finished. */
   #writing: Writing | undefined;
   /** The latest registration of each node, until it is written or has failed. */
@@ -305,13 +309,17 @@ export class NodeHealth implements Controller {
     return [graces.statelessMs, graces.statefulMs, ...reboot, ...this.#ownGraces];
   }
 
-  #statusOf({ status }: Node, verdict: Verdict, addr: string = status?.addr ?? ""): NodeStatus {
+  #statusOf(
+    { status }: Node,
+    verdict: StatusVerdict,
+    addr: string = status?.addr ?? "",
+  ): NodeStatus {
     const sinceMs = status?.state === verdict.state ? status.sinceMs : 0;
     return { ...verdict, addr, sinceMs: sinceMs || this.#modules.clock.now(), unreachableFrom: [] };
   }
 
   async #write(
-    batch: readonly (readonly [string, Verdict])[],
+    batch: readonly (readonly [string, StatusVerdict])[],
     signal: AbortSignal,
   ): Promise<boolean> {
     // Otherwise a verdict that the store still shows would be skipped, and the registration would outlast it.

@@ -9,7 +9,7 @@ export interface Lack extends Shortage {
 }
 
 /** The results of all filters for one node. */
-export interface Verdict {
+export interface NodeFit {
   readonly info: NodeInfo;
   /** Empty exactly if the task fits. */
   readonly lacks: readonly Lack[];
@@ -19,7 +19,7 @@ export interface Verdict {
  * Asks all filters whether `task` fits on a node, not only until the first one refuses it. Removes the task itself
  * from `info`, so that it does not count.
  */
-export function judge(task: Task, info: NodeInfo): Verdict {
+export function judge(task: Task, info: NodeInfo): NodeFit {
   info.remove(task);
   const lacks = FILTERS.flatMap((filter) =>
     filter.shortages(task, info).map((shortage) => ({ ...shortage, filter: filter.name })),
@@ -31,7 +31,7 @@ export function judge(task: Task, info: NodeInfo): Verdict {
  * The smallest change that would let the task fit on one of the nodes; undefined if it already fits on one, or
  * there are no nodes.
  */
-export function smallestChange(verdicts: readonly Verdict[]): string | undefined {
+export function smallestChange(verdicts: readonly NodeFit[]): string | undefined {
   let least = Infinity;
   let change: string | undefined;
   for (const { lacks } of verdicts) {

@@ -1,3 +1,4 @@
+import { stateOf } from "../../model/task-state.ts";
 import { make } from "../../proto/codec.ts";
 import {
   NodeAvailability,
@@ -27,8 +28,6 @@ export interface Fate {
 
 /** Maximum number of writes in one transaction. */
 const BATCH_MAX = 200;
-
-const stateOf = (task: Task): TaskState => task.status?.state ?? TaskState.NEW;
 
 /**
  * A minimal allocator, scheduler, dispatcher and all agents in one: tasks go to the least loaded node, and through

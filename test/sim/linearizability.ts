@@ -14,7 +14,7 @@ export interface Operation {
 }
 
 /** "undecided": the search reached its limit. */
-export type Verdict = "linearizable" | "violation" | "undecided";
+export type Linearizability = "linearizable" | "violation" | "undecided";
 
 /** Maximum number of states visited by a search. */
 const STEPS_MAX = 2_000_000;
@@ -45,7 +45,7 @@ export function step(state: string, operation: Operation): string | null {
  * explains all outputs. Wing and Gong's search with Lowe's cache of visited states: the set of completed operations
  * and the resulting value. The register starts empty.
  */
-export function checkRegister(operations: readonly Operation[]): Verdict {
+export function checkRegister(operations: readonly Operation[]): Linearizability {
   const head = listOf(operations);
   const done = new Done(operations.length);
   const seen = new Set<string>();

@@ -72,7 +72,7 @@ export class VolumeStep {
       case Step.DISCARD:
         return await this.#store.remove(this.#incoming, this.#signal);
       case Step.REMOVE:
-        await this.#mustRest();
+        await this.#assertUnmounted();
         return await this.#store.remove(this.#name, this.#signal);
       default:
         return unreachable(step, "step");
@@ -94,7 +94,7 @@ export class VolumeStep {
     throw new SwarmError("failed-precondition", text);
   }
 
-  async #mustRest(): Promise<void> {
+  async #assertUnmounted(): Promise<void> {
     const [found] = await this.#store.list(this.#name, this.#signal);
     if (!found?.isMounted) return;
     const text = `a container uses volume ${this.#name}: see "docker ps -a --filter volume=${this.#name}" there`;
@@ -102,14 +102,14 @@ export class VolumeStep {
   }
 
   async #source(): Promise<string> {
-    if (this.#work.mustRest) await this.#mustRest();
+    if (this.#work.requireUnmounted) await this.#assertUnmounted();
     return this.#pathOf(this.#name);
   }
 
   async #mustBeWritable(): Promise<void> {
     if ((await this.#store.list(this.#name, this.#signal)).length === 0) return;
     const path = await this.#pathOf(this.#name);
-    if (this.#work.mustRest) await this.#mustRest();
+    if (this.#work.requireUnmounted) await this.#assertUnmounted();
     if (this.#work.overwrite || !hasEntries(path)) return;
     const text = `volume ${this.#name} contains data already: to replace it, use --overwrite`;
     throw new SwarmError("exists", text);
@@ -150,7 +150,7 @@ export class VolumeStep {
   async *#export(): AsyncIterable<AccessOutput> {
     const warnings: string[] = [];
     const [found] = await this.#store.list(this.#name, this.#signal);
-    if (this.#work.mustRest) await this.#mustRest();
+    if (this.#work.requireUnmounted) await this.#assertUnmounted();
     const path = found?.boundDir || (await this.#pathOf(this.#name));
     yield* dataOf(pack(path, (text) => warnings.push(text), this.#signal));
     for (const message of warnings)

@@ -1,6 +1,6 @@
 import type { EncryptionKey, NodeNetworking, Task } from "../../proto/generated.ts";
 import type { TaskNetwork } from "../runtime/runtime.ts";
-import type { HostFacts } from "./doctor/host-facts.ts";
+import type { HostNetworkFacts } from "./doctor/host-facts.ts";
 import type { SendProbes } from "./doctor/probe.ts";
 import type { Difference } from "./kernel/difference.ts";
 import type { LostTask, LostTasks } from "./kernel/lost-tasks.ts";
@@ -61,7 +61,7 @@ export interface Inspection {
   readonly mendings: readonly Mending[];
   readonly lostTasks: readonly LostTask[];
   /** The facts of each network namespace that carries overlays. */
-  readonly hosts: readonly { readonly place: string; readonly facts: HostFacts }[];
+  readonly hosts: readonly { readonly place: string; readonly facts: HostNetworkFacts }[];
 }
 
 /** The inspection result of a node that configures nothing. */

@@ -3,7 +3,7 @@
  * each is held by a container that is never started, until the old tasks are gone.
  */
 import { send, type Api } from "../../api.ts";
-import type { Move } from "../move.ts";
+import type { Migration } from "../move.ts";
 import { anonymousMounts, SERVICE_NAME } from "../read-swarm.ts";
 import { emptyImage } from "./empty-image.ts";
 import type { ListedContainer } from "../../../lib/docker-api/engine-types.ts";
@@ -20,7 +20,7 @@ function containersWith(engine: Api, label: string): Promise<readonly ListedCont
 }
 
 /** Holds the anonymous volumes that the containers of services have now. */
-export async function holdAnonymousVolumes(move: Move): Promise<void> {
+export async function holdAnonymousVolumes(move: Migration): Promise<void> {
   await move.onHosts(move.snapshot.nodes, async (node) => {
     const host = move.host(node);
     const held = new Set(
@@ -50,7 +50,7 @@ export async function holdAnonymousVolumes(move: Move): Promise<void> {
 }
 
 /** Removes the holders, but not their volumes, and tells the user where the data is. */
-export async function releaseAnonymousVolumes(move: Move): Promise<void> {
+export async function releaseAnonymousVolumes(move: Migration): Promise<void> {
   await move.onHosts(move.snapshot.nodes, async (node) => {
     const { engine } = move.host(node);
     for (const { Id, Labels } of await containersWith(engine, VOLUME)) {

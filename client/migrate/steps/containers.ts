@@ -2,17 +2,17 @@
 import { send, ifFound } from "../../api.ts";
 import { isSwarmError, messageOf } from "../../../lib/errors.ts";
 import type { AttachedContainer } from "../core/snapshot.ts";
-import type { Move } from "../move.ts";
+import type { Migration } from "../move.ts";
 import { endpointsOf } from "../read-swarm.ts";
 
 /** Undefined for a container that was removed meanwhile. */
-async function isConnected(move: Move, one: AttachedContainer): Promise<boolean | undefined> {
+async function isConnected(move: Migration, one: AttachedContainer): Promise<boolean | undefined> {
   const endpoints = await ifFound(endpointsOf(move.host(move.node(one.hostname)).engine, one.id));
   return endpoints && one.network in endpoints;
 }
 
 /** Disconnects them from the networks of the old swarm. */
-export async function disconnectContainers(move: Move): Promise<void> {
+export async function disconnectContainers(move: Migration): Promise<void> {
   for (const one of move.snapshot.containers) {
     if (!(await isConnected(move, one))) continue;
     const body = { Container: one.id, Force: true };
@@ -24,7 +24,7 @@ export async function disconnectContainers(move: Move): Promise<void> {
 }
 
 /** Connects them to the networks of the new swarm. A failure does not hold up the move. */
-export async function connectContainers(move: Move): Promise<void> {
+export async function connectContainers(move: Migration): Promise<void> {
   for (const one of move.snapshot.containers) {
     if ((await isConnected(move, one)) !== false) continue;
     const body = { Container: one.id, EndpointConfig: one.endpoint };

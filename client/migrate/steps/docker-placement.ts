@@ -13,7 +13,7 @@ import type { ServiceSpec } from "../../../lib/docker-api/service-types.ts";
 import { messageOf, SwarmError } from "../../../lib/errors.ts";
 import { hasStarted } from "../core/describe.ts";
 import { replicasOf, type MovedNode, type MovedService } from "../core/snapshot.ts";
-import type { Move } from "../move.ts";
+import type { Migration } from "../move.ts";
 
 /** A replica is given up when this many of its tasks were rejected. */
 const REJECTIONS_MAX = 2;
@@ -39,11 +39,16 @@ interface Growing {
   earlier: ReadonlySet<string>;
 }
 
-const usableNodes = ({ snapshot }: Move): readonly MovedNode[] =>
+const usableNodes = ({ snapshot }: Migration): readonly MovedNode[] =>
   snapshot.nodes.filter(({ spec }) => spec.Availability !== "drain");
 
 /** Activates one host and pauses the others, or activates all. */
-async function activate(move: Move, manager: Api, nodeIdOf: NodeIdOf, only = ""): Promise<void> {
+async function activate(
+  move: Migration,
+  manager: Api,
+  nodeIdOf: NodeIdOf,
+  only = "",
+): Promise<void> {
   await move.onHosts(usableNodes(move), ({ hostname }) =>
     changeNode(move.work, manager, nodeIdOf(hostname), (spec) => ({
       ...spec,
@@ -70,7 +75,7 @@ async function slotStarted(
   return text;
 }
 
-async function scale(move: Move, manager: Api, { service, replicas }: Growing): Promise<void> {
+async function scale(move: Migration, manager: Api, { service, replicas }: Growing): Promise<void> {
   await until(move.work, async () => {
     const stored = await readService(manager, service.name);
     await writeService(manager, stored, withReplicas(stored.Spec, replicas), {
@@ -84,7 +89,7 @@ async function scale(move: Move, manager: Api, { service, replicas }: Growing): 
  * Takes back the last replica, which Docker would otherwise start on another host, with an empty volume. Docker scales down
  * on the host with the most replicas. If that is another one, only 0 is sure to remove the right replica.
  */
-async function withdraw(move: Move, manager: Api, one: Growing): Promise<void> {
+async function withdraw(move: Migration, manager: Api, one: Growing): Promise<void> {
   const hosts = one.service.slots.slice(0, one.replicas);
   const count = (host: string | undefined): number => hosts.filter((each) => each === host).length;
   const isChosen = hosts.every((host) => count(host) <= count(hosts.at(-1)));
@@ -92,7 +97,7 @@ async function withdraw(move: Move, manager: Api, one: Growing): Promise<void> {
   one.isOpen = false;
 }
 
-async function awaitSlot(move: Move, manager: Api, one: Growing): Promise<void> {
+async function awaitSlot(move: Migration, manager: Api, one: Growing): Promise<void> {
   if (
     await move.tryFor(
       one.service.name,
@@ -104,7 +109,7 @@ async function awaitSlot(move: Move, manager: Api, one: Growing): Promise<void> 
 }
 
 async function grow(
-  move: Move,
+  move: Migration,
   manager: Api,
   all: readonly Growing[],
   nodeIdOf: NodeIdOf,
@@ -140,7 +145,7 @@ async function grow(
 
 /** After an error or Ctrl-C, no node stays paused, and no replica is left that could start without its data. */
 async function cleanUp(
-  interrupted: Move,
+  interrupted: Migration,
   all: readonly Growing[],
   nodeIdOf: NodeIdOf,
 ): Promise<void> {
@@ -167,7 +172,7 @@ async function cleanUp(
  * replica that does not start is noted, and scaled no further. All nodes that are not drained end up active.
  */
 export async function placeInDocker(
-  move: Move,
+  move: Migration,
   services: readonly MovedService[],
   nodeIdOf: NodeIdOf,
 ): Promise<void> {

@@ -1,6 +1,6 @@
 /** An image without files, for the containers that a move needs. Nothing is pulled, and no foreign code runs. */
 import type { Host } from "../../hosts/host.ts";
-import type { Move } from "../move.ts";
+import type { Migration } from "../move.ts";
 
 const IMAGE = "skep-migrate:empty";
 
@@ -11,7 +11,7 @@ export async function emptyImage(host: Host): Promise<string> {
 }
 
 /** Removes it from all hosts. */
-export async function removeEmptyImage(move: Move): Promise<void> {
+export async function removeEmptyImage(move: Migration): Promise<void> {
   await move.onHosts(move.snapshot.nodes, (node) =>
     move
       .host(node)

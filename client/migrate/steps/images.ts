@@ -5,12 +5,16 @@ import { about } from "../../hosts/until.ts";
 import { SwarmError } from "../../../lib/errors.ts";
 import { shellWord } from "../../../lib/words.ts";
 import { planImage, type ImageCopy } from "../core/images.ts";
-import type { Move } from "../move.ts";
+import type { Migration } from "../move.ts";
 import { inspectImage, readImages } from "../read-images.ts";
 import { callTo } from "../../api.ts";
 
 /** The archive has the name, because an engine with another image store gives the image another id. */
-async function copyImage(move: Move, name: string, { id, from, to }: ImageCopy): Promise<void> {
+async function copyImage(
+  move: Migration,
+  name: string,
+  { id, from, to }: ImageCopy,
+): Promise<void> {
   const [source, target] = [move.host(move.node(from)), move.host(move.node(to))];
   if (name !== id) await source.run(`docker tag ${shellWord(id)} ${shellWord(name)}`);
   if (await inspectImage(target.engine, name)) return;
@@ -25,7 +29,7 @@ async function copyImage(move: Move, name: string, { id, from, to }: ImageCopy):
 }
 
 /** Provides the images once per migration, and records their new names in the journal. */
-export async function provideImages(move: Move): Promise<void> {
+export async function provideImages(move: Migration): Promise<void> {
   const { work, snapshot, record } = move;
   if (record.images) return;
   const engines = new Map(snapshot.nodes.map((node) => [node.hostname, move.host(node).engine]));

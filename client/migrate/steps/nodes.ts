@@ -11,7 +11,7 @@ import {
   swarmInfo,
 } from "../../hosts/membership.ts";
 import { setUp } from "../../hosts/package.ts";
-import type { HostFacts } from "../../hosts/prerequisites.ts";
+import type { RemoteHostFacts } from "../../hosts/prerequisites.ts";
 import { about, until } from "../../hosts/until.ts";
 import type { Network, NodeSpec } from "../../../lib/docker-api/types.ts";
 import { SwarmError } from "../../../lib/errors.ts";
@@ -19,20 +19,20 @@ import { hostPortText, splitHostPort } from "../../../lib/host-port.ts";
 import { shellWord } from "../../../lib/words.ts";
 import { leavingOrder } from "../core/plan.ts";
 import { PRODUCT_NAMES, type MovedNode, type Product } from "../core/snapshot.ts";
-import type { Move } from "../move.ts";
+import type { Migration } from "../move.ts";
 
 /** Where Skep listens on a single host while Docker's manager has the usual port. */
 export const SIDE_PORT = 2477;
 
-const isAlone = ({ snapshot }: Move): boolean => snapshot.nodes.length === 1;
+const isAlone = ({ snapshot }: Migration): boolean => snapshot.nodes.length === 1;
 
-async function factsOf(move: Move, node: MovedNode): Promise<HostFacts> {
+async function factsOf(move: Migration, node: MovedNode): Promise<RemoteHostFacts> {
   const facts = await readFacts(move.host(node), () => move.work.clock.now());
   if (typeof facts === "string") throw new SwarmError("unavailable", facts);
   return facts;
 }
 
-function addresses(move: Move, { address }: MovedNode, port: number): object {
+function addresses(move: Migration, { address }: MovedNode, port: number): object {
   const all = address.includes(":") ? "[::]" : "0.0.0.0";
   return {
     // A forced new cluster would treat 0.0.0.0:2377 as a client's default, and keep its port.
@@ -43,7 +43,7 @@ function addresses(move: Move, { address }: MovedNode, port: number): object {
 }
 
 /** Installs Skep where it is missing. */
-export async function install(move: Move): Promise<void> {
+export async function install(move: Migration): Promise<void> {
   await move.onHosts(move.snapshot.nodes, async (node) => {
     const { installation } = await factsOf(move, node);
     if (installation === "none") move.work.onStep("installing Skep", node.hostname);
@@ -52,7 +52,7 @@ export async function install(move: Move): Promise<void> {
 }
 
 /** Makes `nodes` workers of the old swarm, one at a time, so that it keeps its quorum when they leave. */
-export async function demote(move: Move, nodes: readonly MovedNode[]): Promise<void> {
+export async function demote(move: Migration, nodes: readonly MovedNode[]): Promise<void> {
   for (const node of nodes.filter((one) => one !== move.last)) {
     const { ControlAvailable, NodeID } = await swarmInfo(move.api(node, move.source));
     if (!ControlAvailable) continue;
@@ -63,7 +63,7 @@ export async function demote(move: Move, nodes: readonly MovedNode[]): Promise<v
 }
 
 /** Makes the last manager a Skep manager. After an interrupted move to Skep it may still be a worker there. */
-export async function promoteLast(move: Move): Promise<void> {
+export async function promoteLast(move: Migration): Promise<void> {
   const { NodeID } = await swarmInfo(move.oldManager);
   const manager = (spec: NodeSpec): NodeSpec => ({ ...spec, Role: "manager" });
   const promoted = changeNode(move.work, await move.managerOf("skep"), NodeID, manager);
@@ -72,7 +72,7 @@ export async function promoteLast(move: Move): Promise<void> {
 }
 
 /** Moves the only manager of Skep to another port. Its tasks keep running, and no copy of its state is left. */
-export async function moveManager(move: Move, port: number): Promise<void> {
+export async function moveManager(move: Migration, port: number): Promise<void> {
   if (!isAlone(move)) return;
   const api = move.api(move.last, "skep");
   await until(move.work, async () => {
@@ -85,13 +85,13 @@ export async function moveManager(move: Move, port: number): Promise<void> {
 }
 
 /** A change of the port leaves a copy of the state. It has the secrets, and `--autolock` would not protect it. */
-async function removeReplacedStates(move: Move): Promise<void> {
+async function removeReplacedStates(move: Migration): Promise<void> {
   const { ReplacedStates } = await send(move.api(move.last, "skep"), "GET /skep/v1/host");
   const script = `rm -rf -- ${ReplacedStates.map(shellWord).join(" ")}`;
   await about(move.last.hostname, move.host(move.last).run(script));
 }
 
-function initBody(move: Move, port: number): object {
+function initBody(move: Migration, port: number): object {
   const { Spec, ...settings } = move.snapshot.cluster;
   const { Labels, Orchestration, Dispatcher, TaskDefaults, CAConfig } = Spec;
   const { NodeCertExpiry } = CAConfig ?? {};
@@ -102,7 +102,7 @@ function initBody(move: Move, port: number): object {
   };
 }
 
-async function joinBody(move: Move, manager: Api, node: MovedNode): Promise<object> {
+async function joinBody(move: Migration, manager: Api, node: MovedNode): Promise<object> {
   const token =
     move.target === "skep"
       ? await singleUseToken(manager, "worker", {})
@@ -115,7 +115,7 @@ async function joinBody(move: Move, manager: Api, node: MovedNode): Promise<obje
 }
 
 /** Creates the new swarm on its first manager, with the settings of the old one. */
-export async function createSwarm(move: Move): Promise<void> {
+export async function createSwarm(move: Migration): Promise<void> {
   const { work, first, target } = move;
   const port = isAlone(move) && target === "skep" ? SIDE_PORT : MANAGER_PORT;
   const body = async (): Promise<object> => {
@@ -130,7 +130,7 @@ export async function createSwarm(move: Move): Promise<void> {
 }
 
 /** Joins `nodes` to the new swarm as workers, with their labels. Paused nodes stay active until their tasks are back. */
-export async function join(move: Move, nodes: readonly MovedNode[]): Promise<void> {
+export async function join(move: Migration, nodes: readonly MovedNode[]): Promise<void> {
   const { work, target } = move;
   const manager = await move.newManager();
   await move.onHosts(nodes, async (node) => {
@@ -149,7 +149,11 @@ export async function join(move: Move, nodes: readonly MovedNode[]): Promise<voi
 }
 
 /** Waits until the engine of a host has no network of the swarm, whose name and VXLAN id the other swarm needs. */
-export async function networksGone(move: Move, node: MovedNode, product: Product): Promise<void> {
+export async function networksGone(
+  move: Migration,
+  node: MovedNode,
+  product: Product,
+): Promise<void> {
   const isOfSwarm = ({ Scope, Driver }: Network): boolean =>
     product === "skep" ? Driver === "skep" : Scope === "swarm";
   await until(move.work, async () => {
@@ -162,7 +166,7 @@ export async function networksGone(move: Move, node: MovedNode, product: Product
 
 /** Makes `nodes` leave their swarm of `product`: workers first. With `isOldOnly`, a later membership is kept. */
 export async function leave(
-  move: Move,
+  move: Migration,
   nodes: readonly MovedNode[],
   product: Product,
   isOldOnly = false,
@@ -182,7 +186,7 @@ export async function leave(
 }
 
 /** Makes the hosts that have joined Skep leave it. The move may have ended before Skep was installed on all. */
-export async function leaveSkep(move: Move): Promise<void> {
+export async function leaveSkep(move: Migration): Promise<void> {
   const { nodes } = move.snapshot;
   const facts = await move.onHosts(nodes, (node) => factsOf(move, node));
   await leave(
@@ -193,7 +197,7 @@ export async function leaveSkep(move: Move): Promise<void> {
 }
 
 /** Gives each node its old availability. */
-export async function restoreAvailability(move: Move): Promise<void> {
+export async function restoreAvailability(move: Migration): Promise<void> {
   const [ids, manager] = [await move.newNodeIds(), await move.newManager()];
   await move.onHosts(move.snapshot.nodes, ({ hostname, spec: { Availability } }) =>
     changeNode(move.work, manager, ids.get(hostname) ?? "", (spec) => ({ ...spec, Availability })),
@@ -201,7 +205,7 @@ export async function restoreAvailability(move: Move): Promise<void> {
 }
 
 /** Restores each node's role, and removes the hosts' stale node entries. */
-export async function restoreRoles(move: Move): Promise<void> {
+export async function restoreRoles(move: Migration): Promise<void> {
   const ids = await move.newNodeIds();
   const manager = move.api(move.last, move.target);
   // The last manager comes first, and takes over from a first one that may become a worker again.
@@ -221,7 +225,7 @@ export async function restoreRoles(move: Move): Promise<void> {
 }
 
 /** Puts Skep at Docker's socket, or gives that back to the engine. One host at a time, because swarmd restarts. */
-export async function setDockerSocket(move: Move, isOn: boolean): Promise<void> {
+export async function setDockerSocket(move: Migration, isOn: boolean): Promise<void> {
   for (const node of leavingOrder(move.snapshot)) {
     if (!isOn && !(await about(node.hostname, factsOf(move, node))).hasDockerSocket) continue;
     move.work.onStep(`Docker's socket leads to ${isOn ? "Skep" : "the engine"}`, node.hostname);

@@ -7,7 +7,7 @@ import { isSwarmError, messageOf, SwarmError } from "../../../lib/errors.ts";
 import { describeNetwork } from "../core/describe.ts";
 import type { MovedFile, MovedNetwork } from "../core/snapshot.ts";
 import { isSame } from "../core/translate.ts";
-import type { Move } from "../move.ts";
+import type { Migration } from "../move.ts";
 import { swarmNetworks } from "../read-swarm.ts";
 
 /** How long the name and the subnets of a removed network may stay taken. */
@@ -23,7 +23,7 @@ async function createNetwork(manager: Api, body: MovedNetwork): Promise<true | s
   }
 }
 
-async function copyNetworks(move: Move, manager: Api): Promise<void> {
+async function copyNetworks(move: Migration, manager: Api): Promise<void> {
   const { networks } = move.snapshot;
   const kept = new Set<string>();
   // Among them is the ingress network that every new swarm has.
@@ -39,7 +39,7 @@ async function copyNetworks(move: Move, manager: Api): Promise<void> {
 }
 
 async function copyFiles(
-  move: Move,
+  move: Migration,
   manager: Api,
   kind: "configs" | "secrets",
   dataOf: (file: MovedFile) => Promise<string | undefined>,
@@ -60,7 +60,7 @@ async function copyFiles(
 }
 
 /** Gives the new swarm the networks, configs and secrets of the snapshot, and no others. */
-export async function copyObjects(move: Move): Promise<void> {
+export async function copyObjects(move: Migration): Promise<void> {
   const manager = await move.newManager();
   await copyNetworks(move, manager);
   await copyFiles(move, manager, "configs", async ({ Name }) => {

@@ -11,7 +11,7 @@ import type { ServiceSpec } from "../../../lib/docker-api/service-types.ts";
 import type { Node, SecretOrConfig } from "../../../lib/docker-api/types.ts";
 import { SwarmError } from "../../../lib/errors.ts";
 import { shellWord } from "../../../lib/words.ts";
-import type { Move } from "../move.ts";
+import type { Migration } from "../move.ts";
 import { READER_SERVICE } from "../read-swarm.ts";
 import { emptyImage } from "./empty-image.ts";
 import { send } from "../../api.ts";
@@ -59,7 +59,7 @@ function readerSpec(
 }
 
 /** An active node, a manager if possible. If there is none, activating the last manager is safe: no task runs. */
-async function readerNode(move: Move): Promise<Node> {
+async function readerNode(move: Migration): Promise<Node> {
   const manager = move.oldManager;
   const active = (await listNodes(manager)).filter(
     ({ Spec, Status }) => Spec.Availability === "active" && Status.State === "ready",
@@ -74,7 +74,11 @@ async function readerNode(move: Move): Promise<Node> {
   return self;
 }
 
-async function readBatch(move: Move, host: Host, spec: ServiceSpec): Promise<readonly string[]> {
+async function readBatch(
+  move: Migration,
+  host: Host,
+  spec: ServiceSpec,
+): Promise<readonly string[]> {
   const manager = move.oldManager;
   await removeIfThere(manager, "services", READER_SERVICE);
   const { ID } = await createService(manager, spec);
@@ -107,7 +111,7 @@ async function readBatch(move: Move, host: Host, spec: ServiceSpec): Promise<rea
 }
 
 /** Reads the values of the snapshot's secrets into memory. */
-export async function readSecrets(move: Move): Promise<void> {
+export async function readSecrets(move: Migration): Promise<void> {
   for (const [name, file] of Object.entries(move.record.settings.secretFiles))
     move.secrets.set(name, (await move.work.readFile(file)).toString("base64"));
   const wanted = new Set(move.snapshot.secrets.map(({ Name }) => Name));
@@ -128,6 +132,6 @@ export async function readSecrets(move: Move): Promise<void> {
 }
 
 /** Removes a task that an interrupted command has left in a swarm that stays in use. */
-export async function removeReader(move: Move): Promise<void> {
+export async function removeReader(move: Migration): Promise<void> {
   await removeIfThere(await move.newManager(), "services", READER_SERVICE);
 }

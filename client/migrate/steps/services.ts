@@ -18,13 +18,13 @@ import {
   withoutRoles,
   type NewIds,
 } from "../core/translate.ts";
-import type { Move } from "../move.ts";
+import type { Migration } from "../move.ts";
 import { readCopies, readNodes, readSwarm, SERVICE_NAME } from "../read-swarm.ts";
 import { placeInDocker, withReplicas } from "./docker-placement.ts";
 import type { ListedContainer } from "../../../lib/docker-api/engine-types.ts";
 
 /** The new swarm's ids for the objects that specs refer to. */
-export async function newIdsOf(move: Move, manager: Api): Promise<NewIds> {
+export async function newIdsOf(move: Migration, manager: Api): Promise<NewIds> {
   const byName = async (kind: "secrets" | "configs"): Promise<ReadonlyMap<string, string>> =>
     new Map((await send(manager, `GET /${kind}`)).map(({ ID, Spec }) => [Spec.Name, ID]));
   const ids = await move.newNodeIds();
@@ -36,12 +36,12 @@ export async function newIdsOf(move: Move, manager: Api): Promise<NewIds> {
   };
 }
 
-function newNodeId(move: Move, ids: NewIds, hostname: string): string {
+function newNodeId(move: Migration, ids: NewIds, hostname: string): string {
   return (hostname && ids.nodes.get(move.node(hostname).id)) ?? "";
 }
 
 /** Lets Skep validate each service and forecast its placement, while Docker still runs it. */
-export async function checkServices(move: Move): Promise<void> {
+export async function checkServices(move: Migration): Promise<void> {
   const manager = await move.newManager();
   const ids = await newIdsOf(move, manager);
   const check = async (service: MovedService): Promise<void> => {
@@ -66,7 +66,7 @@ export async function checkServices(move: Move): Promise<void> {
 }
 
 /** Reads the old swarm again. The roles of its nodes stay those from before the move. */
-export async function readAgain(move: Move): Promise<Snapshot> {
+export async function readAgain(move: Migration): Promise<Snapshot> {
   const known = new Map(move.snapshot.nodes.map((node) => [node.id, node]));
   const ways = new Map([...known].map(([id, { destination }]) => [id, destination]));
   const nodes = (await readNodes(move.oldManager, () => ways)).map((node) => {
@@ -80,7 +80,7 @@ export async function readAgain(move: Move): Promise<Snapshot> {
 }
 
 /** Refuses to go on if somebody has changed the old swarm, and notes where its tasks are now. */
-export async function checkUnchanged(move: Move): Promise<void> {
+export async function checkUnchanged(move: Migration): Promise<void> {
   const snapshot = await readAgain(move);
   const changes = changesBetween(move.snapshot, snapshot);
   if (changes.length > 0)
@@ -93,7 +93,7 @@ export async function checkUnchanged(move: Move): Promise<void> {
  * services that still have one, by name.
  */
 async function stillRunning(
-  move: Move,
+  move: Migration,
   services: readonly MovedService[],
 ): Promise<ReadonlyMap<string, string>> {
   if (services.length === 0) return new Map();
@@ -121,7 +121,7 @@ async function stillRunning(
 }
 
 /** Notes where the replicas with data run at the last moment: one may have failed over since the snapshot. */
-async function noteSlots(move: Move): Promise<void> {
+async function noteSlots(move: Migration): Promise<void> {
   const tasks = await send(move.oldManager, "GET /tasks");
   const hostnames = new Map(move.snapshot.nodes.map(({ id, hostname }) => [id, hostname]));
   const copies = await readCopies(move.oldManager, [], hostnames);
@@ -135,7 +135,7 @@ async function noteSlots(move: Move): Promise<void> {
 }
 
 /** Removes the services from the old swarm, which then cannot start them again, and waits for their containers. */
-export async function stopServices(move: Move): Promise<void> {
+export async function stopServices(move: Migration): Promise<void> {
   const remove = async (services: readonly MovedService[]): Promise<void> => {
     const present = new Map(
       (await listServices(move.oldManager, {}, false)).map(({ Spec, ID }) => [Spec.Name, ID]),
@@ -157,7 +157,7 @@ export async function stopServices(move: Move): Promise<void> {
  * Creates the services that the new swarm does not have yet. Each replica with data starts on the host that has it. A service
  * that fails is noted, and does not hold up the others.
  */
-export async function startServices(move: Move): Promise<void> {
+export async function startServices(move: Migration): Promise<void> {
   const { work, target, snapshot } = move;
   const manager = await move.newManager();
   const [ids, present] = await Promise.all([

@@ -8,7 +8,7 @@ import type { Task } from "../../../lib/docker-api/types.ts";
 import { isSwarmError, messageOf } from "../../../lib/errors.ts";
 import { hasData, type MovedService } from "../core/snapshot.ts";
 import { specDifferences, specFor, translateSpec } from "../core/translate.ts";
-import type { Move } from "../move.ts";
+import type { Migration } from "../move.ts";
 import { readSpecs } from "../read-swarm.ts";
 import { newIdsOf } from "./services.ts";
 
@@ -29,10 +29,10 @@ async function readTasks(manager: Api): Promise<(service: MovedService) => reado
 const runs = (task: Task): boolean => isWanted(task) && task.Status.State === "running";
 
 /** Those that have failed are reported already. */
-const startedServices = ({ snapshot, failedServices }: Move): readonly MovedService[] =>
+const startedServices = ({ snapshot, failedServices }: Migration): readonly MovedService[] =>
   snapshot.services.filter(({ name }) => !failedServices.has(name));
 
-async function report(move: Move, wait: Promise<void>): Promise<void> {
+async function report(move: Migration, wait: Promise<void>): Promise<void> {
   try {
     await wait;
   } catch (error) {
@@ -42,7 +42,7 @@ async function report(move: Move, wait: Promise<void>): Promise<void> {
 }
 
 /** Waits until as many tasks run as did before. */
-export async function awaitTasks(move: Move): Promise<void> {
+export async function awaitTasks(move: Migration): Promise<void> {
   const manager = await move.newManager();
   const waiting = new Set(startedServices(move).filter(({ runningOn }) => runningOn.length > 0));
   const attempt = async (): Promise<true | string> => {
@@ -64,7 +64,7 @@ export async function awaitTasks(move: Move): Promise<void> {
 }
 
 /** Waits until all nodes are ready. Restoring the roles may have changed the leader, which they have to find. */
-async function awaitNodes(move: Move, manager: Api): Promise<void> {
+async function awaitNodes(move: Migration, manager: Api): Promise<void> {
   const ids = await move.newNodeIds();
   const attempt = async (): Promise<true | string> => {
     const nodes = new Map((await listNodes(manager)).map((node) => [node.ID, node]));
@@ -79,7 +79,7 @@ async function awaitNodes(move: Move, manager: Api): Promise<void> {
 }
 
 /** Checks the nodes, the specs, the hosts of replicas with data, and what Skep's doctor finds. */
-export async function verify(move: Move): Promise<void> {
+export async function verify(move: Migration): Promise<void> {
   const manager = await move.newManager();
   await awaitNodes(move, manager);
   const ids = await newIdsOf(move, manager);

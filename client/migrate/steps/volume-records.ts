@@ -3,7 +3,7 @@ import { removeVolume } from "../../calls/inventory.ts";
 import { listNodes } from "../../hosts/membership.ts";
 import { about } from "../../hosts/until.ts";
 import { choicesOf } from "../core/volumes.ts";
-import type { Move } from "../move.ts";
+import type { Migration } from "../move.ts";
 import { engineVolumes, readCopies } from "../read-swarm.ts";
 import { operate } from "../../calls/operation.ts";
 
@@ -11,7 +11,7 @@ import { operate } from "../../calls/operation.ts";
 const CLIENT = "swarm migrate";
 
 /** Deletes the records of copies on the stale nodes of rejoined hosts. Replicas would wait for those nodes. */
-export async function forgetFormerNodes(move: Move): Promise<void> {
+export async function forgetFormerNodes(move: Migration): Promise<void> {
   const manager = await move.newManager();
   const present = new Set((await listNodes(manager)).map(({ ID }) => ID));
   const hostnames = new Set(move.snapshot.nodes.map(({ hostname }) => hostname));
@@ -24,7 +24,7 @@ export async function forgetFormerNodes(move: Move): Promise<void> {
 }
 
 /** Makes the copy that each replica has used the current one. The copies that no replica uses become superseded. */
-export async function chooseVolumes(move: Move): Promise<void> {
+export async function chooseVolumes(move: Migration): Promise<void> {
   // A choice would supersede the copy of a service that is still missing. The next attempt makes it.
   if (move.failedServices.size > 0) return;
   const { signal, onStep, onWarning } = move.work;

@@ -57,7 +57,7 @@ export class Backup {
   }
 
   #warn(what: string): void {
-    this.#client.tell({ step: "warning", message: `volume ${this.#found.volume.name}: ${what}` });
+    this.#client.report({ step: "warning", message: `volume ${this.#found.volume.name}: ${what}` });
   }
 
   /** Starts reading the volume, so that any error of its node is known before a replica is stopped. */
@@ -78,21 +78,21 @@ export class Backup {
       return this.#warn("its replica does not run, so the command was not run");
     const text = `no running task uses volume ${this.#found.volume.name}, so the command cannot be run`;
     if (!task) throw new SwarmError("failed-precondition", text);
-    client.tell({ step: "command", subject: replicaName(task), node: nodes.nameOf(task.nodeId) });
+    client.report({ step: "command", subject: replicaName(task), node: nodes.nameOf(task.nodeId) });
     const exec: Exec = (nodeId, ask) => nodes.ask(nodeId, ask, client.signal);
     await runBackupCommand(command, task, scheduled?.exec ?? exec);
   }
 
-  async *#tar(mustRest: boolean, signal: AbortSignal): AsyncIterable<Uint8Array> {
+  async *#tar(requireUnmounted: boolean, signal: AbortSignal): AsyncIterable<Uint8Array> {
     const { nodeId, volume } = this.#found;
-    const work = volumeWork({ step: Step.EXPORT, volume, mustRest });
+    const work = volumeWork({ step: Step.EXPORT, volume, requireUnmounted });
     for await (const output of this.#modules.nodes.outputs({ nodeId, work }, signal))
       if (output.kind === "stdout") yield output.stdout;
       else if (output.kind === "progress")
         this.#warn(`files have changed while they were read: ${output.progress.message}`);
   }
 
-  async *#archive(mustRest: boolean, signal: AbortSignal): AsyncIterable<Uint8Array> {
+  async *#archive(requireUnmounted: boolean, signal: AbortSignal): AsyncIterable<Uint8Array> {
     const { nodeId, volume, sizeBytes } = this.#found;
     const { store, nodes } = this.#modules;
     const dataId = store.view.volumeCopy.get(copyId(nodeId, volume))?.dataId ?? "";
@@ -100,11 +100,11 @@ export class Backup {
     const totalBytes = Math.max(0, sizeBytes);
     let doneBytes = 0;
     try {
-      for await (const chunk of withManifest(this.#tar(mustRest, signal), {
+      for await (const chunk of withManifest(this.#tar(requireUnmounted, signal), {
         volume: volume.name,
         dataId,
       })) {
-        this.#client.tell({ ...progress, totalBytes, doneBytes: (doneBytes += chunk.length) });
+        this.#client.report({ ...progress, totalBytes, doneBytes: (doneBytes += chunk.length) });
         yield chunk;
       }
     } catch (cause) {

@@ -121,7 +121,7 @@ export class Switch implements Disposable {
       true,
     );
     for (const replica of this.#held.filter(({ nodeId }) => nodeId !== lostId))
-      this.#client.tell({
+      this.#client.report({
         step: "stop",
         subject: replicaName(replica),
         node: nodes.nameOf(replica.nodeId),
@@ -161,7 +161,7 @@ export class Switch implements Disposable {
       decidedBy(OCCASION, this.#client.signal),
     );
     for (const { name, hostname } of superseded)
-      this.#client.tell({ step: "replaced", subject: name, node: hostname });
+      this.#client.report({ step: "replaced", subject: name, node: hostname });
   }
 
   /** Waits until the replicas run on the target. Throws if one does not. */
@@ -169,7 +169,7 @@ export class Switch implements Disposable {
     const [modules, nodeId, client] = [this.#modules, this.#targetId, this.#client];
     for (const task of this.#replicated())
       if (await untilRunsAgain(modules, { task, nodeId }, client))
-        client.tell({
+        client.report({
           step: "moved",
           subject: replicaName(task),
           node: modules.nodes.nameOf(nodeId),

@@ -94,7 +94,7 @@ class Recovery {
   }
 
   #warn(message: string): void {
-    this.#client.tell({ step: "warning", message });
+    this.#client.report({ step: "warning", message });
   }
 
   #filesOf(copy: VolumeCopy): readonly StoredBackup[] {
@@ -143,7 +143,7 @@ class Recovery {
       leases[Symbol.dispose]();
     }
     for (const [{ to }, file] of used)
-      client.tell({
+      client.report({
         step: "recovered",
         subject: to.volume.name,
         node: hostnameOf(target),
@@ -207,7 +207,7 @@ export async function recoverNode(
   client: Client,
 ): Promise<void> {
   const { store, records } = modules;
-  const warn = (message: string): void => client.tell({ step: "warning", message });
+  const warn = (message: string): void => client.report({ step: "warning", message });
   records.mustBeKept();
   if (request.to !== "") store.view.node.resolve(request.to);
   const lostId = lostNodeId(store.view, request.node);

@@ -43,7 +43,7 @@ export async function fillIncoming(
     let doneBytes = 0;
     for await (const chunk of verified(content(signal), (found) => (manifest = found))) {
       doneBytes += chunk.length;
-      client.tell({ ...progress, totalBytes: fields.neededBytes ?? 0, doneBytes });
+      client.report({ ...progress, totalBytes: fields.neededBytes ?? 0, doneBytes });
       yield chunk;
     }
   }
@@ -62,10 +62,10 @@ export async function commitIncoming(
   const { nodeId, volume } = placed;
   await modules.records.lock(placed, client.signal);
   mustBeUnused(modules, placed, "it has started meanwhile. Try again");
-  const work = volumeWork({ step: Step.COMMIT, volume, ...fields, mustRest: true });
+  const work = volumeWork({ step: Step.COMMIT, volume, ...fields, requireUnmounted: true });
   const { volumes } = await modules.nodes.call({ nodeId, work }, client.signal);
   const node = modules.nodes.nameOf(nodeId);
-  for (const kept of volumes) client.tell({ step: "replaced", subject: kept.volume?.name, node });
+  for (const kept of volumes) client.report({ step: "replaced", subject: kept.volume?.name, node });
 }
 
 /** Brings the records up to date after volumes have changed. If that fails, the node's next heartbeat does it. */
@@ -118,7 +118,7 @@ function warnIfUnused(placed: PlacedVolume, { store }: DataModules, client: Clie
   const used = otherCopies(store.view, placed).find((other) => activeClaims(other).length > 0);
   if (!copy || !used || activeClaims(copy).length > 0) return;
   const message = `Replicas go on with the copy on ${used.hostname}. To use the restored one: swarm volume choose ${shellWord(copy.name)} --node ${shellWord(copy.hostname)}`;
-  client.tell({ step: "warning", message });
+  client.report({ step: "warning", message });
 }
 
 async function* sentBy({ inputs }: Client): AsyncIterable<Uint8Array> {
@@ -146,14 +146,19 @@ export async function restoreVolume(
     !hasFeature(modules.store.view.node.get(found.nodeId), "keeps-replaced")
   ) {
     const message = `The replaced data will not be kept, because swarmd on ${node} is too old for that.`;
-    client.tell({ step: "warning", message });
+    client.report({ step: "warning", message });
   }
   using stopped = new StoppedReplicas(modules, client);
   {
     // Ending the lease unlocks the copy, so that must happen before the replicas start.
     using _ = leaseVolume(modules, placed);
     try {
-      const backup = { overwrite, mustRest: !stop, neededBytes, content: () => sentBy(client) };
+      const backup = {
+        overwrite,
+        requireUnmounted: !stop,
+        neededBytes,
+        content: () => sentBy(client),
+      };
       const manifest = await fillIncoming(placed, backup, modules, client);
       if (stop) await stopped.stop(tasksOn(modules, placed));
       await commitIncoming(placed, { overwrite }, modules, client);
@@ -164,6 +169,6 @@ export async function restoreVolume(
   }
   await refreshRecords(modules, placed.nodeId, client);
   await stopped.start();
-  client.tell({ step: "restored", subject: placed.volume.name, node, totalBytes: neededBytes });
+  client.report({ step: "restored", subject: placed.volume.name, node, totalBytes: neededBytes });
   warnIfUnused(placed, modules, client);
 }

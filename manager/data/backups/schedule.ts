@@ -151,7 +151,7 @@ export class VolumeBackups {
         signal: limit.signal,
         inputs: nothing(),
         send: () => Promise.resolve(),
-        tell: ({ step, message = "" }) => {
+        report: ({ step, message = "" }) => {
           if (step === "warning") problems.warning ||= message.slice(0, WARNING_CHARS_MAX);
         },
       };

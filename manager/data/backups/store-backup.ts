@@ -116,7 +116,7 @@ export class ScheduledBackup {
         if (this.#client.signal.aborted || !isSwarmError(error) || error.code === "invalid")
           throw error;
         this.#refusals.push(error.message);
-        if (isTrusted(keeper)) this.#client.tell({ step: "warning", message: error.message });
+        if (isTrusted(keeper)) this.#client.report({ step: "warning", message: error.message });
       }
     return undefined;
   }
@@ -151,7 +151,7 @@ export class ScheduledBackup {
       await removeFile(this.#modules, file, this.#client.signal).catch((error: unknown) => {
         if (this.#client.signal.aborted || !isSwarmError(error)) throw error;
         const message = `an old backup was not removed: ${error.message}`;
-        this.#client.tell({ step: "warning", message });
+        this.#client.report({ step: "warning", message });
       });
   }
 }

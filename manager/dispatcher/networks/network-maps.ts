@@ -78,7 +78,7 @@ export class NetworkMaps implements NetworkMapsApi {
       for (;;) {
         await this.#wakeup.wait();
         if (signal.aborted) return;
-        await this.#tell(books, signal);
+        await this.#publish(books, signal);
       }
     } catch (error) {
       if (signal.aborted) return;
@@ -162,7 +162,7 @@ export class NetworkMaps implements NetworkMapsApi {
     return follower;
   }
 
-  async #tell(books: OverlayBooks, signal: AbortSignal): Promise<void> {
+  async #publish(books: OverlayBooks, signal: AbortSignal): Promise<void> {
     const { store, clock } = this.#modules;
     const concerned = new Set<Follower | Frontier>();
     while (books.isMarked) {

@@ -12,7 +12,7 @@ import {
   verdictOn,
   type PlanOfUpdate,
   type UpdateFailure,
-  type Verdict,
+  type SlotVerdict,
 } from "./update-verdict.ts";
 import { type SteadyGroup } from "./slot.ts";
 
@@ -141,7 +141,7 @@ class Tally implements UpdateProgress {
     else if (handover) this.busy++;
   }
 
-  #count({ doneAt, failure }: Verdict, slots: number): void {
+  #count({ doneAt, failure }: SlotVerdict, slots: number): void {
     const { options, draft } = this.#plan;
     this.#begun += slots;
     if (failure) this.failures.push(failure);

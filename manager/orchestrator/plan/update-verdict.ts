@@ -33,7 +33,7 @@ export interface PlanOfUpdate {
 }
 
 /** The result of one slot's task. */
-export interface Verdict {
+export interface SlotVerdict {
   /** When the task ran or failed; undefined if it has done neither. */
   readonly doneAt?: number;
   readonly failure?: UpdateFailure;
@@ -64,7 +64,7 @@ export function handoverOf(
   ctx: ServiceContext,
   slot: Slot,
   plan: PlanOfUpdate,
-): Verdict | undefined {
+): SlotVerdict | undefined {
   const { wanted } = slot;
   if (wanted.length < 2 || !wanted.some((task) => ctx.isDirty(task))) return undefined;
   const successor = successorOf(ctx, slot);
@@ -81,7 +81,7 @@ export function verdictOn(
   slot: Slot,
   update: number,
   plan: PlanOfUpdate,
-): Verdict | undefined {
+): SlotVerdict | undefined {
   const { steady } = slot;
   if (steady?.update === update && steady.settledAtMs !== 0)
     return { doneAt: ctx.timeline.at(steady.settledAtMs) };
@@ -110,7 +110,7 @@ function judge(
   slot: Slot,
   task: Task,
   plan: PlanOfUpdate,
-): Verdict | undefined {
+): SlotVerdict | undefined {
   const { options, draft } = plan;
   const { timeline } = ctx;
   const made = createdAt(task, ctx.now);
@@ -131,7 +131,7 @@ function awaitDeadline(
   task: Task,
   since: number,
   { options, draft }: PlanOfUpdate,
-): Verdict {
+): SlotVerdict {
   const deadline = ctx.timeline.deadline(since, options.deadlineMs);
   if (ctx.now >= deadline) return { doneAt: deadline, failure: overdue(task, options, deadline) };
   draft.wake(deadline);
@@ -149,7 +149,7 @@ function noteRunning({ now }: ServiceContext, slot: Slot, task: Task, draft: Dra
   return now;
 }
 
-function earlyEnd(taskId: string, at: number): Verdict {
+function earlyEnd(taskId: string, at: number): SlotVerdict {
   const text = `due to failure or early termination of task ${taskId}`;
   return { doneAt: at, failure: { at, overdue: false, text } };
 }

@@ -12,7 +12,7 @@ import {
 } from "./suitability.ts";
 
 /** A running task, and the node that suits its service better than the present one. */
-export interface Move {
+export interface RebalanceMove {
   readonly task: Task;
   readonly toNodeId: string;
 }
@@ -42,7 +42,7 @@ export function* chooseMoves(
   services: readonly (readonly Task[])[],
   nodes: NodeSet,
   options: MoveOptions,
-): Iterable<Move | null> {
+): Iterable<RebalanceMove | null> {
   const movables: Movable[] = [];
   for (const tasks of services) {
     if (tasks.length > 0) movables.push(byNode(tasks));
@@ -93,7 +93,12 @@ class HeldNodes {
   }
 }
 
-function apply({ task, toNodeId }: Move, movable: Movable, nodes: NodeSet, held: HeldNodes): void {
+function apply(
+  { task, toNodeId }: RebalanceMove,
+  movable: Movable,
+  nodes: NodeSet,
+  held: HeldNodes,
+): void {
   const from = nodes.get(task.nodeId);
   if (from) held.move(task, from, toNodeId);
   nodes.forget(task);
@@ -109,13 +114,13 @@ function* bestMove(
   nodes: NodeSet,
   held: HeldNodes,
   options: MoveOptions,
-): Generator<null, Move | undefined> {
+): Generator<null, RebalanceMove | undefined> {
   const [sample] = movable.values().next().value ?? [];
   if (!sample) return undefined;
   const suitability = new Suitability(sample, nodes, options.defaultStrategy);
   const mayTake = targetCheck(sample, held, options);
   const targets = yield* bestOfEachLeaf(nodes, suitability, mayTake);
-  let best: Move | undefined;
+  let best: RebalanceMove | undefined;
   let most: Difference = [];
   let seen = 0;
   for (const [nodeId, tasks] of movable) {

@@ -9,7 +9,7 @@ import { currentNodes } from "../current-nodes.ts";
 import { Pace } from "../pace.ts";
 import { defaultStrategyOf } from "../strategies/index.ts";
 import { movableTasks, isMovable } from "./candidates.ts";
-import { chooseMoves, type Move, type MoveOptions } from "./choose-moves.ts";
+import { chooseMoves, type RebalanceMove, type MoveOptions } from "./choose-moves.ts";
 
 /** Maximum number of tasks marked per transaction, so that applying it does not block the event loop for long. */
 const MOVES_PER_TRANSACTION_MAX = 128;
@@ -25,7 +25,7 @@ export async function proposeMoves(
   services: readonly Service[],
   options: Omit<MoveOptions, "defaultStrategy">,
   signal: AbortSignal,
-): Promise<readonly Move[]> {
+): Promise<readonly RebalanceMove[]> {
   const { store, clock } = modules;
   const nodes = await currentNodes(modules, new Set(), signal);
   const isCurrent = upToDate(() => store.view);
@@ -35,7 +35,7 @@ export async function proposeMoves(
     movable.push(movableTasks(store.view, service, isCurrent));
     if (pace.isOver(true)) await pace.pause();
   }
-  const moves: Move[] = [];
+  const moves: RebalanceMove[] = [];
   const defaultStrategy = defaultStrategyOf(store.view);
   for (const move of chooseMoves(movable, nodes, { ...options, defaultStrategy })) {
     if (move) moves.push(move);
@@ -48,7 +48,7 @@ export async function proposeMoves(
 /** Requests `moves`, which the orchestrator then carries out. */
 export async function writeMoves(
   { store, clock }: Modules,
-  moves: readonly Move[],
+  moves: readonly RebalanceMove[],
   signal: AbortSignal,
 ): Promise<void> {
   const now = clock.now();
@@ -62,7 +62,7 @@ export async function writeMoves(
  * Requests moves of the tasks that may still be moved. The only writer of `task.move`; the orchestrator does the
  * rest.
  */
-function requestMoves(tx: Transaction, moves: readonly Move[], nowMs: number): void {
+function requestMoves(tx: Transaction, moves: readonly RebalanceMove[], nowMs: number): void {
   for (const { task, toNodeId } of moves) {
     const current = tx.view.task.get(task.id);
     const service = tx.view.service.get(task.serviceId);

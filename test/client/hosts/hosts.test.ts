@@ -6,12 +6,12 @@ import {
   hostNotes,
   hostObstacles,
   portObstacles,
-  type HostFacts,
+  type RemoteHostFacts,
 } from "../../../client/hosts/prerequisites.ts";
 import type { Node } from "../../../lib/docker-api/types.ts";
 import { SwarmError } from "../../../lib/errors.ts";
 
-const FIT: HostFacts = {
+const FIT: RemoteHostFacts = {
   clockOffMs: 0,
   hasSystemd: true,
   missingTools: [],

@@ -7,7 +7,7 @@ import type { NodeSpec } from "../../../lib/docker-api/types.ts";
 import { SwarmError } from "../../../lib/errors.ts";
 import type { MovedService } from "../../../client/migrate/core/snapshot.ts";
 import type { Journal } from "../../../client/migrate/journal.ts";
-import { Move, type MoveModules } from "../../../client/migrate/move.ts";
+import { Migration, type MoveModules } from "../../../client/migrate/move.ts";
 import { startServices } from "../../../client/migrate/steps/services.ts";
 import { SimClock } from "../../fakes/sim-clock.ts";
 import { aMovedNode, aMovedService, aSnapshot, aSpec } from "./snapshots.ts";
@@ -103,7 +103,7 @@ describe("migrate: starting the services in Docker", () => {
       secretFiles: {},
     };
     const snapshot = aSnapshot({ nodes: [aMovedNode("m1"), aMovedNode("m2")], services });
-    const move = new Move(
+    const move = new Migration(
       { route: "to-docker", phase: "finish", settings, snapshot },
       {} as Journal,
       modules(given),

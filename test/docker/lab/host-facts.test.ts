@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { systemClock } from "../../../lib/clock.ts";
-import { readHostFacts, type HostFacts } from "../../../worker/network/doctor/host-facts.ts";
+import { readHostFacts, type HostNetworkFacts } from "../../../worker/network/doctor/host-facts.ts";
 import { Tools } from "../../../worker/network/kernel/tools.ts";
 import type { Machine } from "../../lab/machine.ts";
 import { HOOK_LIMIT_MS, useSite } from "../../lab/site.ts";
@@ -14,7 +14,7 @@ describe("the doctor's facts about a real host", function () {
     machine = await site().boot("host");
   });
 
-  async function after(script: string): Promise<HostFacts> {
+  async function after(script: string): Promise<HostNetworkFacts> {
     await machine.run(`systemctl reset-failed && ${script}`);
     const tools = new Tools(systemClock, machine.command());
     try {

@@ -92,12 +92,12 @@ export class SimDisk implements Disk {
   }
 
   async *#step(request: VolumeWork, work: Work): AsyncIterable<AccessOutput> {
-    const { step, mustRest, overwrite } = request;
+    const { step, requireUnmounted, overwrite } = request;
     const name = request.volume?.name ?? "";
     const incoming = incomingName(name);
     const isWritten = step === Step.PREPARE || step === Step.COMMIT;
-    const mayRest = isWritten || step === Step.SEND || step === Step.EXPORT;
-    if ((step === Step.REMOVE || (mustRest && mayRest)) && work.isMounted(name))
+    const checksMounts = isWritten || step === Step.SEND || step === Step.EXPORT;
+    if ((step === Step.REMOVE || (requireUnmounted && checksMounts)) && work.isMounted(name))
       throw new SwarmError("failed-precondition", `a container uses volume ${name}`);
     const old = this.volumes.get(name) ?? [];
     if (isWritten && !overwrite && old.length > 0)

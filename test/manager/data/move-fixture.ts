@@ -97,7 +97,7 @@ export class MoveCluster {
       signal: this.#life.signal,
       inputs: (async function* () {})(),
       send: () => Promise.resolve(),
-      tell: ({ step, subject, message }) => void this.told.push(message ?? `${step} ${subject}`),
+      report: ({ step, subject, message }) => void this.told.push(message ?? `${step} ${subject}`),
     };
     const images = { sendAhead: this.sendAhead } as ImageCopies;
     const moving = moveReplica(make("MoveWork", fields), { ...this.modules, images }, client);

@@ -180,7 +180,7 @@ export class RecordCluster {
       signal: new AbortController().signal,
       inputs: (async function* () {})(),
       send: () => Promise.resolve(),
-      tell: ({ step, subject, node: where }) =>
+      report: ({ step, subject, node: where }) =>
         void steps.push([step, subject, where].join(" ").trim()),
     });
     await Promise.all([done, this.settle()]);

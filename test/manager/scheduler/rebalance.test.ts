@@ -2,7 +2,10 @@ import assert from "node:assert/strict";
 import fc from "fast-check";
 import { NodeSet } from "../../../manager/scheduler/node-set.ts";
 import { Pipeline } from "../../../manager/scheduler/pipeline.ts";
-import { chooseMoves, type Move } from "../../../manager/scheduler/rebalance/choose-moves.ts";
+import {
+  chooseMoves,
+  type RebalanceMove,
+} from "../../../manager/scheduler/rebalance/choose-moves.ts";
 import { make } from "../../../proto/codec.ts";
 import {
   NodeAvailability,
@@ -45,7 +48,7 @@ function plan(
   nodes: readonly Node[],
   services: readonly (readonly Task[])[],
   { movesMax = ALL, mayTake = () => true }: Wish = {},
-): readonly Move[] {
+): readonly RebalanceMove[] {
   const options = {
     defaultStrategy: SPREAD,
     movesMax,
@@ -56,7 +59,7 @@ function plan(
 }
 
 /** The nodes of the tasks after the moves. */
-function after(tasks: readonly Task[], moves: readonly Move[]): readonly Task[] {
+function after(tasks: readonly Task[], moves: readonly RebalanceMove[]): readonly Task[] {
   const targets = new Map(moves.map(({ task, toNodeId }) => [task.id, toNodeId]));
   return tasks.map((task) => ({ ...task, nodeId: targets.get(task.id) ?? task.nodeId }));
 }

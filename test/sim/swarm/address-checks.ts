@@ -2,6 +2,7 @@ import { overlap, parseAddress, parseSubnet, sizeOf } from "../../../lib/subnet.
 import { networkUsage } from "../../../manager/control/network-usage.ts";
 import type { StoreEvent, StoreView } from "../../../manager/store/tables.ts";
 import { usageOfPools } from "../../../model/address-pools.ts";
+import { stateOf } from "../../../model/task-state.ts";
 import { subnetsOfNetworks, subnetsOfNodes } from "../../../model/used-subnets.ts";
 import {
   ChangeKind,
@@ -18,8 +19,6 @@ import {
 } from "../../../proto/generated.ts";
 import { demand } from "../violation.ts";
 import { show } from "./describe.ts";
-
-const stateOf = (task: Task): TaskState => task.status?.state ?? TaskState.NEW;
 
 /** Whether a task is running or may still run. */
 function isLive(task: Task): boolean {

@@ -1,5 +1,6 @@
 import type { StoreView } from "../../../manager/store/tables.ts";
 import { slotKey } from "../../../manager/store/schema.ts";
+import { stateOf } from "../../../model/task-state.ts";
 import {
   NodeAvailability,
   NodeState,
@@ -20,8 +21,6 @@ import { isOnItsWay } from "./move-checks.ts";
 import { isUpdating } from "./service-checks.ts";
 import { show } from "./describe.ts";
 import type { SimWorker } from "./agent.ts";
-
-const stateOf = (task: Task): TaskState => task.status?.state ?? TaskState.NEW;
 
 /** Why the cluster has not reached the desired state yet; null when it has. */
 export function difference(view: StoreView, workers: readonly SimWorker[]): string | null {

@@ -4,6 +4,7 @@ import {
 } from "../../../manager/orchestrator/plan/drain.ts";
 import { slotKey } from "../../../manager/store/schema.ts";
 import type { StoreEvent, StoreView } from "../../../manager/store/tables.ts";
+import { stateOf } from "../../../model/task-state.ts";
 import {
   ChangeKind,
   NodeAvailability,
@@ -19,8 +20,6 @@ import { isUpdating } from "./service-checks.ts";
 
 /** Maximum age of the node's state that a decision was based on when it is committed, ms. */
 const DECISION_AGE_MS = 3_000;
-
-const stateOf = (task: Task): TaskState => task.status?.state ?? TaskState.NEW;
 
 /**
  * A task on a drained node keeps running until its successor runs or has had its time, unless the service's update

@@ -1,3 +1,4 @@
+import { stateOf } from "../../../model/task-state.ts";
 import { updateOptions } from "../../../model/update-options.ts";
 import { slotKey } from "../../../manager/store/schema.ts";
 import type { StoreEvent, StoreView } from "../../../manager/store/tables.ts";
@@ -21,8 +22,6 @@ const NS_PER_MS = 1e6;
 
 /** Maximum age of the objects that a decision was based on when it is committed, ms. */
 const DECISION_AGE_MS = 3_000;
-
-const stateOf = (task: Task): TaskState => task.status?.state ?? TaskState.NEW;
 
 /** A move that the cluster requested automatically. */
 interface Asked {

@@ -1,9 +1,8 @@
 import type { StoreEvent } from "../../../manager/store/tables.ts";
+import { stateOf } from "../../../model/task-state.ts";
 import { TaskState, type Task, type TaskPlacement } from "../../../proto/generated.ts";
 import { demand } from "../violation.ts";
 import { show } from "./describe.ts";
-
-const stateOf = (task: Task): TaskState => task.status?.state ?? TaskState.NEW;
 
 const keyOf = (taskId: string, nodeId: string): string => `${taskId} ${nodeId}`;
 

@@ -1,6 +1,7 @@
 import { nodeFits } from "../../../model/constraint.ts";
 import { reservationOf } from "../../../model/reservation.ts";
 import type { StoreEvent, StoreView } from "../../../manager/store/tables.ts";
+import { stateOf } from "../../../model/task-state.ts";
 import {
   NodeAvailability,
   PublishMode,
@@ -14,8 +15,6 @@ import { hashOf } from "./digest.ts";
 
 /** Maximum age of the node's state that a decision was based on when it is committed, µs. */
 const DECISION_AGE_US = 3_000_000;
-
-const stateOf = (task: Task): TaskState => task.status?.state ?? TaskState.NEW;
 
 const isOnNode = (task: Task): boolean =>
   stateOf(task) >= TaskState.ASSIGNED && stateOf(task) <= TaskState.RUNNING;

@@ -1,5 +1,6 @@
 import type { StoreEvent, StoreView } from "../../../manager/store/tables.ts";
 import { slotKey } from "../../../manager/store/schema.ts";
+import { stateOf } from "../../../model/task-state.ts";
 import {
   ChangeKind,
   RestartPolicyCondition,
@@ -18,7 +19,6 @@ const CRASH_MS = 10_000;
 const CRASHES_FREE = 3;
 const BACKOFF_MAX_MS = 300_000;
 
-const stateOf = (task: Task): TaskState => task.status?.state ?? TaskState.NEW;
 const version = (task: Task): number => task.specVersion?.index ?? -1;
 const run = (task: Task): number => task.jobIteration?.index ?? -1;
 

@@ -1,5 +1,5 @@
 import type { StoreEvent, StoreView } from "../../../manager/store/tables.ts";
-import { indexOf } from "../../../model/task-state.ts";
+import { indexOf, stateOf } from "../../../model/task-state.ts";
 import {
   ChangeKind,
   NodeState,
@@ -16,8 +16,6 @@ import { hashOf } from "./digest.ts";
 type TaskEvent = Extract<StoreEvent, { kind: "task" }>;
 
 const DAY_MS = 24 * 3600_000;
-
-const stateOf = (task: Task): TaskState => task.status?.state ?? TaskState.NEW;
 
 const isOnNode = (task: Task): boolean =>
   stateOf(task) >= TaskState.ASSIGNED && stateOf(task) <= TaskState.RUNNING;

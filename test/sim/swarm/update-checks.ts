@@ -1,3 +1,4 @@
+import { stateOf } from "../../../model/task-state.ts";
 import { isJob } from "../../../model/workload.ts";
 import { NODE_REASON } from "../../../manager/orchestrator/plan/enforce.ts";
 import { updateOptions, type UpdateOptions } from "../../../model/update-options.ts";
@@ -32,7 +33,6 @@ interface Seen {
   readonly taken: Set<string>;
 }
 
-const stateOf = (task: Task): TaskState => task.status?.state ?? TaskState.NEW;
 const slotOf = ({ slot, nodeId }: Task): string => (slot === 0 ? nodeId : String(slot));
 /** Whether a task was ended because of its node: the global service no longer has a slot there. */
 const hasLostItsPlace = ({ slot, status }: Task): boolean =>

@@ -19,7 +19,7 @@ export interface ConntrackUse {
 }
 
 /** What is known of a network namespace, apart from Skep's own interfaces and rules. */
-export interface HostFacts {
+export interface HostNetworkFacts {
   /** The tables that have lost the engine's chains. Empty if the engine creates none here, or they are unreadable. */
   readonly lostEngineTables: readonly string[];
   /** Null if the kernel tracks no connections. */
@@ -34,7 +34,7 @@ export async function readHostFacts(
   tools: Tools,
   dockerHost: string,
   signal: AbortSignal,
-): Promise<HostFacts> {
+): Promise<HostNetworkFacts> {
   const bridge = await masqueradedBridge(dockerHost, signal);
   // The engine may be in another network namespace, as a rootless engine is.
   const isHere =

@@ -1,7 +1,7 @@
 import type { ConditionReason } from "../../../lib/node-conditions.ts";
 import { make } from "../../../proto/codec.ts";
 import { FindingLevel, type NetworkFinding } from "../../../proto/generated.ts";
-import type { HostFacts } from "./host-facts.ts";
+import type { HostNetworkFacts } from "./host-facts.ts";
 
 /** Share of a conntrack table above which it is nearly full. */
 const NEARLY_FULL = 0.9;
@@ -9,11 +9,11 @@ const NEARLY_FULL = 0.9;
 const FULL = 0.99;
 
 /** Evaluates the facts of a network namespace. `place` names it in messages, as in "the host". */
-export function hostFindings(facts: HostFacts, place: string): readonly NetworkFinding[] {
+export function hostFindings(facts: HostNetworkFacts, place: string): readonly NetworkFinding[] {
   return [...engineChains(facts), ...conntrackTable(facts, place)];
 }
 
-function engineChains({ lostEngineTables: lost }: HostFacts): readonly NetworkFinding[] {
+function engineChains({ lostEngineTables: lost }: HostNetworkFacts): readonly NetworkFinding[] {
   if (lost.length === 0) return [];
   const effect = lost.includes("nat")
     ? "containers have no external connectivity"
@@ -30,7 +30,7 @@ function engineChains({ lostEngineTables: lost }: HostFacts): readonly NetworkFi
   ];
 }
 
-function conntrackTable({ conntrack }: HostFacts, place: string): readonly NetworkFinding[] {
+function conntrackTable({ conntrack }: HostNetworkFacts, place: string): readonly NetworkFinding[] {
   if (!conntrack || conntrack.max === 0) return [];
   const { count, max } = conntrack;
   if (count <= max * NEARLY_FULL) return [];

@@ -63,7 +63,7 @@ export class Attachment {
       throw error;
     });
     /** The process may have ended by now. */
-    const tell = (call: () => Promise<unknown>): Promise<void> =>
+    const tryCall = (call: () => Promise<unknown>): Promise<void> =>
       engineCall(call, signal).then(
         () => {},
         (error: unknown) => {
@@ -71,7 +71,7 @@ export class Attachment {
         },
       );
     const resize = async ({ rows, columns }: TerminalSize): Promise<void> => {
-      if (terminal) await tell(() => container.resize({ h: rows, w: columns }));
+      if (terminal) await tryCall(() => container.resize({ h: rows, w: columns }));
     };
     if (terminal) await resize(terminal);
     return {
@@ -80,7 +80,7 @@ export class Attachment {
       wait: async (inner) =>
         (await engineCall<{ StatusCode: number }>(() => container.wait(), inner)).StatusCode,
       resize,
-      signal: (name) => tell(() => container.kill({ signal: name })),
+      signal: (name) => tryCall(() => container.kill({ signal: name })),
       close: () => Promise.resolve(void stream.destroy()),
     };
   }

@@ -112,7 +112,7 @@ export function probe(
 }
 
 /** A health status that was waited for, and the output of the check that led to it. */
-export interface Verdict {
+export interface HealthOutcome {
   readonly status: Health["status"];
   readonly detail: string;
 }
@@ -124,7 +124,7 @@ export async function watchHealth(
   check: HealthCheck,
   modules: { readonly clock: Clock; readonly command: () => Promise<CommandLine> },
   signal: AbortSignal,
-): Promise<Verdict> {
+): Promise<HealthOutcome> {
   const { clock, command } = modules;
   const startedAt = clock.monotonic();
   let current = health;

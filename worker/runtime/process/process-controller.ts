@@ -22,7 +22,7 @@ import type {
 import type { ExecRequest, TaskAccess } from "../task-access.ts";
 import type { TemplateScope } from "../../../model/template.ts";
 import type { CoverWatch } from "./cover-watch.ts";
-import { toHealthCheck, watchHealth, type Health, type Verdict } from "./health.ts";
+import { toHealthCheck, watchHealth, type Health, type HealthOutcome } from "./health.ts";
 import type { Isolation, IsolationRequest } from "./isolation.ts";
 import { taskFor } from "./process-exec.ts";
 import { planStop, processSpec } from "./process-plan.ts";
@@ -39,7 +39,7 @@ import type { Volumes } from "./volumes.ts";
 /** How long to wait for a killed group to end before the step is tried again. */
 const KILL_WAIT_MS = 10_000;
 
-const unhealthy = ({ detail }: Verdict): string => `unhealthy process: ${detail}`;
+const unhealthy = ({ detail }: HealthOutcome): string => `unhealthy process: ${detail}`;
 const OUT_OF_MEMORY = "out of memory";
 
 /** How long a stop waits for a program that is just starting, and how often it checks. */
@@ -241,7 +241,7 @@ export class ProcessController implements TaskController {
     from: Health["status"],
     wanted: readonly Health["status"][],
     parent: AbortSignal,
-  ): Promise<Verdict | null> {
+  ): Promise<HealthOutcome | null> {
     const check = toHealthCheck(processSpec(this.#task).healthcheck);
     if (!check) return { status: "healthy", detail: "" };
     const { clock, table } = this.#modules;

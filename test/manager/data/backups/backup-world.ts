@@ -67,8 +67,8 @@ export class BackupWorld {
       yield { kind: "data", data: archive };
       yield { kind: "end", end: true };
     }
-    const tell = (progress: Fields<WorkProgress>): void => void this.told.push(progress);
-    return { signal: this.#signal, inputs: inputs(), send: () => Promise.resolve(), tell };
+    const report = (progress: Fields<WorkProgress>): void => void this.told.push(progress);
+    return { signal: this.#signal, inputs: inputs(), send: () => Promise.resolve(), report };
   }
 
   /** Those whose names begin with `m` are managers. */

@@ -115,7 +115,7 @@ export class Link {
     socket.on("data", () => {
       if (this.#socket !== socket) return;
       this.#askedMs = undefined;
-      this.#tell("");
+      this.#reportReach("");
     });
     socket.on("error", (error) => (reason = messageOf(error)));
     socket.on("close", () => {
@@ -154,7 +154,7 @@ export class Link {
       this.#socket = undefined;
       this.#askedMs = undefined;
     } else return;
-    if (reason !== "") this.#tell(reason);
+    if (reason !== "") this.#reportReach(reason);
   }
 
   #forget(): void {
@@ -162,7 +162,7 @@ export class Link {
     this.#waitingBytes = 0;
   }
 
-  #tell(reason: string): void {
+  #reportReach(reason: string): void {
     if ((reason === "") === (this.#lastReason === "")) return;
     this.#lastReason = reason;
     this.#modules.onReach(this.#peer, reason);

@@ -40,7 +40,7 @@ export type FromRelay =
 let relay: Relay | undefined;
 let hasPort = false;
 
-function tell(message: FromRelay): void {
+function send(message: FromRelay): void {
   process.send?.(message, undefined, undefined, () => {});
 }
 
@@ -61,7 +61,7 @@ async function start({ port, isIpv6 }: RelayPlace, material: TlsMaterial): Promi
       deliver: (datagram, to) => {
         if (socket.getSendQueueSize() < QUEUE_MAX) socket.send(datagram, to, loopback);
       },
-      onReach: (peer, reason) => tell({ kind: "reach", peer, reason }),
+      onReach: (peer, reason) => send({ kind: "reach", peer, reason }),
     },
   );
   relay = started;
@@ -87,8 +87,8 @@ process.on("message", (message: ToRelay) => {
   else if (message.kind === "renew") relay?.renew(message.material);
   else
     start(message.place, message.material).then(
-      () => tell({ kind: "ready" }),
-      (error: unknown) => tell({ kind: "failed", reason: messageOf(error) }),
+      () => send({ kind: "ready" }),
+      (error: unknown) => send({ kind: "failed", reason: messageOf(error) }),
     );
 });
 if (!process.connected) end();

@@ -46,7 +46,7 @@ export class RelayProcess {
       stdio: ["ignore", "ignore", "inherit", "ipc"],
     });
     this.#child = child;
-    const release = tls.onUpdate((material) => this.#tell({ kind: "renew", material }));
+    const release = tls.onUpdate((material) => this.#send({ kind: "renew", material }));
     this.ended = new Promise<string>((resolve) => {
       child.on("error", ({ message }) => resolve(message));
       child.on("exit", (code, signal) => resolve(`it ended with ${signal ?? `status ${code}`}`));
@@ -66,12 +66,12 @@ export class RelayProcess {
         else this.#note(message);
       });
     }).finally(cancel);
-    this.#tell({ kind: "start", place, material: tls.material });
+    this.#send({ kind: "start", place, material: tls.material });
   }
 
   /** See `Relay.follow`. */
   follow(overlays: readonly RelayedOverlay[]): void {
-    this.#tell({ kind: "follow", overlays });
+    this.#send({ kind: "follow", overlays });
   }
 
   /** Resolves when it has ended, and its ports are free. */
@@ -94,7 +94,7 @@ export class RelayProcess {
   }
 
   /** A message is lost only if the process dies. */
-  #tell(message: ToRelay): void {
+  #send(message: ToRelay): void {
     if (this.#child.connected) this.#child.send(message, () => {});
   }
 }
