@@ -71,14 +71,9 @@ export function textCheck(text: string): (node: Node) => boolean {
 }
 
 /**
- * Whether `node` meets `constraint`. Values are compared without regard to case. A missing label counts as the
+ * Compiles a check of nodes against `constraint`. Values are compared without regard to case. A missing label counts as the
  * empty string. No node meets a constraint with an unknown key, whatever the operator.
  */
-export function meetsConstraint(node: Node, constraint: Constraint): boolean {
-  return constraintCheck(constraint)(node);
-}
-
-/** Compiles {@link meetsConstraint} for use with many nodes. */
 export function constraintCheck(constraint: Constraint): (node: Node) => boolean {
   const { key, equal, value } = constraint;
   if (isAddress(key)) return addressCheck(constraint);

@@ -1,7 +1,7 @@
 /** The worker's public interface, for the node that wires it. */
 export { CDI_DIRS } from "./runtime/cdi.ts";
 export { openRuntime, overlayObstacle } from "./runtime/open-runtime.ts";
-export type { OpenRuntimeOptions, RuntimeChoice } from "./runtime/open-runtime.ts";
+export type { RuntimeChoice } from "./runtime/open-runtime.ts";
 export { UNUSED_MIN_MS } from "./runtime/docker/images/collection.ts";
 export type { ImageOptions } from "./runtime/docker/docker-runtime.ts";
 export type { Runtime } from "./runtime/runtime.ts";

@@ -2,11 +2,11 @@ import assert from "node:assert/strict";
 import { spawn, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
 import { connect, createServer, type AddressInfo, type Server } from "node:net";
-import { ProcessCalls } from "../../lib/process-calls.ts";
+import { ProcessCalls } from "../docker/network/process-calls.ts";
 
 /** The other process: asks back, fails on request, and answers the clients that it is handed. */
 const PROGRAM = `
-  const { ProcessCalls } = await import(${JSON.stringify(import.meta.resolve("../../lib/process-calls.ts"))});
+  const { ProcessCalls } = await import(${JSON.stringify(import.meta.resolve("../docker/network/process-calls.ts"))});
   const { SwarmError } = await import(${JSON.stringify(import.meta.resolve("../../lib/errors.ts"))});
   const calls = new ProcessCalls(process, {
     greet: async (name) => "hello " + (await calls.call("titleOf", name)) + name,

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import fc from "fast-check";
-import { checkConstraints, meetsConstraint, parseConstraint } from "../../model/constraint.ts";
+import { checkConstraints, constraintCheck, parseConstraint } from "../../model/constraint.ts";
 import { make } from "../../proto/codec.ts";
 import { NodeRole } from "../../proto/generated.ts";
 import { aNode } from "../fakes/objects.ts";
@@ -18,7 +18,7 @@ const node = aNode("n1", {
 });
 
 const meets = (...texts: string[]): boolean =>
-  texts.map(parseConstraint).every((each) => meetsConstraint(node, each));
+  texts.map(parseConstraint).every((each) => constraintCheck(each)(node));
 
 describe("constraints", () => {
   it("support every key of swarm mode", () => {

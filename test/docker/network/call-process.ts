@@ -1,6 +1,6 @@
 import { spawn, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
-import { ProcessCalls, type Calls } from "../../../lib/process-calls.ts";
+import { ProcessCalls, type Calls } from "./process-calls.ts";
 
 /** In the program: serves the calls of the test that started it. */
 export function serveCalls(calls: Calls): void {

@@ -1,6 +1,6 @@
 import type { ChildProcess, SendHandle } from "node:child_process";
 import type { EventEmitter } from "node:events";
-import { isSwarmError, messageOf, SwarmError, type ErrorCode } from "./errors.ts";
+import { isSwarmError, messageOf, SwarmError, type ErrorCode } from "../../../lib/errors.ts";
 
 /** Functions that a process serves to another one, by name: each takes one plain value, and may take a socket. */
 export type Calls = Readonly<Record<string, (input: never, handle?: never) => unknown>>;
