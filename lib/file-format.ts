@@ -1,6 +1,6 @@
 import { closeSync, openSync, readdirSync, readFileSync, readSync } from "node:fs";
 import { join } from "node:path";
-import { isErrnoException } from "./errno.ts";
+import { tryOr } from "./errno.ts";
 import { SwarmError } from "./errors.ts";
 
 /** The format of a file that does not contain a format number. */
@@ -59,7 +59,8 @@ export function newerFormat(what: string, found: number, newest: number): SwarmE
 export function refuseNewer(directory: string, formats: readonly FileFormat[]): void {
   for (const { path, newest, startBytes, formatOf } of formats)
     for (const file of filesAt(directory, path.split("/"))) {
-      const content = orNothing(() => readStart(file, startBytes));
+      // An unreadable file is skipped here: code that needs it reports the error.
+      const content = tryOr(() => readStart(file, startBytes), undefined);
       const found = content ? formatOf(content) : FIRST_FORMAT;
       if (found > newest) throw newerFormat(file, found, newest);
     }
@@ -67,7 +68,7 @@ export function refuseNewer(directory: string, formats: readonly FileFormat[]): 
 
 function filesAt(directory: string, [name, ...rest]: readonly string[]): readonly string[] {
   if (name === undefined) return [directory];
-  const names = name === "*" ? (orNothing(() => readdirSync(directory)) ?? []) : [name];
+  const names = name === "*" ? tryOr(() => readdirSync(directory), []) : [name];
   return names.toSorted().flatMap((each) => filesAt(join(directory, each), rest));
 }
 
@@ -79,15 +80,5 @@ function readStart(file: string, bytes: number | undefined): Buffer {
     return start.subarray(0, readSync(fd, start, 0, bytes, 0));
   } finally {
     closeSync(fd);
-  }
-}
-
-/** An unreadable file is skipped here: code that needs it reports the error. */
-function orNothing<T>(read: () => T): T | undefined {
-  try {
-    return read();
-  } catch (error) {
-    if (isErrnoException(error)) return undefined;
-    throw error;
   }
 }

@@ -1,5 +1,5 @@
 import { appendFile, chmod, open, rename, rm, stat } from "node:fs/promises";
-import { isErrnoException } from "./errno.ts";
+import { isErrnoException, onErrno } from "./errno.ts";
 
 export interface RotatedFileOptions {
   /** Path of the current part; older parts are in the same directory. */
@@ -77,9 +77,5 @@ async function sizeOf(path: string): Promise<number> {
 }
 
 async function renameIfThere(from: string, to: string): Promise<void> {
-  try {
-    await rename(from, to);
-  } catch (error) {
-    if (!isErrnoException(error, "ENOENT")) throw error;
-  }
+  await rename(from, to).catch(onErrno(undefined, "ENOENT"));
 }

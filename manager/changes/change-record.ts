@@ -1,7 +1,7 @@
 import { mkdir, readFile, truncate } from "node:fs/promises";
 import path from "node:path";
 import type { Cancel, Clock } from "../../lib/clock.ts";
-import { isErrnoException } from "../../lib/errno.ts";
+import { onErrno } from "../../lib/errno.ts";
 import type { Logger } from "../../lib/log.ts";
 import { RotatedFile } from "../../lib/rotated-file.ts";
 import { make } from "../../proto/codec.ts";
@@ -288,11 +288,6 @@ export class ChangeRecord implements Recorder {
   }
 }
 
-async function readPart(file: string): Promise<Buffer> {
-  try {
-    return await readFile(file);
-  } catch (error) {
-    if (isErrnoException(error, "ENOENT")) return Buffer.alloc(0);
-    throw error;
-  }
+function readPart(file: string): Promise<Buffer> {
+  return readFile(file).catch(onErrno(Buffer.alloc(0), "ENOENT"));
 }

@@ -57,7 +57,7 @@ function containerAfter(before: TaskStatus, to: Progress): TaskStatus["container
 export interface RunnerModules {
   readonly runtime: Pick<Runtime, "controller">;
   readonly files: TaskFiles;
-  /** The cluster's networks. @default none */
+  /** The cluster's networks. @default none: tasks join no networks, and no other node is informed */
   readonly network?: Pick<
     NodeNetwork,
     "join" | "untilListening" | "settle" | "beforeStop" | "untilLost"

@@ -1,21 +1,18 @@
 import { cancelled, onAbort } from "../../lib/abort.ts";
-import { sleep, type Clock } from "../../lib/clock.ts";
+import { sleep } from "../../lib/clock.ts";
 import { isSwarmError, SwarmError } from "../../lib/errors.ts";
-import type { Logger } from "../../lib/log.ts";
 import type { Random } from "../../lib/random.ts";
 import { retry, type RetryOptions } from "../../lib/retry.ts";
 import { Scope } from "../../lib/scope.ts";
-import type { Tracer } from "../../lib/tracer.ts";
 import { configIds, secretIds } from "../../model/workload.ts";
 import { make } from "../../proto/codec.ts";
 import { Interruption, TaskState, type Task, type TaskStatus } from "../../proto/generated.ts";
-import type { NodeNetwork } from "../network/node-network.ts";
 import { interrupted } from "../runtime/interruption.ts";
 import type { Runtime, TaskController, TaskFiles } from "../runtime/runtime.ts";
 import type { NodeVolumes } from "../volumes/node-volumes.ts";
 import type { Assignments, TaskChanges } from "./assignments.ts";
 import type { Reporter } from "./reporter.ts";
-import { TaskRunner } from "./task-runner.ts";
+import { TaskRunner, type RunnerModules } from "./task-runner.ts";
 import type { StoredTask, TaskChange, TaskStore } from "./task-store.ts";
 
 /** Retries while the runtime is not available yet: for about eight minutes. */
@@ -30,24 +27,16 @@ const REMOVAL: RetryOptions = {
   when: () => true,
 };
 
-export interface TaskSetModules {
-  readonly clock: Clock;
+export interface TaskSetModules extends Omit<
+  RunnerModules,
+  "files" | "record" | "whenAcknowledged"
+> {
   readonly random: Random;
-  readonly log: Logger;
-  /** @default no traces */
-  readonly tracer?: Tracer | undefined;
   readonly runtime: Runtime;
   readonly store: TaskStore;
   readonly reporter: Reporter;
   readonly assignments: Assignments;
   readonly volumes: Pick<NodeVolumes, "apply" | "path">;
-  /** The cluster's networks. @default none: tasks join no networks, and no other node is informed */
-  readonly network?: Pick<
-    NodeNetwork,
-    "join" | "untilListening" | "settle" | "beforeStop" | "untilLost"
-  >;
-  /** Stop grace period for every task. @default the one in each task's spec */
-  readonly graceNs?: number | undefined;
 }
 
 /** Interval between attempts to store a new task on a disk that cannot be written. */

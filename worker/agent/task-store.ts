@@ -1,7 +1,7 @@
 import { cp, mkdir, mkdtemp, rename, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { Level } from "level";
-import { isErrnoException } from "../../lib/errno.ts";
+import { onErrno } from "../../lib/errno.ts";
 import { messageOf, SwarmError } from "../../lib/errors.ts";
 import { FIRST_FORMAT, jsonFormat, refuseNewer, type FileFormat } from "../../lib/file-format.ts";
 import type { Logger } from "../../lib/log.ts";
@@ -149,11 +149,9 @@ class LevelTaskStore implements TaskStore {
 /** A missing file means the first format, so a full disk does no harm here. */
 async function sayFormat(dir: string): Promise<void> {
   const text = `${JSON.stringify({ version: FIRST_FORMAT })}\n`;
-  try {
-    await writeFile(join(dir, FORMAT_FILE), text, { flag: "wx", mode: 0o600 });
-  } catch (error) {
-    if (!isErrnoException(error)) throw error;
-  }
+  await writeFile(join(dir, FORMAT_FILE), text, { flag: "wx", mode: 0o600 }).catch(
+    onErrno(undefined),
+  );
 }
 
 /** Opens a database and reads every record; closes it again if one cannot be read. */

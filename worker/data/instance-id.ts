@@ -7,7 +7,7 @@ import { randomUUID } from "node:crypto";
 import { readlink, symlink } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { syncPath } from "../../lib/durable-file.ts";
-import { isErrnoException } from "../../lib/errno.ts";
+import { isErrnoException, onErrno } from "../../lib/errno.ts";
 
 const LINK = "skep-id";
 
@@ -17,11 +17,7 @@ async function readOrCreate(link: string, isEmpty: boolean): Promise<string> {
   } catch (error) {
     if (!isErrnoException(error, "ENOENT")) throw error;
   }
-  try {
-    await symlink(randomUUID(), link);
-  } catch (error) {
-    if (!isErrnoException(error, "EEXIST")) throw error;
-  }
+  await symlink(randomUUID(), link).catch(onErrno(undefined, "EEXIST"));
   // After a power cut, data without its id would look like a new volume.
   if (!isEmpty) await syncPath(dirname(link));
   return readlink(link);
@@ -30,10 +26,5 @@ async function readOrCreate(link: string, isEmpty: boolean): Promise<string> {
 /** The id of the volume with the data directory `path`, assigned on first use. Empty if that fails. */
 export async function instanceIdOf(path: string, isEmpty: boolean): Promise<string> {
   if (path === "") return "";
-  try {
-    return await readOrCreate(join(dirname(path), LINK), isEmpty);
-  } catch (error) {
-    if (isErrnoException(error)) return "";
-    throw error;
-  }
+  return await readOrCreate(join(dirname(path), LINK), isEmpty).catch(onErrno(""));
 }

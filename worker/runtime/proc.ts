@@ -1,7 +1,7 @@
 import { closeSync, openSync, readdirSync, readFileSync, readlinkSync, readSync } from "node:fs";
 import { setImmediate } from "node:timers/promises";
 import { sleep, systemClock } from "../../lib/clock.ts";
-import { isErrnoException } from "../../lib/errno.ts";
+import { isErrnoException, tryOr } from "../../lib/errno.ts";
 
 /** The fields of `/proc/<pid>/stat` that identify a process and its relation to others. */
 export interface ProcessStat {
@@ -42,12 +42,7 @@ export const COMMAND_MARK = "SKEP_EXEC";
 
 /** What `read` returns; `otherwise` if the process is gone or belongs to another user. */
 function unlessGone<T>(read: () => T, otherwise: T): T {
-  try {
-    return read();
-  } catch (error) {
-    if (isErrnoException(error, "ENOENT", "ESRCH", "EACCES", "EPERM")) return otherwise;
-    throw error;
-  }
+  return tryOr(read, otherwise, "ENOENT", "ESRCH", "EACCES", "EPERM");
 }
 
 /** Reused by every read, because thousands of files are read in a row, all of them small. */
@@ -78,12 +73,7 @@ export function linkOf(path: string): string {
 
 /** The content of a file in /proc or /sys; empty if it cannot be read for any reason. */
 export function textOf(path: string): string {
-  try {
-    return readFileSync(path, "latin1");
-  } catch (error) {
-    if (isErrnoException(error)) return "";
-    throw error;
-  }
+  return tryOr(() => readFileSync(path, "latin1"), "");
 }
 
 /** Reads `/proc/<pid>/stat`; null if there is no such process. */

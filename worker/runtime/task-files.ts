@@ -13,7 +13,7 @@ import {
   writeFileSync,
 } from "node:fs";
 import { dirname, join, normalize } from "node:path";
-import { isErrnoException } from "../../lib/errno.ts";
+import { tryOr } from "../../lib/errno.ts";
 import { SwarmError } from "../../lib/errors.ts";
 import type { ConfigReference, FileTarget, SecretReference } from "../../proto/generated.ts";
 import { resolveIdentity, type Identity } from "./identity.ts";
@@ -177,11 +177,7 @@ export class TaskFileDir {
     // Most nodes have no task with files: one check instead of two errors.
     if (!existsSync(this.#dir)) return;
     rmSync(join(this.#dir, taskId), { recursive: true, force: true });
-    try {
-      rmdirSync(this.#dir);
-    } catch (error) {
-      if (!isErrnoException(error, "ENOENT", "ENOTEMPTY")) throw error;
-    }
+    tryOr(() => rmdirSync(this.#dir), undefined, "ENOENT", "ENOTEMPTY");
   }
 
   /** Other users may traverse the directory to reach their own, but not list it. */

@@ -4,7 +4,7 @@ import { abortable, linked, onAbort } from "../../lib/abort.ts";
 import { AutoResetEvent } from "../../lib/auto-reset-event.ts";
 import { sleep, type Clock } from "../../lib/clock.ts";
 import { deadline } from "../../lib/deadline.ts";
-import { isErrnoException } from "../../lib/errno.ts";
+import { onErrno } from "../../lib/errno.ts";
 import { isSwarmError, messageOf, SwarmError } from "../../lib/errors.ts";
 import type { Logger } from "../../lib/log.ts";
 import type { Random } from "../../lib/random.ts";
@@ -47,11 +47,7 @@ export interface NodeVolumesModules {
 
 /** Removes a directory only if it is empty: if a driver has left a mount, the contents are the volume itself. */
 async function removeEmpty(dir: string): Promise<void> {
-  try {
-    await rmdir(dir);
-  } catch (error) {
-    if (!isErrnoException(error, "ENOENT", "ENOTEMPTY", "EBUSY")) throw error;
-  }
+  await rmdir(dir).catch(onErrno(undefined, "ENOENT", "ENOTEMPTY", "EBUSY"));
 }
 
 interface Held {

@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
+import { isLost } from "../../../model/task-state.ts";
 import {
   ChangeKind,
   NodeState,
@@ -12,7 +13,6 @@ import { OverlayBook } from "./overlay-book.ts";
 import {
   isBesideMesh,
   isDoubtful,
-  isDown,
   isPublished,
   isServing,
   networkItem,
@@ -186,7 +186,7 @@ export class OverlayBooks {
       (["esp", "mtu", "relayed"] as const).every(
         (field) => old.description?.networking?.[field] === object.description?.networking?.[field],
       );
-    if (!isSame || isDown(old) !== isDown(object)) {
+    if (!isSame || isLost(old) !== isLost(object)) {
       for (const each of [attachments, old?.attachments ?? []]) this.#markOn(each, "node", id);
       this.#books.get(this.#ingressId)?.mark("node", id);
     }

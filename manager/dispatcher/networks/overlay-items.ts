@@ -24,7 +24,7 @@ import { taskName } from "../../../model/task-name.ts";
 import { VXLAN_IDS } from "../../store/schema.ts";
 import type { StoreView } from "../../store/tables.ts";
 import { hasLostUnderlay, isEncrypted, underlayOf } from "../../../model/overlay.ts";
-import { stateOf } from "../../../model/task-state.ts";
+import { isLost, stateOf } from "../../../model/task-state.ts";
 import { namesOf, shortIdOf } from "./task-names.ts";
 
 /** An item on the map of an overlay, as it is sent to nodes. */
@@ -123,16 +123,11 @@ function nodeOn(network: OverlayNetwork, node: Node): OverlayNode | null {
     ipv6,
     underlay: underlayOf(node),
     mtu: node.description?.networking?.mtu ?? 0,
-    down: isDown(node),
+    down: isLost(node),
     esp: isEncrypted(network.options) ? (node.description?.networking?.esp ?? "") : "",
     relayed: node.description?.networking?.relayed ?? false,
     addressLost: hasLostUnderlay(node),
   };
-}
-
-/** Whether the managers have lost the node. */
-export function isDown({ status }: Node): boolean {
-  return status?.state === NodeState.DOWN;
 }
 
 /** Whether tasks on the node have IPv6 addresses on the network: an older version of swarmd gives them none. */
@@ -164,7 +159,7 @@ export function servesElsewhere(view: StoreView): ServesElsewhere {
   const find = (serviceId: string): boolean => {
     for (const task of view.task.by("service", serviceId)) {
       const node = view.node.get(task.nodeId);
-      if (node && isServing(task) && !isDown(node) && !isDoubtful(node)) return true;
+      if (node && isServing(task) && !isLost(node) && !isDoubtful(node)) return true;
     }
     return false;
   };
@@ -183,7 +178,7 @@ function isReached(
 ): boolean {
   if (!node) return true;
   if (isDoubtful(node)) return serviceId === "" || !elsewhere(serviceId);
-  return !isDown(node);
+  return !isLost(node);
 }
 
 function taskOn(

@@ -2,7 +2,7 @@
 import { lstatSync, mkdirSync, readlinkSync, rmSync, symlinkSync } from "node:fs";
 import { connect } from "node:net";
 import { dirname } from "node:path";
-import { isErrnoException } from "../../../lib/errno.ts";
+import { tryOr } from "../../../lib/errno.ts";
 import { messageOf } from "../../../lib/errors.ts";
 import { DRIVER_SOCKET } from "./protocol.ts";
 
@@ -38,20 +38,10 @@ function isListening(path: string): Promise<boolean> {
 
 /** Whether systemd owns the socket: swarmd only ever creates a symbolic link there. */
 export function isSystemdSocket(): boolean {
-  try {
-    return lstatSync(DRIVER_SOCKET).isSocket();
-  } catch (error) {
-    if (isErrnoException(error)) return false;
-    throw error;
-  }
+  return tryOr(() => lstatSync(DRIVER_SOCKET).isSocket(), false);
 }
 
 /** The target of the link at the driver's path; empty if there is none. */
 function linkedDriver(): string {
-  try {
-    return readlinkSync(DRIVER_SOCKET);
-  } catch (error) {
-    if (isErrnoException(error)) return "";
-    throw error;
-  }
+  return tryOr(() => readlinkSync(DRIVER_SOCKET), "");
 }

@@ -1,7 +1,7 @@
 import { statfsSync, statSync } from "node:fs";
 import { basename } from "node:path";
 import type { Clock } from "../../../lib/clock.ts";
-import { isErrnoException } from "../../../lib/errno.ts";
+import { tryOr } from "../../../lib/errno.ts";
 import { SwarmError } from "../../../lib/errors.ts";
 import { bootId, isAlive, signalProcess, type ProcessStat } from "../../runtime/proc.ts";
 import { findKeeper, startKeeper } from "../keeper.ts";
@@ -38,12 +38,7 @@ export interface FabricNamespaceOptions {
 
 /** Whether a file refers to a namespace. */
 export function isNamespace(file: string): boolean {
-  try {
-    return statfsSync(file).type === NSFS;
-  } catch (error) {
-    if (isErrnoException(error, "ENOENT", "ESRCH", "EACCES")) return false;
-    throw error;
-  }
+  return tryOr(() => statfsSync(file).type === NSFS, false, "ENOENT", "ESRCH", "EACCES");
 }
 
 /** The network namespace that has the node's overlays. It outlives this process. */

@@ -4,7 +4,7 @@ import type Docker from "dockerode";
 import type { Clock } from "../../../lib/clock.ts";
 import { deadline } from "../../../lib/deadline.ts";
 import { replaceFile } from "../../../lib/durable-file.ts";
-import { isErrnoException } from "../../../lib/errno.ts";
+import { isErrnoException, onErrno } from "../../../lib/errno.ts";
 import { messageOf, SwarmError } from "../../../lib/errors.ts";
 import type { Logger } from "../../../lib/log.ts";
 import type { LogLine, LogRead } from "../runtime.ts";
@@ -103,10 +103,7 @@ export class LastOutput {
 
   /** Deletes the saved lines of all tasks not in `known`. */
   async keepOnly(known: ReadonlySet<string>): Promise<void> {
-    const names = await readdir(this.#dir).catch((error: unknown) => {
-      if (isErrnoException(error, "ENOENT")) return [];
-      throw error;
-    });
+    const names = await readdir(this.#dir).catch(onErrno([], "ENOENT"));
     for (const name of names) if (!known.has(name)) await this.remove(name);
   }
 

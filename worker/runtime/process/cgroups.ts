@@ -10,7 +10,7 @@ import {
   appendFileSync,
 } from "node:fs";
 import { dirname, join } from "node:path";
-import { isErrnoException } from "../../../lib/errno.ts";
+import { isErrnoException, tryOr } from "../../../lib/errno.ts";
 import { SwarmError } from "../../../lib/errors.ts";
 import type { ResourceRequirements } from "../../../proto/generated.ts";
 
@@ -296,11 +296,7 @@ const DEFAULT_ROOT = "/sys/fs/cgroup";
 
 /** Removes the directory shared by all tasks of a worker once it is empty. */
 function removeEmpty(dir: string): void {
-  try {
-    rmdirSync(dir);
-  } catch (error) {
-    if (!isErrnoException(error, "ENOTEMPTY", "EBUSY")) throw error;
-  }
+  tryOr(() => rmdirSync(dir), undefined, "ENOTEMPTY", "EBUSY");
 }
 
 /** Opens the control groups of this host; null if there are none that swarmd may write to. */

@@ -2,7 +2,7 @@ import { closeSync, fstatSync, openSync, realpathSync, statSync, watch } from "n
 import type { BigIntStats, FSWatcher } from "node:fs";
 import { dirname } from "node:path";
 import { every, type Cancel, type Clock } from "../../../lib/clock.ts";
-import { isErrnoException } from "../../../lib/errno.ts";
+import { tryOr } from "../../../lib/errno.ts";
 import { messageOf } from "../../../lib/errors.ts";
 import type { Logger } from "../../../lib/log.ts";
 import { runProgram } from "../../../lib/run-program.ts";
@@ -92,7 +92,7 @@ export class CoverWatch {
     for (const watcher of this.#watchers) watcher.close();
     const check = (): void => void this.#check();
     this.#watchers = directories.flatMap((directory) =>
-      orElse(() => [watch(directory, { persistent: false }, check).on("error", check)], []),
+      tryOr(() => [watch(directory, { persistent: false }, check).on("error", check)], []),
     );
   }
 
@@ -148,20 +148,10 @@ function versionOfNode(): string {
 
 /** The directories of the node's files, and of the files that they link to. */
 function directoriesOfNode(): readonly string[] {
-  const paths = COVERED.flatMap((path) => [path, orElse(() => realpathSync(path), path)]);
+  const paths = COVERED.flatMap((path) => [path, tryOr(() => realpathSync(path), path)]);
   return [...new Set(paths.map((path) => dirname(path)))];
 }
 
 function statOf(path: string): BigIntStats | null {
-  return orElse(() => statSync(path, { bigint: true, throwIfNoEntry: false }) ?? null, null);
-}
-
-/** What `call` returns; `otherwise` if a system call fails. */
-function orElse<T>(call: () => T, otherwise: T): T {
-  try {
-    return call();
-  } catch (error) {
-    if (isErrnoException(error)) return otherwise;
-    throw error;
-  }
+  return tryOr(() => statSync(path, { bigint: true, throwIfNoEntry: false }) ?? null, null);
 }

@@ -2,7 +2,7 @@ import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { readdirSync } from "node:fs";
 import { createServer, type AddressInfo } from "node:net";
-import { isErrnoException } from "../../../lib/errno.ts";
+import { isErrnoException, tryOr } from "../../../lib/errno.ts";
 import { SwarmError } from "../../../lib/errors.ts";
 import { PortProtocol } from "../../../proto/generated.ts";
 import { linkOf, processTree, textOf } from "../proc.ts";
@@ -63,12 +63,7 @@ const TABLES = {
 /** The process's open files, as /proc names them; empty if the process is gone. */
 function openFiles(pid: number): readonly string[] {
   const dir = `/proc/${pid}/fd`;
-  try {
-    return readdirSync(dir).map((name) => linkOf(`${dir}/${name}`));
-  } catch (error) {
-    if (isErrnoException(error)) return [];
-    throw error;
-  }
+  return tryOr(() => readdirSync(dir).map((name) => linkOf(`${dir}/${name}`)), []);
 }
 
 type Protocol = keyof typeof TABLES;

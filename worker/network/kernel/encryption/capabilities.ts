@@ -1,5 +1,5 @@
-import { readFileSync } from "node:fs";
 import type { NodeNetworking } from "../../../../proto/generated.ts";
+import { bootId } from "../../../runtime/proc.ts";
 import type { Family } from "../family.ts";
 import type { Tools } from "../tools.ts";
 import { REQID } from "./esp-plan.ts";
@@ -34,10 +34,6 @@ export async function encryptionCapabilities(
   }
   const trials = families.map(trialOf).join("");
   const esp = await tools.try("unshare", ["--net", "--", "ip", "-batch", "-"], trials);
+  // The id changes on every boot, after which the kernel has no keys.
   return { encryption: true, lacksEncryption: "", esp: esp.failure === null ? bootId() : "" };
-}
-
-/** Changes on every boot, after which the kernel has no keys. */
-function bootId(): string {
-  return readFileSync("/proc/sys/kernel/random/boot_id", "utf8").trim();
 }
