@@ -199,12 +199,11 @@ export class Leader {
     this.#taskAccess = taskAccess;
     const schedulers = new ExternalSchedulers(modules);
     this.#schedulers = schedulers;
-    const planning = { ...modules, clock: dispatcher.admission.planningClock };
     const loops: Record<string, LeaderLoop> = {
-      allocator: (inner) => runAllocator(planning, inner),
-      scheduler: (inner) => runScheduler({ ...planning, placements: schedulers.placements }, inner),
+      allocator: (inner) => runAllocator(modules, inner),
+      scheduler: (inner) => runScheduler({ ...modules, placements: schedulers.placements }, inner),
       externalSchedulers: (inner) => schedulers.run(inner),
-      rebalancer: (inner) => runRebalancer(planning, inner),
+      rebalancer: (inner) => runRebalancer(modules, inner),
       dispatcher: (inner) => dispatcher.run(inner),
       autoscaler: (inner) => autoscaler.run(inner),
       usage: (inner) => usage.run(inner),
@@ -222,7 +221,7 @@ export class Leader {
       signer: (inner) => runSigner({ ...modules, store: new ReplicatedCaStore(store) }, inner),
     };
     for (const [name, run] of Object.entries(ORCHESTRATORS))
-      loops[name] = (inner) => run(planning, inner);
+      loops[name] = (inner) => run(modules, inner);
     try {
       await runLeadership(loops, modules, signal);
     } finally {

@@ -270,11 +270,7 @@ export class Absences {
     const fromMs = Math.max(dueMs, extraMs(entry, graces));
     entry.count = { baseMs: DEFAULTS.statelessGraceMs, fromMs };
     const absence = { countedMs: this.#countOf(entry, graces), held: false, mayBeBooting: false };
-    return {
-      state: NodeState.DOWN,
-      message,
-      absence: entry.cause === "admission" ? null : absence,
-    };
+    return { state: NodeState.DOWN, message, absence };
   }
 
   /** The verdict on a node that is DOWN, if it has passed its next deadline. */

@@ -1,9 +1,4 @@
 import type { Clock } from "../../lib/clock.ts";
-import { Condition } from "../../lib/condition.ts";
-import { deadline } from "../../lib/deadline.ts";
-
-/** Longest time that a slice of planning waits for registrations. */
-const PLANNING_WAIT_MAX_MS = 1_000;
 
 /** Time for each node when all connect to a new leader; a little more than a registration costs it. */
 const SPREAD_MS_PER_NODE = 20;
@@ -11,8 +6,6 @@ const SPREAD_MS_PER_NODE = 20;
 const SPREAD_MAX_MS = 100_000;
 /** So few nodes may all come at once. */
 const UNSPREAD_NODES_MAX = 32;
-
-const NEVER = new AbortController().signal;
 
 /** Over how much time that many nodes are to spread their connections to a new leader, milliseconds. */
 export function reconnectSpreadMs(nodes: number): number {
@@ -22,11 +15,10 @@ export function reconnectSpreadMs(nodes: number): number {
 /**
  * Admits one registration for each round of the event loop, so that the nodes that are in get their pings and heartbeats
  * answered in between. The rate thus follows from what the leader can handle. The queue has at most one entry for each
- * open call.
+ * open call. Planning loops take their turns from the same queue, so they slow down while it is long.
  */
 export class Admission {
   readonly #clock: Clock;
-  readonly #emptied = new Condition();
   #waiting = 0;
 
   constructor(clock: Clock) {
@@ -38,28 +30,10 @@ export class Admission {
     return this.#waiting > 0;
   }
 
-  /** A clock for the loops that plan: its turns come after the registrations that wait. */
-  get planningClock(): Clock {
-    const clock = this.#clock;
-    return {
-      now: () => clock.now(),
-      monotonic: () => clock.monotonic(),
-      after: (ms, fire) => clock.after(ms, fire),
-      turn: () => (this.isQueued ? this.#turnAfterQueue() : clock.turn()),
-    };
-  }
-
   /** Resolves when it is the caller's turn to register. */
   async enter(): Promise<void> {
     this.#waiting++;
     await this.#clock.turn();
-    if (--this.#waiting === 0) this.#emptied.notifyAll();
-  }
-
-  async #turnAfterQueue(): Promise<void> {
-    using limit = deadline(this.#clock, PLANNING_WAIT_MAX_MS, NEVER);
-    // It rejects only at the limit.
-    await this.#emptied.wait(limit.signal).catch(() => {});
-    await this.#clock.turn();
+    this.#waiting--;
   }
 }

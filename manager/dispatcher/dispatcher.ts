@@ -58,7 +58,7 @@ export interface DispatcherOptions {
 export class Dispatcher implements DispatcherApi {
   /** Sends the nodes the maps of their overlay networks. */
   readonly networkMaps: NetworkMaps;
-  readonly admission: Admission;
+  readonly #admission: Admission;
   readonly #modules: DispatcherModules;
   readonly #times: DispatcherTimes;
   readonly #sessions: Sessions;
@@ -79,12 +79,12 @@ export class Dispatcher implements DispatcherApi {
     this.#times = options.times ?? DISPATCHER_TIMES;
     this.#sessions = new Sessions({ onExpired: (nodeId) => this.#health.expired(nodeId) }, modules);
     this.#clones = new Clones(modules.clock);
-    this.admission = new Admission(modules.clock);
+    this.#admission = new Admission(modules.clock);
     this.#health = new NodeHealth(
       this.#times,
       {
         isConnected: (id) => this.#sessions.has(id),
-        isQueued: () => this.admission.isQueued,
+        isQueued: () => this.#admission.isQueued,
         isColdStart: options.isColdStart,
       },
       modules,
@@ -213,7 +213,7 @@ export class Dispatcher implements DispatcherApi {
     const { nodeId, addr } = call.caller;
     const { store, log } = this.#modules;
     if (request.sessionId === "") {
-      await this.admission.enter();
+      await this.#admission.enter();
       call.signal.throwIfAborted();
       // The session of a machine that has rebooted or moved ends by itself. Only that of another machine goes on.
       while (this.#isContested(request, nodeId))

@@ -9,12 +9,6 @@ import type { Random } from "../../lib/random.ts";
 const REGISTRATIONS_MAX = 20;
 const REGISTRATION_WINDOW_MS = 8_000;
 
-/**
- * Random variation of the heartbeat period, as a fraction, so that nodes do not send their heartbeats at the same
- * time.
- */
-const HEARTBEAT_JITTER = 0.1;
-
 /** The time that a node may be silent is waited for in this many parts: a stall of the leader uses up only one. */
 const EXPIRY_PARTS = 3;
 
@@ -125,7 +119,7 @@ export class Sessions {
     entry.beats++;
     entry.changed.notifyAll();
     if (entry.beats < entry.awaitedBeats) return Math.min(periodMs, PROOF_PERIOD_MS);
-    return Math.round(periodMs * (1 + (this.#random.float() * 2 - 1) * HEARTBEAT_JITTER));
+    return Math.round(periodMs);
   }
 
   /** Ends the node's session; with `id`, only if that is its current one. Returns whether a session was ended. */

@@ -341,16 +341,23 @@ describe("dispatcher", () => {
     await stop();
   });
 
-  it("admits one registration in each round of the event loop, and plans after them", async () => {
-    const { dispatcher, stop } = await open();
-    const order: string[] = [];
-    const registered = ["n1", "n2"].map((id) => connect(dispatcher, id).then(() => order.push(id)));
+  it("refuses to evict a connected node", async () => {
+    const { store, dispatcher, stop } = await open({}, new SimClock());
+    await connect(dispatcher, "n1");
+    await assert.rejects(dispatcher.evict(["n1"], callFrom("m1")), { code: "failed-precondition" });
+    assert.equal(store.view.node.get("n1")?.status?.state, NodeState.READY);
+    await stop();
+  });
+
+  it("admits registrations in order, before a planning loop that yields later", async () => {
+    const { store, dispatcher, stop } = await open();
+    const ready = () =>
+      ["n1", "n2"].filter((id) => store.view.node.get(id)?.status?.state === NodeState.READY);
+    const first = connect(dispatcher, "n1");
     await Promise.resolve();
-    assert.equal(dispatcher.admission.isQueued, true);
-    await dispatcher.admission.planningClock.turn();
-    assert.equal(dispatcher.admission.isQueued, false);
-    await Promise.all(registered);
-    assert.deepEqual(order, ["n1", "n2"]);
+    const planning = systemClock.turn().then(ready);
+    await Promise.all([first, connect(dispatcher, "n2")]);
+    assert.deepEqual(await planning, ["n1"]);
     await stop();
   });
 

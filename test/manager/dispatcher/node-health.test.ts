@@ -185,7 +185,16 @@ describe("node health across leaders", () => {
       for (const id of many) tx.create("node", aNode(id, { status: READY, description }));
     });
     await cluster.nextLeader();
-    await cluster.clock.advance(reconnectSpreadMs(many.length) + newLeaderGraceMs - 100);
+    // Each evaluation reads Raft's status once.
+    const status = cluster.raft.status();
+    let evaluations = 0;
+    cluster.raft.status = () => {
+      evaluations++;
+      return status;
+    };
+    await cluster.clock.advance(4_000);
+    assert.equal(evaluations, 10);
+    await cluster.clock.advance(reconnectSpreadMs(many.length) + newLeaderGraceMs - 4_100);
     assert.deepEqual(cluster.states(), { READY: many.length });
     await cluster.clock.advance(600);
     assert.deepEqual(cluster.states(), { UNKNOWN: many.length });
@@ -208,6 +217,33 @@ describe("node health across leaders", () => {
       await health.ready("n0", description, ADDR);
     }
     assert.deepEqual(cluster.states(), { READY: NODES - 40, DOWN: 40 }, "one node holds nobody");
+  });
+
+  it("pauses again when the same nodes reconnect in a later crowd", async () => {
+    await addNodes();
+    const health = await cluster.nextLeader();
+    for (let crowd = 0; crowd < 2; crowd++) {
+      for (const id of ids) await health.ready(id, description, ADDR);
+      await cluster.clock.advance(5_000);
+      for (const id of ids.slice(0, 50)) health.disconnected(id);
+      for (const id of ids.slice(0, 10)) {
+        await cluster.clock.advance(500);
+        await health.ready(id, description, ADDR);
+      }
+      assert.deepEqual(cluster.states(), { READY: NODES - 40, DISCONNECTED: 40 });
+    }
+  });
+
+  it("does not pause for a single reconnection, however many nodes are down", async () => {
+    await addNodes();
+    const health = await cluster.nextLeader();
+    for (const id of ids) await health.ready(id, description, ADDR);
+    for (const id of ids.slice(2, 50)) health.disconnected(id);
+    await cluster.clock.advance(6_000);
+    for (const id of ["n0", "n1"]) health.disconnected(id);
+    await health.ready("n1", description, ADDR);
+    await cluster.clock.advance(3_200);
+    assert.equal(cluster.status("n0")?.state, NodeState.DOWN);
   });
 
   it("waits for them, then calls the missing ones unknown and then down, in few writes", async () => {
@@ -255,6 +291,7 @@ describe("node health across leaders", () => {
     await cluster.clock.advance(newLeaderGraceMs + 1_000);
     assert.equal(cluster.raft.waiting, 1, "the verdict is proposed");
     const registered = health.ready("n1", description, ADDR);
+    await cluster.clock.advance(1);
     cluster.raft.release();
     await registered;
     assert.deepEqual(cluster.states(), { READY: 1 });
@@ -335,6 +372,7 @@ describe("node health under one leader", () => {
   let health: NodeHealth;
   const pass = (ms: number) => cluster.clock.advance(ms);
   const counted = (id: string) => cluster.status(id)?.absence?.countedMs;
+  const state = (id: string) => cluster.status(id)?.state;
   const held = () => ids.filter((id) => cluster.status(id)?.absence?.held).length;
   const lead = async (away: readonly string[] = []): Promise<void> => {
     health = await cluster.nextLeader();
@@ -437,6 +475,121 @@ describe("node health under one leader", () => {
     assert.deepEqual(cluster.states(), { DOWN: 8, READY: 4 });
   });
 
+  it("marks a node down as soon as its session expires", async () => {
+    health.expired("n0");
+    await pass(100);
+    assert.equal(state("n0"), NodeState.DOWN);
+  });
+
+  it("marks a manager down 3 s after a failover if Raft cannot reach it", async () => {
+    cluster.raft.members = [
+      { id: 2, nodeId: "n0", addr: "", controlAddr: "", reachable: false, learner: false },
+    ];
+    await lead(["n0", "n1"]);
+    await pass(2_900);
+    assert.equal(state("n0"), NodeState.READY);
+    await pass(200);
+    assert.deepEqual([state("n0"), state("n1")], [NodeState.DOWN, NodeState.READY]);
+  });
+
+  it("gives joining nodes a minute to connect, and does not brake for them", async () => {
+    await cluster.store.update((tx) => {
+      for (const id of ids)
+        tx.create("node", aNode(`new-${id}`, { description: null, status: null }));
+    });
+    await pass(59_000);
+    assert.deepEqual(cluster.states(), { READY: 12, UNKNOWN: 12 });
+    await pass(1_200);
+    assert.deepEqual(cluster.states(), { READY: 12, DOWN: 12 });
+  });
+
+  it("marks a node down 3 s after an announced shutdown, also under a new leader", async () => {
+    await depart("n0", Departure.SHUTDOWN);
+    await lead(["n0"]);
+    await pass(3_200);
+    assert.equal(cluster.status("n0")?.message, "the machine was shut down");
+  });
+
+  it("gives a node whose restart is overdue time to find a new leader", async () => {
+    await depart("n0", Departure.RESTART);
+    await pass(121_000);
+    await lead(["n0"]);
+    await pass(33_000);
+    assert.equal(counted("n0"), 3_000);
+  });
+
+  it("keeps a disconnected node disconnected under a new leader", async () => {
+    health.disconnected("n0");
+    await pass(1_500);
+    await lead(["n0"]);
+    await pass(9_000);
+    assert.equal(state("n0"), NodeState.DISCONNECTED);
+  });
+
+  it("counts slightly late timers in full", async () => {
+    cluster.lagMs = 40;
+    health.disconnected("n0");
+    await pass(3_300);
+    assert.equal(state("n0"), NodeState.DOWN);
+  });
+
+  it("keeps nodes ready while registrations queue at a new leader", async () => {
+    await lead(["n0"]);
+    cluster.isQueued = true;
+    await pass(15_000);
+    assert.equal(state("n0"), NodeState.READY);
+  });
+
+  it("stores a long absence every minute", async () => {
+    await depart("n0", Departure.SHUTDOWN);
+    await pass(81_000);
+    assert.equal(counted("n0"), 80_000);
+  });
+
+  it("resumes counting when the cluster's grace period is raised", async () => {
+    health.disconnected("n0");
+    await pass(21_000);
+    const graces = make("NodeGraces", { stateful: make("Grace", { durationNs: 25e9 }) });
+    const spec = make("ClusterSpec", { graces });
+    await cluster.store.update((tx) => tx.create("cluster", make("Cluster", { id: "c", spec })));
+    await pass(6_000);
+    assert.equal(counted("n0"), 25_000);
+  });
+
+  it("retries a failed status write", async () => {
+    cluster.raft.isFull = true;
+    health.expired("n0");
+    await pass(1_000);
+    assert.equal(state("n0"), NodeState.READY);
+    cluster.raft.isFull = false;
+    await pass(600);
+    assert.equal(state("n0"), NodeState.DOWN);
+  });
+
+  it("does not overwrite an eviction with a concurrent status write", async () => {
+    health.disconnected("n0");
+    cluster.raft.hold();
+    const evicted = health.evict("n0", call);
+    await pass(1_200);
+    cluster.raft.release();
+    await evicted;
+    await pass(1_000);
+    assert.equal(cluster.status("n0")?.message, "evicted by a user");
+  });
+
+  it("marks a node down that is lost while its registration is being written", async () => {
+    health.disconnected("n0");
+    await pass(1_200);
+    cluster.raft.hold();
+    const registered = health.ready("n0", description, ADDR);
+    health.disconnected("n0");
+    await pass(3_200);
+    cluster.raft.release();
+    await registered;
+    await pass(100);
+    assert.equal(state("n0"), NodeState.DOWN);
+  });
+
   describe("with half of the nodes silent", () => {
     beforeEach(async () => {
       for (const id of ids.slice(0, 6)) health.disconnected(id);
@@ -517,6 +670,19 @@ describe("a node that is late after the whole swarm was off", () => {
       await cluster.clock.advance(70_000);
       assert.equal(givenUp(), true);
     });
+
+  it("is awaited if it has a claimed volume but no task", async () => {
+    const copy = make("VolumeCopy", {
+      id: "plain/docker/data",
+      nodeId: "plain",
+      name: "data",
+      claims: [make("VolumeClaim")],
+    });
+    await cluster.store.update((tx) => tx.create("volumeCopy", copy));
+    await cluster.nextLeader({}, true);
+    await cluster.clock.advance(500);
+    assert.equal(cluster.status("plain")?.absence?.mayBeBooting, true);
+  });
 
   it("has the usual grace period once it has been seen", async () => {
     const health = await cluster.nextLeader({}, true);

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { reconnectSpreadMs } from "../../../manager/dispatcher/admission.ts";
 import { heartbeatPeriodMs, Turns } from "../../../manager/dispatcher/pace.ts";
 
 describe("the pace of the dispatcher", () => {
@@ -15,6 +16,10 @@ describe("the pace of the dispatcher", () => {
     const periods = [3, 250, 1_000, 10_000].map((nodes) => heartbeatPeriodMs(5_000, nodes));
     assert.deepEqual(periods, [5_000, 5_000, 20_000, 60_000]);
     assert.equal(heartbeatPeriodMs(120_000, 10_000), 120_000);
+  });
+
+  it("spreads reconnections above 32 nodes, over 100 s at most", () => {
+    assert.deepEqual([32, 33, 5_000, 10_000].map(reconnectSpreadMs), [0, 660, 100_000, 100_000]);
   });
 
   it("lets a burst of messages pass, and spreads the rest", () => {
