@@ -232,8 +232,9 @@ export class NodeHealth implements Controller {
     const { view } = this.#modules.store;
     const node = view.node.get(nodeId);
     if (!node) return;
-    const { description, status } = node;
-    const departure = description?.departure ?? Departure.NONE;
+    // A registration that is being written will replace DOWN, so the node has to be marked down again.
+    const status = isLost(node) && this.#registering.has(nodeId) ? null : node.status;
+    const departure = node.description?.departure ?? Departure.NONE;
     let cause = found;
     if (departure === Departure.RESTART && !isLost(node)) cause = "restart";
     if (departure === Departure.SHUTDOWN && !isLost(node)) cause = "shutdown";
@@ -242,7 +243,7 @@ export class NodeHealth implements Controller {
     const spreadMs = reconnectSpreadMs(view.node.size);
     const isLate =
       this.#presence.isColdStart === true && found === "new-leader" && hasAwaitedData(view, node);
-    const mayBeBooting = isLate || (status?.absence?.mayBeBooting ?? false);
+    const mayBeBooting = isLate || (node.status?.absence?.mayBeBooting ?? false);
     this.#absences.begin(nodeId, { cause, status, isSilent, spreadMs, mayBeBooting });
     this.#keepTicking();
   }

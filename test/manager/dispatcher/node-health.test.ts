@@ -577,18 +577,19 @@ describe("node health under one leader", () => {
     assert.equal(cluster.status("n0")?.message, "evicted by a user");
   });
 
-  it("marks a node down that is lost while its registration is being written", async () => {
-    health.disconnected("n0");
-    await pass(1_200);
-    cluster.raft.hold();
-    const registered = health.ready("n0", description, ADDR);
-    health.disconnected("n0");
-    await pass(3_200);
-    cluster.raft.release();
-    await registered;
-    await pass(100);
-    assert.equal(state("n0"), NodeState.DOWN);
-  });
+  for (const downMs of [1_000, 21_000])
+    it(`marks a node down again if its session expires during registration, after ${downMs} ms down`, async () => {
+      health.expired("n0");
+      await pass(downMs);
+      cluster.raft.hold();
+      const registered = health.ready("n0", description, ADDR);
+      health.expired("n0");
+      await pass(1_000);
+      cluster.raft.release();
+      await registered;
+      await pass(downMs);
+      assert.equal(state("n0"), NodeState.DOWN);
+    });
 
   describe("with half of the nodes silent", () => {
     beforeEach(async () => {
