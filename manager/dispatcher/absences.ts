@@ -6,18 +6,18 @@ import { Brake, type Census } from "./brake.ts";
 import type { DispatcherTimes } from "./options.ts";
 
 /**
- * While nodes come back at shorter intervals than this, the others are taken to wait behind them: the leader does not see
+ * While nodes register at shorter intervals than this, the absent ones are assumed to be queued: the leader cannot see
  * connections that wait for their TLS handshake.
  */
 const ARRIVAL_GAP_MS = 2_000;
 
-/** With fewer nodes away, their handshakes cannot keep each other waiting for long. */
+/** A crowd is at least this many absent nodes that are not DOWN. Fewer cannot delay each other's handshakes for long. */
 const CROWD_NODES_MIN = 32;
 
-/** Heartbeat periods that a node gets on top to find a new leader, before its grace periods run; as in Docker. */
+/** Extra heartbeat periods for finding a new leader, before a node's grace periods run; as in Docker. */
 const NEW_LEADER_HEARTBEATS = 3;
 
-/** Longest absence that is not stored: the next leader counts on from what is. */
+/** An absence is stored at least this often, because the next leader continues from the stored value. */
 const CHECKPOINT_MS = 60_000;
 
 /** Why the leader has no session with a node. */
@@ -62,9 +62,9 @@ export interface Beginning {
   readonly cause: Cause;
   /** The node's stored status. */
   readonly status: NodeStatus | null;
-  /** Whether it counts for the brake: the node has been up, and has not said that it goes. */
+  /** Whether the node counts for the brake: it has been up, and has announced no departure. */
   readonly isSilent: boolean;
-  /** How long it may wait on purpose before it looks for a new leader. See {@link extraMs}. */
+  /** The longest deliberate delay before the node looks for a new leader. See {@link extraMs}. */
   readonly spreadMs: number;
   /** See `Absence.may_be_booting`. It is stored at once, so that it outlasts this leader. */
   readonly mayBeBooting: boolean;
@@ -85,9 +85,9 @@ export interface Circumstances {
 interface Readings {
   /** Time in which the leader was not stalled. */
   readonly awakeMs: number;
-  /** The part of that in which no registration waited, and no crowd of nodes was coming back. */
+  /** Awake time during which no registration was queued and no crowd was reconnecting. */
   readonly openMs: number;
-  /** The part of that in which no nodes were coming back at all. */
+  /** Open time during which no nodes were arriving, not even a few at a new leader. */
   readonly calmMs: number;
 }
 
@@ -96,16 +96,16 @@ interface Entry {
   readonly began: Readings;
   readonly spreadMs: number;
   readonly mayBeBooting: boolean;
-  /** What the store has, or is about to get. */
+  /** The status that is stored, or about to be written. */
   verdict: StatusVerdict | null;
   isSilent: boolean;
-  /** Of a node that is DOWN: its count is `baseMs` until it has been away for `fromMs`, and then runs. */
+  /** For a DOWN node: its counted absence stays at `baseMs` until it has been away for `fromMs`, and then grows. */
   count: { readonly baseMs: number; readonly fromMs: number } | undefined;
 }
 
 /**
- * The nodes without a session, and the verdicts on them. Pure: its clocks move only by {@link pass}, so that no node is
- * judged by time in which the leader could not have heard from it.
+ * Tracks the nodes without a session and decides their status (see README.md). Pure: only {@link pass} advances its clocks,
+ * so time in which the leader could not hear from a node does not count against it.
  */
 export class Absences {
   readonly #times: DispatcherTimes;
@@ -115,7 +115,7 @@ export class Absences {
   #arrivedAtMs = -Infinity;
   /** Whether a crowd was still away when the last node registered. The clocks stand still while no node is away. */
   #hasCrowdBehind = false;
-  /** The nodes that have reconnected in the present crowd. Each counts once, so that none holds the clocks for good. */
+  /** Nodes that have reconnected in the current crowd. Each counts once, so a flapping node cannot pause the clocks forever. */
   readonly #reconnected = new Set<string>();
 
   constructor(times: DispatcherTimes) {
@@ -131,7 +131,7 @@ export class Absences {
     return this.#entries.has(nodeId);
   }
 
-  /** Moves the clocks on by time in which the leader was not stalled. */
+  /** Advances the clocks by time in which the leader was not stalled. */
   pass(ms: number, isQueued: boolean): void {
     const { awakeMs, openMs, calmMs } = this.#now;
     const isArriving = this.#isArriving;
@@ -184,7 +184,7 @@ export class Absences {
     return held.map(([nodeId]) => nodeId);
   }
 
-  /** The verdicts that are new by now, and whether time alone can bring further ones. */
+  /** Returns the status changes that are due, and whether more can become due as time passes. */
   judge(facts: Circumstances): {
     readonly verdicts: ReadonlyMap<string, StatusVerdict>;
     readonly isPending: boolean;
@@ -301,7 +301,7 @@ export class Absences {
   }
 }
 
-/** The verdict `found`, or else the `last` one, with the mark of a node that may be booting. Undefined if that is no news. */
+/** Sets `mayBeBooting` on `found`, or else on `last`. Undefined if that changes nothing. */
 function asBooting(
   found: StatusVerdict | undefined,
   last: StatusVerdict | null,
@@ -315,8 +315,8 @@ function asBooting(
 }
 
 /**
- * Absence that does not count towards grace periods longer than the shortest. A node that cannot reach this leader takes it for
- * gone and waits for its part of the spread. For a new leader, the spread is not counted at all.
+ * Time added to all grace periods but the shortest. A node that cannot reach this leader assumes a failover, and delays its
+ * reconnection by up to the spread. After a real failover, {@link Absences.begin} has already excluded the spread.
  */
 function extraMs({ cause, spreadMs }: Entry, { heartbeatMs }: Graces): number {
   if (cause === "new-leader") return NEW_LEADER_HEARTBEATS * heartbeatMs;

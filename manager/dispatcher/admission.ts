@@ -4,10 +4,10 @@ import type { Clock } from "../../lib/clock.ts";
 const SPREAD_MS_PER_NODE = 20;
 /** Enough for 5,000 nodes. If they come faster than the leader admits them, their attempts time out and are repeated. */
 const SPREAD_MAX_MS = 100_000;
-/** So few nodes may all come at once. */
+/** Up to this many nodes reconnect without a spread. */
 const UNSPREAD_NODES_MAX = 32;
 
-/** Over how much time that many nodes are to spread their connections to a new leader, milliseconds. */
+/** The period over which nodes spread their connections to a new leader, milliseconds. */
 export function reconnectSpreadMs(nodes: number): number {
   return nodes <= UNSPREAD_NODES_MAX ? 0 : Math.min(SPREAD_MAX_MS, nodes * SPREAD_MS_PER_NODE);
 }

@@ -10,8 +10,8 @@ export interface Census {
 }
 
 /**
- * Slows the verdicts on nodes down when many are silent at once. The network or the leader is then more likely at fault
- * than all of them, and replacing their tasks would overload the rest. Pure; times are milliseconds.
+ * Limits the rate of marking nodes down when many are silent at once. The network or the leader is then the likelier fault,
+ * and replacing all their tasks would overload the other nodes. Pure; times are milliseconds.
  */
 export class Brake {
   /** Undefined while it is released. */

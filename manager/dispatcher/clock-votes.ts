@@ -10,7 +10,7 @@ const COUNT_PERIOD_MS = 1_000;
 
 type Count = Omit<SwarmTime, "leaderMs">;
 
-/** The leader's clock stands unless more than half of all differ from it. Then the median does. */
+/** The leader's clock is the reference, unless more than half of all clocks differ from it. Then the median is. */
 function count(offsets: readonly number[]): Count {
   const near = (ms: number): number =>
     offsets.filter((other) => Math.abs(other - ms) <= CLOCK_SKEW_MS_MAX).length;

@@ -1,7 +1,7 @@
 import type { Clock } from "../../lib/clock.ts";
 import { CLONE_RETRY_MS } from "../../model/clones.ts";
 
-/** A clone that has not asked for this long is gone. */
+/** A clone is forgotten after this long without a registration attempt. */
 export const CLONE_MEMORY_MS = 3 * CLONE_RETRY_MS;
 
 /** How many clones of one node are reported at a time. */
@@ -9,7 +9,7 @@ const CLONES_MAX = 8;
 
 /** The refused clones that still ask for a session. Kept in the leader's memory only. */
 export class Clones {
-  /** When each one asked last, by node id and address. */
+  /** Time of the last registration attempt, by node id and address. */
   readonly #askedAt = new Map<string, Map<string, number>>();
   readonly #clock: Clock;
 
@@ -17,7 +17,7 @@ export class Clones {
     this.#clock = clock;
   }
 
-  /** Notes that the clone at `addr` has asked. */
+  /** Records a registration attempt of the clone at `addr`. */
   note(nodeId: string, addr: string): void {
     const present = this.addrsOf(nodeId);
     if (present.length >= CLONES_MAX && !present.includes(addr)) return;

@@ -215,7 +215,7 @@ export class Dispatcher implements DispatcherApi {
     if (request.sessionId === "") {
       await this.#admission.enter();
       call.signal.throwIfAborted();
-      // The session of a machine that has rebooted or moved ends by itself. Only that of another machine goes on.
+      // After a reboot or an address change, the old session expires. If it stays alive, the caller is a clone.
       while (this.#isContested(request, nodeId))
         if (await this.#sessions.provesAlive(nodeId, call.signal)) throw this.#refusal(call);
     }

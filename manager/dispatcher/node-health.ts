@@ -26,7 +26,7 @@ const RETRY_MS = 500;
 /** Interval at which absent nodes are judged. */
 const TICK_MS = 100;
 
-/** Judging reads every absent node, so it takes a further tick for each so many of them. */
+/** An evaluation reads every absent node, so its interval grows by one tick per this many nodes. */
 const ABSENCES_PER_TICK = 500;
 
 /** Delay of a tick beyond which the leader counts as stalled. */
@@ -118,7 +118,7 @@ export class NodeHealth implements Controller {
   readonly #registering = new Map<string, Promise<void>>();
   /** The grace periods that services have set themselves; undefined after a change. */
   #ownGraces: readonly number[] | undefined;
-  /** The tick that is due, until when its time has been counted, and how much more of it may be. */
+  /** The pending tick: when time was last counted, and how much more may be counted before it is a stall. */
   #tick: { readonly cancel: Cancel; countedAt: number; leftMs: number } | undefined;
   #ticksUnjudged = 0;
   #isStopped = false;
@@ -172,13 +172,13 @@ export class NodeHealth implements Controller {
     this.#begin(nodeId, "heartbeat");
   }
 
-  /** Lets the nodes go down that are held because many are silent. Returns their ids. */
+  /** Releases the brake, so that the held nodes are marked down. Returns their ids. */
   releaseBrake(): readonly string[] {
     return this.#absences.releaseBrake();
   }
 
   /**
-   * Gives a node up, so that all of its tasks are replaced now.
+   * Evicts a node, so that all of its tasks are replaced now.
    * @throws SwarmError `failed-precondition` if it is connected
    */
   async evict(nodeId: string, call: Call): Promise<void> {
@@ -221,7 +221,7 @@ export class NodeHealth implements Controller {
       if (!node) return;
       const description = withKnownEngine(reported, node.description);
       const isSame = shows(node.status, verdict) && node.status?.addr === addr;
-      // So it is for most nodes that connect to a new leader.
+      // Most nodes are unchanged when they connect to a new leader.
       if (isSame && isDeepStrictEqual(node.description, description)) return;
       tx.update("node", { ...node, description, status: this.#statusOf(node, verdict, addr) });
     });
@@ -265,7 +265,7 @@ export class NodeHealth implements Controller {
     this.#tick = { cancel, countedAt: clock.monotonic(), leftMs: TICK_MS + TICK_LATE_MAX_MS };
   }
 
-  /** Passes the time since the last call on, except for that by which the tick is overdue. */
+  /** Advances the clocks by the time since the last call, excluding any stall. */
   #countTime(): void {
     const tick = this.#tick;
     if (!tick) return;
@@ -323,7 +323,7 @@ export class NodeHealth implements Controller {
     batch: readonly (readonly [string, StatusVerdict])[],
     signal: AbortSignal,
   ): Promise<boolean> {
-    // Otherwise a verdict that the store still shows would be skipped, and the registration would outlast it.
+    // Wait for pending registrations. Otherwise a verdict equal to the stored status is skipped, and then overwritten.
     const earlier = batch.flatMap(([nodeId]) => this.#registering.get(nodeId) ?? []);
     if (earlier.length > 0) await Promise.allSettled(earlier);
     try {

@@ -1,4 +1,4 @@
-/** What is kept from nodes that do not know the addresses of published ports, and would open them on all. */
+/** Hides address-restricted ports from older nodes, which would open them on all addresses. */
 import { hasRestrictedPort, withoutRestrictedPorts } from "../../model/restricted-ports.ts";
 import type { NetworkMapMessage, OverlayChange, Task } from "../../proto/generated.ts";
 
@@ -14,7 +14,7 @@ function isKept(change: OverlayChange): boolean {
   return change.item === "service" && hasRestrictedPort(change.service);
 }
 
-/** A message of the maps for such a node. Its hash stays valid: it covers only the keys and versions of items. */
+/** A network map message for such a node. Its hash stays valid: it covers only the keys and versions of items. */
 export function mapsForOlderNode(message: NetworkMapMessage): NetworkMapMessage {
   if (!message.updates.some(({ changes }) => changes.some(isKept))) return message;
   const updates = message.updates.map((update) => ({

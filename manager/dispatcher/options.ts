@@ -34,7 +34,7 @@ export interface DispatcherModules {
 export interface DispatcherTimes {
   /** How long a node may take to reconnect after its connection broke, before its tasks get no more traffic. */
   readonly suspectMs: number;
-  /** The same before it is DOWN. How long each task waits from then on is in `model/graces.ts`. */
+  /** How long it may take to reconnect before it is DOWN. The grace periods of tasks are in `model/graces.ts`. */
   readonly brokenStreamGraceMs: number;
   /** How long nodes may take to connect to a new leader before they are UNKNOWN. */
   readonly newLeaderGraceMs: number;

@@ -9,7 +9,7 @@ import {
   type DispatcherTimes,
 } from "./options.ts";
 
-/** How long a leader watches a node that was down before its term, whatever its clock says about the time until then. */
+/** Minimum wait for a node that was down before this term, in case this leader's wall clock is ahead. */
 const INHERITED_WATCH_MS = 15 * 60_000;
 
 /**

@@ -32,8 +32,8 @@ export function isAwaitedByUpdate(
 }
 
 /**
- * Gives out turns for messages. A message costs the leader several times as much as a task in it, so while many nodes
- * have news, each waits for its turn and its news are collected.
+ * Rate-limits messages. A message costs the leader several times as much as a task in it, so while many nodes have
+ * changes, each waits for its turn and its changes are batched.
  */
 export class Turns {
   readonly #clock: Pick<Clock, "monotonic">;

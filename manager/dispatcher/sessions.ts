@@ -9,10 +9,10 @@ import type { Random } from "../../lib/random.ts";
 const REGISTRATIONS_MAX = 20;
 const REGISTRATION_WINDOW_MS = 8_000;
 
-/** The time that a node may be silent is waited for in this many parts: a stall of the leader uses up only one. */
+/** The heartbeat timeout is split into this many timers, so a stall of the leader uses up only one. */
 const EXPIRY_PARTS = 3;
 
-/** Heartbeats that prove a node alive. The first may have been under way when it ended; the second follows our answer. */
+/** Heartbeats that prove a node alive. The first may have been in flight when the node died; the second follows our reply. */
 const PROOF_BEATS = 2;
 /** The heartbeat period while that proof is awaited. */
 const PROOF_PERIOD_MS = 100;

@@ -8,7 +8,7 @@ const QUEUE_MAX = 100_000;
 
 /** Most reports in one transaction. Only one is in flight, so this also limits the reports written per commit time. */
 const SLICE_REPORTS_MAX = 1_000;
-/** A transaction takes no further report once their texts have that many characters, well below what the store refuses. */
+/** Maximum total text length of the reports in one transaction, well below the store's limit. */
 const SLICE_CHARACTERS_MAX = 500_000;
 
 interface Report {

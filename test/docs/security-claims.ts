@@ -53,13 +53,10 @@ export const SECURITY_TESTS: Readonly<Record<string, readonly (readonly [string,
     ["test/ca/signer.test.ts", "certifies the stored role, not the requested one"],
     ["test/manager/dispatcher/dispatcher.test.ts", "refuses reports about another node's task"],
     ["test/manager/logs/broker.test.ts", "lets a node publish only logs of its own tasks"],
-    [
-      "test/manager/dispatcher/dispatcher.test.ts",
-      "refuses a node that is no member, and a session that is not the node's",
-    ],
+    ["test/manager/dispatcher/dispatcher.test.ts", "rejects unknown nodes and invalid session ids"],
     [
       "test/manager/dispatcher/assignment-set.test.ts",
-      "takes a secret back with its last user, and a task that is gone",
+      "removes deleted tasks, and a secret with its last task",
     ],
     [
       "test/ca/authorize.test.ts",

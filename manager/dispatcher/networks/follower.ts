@@ -40,7 +40,7 @@ export class Follower implements AsyncIterator<NetworkMapMessage, undefined> {
   #taker: ((result: Result | Promise<Result>) => void) | undefined;
   #isOver = false;
   #failure: { readonly reason: unknown } | undefined;
-  /** Made once, not for each message. */
+  /** Allocated once, not for each message. */
   readonly #take = (resolve: (result: Result | Promise<Result>) => void): void => {
     this.#taker = resolve;
     this.wake();

@@ -5,12 +5,12 @@ interface Waiter {
   readonly done: () => void;
 }
 
-/** Is told when a map has changed. */
+/** Listener for map changes. */
 export interface Listener {
   wake(): void;
 }
 
-/** How far a node has come in a map. Only the {@link Frontier} changes it. */
+/** A node's applied revision of a map. Only the {@link Frontier} changes it. */
 export interface Progress {
   revision: number;
   /** A late node did not keep up during an earlier wait. It is not waited for again until it has caught up. */

@@ -56,7 +56,7 @@ export class NetworkMaps implements NetworkMapsApi {
   readonly #modules: NetworkMapsModules;
   readonly #followers = new Map<string, Follower>();
   readonly #wakeup = new AutoResetEvent();
-  /** Struck when the maps contain everything in the store. */
+  /** Notified when the maps have caught up with the store. */
   readonly #caughtUp = new Condition();
   #books: OverlayBooks | undefined;
 

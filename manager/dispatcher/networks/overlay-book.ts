@@ -53,7 +53,7 @@ export class OverlayBook {
   #snapshot: Snapshot | undefined;
   /** Updates for nodes at older revisions, cached until the next change. */
   readonly #told = new Map<number, readonly OverlayUpdate[]>();
-  /** The same for nodes that need nothing else. */
+  /** Cached messages for nodes that need only this map's changes. */
   readonly #messages = new Map<number, readonly NetworkMapMessage[]>();
 
   readonly #nextNumber: () => number;

@@ -57,7 +57,7 @@ export class OverlayBooks {
   readonly #turned = new Set<string>();
   /** Nodes whose tasks get traffic only while no others can serve. */
   readonly #doubtful = new Set<string>();
-  /** Services for which that may have changed. */
+  /** Services whose need for those tasks may have changed. */
   readonly #doubted = new Set<string>();
   /** Numbers the messages to the nodes. Several nodes may be sent the same message. */
   readonly nextNumber: () => number = () => ++this.#messages;

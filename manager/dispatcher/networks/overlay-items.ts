@@ -145,7 +145,7 @@ export function isServing({ status, desiredState }: Task): boolean {
   return desiredState <= TaskState.COMPLETE;
 }
 
-/** Whether the node may be lost or about to go. The tasks of a node whose swarmd restarts are as good as any. */
+/** Whether the node may be lost or shutting down. A restart of swarmd does not count: its tasks keep serving. */
 export function isDoubtful({ status, description }: Node): boolean {
   return status?.state === NodeState.DISCONNECTED && description?.departure !== Departure.RESTART;
 }
@@ -153,7 +153,7 @@ export function isDoubtful({ status, description }: Node): boolean {
 /** Whether a service, by its id, has a task that serves on a node that is not in doubt. */
 export type ServesElsewhere = (serviceId: string) => boolean;
 
-/** Creates that test for one state of the store. It remembers its answers. */
+/** Creates that predicate for one state of the store, with cached results. */
 export function servesElsewhere(view: StoreView): ServesElsewhere {
   const known = new Map<string, boolean>();
   const find = (serviceId: string): boolean => {
@@ -256,7 +256,7 @@ function serviceOn(
   };
 }
 
-/** The share of connections for the new tasks of a release, while it leaves others as they are. */
+/** The share of connections for the new tasks of a release, while old tasks still run. */
 function releaseOn(service: Service): OverlayRelease | null {
   const perCent = currentShare(service);
   const lastGoodVersion = service.previousSpecVersion?.index;

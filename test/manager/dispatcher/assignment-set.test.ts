@@ -48,7 +48,7 @@ async function openStore() {
 }
 
 describe("assignment set", () => {
-  it("starts with all of a node's assigned tasks and what they need, needs first", async () => {
+  it("starts with all assigned tasks, preceded by their dependencies", async () => {
     const store = await openStore();
     const first = new AssignmentSet("n1").complete(store.view);
     assert.equal(first.type, AssignmentsMessageType.COMPLETE);
@@ -56,7 +56,7 @@ describe("assignment set", () => {
     assert.deepEqual([first.appliesTo, first.resultsIn], [0, 1]);
   });
 
-  it("keeps ports on certain addresses from a node that would open them on all", async () => {
+  it("hides address-restricted ports from older nodes", async () => {
     const store = await openStore();
     const ports = [make("PortConfig", { targetPort: 80, hostAddresses: ["lo"] })];
     const description = make("NodeDescription", { features: NODE_FEATURES });
@@ -73,7 +73,7 @@ describe("assignment set", () => {
     assert.deepEqual(told, [ports, []]);
   });
 
-  it("says nothing about an agent's own reports", async () => {
+  it("does not echo an agent's status reports", async () => {
     const store = await openStore();
     const set = new AssignmentSet("n1");
     set.complete(store.view);
@@ -84,7 +84,7 @@ describe("assignment set", () => {
     assert.equal(set.incremental(store.view), undefined);
   });
 
-  it("takes a secret back with its last user, and a task that is gone", async () => {
+  it("removes deleted tasks, and a secret with its last task", async () => {
     const store = await openStore();
     const set = new AssignmentSet("n1");
     set.complete(store.view);
@@ -100,7 +100,7 @@ describe("assignment set", () => {
     assert.deepEqual([last?.appliesTo, last?.resultsIn], [2, 3]);
   });
 
-  it("tells the same whether or not it knows which tasks have changed", async () => {
+  it("sends the same changes with or without a list of changed tasks", async () => {
     const step = fc.record({
       id: fc.constantFrom("t1", "a", "b", "c"),
       nodeId: fc.constantFrom("n1", "n1", "n2"),

@@ -21,7 +21,7 @@ function callFrom(nodeId: string, signal = new AbortController().signal): Call {
   return { signal, caller: { nodeId, role: "worker", clusterId: "c", addr: "" } };
 }
 
-describe("containers that are no tasks", () => {
+describe("standalone containers on an overlay", () => {
   const clock = new SimClock();
   let store: Store;
   let modules: Parameters<typeof attach>[2];
@@ -50,7 +50,7 @@ describe("containers that are no tasks", () => {
       tx.update("task", { ...task, ...fields, status: make("TaskStatus", { state, err }) });
     });
 
-  it("are tasks of their node, with their own names, once it is ready for them", async () => {
+  it("are attached as tasks with their own names once the node is ready", async () => {
     const attached = attach(request("open", ["db", "store"], "10.0.1.9"), callFrom("n1"), modules);
     await storeUntil(store, () => only() !== undefined);
     const task = only();
@@ -79,7 +79,7 @@ describe("containers that are no tasks", () => {
     await detach({ taskId: task.id }, callFrom("n1"), modules);
   });
 
-  it("share an address with a container of the same node, if they may", async () => {
+  it("share an address with a container on the same node where allowed", async () => {
     const first = attach(request("open"), callFrom("n1"), modules);
     await storeUntil(store, () => only() !== undefined);
     const addresses = ["10.0.1.9/24", "fd00::9/64"];
@@ -104,7 +104,7 @@ describe("containers that are no tasks", () => {
     await Promise.all(others);
   });
 
-  it("are refused in Docker's words where the network is not theirs to join", async () => {
+  it("are refused with Docker's error if the network is not attachable", async () => {
     const refused = (name: string, code: "denied" | "not-found", text: string): Promise<void> =>
       assert.rejects(attach(request(name), callFrom("n1"), modules), (error) => {
         assert.ok(isSwarmError(error, code));

@@ -60,7 +60,7 @@ describe("the comparison of clocks through heartbeats", () => {
         assert.equal(swarm.changes(), 2);
       });
 
-  it("says that two machines cannot tell which one is right", async () => {
+  it("reports that the wrong clock is ambiguous with two machines", async () => {
     const swarm = swarmOf(2);
     swarm.set(1, HOUR);
     const [leader, worker = ""] = await swarm.beat(8);
@@ -68,7 +68,7 @@ describe("the comparison of clocks through heartbeats", () => {
     assert.match(worker, /3600.0 s ahead, but no majority of the 2 nodes agrees/);
   });
 
-  it("takes no stall for a skew, nor for its end", async () => {
+  it("neither raises nor clears a clock skew because of a stall", async () => {
     const swarm = swarmOf(3);
     for (const stall of [{ thereMs: 4_000 }, { backMs: 4_000 }]) await swarm.beat(20, stall);
     assert.equal(swarm.changes(), 0);

@@ -109,7 +109,7 @@ describe("dispatcher", () => {
     await stop();
   });
 
-  it("lets a node wait for its turn after a burst, but not with a task of a rolling update", async () => {
+  it("delays assignments after a burst, except those of a rolling update", async () => {
     const clock = new SimClock();
     const { store, dispatcher, stop } = await open({}, clock);
     const connecting = connect(dispatcher, "n1");
@@ -168,7 +168,7 @@ describe("dispatcher", () => {
     await stop();
   });
 
-  it("names every manager that votes, also those it does not reach itself", async () => {
+  it("lists all voting managers, including unreachable ones", async () => {
     const { raft, dispatcher, stop } = await open();
     const manager = (id: number, fields: Partial<RaftStatus["members"][number]>) => {
       const addrs = { addr: `m${id}:2378`, controlAddr: `m${id}:2377` };
@@ -212,7 +212,7 @@ describe("dispatcher", () => {
     await stop();
   });
 
-  it("tells of the next root, too, while the cluster's rotates", async () => {
+  it("sends both root certificates during a CA rotation", async () => {
     const { store, dispatcher, stop } = await open();
     const modules = { clock: systemClock, random: new SeededRandom("ca") };
     const [root, next] = [await createRoot(modules), await createRoot(modules)];
@@ -230,7 +230,7 @@ describe("dispatcher", () => {
     await stop();
   });
 
-  it("refuses a node that is no member, and a session that is not the node's", async () => {
+  it("rejects unknown nodes and invalid session ids", async () => {
     const { dispatcher, stop } = await open();
     await assert.rejects(connect(dispatcher, "stranger"), (e) => isSwarmError(e, "not-found"));
     await connect(dispatcher, "n1");
@@ -245,7 +245,7 @@ describe("dispatcher", () => {
     await stop();
   });
 
-  it("writes what a node reports of its tasks, and never an earlier state", async () => {
+  it("stores reported task states, and never reverts to an earlier one", async () => {
     const { store, dispatcher, stop } = await open();
     const { sessionId } = await connect(dispatcher, "n1");
     const call = callFrom("n1");
@@ -471,7 +471,7 @@ describe("a second registration of a node", () => {
     assert.deepEqual([state, addr], [NodeState.READY, "10.0.0.8"]);
   });
 
-  it("is refused while the first agent runs, which learns of the clone for as long as that asks", async () => {
+  it("is refused while the first agent runs, and the clone is reported until it stops retrying", async () => {
     await register({});
     await beat();
     assert.deepEqual(await beat(), []);
@@ -482,7 +482,7 @@ describe("a second registration of a node", () => {
     assert.deepEqual(await beat(), []);
   });
 
-  it("is refused to a known clone also while the original is away", async () => {
+  it("is refused for a known clone even while the original is offline", async () => {
     await clock.advance(16_000);
     await assert.rejects(beat(), /not registered/);
     await register({ isClone: true });

@@ -118,7 +118,7 @@ describe("node health across leaders", () => {
       });
   }
 
-  it("writes nothing when the nodes come to the new leader as they were", async () => {
+  it("writes nothing when unchanged nodes register with a new leader", async () => {
     await addNodes();
     const health = await cluster.nextLeader();
     for (const id of ids) await health.ready(id, description, ADDR);
@@ -127,7 +127,7 @@ describe("node health across leaders", () => {
     assert.equal(cluster.store.view.node.get("n7")?.status, READY);
   });
 
-  it("waits as many times longer as the factor of its timeouts says", async () => {
+  it("scales its timeouts by the configured factor", async () => {
     assert.deepEqual(widenedTimes(1), DISPATCHER_TIMES);
     await addNodes();
     const health = await cluster.nextLeader(widenedTimes(4));
@@ -139,7 +139,7 @@ describe("node health across leaders", () => {
     assert.deepEqual(cluster.states(), { READY: NODES - 1, DOWN: 1 });
   });
 
-  it("does not count the time for which a node may wait on purpose towards longer grace periods", async () => {
+  it("extends longer grace periods by the reconnection spread", async () => {
     await addNodes();
     const health = await cluster.nextLeader();
     for (const id of ids) await health.ready(id, description, ADDR);
@@ -154,7 +154,7 @@ describe("node health across leaders", () => {
     assert.equal(countedMs(), 20_000);
   });
 
-  it("gives a node the time of the spread if it loses its connection while a crowd arrives", async () => {
+  it("adds the spread for a node that disconnects while a crowd reconnects", async () => {
     await addNodes();
     const health = await cluster.nextLeader();
     for (const id of ids.slice(0, 100)) await health.ready(id, description, ADDR);
@@ -166,7 +166,7 @@ describe("node health across leaders", () => {
     assert.equal(cluster.status("n0")?.state, NodeState.DOWN);
   });
 
-  it("extends those grace periods after missed heartbeats too", async () => {
+  it("extends longer grace periods after missed heartbeats too", async () => {
     await addNodes();
     const health = await cluster.nextLeader();
     for (const id of ids) await health.ready(id, description, ADDR);
@@ -179,7 +179,7 @@ describe("node health across leaders", () => {
     assert.equal(countedMs(), 20_000);
   });
 
-  it("judges thousands of absent nodes, though less often", async () => {
+  it("evaluates thousands of absent nodes at a longer interval", async () => {
     const many = Array.from({ length: 2_000 }, (_, at) => `many${at}`);
     await cluster.store.update((tx) => {
       for (const id of many) tx.create("node", aNode(id, { status: READY, description }));
@@ -200,7 +200,7 @@ describe("node health across leaders", () => {
     assert.deepEqual(cluster.states(), { UNKNOWN: many.length });
   });
 
-  it("declares no node down while a crowd reconnects, and the rest once it has", async () => {
+  it("marks no node down until a crowd has stopped reconnecting", async () => {
     await addNodes();
     const health = await cluster.nextLeader();
     for (const id of ids) await health.ready(id, description, ADDR);
@@ -246,7 +246,7 @@ describe("node health across leaders", () => {
     assert.equal(cluster.status("n0")?.state, NodeState.DOWN);
   });
 
-  it("waits for them, then calls the missing ones unknown and then down, in few writes", async () => {
+  it("marks missing nodes unknown and then down, in batched writes", async () => {
     const missing = 150;
     await addNodes();
     const health = await cluster.nextLeader();
@@ -264,7 +264,7 @@ describe("node health across leaders", () => {
     assert.equal(cluster.commits, 2 * Math.ceil(missing / CHANGES_PER_TRANSACTION_MAX));
   });
 
-  it("judges no node while others are still arriving, however long that takes", async () => {
+  it("keeps nodes ready for as long as others are still arriving", async () => {
     await addNodes();
     const health = await cluster.nextLeader();
     for (const id of ids) {
@@ -274,7 +274,7 @@ describe("node health across leaders", () => {
     }
   });
 
-  it("leaves unknown nodes their tasks for as long as a restored cluster is told to", async () => {
+  it("keeps nodes unknown for the longer grace period of a restored cluster", async () => {
     await cluster.store.update((tx) => tx.create("node", aNode("n1", { status: READY })));
     await cluster.nextLeader({ unknownGraceMs: 300_000 });
     await cluster.clock.advance(300_000);
@@ -283,7 +283,7 @@ describe("node health across leaders", () => {
     assert.deepEqual(cluster.states(), { DOWN: 1 });
   });
 
-  it("takes back a verdict that was proposed when the node registered", async () => {
+  it("overwrites a status write that is in flight when the node registers", async () => {
     const node = aNode("n1", { status: READY, description });
     await cluster.store.update((tx) => tx.create("node", node));
     const health = await cluster.nextLeader();
@@ -342,7 +342,7 @@ describe("node health across leaders", () => {
       assert.equal(state(), TaskState.ORPHANED);
     });
 
-  it("removes a node a day after a join that was cut short, but no Raft member", async () => {
+  it("removes a node a day after an interrupted join, unless it is a Raft member", async () => {
     await cluster.nextLeader();
     cluster.raft.members = [
       { id: 2, nodeId: "member", addr: "", controlAddr: "", reachable: false, learner: false },
@@ -393,7 +393,7 @@ describe("node health under one leader", () => {
   });
   afterEach(() => cluster.end());
 
-  it("doubts a silent node after 1 s, declares it down after 3 s, and notes when 20 s are over", async () => {
+  it("marks a silent node disconnected after 1 s and down after 3 s, and stores its absence at 20 s", async () => {
     health.disconnected("n0");
     await pass(950);
     assert.equal(cluster.status("n0")?.state, NodeState.READY);
@@ -409,7 +409,7 @@ describe("node health under one leader", () => {
     assert.equal(cluster.clock.pending, 1, "only the timer for orphans is left");
   });
 
-  it("counts on for a service with a longer grace period, also one that is set later", async () => {
+  it("resumes counting when a service sets a longer grace period", async () => {
     health.disconnected("n0");
     await pass(30_000);
     const replaceAfter = make("Grace", { durationNs: 90e9 });
@@ -468,7 +468,7 @@ describe("node health under one leader", () => {
     assert.equal(counted("n0"), 300_000);
   });
 
-  it("does not brake for a third of the nodes, nor for those that have said that they go", async () => {
+  it("does not brake for a third of the nodes, or for announced departures", async () => {
     for (const id of ids.slice(0, 4)) health.disconnected(id);
     for (const id of ids.slice(4, 8)) await depart(id, Departure.SHUTDOWN);
     await pass(3_200);
@@ -597,7 +597,7 @@ describe("node health under one leader", () => {
       await pass(5_000);
     });
 
-    it("declares none down while they come back one by one", async () => {
+    it("marks no node down while they reconnect one by one", async () => {
       assert.equal(held(), 6);
       for (const id of ids.slice(0, 6)) {
         await health.ready(id, description, ADDR);
@@ -609,7 +609,7 @@ describe("node health under one leader", () => {
       assert.equal(cluster.status("n0")?.state, NodeState.DOWN, "the brake is released");
     });
 
-    it("lets them go slowly after a minute", async () => {
+    it("marks one node down every 10 s after a minute", async () => {
       await pass(BRAKE_HOLD_MS - 2_500);
       assert.equal(held(), 6);
       await pass(1_000);
@@ -620,14 +620,14 @@ describe("node health under one leader", () => {
       assert.deepEqual(cluster.states(), { DOWN: 6, READY: 6 });
     });
 
-    it("lets them go when an operator says so", async () => {
+    it("marks all held nodes down when an operator releases the brake", async () => {
       assert.deepEqual(health.releaseBrake(), ids.slice(0, 6));
       await pass(200);
       assert.deepEqual(cluster.states(), { DOWN: 6, READY: 6 });
       assert.deepEqual(health.releaseBrake(), []);
     });
 
-    it("gives up all tasks of one that is evicted", async () => {
+    it("ends all grace periods of an evicted node", async () => {
       await health.evict("n0", call);
       await pass(30_000);
       assert.deepEqual(

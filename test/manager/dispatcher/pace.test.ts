@@ -27,13 +27,13 @@ describe("the pace of the dispatcher", () => {
     assert.deepEqual(take(3, 1_000), [4, 8, 12]);
   });
 
-  it("lets nobody wait for longer than a round of all nodes, or 20 seconds", () => {
+  it("limits a wait to one round of all nodes, or 20 seconds", () => {
     assert.equal(take(10_000, 5).at(-1), 20);
     assert.equal(take(10_000, 5_000).at(-1), 20_000);
     assert.equal(take(10_000, 9_000).at(-1), 20_000);
   });
 
-  it("is back to no waits after a quiet time", () => {
+  it("allows a new burst after an idle period", () => {
     take(10_000, 5_000);
     nowMs += 21_000;
     assert.deepEqual(new Set(take(250, 5_000)), new Set([0]));

@@ -76,12 +76,12 @@ describe("the volumes of a node", () => {
     });
   }
 
-  it("come with their secrets and all that the driver has said, and go with it too", async () => {
+  it("are assigned and removed with their secrets and driver context", async () => {
     assert.deepEqual(await (await follow("n1")).next(), ["+secret", "+disk-1 n1 a"]);
     assert.deepEqual(await (await follow("n2")).next(), ["+secret", "-disk-1 n2 a"]);
   });
 
-  it("are reported down by their node, for itself only, and only when it was asked", async () => {
+  it("are marked unpublished only for the reporting node, and only if requested", async () => {
     const { sessionId, next } = await follow("n1");
     await next();
     const updates = [{ id: "v1", unpublished: true }];
@@ -98,7 +98,7 @@ describe("the volumes of a node", () => {
     await assert.rejects(stale, { code: "invalid" });
   });
 
-  it("are told of as soon as they are attached, and once", async () => {
+  it("are sent once, as soon as they are attached", async () => {
     const { next } = await follow("n1");
     await next();
     await store.update((tx) => {

@@ -133,7 +133,7 @@ class Stage {
 }
 
 describe("network maps of a leader", () => {
-  it("say that a task is known as soon as every node has said so", async () => {
+  it("report a task as known once every node has acknowledged it", async () => {
     const stage = await Stage.open(["n1", "n2"]);
     const asker = stage.sessions.open("n1", EXPIRY_MS);
     void new Agent().run(stage.maps, asker).catch(() => {});
@@ -148,7 +148,7 @@ describe("network maps of a leader", () => {
     await stage.close();
   });
 
-  it("keep ports on certain addresses from a node that would open them on all", async () => {
+  it("hide address-restricted ports from older nodes", async () => {
     const stage = await Stage.open([], 0);
     const ports = [
       make("PortConfig", { targetPort: 80, publishedPort: 80 }),
@@ -226,7 +226,7 @@ describe("network maps of a leader", () => {
     await stage.close();
   });
 
-  it("wait under a new leader for nodes that are still on their way to it", async () => {
+  it("wait for nodes that have not connected to a new leader yet", async () => {
     const stage = await Stage.open(["n1", "n2"]);
     await stage.changeLeader();
     const asker = stage.sessions.open("n1", EXPIRY_MS);
@@ -240,7 +240,7 @@ describe("network maps of a leader", () => {
     await stage.close();
   });
 
-  it("come in parts when they are large, which count together", async () => {
+  it("are split into parts that apply together when they are large", async () => {
     const tasks = 2 * CHANGES_PER_UPDATE_MAX;
     const stage = await Stage.open(["n1"], tasks);
     const n1 = stage.connect("n1");
@@ -253,7 +253,7 @@ describe("network maps of a leader", () => {
     await stage.close();
   });
 
-  it("tell nobody of another node's task, and serve no session but the node's", async () => {
+  it("reject requests for another node's task or session", async () => {
     const stage = await Stage.open(["n1", "n2"]);
     const { id: sessionId } = stage.sessions.open("n2", EXPIRY_MS);
     const request = { sessionId, taskId: "t0", version: 0 };

@@ -210,7 +210,7 @@ async function settled(): Promise<Stage> {
 }
 
 describe("the leader's network maps", () => {
-  it("leads to a node out of touch only where no task of the service is elsewhere", async () => {
+  it("routes to a disconnected node only if the service has no task elsewhere", async () => {
     const stage = await settled();
     const [one, two] = [on("front", "10.1.0.1"), on("front", "10.1.0.2")];
     const serving = (): readonly string[] => {
@@ -246,7 +246,7 @@ describe("the leader's network maps", () => {
     assert.deepEqual(serving(), ["t1", "t2"], "a node whose swarmd restarts keeps its traffic");
   });
 
-  it("tells the others which nodes are lost, by changes too", async () => {
+  it("reports lost nodes, also in incremental updates", async () => {
     const stage = await settled();
     await stage.change((tx) => {
       for (const [at, id] of NODES.entries())
@@ -270,7 +270,7 @@ describe("the leader's network maps", () => {
     }
   });
 
-  it("leaves a service's ports to its processes from before there were overlays, until they end", async () => {
+  it("leaves published ports to processes from a version without overlays until they end", async () => {
     const stage = await settled();
     const reader = new Receiver("n1");
     const published = (): readonly number[] => {
@@ -293,7 +293,7 @@ describe("the leader's network maps", () => {
     assert.deepEqual(published(), [80]);
   });
 
-  it("tells which share of the connections a release in steps gets, until it is over", async () => {
+  it("includes the traffic share of a stepped release until it ends", async () => {
     const stage = await settled();
     const reader = new Receiver("n1");
     const shares = () => {
@@ -320,7 +320,7 @@ describe("the leader's network maps", () => {
     assert.deepEqual(shares(), [null]);
   });
 
-  it("tells how a service wants its clients to be led", async () => {
+  it("includes a service's load-balancing options", async () => {
     const stage = await settled();
     const reader = new Receiver("n1");
     const policies = () => {
@@ -338,7 +338,7 @@ describe("the leader's network maps", () => {
     assert.deepEqual(policies(), [clientPolicy]);
   });
 
-  it("tells by changes what a new reader is told whole", async () => {
+  it("produces the same map incrementally as in a full snapshot", async () => {
     await fc.assert(
       fc.asyncProperty(fc.array(change, { maxLength: 40 }), async (steps) => {
         const stage = await settled();

@@ -46,12 +46,12 @@ describe("the names of a task on a map", () => {
       assert.deepEqual((await mapped({ spec, status: assigned })).names, ["web.2.t1", "web-2-n1"]);
   });
 
-  it("lack a host name that cannot be expanded, or only to a huge one", async () => {
+  it("omit a host name whose template fails or expands too far", async () => {
     for (const hostname of ["{{.Task.Nothing}}", "{{", "{{.Task.Name}}".repeat(500)])
       assert.deepEqual((await mapped({ spec: withHostName(hostname) })).names, ["web.2.t1"]);
   });
 
-  it("include the short id of its container, but no names that its node makes up", async () => {
+  it("include its container's short id, but no other names reported by its node", async () => {
     const status = running({ containerId: CONTAINER_ID, names: ["db"], stopped: true });
     const { names, stopped, leaving } = await mapped({ status });
     assert.deepEqual([names, stopped, leaving], [["web.2.t1", SHORT_ID], false, false]);
