@@ -7,7 +7,7 @@ import {
   type LogsApi,
   type ReachApi,
 } from "../proto/generated.ts";
-import { LOCAL, type Person } from "./access/person.ts";
+import type { Person } from "./access/person.ts";
 import type { ApiVersion } from "./api-version.ts";
 import type { EventLog } from "./event-log.ts";
 import { readFilters } from "./filters.ts";
@@ -93,7 +93,7 @@ export class ApiRequest {
   /** The client's name for the audit log. Socket users name themselves; over TCP the person is authenticated. */
   get client(): string {
     const said = this.headers[CLIENT_HEADER.toLowerCase()];
-    return this.person === LOCAL && typeof said === "string" ? said : this.person.name;
+    return this.person.isLocal && typeof said === "string" ? said : this.person.name;
   }
 
   /** Makes the work that the request causes part of the trace that `traceparent` names. */

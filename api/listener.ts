@@ -15,6 +15,8 @@ export interface TlsOptions {
   readonly key: string;
   /** Accept clients without a certificate; they are authenticated later. @default false */
   readonly isCertificateOptional?: boolean;
+  /** The port is managed in the swarm: anybody may connect, and a certificate of `ca` gives no role. @default false */
+  readonly isManaged?: boolean;
 }
 
 /** Like Docker's socket, this one is accessible to its group. */
@@ -105,7 +107,7 @@ function createServer(handle: http.RequestListener, tls: TlsOptions | undefined)
           ...SERVER_OPTIONS,
           ...tls,
           requestCert: true,
-          rejectUnauthorized: !tls.isCertificateOptional,
+          rejectUnauthorized: !tls.isCertificateOptional && !tls.isManaged,
           minVersion: "TLSv1.2",
         },
         handle,

@@ -5,6 +5,7 @@ import type { ApiRequest } from "./api-request.ts";
 import { HEADER_BYTES_MAX } from "./listener.ts";
 import { readInput } from "./route-input.ts";
 import type { Handlers, Reply, Takeover } from "./route.ts";
+import { accessRoutes } from "./routes/access.ts";
 import { backupRoutes } from "./routes/backup.ts";
 import { changeRoutes } from "./routes/changes.ts";
 import { configRoutes } from "./routes/configs.ts";
@@ -34,6 +35,7 @@ import { steeringRoutes } from "./routes/steering.ts";
 import { swarmRoutes } from "./routes/swarm.ts";
 import { systemRoutes } from "./routes/system.ts";
 import { taskRoutes } from "./routes/tasks.ts";
+import { teamRoutes } from "./routes/teams.ts";
 import { usageRoutes } from "./routes/usage.ts";
 import { volumeBackupRoutes } from "./routes/volume-backups.ts";
 import { volumeRoutes } from "./routes/volumes.ts";
@@ -59,6 +61,8 @@ const HANDLERS: Required<Handlers> = {
   ...diskUsageRoutes,
   ...eventRoutes,
   ...joinTokenRoutes,
+  ...teamRoutes,
+  ...accessRoutes,
   ...receiverRoutes,
   ...skepRoutes,
   ...changeRoutes,

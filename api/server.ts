@@ -97,7 +97,7 @@ export class ApiServer {
 
   constructor(modules: ApiModules, access: AccessFile | undefined) {
     this.#modules = modules;
-    this.#authorizer = new Authorizer(access, modules.clock);
+    this.#authorizer = new Authorizer(access, modules);
     this.#events = new EventLog(modules.clock);
     this.loopback = new Loopback((person) => this.#connectAs(person), modules.clock);
     this.#upgrades = new Upgrades({
@@ -120,6 +120,10 @@ export class ApiServer {
     listener.server.on("upgrade", (request, socket, head) =>
       this.#upgrade({ request, socket, head }),
     );
+    if (tls?.isManaged)
+      listener.server.prependListener("secureConnection", (socket: Duplex) =>
+        this.#authorizer.manage(socket),
+      );
     this.#listeners.push(listener);
   }
 

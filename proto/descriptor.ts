@@ -8,177 +8,132 @@ export const descriptor = JSON.parse(`{
    "nested": {
     "v1": {
      "nested": {
-      "GetRootCaCertificateRequest": {
-       "fields": {}
-      },
-      "GetRootCaCertificateResponse": {
+      "TeamSpec": {
        "fields": {
-        "certificate": {
-         "type": "string",
+        "annotations": {
+         "type": "Annotations",
          "id": 1
         }
        }
       },
-      "IssueNodeCertificateRequest": {
-       "fields": {
-        "csr": {
-         "type": "string",
-         "id": 1
-        },
-        "token": {
-         "type": "string",
-         "id": 2
-        },
-        "availability": {
-         "type": "NodeAvailability",
-         "id": 3
-        },
-        "nodeId": {
-         "type": "string",
-         "id": 4
-        },
-        "proofs": {
-         "rule": "repeated",
-         "type": "bytes",
-         "id": 5
-        }
-       }
-      },
-      "IssueNodeCertificateResponse": {
-       "fields": {
-        "nodeId": {
-         "type": "string",
-         "id": 1
-        },
-        "membership": {
-         "type": "NodeMembership",
-         "id": 2
-        }
-       }
-      },
-      "NodeCertificateStatusRequest": {
-       "fields": {
-        "nodeId": {
-         "type": "string",
-         "id": 1
-        }
-       }
-      },
-      "NodeCertificateStatusResponse": {
-       "fields": {
-        "certificate": {
-         "type": "Certificate",
-         "id": 1
-        },
-        "rootCa": {
-         "type": "string",
-         "id": 2
-        }
-       }
-      },
-      "GetUnlockKeyRequest": {
-       "fields": {}
-      },
-      "GetUnlockKeyResponse": {
-       "fields": {
-        "unlockKey": {
-         "type": "bytes",
-         "id": 1
-        },
-        "version": {
-         "type": "Version",
-         "id": 2
-        }
-       }
-      },
-      "NodeCa": {
-       "methods": {
-        "GetRootCaCertificate": {
-         "requestType": "GetRootCaCertificateRequest",
-         "responseType": "GetRootCaCertificateResponse"
-        },
-        "IssueNodeCertificate": {
-         "requestType": "IssueNodeCertificateRequest",
-         "responseType": "IssueNodeCertificateResponse"
-        },
-        "NodeCertificateStatus": {
-         "requestType": "NodeCertificateStatusRequest",
-         "responseType": "NodeCertificateStatusResponse"
-        },
-        "GetUnlockKey": {
-         "requestType": "GetUnlockKeyRequest",
-         "responseType": "GetUnlockKeyResponse"
-        }
-       }
-      },
-      "JoinRaftRequest": {
-       "fields": {
-        "addr": {
-         "type": "string",
-         "id": 1
-        },
-        "controlAddr": {
-         "type": "string",
-         "id": 2
-        },
-        "storable": {
-         "type": "string",
-         "id": 3
-        }
-       }
-      },
-      "RaftPeer": {
+      "Team": {
        "fields": {
         "id": {
-         "type": "uint64",
+         "type": "string",
          "id": 1
         },
-        "nodeId": {
+        "meta": {
+         "type": "Meta",
+         "id": 2
+        },
+        "spec": {
+         "type": "TeamSpec",
+         "id": 3
+        }
+       }
+      },
+      "RoleGrant": {
+       "fields": {
+        "role": {
+         "type": "string",
+         "id": 1
+        },
+        "team": {
+         "type": "string",
+         "id": 2
+        }
+       }
+      },
+      "RoleBindingSpec": {
+       "fields": {
+        "subject": {
+         "type": "string",
+         "id": 1
+        },
+        "grant": {
+         "type": "RoleGrant",
+         "id": 2
+        }
+       }
+      },
+      "RoleBinding": {
+       "fields": {
+        "id": {
+         "type": "string",
+         "id": 1
+        },
+        "meta": {
+         "type": "Meta",
+         "id": 2
+        },
+        "spec": {
+         "type": "RoleBindingSpec",
+         "id": 3
+        },
+        "teamId": {
+         "type": "string",
+         "id": 4
+        }
+       }
+      },
+      "TokenPurpose": {
+       "values": {
+        "TOKEN_PURPOSE_PROGRAM": 0,
+        "TOKEN_PURPOSE_INVITATION": 1,
+        "TOKEN_PURPOSE_LOGIN": 2,
+        "TOKEN_PURPOSE_SESSION": 3
+       }
+      },
+      "AccessTokenSpec": {
+       "fields": {
+        "purpose": {
+         "type": "TokenPurpose",
+         "id": 1
+        },
+        "user": {
          "type": "string",
          "id": 2
         },
-        "addr": {
+        "groups": {
+         "rule": "repeated",
          "type": "string",
          "id": 3
         },
-        "controlAddr": {
-         "type": "string",
+        "grant": {
+         "type": "RoleGrant",
          "id": 4
         },
-        "learner": {
-         "type": "bool",
+        "parentId": {
+         "type": "string",
          "id": 5
         }
        }
       },
-      "JoinRaftResponse": {
+      "AccessToken": {
        "fields": {
-        "raftId": {
-         "type": "uint64",
+        "id": {
+         "type": "string",
          "id": 1
         },
-        "members": {
-         "rule": "repeated",
-         "type": "RaftPeer",
+        "meta": {
+         "type": "Meta",
          "id": 2
-        }
-       }
-      },
-      "LeaveRaftRequest": {
-       "fields": {}
-      },
-      "LeaveRaftResponse": {
-       "fields": {}
-      },
-      "Membership": {
-       "methods": {
-        "JoinRaft": {
-         "requestType": "JoinRaftRequest",
-         "responseType": "JoinRaftResponse"
         },
-        "LeaveRaft": {
-         "requestType": "LeaveRaftRequest",
-         "responseType": "LeaveRaftResponse"
+        "spec": {
+         "type": "AccessTokenSpec",
+         "id": 3
+        },
+        "digest": {
+         "type": "string",
+         "id": 4
+        },
+        "expiresAtMs": {
+         "type": "int64",
+         "id": 5
+        },
+        "teamId": {
+         "type": "string",
+         "id": 6
         }
        }
       },
@@ -1042,6 +997,180 @@ export const descriptor = JSON.parse(`{
         "verb": {
          "type": "string",
          "id": 3
+        }
+       }
+      },
+      "GetRootCaCertificateRequest": {
+       "fields": {}
+      },
+      "GetRootCaCertificateResponse": {
+       "fields": {
+        "certificate": {
+         "type": "string",
+         "id": 1
+        }
+       }
+      },
+      "IssueNodeCertificateRequest": {
+       "fields": {
+        "csr": {
+         "type": "string",
+         "id": 1
+        },
+        "token": {
+         "type": "string",
+         "id": 2
+        },
+        "availability": {
+         "type": "NodeAvailability",
+         "id": 3
+        },
+        "nodeId": {
+         "type": "string",
+         "id": 4
+        },
+        "proofs": {
+         "rule": "repeated",
+         "type": "bytes",
+         "id": 5
+        }
+       }
+      },
+      "IssueNodeCertificateResponse": {
+       "fields": {
+        "nodeId": {
+         "type": "string",
+         "id": 1
+        },
+        "membership": {
+         "type": "NodeMembership",
+         "id": 2
+        }
+       }
+      },
+      "NodeCertificateStatusRequest": {
+       "fields": {
+        "nodeId": {
+         "type": "string",
+         "id": 1
+        }
+       }
+      },
+      "NodeCertificateStatusResponse": {
+       "fields": {
+        "certificate": {
+         "type": "Certificate",
+         "id": 1
+        },
+        "rootCa": {
+         "type": "string",
+         "id": 2
+        }
+       }
+      },
+      "GetUnlockKeyRequest": {
+       "fields": {}
+      },
+      "GetUnlockKeyResponse": {
+       "fields": {
+        "unlockKey": {
+         "type": "bytes",
+         "id": 1
+        },
+        "version": {
+         "type": "Version",
+         "id": 2
+        }
+       }
+      },
+      "NodeCa": {
+       "methods": {
+        "GetRootCaCertificate": {
+         "requestType": "GetRootCaCertificateRequest",
+         "responseType": "GetRootCaCertificateResponse"
+        },
+        "IssueNodeCertificate": {
+         "requestType": "IssueNodeCertificateRequest",
+         "responseType": "IssueNodeCertificateResponse"
+        },
+        "NodeCertificateStatus": {
+         "requestType": "NodeCertificateStatusRequest",
+         "responseType": "NodeCertificateStatusResponse"
+        },
+        "GetUnlockKey": {
+         "requestType": "GetUnlockKeyRequest",
+         "responseType": "GetUnlockKeyResponse"
+        }
+       }
+      },
+      "JoinRaftRequest": {
+       "fields": {
+        "addr": {
+         "type": "string",
+         "id": 1
+        },
+        "controlAddr": {
+         "type": "string",
+         "id": 2
+        },
+        "storable": {
+         "type": "string",
+         "id": 3
+        }
+       }
+      },
+      "RaftPeer": {
+       "fields": {
+        "id": {
+         "type": "uint64",
+         "id": 1
+        },
+        "nodeId": {
+         "type": "string",
+         "id": 2
+        },
+        "addr": {
+         "type": "string",
+         "id": 3
+        },
+        "controlAddr": {
+         "type": "string",
+         "id": 4
+        },
+        "learner": {
+         "type": "bool",
+         "id": 5
+        }
+       }
+      },
+      "JoinRaftResponse": {
+       "fields": {
+        "raftId": {
+         "type": "uint64",
+         "id": 1
+        },
+        "members": {
+         "rule": "repeated",
+         "type": "RaftPeer",
+         "id": 2
+        }
+       }
+      },
+      "LeaveRaftRequest": {
+       "fields": {}
+      },
+      "LeaveRaftResponse": {
+       "fields": {}
+      },
+      "Membership": {
+       "methods": {
+        "JoinRaft": {
+         "requestType": "JoinRaftRequest",
+         "responseType": "JoinRaftResponse"
+        },
+        "LeaveRaft": {
+         "requestType": "LeaveRaftRequest",
+         "responseType": "LeaveRaftResponse"
         }
        }
       },
@@ -2905,6 +3034,159 @@ export const descriptor = JSON.parse(`{
       "RemoveJoinTokenResponse": {
        "fields": {}
       },
+      "CreateTeamRequest": {
+       "fields": {
+        "spec": {
+         "type": "TeamSpec",
+         "id": 1
+        }
+       }
+      },
+      "CreateTeamResponse": {
+       "fields": {
+        "team": {
+         "type": "Team",
+         "id": 1
+        }
+       }
+      },
+      "ListTeamsRequest": {
+       "fields": {
+        "consistency": {
+         "type": "ReadConsistency",
+         "id": 1
+        }
+       }
+      },
+      "ListTeamsResponse": {
+       "fields": {
+        "teams": {
+         "rule": "repeated",
+         "type": "Team",
+         "id": 1
+        }
+       }
+      },
+      "RemoveTeamRequest": {
+       "fields": {
+        "name": {
+         "type": "string",
+         "id": 1
+        }
+       }
+      },
+      "RemoveTeamResponse": {
+       "fields": {}
+      },
+      "SetRoleBindingRequest": {
+       "fields": {
+        "spec": {
+         "type": "RoleBindingSpec",
+         "id": 1
+        }
+       }
+      },
+      "SetRoleBindingResponse": {
+       "fields": {}
+      },
+      "ListRoleBindingsRequest": {
+       "fields": {
+        "consistency": {
+         "type": "ReadConsistency",
+         "id": 1
+        }
+       }
+      },
+      "ListRoleBindingsResponse": {
+       "fields": {
+        "bindings": {
+         "rule": "repeated",
+         "type": "RoleBinding",
+         "id": 1
+        }
+       }
+      },
+      "CreateAccessTokenRequest": {
+       "fields": {
+        "spec": {
+         "type": "AccessTokenSpec",
+         "id": 1
+        },
+        "digest": {
+         "type": "string",
+         "id": 2
+        },
+        "lifetimeMs": {
+         "type": "int64",
+         "id": 3
+        },
+        "replacesId": {
+         "type": "string",
+         "id": 4
+        }
+       }
+      },
+      "CreateAccessTokenResponse": {
+       "fields": {
+        "token": {
+         "type": "AccessToken",
+         "id": 1
+        }
+       }
+      },
+      "ListAccessTokensRequest": {
+       "fields": {
+        "consistency": {
+         "type": "ReadConsistency",
+         "id": 1
+        }
+       }
+      },
+      "ListAccessTokensResponse": {
+       "fields": {
+        "tokens": {
+         "rule": "repeated",
+         "type": "AccessToken",
+         "id": 1
+        }
+       }
+      },
+      "RemoveAccessTokenRequest": {
+       "fields": {
+        "ref": {
+         "type": "string",
+         "id": 1
+        }
+       }
+      },
+      "RemoveAccessTokenResponse": {
+       "fields": {}
+      },
+      "GetTokenHolderRequest": {
+       "fields": {
+        "consistency": {
+         "type": "ReadConsistency",
+         "id": 1
+        },
+        "digest": {
+         "type": "string",
+         "id": 2
+        }
+       }
+      },
+      "GetTokenHolderResponse": {
+       "fields": {
+        "token": {
+         "type": "AccessToken",
+         "id": 1
+        },
+        "grants": {
+         "rule": "repeated",
+         "type": "RoleGrant",
+         "id": 2
+        }
+       }
+      },
       "CreateReceiverRequest": {
        "fields": {
         "spec": {
@@ -3307,6 +3589,42 @@ export const descriptor = JSON.parse(`{
         "ListKeptImages": {
          "requestType": "ListKeptImagesRequest",
          "responseType": "ListKeptImagesResponse"
+        },
+        "CreateTeam": {
+         "requestType": "CreateTeamRequest",
+         "responseType": "CreateTeamResponse"
+        },
+        "ListTeams": {
+         "requestType": "ListTeamsRequest",
+         "responseType": "ListTeamsResponse"
+        },
+        "RemoveTeam": {
+         "requestType": "RemoveTeamRequest",
+         "responseType": "RemoveTeamResponse"
+        },
+        "SetRoleBinding": {
+         "requestType": "SetRoleBindingRequest",
+         "responseType": "SetRoleBindingResponse"
+        },
+        "ListRoleBindings": {
+         "requestType": "ListRoleBindingsRequest",
+         "responseType": "ListRoleBindingsResponse"
+        },
+        "CreateAccessToken": {
+         "requestType": "CreateAccessTokenRequest",
+         "responseType": "CreateAccessTokenResponse"
+        },
+        "ListAccessTokens": {
+         "requestType": "ListAccessTokensRequest",
+         "responseType": "ListAccessTokensResponse"
+        },
+        "RemoveAccessToken": {
+         "requestType": "RemoveAccessTokenRequest",
+         "responseType": "RemoveAccessTokenResponse"
+        },
+        "GetTokenHolder": {
+         "requestType": "GetTokenHolderRequest",
+         "responseType": "GetTokenHolderResponse"
         },
         "ListReceivers": {
          "requestType": "ListReceiversRequest",
@@ -6225,7 +6543,10 @@ export const descriptor = JSON.parse(`{
           "joinToken",
           "volumeCopy",
           "receiver",
-          "keptImage"
+          "keptImage",
+          "team",
+          "roleBinding",
+          "accessToken"
          ]
         }
        },
@@ -6285,6 +6606,18 @@ export const descriptor = JSON.parse(`{
         "keptImage": {
          "type": "KeptImage",
          "id": 400
+        },
+        "team": {
+         "type": "Team",
+         "id": 410
+        },
+        "roleBinding": {
+         "type": "RoleBinding",
+         "id": 411
+        },
+        "accessToken": {
+         "type": "AccessToken",
+         "id": 412
         }
        }
       },

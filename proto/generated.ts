@@ -2,6 +2,14 @@
 import type { Call } from "./call.ts";
 import { method, type RpcService } from "./method.ts";
 
+export const TokenPurpose = {
+  PROGRAM: 0,
+  INVITATION: 1,
+  LOGIN: 2,
+  SESSION: 3,
+} as const;
+export type TokenPurpose = (typeof TokenPurpose)[keyof typeof TokenPurpose];
+
 /** The state of a task. Observed states only increase; the gaps leave room for new ones. */
 export const TaskState = {
   NEW: 0,
@@ -440,72 +448,61 @@ export const CsiNodeServiceCapabilityRpcType = {
 } as const;
 export type CsiNodeServiceCapabilityRpcType = (typeof CsiNodeServiceCapabilityRpcType)[keyof typeof CsiNodeServiceCapabilityRpcType];
 
-export interface GetRootCaCertificateRequest {}
-
-export interface GetRootCaCertificateResponse {
-  /** PEM. */
-  readonly certificate: string;
+export interface TeamSpec {
+  readonly annotations: Annotations | null;
 }
 
-export interface IssueNodeCertificateRequest {
-  /** PEM. Only its public key and signature are trusted. */
-  readonly csr: string;
-  /** Join token; empty for a renewal. */
-  readonly token: string;
-  readonly availability: NodeAvailability;
-  /** For a renewal with an expired certificate: the node that it belongs to. */
-  readonly nodeId: string;
-  /** Its proofs: signatures of node and CSR, made with the node's keys. One must be made with the key of the stored certificate. */
-  readonly proofs: readonly Uint8Array[];
+/** It owns the objects that have its name in the label `skep.team`. */
+export interface Team {
+  readonly id: string;
+  readonly meta: Meta | null;
+  readonly spec: TeamSpec | null;
 }
 
-export interface IssueNodeCertificateResponse {
-  readonly nodeId: string;
-  readonly membership: NodeMembership;
+/** A role in one team, or in the whole swarm. */
+export interface RoleGrant {
+  /** viewer, operator or admin. A team has no admins. */
+  readonly role: string;
+  /** The team's name; empty = the whole swarm. */
+  readonly team: string;
 }
 
-export interface NodeCertificateStatusRequest {
-  readonly nodeId: string;
+export interface RoleBindingSpec {
+  /** `user:NAME` or `group:NAME`. */
+  readonly subject: string;
+  readonly grant: RoleGrant | null;
 }
 
-export interface NodeCertificateStatusResponse {
-  readonly certificate: Certificate | null;
-  /** PEM bundle of the roots to trust. */
-  readonly rootCa: string;
+export interface RoleBinding {
+  readonly id: string;
+  readonly meta: Meta | null;
+  readonly spec: RoleBindingSpec | null;
+  /** Empty for a role in the whole swarm. */
+  readonly teamId: string;
 }
 
-export interface GetUnlockKeyRequest {}
-
-export interface GetUnlockKeyResponse {
-  readonly unlockKey: Uint8Array;
-  readonly version: Version | null;
+export interface AccessTokenSpec {
+  readonly purpose: TokenPurpose;
+  /** The holder's name in the record of changes. */
+  readonly user: string;
+  /** As the identity provider reported them at the login. */
+  readonly groups: readonly string[];
+  /** The token's only role. Null = the roles that are bound to its user and groups at the time of each request. */
+  readonly grant: RoleGrant | null;
+  /** The token that was presented to get this one. This one ends with it. */
+  readonly parentId: string;
 }
 
-export interface JoinRaftRequest {
-  /** Address of the joining node's Raft port, for its peers; an unspecified IP is replaced by the caller's. */
-  readonly addr: string;
-  /** Address of its control port, for clients. */
-  readonly controlAddr: string;
-  /** As in NodeDescription. */
-  readonly storable: string;
+export interface AccessToken {
+  readonly id: string;
+  readonly meta: Meta | null;
+  readonly spec: AccessTokenSpec | null;
+  /** Identifies the credential, and does not reveal it (api/access/tokens.ts). The control API returns it empty. */
+  readonly digest: string;
+  readonly expiresAtMs: number;
+  /** The team of its grant, if any. */
+  readonly teamId: string;
 }
-
-export interface RaftPeer {
-  readonly id: number;
-  readonly nodeId: string;
-  readonly addr: string;
-  readonly controlAddr: string;
-  readonly learner: boolean;
-}
-
-export interface JoinRaftResponse {
-  readonly raftId: number;
-  readonly members: readonly RaftPeer[];
-}
-
-export interface LeaveRaftRequest {}
-
-export interface LeaveRaftResponse {}
 
 /** The Raft index of the entry that last changed an object. Compared for equality only. */
 export interface Version {
@@ -824,6 +821,73 @@ export interface Asker {
   /** HTTP method and path, or the part of the manager that made the change. */
   readonly verb: string;
 }
+
+export interface GetRootCaCertificateRequest {}
+
+export interface GetRootCaCertificateResponse {
+  /** PEM. */
+  readonly certificate: string;
+}
+
+export interface IssueNodeCertificateRequest {
+  /** PEM. Only its public key and signature are trusted. */
+  readonly csr: string;
+  /** Join token; empty for a renewal. */
+  readonly token: string;
+  readonly availability: NodeAvailability;
+  /** For a renewal with an expired certificate: the node that it belongs to. */
+  readonly nodeId: string;
+  /** Its proofs: signatures of node and CSR, made with the node's keys. One must be made with the key of the stored certificate. */
+  readonly proofs: readonly Uint8Array[];
+}
+
+export interface IssueNodeCertificateResponse {
+  readonly nodeId: string;
+  readonly membership: NodeMembership;
+}
+
+export interface NodeCertificateStatusRequest {
+  readonly nodeId: string;
+}
+
+export interface NodeCertificateStatusResponse {
+  readonly certificate: Certificate | null;
+  /** PEM bundle of the roots to trust. */
+  readonly rootCa: string;
+}
+
+export interface GetUnlockKeyRequest {}
+
+export interface GetUnlockKeyResponse {
+  readonly unlockKey: Uint8Array;
+  readonly version: Version | null;
+}
+
+export interface JoinRaftRequest {
+  /** Address of the joining node's Raft port, for its peers; an unspecified IP is replaced by the caller's. */
+  readonly addr: string;
+  /** Address of its control port, for clients. */
+  readonly controlAddr: string;
+  /** As in NodeDescription. */
+  readonly storable: string;
+}
+
+export interface RaftPeer {
+  readonly id: number;
+  readonly nodeId: string;
+  readonly addr: string;
+  readonly controlAddr: string;
+  readonly learner: boolean;
+}
+
+export interface JoinRaftResponse {
+  readonly raftId: number;
+  readonly members: readonly RaftPeer[];
+}
+
+export interface LeaveRaftRequest {}
+
+export interface LeaveRaftResponse {}
 
 /** One line of the record of changes. */
 export interface RecordedChange {
@@ -1638,6 +1702,82 @@ export interface RemoveJoinTokenRequest {
 }
 
 export interface RemoveJoinTokenResponse {}
+
+export interface CreateTeamRequest {
+  readonly spec: TeamSpec | null;
+}
+
+export interface CreateTeamResponse {
+  readonly team: Team | null;
+}
+
+export interface ListTeamsRequest {
+  readonly consistency: ReadConsistency;
+}
+
+export interface ListTeamsResponse {
+  readonly teams: readonly Team[];
+}
+
+/** Also removes its role bindings and tokens. Refused while it owns objects. */
+export interface RemoveTeamRequest {
+  readonly name: string;
+}
+
+export interface RemoveTeamResponse {}
+
+/** Replaces the subject's role in that team. An empty role removes it. */
+export interface SetRoleBindingRequest {
+  readonly spec: RoleBindingSpec | null;
+}
+
+export interface SetRoleBindingResponse {}
+
+export interface ListRoleBindingsRequest {
+  readonly consistency: ReadConsistency;
+}
+
+export interface ListRoleBindingsResponse {
+  readonly bindings: readonly RoleBinding[];
+}
+
+export interface CreateAccessTokenRequest {
+  readonly spec: AccessTokenSpec | null;
+  readonly digest: string;
+  readonly lifetimeMs: number;
+  /** A valid token, such as an invitation, that is removed in the same transaction. */
+  readonly replacesId: string;
+}
+
+export interface CreateAccessTokenResponse {
+  readonly token: AccessToken | null;
+}
+
+export interface ListAccessTokensRequest {
+  readonly consistency: ReadConsistency;
+}
+
+export interface ListAccessTokensResponse {
+  readonly tokens: readonly AccessToken[];
+}
+
+export interface RemoveAccessTokenRequest {
+  /** An id, a prefix of one, or the name of a user with one token. */
+  readonly ref: string;
+}
+
+export interface RemoveAccessTokenResponse {}
+
+export interface GetTokenHolderRequest {
+  readonly consistency: ReadConsistency;
+  readonly digest: string;
+}
+
+export interface GetTokenHolderResponse {
+  /** Null = unknown, expired or revoked. */
+  readonly token: AccessToken | null;
+  readonly grants: readonly RoleGrant[];
+}
 
 export interface CreateReceiverRequest {
   readonly spec: ReceiverSpec | null;
@@ -2757,7 +2897,7 @@ export interface JoinTokenSpec {
 /** One object of any kind. */
 export type StoreObject = {
 
-} & ({ readonly object: "node"; readonly node: Node } | { readonly object: "service"; readonly service: Service } | { readonly object: "task"; readonly task: Task } | { readonly object: "network"; readonly network: Network } | { readonly object: "cluster"; readonly cluster: Cluster } | { readonly object: "secret"; readonly secret: Secret } | { readonly object: "config"; readonly config: Config } | { readonly object: "volume"; readonly volume: Volume } | { readonly object: "extension"; readonly extension: Extension } | { readonly object: "resource"; readonly resource: Resource } | { readonly object: "joinToken"; readonly joinToken: JoinToken } | { readonly object: "volumeCopy"; readonly volumeCopy: VolumeCopy } | { readonly object: "receiver"; readonly receiver: Receiver } | { readonly object: "keptImage"; readonly keptImage: KeptImage } | { readonly object?: undefined });
+} & ({ readonly object: "node"; readonly node: Node } | { readonly object: "service"; readonly service: Service } | { readonly object: "task"; readonly task: Task } | { readonly object: "network"; readonly network: Network } | { readonly object: "cluster"; readonly cluster: Cluster } | { readonly object: "secret"; readonly secret: Secret } | { readonly object: "config"; readonly config: Config } | { readonly object: "volume"; readonly volume: Volume } | { readonly object: "extension"; readonly extension: Extension } | { readonly object: "resource"; readonly resource: Resource } | { readonly object: "joinToken"; readonly joinToken: JoinToken } | { readonly object: "volumeCopy"; readonly volumeCopy: VolumeCopy } | { readonly object: "receiver"; readonly receiver: Receiver } | { readonly object: "keptImage"; readonly keptImage: KeptImage } | { readonly object: "team"; readonly team: Team } | { readonly object: "roleBinding"; readonly roleBinding: RoleBinding } | { readonly object: "accessToken"; readonly accessToken: AccessToken } | { readonly object?: undefined });
 
 /** One change. CREATE contains the whole new object (its meta is filled when it is applied); UPDATE contains the whole object, or only the fields that differ from the stored one; REMOVE contains only the kind and the id. */
 export interface StoreChange {
@@ -4166,19 +4306,13 @@ export interface CsiNodeGetInfoResponse {
 
 /** Every message by its name. */
 export interface Messages {
-  GetRootCaCertificateRequest: GetRootCaCertificateRequest;
-  GetRootCaCertificateResponse: GetRootCaCertificateResponse;
-  IssueNodeCertificateRequest: IssueNodeCertificateRequest;
-  IssueNodeCertificateResponse: IssueNodeCertificateResponse;
-  NodeCertificateStatusRequest: NodeCertificateStatusRequest;
-  NodeCertificateStatusResponse: NodeCertificateStatusResponse;
-  GetUnlockKeyRequest: GetUnlockKeyRequest;
-  GetUnlockKeyResponse: GetUnlockKeyResponse;
-  JoinRaftRequest: JoinRaftRequest;
-  RaftPeer: RaftPeer;
-  JoinRaftResponse: JoinRaftResponse;
-  LeaveRaftRequest: LeaveRaftRequest;
-  LeaveRaftResponse: LeaveRaftResponse;
+  TeamSpec: TeamSpec;
+  Team: Team;
+  RoleGrant: RoleGrant;
+  RoleBindingSpec: RoleBindingSpec;
+  RoleBinding: RoleBinding;
+  AccessTokenSpec: AccessTokenSpec;
+  AccessToken: AccessToken;
   Version: Version;
   Meta: Meta;
   Annotations: Annotations;
@@ -4215,6 +4349,19 @@ export interface Messages {
   VirtualIp: VirtualIp;
   VolumeAttachment: VolumeAttachment;
   Asker: Asker;
+  GetRootCaCertificateRequest: GetRootCaCertificateRequest;
+  GetRootCaCertificateResponse: GetRootCaCertificateResponse;
+  IssueNodeCertificateRequest: IssueNodeCertificateRequest;
+  IssueNodeCertificateResponse: IssueNodeCertificateResponse;
+  NodeCertificateStatusRequest: NodeCertificateStatusRequest;
+  NodeCertificateStatusResponse: NodeCertificateStatusResponse;
+  GetUnlockKeyRequest: GetUnlockKeyRequest;
+  GetUnlockKeyResponse: GetUnlockKeyResponse;
+  JoinRaftRequest: JoinRaftRequest;
+  RaftPeer: RaftPeer;
+  JoinRaftResponse: JoinRaftResponse;
+  LeaveRaftRequest: LeaveRaftRequest;
+  LeaveRaftResponse: LeaveRaftResponse;
   RecordedChange: RecordedChange;
   ChangeProof: ChangeProof;
   ListChangesRequest: ListChangesRequest;
@@ -4350,6 +4497,24 @@ export interface Messages {
   ListJoinTokensResponse: ListJoinTokensResponse;
   RemoveJoinTokenRequest: RemoveJoinTokenRequest;
   RemoveJoinTokenResponse: RemoveJoinTokenResponse;
+  CreateTeamRequest: CreateTeamRequest;
+  CreateTeamResponse: CreateTeamResponse;
+  ListTeamsRequest: ListTeamsRequest;
+  ListTeamsResponse: ListTeamsResponse;
+  RemoveTeamRequest: RemoveTeamRequest;
+  RemoveTeamResponse: RemoveTeamResponse;
+  SetRoleBindingRequest: SetRoleBindingRequest;
+  SetRoleBindingResponse: SetRoleBindingResponse;
+  ListRoleBindingsRequest: ListRoleBindingsRequest;
+  ListRoleBindingsResponse: ListRoleBindingsResponse;
+  CreateAccessTokenRequest: CreateAccessTokenRequest;
+  CreateAccessTokenResponse: CreateAccessTokenResponse;
+  ListAccessTokensRequest: ListAccessTokensRequest;
+  ListAccessTokensResponse: ListAccessTokensResponse;
+  RemoveAccessTokenRequest: RemoveAccessTokenRequest;
+  RemoveAccessTokenResponse: RemoveAccessTokenResponse;
+  GetTokenHolderRequest: GetTokenHolderRequest;
+  GetTokenHolderResponse: GetTokenHolderResponse;
   CreateReceiverRequest: CreateReceiverRequest;
   CreateReceiverResponse: CreateReceiverResponse;
   ListKeptImagesRequest: ListKeptImagesRequest;
@@ -4755,6 +4920,15 @@ export interface ControlApi {
   createJoinToken(request: CreateJoinTokenRequest, call: Call): Promise<CreateJoinTokenResponse>;
   removeJoinToken(request: RemoveJoinTokenRequest, call: Call): Promise<RemoveJoinTokenResponse>;
   listKeptImages(request: ListKeptImagesRequest, call: Call): Promise<ListKeptImagesResponse>;
+  createTeam(request: CreateTeamRequest, call: Call): Promise<CreateTeamResponse>;
+  listTeams(request: ListTeamsRequest, call: Call): Promise<ListTeamsResponse>;
+  removeTeam(request: RemoveTeamRequest, call: Call): Promise<RemoveTeamResponse>;
+  setRoleBinding(request: SetRoleBindingRequest, call: Call): Promise<SetRoleBindingResponse>;
+  listRoleBindings(request: ListRoleBindingsRequest, call: Call): Promise<ListRoleBindingsResponse>;
+  createAccessToken(request: CreateAccessTokenRequest, call: Call): Promise<CreateAccessTokenResponse>;
+  listAccessTokens(request: ListAccessTokensRequest, call: Call): Promise<ListAccessTokensResponse>;
+  removeAccessToken(request: RemoveAccessTokenRequest, call: Call): Promise<RemoveAccessTokenResponse>;
+  getTokenHolder(request: GetTokenHolderRequest, call: Call): Promise<GetTokenHolderResponse>;
   listReceivers(request: ListReceiversRequest, call: Call): Promise<ListReceiversResponse>;
   createReceiver(request: CreateReceiverRequest, call: Call): Promise<CreateReceiverResponse>;
   removeReceiver(request: RemoveReceiverRequest, call: Call): Promise<RemoveReceiverResponse>;
@@ -4824,6 +4998,15 @@ export const ControlService: RpcService<ControlApi> = {
     createJoinToken: method("skep.v1.Control/CreateJoinToken", "CreateJoinTokenRequest", "CreateJoinTokenResponse", false, false),
     removeJoinToken: method("skep.v1.Control/RemoveJoinToken", "RemoveJoinTokenRequest", "RemoveJoinTokenResponse", false, false),
     listKeptImages: method("skep.v1.Control/ListKeptImages", "ListKeptImagesRequest", "ListKeptImagesResponse", false, false),
+    createTeam: method("skep.v1.Control/CreateTeam", "CreateTeamRequest", "CreateTeamResponse", false, false),
+    listTeams: method("skep.v1.Control/ListTeams", "ListTeamsRequest", "ListTeamsResponse", false, false),
+    removeTeam: method("skep.v1.Control/RemoveTeam", "RemoveTeamRequest", "RemoveTeamResponse", false, false),
+    setRoleBinding: method("skep.v1.Control/SetRoleBinding", "SetRoleBindingRequest", "SetRoleBindingResponse", false, false),
+    listRoleBindings: method("skep.v1.Control/ListRoleBindings", "ListRoleBindingsRequest", "ListRoleBindingsResponse", false, false),
+    createAccessToken: method("skep.v1.Control/CreateAccessToken", "CreateAccessTokenRequest", "CreateAccessTokenResponse", false, false),
+    listAccessTokens: method("skep.v1.Control/ListAccessTokens", "ListAccessTokensRequest", "ListAccessTokensResponse", false, false),
+    removeAccessToken: method("skep.v1.Control/RemoveAccessToken", "RemoveAccessTokenRequest", "RemoveAccessTokenResponse", false, false),
+    getTokenHolder: method("skep.v1.Control/GetTokenHolder", "GetTokenHolderRequest", "GetTokenHolderResponse", false, false),
     listReceivers: method("skep.v1.Control/ListReceivers", "ListReceiversRequest", "ListReceiversResponse", false, false),
     createReceiver: method("skep.v1.Control/CreateReceiver", "CreateReceiverRequest", "CreateReceiverResponse", false, false),
     removeReceiver: method("skep.v1.Control/RemoveReceiver", "RemoveReceiverRequest", "RemoveReceiverResponse", false, false),

@@ -1,14 +1,26 @@
 import type { IncomingMessage } from "node:http";
 import type { Duplex, Writable } from "node:stream";
 import { TLSSocket } from "node:tls";
-import { every, type Clock } from "../../lib/clock.ts";
+import { every } from "../../lib/clock.ts";
+import { TEAM_HEADER } from "../../lib/docker-api/extensions.ts";
 import type { Right } from "../../lib/routes/route.ts";
-import type { ApiRequest } from "../api-request.ts";
+import type { Call } from "../../proto/call.ts";
+import {
+  ReadConsistency,
+  TokenPurpose,
+  type ControlApi,
+  type RoleGrant,
+} from "../../proto/generated.ts";
+import { type ApiRequest, localCaller } from "../api-request.ts";
+import type { ApiModules } from "../modules.ts";
+import { notManager } from "../not-manager.ts";
 import { RequestError } from "../request-error.ts";
 import { LOOK_AGAIN_MS, type AccessFile } from "./access-file.ts";
 import type { Credentials } from "./access-list.ts";
+import { actingPerson } from "./acting.ts";
 import { hasRightsOf, hasRole, LOCAL, type Person } from "./person.ts";
 import { checkScope } from "./scope.ts";
+import { digestOf, findHolder, TOKEN_PREFIX } from "./tokens.ts";
 
 /** Number of admins named in a refusal. */
 const ADMINS_NAMED = 3;
@@ -37,36 +49,40 @@ function certificateOf(socket: TLSSocket): Credentials["certificate"] {
   return { cn: listOf(names["CN"])[0] ?? "", ous: listOf(names["OU"]) };
 }
 
+/** Returns the holder of some credentials with their current rights, acting for `team`. Throws 401 or 403. */
+type Identify = (team: string) => Promise<Person>;
+
 /** Identifies the person who makes a request and checks their rights. */
 export class Authorizer {
   readonly #file: AccessFile | undefined;
-  readonly #clock: Clock;
-  /** The credentials that each person presented. They are kept out of {@link Person}, so that tokens stay here. */
-  readonly #credentials = new WeakMap<Person, Credentials>();
+  readonly #modules: ApiModules;
+  /** Credentials are kept out of {@link Person}, so that tokens stay here. */
+  readonly #identities = new WeakMap<Person, Identify>();
   readonly #deputies = new WeakMap<Duplex, Person>();
+  readonly #managed = new WeakSet<Duplex>();
 
-  /** Without a file, every client that the listener accepts may do everything. */
-  constructor(file: AccessFile | undefined, clock: Clock) {
+  /** Without a file, every client with a certificate of `--tlscacert` may do everything. */
+  constructor(file: AccessFile | undefined, modules: ApiModules) {
     this.#file = file;
-    this.#clock = clock;
+    this.#modules = modules;
   }
 
-  /** Throws 401 without credentials, 403 for unknown ones. */
-  async personOf(request: IncomingMessage): Promise<Person> {
-    const { socket } = request;
-    const deputy = this.#deputies.get(socket);
-    if (deputy) {
-      const shown = this.#credentials.get(deputy);
-      return shown ? this.#holderOf(shown) : deputy;
-    }
-    if (!(socket instanceof TLSSocket)) return LOCAL;
-    const certificate = certificateOf(socket);
-    if (!this.#file) return { ...LOCAL, name: certificate?.cn || LOCAL.name };
-    const token = takeToken(request);
-    return this.#holderOf({
-      ...(certificate && { certificate }),
-      ...(token !== undefined && { token }),
-    });
+  /** Throws 401 without valid credentials, and 403 for those without a role. */
+  personOf(request: IncomingMessage): Promise<Person> {
+    const deputy = this.#deputies.get(request.socket);
+    const team = request.headers[TEAM_HEADER.toLowerCase()]?.toString() ?? deputy?.team ?? "";
+    if (!deputy) return this.#person(this.#identityOf(request), team);
+    return this.#person(this.#identities.get(deputy) ?? this.#fixed(deputy), team);
+  }
+
+  /** Like {@link personOf}, for a token of the store or of the access file. */
+  personWith(token: string, team = ""): Promise<Person> {
+    return this.#person((asked) => this.#holderOf({ token }, asked), team);
+  }
+
+  /** Marks a connection to the port that is managed in the swarm. No certificate counts there because of its issuer. */
+  manage(connection: Duplex): void {
+    this.#managed.add(connection);
   }
 
   /**
@@ -79,23 +95,45 @@ export class Authorizer {
 
   /** Destroys `answer`, such as a stream of logs or a terminal, if `person` loses rights before it closes. */
   guard(person: Person, answer: Writable): void {
-    const credentials = this.#credentials.get(person);
-    if (!credentials || answer.destroyed) return;
+    const identify = this.#identities.get(person);
+    if (!identify || person.isLocal || answer.destroyed) return;
     const look = async (): Promise<void> => {
-      const now = (await this.#file?.list())?.find(credentials);
+      const now = await identify(person.team ?? "").catch(() => undefined);
       if (!now || !hasRightsOf(now, person)) answer.destroy();
     };
-    const cancel = every(this.#clock, LOOK_AGAIN_MS, () => void look());
+    const cancel = every(this.#modules.clock, LOOK_AGAIN_MS, () => void look());
     answer.once("close", cancel);
   }
 
-  async #holderOf(credentials: Credentials): Promise<Person> {
+  async #person(identify: Identify, team: string): Promise<Person> {
+    const person = { ...(await identify(team)) };
+    this.#identities.set(person, identify);
+    return person;
+  }
+
+  #identityOf(request: IncomingMessage): Identify {
+    const { socket } = request;
+    if (!(socket instanceof TLSSocket)) return this.#fixed(LOCAL);
+    const token = takeToken(request);
+    if (this.#managed.has(socket)) return (team) => this.#holderOf({ token }, team);
+    const certificate = certificateOf(socket);
+    if (this.#file || token?.startsWith(TOKEN_PREFIX))
+      return (team) => this.#holderOf({ certificate, token }, team);
+    return this.#fixed({ name: certificate?.cn || LOCAL.name, role: "admin", label: "" });
+  }
+
+  /** Somebody whose role is not in the store. */
+  #fixed(person: Person): Identify {
+    const grants = person.label === "" ? [{ role: person.role, team: "" }] : [];
+    return async (team) =>
+      team === "" ? person : { ...person, ...(await this.#acting(person.name, grants, team)) };
+  }
+
+  async #holderOf(credentials: Credentials, team: string): Promise<Person> {
     const { certificate, token } = credentials;
-    const person = (await this.#file?.list())?.find(credentials);
-    if (person) {
-      this.#credentials.set(person, credentials);
-      return person;
-    }
+    const listed = (await this.#file?.list())?.find(credentials);
+    if (listed) return this.#fixed(listed)(team);
+    if (token?.startsWith(TOKEN_PREFIX)) return this.#stored(digestOf("token", token), team);
     if (!certificate && token === undefined)
       throw new RequestError(
         401,
@@ -105,8 +143,51 @@ export class Authorizer {
     throw new RequestError(403, `${who} has no role here: ${await this.#askAdmin()}`);
   }
 
+  async #stored(digest: string, team: string): Promise<Person> {
+    const { token, grants } = await findHolder(this.#control(), digest, this.#call());
+    if (!token?.spec || token.spec.purpose === TokenPurpose.INVITATION)
+      throw new RequestError(
+        401,
+        "this token has expired or was revoked: log in again, or ask an admin for a new one",
+      );
+    return { ...(await this.#acting(token.spec.user, grants, team)), accessToken: token };
+  }
+
+  async #acting(name: string, grants: readonly RoleGrant[], team: string): Promise<Person> {
+    const person = actingPerson(name, grants, team);
+    const where = team === "" ? "here" : `in team ${team}`;
+    if (!person)
+      throw new RequestError(403, `${name} has no role ${where}: ${await this.#askAdmin()}`);
+    if (team === "" || grants.some((grant) => grant.team === team)) return person;
+    const { teams } = await this.#control().listTeams(
+      { consistency: ReadConsistency.LOCAL },
+      this.#call(),
+    );
+    if (teams.some(({ spec }) => spec?.annotations?.name === team)) return person;
+    // Clients would take a 404 to be about the object of the request.
+    throw new RequestError(403, `there is no team ${team}: see swarm team ls`);
+  }
+
+  #control(): ControlApi {
+    const control = this.#modules.control();
+    if (!control) throw notManager(this.#modules.node.localState());
+    return control;
+  }
+
+  /** These reads have their own time limits. */
+  #call(): Call {
+    return { caller: localCaller(this.#modules), signal: new AbortController().signal };
+  }
+
   /** Throws 403 when `person` lacks the role, or is restricted to a label and the request is not. */
   async check(person: Person, { role, about }: Right, verb: string): Promise<void> {
+    if (person.mustChooseTeam && (role !== "viewer" || about !== "common")) {
+      const teams = [...new Set(person.grants?.flatMap(({ team }) => team || []))].join(", ");
+      throw new RequestError(
+        403,
+        `${person.name} is in several teams (${teams}): choose one with --team`,
+      );
+    }
     if (!hasRole(person, role))
       throw await this.#refusal(person, `may not ${verb}, which requires the role ${role}`);
     if (person.label !== "" && about === "everything")
@@ -134,9 +215,9 @@ export class Authorizer {
   }
 }
 
-function refusal({ name, role }: Person, why: string, ask: string): Error {
+function refusal({ name, role, team }: Person, why: string, ask: string): Error {
   return new RequestError(
     403,
-    `${name} is ${role === "viewer" ? "a" : "an"} ${role} here and ${why}: ${ask}`,
+    `${name} is ${role === "viewer" ? "a" : "an"} ${role} ${team ? `in team ${team}` : "here"} and ${why}: ${ask}`,
   );
 }

@@ -1,4 +1,5 @@
 import type { Role } from "../../lib/routes/route.ts";
+import type { AccessToken, RoleGrant } from "../../proto/generated.ts";
 
 /** The roles in ascending order; each includes the rights of those before it. */
 export const ROLES: readonly Role[] = ["viewer", "operator", "admin"];
@@ -10,10 +11,20 @@ export interface Person {
   readonly role: Role;
   /** `key` or `key=value`: restricts the person to objects with this label; empty = all objects. */
   readonly label: string;
+  /** The team that they act for. `label` is then that of its objects. */
+  readonly team?: string;
+  /** All their roles, if they are managed in the swarm or have named a team. */
+  readonly grants?: readonly RoleGrant[];
+  /** They are in several teams and have named none, so they may only read what has no owner. */
+  readonly mustChooseTeam?: boolean;
+  /** The token in the store that they have presented. */
+  readonly accessToken?: AccessToken;
+  /** They use the node's socket. */
+  readonly isLocal?: boolean;
 }
 
 /** Anyone who can open the node's socket controls the node. Node.js does not tell which user it is. */
-export const LOCAL: Person = { name: "local", role: "admin", label: "" };
+export const LOCAL: Person = { name: "local", role: "admin", label: "", isLocal: true };
 
 /** Whether `person` has at least `role`. */
 export function hasRole({ role }: Person, wanted: Role): boolean {

@@ -1,9 +1,9 @@
 import { isLoopback } from "../listener.ts";
-import { LOCAL } from "../access/person.ts";
 import { routesOf } from "../access/rights.ts";
 import type { ApiRequest } from "../api-request.ts";
 import { badRequest, RequestError, throwNodeError } from "../request-error.ts";
 import { json, type Handlers } from "../route.ts";
+import { grantJson } from "../translate/access.ts";
 
 /** Normalizes the address at which a browser reaches this node. Throws 400. */
 function originOf(text: string): string {
@@ -19,7 +19,7 @@ function originOf(text: string): string {
 
 /** The name by which a client with TLS knows this node; undefined for clients on the node itself. */
 function remoteHostOf({ person, headers }: ApiRequest): string | undefined {
-  return person === LOCAL ? undefined : new URL(originOf(`https://${headers.host}`)).hostname;
+  return person.isLocal ? undefined : new URL(originOf(`https://${headers.host}`)).hostname;
 }
 
 /** Logins to the dashboard, and who is logged in. */
@@ -38,7 +38,14 @@ export const dashboardRoutes = {
   },
 
   "GET /skep/v1/whoami": ({ person }) => {
-    const { name: Name, role: Role, label: Label } = person;
-    return json({ Name, Role, Label, Allowed: routesOf(person) });
+    const {
+      name: Name,
+      role: Role,
+      label: Label,
+      team: Team,
+      mustChooseTeam: MustChooseTeam,
+    } = person;
+    const Grants = person.grants?.map(grantJson);
+    return json({ Name, Role, Label, Team, Grants, MustChooseTeam, Allowed: routesOf(person) });
   },
 } satisfies Handlers;

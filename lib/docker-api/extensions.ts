@@ -1,6 +1,9 @@
 /** Header in which a client names its user and machine, for the audit log. */
 export const CLIENT_HEADER = "X-Skep-Client";
 
+/** Header with the name of the team that a request acts for. */
+export const TEAM_HEADER = "Skep-Team";
+
 /** All paths of the dashboard begin with this, and none of the API does. */
 export const DASHBOARD_PATH = "/dashboard/";
 

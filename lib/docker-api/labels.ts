@@ -1,6 +1,9 @@
 /** The label of a task that runs on another node than its slot's local volumes. Its value is the name of that node. */
 export const LEFT_VOLUMES_LABEL = "skep.volumes-left-on";
 
+/** The label with the name of the team that owns an object. */
+export const TEAM_LABEL = "skep.team";
+
 /** The label with the name of the stack that an object belongs to. */
 export const STACK_LABEL = "com.docker.stack.namespace";
 

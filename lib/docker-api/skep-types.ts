@@ -1,3 +1,4 @@
+import type { Grant } from "./access-types.ts";
 import type { ServiceSpec } from "./service-types.ts";
 import type { Labels, LostAddress, NodeCondition, NodeSpec, Stored } from "./types.ts";
 import type { FindingCode } from "./finding-codes.ts";
@@ -429,6 +430,12 @@ export interface Caller {
   readonly Role: string;
   /** The label that they are limited to, if any. */
   readonly Label: string;
+  /** The team that the request acts for. */
+  readonly Team?: string;
+  /** All their roles, if they are managed in the swarm or a team was named. */
+  readonly Grants?: readonly Grant[];
+  /** They are in several teams, and have to name one in the header `Skep-Team`. */
+  readonly MustChooseTeam?: boolean;
   /** The routes that their role allows, as in `DELETE /services/:id`. An object may still be refused. */
   readonly Allowed: readonly string[];
 }

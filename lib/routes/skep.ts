@@ -1,4 +1,5 @@
 /** Skep's own routes. Each comment is the route's text in the API reference, and begins with its operation ID. */
+import type * as Access from "../docker-api/access-types.ts";
 import type * as Data from "../docker-api/data-types.ts";
 import type { Receiver } from "../docker-api/notify-types.ts";
 import type * as Ask from "../docker-api/request-types.ts";
@@ -204,6 +205,32 @@ export const SKEP_ROUTES = {
   ),
   /** removeJoinToken: Revokes a join token. */
   "DELETE /skep/v1/join-tokens/:id": route(ADMIN, "dashboard", 204),
+
+  /** listTeams: The teams that the caller may act for. */
+  "GET /skep/v1/teams": route<Get<readonly Access.Team[]>>(view("common"), "dashboard"),
+  /** createTeam: Creates a team. */
+  "POST /skep/v1/teams": route<Post<Access.TeamRequest, Access.Team>>(ADMIN, "dashboard", 201),
+  /** removeTeam: Removes a team that owns nothing, with its role bindings and tokens. */
+  "DELETE /skep/v1/teams/:name": route(ADMIN, "dashboard", 204),
+
+  /** listRoleBindings: The roles of users and groups. */
+  "GET /skep/v1/role-bindings": route<Get<readonly Access.RoleBinding[]>>(ADMIN, "dashboard"),
+  /** setRoleBinding: Gives a user or group a role, in place of the one that they had there. */
+  "POST /skep/v1/role-bindings": route<{ body: Access.RoleBinding }>(ADMIN, "dashboard", 204),
+  /** removeRoleBinding: Removes the role of a `user` or `group` in `team`, or in the whole swarm. */
+  "DELETE /skep/v1/role-bindings": route<{
+    query: { user?: string; group?: string; team?: string };
+  }>(ADMIN, "dashboard", 204),
+  /** listTokens: The tokens, invitations and logins that are valid. */
+  "GET /skep/v1/tokens": route<Get<readonly Access.AccessToken[]>>(ADMIN, "dashboard"),
+  /** createToken: Creates a token for a program. Only this response contains it. */
+  "POST /skep/v1/tokens": route<Post<Access.TokenRequest, Access.NewAccessToken>>(
+    ADMIN,
+    "dashboard",
+    201,
+  ),
+  /** removeToken: Revokes a token and those derived from it, and ends their open requests. */
+  "DELETE /skep/v1/tokens/:id": route(ADMIN, "dashboard", 204),
 
   /** listReceivers: The receivers of notifications. */
   "GET /skep/v1/receivers": route<Get<readonly Receiver[]>>(ADMIN),

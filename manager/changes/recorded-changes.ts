@@ -62,6 +62,9 @@ const USERS_FIELDS: Readonly<Partial<Record<Kind, readonly string[]>>> = {
   node: ["spec"],
   joinToken: ["spec"],
   receiver: ["spec"],
+  team: ["spec"],
+  roleBinding: ["spec"],
+  accessToken: ["spec"],
   cluster: ["spec", "rootCa", "unlockKey"],
 };
 

@@ -1,5 +1,6 @@
 import { make } from "../../proto/codec.ts";
 import type { ControlApi } from "../../proto/generated.ts";
+import { accessTokenApi } from "./access-tokens.ts";
 import { changeApi } from "./changes.ts";
 import { clusterApi } from "./clusters.ts";
 import { configApi } from "./configs.ts";
@@ -18,6 +19,7 @@ import { secretApi } from "./secrets.ts";
 import { serviceApi } from "./services.ts";
 import { confirmingRefusals } from "./confirm-refusals.ts";
 import { taskApi } from "./tasks.ts";
+import { teamApi } from "./teams.ts";
 import { volumeApi } from "./volumes.ts";
 import { watchApi } from "./watch.ts";
 
@@ -48,6 +50,8 @@ export function openControl({
     ...changeApi(modules),
     ...clusterApi(modules),
     ...joinTokenApi(modules),
+    ...teamApi(modules),
+    ...accessTokenApi(modules),
     ...receiverApi(modules),
     listKeptImages: async ({ consistency }, call) => ({
       images: [...(await readView(modules, consistency, call)).keptImage.all()],

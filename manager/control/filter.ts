@@ -39,6 +39,9 @@ const KNOWN: { readonly [K in Kind]: readonly FilterKey[] } = {
   volumeCopy: COMMON,
   receiver: COMMON,
   keptImage: COMMON,
+  team: COMMON,
+  roleBinding: COMMON,
+  accessToken: COMMON,
 };
 
 const isSet = (value: ListFilter[FilterKey]): boolean =>

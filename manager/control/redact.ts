@@ -7,6 +7,7 @@ import type {
   Service,
   ServiceSpec,
   Task,
+  AccessToken,
 } from "../../proto/generated.ts";
 import { withRegistryAuth } from "../../model/workload.ts";
 
@@ -24,6 +25,11 @@ export function redactSecret(secret: Secret): Secret {
 /** A join token without its digest. */
 export function redactJoinToken(token: JoinToken): JoinToken {
   return { ...token, digest: NO_BYTES };
+}
+
+/** A token without its digest. */
+export function redactAccessToken(token: AccessToken): AccessToken {
+  return { ...token, digest: "" };
 }
 
 /** A receiver without its URL and its notification contents. */

@@ -21,6 +21,7 @@ import {
   redactSecret,
   redactService,
   redactTask,
+  redactAccessToken,
 } from "./redact.ts";
 import { invalid } from "./validate/check.ts";
 
@@ -54,6 +55,8 @@ function present({ raft }: ControlModules, kind: Kind, object: Objects[Kind]): S
       return toStoreObject(kind, redactCluster(object as Objects["cluster"]));
     case "joinToken":
       return toStoreObject(kind, redactJoinToken(object as Objects["joinToken"]));
+    case "accessToken":
+      return toStoreObject(kind, redactAccessToken(object as Objects["accessToken"]));
     case "receiver":
       return toStoreObject(kind, redactReceiver(object as Objects["receiver"]));
     case "node":

@@ -20,6 +20,9 @@ import {
   type Task,
   type Volume,
   type VolumeCopy,
+  type AccessToken,
+  type RoleBinding,
+  type Team,
 } from "../../proto/generated.ts";
 
 /** Every kind of object, by the name of its table. */
@@ -38,6 +41,9 @@ export interface Objects {
   volumeCopy: VolumeCopy;
   receiver: Receiver;
   keptImage: KeptImage;
+  team: Team;
+  roleBinding: RoleBinding;
+  accessToken: AccessToken;
 }
 
 export type Kind = keyof Objects;
@@ -75,6 +81,8 @@ const nameOf = (object: {
 }) => object.spec?.annotations?.name ?? "";
 const isSameSpec = (a: { readonly spec: unknown }, b: { readonly spec: unknown }): boolean =>
   a.spec === b.spec;
+const ofTeam = ({ teamId }: RoleBinding | AccessToken): readonly string[] =>
+  teamId === "" ? NONE : [`team/${teamId}`];
 const named = { nameOf, uniqueName: true, indexes: {} } as const;
 
 /** Key of a task's place: the slot of its service, or for global services the node. */
@@ -222,6 +230,21 @@ export const SCHEMAS = {
   },
   receiver: { ...named, nameOf: (receiver: Receiver) => nameOf(receiver) || receiver.id },
   keptImage: { nameOf: ({ id }: KeptImage) => id, uniqueName: false, indexes: {} },
+  team: named,
+  roleBinding: {
+    nameOf: ({ spec }: RoleBinding) => `${spec?.grant?.team || "*"}/${spec?.subject}`,
+    uniqueName: true,
+    indexes: {
+      subject: { keysOf: ({ spec }: RoleBinding) => [spec?.subject ?? ""], isSame: isSameSpec },
+    },
+    references: ofTeam,
+  },
+  accessToken: {
+    nameOf: ({ spec }: AccessToken) => spec?.user ?? "",
+    uniqueName: false,
+    indexes: { digest: { keysOf: ({ digest }: AccessToken) => [digest], isSame: () => true } },
+    references: ofTeam,
+  },
   volumeCopy: {
     nameOf: (copy: VolumeCopy) => copy.name,
     uniqueName: false,

@@ -62,6 +62,10 @@ export class PocketCluster {
     };
   }
 
+  get server(): ApiServer {
+    return this.#engine!;
+  }
+
   /** Listens on `socketPath`. */
   static async open(socketPath: string): Promise<PocketCluster> {
     const cluster = new PocketCluster();

@@ -1,0 +1,43 @@
+import type * as Json from "../../lib/docker-api/access-types.ts";
+import type { Role } from "../../lib/routes/route.ts";
+import { make } from "../../proto/codec.ts";
+import {
+  TokenPurpose,
+  type AccessToken,
+  type RoleBinding,
+  type RoleGrant,
+} from "../../proto/generated.ts";
+import { metaJson, some, timeText } from "./common.ts";
+
+const PURPOSES: Readonly<Record<TokenPurpose, Json.AccessToken["Purpose"]>> = {
+  [TokenPurpose.PROGRAM]: "program",
+  [TokenPurpose.INVITATION]: "invitation",
+  [TokenPurpose.LOGIN]: "login",
+  [TokenPurpose.SESSION]: "session",
+};
+
+/** A role and where it holds. */
+export function grantJson({ role, team }: RoleGrant): Json.Grant {
+  return { Role: role as Role, Team: some(team) };
+}
+
+/** An element of `GET /skep/v1/role-bindings`. */
+export function bindingJson({ spec }: RoleBinding): Json.RoleBinding {
+  const [, User, Group] = /^(?:user:(.*)|group:(.*))$/s.exec(spec?.subject ?? "") ?? [];
+  return { User, Group, ...grantJson(spec?.grant ?? make("RoleGrant")) };
+}
+
+/** An element of `GET /skep/v1/tokens`. */
+export function accessTokenJson({ id, meta, spec, expiresAtMs }: AccessToken): Json.AccessToken {
+  const { user, purpose, groups, grant, parentId } = spec ?? make("AccessTokenSpec");
+  return {
+    ID: id,
+    ...metaJson(meta),
+    Name: user,
+    Purpose: PURPOSES[purpose],
+    ...(grant && grantJson(grant)),
+    Groups: some(groups),
+    ExpiresAt: timeText(expiresAtMs),
+    ParentID: some(parentId),
+  };
+}

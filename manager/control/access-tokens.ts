@@ -1,0 +1,95 @@
+/** Tokens of people and programs. Managers store and exchange only their digests. */
+import { SwarmError } from "../../lib/errors.ts";
+import { newId } from "../../lib/ids.ts";
+import { isValid, subjectsOf } from "../../model/access.ts";
+import { make } from "../../proto/codec.ts";
+import type { ControlApi, CreateAccessTokenRequest } from "../../proto/generated.ts";
+import type { Transaction } from "../store/transaction.ts";
+import { readView, type ControlModules } from "./context.ts";
+import { redactAccessToken } from "./redact.ts";
+import { checkGrant, teamIdOf } from "./teams.ts";
+import { invalid } from "./validate/check.ts";
+
+const TOKENS_MAX = 10_000;
+/** Valid tokens of one user and purpose, so that nobody can lock others out. */
+const OWN_TOKENS_MAX = 100;
+/** Ended tokens that each new one removes. */
+const PRUNED_MAX = 100;
+const GROUPS_MAX = 100;
+const LIFETIME_DAYS_MAX = 3_650;
+const NAME = /^\P{C}{1,256}$/u;
+
+function addToken(
+  tx: Transaction,
+  request: CreateAccessTokenRequest,
+  id: string,
+  nowMs: number,
+): void {
+  const { spec, digest, lifetimeMs, replacesId } = request;
+  const tokens = tx.view.accessToken;
+  if (!spec || digest === "" || ![spec.user, ...spec.groups].every((name) => NAME.test(name)))
+    throw invalid("a token needs a name of 1 to 256 printable characters");
+  if (spec.user === "local") throw invalid('the name "local" is reserved for users of the socket');
+  if (spec.groups.length > GROUPS_MAX) throw invalid(`a login has ${GROUPS_MAX} groups at most`);
+  if (lifetimeMs <= 0 || lifetimeMs > LIFETIME_DAYS_MAX * 86_400_000)
+    throw invalid(`a token's lifetime is above 0 and at most ${LIFETIME_DAYS_MAX} days`);
+  if (spec.grant) checkGrant(spec.grant);
+  if (tokens.by("digest", digest).size > 0) throw invalid("this credential is already registered");
+  for (const needed of [spec.parentId, replacesId])
+    if (needed !== "" && !isValid(tokens.get(needed), tokens, nowMs))
+      throw new SwarmError("unauthenticated", "the token has been used or revoked, or has expired");
+  const ended = [...tokens.all()].filter((one) => !isValid(one, tokens, nowMs));
+  const own = [...tokens.all()].filter(
+    (one) =>
+      one.spec?.user === spec.user &&
+      one.spec.purpose === spec.purpose &&
+      isValid(one, tokens, nowMs),
+  );
+  if (own.length >= OWN_TOKENS_MAX || tokens.size - ended.length >= TOKENS_MAX)
+    throw invalid(
+      `a user has ${OWN_TOKENS_MAX} such tokens at most, and a swarm ${TOKENS_MAX}: revoke some with swarm token rm`,
+    );
+  for (const one of ended.slice(0, PRUNED_MAX)) tx.remove("accessToken", one);
+  if (replacesId !== "") tx.remove("accessToken", tokens.resolve(replacesId));
+  const expiresAtMs = Math.min(
+    nowMs + lifetimeMs,
+    tokens.get(spec.parentId)?.expiresAtMs ?? Infinity,
+  );
+  const teamId = teamIdOf(tx.view, spec.grant?.team ?? "");
+  tx.create("accessToken", make("AccessToken", { id, spec, digest, expiresAtMs, teamId }));
+}
+
+type TokenCall = "createAccessToken" | "listAccessTokens" | "removeAccessToken" | "getTokenHolder";
+
+/** The calls on tokens. None of them returns a digest, or a token that has ended. */
+export function accessTokenApi(modules: ControlModules): Pick<ControlApi, TokenCall> {
+  const { store, random, clock } = modules;
+  return {
+    createAccessToken: async (request, call) => {
+      const id = newId(random);
+      await store.update((tx) => addToken(tx, request, id, clock.now()), call);
+      return { token: redactAccessToken(store.view.accessToken.resolve(id)) };
+    },
+    listAccessTokens: async ({ consistency }, call) => {
+      const { accessToken: all } = await readView(modules, consistency, call);
+      const valid = [...all.all()].filter((one) => isValid(one, all, clock.now()));
+      return { tokens: valid.map(redactAccessToken) };
+    },
+    removeAccessToken: async ({ ref }, call) => {
+      await store.update((tx) => tx.remove("accessToken", tx.view.accessToken.resolve(ref)), call);
+      return {};
+    },
+    getTokenHolder: async ({ digest, consistency }, call) => {
+      const { accessToken: all, roleBinding } = await readView(modules, consistency, call);
+      const [token] = all.by("digest", digest);
+      if (!token?.spec || !isValid(token, all, clock.now())) return { token: null, grants: [] };
+      const bound = subjectsOf(token.spec)
+        .flatMap((subject) => [...roleBinding.by("subject", subject)])
+        .flatMap(({ spec }) => spec?.grant ?? []);
+      return {
+        token: redactAccessToken(token),
+        grants: token.spec.grant ? [token.spec.grant] : bound,
+      };
+    },
+  };
+}

@@ -1,0 +1,114 @@
+/** Teams and role bindings. */
+import { TEAM_LABEL } from "../../lib/docker-api/labels.ts";
+import { SwarmError } from "../../lib/errors.ts";
+import { newId } from "../../lib/ids.ts";
+import { make } from "../../proto/codec.ts";
+import type { ControlApi, RoleBindingSpec, RoleGrant } from "../../proto/generated.ts";
+import type { StoreView } from "../store/tables.ts";
+import type { Transaction } from "../store/transaction.ts";
+import { readView, type ControlModules } from "./context.ts";
+import { invalid } from "./validate/check.ts";
+
+const TEAMS_MAX = 1_000;
+const BINDINGS_MAX = 10_000;
+const TEAM_NAME = /^[a-z][a-z0-9-]{0,31}$/;
+const SUBJECT = /^(?:user|group):\P{C}{1,256}$/u;
+const OWNED_KINDS = ["service", "network", "secret", "config", "volume"] as const;
+/** Objects that a refusal names. */
+const NAMED_MAX = 5;
+
+/** The id of the team with exactly this name; empty for the whole swarm. Throws `not-found`. */
+export function teamIdOf(view: StoreView, name: string): string {
+  if (name === "") return "";
+  const [team] = view.team.named(name);
+  if (team?.spec?.annotations?.name === name) return team.id;
+  throw new SwarmError("not-found", `team ${name} not found: see swarm team ls`);
+}
+
+/** Throws `invalid` for a role that does not exist. */
+export function checkGrant({ role, team }: RoleGrant): void {
+  if (role === "admin" && team !== "")
+    throw invalid(
+      "an admin may do everything, and cannot be limited to a team: use the role operator",
+    );
+  if (!["viewer", "operator", "admin"].includes(role))
+    throw invalid(`invalid role "${role}": use viewer, operator or admin`);
+}
+
+function removeTeam(tx: Transaction, name: string): void {
+  const { view } = tx;
+  const team = view.team.resolve(teamIdOf(view, name));
+  const owned = OWNED_KINDS.flatMap((kind) =>
+    [...view[kind].all()]
+      .filter(({ spec }) => spec?.annotations?.labels[TEAM_LABEL] === name)
+      .map(({ spec }) => `${kind} ${spec?.annotations?.name}`),
+  );
+  if (owned.length > 0) {
+    const more = owned.length > NAMED_MAX ? ` and ${owned.length - NAMED_MAX} more` : "";
+    const text = `team ${name} still owns ${owned.slice(0, NAMED_MAX).join(", ")}${more}: remove them first`;
+    throw new SwarmError("failed-precondition", text);
+  }
+  for (const one of view.roleBinding.all())
+    if (one.teamId === team.id) tx.remove("roleBinding", one);
+  for (const one of view.accessToken.all())
+    if (one.teamId === team.id) tx.remove("accessToken", one);
+  tx.remove("team", team);
+}
+
+/** A subject has one role in each team, so a new one replaces the old. An empty role removes the binding. */
+function setBinding(tx: Transaction, spec: RoleBindingSpec, id: string): void {
+  const { subject, grant } = spec;
+  if (!grant || !SUBJECT.test(subject))
+    throw invalid(
+      "a role is bound to a user or a group, whose name has 1 to 256 printable characters",
+    );
+  const teamId = teamIdOf(tx.view, grant.team);
+  const old = [...tx.view.roleBinding.by("subject", subject)].find((one) => one.teamId === teamId);
+  if (grant.role === "") {
+    if (old) return tx.remove("roleBinding", old);
+    const where = grant.team === "" ? "the whole swarm" : `team ${grant.team}`;
+    throw new SwarmError("not-found", `${subject.replace(":", " ")} has no role in ${where}`);
+  }
+  checkGrant(grant);
+  if (old) return tx.update("roleBinding", { ...old, spec });
+  if (tx.view.roleBinding.size >= BINDINGS_MAX)
+    throw invalid(`a swarm has ${BINDINGS_MAX} role bindings at most: bind groups instead`);
+  tx.create("roleBinding", make("RoleBinding", { id, spec, teamId }));
+}
+
+type TeamCall = "createTeam" | "listTeams" | "removeTeam" | "setRoleBinding" | "listRoleBindings";
+
+/** The calls on teams and role bindings. */
+export function teamApi(modules: ControlModules): Pick<ControlApi, TeamCall> {
+  const { store, random } = modules;
+  return {
+    createTeam: async ({ spec }, call) => {
+      if (!TEAM_NAME.test(spec?.annotations?.name ?? ""))
+        throw invalid(
+          "a team's name begins with a letter, and has up to 32 lowercase letters, digits and hyphens",
+        );
+      if (store.view.team.size >= TEAMS_MAX)
+        throw invalid(`a swarm has ${TEAMS_MAX} teams at most`);
+      const team = make("Team", { id: newId(random), spec });
+      await store.update((tx) => tx.create("team", team), call);
+      return { team: store.view.team.get(team.id) ?? team };
+    },
+    listTeams: async ({ consistency }, call) => ({
+      teams: [...(await readView(modules, consistency, call)).team.all()],
+    }),
+    removeTeam: async ({ name }, call) => {
+      await store.update((tx) => removeTeam(tx, name), call);
+      return {};
+    },
+    setRoleBinding: async ({ spec }, call) => {
+      await store.update(
+        (tx) => setBinding(tx, spec ?? make("RoleBindingSpec"), newId(random)),
+        call,
+      );
+      return {};
+    },
+    listRoleBindings: async ({ consistency }, call) => ({
+      bindings: [...(await readView(modules, consistency, call)).roleBinding.all()],
+    }),
+  };
+}
