@@ -5,6 +5,8 @@ import type { ApiRequest } from "./api-request.ts";
 import { HEADER_BYTES_MAX } from "./listener.ts";
 import { readInput } from "./route-input.ts";
 import type { Handlers, Reply, Takeover } from "./route.ts";
+import { accessPortRoutes } from "./routes/access-port.ts";
+import { loginRoutes } from "./routes/login.ts";
 import { accessRoutes } from "./routes/access.ts";
 import { backupRoutes } from "./routes/backup.ts";
 import { changeRoutes } from "./routes/changes.ts";
@@ -62,6 +64,8 @@ const HANDLERS: Required<Handlers> = {
   ...eventRoutes,
   ...joinTokenRoutes,
   ...teamRoutes,
+  ...accessPortRoutes,
+  ...loginRoutes,
   ...accessRoutes,
   ...receiverRoutes,
   ...skepRoutes,

@@ -1,5 +1,6 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import type { Duplex } from "node:stream";
+import type { Server as TlsServer } from "node:https";
 import { cancelled } from "../lib/abort.ts";
 import { assert } from "../lib/assert.ts";
 import type { Cancel } from "../lib/clock.ts";
@@ -55,6 +56,14 @@ export interface ApiOptions {
   readonly access?: string | undefined;
   /** Calls `listen` for a host, now or later. @default at once */
   readonly openHost?: (host: string, listen: () => Promise<void>) => Promise<void>;
+}
+
+/** A listener of the API. */
+export interface OpenPort {
+  /** Gives a TLS port another certificate for new connections. */
+  renew(tls: TlsOptions): void;
+  /** Stops listening, and ends its connections after a short time. */
+  close(): void;
 }
 
 function closed(server: Server): Promise<void> {
@@ -115,7 +124,7 @@ export class ApiServer {
   }
 
   /** Adds a listener. Throws what {@link openListener} does. */
-  async listen(host: string, tls: TlsOptions | undefined): Promise<void> {
+  async listen(host: string, tls: TlsOptions | undefined): Promise<OpenPort> {
     const listener = await openListener(host, tls, (...args) => this.#request(...args));
     listener.server.on("upgrade", (request, socket, head) =>
       this.#upgrade({ request, socket, head }),
@@ -125,6 +134,21 @@ export class ApiServer {
         this.#authorizer.manage(socket),
       );
     this.#listeners.push(listener);
+    const { server } = listener;
+    // The server's own list lacks upgraded connections, and those in their handshake.
+    const sockets = new Set<Duplex>();
+    server.on("connection", (socket: Duplex) => {
+      sockets.add(socket);
+      socket.once("close", () => sockets.delete(socket));
+    });
+    const close = (): void => {
+      this.#listeners.splice(this.#listeners.indexOf(listener), 1);
+      const cancel = this.#modules.clock.after(CLOSE_GRACE_MS, () => {
+        for (const socket of sockets) socket.destroy();
+      });
+      void closed(server).then(cancel);
+    };
+    return { renew: (next) => (server as TlsServer).setSecureContext(next), close };
   }
 
   /** Opens a connection from within this process. Its requests are checked and recorded as those of `person`. */
@@ -214,9 +238,10 @@ export class ApiServer {
     const found = findRoute(method, path);
     const verb = `${method} ${path}`;
     const right = found?.right ?? rightToEngine(method, path);
-    const person = await this.#authorizer.personOf(request);
+    const step = found?.traits.find((trait) => trait === "login" || trait === "logout");
+    const person = await this.#authorizer.personOf(request, step);
     await this.#authorizer.check(person, right, verb);
-    this.#authorizer.guard(person, response);
+    if (!step) this.#authorizer.guard(person, response);
     if (!found && method === "OPTIONS")
       return running.responder.reply({ kind: "empty", status: 200 }, () => {});
     if (!found) return this.#pass(path, request, response, running.abort.signal);
@@ -339,7 +364,8 @@ export async function openApiServer(options: ApiOptions, modules: ApiModules): P
   const tls = options.tls && { ...options.tls, isCertificateOptional: access !== undefined };
   try {
     const { openHost = (_, listen) => listen() } = options;
-    for (const host of options.hosts) await openHost(host, () => api.listen(host, tls));
+    for (const host of options.hosts)
+      await openHost(host, async () => void (await api.listen(host, tls)));
   } catch (error) {
     await api.close();
     throw error;

@@ -1,4 +1,4 @@
-import type { Cluster, Node } from "../proto/generated.ts";
+import type { Cluster, Node, RootCa } from "../proto/generated.ts";
 import type { TlsMaterial } from "../proto/node-tls.ts";
 import { createCsr } from "./csr.ts";
 import { certificateExpiryMs, certifiedRole, openIssuer, signLeaf } from "./leaf.ts";
@@ -23,4 +23,16 @@ export async function certifySelf(
   const expiryMs = certificateExpiryMs(spec?.ca?.nodeCertExpiryNs ?? 0);
   const certificate = await signLeaf(csr, subject, issuer, expiryMs, modules);
   return { roots: rootCa ? trustedRoots(rootCa) : "", certificate, key };
+}
+
+/** Makes a key and a certificate for the access port. The chain ends with the root, which clients compare with their pin. */
+export async function certifyServer(
+  { caCert, caKey }: RootCa,
+  hosts: readonly string[],
+  expiryMs: number,
+  modules: CaModules,
+): Promise<Omit<TlsMaterial, "roots">> {
+  const issuer = openIssuer({ certificate: caCert, key: caKey, intermediates: caCert });
+  const { key, csr } = await createCsr();
+  return { key, certificate: await signLeaf(csr, { hosts }, issuer, expiryMs, modules) };
 }

@@ -1,7 +1,7 @@
 import { createPublicKey, generateKeyPair, type KeyObject } from "node:crypto";
 import { promisify } from "node:util";
 import { messageOf, SwarmError } from "../lib/errors.ts";
-import { element, fieldsOf, pem, sequence, TAG } from "./der.ts";
+import { element, fieldsOf, pem, sequence, TAG } from "../lib/der.ts";
 import { readSigned, signed } from "./signature.ts";
 import { isKeyAccepted, parseKey } from "./x509.ts";
 

@@ -1,10 +1,12 @@
 import { assert } from "../lib/assert.ts";
 import { NS_PER_MS } from "../lib/units.ts";
 import { createHash, X509Certificate, type KeyObject } from "node:crypto";
+import { isIP } from "node:net";
+import ipaddr from "ipaddr.js";
 import type { Caller } from "../proto/call.ts";
 import { NodeRole } from "../proto/generated.ts";
 import { verifyCsr } from "./csr.ts";
-import { element, fieldsOf, oid, pem, sequence, TAG, time } from "./der.ts";
+import { element, fieldsOf, oid, pem, sequence, TAG, time } from "../lib/der.ts";
 import { BACKDATE_MS, normalizePem, type CaModules, type SigningRoot } from "./root.ts";
 import { algorithmFor, signed } from "./signature.ts";
 import { newSerial, parseCaKey } from "./x509.ts";
@@ -28,6 +30,12 @@ export interface LeafSubject {
   readonly nodeId: string;
   readonly role: CertifiedRole;
   readonly clusterId: string;
+}
+
+/** The subject of the access port's certificate. It is no node's identity, and cannot authenticate a client. */
+interface ServerSubject {
+  /** DNS names and IP addresses. */
+  readonly hosts: readonly string[];
 }
 
 /** The signing CA, and the certificates that accompany each leaf. */
@@ -88,24 +96,33 @@ export function issuerNamesOf(ca: X509Certificate): IssuerNames {
 
 const VERSION_3 = element(TAG.explicit, element(TAG.integer, Uint8Array.of(2)));
 const CRITICAL = element(TAG.boolean, Uint8Array.of(0xff));
-/** The tag numbers of `dNSName` among the alternative names, and of `extensions` in a certificate. */
+/** The tag numbers of `dNSName` and `iPAddress` among the alternative names, and of `extensions` in a certificate. */
 const DNS_NAME = 2;
+const IP_ADDRESS = 7;
 const EXTENSIONS = 3;
 
 function extension(id: string, value: Buffer, isCritical = false): Buffer {
   return sequence(oid(id), ...(isCritical ? [CRITICAL] : []), element(TAG.octets, value));
 }
 
-/** Not a CA; digital signature and key encipherment; TLS server and client (RFC 5280 §4.2.1). */
+/** Not a CA; digital signature and key encipherment (RFC 5280 §4.2.1). */
 const USAGES: readonly Buffer[] = [
   extension("2.5.29.19", sequence(), true),
   extension("2.5.29.15", element(TAG.bits, Uint8Array.of(5, 0b1010_0000)), true),
-  extension("2.5.29.37", sequence(oid("1.3.6.1.5.5.7.3.1"), oid("1.3.6.1.5.5.7.3.2"))),
 ];
+const TLS_SERVER = oid("1.3.6.1.5.5.7.3.1");
+const TLS_CLIENT = oid("1.3.6.1.5.5.7.3.2");
 
 /** O, OU and CN. */
-function nameOf({ clusterId, role, nodeId }: LeafSubject): Buffer {
-  const attributes = { "2.5.4.10": clusterId, "2.5.4.11": ROLE_UNITS[role], "2.5.4.3": nodeId };
+function nameOf(subject: LeafSubject | ServerSubject): Buffer {
+  const attributes: Readonly<Record<string, string>> =
+    "hosts" in subject
+      ? { "2.5.4.3": "Skep access port" }
+      : {
+          "2.5.4.10": subject.clusterId,
+          "2.5.4.11": ROLE_UNITS[subject.role],
+          "2.5.4.3": subject.nodeId,
+        };
   return sequence(
     ...Object.entries(attributes).map(([id, value]) =>
       element(TAG.set, sequence(oid(id), element(TAG.utf8, Buffer.from(value)))),
@@ -120,26 +137,41 @@ function keyId(publicKey: Buffer): Buffer {
   return createHash("sha1").update(key.content.subarray(1)).digest();
 }
 
+function alternativeNames(subject: LeafSubject | ServerSubject): readonly Buffer[] {
+  const dns = (name: string): Buffer => element(TAG.implicit + DNS_NAME, Buffer.from(name));
+  const ip = (text: string): Buffer =>
+    element(TAG.implicit + IP_ADDRESS, Buffer.from(ipaddr.parse(text).toByteArray()));
+  if ("hosts" in subject) return subject.hosts.map((host) => (isIP(host) ? ip(host) : dns(host)));
+  const { role, nodeId } = subject;
+  return [ROLE_UNITS[role], nodeId, ...(role === "manager" ? [CA_SERVER_NAME] : [])].map(dns);
+}
+
 /** The usages, the alternative names, and the ids of the subject's and the issuer's key. */
-function extensionsOf({ nodeId, role }: LeafSubject, key: Buffer, issuer: OpenIssuer): Buffer {
-  const names = [ROLE_UNITS[role], nodeId, ...(role === "manager" ? [CA_SERVER_NAME] : [])];
-  const dnsNames = names.map((name) => element(TAG.implicit + DNS_NAME, Buffer.from(name)));
+function extensionsOf(
+  subject: LeafSubject | ServerSubject,
+  key: Buffer,
+  issuer: OpenIssuer,
+): Buffer {
   return sequence(
     ...USAGES,
-    extension("2.5.29.17", sequence(...dnsNames)),
+    extension(
+      "2.5.29.37",
+      "hosts" in subject ? sequence(TLS_SERVER) : sequence(TLS_SERVER, TLS_CLIENT),
+    ),
+    extension("2.5.29.17", sequence(...alternativeNames(subject))),
     extension("2.5.29.14", element(TAG.octets, keyId(key))),
     extension("2.5.29.35", sequence(element(TAG.implicit, keyId(issuer.publicKey)))),
   );
 }
 
 /**
- * Certifies the key of a CSR for a node. The certificate is valid from an hour ago until `expiryMs` from now, but
+ * Certifies the key of a CSR. The certificate is valid from an hour ago until `expiryMs` from now, but
  * no longer than its issuer. Returns the leaf and the issuer's intermediates as PEM. Throws `invalid` when the CSR
  * is unusable.
  */
 export async function signLeaf(
   csr: string,
-  subject: LeafSubject,
+  subject: LeafSubject | ServerSubject,
   issuer: OpenIssuer,
   expiryMs: number,
   { clock, random }: CaModules,

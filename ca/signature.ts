@@ -1,7 +1,7 @@
 /** The signed envelope that certificates (RFC 5280 §4.1) and their requests (RFC 2986 §4.2) share. */
 import { sign, verify, type KeyObject } from "node:crypto";
 import { promisify } from "node:util";
-import { bits, element, fieldsOf, oid, sequence, TAG } from "./der.ts";
+import { bits, element, fieldsOf, oid, sequence, TAG } from "../lib/der.ts";
 
 const ECDSA_SHA256 = sequence(oid("1.2.840.10045.4.3.2"));
 const rsa = (id: string): Buffer => sequence(oid(id), element(TAG.null));

@@ -15,6 +15,17 @@ export const FIRST_STEPS: readonly Example[] = [
 
 /** Examples for the help of each command: those that begin with its words. Every command has one. */
 const EXAMPLES: readonly Example[] = [
+  ["swarm access open", "serve the API and the dashboard on port 2376"],
+  [
+    "swarm access open --name swarm.example.com --cert chain.pem --key key.pem",
+    "the same, with your own certificate",
+  ],
+  ["swarm access close", "stop serving the port"],
+  ["swarm access status", "print the managers' addresses"],
+  ["swarm access invite ada --team web", "let Ada log in as an operator of a team"],
+  ["swarm access grant ada --role viewer", "let her see the whole swarm"],
+  ["swarm access revoke ada", "remove all her roles and logins"],
+  ["swarm access ls", "list who has which role"],
   ["swarm apply -f compose.yaml shop", "show what a Compose file would change, ask, and do it"],
   ["swarm backup /backup/swarm", "write the state to a file, and verify it"],
   ["swarm backup --encrypt /backup/swarm", "the same, protected with a passphrase"],
@@ -168,6 +179,9 @@ const EXAMPLES: readonly Example[] = [
   ["swarm task top web.2", "list the processes of a task"],
   ["swarm task why web", "find out why a service has a task that waits or fails"],
   ["swarm task why-not web.2 machine3", "find out why a task is not scheduled on a node"],
+  ["swarm token create ci --team web", "let a CI job deploy for a team"],
+  ["swarm token ls", "list the tokens and when they expire"],
+  ["swarm token rm ci", "revoke one"],
   ["swarm top", "watch nodes, services and waiting tasks; ? shows the keys"],
   ["swarm top > state.txt", "write them to a file, once"],
   ["swarm uninstall --dry-run", "show what would be removed"],

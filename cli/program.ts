@@ -29,6 +29,16 @@ export function buildProgram(context: Context): SwarmCommand {
 }
 
 function addGroups(root: SwarmCommand, context: Context): void {
+  root.laterGroup(
+    "access",
+    "Open the swarm to colleagues, and give them roles",
+    async (command) => {
+      (await import("./commands/access/index.ts")).addAccessCommands(command, context);
+    },
+  );
+  root.laterGroup("token", "Manage tokens for CI and other programs", async (command) => {
+    (await import("./commands/token.ts")).addTokenCommands(command, context);
+  });
   root.laterGroup("config", "Manage configuration files for services", async (command) => {
     (await import("./commands/config/index.ts")).addConfigCommands(command, context);
   });

@@ -1,6 +1,10 @@
 /** The highest port of TCP and UDP. */
 export const PORT_MAX = 65_535;
 
+/** Range of ports for services that request no specific one, the same as SwarmKit's. */
+export const DYNAMIC_PORT_MIN = 30_000;
+export const DYNAMIC_PORT_MAX = 32_767;
+
 /** An address to connect to or to listen on. */
 export interface HostPort {
   /** A name or an address; IPv6 without brackets. */

@@ -3,6 +3,7 @@ import { SwarmError } from "../lib/errors.ts";
 import type { Call } from "../proto/call.ts";
 import { make } from "../proto/codec.ts";
 import type {
+  AccessPortReport,
   BeginAnewResponse,
   DiskReport,
   ManagersApi,
@@ -20,6 +21,8 @@ export interface OwnNode {
   readonly disk: () => Promise<DiskReport>;
   /** Starts a new cluster from the local manager's state. Returns immediately. */
   readonly beginAnew: () => void;
+  /** Applies the setting of the access port, and tells the result. @default there is none */
+  readonly accessPort?: () => Promise<AccessPortReport | null>;
 }
 
 export interface ManagerReportModules extends OwnNode {
@@ -55,6 +58,7 @@ export class ManagerReport implements ManagersApi {
       commit,
       leaderId: leader?.nodeId ?? "",
       disk,
+      accessPort: (await this.#modules.accessPort?.()) ?? null,
       changedAtMs: this.#changedAtMs(),
       answeredAtMs: clock.now(),
     });

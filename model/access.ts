@@ -1,5 +1,6 @@
-/** Rules for the tokens and role bindings in the store. */
-import type { AccessToken, AccessTokenSpec } from "../proto/generated.ts";
+/** Rules for the tokens, the role bindings and the access port in the store. */
+import { splitHostPort, type HostPort } from "../lib/host-port.ts";
+import type { AccessToken, AccessTokenSpec, Node } from "../proto/generated.ts";
 
 /** The subjects of the role bindings that apply to a token without a role of its own. */
 export function subjectsOf({ user, groups }: AccessTokenSpec): readonly string[] {
@@ -14,4 +15,32 @@ export function isValid(
 ): boolean {
   if (!token || token.expiresAtMs <= nowMs) return false;
   return !token.spec?.parentId || isValid(tokens.get(token.spec.parentId), tokens, nowMs);
+}
+
+/** A member of the Raft group. */
+export interface ManagerAddress {
+  readonly nodeId: string;
+  readonly controlAddr: string;
+}
+
+/** The address of each manager's access port, by node id. Managers that share a machine get consecutive ports, the oldest first. */
+export function accessAddresses(
+  port: number,
+  managers: readonly ManagerAddress[],
+  nodes: { get(id: string): Node | undefined },
+): ReadonlyMap<string, HostPort> {
+  const since = ({ nodeId }: ManagerAddress): number =>
+    nodes.get(nodeId)?.meta?.createdAtMs ?? Infinity;
+  const counts = new Map<string, number>();
+  return new Map(
+    managers
+      .toSorted((a, b) => since(a) - since(b) || (a.nodeId < b.nodeId ? -1 : 1))
+      .map(({ nodeId, controlAddr }) => {
+        const { host } = splitHostPort(controlAddr);
+        const machine = host.startsWith("127.") ? "localhost" : host;
+        const earlier = counts.get(machine) ?? 0;
+        counts.set(machine, earlier + 1);
+        return [nodeId, { host, port: port + earlier }];
+      }),
+  );
 }

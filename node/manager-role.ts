@@ -22,6 +22,7 @@ export interface ManagerRoleModules {
   readonly options: Pick<SwarmdOptions, "backups">;
   /** See `OwnNode`. */
   readonly beginAnew: () => void;
+  readonly accessPort?: ManagerModules["own"]["accessPort"];
   /** Version of this program. */
   readonly version: string;
   readonly tls: NodeTls;

@@ -35,7 +35,7 @@ import { askManagers, probeManagers } from "./ask-managers.ts";
 import type { Disk } from "./disk.ts";
 import { hostAddresses } from "./host-facts.ts";
 import { dataPathOf, lostAddresses } from "./own-addresses.ts";
-import type { ManagerRole } from "./manager-role.ts";
+import type { ManagerRole, ManagerRoleModules } from "./manager-role.ts";
 import { WorkerHalf, type WorkerHalfModules } from "./worker-half.ts";
 import type { SavedMembership } from "./state-dir.ts";
 import type { ManagerAnswer, RemoteManager } from "../api/swarm-node.ts";
@@ -47,6 +47,7 @@ export interface MemberModules extends WorkerHalfModules {
   readonly disk: Disk;
   /** Starts a new cluster from the local manager's state. Returns immediately. */
   readonly beginAnew: () => void;
+  readonly accessPort?: ManagerRoleModules["accessPort"];
 }
 
 /** How a membership starts. */

@@ -17,6 +17,7 @@ import type { Logger } from "../lib/log.ts";
 import type { Random } from "../lib/random.ts";
 import { readInput } from "../lib/read-input.ts";
 import { textOf } from "../lib/text-file.ts";
+import { AccessPortKeeper, type ManagerFacts } from "./access-port.ts";
 import type { BackupSchedule, ScheduleModules, ScheduleOptions } from "./backup-schedule.ts";
 import { NodeDashboard } from "./dashboard.ts";
 import { Disk } from "./disk.ts";
@@ -113,6 +114,14 @@ async function openSchedule(
   };
 }
 
+function managerFacts({ member }: LocalNode, hostname: string): ManagerFacts | undefined {
+  if (!member?.manager) return undefined;
+  const { manager, saved } = member;
+  const { view } = manager.store;
+  const { members } = manager.raft.status();
+  return { nodeId: saved.nodeId, hostname, listenHost: saved.listen.host, view, members };
+}
+
 /** A swarmd: the local node, its HTTP API, its dashboard and its metrics. */
 export class Swarmd {
   /** Addresses of the HTTP API. */
@@ -123,6 +132,7 @@ export class Swarmd {
   readonly #dashboard: NodeDashboard;
   readonly #metrics: Metrics;
   readonly #late: LateListeners;
+  readonly #accessPort: AccessPortKeeper;
   readonly #schedule: RunningSchedule | undefined;
   readonly #stopNotifier: () => Promise<void>;
 
@@ -133,6 +143,7 @@ export class Swarmd {
     readonly dashboard: NodeDashboard;
     readonly metrics: Metrics;
     readonly late: LateListeners;
+    readonly accessPort: AccessPortKeeper;
     readonly schedule: RunningSchedule | undefined;
     readonly stopNotifier: () => Promise<void>;
     readonly addresses: readonly string[];
@@ -143,6 +154,7 @@ export class Swarmd {
     this.#dashboard = parts.dashboard;
     this.#metrics = parts.metrics;
     this.#late = parts.late;
+    this.#accessPort = parts.accessPort;
     this.#schedule = parts.schedule;
     this.#stopNotifier = parts.stopNotifier;
     this.addresses = parts.addresses;
@@ -172,11 +184,19 @@ export class Swarmd {
     let schedule: RunningSchedule | undefined;
     let dashboard: NodeDashboard | undefined;
     let made: LocalNode | undefined;
+    let accessPort: AccessPortKeeper | undefined;
     try {
       const saved = await state.load();
       const disk = new Disk(state.path, modules.clock);
       const node = new LocalNode(
-        { ...modules, state, disk, options, awaitedListeners },
+        {
+          ...modules,
+          state,
+          disk,
+          options,
+          awaitedListeners,
+          accessPort: async () => accessPort?.sync() ?? null,
+        },
         saved,
         onFailure,
       );
@@ -230,6 +250,11 @@ export class Swarmd {
         manager: () => node.member?.manager,
         facts: (signal) => api.loopback.facts(LOCAL, signal),
       });
+      accessPort = new AccessPortKeeper({
+        ...modules,
+        api,
+        manager: () => managerFacts(node, options.hostname),
+      });
       return new Swarmd({
         node,
         state,
@@ -237,6 +262,7 @@ export class Swarmd {
         dashboard,
         metrics,
         late,
+        accessPort,
         schedule,
         stopNotifier,
         addresses,
@@ -257,6 +283,7 @@ export class Swarmd {
   async stop(): Promise<void> {
     await this.#stopNotifier();
     await this.#late.close();
+    await this.#accessPort.stop();
     this.#dashboard.close();
     await this.#api.close();
     await this.#schedule?.stop();

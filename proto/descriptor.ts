@@ -81,7 +81,8 @@ export const descriptor = JSON.parse(`{
         "TOKEN_PURPOSE_PROGRAM": 0,
         "TOKEN_PURPOSE_INVITATION": 1,
         "TOKEN_PURPOSE_LOGIN": 2,
-        "TOKEN_PURPOSE_SESSION": 3
+        "TOKEN_PURPOSE_SESSION": 3,
+        "TOKEN_PURPOSE_CERTIFICATE": 450
        }
       },
       "AccessTokenSpec": {
@@ -3123,6 +3124,10 @@ export const descriptor = JSON.parse(`{
         "replacesId": {
          "type": "string",
          "id": 4
+        },
+        "binds": {
+         "type": "RoleGrant",
+         "id": 450
         }
        }
       },
@@ -3161,6 +3166,53 @@ export const descriptor = JSON.parse(`{
       },
       "RemoveAccessTokenResponse": {
        "fields": {}
+      },
+      "RemoveSubjectRequest": {
+       "fields": {
+        "subject": {
+         "type": "string",
+         "id": 1
+        }
+       }
+      },
+      "RemoveSubjectResponse": {
+       "fields": {}
+      },
+      "SetAccessPortRequest": {
+       "fields": {
+        "setting": {
+         "type": "AccessPort",
+         "id": 1
+        }
+       }
+      },
+      "SetAccessPortResponse": {
+       "fields": {}
+      },
+      "GetAccessPortRequest": {
+       "fields": {
+        "consistency": {
+         "type": "ReadConsistency",
+         "id": 1
+        }
+       }
+      },
+      "GetAccessPortResponse": {
+       "fields": {
+        "setting": {
+         "type": "AccessPort",
+         "id": 1
+        },
+        "addresses": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 2
+        },
+        "pin": {
+         "type": "string",
+         "id": 3
+        }
+       }
       },
       "GetTokenHolderRequest": {
        "fields": {
@@ -3621,6 +3673,18 @@ export const descriptor = JSON.parse(`{
         "RemoveAccessToken": {
          "requestType": "RemoveAccessTokenRequest",
          "responseType": "RemoveAccessTokenResponse"
+        },
+        "RemoveSubject": {
+         "requestType": "RemoveSubjectRequest",
+         "responseType": "RemoveSubjectResponse"
+        },
+        "SetAccessPort": {
+         "requestType": "SetAccessPortRequest",
+         "responseType": "SetAccessPortResponse"
+        },
+        "GetAccessPort": {
+         "requestType": "GetAccessPortRequest",
+         "responseType": "GetAccessPortResponse"
         },
         "GetTokenHolder": {
          "requestType": "GetTokenHolderRequest",
@@ -4594,6 +4658,31 @@ export const descriptor = JSON.parse(`{
         }
        }
       },
+      "AccessPort": {
+       "fields": {
+        "id": {
+         "type": "string",
+         "id": 1
+        },
+        "port": {
+         "type": "uint32",
+         "id": 2
+        },
+        "names": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 3
+        },
+        "certificate": {
+         "type": "string",
+         "id": 4
+        },
+        "key": {
+         "type": "string",
+         "id": 5
+        }
+       }
+      },
       "BlacklistedCertificate": {
        "fields": {
         "expiryMs": {
@@ -4654,6 +4743,10 @@ export const descriptor = JSON.parse(`{
         "vxlanUdpPort": {
          "type": "uint32",
          "id": 12
+        },
+        "accessPort": {
+         "type": "AccessPort",
+         "id": 450
         }
        }
       },
@@ -8290,6 +8383,26 @@ export const descriptor = JSON.parse(`{
         "changedAtMs": {
          "type": "int64",
          "id": 11
+        },
+        "accessPort": {
+         "type": "AccessPortReport",
+         "id": 450
+        }
+       }
+      },
+      "AccessPortReport": {
+       "fields": {
+        "settingId": {
+         "type": "string",
+         "id": 1
+        },
+        "addr": {
+         "type": "string",
+         "id": 2
+        },
+        "failure": {
+         "type": "string",
+         "id": 3
         }
        }
       },

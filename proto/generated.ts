@@ -7,6 +7,7 @@ export const TokenPurpose = {
   INVITATION: 1,
   LOGIN: 2,
   SESSION: 3,
+  CERTIFICATE: 450,
 } as const;
 export type TokenPurpose = (typeof TokenPurpose)[keyof typeof TokenPurpose];
 
@@ -1747,6 +1748,8 @@ export interface CreateAccessTokenRequest {
   readonly lifetimeMs: number;
   /** A valid token, such as an invitation, that is removed in the same transaction. */
   readonly replacesId: string;
+  /** A role that is bound to the token's user in the same transaction. */
+  readonly binds: RoleGrant | null;
 }
 
 export interface CreateAccessTokenResponse {
@@ -1767,6 +1770,32 @@ export interface RemoveAccessTokenRequest {
 }
 
 export interface RemoveAccessTokenResponse {}
+
+/** Removes all roles of a user or group, and the user's invitations, logins and sessions. */
+export interface RemoveSubjectRequest {
+  readonly subject: string;
+}
+
+export interface RemoveSubjectResponse {}
+
+export interface SetAccessPortRequest {
+  /** Null closes the port. */
+  readonly setting: AccessPort | null;
+}
+
+export interface SetAccessPortResponse {}
+
+export interface GetAccessPortRequest {
+  readonly consistency: ReadConsistency;
+}
+
+export interface GetAccessPortResponse {
+  /** Without its key. Null = closed. */
+  readonly setting: AccessPort | null;
+  /** What clients need to find and verify the port: see lib/token-text.ts. */
+  readonly addresses: readonly string[];
+  readonly pin: string;
+}
 
 export interface GetTokenHolderRequest {
   readonly consistency: ReadConsistency;
@@ -2246,6 +2275,18 @@ export interface EncryptionKey {
   readonly lamportTime: number;
 }
 
+/** The TLS port on which every manager serves the API and the dashboard. */
+export interface AccessPort {
+  /** New with each change. */
+  readonly id: string;
+  readonly port: number;
+  /** DNS names and IP addresses besides the managers' own. */
+  readonly names: readonly string[];
+  /** The user's own chain and key, PEM. Empty = each manager issues a certificate with the cluster's CA. */
+  readonly certificate: string;
+  readonly key: string;
+}
+
 export interface BlacklistedCertificate {
   readonly expiryMs: number;
 }
@@ -2267,6 +2308,8 @@ export interface Cluster {
   readonly defaultAddressPool: readonly string[];
   readonly subnetSize: number;
   readonly vxlanUdpPort: number;
+  /** Null = closed. It is not in the spec, which Docker's clients rewrite. */
+  readonly accessPort: AccessPort | null;
 }
 
 export interface Secret {
@@ -3554,6 +3597,17 @@ export interface ReportResponse {
   readonly disk: DiskReport | null;
   /** Time of the newest change that it knows to be committed. */
   readonly changedAtMs: number;
+  /** Null = it knows of no access port. */
+  readonly accessPort: AccessPortReport | null;
+}
+
+export interface AccessPortReport {
+  /** The id of the setting that the manager has applied. */
+  readonly settingId: string;
+  /** Advertised `host:port`. */
+  readonly addr: string;
+  /** Why the port does not work; empty when it does. */
+  readonly failure: string;
 }
 
 export interface BeginAnewRequest {}
@@ -4513,6 +4567,12 @@ export interface Messages {
   ListAccessTokensResponse: ListAccessTokensResponse;
   RemoveAccessTokenRequest: RemoveAccessTokenRequest;
   RemoveAccessTokenResponse: RemoveAccessTokenResponse;
+  RemoveSubjectRequest: RemoveSubjectRequest;
+  RemoveSubjectResponse: RemoveSubjectResponse;
+  SetAccessPortRequest: SetAccessPortRequest;
+  SetAccessPortResponse: SetAccessPortResponse;
+  GetAccessPortRequest: GetAccessPortRequest;
+  GetAccessPortResponse: GetAccessPortResponse;
   GetTokenHolderRequest: GetTokenHolderRequest;
   GetTokenHolderResponse: GetTokenHolderResponse;
   CreateReceiverRequest: CreateReceiverRequest;
@@ -4562,6 +4622,7 @@ export interface Messages {
   RootRotation: RootRotation;
   RootCa: RootCa;
   EncryptionKey: EncryptionKey;
+  AccessPort: AccessPort;
   BlacklistedCertificate: BlacklistedCertificate;
   Cluster: Cluster;
   Secret: Secret;
@@ -4713,6 +4774,7 @@ export interface Messages {
   DiskReport: DiskReport;
   ReportRequest: ReportRequest;
   ReportResponse: ReportResponse;
+  AccessPortReport: AccessPortReport;
   BeginAnewRequest: BeginAnewRequest;
   BeginAnewResponse: BeginAnewResponse;
   OverlaySubnet: OverlaySubnet;
@@ -4928,6 +4990,9 @@ export interface ControlApi {
   createAccessToken(request: CreateAccessTokenRequest, call: Call): Promise<CreateAccessTokenResponse>;
   listAccessTokens(request: ListAccessTokensRequest, call: Call): Promise<ListAccessTokensResponse>;
   removeAccessToken(request: RemoveAccessTokenRequest, call: Call): Promise<RemoveAccessTokenResponse>;
+  removeSubject(request: RemoveSubjectRequest, call: Call): Promise<RemoveSubjectResponse>;
+  setAccessPort(request: SetAccessPortRequest, call: Call): Promise<SetAccessPortResponse>;
+  getAccessPort(request: GetAccessPortRequest, call: Call): Promise<GetAccessPortResponse>;
   getTokenHolder(request: GetTokenHolderRequest, call: Call): Promise<GetTokenHolderResponse>;
   listReceivers(request: ListReceiversRequest, call: Call): Promise<ListReceiversResponse>;
   createReceiver(request: CreateReceiverRequest, call: Call): Promise<CreateReceiverResponse>;
@@ -5006,6 +5071,9 @@ export const ControlService: RpcService<ControlApi> = {
     createAccessToken: method("skep.v1.Control/CreateAccessToken", "CreateAccessTokenRequest", "CreateAccessTokenResponse", false, false),
     listAccessTokens: method("skep.v1.Control/ListAccessTokens", "ListAccessTokensRequest", "ListAccessTokensResponse", false, false),
     removeAccessToken: method("skep.v1.Control/RemoveAccessToken", "RemoveAccessTokenRequest", "RemoveAccessTokenResponse", false, false),
+    removeSubject: method("skep.v1.Control/RemoveSubject", "RemoveSubjectRequest", "RemoveSubjectResponse", false, false),
+    setAccessPort: method("skep.v1.Control/SetAccessPort", "SetAccessPortRequest", "SetAccessPortResponse", false, false),
+    getAccessPort: method("skep.v1.Control/GetAccessPort", "GetAccessPortRequest", "GetAccessPortResponse", false, false),
     getTokenHolder: method("skep.v1.Control/GetTokenHolder", "GetTokenHolderRequest", "GetTokenHolderResponse", false, false),
     listReceivers: method("skep.v1.Control/ListReceivers", "ListReceiversRequest", "ListReceiversResponse", false, false),
     createReceiver: method("skep.v1.Control/CreateReceiver", "CreateReceiverRequest", "CreateReceiverResponse", false, false),

@@ -1,8 +1,11 @@
+import { X509Certificate } from "node:crypto";
 import type { IncomingMessage } from "node:http";
 import type { Duplex, Writable } from "node:stream";
 import { TLSSocket } from "node:tls";
 import { every } from "../../lib/clock.ts";
 import { TEAM_HEADER } from "../../lib/docker-api/extensions.ts";
+import { TEAM_LABEL } from "../../lib/docker-api/labels.ts";
+import { teamIn } from "../../lib/login-certificate.ts";
 import type { Right } from "../../lib/routes/route.ts";
 import type { Call } from "../../proto/call.ts";
 import {
@@ -49,6 +52,23 @@ function certificateOf(socket: TLSSocket): Credentials["certificate"] {
   return { cn: listOf(names["CN"])[0] ?? "", ous: listOf(names["OU"]) };
 }
 
+/** The key and team of a certificate that `swarm login` has made. TLS has proved that the client has that key. */
+function loginKeyOf(
+  socket: TLSSocket,
+): { readonly digest: string; readonly team: string } | undefined {
+  const { raw } = socket.getPeerCertificate();
+  const certificate = raw && new X509Certificate(raw);
+  const team = certificate && teamIn(certificate);
+  if (team === undefined) return undefined;
+  return {
+    digest: digestOf("key", certificate.publicKey.export({ type: "spki", format: "der" })),
+    team,
+  };
+}
+
+/** The traits of routes that accept more tokens than others. */
+type Step = "login" | "logout";
+
 /** Returns the holder of some credentials with their current rights, acting for `team`. Throws 401 or 403. */
 type Identify = (team: string) => Promise<Person>;
 
@@ -68,10 +88,10 @@ export class Authorizer {
   }
 
   /** Throws 401 without valid credentials, and 403 for those without a role. */
-  personOf(request: IncomingMessage): Promise<Person> {
+  personOf(request: IncomingMessage, step?: Step): Promise<Person> {
     const deputy = this.#deputies.get(request.socket);
     const team = request.headers[TEAM_HEADER.toLowerCase()]?.toString() ?? deputy?.team ?? "";
-    if (!deputy) return this.#person(this.#identityOf(request), team);
+    if (!deputy) return this.#person(this.#identityOf(request, step), team);
     return this.#person(this.#identities.get(deputy) ?? this.#fixed(deputy), team);
   }
 
@@ -111,11 +131,22 @@ export class Authorizer {
     return person;
   }
 
-  #identityOf(request: IncomingMessage): Identify {
+  #identityOf(request: IncomingMessage, step?: Step): Identify {
     const { socket } = request;
     if (!(socket instanceof TLSSocket)) return this.#fixed(LOCAL);
     const token = takeToken(request);
-    if (this.#managed.has(socket)) return (team) => this.#holderOf({ token }, team);
+    if (step && token?.startsWith(TOKEN_PREFIX))
+      return (team) => this.#stored(digestOf("token", token), team, step);
+    if (this.#managed.has(socket)) {
+      const key = token === undefined && loginKeyOf(socket);
+      if (key) return (team) => this.#stored(key.digest, team || key.team);
+      if (token === undefined)
+        throw new RequestError(
+          401,
+          'this port needs a token: run "swarm login", or set SWARM_ACCESS_TOKEN',
+        );
+      return (team) => this.#holderOf({ token }, team);
+    }
     const certificate = certificateOf(socket);
     if (this.#file || token?.startsWith(TOKEN_PREFIX))
       return (team) => this.#holderOf({ certificate, token }, team);
@@ -143,13 +174,23 @@ export class Authorizer {
     throw new RequestError(403, `${who} has no role here: ${await this.#askAdmin()}`);
   }
 
-  async #stored(digest: string, team: string): Promise<Person> {
+  async #stored(digest: string, team: string, step?: Step): Promise<Person> {
     const { token, grants } = await findHolder(this.#control(), digest, this.#call());
-    if (!token?.spec || token.spec.purpose === TokenPurpose.INVITATION)
+    if (!token?.spec)
       throw new RequestError(
         401,
-        "this token has expired or was revoked: log in again, or ask an admin for a new one",
+        `this token has expired or was revoked${step === "login" ? ", or is an invitation that has been used" : ""}: ask an admin for a new invitation or token`,
       );
+    if (token.spec.purpose === TokenPurpose.INVITATION && step !== "login")
+      throw new RequestError(401, 'this is an invitation: give it to "swarm login"');
+    // No team has this name.
+    if (step === "logout")
+      return {
+        name: token.spec.user,
+        role: "viewer",
+        label: `${TEAM_LABEL}=?`,
+        accessToken: token,
+      };
     return { ...(await this.#acting(token.spec.user, grants, team)), accessToken: token };
   }
 

@@ -1,6 +1,7 @@
 /** The secrets of the tokens in the store. */
 import { createHash } from "node:crypto";
 import { assert } from "../../lib/assert.ts";
+import { secretOf } from "../../lib/token-text.ts";
 import type { Call } from "../../proto/call.ts";
 import { make, type Fields } from "../../proto/codec.ts";
 import {
@@ -18,7 +19,8 @@ const SECRET_BYTES = 32;
 
 /** What the store has of a credential. The kind keeps a public key from being presented as a token. */
 export function digestOf(kind: "token" | "key", credential: string | Uint8Array): string {
-  return `${kind}:${createHash("sha256").update(credential).digest("hex")}`;
+  const secret = typeof credential === "string" ? secretOf(credential) : credential;
+  return `${kind}:${createHash("sha256").update(secret).digest("hex")}`;
 }
 
 /** Stores a new token, and returns it with its secret, which cannot be read again. */

@@ -68,3 +68,22 @@ export const knownManagers: Check = (facts) => {
   };
   return { well: "", findings: [finding] };
 };
+
+/** Checks that the managers serve the port of `swarm access open`. */
+export const accessPort: Check = (facts) => {
+  const findings = (facts.managers ?? []).flatMap(({ NodeID, Report }): KnownFinding[] => {
+    if (!Report?.AccessPortError) return [];
+    const Subject = aboutNode(facts, NodeID);
+    return [
+      {
+        Code: "access-port-failed",
+        Level: "warning",
+        Subject,
+        Cause: `nobody can log in at manager ${Subject.Name}`,
+        Evidence: Report.AccessPortError,
+        Next: "swarm access status",
+      },
+    ];
+  });
+  return facts.managers && { well: "", findings };
+};

@@ -1,5 +1,5 @@
 import type { Finding, Health } from "../../lib/docker-api/skep-types.ts";
-import { knownManagers, ownAddresses } from "./address-checks.ts";
+import { accessPort, knownManagers, ownAddresses } from "./address-checks.ts";
 import { backups } from "./backup-checks.ts";
 import type { Check } from "./check.ts";
 import { conditions } from "./condition-checks.ts";
@@ -22,6 +22,7 @@ const CHECKS: readonly Check[] = [
   quorum,
   ports,
   knownManagers,
+  accessPort,
   lag,
   withoutCondition("Clock", clocks),
   withoutCondition("Disk", disks),

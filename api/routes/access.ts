@@ -1,24 +1,43 @@
 /** Role bindings and tokens. */
+import type { NewAccessToken } from "../../lib/docker-api/access-types.ts";
+import { tokenText } from "../../lib/token-text.ts";
 import { NS_PER_MS } from "../../lib/units.ts";
-import { make } from "../../proto/codec.ts";
-import type { RoleGrant } from "../../proto/generated.ts";
+import { make, type Fields } from "../../proto/codec.ts";
+import type { CreateAccessTokenRequest, RoleGrant } from "../../proto/generated.ts";
 import { issueToken } from "../access/tokens.ts";
 import type { ApiRequest } from "../api-request.ts";
 import { badRequest } from "../request-error.ts";
 import { empty, json, list, type Handlers, type Reply } from "../route.ts";
 import { accessTokenJson, bindingJson } from "../translate/access.ts";
 
-const DEFAULT_LIFETIME_MS = 90 * 86_400_000;
+const TOKEN_DAYS = 90;
+
+/** The `Lifetime` of a request, which is 0 if it is absent. */
+export function lifetimeMsOf(ns: number, defaultDays: number): number {
+  return ns === 0 ? defaultDays * 86_400_000 : Math.ceil(ns / NS_PER_MS);
+}
+
+/** Stores a new token. Its text tells clients how to find and verify the access port. */
+export async function newTokenJson(
+  request: ApiRequest,
+  wanted: Fields<CreateAccessTokenRequest>,
+): Promise<NewAccessToken> {
+  const { modules, consistency, call } = request;
+  const { addresses, pin } = await request.control().getAccessPort({ consistency }, call);
+  const { token, secret } = await issueToken(request.control(), wanted, modules.random, call);
+  return { ...accessTokenJson(token), Token: tokenText({ secret, pin, addresses }) };
+}
 
 async function bind(
   request: ApiRequest,
   user: string,
   group: string,
-  grant: RoleGrant,
+  grant: RoleGrant | "none",
 ): Promise<Reply<void>> {
   if ((user === "") === (group === "")) throw badRequest("name either a user or a group");
   const subject = user === "" ? `group:${group}` : `user:${user}`;
-  await request.control().setRoleBinding({ spec: { subject, grant } }, request.call);
+  if (grant === "none") await request.control().removeSubject({ subject }, request.call);
+  else await request.control().setRoleBinding({ spec: { subject, grant } }, request.call);
   return empty();
 }
 
@@ -32,8 +51,11 @@ export const accessRoutes = {
   "POST /skep/v1/role-bindings": (request, { body }) =>
     bind(request, body.User, body.Group, { role: body.Role, team: body.Team }),
 
-  "DELETE /skep/v1/role-bindings": (request, { query }) =>
-    bind(request, query.user, query.group, { role: "", team: query.team }),
+  "DELETE /skep/v1/role-bindings": (request, { query }) => {
+    const { user, group, team, all } = query;
+    if (all && team !== "") throw badRequest("give either team or all");
+    return bind(request, user, group, all ? "none" : { role: "", team });
+  },
 
   "GET /skep/v1/tokens": async (request) => {
     const { consistency, call } = request;
@@ -42,20 +64,13 @@ export const accessRoutes = {
   },
 
   "POST /skep/v1/tokens": async (request, { body }) => {
-    const { modules, call } = request;
     const spec = make("AccessTokenSpec", {
       user: body.Name,
       grant: { role: body.Role, team: body.Team },
     });
-    const lifetimeMs =
-      body.Lifetime === 0 ? DEFAULT_LIFETIME_MS : Math.ceil(body.Lifetime / NS_PER_MS);
-    const { token, secret } = await issueToken(
-      request.control(),
-      { spec, lifetimeMs },
-      modules.random,
-      call,
+    return json(
+      await newTokenJson(request, { spec, lifetimeMs: lifetimeMsOf(body.Lifetime, TOKEN_DAYS) }),
     );
-    return json({ ...accessTokenJson(token), Token: secret });
   },
 
   "DELETE /skep/v1/tokens/:id": async (request, { id: ref }) => {

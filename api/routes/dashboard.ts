@@ -4,6 +4,7 @@ import type { ApiRequest } from "../api-request.ts";
 import { badRequest, RequestError, throwNodeError } from "../request-error.ts";
 import { json, type Handlers } from "../route.ts";
 import { grantJson } from "../translate/access.ts";
+import { timeText } from "../translate/common.ts";
 
 /** Normalizes the address at which a browser reaches this node. Throws 400. */
 function originOf(text: string): string {
@@ -46,6 +47,16 @@ export const dashboardRoutes = {
       mustChooseTeam: MustChooseTeam,
     } = person;
     const Grants = person.grants?.map(grantJson);
-    return json({ Name, Role, Label, Team, Grants, MustChooseTeam, Allowed: routesOf(person) });
+    const ExpiresAt = person.accessToken && timeText(person.accessToken.expiresAtMs);
+    return json({
+      Name,
+      Role,
+      Label,
+      ExpiresAt,
+      Team,
+      Grants,
+      MustChooseTeam,
+      Allowed: routesOf(person),
+    });
   },
 } satisfies Handlers;

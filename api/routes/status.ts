@@ -57,6 +57,7 @@ function answerJson(answer: ManagerAnswer): Skep.Manager {
       Commit: report.commit,
       LeaderID: some(report.leaderId),
       ChangedAt: timeText(report.changedAtMs),
+      AccessPortError: some(report.accessPort?.failure ?? ""),
       Disk: diskJson(report.disk),
     },
   };

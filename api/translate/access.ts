@@ -14,6 +14,7 @@ const PURPOSES: Readonly<Record<TokenPurpose, Json.AccessToken["Purpose"]>> = {
   [TokenPurpose.INVITATION]: "invitation",
   [TokenPurpose.LOGIN]: "login",
   [TokenPurpose.SESSION]: "session",
+  [TokenPurpose.CERTIFICATE]: "certificate",
 };
 
 /** A role and where it holds. */

@@ -29,10 +29,57 @@ export interface TokenRequest extends Grant {
   readonly Lifetime?: number;
 }
 
+export interface InvitationRequest {
+  readonly User: string;
+  /** By default a user keeps their role, and a new member of `Team` is an operator. */
+  readonly Role?: Role;
+  readonly Team?: string;
+  /** In nanoseconds; 3 days by default. */
+  readonly Lifetime?: number;
+}
+
+export interface Invitation extends AccessToken {
+  readonly Token: string;
+  /** All roles of the user. */
+  readonly Grants: readonly Grant[];
+}
+
+export interface Login extends Invitation {
+  readonly ClusterID: string;
+}
+
+export interface AccessPortRequest {
+  /** 2376 by default. */
+  readonly Port?: number;
+  /** DNS names and IP addresses besides the managers' own. */
+  readonly Names?: readonly string[];
+  /** A chain in PEM format. By default the swarm's CA issues certificates. */
+  readonly Certificate?: string;
+  readonly Key?: string;
+}
+
+export interface AccessPort {
+  /** Absent while it is closed. */
+  readonly Port?: number;
+  readonly Names?: readonly string[];
+  /** The user's own chain. */
+  readonly Certificate?: string;
+  /** SHA-256 of the root certificate, unless the user's chain lacks it. */
+  readonly Pin?: string;
+  /** Where clients connect, `host:port` each. */
+  readonly Addresses: readonly string[];
+  /** A manager with an `Error` does not serve the port. */
+  readonly Managers: readonly {
+    readonly NodeID: string;
+    readonly Addr?: string;
+    readonly Error?: string;
+  }[];
+}
+
 /** A token without its secret. One without a `Role` has those that are bound to its user and groups. */
 export interface AccessToken extends Stored, Partial<Grant> {
   readonly Name: string;
-  readonly Purpose: "program" | "invitation" | "login" | "session";
+  readonly Purpose: "program" | "invitation" | "login" | "session" | "certificate";
   readonly Groups?: readonly string[];
   readonly ExpiresAt: string;
   /** The token that this one ends with. */

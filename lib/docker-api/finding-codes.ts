@@ -32,6 +32,7 @@ export type FindingCode =
   | "many-engines-failed"
   | "conditions-unknown"
   | "node-unreachable"
+  | "access-port-failed"
   | "address-lost"
   | "listener-waits"
   | "managers-not-found"

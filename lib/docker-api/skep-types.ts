@@ -285,6 +285,8 @@ export interface Manager {
     readonly LeaderID?: string;
     /** Time of the newest change that the manager knows to be committed. */
     readonly ChangedAt: string;
+    /** Why its access port does not work. */
+    readonly AccessPortError?: string;
     readonly Disk: Disk;
   };
 }
@@ -436,6 +438,8 @@ export interface Caller {
   readonly Grants?: readonly Grant[];
   /** They are in several teams, and have to name one in the header `Skep-Team`. */
   readonly MustChooseTeam?: boolean;
+  /** When their token expires, if it is managed in the swarm. */
+  readonly ExpiresAt?: string;
   /** The routes that their role allows, as in `DELETE /services/:id`. An object may still be refused. */
   readonly Allowed: readonly string[];
 }

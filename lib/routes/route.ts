@@ -46,6 +46,10 @@ export type Trait =
   | "untimed"
   /** The body is not read, whatever it is. */
   | "ignores-body"
+  /** It may end the token that it is sent with, which may be an invitation. */
+  | "login"
+  /** It ends the token that it is sent with, whose user needs no role. */
+  | "logout"
   /** It gets a span if the node sends traces. */
   | "traced"
   /** The status of a success, if that is not 200. */

@@ -217,10 +217,28 @@ export const SKEP_ROUTES = {
   "GET /skep/v1/role-bindings": route<Get<readonly Access.RoleBinding[]>>(ADMIN, "dashboard"),
   /** setRoleBinding: Gives a user or group a role, in place of the one that they had there. */
   "POST /skep/v1/role-bindings": route<{ body: Access.RoleBinding }>(ADMIN, "dashboard", 204),
-  /** removeRoleBinding: Removes the role of a `user` or `group` in `team`, or in the whole swarm. */
+  /** removeRoleBinding: Removes the role of a `user` or `group` in `team`, or in the whole swarm. `all` removes every role, and ends the user's logins. */
   "DELETE /skep/v1/role-bindings": route<{
-    query: { user?: string; group?: string; team?: string };
+    query: { user?: string; group?: string; team?: string; all?: boolean };
   }>(ADMIN, "dashboard", 204),
+  /** getAccessPort: The setting of the access port, and whether each manager serves it. */
+  "GET /skep/v1/access-port": route<Get<Access.AccessPort>>(ADMIN),
+  /** openAccessPort: Makes every manager serve the API and the dashboard over TLS. Replaces the previous setting. */
+  "POST /skep/v1/access-port": route<Post<Access.AccessPortRequest, Access.AccessPort>>(ADMIN),
+  /** closeAccessPort: Closes the access port, and ends its connections. */
+  "DELETE /skep/v1/access-port": route(ADMIN, 204),
+  /** createInvitation: Gives a user a role, and creates a token for one login. Only this response contains it. */
+  "POST /skep/v1/invitations": route<Post<Access.InvitationRequest, Access.Invitation>>(
+    ADMIN,
+    "dashboard",
+    201,
+  ),
+  /** login: Replaces the request's invitation or login with a login for 30 days. A program's token is kept, and the login ends with it. */
+  "POST /skep/v1/login": route<{ response: Access.Login }>(view("common"), "login", 201),
+  /** addLoginKey: Makes the access port accept a key (PEM) in client certificates, in place of the request's login. */
+  "POST /skep/v1/login/keys": route<{ body: { PublicKey: string } }>(view("common"), 204),
+  /** logout: Revokes the request's login, with its keys. */
+  "DELETE /skep/v1/login": route(view("common"), "logout", 204),
   /** listTokens: The tokens, invitations and logins that are valid. */
   "GET /skep/v1/tokens": route<Get<readonly Access.AccessToken[]>>(ADMIN, "dashboard"),
   /** createToken: Creates a token for a program. Only this response contains it. */

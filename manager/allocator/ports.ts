@@ -1,3 +1,4 @@
+import { DYNAMIC_PORT_MAX, DYNAMIC_PORT_MIN } from "../../lib/host-port.ts";
 import {
   PublishMode,
   type PortConfig,
@@ -6,10 +7,6 @@ import {
 } from "../../proto/generated.ts";
 import { wantedEndpoint } from "../../model/endpoint.ts";
 import type { Refused } from "./network-addresses.ts";
-
-/** Range of ports for services that request no specific one, the same as SwarmKit's. */
-const DYNAMIC_PORT_MIN = 30_000;
-const DYNAMIC_PORT_MAX = 32_767;
 
 const key = (protocol: PortProtocol, port: number): string => `${protocol}/${port}`;
 

@@ -65,7 +65,7 @@ const USERS_FIELDS: Readonly<Partial<Record<Kind, readonly string[]>>> = {
   team: ["spec"],
   roleBinding: ["spec"],
   accessToken: ["spec"],
-  cluster: ["spec", "rootCa", "unlockKey"],
+  cluster: ["spec", "rootCa", "accessPort", "unlockKey"],
 };
 
 const ACTIONS: Readonly<Record<ChangeKind, string>> = {

@@ -4,10 +4,11 @@ import { newId } from "../../lib/ids.ts";
 import { isValid, subjectsOf } from "../../model/access.ts";
 import { make } from "../../proto/codec.ts";
 import type { ControlApi, CreateAccessTokenRequest } from "../../proto/generated.ts";
+import { versionOf } from "../store/table.ts";
 import type { Transaction } from "../store/transaction.ts";
 import { readView, type ControlModules } from "./context.ts";
 import { redactAccessToken } from "./redact.ts";
-import { checkGrant, teamIdOf } from "./teams.ts";
+import { checkGrant, setBinding, teamIdOf } from "./teams.ts";
 import { invalid } from "./validate/check.ts";
 
 const TOKENS_MAX = 10_000;
@@ -41,11 +42,18 @@ function addToken(
   const ended = [...tokens.all()].filter((one) => !isValid(one, tokens, nowMs));
   const own = [...tokens.all()].filter(
     (one) =>
+      one.id !== replacesId &&
       one.spec?.user === spec.user &&
       one.spec.purpose === spec.purpose &&
       isValid(one, tokens, nowMs),
   );
-  if (own.length >= OWN_TOKENS_MAX || tokens.size - ended.length >= TOKENS_MAX)
+  // CI jobs log in with one token and never log out, so their oldest login makes room.
+  const [oldest] = own
+    .filter((one) => spec.parentId !== "" && one.spec?.parentId === spec.parentId)
+    .sort((a, b) => versionOf(a) - versionOf(b));
+  const isFull = own.length >= OWN_TOKENS_MAX || tokens.size - ended.length >= TOKENS_MAX;
+  if (isFull && oldest) tx.remove("accessToken", oldest);
+  else if (isFull)
     throw invalid(
       `a user has ${OWN_TOKENS_MAX} such tokens at most, and a swarm ${TOKENS_MAX}: revoke some with swarm token rm`,
     );
@@ -59,7 +67,35 @@ function addToken(
   tx.create("accessToken", make("AccessToken", { id, spec, digest, expiresAtMs, teamId }));
 }
 
-type TokenCall = "createAccessToken" | "listAccessTokens" | "removeAccessToken" | "getTokenHolder";
+function removeSubject(tx: Transaction, subject: string): void {
+  const bindings = [...tx.view.roleBinding.by("subject", subject)];
+  const tokens = [...tx.view.accessToken.all()].filter(
+    ({ spec }) => !spec?.grant && `user:${spec?.user}` === subject,
+  );
+  if (bindings.length + tokens.length === 0)
+    throw new SwarmError(
+      "not-found",
+      `${subject.replace(":", " ")} has no role and no login: see swarm access ls, and swarm token ls for programs`,
+    );
+  for (const one of bindings) tx.remove("roleBinding", one);
+  for (const one of tokens) tx.remove("accessToken", one);
+}
+
+/** A name means the user's only valid token that is not derived from another. */
+function removeToken(tx: Transaction, ref: string, nowMs: number): void {
+  const all = tx.view.accessToken;
+  const [only, other] = [...all.named(ref)].filter(
+    (one) => !one.spec?.parentId && isValid(one, all, nowMs),
+  );
+  tx.remove("accessToken", all.get(ref) ?? (only && !other ? only : all.resolve(ref)));
+}
+
+type TokenCall =
+  | "removeSubject"
+  | "createAccessToken"
+  | "listAccessTokens"
+  | "removeAccessToken"
+  | "getTokenHolder";
 
 /** The calls on tokens. None of them returns a digest, or a token that has ended. */
 export function accessTokenApi(modules: ControlModules): Pick<ControlApi, TokenCall> {
@@ -67,7 +103,11 @@ export function accessTokenApi(modules: ControlModules): Pick<ControlApi, TokenC
   return {
     createAccessToken: async (request, call) => {
       const id = newId(random);
-      await store.update((tx) => addToken(tx, request, id, clock.now()), call);
+      await store.update((tx) => {
+        const { spec, binds: grant } = request;
+        addToken(tx, request, id, clock.now());
+        if (grant) setBinding(tx, { subject: `user:${spec?.user}`, grant }, newId(random));
+      }, call);
       return { token: redactAccessToken(store.view.accessToken.resolve(id)) };
     },
     listAccessTokens: async ({ consistency }, call) => {
@@ -76,7 +116,11 @@ export function accessTokenApi(modules: ControlModules): Pick<ControlApi, TokenC
       return { tokens: valid.map(redactAccessToken) };
     },
     removeAccessToken: async ({ ref }, call) => {
-      await store.update((tx) => tx.remove("accessToken", tx.view.accessToken.resolve(ref)), call);
+      await store.update((tx) => removeToken(tx, ref, clock.now()), call);
+      return {};
+    },
+    removeSubject: async ({ subject }, call) => {
+      await store.update((tx) => removeSubject(tx, subject), call);
       return {};
     },
     getTokenHolder: async ({ digest, consistency }, call) => {

@@ -50,7 +50,7 @@ const TOKEN_SECRET_BYTES = 16;
 const TOKEN_SECRET_DIGITS = 25;
 
 /** The one cluster object. */
-function clusterOf(view: StoreView): Cluster {
+export function clusterOf(view: StoreView): Cluster {
   for (const cluster of view.cluster.named(CLUSTER_NAME)) return cluster;
   throw new SwarmError("not-found", "cluster default not found");
 }

@@ -1,5 +1,6 @@
 import { make } from "../../proto/codec.ts";
 import type { ControlApi } from "../../proto/generated.ts";
+import { accessPortApi } from "./access-port.ts";
 import { accessTokenApi } from "./access-tokens.ts";
 import { changeApi } from "./changes.ts";
 import { clusterApi } from "./clusters.ts";
@@ -51,6 +52,7 @@ export function openControl({
     ...clusterApi(modules),
     ...joinTokenApi(modules),
     ...teamApi(modules),
+    ...accessPortApi(modules),
     ...accessTokenApi(modules),
     ...receiverApi(modules),
     listKeptImages: async ({ consistency }, call) => ({

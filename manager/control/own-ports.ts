@@ -1,5 +1,6 @@
 import { DEFAULTS } from "../../lib/defaults.ts";
 import { splitHostPort } from "../../lib/host-port.ts";
+import { accessAddresses } from "../../model/access.ts";
 import { PortProtocol, type ServiceSpec } from "../../proto/generated.ts";
 import type { RaftStatus } from "../../raft/index.ts";
 import type { StoreView } from "../store/tables.ts";
@@ -25,6 +26,11 @@ function usesOf(view: StoreView, members: Members): ReadonlyMap<string, string> 
   return uses.set(keyOf(UDP, vxlanPort), "overlay networks use it");
 }
 
+/** What the swarm uses a TCP port for, other than as its access port. */
+export function swarmUseOf(view: StoreView, members: Members, port: number): string | undefined {
+  return usesOf(view, members).get(keyOf(PortProtocol.TCP, port));
+}
+
 /**
  * Refuses to publish a port of the swarm itself: its clients would reach the service instead. A service may keep a port
  * that its stored spec, `before`, has.
@@ -38,7 +44,11 @@ export function checkOwnPorts(
 ): void {
   const ports = spec.endpoint?.ports.filter(({ publishedPort }) => publishedPort !== 0) ?? [];
   if (ports.length === 0) return;
-  const uses = usesOf(view, members);
+  const uses = new Map(usesOf(view, members));
+  const [cluster] = view.cluster.all();
+  if (cluster?.accessPort)
+    for (const { port } of accessAddresses(cluster.accessPort.port, members, view.node).values())
+      uses.set(keyOf(PortProtocol.TCP, port), "it is the managers' access port");
   const kept = new Set(
     before?.endpoint?.ports.map((old) => keyOf(old.protocol, old.publishedPort)),
   );

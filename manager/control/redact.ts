@@ -66,6 +66,7 @@ export function redactCluster(cluster: Cluster): Cluster {
     ...cluster,
     spec: spec && { ...spec, ca: ca ?? null },
     rootCa: rootCa && { ...rootCa, caKey: "", rootRotation: rotation ?? null },
+    accessPort: cluster.accessPort && { ...cluster.accessPort, key: "" },
     networkBootstrapKeys: [],
     unlockKey: NO_BYTES,
   };

@@ -56,7 +56,7 @@ function removeTeam(tx: Transaction, name: string): void {
 }
 
 /** A subject has one role in each team, so a new one replaces the old. An empty role removes the binding. */
-function setBinding(tx: Transaction, spec: RoleBindingSpec, id: string): void {
+export function setBinding(tx: Transaction, spec: RoleBindingSpec, id: string): void {
   const { subject, grant } = spec;
   if (!grant || !SUBJECT.test(subject))
     throw invalid(

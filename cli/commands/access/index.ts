@@ -1,0 +1,10 @@
+import type { SwarmCommand } from "../../command.ts";
+import type { Context } from "../../context.ts";
+import { addPortCommands } from "./port.ts";
+import { addRoleCommands } from "./roles.ts";
+
+/** `swarm access …`. */
+export function addAccessCommands(access: SwarmCommand, context: Context): void {
+  addPortCommands(access, context);
+  addRoleCommands(access, context);
+}

@@ -1,0 +1,50 @@
+import { humanDuration } from "../../lib/ago.ts";
+import type { AccessToken, Grant, RoleBinding } from "../../lib/docker-api/access-types.ts";
+import { OBJECT, type Listing, type Row } from "./listing.ts";
+
+const ALL_TEAMS = "(all)";
+
+/** `access ls`. */
+export const BINDING_LISTING: Listing<RoleBinding> = {
+  table: "{{.Name}}\t{{.Kind}}\t{{.Role}}\t{{.Team}}",
+  headers: { Name: "NAME", Kind: "KIND", Role: "ROLE", Team: "TEAM" },
+  quiet: "{{.Name}}",
+  wide: {},
+};
+
+/** A row of {@link BINDING_LISTING}. */
+export function bindingRow(binding: RoleBinding): Row {
+  const { User, Group, Role, Team = ALL_TEAMS } = binding;
+  return { [OBJECT]: binding, Name: User ?? Group, Kind: User ? "user" : "group", Role, Team };
+}
+
+/** `token ls`. */
+export const TOKEN_LISTING: Listing<AccessToken> = {
+  table: "{{.ID}}\t{{.Name}}\t{{.Purpose}}\t{{.Role}}\t{{.Team}}\t{{.Expires}}",
+  headers: {
+    ID: "ID",
+    Name: "NAME",
+    Purpose: "PURPOSE",
+    Role: "ROLE",
+    Team: "TEAM",
+    Expires: "EXPIRES",
+  },
+  quiet: "{{.ID}}",
+  wide: { CREATED: (token) => token.CreatedAt, PARENT: (token) => token.ParentID ?? "" },
+};
+
+/** A row of {@link TOKEN_LISTING}. */
+export function tokenRow(token: AccessToken, now: number): Row {
+  const { ID, Name, Purpose, Role = "", Team = Role && ALL_TEAMS, ExpiresAt } = token;
+  return { [OBJECT]: token, ID, Name, Purpose, Role, Team, Expires: expiryText(ExpiresAt, now) };
+}
+
+/** `in 4 weeks`. */
+export function expiryText(time: string, now: number): string {
+  return `in ${humanDuration(Date.parse(time) - now).toLowerCase()}`;
+}
+
+/** `operator in team web`. */
+export function grantText({ Role, Team }: Pick<Grant, "Team"> & { readonly Role: string }): string {
+  return `${Role} in ${Team ? `team ${Team}` : "the whole swarm"}`;
+}

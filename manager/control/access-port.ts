@@ -1,0 +1,134 @@
+/** The setting that makes every manager serve the API over TLS. */
+import { createHash, type X509Certificate } from "node:crypto";
+import { isIP } from "node:net";
+import { normalizePem, parseBundle } from "../../ca/root.ts";
+import { parseKey } from "../../ca/x509.ts";
+import { isHostName } from "../../lib/host-name.ts";
+import {
+  DYNAMIC_PORT_MAX,
+  DYNAMIC_PORT_MIN,
+  hostPortText,
+  PORT_MAX,
+  type HostPort,
+} from "../../lib/host-port.ts";
+import { newId } from "../../lib/ids.ts";
+import { accessAddresses } from "../../model/access.ts";
+import { make } from "../../proto/codec.ts";
+import { PortProtocol, type AccessPort, type ControlApi } from "../../proto/generated.ts";
+import type { StoreView } from "../store/tables.ts";
+import { clusterOf } from "./clusters.ts";
+import { readView, type ControlModules } from "./context.ts";
+import { swarmUseOf } from "./own-ports.ts";
+import { redactCluster } from "./redact.ts";
+import { invalid } from "./validate/check.ts";
+
+const NAMES_MAX = 8;
+
+function covers(certificate: X509Certificate | undefined, host: string): boolean {
+  return Boolean(
+    isIP(host) ? certificate?.checkIP(host) : certificate?.checkHost(host, { subject: "never" }),
+  );
+}
+
+/** The names and the managers' addresses for which the port's certificate is valid. */
+function clientAddresses(
+  { port, names, certificate }: AccessPort,
+  managers: Iterable<HostPort>,
+): readonly string[] {
+  const [own] = certificate === "" ? [] : parseBundle(certificate);
+  const all = [...names.map((host) => ({ host, port })), ...managers];
+  return [...new Set(all.filter(({ host }) => !own || covers(own, host)).map(hostPortText))];
+}
+
+/** Empty unless `chain` ends with a root. */
+function pinOf(chain: string): string {
+  const last = parseBundle(chain).at(-1);
+  return last && last.issuer === last.subject
+    ? createHash("sha256").update(last.raw).digest("hex")
+    : "";
+}
+
+/** Returns only the certificates, since their file may also contain the key. */
+function checkedChain({ certificate, key, names }: AccessPort, nowMs: number): string {
+  if (certificate === "" && key === "") return "";
+  if (certificate === "" || key === "") throw invalid("give both --cert and --key, or neither");
+  const [leaf] = parseBundle(certificate);
+  const parsed = parseKey(key);
+  // Comparing keys of different types would leave an error in OpenSSL's queue.
+  if (
+    !leaf ||
+    leaf.publicKey.asymmetricKeyType !== parsed.asymmetricKeyType ||
+    !leaf.checkPrivateKey(parsed)
+  )
+    throw invalid("the key does not belong to the first certificate");
+  if (Date.parse(leaf.validTo) <= nowMs)
+    throw invalid(`the certificate expired on ${leaf.validTo}`);
+  const foreign = names.find((name) => !covers(leaf, name));
+  if (foreign !== undefined)
+    throw invalid(
+      `the certificate is not valid for ${foreign}: its alternative names are ${leaf.subjectAltName ?? "missing"}`,
+    );
+  return normalizePem(certificate);
+}
+
+function serviceUseOf(view: StoreView, port: number): string | undefined {
+  if (port >= DYNAMIC_PORT_MIN && port <= DYNAMIC_PORT_MAX)
+    return `ports ${DYNAMIC_PORT_MIN} to ${DYNAMIC_PORT_MAX} are assigned to services`;
+  const service = [...view.service.all()].find(({ spec }) =>
+    spec?.endpoint?.ports.some(
+      (one) => one.publishedPort === port && one.protocol === PortProtocol.TCP,
+    ),
+  );
+  return service && `service ${service.spec?.annotations?.name} publishes it`;
+}
+
+function checked(
+  asked: AccessPort,
+  view: StoreView,
+  { raft, clock, random }: ControlModules,
+): AccessPort {
+  const { members } = raft.status();
+  const managers = [...accessAddresses(asked.port, members, view.node).values()];
+  for (const { port } of managers) {
+    if (port < 1 || port > PORT_MAX) throw invalid(`a port is between 1 and ${PORT_MAX}`);
+    const use = swarmUseOf(view, members, port) ?? serviceUseOf(view, port);
+    if (use) throw invalid(`port ${port} cannot be opened: ${use}. Choose another with --port`);
+  }
+  if (asked.names.length > NAMES_MAX) throw invalid(`give ${NAMES_MAX} names at most`);
+  const bad = asked.names.find((name) => !isHostName(name));
+  if (bad !== undefined)
+    throw invalid(`invalid name "${bad}": use a DNS name or an IP address, without a port`);
+  const setting = { ...asked, id: newId(random), certificate: checkedChain(asked, clock.now()) };
+  if (clientAddresses(setting, managers).length === 0)
+    throw invalid(
+      "the certificate is valid for no manager's address: give one of its names with --name",
+    );
+  return setting;
+}
+
+/** The calls on the access port. None of them returns its key. */
+export function accessPortApi(
+  modules: ControlModules,
+): Pick<ControlApi, "setAccessPort" | "getAccessPort"> {
+  return {
+    setAccessPort: async ({ setting }, call) => {
+      await modules.store.update((tx) => {
+        const accessPort = setting && checked(setting, tx.view, modules);
+        tx.update("cluster", { ...clusterOf(tx.view), accessPort });
+      }, call);
+      return {};
+    },
+    getAccessPort: async ({ consistency }, call) => {
+      const view = await readView(modules, consistency, call);
+      const { accessPort: setting, rootCa } = redactCluster(clusterOf(view));
+      if (!setting) return make("GetAccessPortResponse");
+      const managers = accessAddresses(
+        setting.port,
+        modules.raft.status().members,
+        view.node,
+      ).values();
+      const pin = pinOf(setting.certificate || (rootCa?.caCert ?? ""));
+      return { setting, addresses: clientAddresses(setting, managers), pin };
+    },
+  };
+}
