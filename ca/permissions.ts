@@ -79,6 +79,7 @@ const TABLE: Readonly<Record<string, Permission>> = {
   "/skep.v1.Control/ListKeptImages": "manager",
   "/skep.v1.Control/CreateTeam": "manager",
   "/skep.v1.Control/ListTeams": "manager",
+  "/skep.v1.Control/SetQuota": "manager",
   "/skep.v1.Control/RemoveTeam": "manager",
   "/skep.v1.Control/SetRoleBinding": "manager",
   "/skep.v1.Control/ListRoleBindings": "manager",

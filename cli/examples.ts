@@ -107,6 +107,10 @@ const EXAMPLES: readonly Example[] = [
   ["swarm node rm machine3", "remove a node that is down"],
   ["swarm node update --label-add disk=ssd machine3", "label a node for placement constraints"],
   ["swarm node what-if --down machine2 machine3", "see which services survive without two nodes"],
+  ["swarm team create --memory 8GiB --ports 2 web", "create a team with a quota"],
+  ["swarm team ls", "show what each team uses"],
+  ["swarm team update --tasks 50 --memory none web", "set one limit, and remove another"],
+  ["swarm team rm web", "remove a team that owns nothing"],
   ["swarm notify add --name chat", "ask for a webhook's URL, and send findings there"],
   [
     "swarm notify add --heartbeat --name alive",

@@ -5,7 +5,7 @@ export const COMMAND_GROUPS: Readonly<Record<string, readonly string[]>> = {
   "Provide what applications need": ["network", "volume", "image", "secret", "config"],
   "See what is running": ["ps", "logs", "top", "dashboard", "info"],
   "Find problems": ["doctor", "task", "events", "history", "notify"],
-  "Share the swarm": ["access", "token"],
+  "Share the swarm": ["access", "team", "token"],
   "Maintain the swarm": ["update", "upgrade", "ca", "unlock", "unlock-key", "leave", "uninstall"],
   "Back up and recover": ["backup", "restore", "recover", "rejoin"],
   "Set up this client": ["context", "completion", "version"],

@@ -60,6 +60,9 @@ function addGroups(root: SwarmCommand, context: Context): void {
   root.laterGroup("node", "Manage nodes: the machines of the swarm", async (command) => {
     (await import("./commands/node/index.ts")).addNodeCommands(command, context);
   });
+  root.laterGroup("team", "Manage teams and their quotas", async (command) => {
+    (await import("./commands/team.ts")).addTeamCommands(command, context);
+  });
   root.laterGroup("notify", "Send the doctor's findings to webhooks", async (command) => {
     (await import("./commands/notify/index.ts")).addNotifyCommands(command, context);
   });

@@ -82,6 +82,7 @@ export type ErrorReason =
   | "no-such-object"
   | "node-is-manager"
   | "node-not-down"
+  | "quota-exceeded"
   /** The server, or its leader, does not know the route or the kind of request. */
   | "unknown-request"
   /** The request has timed out, and the node keeps working on it, as on a join. */

@@ -8,11 +8,28 @@ export const descriptor = JSON.parse(`{
    "nested": {
     "v1": {
      "nested": {
+      "ResourceAmount": {
+       "fields": {
+        "resource": {
+         "type": "string",
+         "id": 1
+        },
+        "amount": {
+         "type": "double",
+         "id": 2
+        }
+       }
+      },
       "TeamSpec": {
        "fields": {
         "annotations": {
          "type": "Annotations",
          "id": 1
+        },
+        "quota": {
+         "rule": "repeated",
+         "type": "ResourceAmount",
+         "id": 440
         }
        }
       },
@@ -29,6 +46,10 @@ export const descriptor = JSON.parse(`{
         "spec": {
          "type": "TeamSpec",
          "id": 3
+        },
+        "charges": {
+         "type": "uint64",
+         "id": 440
         }
        }
       },
@@ -1853,6 +1874,11 @@ export const descriptor = JSON.parse(`{
          "rule": "repeated",
          "type": "uint64",
          "id": 240
+        },
+        "quota": {
+         "rule": "repeated",
+         "type": "QuotaForecast",
+         "id": 440
         }
        }
       },
@@ -3056,6 +3082,10 @@ export const descriptor = JSON.parse(`{
         "consistency": {
          "type": "ReadConsistency",
          "id": 1
+        },
+        "withUsage": {
+         "type": "bool",
+         "id": 440
         }
        }
       },
@@ -3065,6 +3095,60 @@ export const descriptor = JSON.parse(`{
          "rule": "repeated",
          "type": "Team",
          "id": 1
+        },
+        "usage": {
+         "rule": "repeated",
+         "type": "TeamUsage",
+         "id": 440
+        }
+       }
+      },
+      "TeamUsage": {
+       "fields": {
+        "used": {
+         "rule": "repeated",
+         "type": "ResourceAmount",
+         "id": 1
+        }
+       }
+      },
+      "SetQuotaRequest": {
+       "fields": {
+        "name": {
+         "type": "string",
+         "id": 1
+        },
+        "limits": {
+         "rule": "repeated",
+         "type": "ResourceAmount",
+         "id": 2
+        }
+       }
+      },
+      "SetQuotaResponse": {
+       "fields": {}
+      },
+      "QuotaForecast": {
+       "fields": {
+        "team": {
+         "type": "string",
+         "id": 1
+        },
+        "resource": {
+         "type": "string",
+         "id": 2
+        },
+        "limit": {
+         "type": "double",
+         "id": 3
+        },
+        "used": {
+         "type": "double",
+         "id": 4
+        },
+        "added": {
+         "type": "double",
+         "id": 5
         }
        }
       },
@@ -3649,6 +3733,10 @@ export const descriptor = JSON.parse(`{
         "ListTeams": {
          "requestType": "ListTeamsRequest",
          "responseType": "ListTeamsResponse"
+        },
+        "SetQuota": {
+         "requestType": "SetQuotaRequest",
+         "responseType": "SetQuotaResponse"
         },
         "RemoveTeam": {
          "requestType": "RemoveTeamRequest",

@@ -449,8 +449,16 @@ export const CsiNodeServiceCapabilityRpcType = {
 } as const;
 export type CsiNodeServiceCapabilityRpcType = (typeof CsiNodeServiceCapabilityRpcType)[keyof typeof CsiNodeServiceCapabilityRpcType];
 
+export interface ResourceAmount {
+  /** cpus (in nano-CPUs), memory (in bytes), tasks or ports. */
+  readonly resource: string;
+  readonly amount: number;
+}
+
 export interface TeamSpec {
   readonly annotations: Annotations | null;
+  /** A resource that is not listed has no limit. */
+  readonly quota: readonly ResourceAmount[];
 }
 
 /** It owns the objects that have its name in the label `skep.team`. */
@@ -458,6 +466,8 @@ export interface Team {
   readonly id: string;
   readonly meta: Meta | null;
   readonly spec: TeamSpec | null;
+  /** Counts the changes that took more of its quota (manager/store/quota.ts). */
+  readonly charges: number;
 }
 
 /** A role in one team, or in the whole swarm. */
@@ -1156,7 +1166,7 @@ export interface PlanServiceRequest {
   /** The service to be updated; empty = the spec is for a new service. */
   readonly id: string;
   readonly spec: ServiceSpec | null;
-  /** Only validates the spec; the response is empty. */
+  /** Only validates the spec; the response has only the quota. */
   readonly checkOnly: boolean;
   /** As in CreateServiceRequest, for a new service. */
   readonly imported: Imported | null;
@@ -1175,6 +1185,7 @@ export interface PlanServiceResponse {
   readonly explanation: string;
   /** The slots that would start without the data of their local volumes. */
   readonly withoutData: readonly number[];
+  readonly quota: readonly QuotaForecast[];
 }
 
 export interface ExplainScaleRequest {
@@ -1714,10 +1725,34 @@ export interface CreateTeamResponse {
 
 export interface ListTeamsRequest {
   readonly consistency: ReadConsistency;
+  readonly withUsage: boolean;
 }
 
 export interface ListTeamsResponse {
   readonly teams: readonly Team[];
+  /** In the order of the teams. */
+  readonly usage: readonly TeamUsage[];
+}
+
+export interface TeamUsage {
+  readonly used: readonly ResourceAmount[];
+}
+
+export interface SetQuotaRequest {
+  readonly name: string;
+  /** A negative amount removes the limit. Other resources keep theirs. */
+  readonly limits: readonly ResourceAmount[];
+}
+
+export interface SetQuotaResponse {}
+
+/** What a change of a service does to a limited resource of its team. */
+export interface QuotaForecast {
+  readonly team: string;
+  readonly resource: string;
+  readonly limit: number;
+  readonly used: number;
+  readonly added: number;
 }
 
 /** Also removes its role bindings and tokens. Refused while it owns objects. */
@@ -4360,6 +4395,7 @@ export interface CsiNodeGetInfoResponse {
 
 /** Every message by its name. */
 export interface Messages {
+  ResourceAmount: ResourceAmount;
   TeamSpec: TeamSpec;
   Team: Team;
   RoleGrant: RoleGrant;
@@ -4555,6 +4591,10 @@ export interface Messages {
   CreateTeamResponse: CreateTeamResponse;
   ListTeamsRequest: ListTeamsRequest;
   ListTeamsResponse: ListTeamsResponse;
+  TeamUsage: TeamUsage;
+  SetQuotaRequest: SetQuotaRequest;
+  SetQuotaResponse: SetQuotaResponse;
+  QuotaForecast: QuotaForecast;
   RemoveTeamRequest: RemoveTeamRequest;
   RemoveTeamResponse: RemoveTeamResponse;
   SetRoleBindingRequest: SetRoleBindingRequest;
@@ -4984,6 +5024,7 @@ export interface ControlApi {
   listKeptImages(request: ListKeptImagesRequest, call: Call): Promise<ListKeptImagesResponse>;
   createTeam(request: CreateTeamRequest, call: Call): Promise<CreateTeamResponse>;
   listTeams(request: ListTeamsRequest, call: Call): Promise<ListTeamsResponse>;
+  setQuota(request: SetQuotaRequest, call: Call): Promise<SetQuotaResponse>;
   removeTeam(request: RemoveTeamRequest, call: Call): Promise<RemoveTeamResponse>;
   setRoleBinding(request: SetRoleBindingRequest, call: Call): Promise<SetRoleBindingResponse>;
   listRoleBindings(request: ListRoleBindingsRequest, call: Call): Promise<ListRoleBindingsResponse>;
@@ -5065,6 +5106,7 @@ export const ControlService: RpcService<ControlApi> = {
     listKeptImages: method("skep.v1.Control/ListKeptImages", "ListKeptImagesRequest", "ListKeptImagesResponse", false, false),
     createTeam: method("skep.v1.Control/CreateTeam", "CreateTeamRequest", "CreateTeamResponse", false, false),
     listTeams: method("skep.v1.Control/ListTeams", "ListTeamsRequest", "ListTeamsResponse", false, false),
+    setQuota: method("skep.v1.Control/SetQuota", "SetQuotaRequest", "SetQuotaResponse", false, false),
     removeTeam: method("skep.v1.Control/RemoveTeam", "RemoveTeamRequest", "RemoveTeamResponse", false, false),
     setRoleBinding: method("skep.v1.Control/SetRoleBinding", "SetRoleBindingRequest", "SetRoleBindingResponse", false, false),
     listRoleBindings: method("skep.v1.Control/ListRoleBindings", "ListRoleBindingsRequest", "ListRoleBindingsResponse", false, false),

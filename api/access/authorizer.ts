@@ -201,7 +201,7 @@ export class Authorizer {
       throw new RequestError(403, `${name} has no role ${where}: ${await this.#askAdmin()}`);
     if (team === "" || grants.some((grant) => grant.team === team)) return person;
     const { teams } = await this.#control().listTeams(
-      { consistency: ReadConsistency.LOCAL },
+      { consistency: ReadConsistency.LOCAL, withUsage: false },
       this.#call(),
     );
     if (teams.some(({ spec }) => spec?.annotations?.name === team)) return person;

@@ -1,28 +1,58 @@
 import { assert } from "../../lib/assert.ts";
 import type * as Json from "../../lib/docker-api/access-types.ts";
+import {
+  parseAmount,
+  QUOTA_RESOURCES,
+  type QuotaRequest,
+  type QuotaUse,
+} from "../../lib/docker-api/quotas.ts";
 import { make } from "../../proto/codec.ts";
-import type { Team } from "../../proto/generated.ts";
+import type { ResourceAmount, Team } from "../../proto/generated.ts";
+import { badRequest } from "../request-error.ts";
 import { empty, json, type Handlers } from "../route.ts";
 import { metaJson } from "../translate/common.ts";
 
-function teamJson({ id, meta, spec }: Team): Json.Team {
-  return { ID: id, ...metaJson(meta), Name: spec?.annotations?.name ?? "" };
+function teamJson({ id, meta, spec }: Team, used: readonly ResourceAmount[] = []): Json.Team {
+  const Quota = QUOTA_RESOURCES.map((Resource): QuotaUse => {
+    const amountIn = (all: typeof used = []): number | undefined =>
+      all.find(({ resource }) => resource === Resource)?.amount;
+    return { Resource, Used: amountIn(used) ?? 0, Limit: amountIn(spec?.quota) };
+  });
+  return { ID: id, ...metaJson(meta), Name: spec?.annotations?.name ?? "", Quota };
+}
+
+/** The limits that a request names; -1 for `none`. */
+function readQuota(given: QuotaRequest = {}): readonly ResourceAmount[] {
+  return QUOTA_RESOURCES.flatMap((resource) => {
+    const text = given[resource];
+    return text ? { resource, amount: text === "none" ? -1 : parseAmount(resource, text) } : [];
+  });
 }
 
 export const teamRoutes = {
   "GET /skep/v1/teams": async (request) => {
     const { consistency, call, person } = request;
-    const { teams } = await request.control().listTeams({ consistency }, call);
+    const { teams, usage } = await request
+      .control()
+      .listTeams({ consistency, withUsage: true }, call);
     const isShown = ({ Name }: Json.Team): boolean =>
       person.label === "" || (person.grants ?? []).some(({ team }) => team === "" || team === Name);
-    return json(teams.map(teamJson).filter(isShown));
+    return json(teams.map((team, at) => teamJson(team, usage[at]?.used)).filter(isShown));
   },
 
   "POST /skep/v1/teams": async (request, { body }) => {
-    const spec = make("TeamSpec", { annotations: { name: body.Name, labels: {} } });
+    const quota = readQuota(body.Quota).filter(({ amount }) => amount >= 0);
+    const spec = make("TeamSpec", { annotations: { name: body.Name, labels: {} }, quota });
     const { team } = await request.control().createTeam({ spec }, request.call);
     assert(team, "a response to createTeam has a team");
     return json(teamJson(team));
+  },
+
+  "POST /skep/v1/teams/:name/quota": async (request, { name, body }) => {
+    const limits = readQuota(body);
+    if (limits.length === 0) throw badRequest(`name a limit: ${QUOTA_RESOURCES.join(", ")}`);
+    await request.control().setQuota({ name, limits }, request.call);
+    return empty();
   },
 
   "DELETE /skep/v1/teams/:name": async (request, { name }) => {

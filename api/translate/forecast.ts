@@ -1,3 +1,4 @@
+import type { QuotaChange, QuotaResource } from "../../lib/docker-api/quotas.ts";
 import type * as Skep from "../../lib/docker-api/skep-types.ts";
 import type {
   ExplainTaskResponse,
@@ -49,6 +50,15 @@ export function planJson(answer: PlanServiceResponse): Skep.ServicePlan {
     Removed: answer.removed,
     Waiting: answer.waiting,
     Explanation: answer.explanation,
+    Quota: some(
+      answer.quota.map((one): QuotaChange => ({
+        Team: one.team,
+        Resource: one.resource as QuotaResource,
+        Limit: one.limit,
+        Used: one.used,
+        Added: one.added,
+      })),
+    ),
     WithoutData: some(answer.withoutData),
   };
 }

@@ -41,6 +41,8 @@ export async function readCandidates(
       const tokens = await send(api, "GET /skep/v1/join-tokens");
       return tokens.map(({ ID, Name, Role }) => ({ word: Name ?? ID, about: Role }));
     }
+    case "team":
+      return (await send(api, "GET /skep/v1/teams")).map(({ Name }) => ({ word: Name, about: "" }));
     case "receiver": {
       const all = await send(api, "GET /skep/v1/receivers");
       return all.map(({ ID, Name, Host }) => ({ word: Name ?? ID, about: Host }));

@@ -15,6 +15,7 @@ export type NameKind =
   | "join-token"
   | "network"
   | "node"
+  | "team"
   | "receiver"
   | "secret"
   | "service"
@@ -45,6 +46,7 @@ const KINDS_BY_NOUN: Readonly<Record<string, NameKind>> = {
   "JOIN-TOKEN": "join-token",
   NETWORK: "network",
   NODE: "node",
+  TEAM: "team",
   RECEIVER: "receiver",
   SECRET: "secret",
   SERVICE: "service",

@@ -1,4 +1,5 @@
 import { send, type Api } from "../../client/api.ts";
+import { quotaLines } from "../../lib/docker-api/quotas.ts";
 import type { Context } from "../context.ts";
 import { planText } from "../render/forecast-text.ts";
 import type { ServiceSpec } from "../../lib/docker-api/service-types.ts";
@@ -12,4 +13,5 @@ export async function printPlan(
 ): Promise<void> {
   const plan = await send(api, "POST /skep/v1/services/plan", { query: { id }, body: spec });
   context.out.write(planText(plan));
+  for (const line of quotaLines(plan.Quota)) context.out.write(`${line}\n`);
 }

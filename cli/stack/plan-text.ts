@@ -2,6 +2,7 @@ import { hostAccessLines } from "../../client/stack/host-access.ts";
 import { shortImage } from "../../client/views/service-changes.ts";
 import { changeText } from "../../client/views/spec-changes.ts";
 import { PROCESS_IMAGE } from "../../lib/docker-api/image.ts";
+import { quotaLines } from "../../lib/docker-api/quotas.ts";
 import type { Resources, ServiceSpec } from "../../lib/docker-api/service-types.ts";
 import type { ServicePlan } from "../../lib/docker-api/skep-types.ts";
 import type { ObjectChange, ServiceChange, StackPlan } from "../../lib/docker-api/stack-types.ts";
@@ -172,6 +173,7 @@ export function planText({ Objects, Services, Removed, LeftOver }: StackPlan): s
   return [
     ...Objects.map(objectLine),
     ...Services.flatMap(serviceLines),
+    ...quotaLines(Services.flatMap(({ Tasks }) => Tasks.Quota ?? [])),
     ...Removed.map((name) => `- service ${name}`),
     ...LeftOver.map((name) => `  service ${name} is not in the files; --prune removes it`),
     ...(surges.filter(({ tasks }) => tasks > 0).length > 1 ? [extra] : []),

@@ -1,3 +1,4 @@
+import { checkQuota } from "../../lib/docker-api/quotas.ts";
 import { Problems } from "../compose/problems.ts";
 import { isSwarmError, type ErrorCode } from "../../lib/errors.ts";
 import type { Limit } from "../../lib/limit.ts";
@@ -58,4 +59,5 @@ export async function validate(work: Work, prepared: Prepared, limit: Limit): Pr
     refuse("service", services[at]?.name ?? "", error.message);
   }
   problems.throwErrors();
+  checkQuota(results.flatMap((one) => (one.status === "fulfilled" && one.value?.Quota) || []));
 }

@@ -1,6 +1,7 @@
 import type { JSX } from "preact";
 import { hostAccessLines } from "../../client/stack/host-access.ts";
 import { shortImage } from "../../client/views/service-changes.ts";
+import { quotaLines } from "../../lib/docker-api/quotas.ts";
 import type { ServiceChange, StackPlan } from "../../lib/docker-api/stack-types.ts";
 import { counted } from "../core/text.ts";
 
@@ -48,6 +49,10 @@ export function PlanDiff({ plan }: { readonly plan: StackPlan }): JSX.Element {
       Action === "create" ? ["+", `${Kind} ${Name}`] : ["~", `${Kind} ${Name}: other content`],
     ),
     ...plan.Services.flatMap(serviceLines),
+    ...quotaLines(plan.Services.flatMap(({ Tasks }) => Tasks.Quota ?? [])).map((text): Line => [
+      "",
+      text,
+    ]),
     ...plan.Removed.map((name): Line => ["-", `service ${name}`]),
     ...plan.LeftOver.map((name): Line => ["", `service ${name} is not in the files, and stays`]),
   ];

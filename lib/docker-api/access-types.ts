@@ -1,13 +1,16 @@
 /** The JSON of the routes for teams, role bindings and tokens. */
 import type { Role } from "../routes/route.ts";
 import type { Stored } from "./base-types.ts";
+import type { QuotaRequest, QuotaUse } from "./quotas.ts";
 
 export interface TeamRequest {
   readonly Name: string;
+  readonly Quota?: QuotaRequest;
 }
 
 export interface Team extends Stored {
   readonly Name: string;
+  readonly Quota: readonly QuotaUse[];
 }
 
 export interface Grant {

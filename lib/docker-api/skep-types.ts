@@ -1,4 +1,5 @@
 import type { Grant } from "./access-types.ts";
+import type { QuotaChange } from "./quotas.ts";
 import type { ServiceSpec } from "./service-types.ts";
 import type { Labels, LostAddress, NodeCondition, NodeSpec, Stored } from "./types.ts";
 import type { FindingCode } from "./finding-codes.ts";
@@ -125,6 +126,8 @@ export interface ServicePlan {
   readonly Explanation: string;
   /** The slots that would start without the data of their local volumes. */
   readonly WithoutData?: readonly number[];
+  /** Absent unless the service's team has a quota. */
+  readonly Quota?: readonly QuotaChange[];
 }
 
 /** Response of `GET /skep/v1/nodes/what-if`. */

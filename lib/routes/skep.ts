@@ -2,6 +2,7 @@
 import type * as Access from "../docker-api/access-types.ts";
 import type * as Data from "../docker-api/data-types.ts";
 import type { Receiver } from "../docker-api/notify-types.ts";
+import type { QuotaRequest } from "../docker-api/quotas.ts";
 import type * as Ask from "../docker-api/request-types.ts";
 import type { ServiceRequest } from "../docker-api/service-types.ts";
 import type * as Skep from "../docker-api/skep-types.ts";
@@ -210,6 +211,8 @@ export const SKEP_ROUTES = {
   "GET /skep/v1/teams": route<Get<readonly Access.Team[]>>(view("common"), "dashboard"),
   /** createTeam: Creates a team. */
   "POST /skep/v1/teams": route<Post<Access.TeamRequest, Access.Team>>(ADMIN, "dashboard", 201),
+  /** setQuota: Changes limits of a team. Its services keep running if they exceed them. */
+  "POST /skep/v1/teams/:name/quota": route<{ body: QuotaRequest }>(ADMIN, "dashboard", 204),
   /** removeTeam: Removes a team that owns nothing, with its role bindings and tokens. */
   "DELETE /skep/v1/teams/:name": route(ADMIN, "dashboard", 204),
 

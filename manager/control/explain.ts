@@ -31,6 +31,7 @@ import { isActive, NodeInfo } from "../scheduler/node-info.ts";
 import type { NodeSet } from "../scheduler/node-set.ts";
 import { Pace } from "../scheduler/pace.ts";
 import { judge, smallestChange, type NodeFit } from "../scheduler/verdict.ts";
+import { planQuota } from "../store/quota.ts";
 import type { ControlModules } from "./context.ts";
 import { keepsQuorum } from "./manager-status.ts";
 import { checkReferences } from "./service-references.ts";
@@ -171,7 +172,14 @@ async function planService(
         spec: withUserScale(spec, null).spec,
         imported: checkImported(request.imported, spec, store.view),
       });
-  if (!nodes) return make("PlanServiceResponse");
+  const quota = planQuota(store.view, planned.spec, stored?.spec ?? null).map((one) => ({
+    team: one.Team,
+    resource: one.Resource,
+    limit: one.Limit,
+    used: one.Used,
+    added: one.Added,
+  }));
+  if (!nodes) return make("PlanServiceResponse", { quota });
   const present = [...store.view.task.by("service", planned.id)].filter(isActive);
   const isDirty = dirtyTest(planned, (id) => store.view.node.get(id));
   const run = planned.jobStatus?.jobIteration?.index;
@@ -188,7 +196,7 @@ async function planService(
   const forecast = await forecastService(service, nodes, options(modules));
   const { kept, replaced, removed, waiting, explanation, leaving: withoutData } = forecast;
   const placements = sharesOf(nodes, forecast);
-  return { placements, kept, replaced, removed, waiting, explanation, withoutData };
+  return { placements, kept, replaced, removed, waiting, explanation, withoutData, quota };
 }
 
 /** Forecasts which services would survive the loss of nodes. */

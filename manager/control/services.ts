@@ -1,5 +1,6 @@
 import { isSwarmError } from "../../lib/errors.ts";
 import { newId } from "../../lib/ids.ts";
+import { Limit } from "../../lib/limit.ts";
 import { readTraceparent } from "../../lib/tracer.ts";
 import type { Call } from "../../proto/call.ts";
 import { make } from "../../proto/codec.ts";
@@ -25,6 +26,7 @@ import {
 } from "../../proto/generated.ts";
 import { plainEndpoint } from "../../model/endpoint.ts";
 import { askerOf } from "../store/asker.ts";
+import { chargeQuota, limitedTeam } from "../store/quota.ts";
 import type { StoreView } from "../store/tables.ts";
 import type { Transaction } from "../store/transaction.ts";
 import { checkVersion, readView, type ControlModules } from "./context.ts";
@@ -116,6 +118,7 @@ async function createService(
       traceparent: traceparentOf(call),
       imported: checkImported(request.imported, spec, tx.view),
     });
+    chargeQuota(tx, spec, null);
     tx.create("service", service);
     return service;
   };
@@ -160,6 +163,8 @@ async function updateService(
       wanted.spec && checkReferences(tx.view, modules.raft.status(), wanted.spec, stored.id);
     const revisions = withRevision(stored, spec, { timeMs, askedBy: askerOf(call) }, tx.view);
     const service: Service = { ...wanted, spec, revisions, traceparent: traceparentOf(call) };
+    if (request.rollbackTo === 0 && request.rollback !== UpdateServiceRequestRollback.PREVIOUS)
+      chargeQuota(tx, spec, stored.spec);
     tx.update("service", service);
     return service;
   };
@@ -211,11 +216,21 @@ function listStatuses(
 
 /** The calls on services. */
 export function serviceApi(modules: ControlModules) {
+  // Concurrent changes under one quota conflict, and `store.update` repeats each only a few times.
+  const underQuota = new Limit(1);
+  const inTurn = <T>(
+    spec: ServiceSpec | null,
+    { signal }: Call,
+    write: () => Promise<T>,
+  ): Promise<T> =>
+    limitedTeam(modules.store.view, spec) ? underQuota.run(write, signal) : write();
   return {
     getService: (request, call) => getService(modules, request, call),
     listServices: (request, call) => listServices(modules, request, call),
-    createService: (request, call) => createService(modules, request, call),
-    updateService: (request, call) => updateService(modules, request, call),
+    createService: (request, call) =>
+      inTurn(request.spec, call, () => createService(modules, request, call)),
+    updateService: (request, call) =>
+      inTurn(request.spec, call, () => updateService(modules, request, call)),
     steerUpdate: (request, call) => steerUpdate(modules, request, call),
     removeService: (request, call) => removeService(modules, request, call),
     listServiceStatuses: async (request) => listStatuses(modules, request),

@@ -1,9 +1,11 @@
 /** Teams and role bindings. */
 import { TEAM_LABEL } from "../../lib/docker-api/labels.ts";
+import { QUOTA_RESOURCES } from "../../lib/docker-api/quotas.ts";
 import { SwarmError } from "../../lib/errors.ts";
 import { newId } from "../../lib/ids.ts";
 import { make } from "../../proto/codec.ts";
 import type { ControlApi, RoleBindingSpec, RoleGrant } from "../../proto/generated.ts";
+import { usageByTeam } from "../store/quota.ts";
 import type { StoreView } from "../store/tables.ts";
 import type { Transaction } from "../store/transaction.ts";
 import { readView, type ControlModules } from "./context.ts";
@@ -76,7 +78,13 @@ export function setBinding(tx: Transaction, spec: RoleBindingSpec, id: string): 
   tx.create("roleBinding", make("RoleBinding", { id, spec, teamId }));
 }
 
-type TeamCall = "createTeam" | "listTeams" | "removeTeam" | "setRoleBinding" | "listRoleBindings";
+type TeamCall =
+  | "createTeam"
+  | "listTeams"
+  | "setQuota"
+  | "removeTeam"
+  | "setRoleBinding"
+  | "listRoleBindings";
 
 /** The calls on teams and role bindings. */
 export function teamApi(modules: ControlModules): Pick<ControlApi, TeamCall> {
@@ -93,9 +101,30 @@ export function teamApi(modules: ControlModules): Pick<ControlApi, TeamCall> {
       await store.update((tx) => tx.create("team", team), call);
       return { team: store.view.team.get(team.id) ?? team };
     },
-    listTeams: async ({ consistency }, call) => ({
-      teams: [...(await readView(modules, consistency, call)).team.all()],
-    }),
+    listTeams: async ({ consistency, withUsage }, call) => {
+      const view = await readView(modules, consistency, call);
+      const teams = [...view.team.all()];
+      if (!withUsage) return { teams, usage: [] };
+      const usageOf = usageByTeam(view);
+      const usage = teams.map(({ spec }) => ({
+        used: Object.entries(usageOf(spec?.annotations?.name ?? "")).map(([resource, amount]) => ({
+          resource,
+          amount,
+        })),
+      }));
+      return { teams, usage };
+    },
+    setQuota: async ({ name, limits }, call) => {
+      await store.update((tx) => {
+        const team = tx.view.team.resolve(teamIdOf(tx.view, name));
+        const all = [...limits, ...(team.spec?.quota ?? [])];
+        const quota = QUOTA_RESOURCES.flatMap(
+          (one) => all.find(({ resource }) => resource === one) ?? [],
+        ).filter(({ amount }) => amount >= 0);
+        tx.update("team", { ...team, spec: make("TeamSpec", { ...team.spec, quota }) });
+      }, call);
+      return {};
+    },
     removeTeam: async ({ name }, call) => {
       await store.update((tx) => removeTeam(tx, name), call);
       return {};

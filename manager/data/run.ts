@@ -17,6 +17,7 @@ import {
   type Task,
   type TaskSpec,
 } from "../../proto/generated.ts";
+import { chargeQuota } from "../store/quota.ts";
 import type { StoreView } from "../store/tables.ts";
 import type { Client, DataModules } from "./modules.ts";
 import { withVolumesOf } from "./run-volumes.ts";
@@ -140,6 +141,7 @@ export async function runOnce(
         plain.task && slot > 0 ? withVolumesOf(plain.task, service, slot, tx.view) : plain.task;
       const spec = { ...plain, task };
       const fields = { id, spec, specVersion: { index: store.version }, isOneOff: true };
+      chargeQuota(tx, spec, null);
       tx.create("service", make("Service", { ...fields, endpoint: plainEndpoint(spec) }));
     },
     client,

@@ -133,6 +133,7 @@ const ANSWERS: Readonly<Record<string, unknown>> = {
   "DELETE /v1/volume-backups": { SkippedNodes: [] },
   "GET /v1/join-tokens": [TOKEN],
   "POST /v1/join-tokens": { ...TOKEN, Token: "SWMTKN" },
+  "GET /v1/teams": [{ ID: id("t1"), Name: "web", Quota: [], CreatedAt: TIME }],
   "GET /v1/receivers": [{ ID: id("r1"), Name: "chat", Host: "chat.test", CreatedAt: TIME }],
   "GET /v1/changes": { Changes: [CHANGE] },
   "GET /history": {

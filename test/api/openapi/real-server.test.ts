@@ -243,6 +243,10 @@ describe("the OpenAPI document and a real swarmd", () => {
     await call("POST /skep/v1/receivers/:id/test", { ref: "ops" });
     assertFilled(await call("GET /skep/v1/receivers"));
     await call("DELETE /skep/v1/receivers/:id", { ref: "ops" });
+    await call("POST /skep/v1/teams", { body: { Name: "limited", Quota: { tasks: "2" } } });
+    await call("POST /skep/v1/teams/:name/quota", { ref: "limited", body: { cpus: "1.5" } });
+    assertFilled(await call("GET /skep/v1/teams"));
+    await call("DELETE /skep/v1/teams/:name", { ref: "limited" });
     assertFilled((await call("GET /skep/v1/changes", { query: { verify: true } })).Changes);
     await call("GET /skep/v1/backup");
   });

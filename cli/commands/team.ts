@@ -1,0 +1,107 @@
+import { send } from "../../client/api.ts";
+import type { Team } from "../../lib/docker-api/access-types.ts";
+import { useText, type QuotaRequest } from "../../lib/docker-api/quotas.ts";
+import { SwarmError } from "../../lib/errors.ts";
+import { apiOf, type SwarmCommand } from "../command.ts";
+import type { Context } from "../context.ts";
+import { addFormatFlags } from "../flags/list.ts";
+import { textFlag } from "../flags/option.ts";
+import {
+  OBJECT,
+  renderListing,
+  type Listing,
+  type ListOptions,
+  type Row,
+} from "../render/listing.ts";
+import { forEachName } from "../verbs/each.ts";
+
+const LISTING: Listing<Team> = {
+  table: "{{.Name}}\t{{.CPUs}}\t{{.Memory}}\t{{.Tasks}}\t{{.Ports}}",
+  headers: {
+    ID: "ID",
+    Name: "NAME",
+    CPUs: "CPUS",
+    Memory: "MEMORY",
+    Tasks: "TASKS",
+    Ports: "PORTS",
+  },
+  quiet: "{{.Name}}",
+  wide: { CREATED: (team) => team.CreatedAt },
+};
+
+function rowOf(team: Team): Row {
+  const {
+    cpus = "",
+    memory = "",
+    tasks = "",
+    ports = "",
+  } = Object.fromEntries(team.Quota.map((use) => [use.Resource, useText(use)]));
+  return {
+    [OBJECT]: team,
+    ID: team.ID,
+    Name: team.Name,
+    CPUs: cpus,
+    Memory: memory,
+    Tasks: tasks,
+    Ports: ports,
+  };
+}
+
+function withQuotaFlags(parent: SwarmCommand, verb: string, description: string): SwarmCommand {
+  return parent
+    .command(verb)
+    .description(description)
+    .addOption(textFlag("cpus", "Quota of CPUs for all of the team's tasks, or none"))
+    .addOption(textFlag("memory", "Quota of memory, such as 8GiB, or none"))
+    .addOption(textFlag("tasks", "Quota of tasks, or none"))
+    .addOption(textFlag("ports", "Quota of published ports, or none")) as SwarmCommand;
+}
+
+function quotaOf({ cpus, memory, tasks, ports }: QuotaRequest): QuotaRequest {
+  if ([cpus, memory, tasks, ports].includes(""))
+    throw new SwarmError("invalid", "a quota is empty: give an amount, or none");
+  return { cpus, memory, tasks, ports };
+}
+
+/** `swarm team …`. */
+export function addTeamCommands(team: SwarmCommand, context: Context): void {
+  const create = withQuotaFlags(team, "create", "Create a team").argument("NAME");
+  create.action(async (Name: string, flags: QuotaRequest) => {
+    const body = { Name, Quota: quotaOf(flags) };
+    await send(await apiOf(create, context), "POST /skep/v1/teams", { body });
+    context.out.write(`${Name}\n`);
+  });
+
+  const ls = team.command("ls").alias("list") as SwarmCommand;
+  addFormatFlags(ls, "Only display names")
+    .description("List teams with their quotas and usage")
+    .action(async (flags: ListOptions) => {
+      const teams = await send(await apiOf(ls, context), "GET /skep/v1/teams");
+      context.out.write(renderListing(LISTING, teams.map(rowOf), flags));
+    });
+
+  const update = withQuotaFlags(team, "update", "Change a team's quotas").argument("TEAM");
+  update.action(async (name: string, flags: QuotaRequest) => {
+    const api = await apiOf(update, context);
+    await send(api, "POST /skep/v1/teams/:name/quota", { name, body: quotaOf(flags) });
+    const { Quota = [] } =
+      (await send(api, "GET /skep/v1/teams")).find(({ Name }) => Name === name) ?? {};
+    for (const use of Quota.filter(({ Used, Limit = Infinity }) => Used > Limit))
+      context.err.write(
+        `WARNING: ${use.Resource}: ${useText(use)}. The team's services keep running, and cannot grow.\n`,
+      );
+    context.out.write(`${name}\n`);
+  });
+
+  const rm = team.command("rm").alias("remove") as SwarmCommand;
+  rm.description("Remove teams that own nothing, with their role bindings and tokens")
+    .argument("TEAM")
+    .argument("[TEAM...]")
+    .action(async (first: string, rest: readonly string[]) => {
+      const api = await apiOf(rm, context);
+      await forEachName([first, ...rest], context, async (name) => {
+        await send(api, "DELETE /skep/v1/teams/:name", { name });
+        context.out.write(`${name}\n`);
+      });
+    });
+}

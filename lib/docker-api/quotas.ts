@@ -1,0 +1,86 @@
+/** Quotas of teams: their JSON, and how amounts are read and shown. */
+import { SwarmError } from "../errors.ts";
+import { formatBytes, parseBytes, parseCpus } from "../units.ts";
+
+export type QuotaResource = "cpus" | "memory" | "tasks" | "ports";
+
+/** Each value is an amount, such as `1.5`, `4GiB` or `20`, or `none` for no limit. An absent one stays as it is. */
+export type QuotaRequest = Partial<Record<QuotaResource, string>>;
+
+/** Amounts are nano-CPUs, bytes or counts. */
+export interface QuotaUse {
+  readonly Resource: QuotaResource;
+  readonly Used: number;
+  /** Absent if there is none. */
+  readonly Limit?: number;
+}
+
+/** What a change of a service does to a limited resource of its team. */
+export interface QuotaChange extends Required<QuotaUse> {
+  readonly Team: string;
+  /** Negative for a reduction. */
+  readonly Added: number;
+}
+
+export const QUOTA_RESOURCES: readonly QuotaResource[] = ["cpus", "memory", "tasks", "ports"];
+
+/** Throws `invalid`. */
+export function parseAmount(resource: QuotaResource, text: string): number {
+  if (resource === "cpus") return parseCpus(text);
+  if (resource === "memory") return parseBytes(text);
+  if (/^\d{1,9}$/.test(text)) return Number(text);
+  throw new SwarmError(
+    "invalid",
+    `invalid number of ${resource} "${text}": use a whole number, or none`,
+  );
+}
+
+/** The reverse of {@link parseAmount}. */
+export function amountText(resource: QuotaResource, amount: number): string {
+  return resource === "memory"
+    ? formatBytes(amount)
+    : String(resource === "cpus" ? amount / 1e9 : amount);
+}
+
+/** Such as `3 of 5`. */
+export function useText({ Resource, Used, Limit }: QuotaUse): string {
+  const used = amountText(Resource, Used);
+  if (Limit === undefined) return used;
+  return `${used} of ${amountText(Resource, Limit)}${Used > Limit ? " (exceeded)" : ""}`;
+}
+
+/** The sum of the changes for each team and resource. */
+export function totalChanges(changes: readonly QuotaChange[]): readonly QuotaChange[] {
+  const totals = new Map<string, QuotaChange>();
+  for (const change of changes) {
+    const key = `${change.Team}/${change.Resource}`;
+    totals.set(key, { ...change, Added: change.Added + (totals.get(key)?.Added ?? 0) });
+  }
+  return [...totals.values()];
+}
+
+/** For a plan: a line for each limited resource. */
+export function quotaLines(changes: readonly QuotaChange[] = []): readonly string[] {
+  return totalChanges(changes).map((one) => {
+    const after = useText({ ...one, Used: one.Used + one.Added });
+    return `quota of team ${one.Team}, ${one.Resource}: ${after} (now ${amountText(one.Resource, one.Used)})`;
+  });
+}
+
+/**
+ * Throws `failed-precondition` if the increases among `changes` do not fit together. Reductions are not set off against
+ * them, so the changes can be made in any order.
+ */
+export function checkQuota(changes: readonly QuotaChange[]): void {
+  const totals = totalChanges(changes.filter(({ Added }) => Added > 0));
+  const over = totals.find(({ Used, Added, Limit }) => Used + Added > Limit);
+  if (!over) return;
+  const { Team, Resource, Used, Added } = over;
+  throw new SwarmError(
+    "failed-precondition",
+    `team ${Team} would exceed its quota of ${Resource}: it uses ${useText(over)}, and this needs ` +
+      `${amountText(Resource, Added)} more. Scale down or remove something first, or ask an admin for: ` +
+      `swarm team update --${Resource} ${amountText(Resource, Used + Added)} ${Team}`,
+    { details: { reason: "quota-exceeded" } },
+  );
+}

@@ -1,0 +1,103 @@
+/** Quotas count what the specs of a team's services ask for, not their tasks. So replacements and the surge of an update are free. */
+import { TEAM_LABEL } from "../../lib/docker-api/labels.ts";
+import {
+  checkQuota,
+  QUOTA_RESOURCES,
+  type QuotaChange,
+  type QuotaResource,
+} from "../../lib/docker-api/quotas.ts";
+import { SwarmError } from "../../lib/errors.ts";
+import type { ServiceSpec, Team } from "../../proto/generated.ts";
+import type { StoreView } from "./tables.ts";
+import type { Transaction } from "./transaction.ts";
+
+type Amounts = Record<QuotaResource, number>;
+
+const NOTHING: Readonly<Amounts> = { cpus: 0, memory: 0, tasks: 0, ports: 0 };
+
+const ownerOf = (spec: ServiceSpec | null): string => spec?.annotations?.labels[TEAM_LABEL] ?? "";
+
+function tasksAtOnce(spec: ServiceSpec, nodes: number): number {
+  if (spec.mode === "replicated")
+    return Math.max(spec.replicated.replicas, spec.autoscale?.replicasMax ?? 0);
+  if (spec.mode !== "replicatedJob") return nodes;
+  return Math.min(spec.replicatedJob.maxConcurrent, spec.replicatedJob.totalCompletions);
+}
+
+function chargeOf(spec: ServiceSpec | null, nodes: number): Readonly<Amounts> {
+  if (!spec) return NOTHING;
+  const { limits, reservations } = spec.task?.resources ?? {};
+  const tasks = tasksAtOnce(spec, nodes);
+  return {
+    cpus: tasks * Math.max(limits?.nanoCpus ?? 0, reservations?.nanoCpus ?? 0),
+    memory: tasks * Math.max(limits?.memoryBytes ?? 0, reservations?.memoryBytes ?? 0),
+    tasks,
+    ports: spec.endpoint?.ports.length ?? 0,
+  };
+}
+
+/** What the services of each team ask for, by its name. */
+export function usageByTeam(view: StoreView): (team: string) => Readonly<Amounts> {
+  const usage = new Map<string, Amounts>();
+  for (const { spec } of view.service.all()) {
+    const team = ownerOf(spec);
+    if (team === "") continue;
+    const [total, charge] = [usage.get(team) ?? { ...NOTHING }, chargeOf(spec, view.node.size)];
+    for (const resource of QUOTA_RESOURCES) total[resource] += charge[resource];
+    usage.set(team, total);
+  }
+  return (team) => usage.get(team) ?? NOTHING;
+}
+
+/** The team that owns a service, if it has a quota. */
+export function limitedTeam(view: StoreView, spec: ServiceSpec | null): Team | undefined {
+  const [team] = view.team.named(ownerOf(spec));
+  return team?.spec?.quota.length ? team : undefined;
+}
+
+/**
+ * What replacing `stored` by `spec` does to the quota of its team.
+ * @throws SwarmError `failed-precondition` if that does not fit, or adds tasks that state no amount of a limited resource
+ */
+export function planQuota(
+  view: StoreView,
+  spec: ServiceSpec | null,
+  stored: ServiceSpec | null,
+): readonly QuotaChange[] {
+  const quota = limitedTeam(view, spec)?.spec?.quota;
+  if (!quota) return [];
+  const Team = ownerOf(spec);
+  const used = usageByTeam(view)(Team);
+  const before = chargeOf(ownerOf(stored) === Team ? stored : null, view.node.size);
+  const after = chargeOf(spec, view.node.size);
+  const changes = quota.map(({ resource, amount: Limit }): QuotaChange => {
+    const Resource = resource as QuotaResource;
+    const unstated = (one: Amounts): number => (one[Resource] === 0 ? one.tasks : 0);
+    if (Resource !== "ports" && unstated(after) > unstated(before))
+      throw new SwarmError(
+        "failed-precondition",
+        `team ${Team} has a quota of ${Resource}, so each task has to state its share: use ` +
+          `--limit-${Resource === "cpus" ? "cpu" : Resource}, or deploy.resources.limits.${Resource} in a Compose file`,
+      );
+    return {
+      Team,
+      Resource,
+      Limit,
+      Used: used[Resource],
+      Added: after[Resource] - before[Resource],
+    };
+  });
+  checkQuota(changes);
+  return changes;
+}
+
+/** Checks a change as {@link planQuota} does. An increase also writes the team, so that concurrent ones conflict and are checked again. */
+export function chargeQuota(
+  tx: Transaction,
+  spec: ServiceSpec | null,
+  stored: ServiceSpec | null,
+): void {
+  const team = limitedTeam(tx.view, spec);
+  if (team && planQuota(tx.view, spec, stored).some(({ Added }) => Added > 0))
+    tx.update("team", { ...team, charges: team.charges + 1 });
+}
