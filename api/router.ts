@@ -18,6 +18,7 @@ import { dashboardRoutes } from "./routes/dashboard.ts";
 import { dataRoutes } from "./routes/data.ts";
 import { diskUsageRoutes } from "./routes/disk-usage.ts";
 import { eventRoutes } from "./routes/events.ts";
+import { identityProviderRoutes } from "./routes/identity-provider.ts";
 import { logRoutes } from "./routes/logs.ts";
 import { nodeLoadRoutes } from "./routes/node-load.ts";
 import { nodeNetworkRoutes } from "./routes/node-networks.ts";
@@ -80,6 +81,7 @@ const HANDLERS: Required<Handlers> = {
   ...volumeBackupRoutes,
   ...usageRoutes,
   ...dashboardRoutes,
+  ...identityProviderRoutes,
 };
 
 /** The row of the route table that a request is for. */

@@ -13,6 +13,7 @@ import { Authorizer } from "./access/authorizer.ts";
 import type { Person } from "./access/person.ts";
 import { rightToEngine } from "./access/rights.ts";
 import { narrowed } from "./access/scope.ts";
+import type { Sessions } from "./access/sessions.ts";
 import { ApiRequest, localCaller, type Received } from "./api-request.ts";
 import {
   dockerRelease,
@@ -151,6 +152,12 @@ export class ApiServer {
     return { renew: (next) => (server as TlsServer).setSecureContext(next), close };
   }
 
+  /** The logins to the dashboard. */
+  async openSessions(): Promise<Sessions> {
+    const { Sessions: Loaded } = await import("./access/sessions.ts");
+    return new Loaded(this.#authorizer, this.#modules);
+  }
+
   /** Opens a connection from within this process. Its requests are checked and recorded as those of `person`. */
   #connectAs(person: Person): Duplex {
     const [client, server] = duplexPair();
@@ -182,8 +189,11 @@ export class ApiServer {
     return new ApiRequest(received, this.#modules, shared, signal);
   }
 
-  #dashboardOf({ url = "" }: IncomingMessage): Dashboard | undefined {
-    return url.startsWith(DASHBOARD_PATH) ? this.#modules.dashboard : undefined;
+  /** Docker's clients keep their 404 for `/`: only browsers are redirected. */
+  #dashboardOf({ url = "", headers }: IncomingMessage): Dashboard | undefined {
+    const isPage =
+      url === "/" ? headers.accept?.includes("text/html") : `${url}/`.startsWith(DASHBOARD_PATH);
+    return isPage ? this.#modules.dashboard : undefined;
   }
 
   #request(request: IncomingMessage, response: ServerResponse): void {

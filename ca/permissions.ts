@@ -83,6 +83,8 @@ const TABLE: Readonly<Record<string, Permission>> = {
   "/skep.v1.Control/RemoveTeam": "manager",
   "/skep.v1.Control/SetRoleBinding": "manager",
   "/skep.v1.Control/ListRoleBindings": "manager",
+  "/skep.v1.Control/SetIdentityProvider": "manager",
+  "/skep.v1.Control/GetIdentityProvider": "manager",
   "/skep.v1.Control/CreateAccessToken": "manager",
   "/skep.v1.Control/ListAccessTokens": "manager",
   "/skep.v1.Control/RemoveAccessToken": "manager",

@@ -1,10 +1,11 @@
 import { send, type Call, type Requests, type Input } from "../client/api.ts";
 import type { FollowModules } from "../client/follow/follow.ts";
 import { refused } from "../client/transport/errors.ts";
-import { SwarmError } from "../lib/errors.ts";
+import { isSwarmError, SwarmError } from "../lib/errors.ts";
 import { jsonWithoutBidi } from "./core/text.ts";
-import { ERROR_HEADER } from "../lib/docker-api/extensions.ts";
+import { ERROR_HEADER, TEAM_HEADER } from "../lib/docker-api/extensions.ts";
 import type { RouteKey, ResponseOf } from "../lib/routes/table.ts";
+import { chosenTeam, sessionPath, UNAUTHENTICATED } from "./session.ts";
 
 /** The message shown when the server does not respond. */
 export const ENDED =
@@ -16,12 +17,23 @@ export async function fetchCall(call: Call, signal: AbortSignal): Promise<Respon
   const pairs = Object.entries(query).flatMap(([key, value]) =>
     value === undefined ? [] : [[key, String(value)]],
   );
+  const url = sessionPath(`api${path}?${new URLSearchParams(pairs).toString()}`);
+  const headers = { [TEAM_HEADER]: chosenTeam() };
+  try {
+    return await fetchOk(url, { method, signal, headers, body: JSON.stringify(body) ?? null });
+  } catch (error) {
+    if (isSwarmError(error, "unauthenticated")) dispatchEvent(new Event(UNAUTHENTICATED));
+    throw error;
+  }
+}
+
+/** Sends a request to the page's server. Throws on an error response. */
+export async function fetchOk(url: string, init: RequestInit): Promise<Response> {
   let response: Response;
   try {
-    const url = `api${path}?${new URLSearchParams(pairs).toString()}`;
-    response = await fetch(url, { method, signal, body: JSON.stringify(body) ?? null });
+    response = await fetch(url, init);
   } catch (error) {
-    if (signal.aborted) throw error;
+    if (init.signal?.aborted) throw error;
     throw new SwarmError("unavailable", ENDED);
   }
   if (response.ok) return response;

@@ -5,6 +5,7 @@ import { browserClock } from "./browser-clock.ts";
 import { PageContext, type Page } from "./page-context.ts";
 import { useRoute } from "./route.ts";
 import { Header, Menu } from "./screens/frame.tsx";
+import { LoginGate } from "./screens/login.tsx";
 import { Screen } from "./screens/screen.tsx";
 import { Search } from "./screens/search.tsx";
 import { ActionDialog } from "./ui/action-dialog.tsx";
@@ -72,4 +73,9 @@ function App(): JSX.Element {
   );
 }
 
-render(<App />, document.body);
+render(
+  <LoginGate>
+    <App />
+  </LoginGate>,
+  document.body,
+);

@@ -7,14 +7,19 @@ export function subjectsOf({ user, groups }: AccessTokenSpec): readonly string[]
   return [`user:${user}`, ...groups.map((group) => `group:${group}`)];
 }
 
-/** Whether a token, and each one that it was derived from, exists and has not expired. */
-export function isValid(
-  token: AccessToken | undefined,
-  tokens: { get(id: string): AccessToken | undefined },
-  nowMs: number,
-): boolean {
+/** The names of the identity provider's users begin with this, and no others do. */
+export const PROVIDER_USER_PREFIX = "oidc:";
+
+interface AccessView {
+  readonly accessToken: { get(id: string): AccessToken | undefined };
+  readonly identityProvider: { get(id: string): object | undefined };
+}
+
+/** Whether a token, and each token or provider that it was derived from, exists and has not expired. */
+export function isValid(token: AccessToken | undefined, view: AccessView, nowMs: number): boolean {
   if (!token || token.expiresAtMs <= nowMs) return false;
-  return !token.spec?.parentId || isValid(tokens.get(token.spec.parentId), tokens, nowMs);
+  if (token.spec?.providerId && !view.identityProvider.get(token.spec.providerId)) return false;
+  return !token.spec?.parentId || isValid(view.accessToken.get(token.spec.parentId), view, nowMs);
 }
 
 /** A member of the Raft group. */

@@ -1,18 +1,42 @@
 import { setMaxListeners } from "node:events";
 import type { IncomingMessage, Server, ServerResponse } from "node:http";
 import type { Duplex } from "node:stream";
+import type { Logins } from "../dashboard/server/login.ts";
 import type { DashboardModules, DashboardServer } from "../dashboard/server/server.ts";
 import type { ApiStreams } from "../client/api.ts";
 import type { Person } from "../api/access/person.ts";
+import type { Sessions } from "../api/access/sessions.ts";
 import { isLoopback, openListener, type TlsOptions } from "../api/listener.ts";
 import type { Dashboard, Invitation } from "../api/modules.ts";
+import { RequestError } from "../api/request-error.ts";
 import { cancelled } from "../lib/abort.ts";
-import { messageOf, SwarmError } from "../lib/errors.ts";
+import { messageOf, SwarmError, type ErrorCode } from "../lib/errors.ts";
 import { hostPortText, splitHostPort, type HostPort } from "../lib/host-port.ts";
+import type { Logger } from "../lib/log.ts";
 
-export interface NodeDashboardModules extends Omit<DashboardModules, "page"> {
+export interface NodeDashboardModules extends Omit<DashboardModules, "page" | "logins"> {
   /** Opens a client of the node's API with the rights of `person`. */
   readonly apiAs: (person: Person, signal: AbortSignal) => Promise<ApiStreams>;
+  readonly openSessions: () => Promise<Sessions>;
+  readonly log: Logger;
+}
+
+interface Loaded {
+  readonly server: DashboardServer;
+  readonly sessions: Sessions;
+}
+
+const CODES: Readonly<Record<number, ErrorCode>> = {
+  400: "invalid",
+  401: "unauthenticated",
+  403: "denied",
+  404: "not-found",
+};
+
+/** For `catch`: the dashboard's server knows errors by their codes. */
+function throwCoded(error: unknown): never {
+  if (!(error instanceof RequestError)) throw error;
+  throw new SwarmError(CODES[error.status] ?? "unavailable", error.message);
 }
 
 /** The dashboard of swarmd, served on the API's addresses and optionally on its own port. */
@@ -20,7 +44,7 @@ export class NodeDashboard implements Dashboard {
   readonly #hostname: string;
   readonly #modules: NodeDashboardModules;
   readonly #life = new AbortController();
-  #server: DashboardServer | undefined;
+  #loaded: Loaded | undefined;
   #port: (HostPort & { readonly listener: Server }) | undefined;
 
   constructor(hostname: string, modules: NodeDashboardModules) {
@@ -39,7 +63,7 @@ export class NodeDashboard implements Dashboard {
         "invalid",
         `--dashboard-addr ${addr} needs TLS, since other machines reach it: give --tlscacert, --tlscert and --tlskey, or a loopback address`,
       );
-    // The link is the login, so browsers need no certificate.
+    // Browsers log in on the page, so they need no certificate.
     const secure = tls && !isLoopback(host) ? { ...tls, isCertificateOptional: true } : undefined;
     const url = `tcp://${hostPortText({ ...asked, host })}`;
     const { server, address } = await openListener(url, secure, (...args) => this.answer(...args));
@@ -60,39 +84,75 @@ export class NodeDashboard implements Dashboard {
 
   async invite({ person, client, origin }: Invitation): Promise<string> {
     const api = await this.#modules.apiAs(person, this.#life.signal);
-    return (await this.#load()).invite({ api, client, origin });
+    const { server, sessions } = await this.#load();
+    return server.invite({
+      api,
+      client,
+      origin,
+      team: person.team,
+      // Without a quorum, or on a worker, the link must work all the same.
+      storeSession: () =>
+        sessions.open(person, client).catch((err: unknown) => {
+          this.#modules.log.warn({ err }, "a session of the dashboard is kept in memory only");
+          return undefined;
+        }),
+    });
   }
 
   answer(request: IncomingMessage, response: ServerResponse): void {
     this.#load().then(
-      (server) => server.answer(request, response),
+      ({ server }) => server.answer(request, response),
       (error: unknown) =>
         response.writeHead(503, { "Content-Type": "text/plain" }).end(messageOf(error)),
     );
   }
 
   upgrade(request: IncomingMessage, connection: Duplex, head: Buffer): void {
-    // Without a server there is no session.
-    if (this.#server) this.#server.upgrade(request, connection, head);
-    else connection.destroy();
+    // It closes after an error, which is all that matters.
+    connection.on("error", () => {});
+    this.#load().then(
+      ({ server }) => server.upgrade(request, connection, head),
+      () => connection.destroy(),
+    );
   }
 
-  /** Ends all sessions, and closes the port. */
+  /** Ends all requests, and closes the port. */
   close(): void {
-    this.#server?.close();
+    this.#loaded?.server.close();
     this.#life.abort(cancelled("swarmd is stopping"));
     this.#port?.listener.close();
     this.#port?.listener.closeAllConnections();
   }
 
   /** Loaded on demand: most nodes never show it. */
-  async #load(): Promise<DashboardServer> {
-    if (!this.#server) {
-      const { DashboardServer: Loaded } = await import("../dashboard/server/server.ts");
+  async #load(): Promise<Loaded> {
+    if (!this.#loaded) {
+      const { DashboardServer: PageServer } = await import("../dashboard/server/server.ts");
       const { readPage } = await import("../dashboard/server/page-files.ts");
-      this.#server ??= new Loaded({ ...this.#modules, page: readPage() });
+      const sessions = await this.#modules.openSessions();
+      const modules = { ...this.#modules, logins: this.#loginsOf(sessions) };
+      this.#loaded ??= { server: new PageServer({ ...modules, page: readPage() }), sessions };
     }
     this.#life.signal.throwIfAborted();
-    return this.#server;
+    return this.#loaded;
+  }
+
+  #loginsOf(sessions: Sessions): Logins {
+    const { signal } = this.#life;
+    const { log, apiAs } = this.#modules;
+    return {
+      log,
+      methods: () => sessions.methods().catch(throwCoded),
+      withToken: (text) => sessions.withToken(text).catch(throwCoded),
+      beginAtProvider: () => sessions.beginAtProvider().catch(throwCoded),
+      finishAtProvider: (...answer) => sessions.finishAtProvider(...answer).catch(throwCoded),
+      inviteCli: (secrets) => sessions.inviteCli(secrets).catch(throwCoded),
+      end: (secrets) => sessions.end(secrets).catch(throwCoded),
+      resume: async (secrets) => {
+        const person = await sessions.personOf(secrets).catch(throwCoded);
+        const client = person.accessToken?.spec?.user ?? person.name;
+        return { api: await apiAs(person, signal), client, signal };
+      },
+    };
   }
 }

@@ -208,6 +208,7 @@ export class Swarmd {
       dashboard = new NodeDashboard(options.hostname, {
         ...modules,
         apiAs: (person, signal) => api.loopback.apiAs(person, signal),
+        openSessions: () => api.openSessions(),
       });
       const { dashboardAddr, metricsAddr } = options;
       const page = dashboard;

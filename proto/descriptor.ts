@@ -128,6 +128,10 @@ export const descriptor = JSON.parse(`{
         "parentId": {
          "type": "string",
          "id": 5
+        },
+        "providerId": {
+         "type": "string",
+         "id": 460
         }
        }
       },
@@ -3061,6 +3065,37 @@ export const descriptor = JSON.parse(`{
       "RemoveJoinTokenResponse": {
        "fields": {}
       },
+      "SetIdentityProviderRequest": {
+       "fields": {
+        "spec": {
+         "type": "IdentityProviderSpec",
+         "id": 1
+        },
+        "clientSecret": {
+         "type": "string",
+         "id": 2
+        }
+       }
+      },
+      "SetIdentityProviderResponse": {
+       "fields": {}
+      },
+      "GetIdentityProviderRequest": {
+       "fields": {
+        "consistency": {
+         "type": "ReadConsistency",
+         "id": 1
+        }
+       }
+      },
+      "GetIdentityProviderResponse": {
+       "fields": {
+        "provider": {
+         "type": "IdentityProvider",
+         "id": 1
+        }
+       }
+      },
       "CreateTeamRequest": {
        "fields": {
         "spec": {
@@ -3750,6 +3785,14 @@ export const descriptor = JSON.parse(`{
          "requestType": "ListRoleBindingsRequest",
          "responseType": "ListRoleBindingsResponse"
         },
+        "SetIdentityProvider": {
+         "requestType": "SetIdentityProviderRequest",
+         "responseType": "SetIdentityProviderResponse"
+        },
+        "GetIdentityProvider": {
+         "requestType": "GetIdentityProviderRequest",
+         "responseType": "GetIdentityProviderResponse"
+        },
         "CreateAccessToken": {
          "requestType": "CreateAccessTokenRequest",
          "responseType": "CreateAccessTokenResponse"
@@ -3798,6 +3841,50 @@ export const descriptor = JSON.parse(`{
          "requestType": "WatchRequest",
          "responseType": "WatchMessage",
          "responseStream": true
+        }
+       }
+      },
+      "IdentityProviderSpec": {
+       "fields": {
+        "issuer": {
+         "type": "string",
+         "id": 1
+        },
+        "clientId": {
+         "type": "string",
+         "id": 2
+        },
+        "origin": {
+         "type": "string",
+         "id": 3
+        },
+        "caCert": {
+         "type": "string",
+         "id": 4
+        },
+        "groupsClaim": {
+         "type": "string",
+         "id": 5
+        }
+       }
+      },
+      "IdentityProvider": {
+       "fields": {
+        "id": {
+         "type": "string",
+         "id": 1
+        },
+        "meta": {
+         "type": "Meta",
+         "id": 2
+        },
+        "spec": {
+         "type": "IdentityProviderSpec",
+         "id": 3
+        },
+        "clientSecret": {
+         "type": "string",
+         "id": 4
         }
        }
       },
@@ -6727,7 +6814,8 @@ export const descriptor = JSON.parse(`{
           "keptImage",
           "team",
           "roleBinding",
-          "accessToken"
+          "accessToken",
+          "identityProvider"
          ]
         }
        },
@@ -6799,6 +6887,10 @@ export const descriptor = JSON.parse(`{
         "accessToken": {
          "type": "AccessToken",
          "id": 412
+        },
+        "identityProvider": {
+         "type": "IdentityProvider",
+         "id": 460
         }
        }
       },

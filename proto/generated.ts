@@ -502,6 +502,8 @@ export interface AccessTokenSpec {
   readonly grant: RoleGrant | null;
   /** The token that was presented to get this one. This one ends with it. */
   readonly parentId: string;
+  /** The identity provider that has authenticated the user. The token ends with it. */
+  readonly providerId: string;
 }
 
 export interface AccessToken {
@@ -1715,6 +1717,24 @@ export interface RemoveJoinTokenRequest {
 
 export interface RemoveJoinTokenResponse {}
 
+/** Ends the tokens of the previous provider's users. */
+export interface SetIdentityProviderRequest {
+  /** Null removes the provider. */
+  readonly spec: IdentityProviderSpec | null;
+  readonly clientSecret: string;
+}
+
+export interface SetIdentityProviderResponse {}
+
+export interface GetIdentityProviderRequest {
+  readonly consistency: ReadConsistency;
+}
+
+export interface GetIdentityProviderResponse {
+  /** With its secret, which managers need for logins. Null = none. */
+  readonly provider: IdentityProvider | null;
+}
+
 export interface CreateTeamRequest {
   readonly spec: TeamSpec | null;
 }
@@ -1917,6 +1937,25 @@ export interface WatchEvent {
 export interface WatchMessage {
   readonly events: readonly WatchEvent[];
   readonly version: Version | null;
+}
+
+export interface IdentityProviderSpec {
+  readonly issuer: string;
+  readonly clientId: string;
+  /** Scheme, host and port at which browsers reach the dashboard. */
+  readonly origin: string;
+  /** PEM; empty = the CAs that Node.js trusts. */
+  readonly caCert: string;
+  readonly groupsClaim: string;
+}
+
+/** A swarm has one at most. Its replacement has another id, which ends the tokens that name this one. */
+export interface IdentityProvider {
+  readonly id: string;
+  readonly meta: Meta | null;
+  readonly spec: IdentityProviderSpec | null;
+  /** Only GetIdentityProvider returns it. */
+  readonly clientSecret: string;
 }
 
 export interface Node {
@@ -2975,7 +3014,7 @@ export interface JoinTokenSpec {
 /** One object of any kind. */
 export type StoreObject = {
 
-} & ({ readonly object: "node"; readonly node: Node } | { readonly object: "service"; readonly service: Service } | { readonly object: "task"; readonly task: Task } | { readonly object: "network"; readonly network: Network } | { readonly object: "cluster"; readonly cluster: Cluster } | { readonly object: "secret"; readonly secret: Secret } | { readonly object: "config"; readonly config: Config } | { readonly object: "volume"; readonly volume: Volume } | { readonly object: "extension"; readonly extension: Extension } | { readonly object: "resource"; readonly resource: Resource } | { readonly object: "joinToken"; readonly joinToken: JoinToken } | { readonly object: "volumeCopy"; readonly volumeCopy: VolumeCopy } | { readonly object: "receiver"; readonly receiver: Receiver } | { readonly object: "keptImage"; readonly keptImage: KeptImage } | { readonly object: "team"; readonly team: Team } | { readonly object: "roleBinding"; readonly roleBinding: RoleBinding } | { readonly object: "accessToken"; readonly accessToken: AccessToken } | { readonly object?: undefined });
+} & ({ readonly object: "node"; readonly node: Node } | { readonly object: "service"; readonly service: Service } | { readonly object: "task"; readonly task: Task } | { readonly object: "network"; readonly network: Network } | { readonly object: "cluster"; readonly cluster: Cluster } | { readonly object: "secret"; readonly secret: Secret } | { readonly object: "config"; readonly config: Config } | { readonly object: "volume"; readonly volume: Volume } | { readonly object: "extension"; readonly extension: Extension } | { readonly object: "resource"; readonly resource: Resource } | { readonly object: "joinToken"; readonly joinToken: JoinToken } | { readonly object: "volumeCopy"; readonly volumeCopy: VolumeCopy } | { readonly object: "receiver"; readonly receiver: Receiver } | { readonly object: "keptImage"; readonly keptImage: KeptImage } | { readonly object: "team"; readonly team: Team } | { readonly object: "roleBinding"; readonly roleBinding: RoleBinding } | { readonly object: "accessToken"; readonly accessToken: AccessToken } | { readonly object: "identityProvider"; readonly identityProvider: IdentityProvider } | { readonly object?: undefined });
 
 /** One change. CREATE contains the whole new object (its meta is filled when it is applied); UPDATE contains the whole object, or only the fields that differ from the stored one; REMOVE contains only the kind and the id. */
 export interface StoreChange {
@@ -4587,6 +4626,10 @@ export interface Messages {
   ListJoinTokensResponse: ListJoinTokensResponse;
   RemoveJoinTokenRequest: RemoveJoinTokenRequest;
   RemoveJoinTokenResponse: RemoveJoinTokenResponse;
+  SetIdentityProviderRequest: SetIdentityProviderRequest;
+  SetIdentityProviderResponse: SetIdentityProviderResponse;
+  GetIdentityProviderRequest: GetIdentityProviderRequest;
+  GetIdentityProviderResponse: GetIdentityProviderResponse;
   CreateTeamRequest: CreateTeamRequest;
   CreateTeamResponse: CreateTeamResponse;
   ListTeamsRequest: ListTeamsRequest;
@@ -4631,6 +4674,8 @@ export interface Messages {
   WatchRequestEntry: WatchRequestEntry;
   WatchEvent: WatchEvent;
   WatchMessage: WatchMessage;
+  IdentityProviderSpec: IdentityProviderSpec;
+  IdentityProvider: IdentityProvider;
   Node: Node;
   Endpoint: Endpoint;
   ReleaseProgress: ReleaseProgress;
@@ -5028,6 +5073,8 @@ export interface ControlApi {
   removeTeam(request: RemoveTeamRequest, call: Call): Promise<RemoveTeamResponse>;
   setRoleBinding(request: SetRoleBindingRequest, call: Call): Promise<SetRoleBindingResponse>;
   listRoleBindings(request: ListRoleBindingsRequest, call: Call): Promise<ListRoleBindingsResponse>;
+  setIdentityProvider(request: SetIdentityProviderRequest, call: Call): Promise<SetIdentityProviderResponse>;
+  getIdentityProvider(request: GetIdentityProviderRequest, call: Call): Promise<GetIdentityProviderResponse>;
   createAccessToken(request: CreateAccessTokenRequest, call: Call): Promise<CreateAccessTokenResponse>;
   listAccessTokens(request: ListAccessTokensRequest, call: Call): Promise<ListAccessTokensResponse>;
   removeAccessToken(request: RemoveAccessTokenRequest, call: Call): Promise<RemoveAccessTokenResponse>;
@@ -5110,6 +5157,8 @@ export const ControlService: RpcService<ControlApi> = {
     removeTeam: method("skep.v1.Control/RemoveTeam", "RemoveTeamRequest", "RemoveTeamResponse", false, false),
     setRoleBinding: method("skep.v1.Control/SetRoleBinding", "SetRoleBindingRequest", "SetRoleBindingResponse", false, false),
     listRoleBindings: method("skep.v1.Control/ListRoleBindings", "ListRoleBindingsRequest", "ListRoleBindingsResponse", false, false),
+    setIdentityProvider: method("skep.v1.Control/SetIdentityProvider", "SetIdentityProviderRequest", "SetIdentityProviderResponse", false, false),
+    getIdentityProvider: method("skep.v1.Control/GetIdentityProvider", "GetIdentityProviderRequest", "GetIdentityProviderResponse", false, false),
     createAccessToken: method("skep.v1.Control/CreateAccessToken", "CreateAccessTokenRequest", "CreateAccessTokenResponse", false, false),
     listAccessTokens: method("skep.v1.Control/ListAccessTokens", "ListAccessTokensRequest", "ListAccessTokensResponse", false, false),
     removeAccessToken: method("skep.v1.Control/RemoveAccessToken", "RemoveAccessTokenRequest", "RemoveAccessTokenResponse", false, false),

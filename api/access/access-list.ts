@@ -14,6 +14,8 @@ export interface Credentials {
   /** Subject of a certificate signed by the listener's CA. */
   readonly certificate?: { readonly cn: string; readonly ous: readonly string[] };
   readonly token?: string;
+  /** In place of a token that was presented earlier: its SHA-256 in hexadecimal. */
+  readonly tokenDigest?: string;
 }
 
 /** One line of the file: a client and its role. */
@@ -89,20 +91,20 @@ export function parseAccessList(text: string, path: string): AccessList {
   }
   if (entries.length > PEOPLE_MAX)
     throw new SwarmError("invalid", `${path} names more than ${PEOPLE_MAX} people`);
-  const byToken = (token: string): Entry | undefined => {
-    const shown = digest(token);
+  const byToken = (shown: Buffer): Person | undefined => {
     // Every token is compared, so that timing does not reveal the position of a match.
     const found = entries.filter((entry) => entry.token && timingSafeEqual(entry.token, shown));
-    return found[0];
+    return found[0] && { ...found[0], nodeLogin: { tokenDigest: shown.toString("hex") } };
   };
-  const find = ({ certificate, token }: Credentials): Person | undefined => {
-    if (token !== undefined) return byToken(token);
+  const find = ({ certificate, token, tokenDigest }: Credentials): Person | undefined => {
+    if (token !== undefined) return byToken(digest(token));
+    if (tokenDigest !== undefined) return byToken(Buffer.from(tokenDigest, "hex"));
     if (!certificate) return undefined;
     const { cn, ous } = certificate;
     const entry = entries.find(
       (one) => one.cn === cn || (one.ou !== undefined && ous.includes(one.ou)),
     );
-    return entry && { name: cn, role: entry.role, label: entry.label };
+    return entry && { name: cn, role: entry.role, label: entry.label, nodeLogin: { certificate } };
   };
   const admins = entries.filter(({ role }) => role === "admin");
   return { find, admins: admins.map(({ name }) => name) };

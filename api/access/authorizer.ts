@@ -21,7 +21,7 @@ import { RequestError } from "../request-error.ts";
 import { LOOK_AGAIN_MS, type AccessFile } from "./access-file.ts";
 import type { Credentials } from "./access-list.ts";
 import { actingPerson } from "./acting.ts";
-import { hasRightsOf, hasRole, LOCAL, type Person } from "./person.ts";
+import { hasRightsOf, hasRole, LOCAL, type NodeLogin, type Person } from "./person.ts";
 import { checkScope } from "./scope.ts";
 import { digestOf, findHolder, TOKEN_PREFIX } from "./tokens.ts";
 
@@ -69,6 +69,12 @@ function loginKeyOf(
 /** The traits of routes that accept more tokens than others. */
 type Step = "login" | "logout";
 
+/** Without an access file, a certificate of the listener's CA is an admin's. */
+function unlisted(certificate: Credentials["certificate"]): Person {
+  const nodeLogin = { certificate, isUnlisted: true };
+  return { name: certificate?.cn || LOCAL.name, role: "admin", label: "", nodeLogin };
+}
+
 /** Returns the holder of some credentials with their current rights, acting for `team`. Throws 401 or 403. */
 type Identify = (team: string) => Promise<Person>;
 
@@ -100,6 +106,27 @@ export class Authorizer {
     return this.#person((asked) => this.#holderOf({ token }, asked), team);
   }
 
+  /** Like {@link personOf}, for a session of the dashboard. With `login`, this node decides about the role. */
+  personInSession(digest: string, login: NodeLogin | undefined): Promise<Person> {
+    if (!login) return this.#person((team) => this.#stored(digest, team), "");
+    return this.#person(async (team) => {
+      const { token } = await findHolder(this.#control(), digest, this.#call());
+      if (!token) throw new RequestError(401, "the session has ended: log in again");
+      const person = login.isLocal ? LOCAL : await this.#knownAs(login);
+      if (!person)
+        throw new RequestError(
+          403,
+          `${token.spec?.user} has no role here: ${await this.#askAdmin()}`,
+        );
+      return { ...(await this.#fixed(person)(team)), accessToken: token };
+    }, "");
+  }
+
+  async #knownAs(login: NodeLogin): Promise<Person | undefined> {
+    if (this.#file) return (await this.#file.list()).find(login);
+    return login.isUnlisted ? unlisted(login.certificate) : undefined;
+  }
+
   /** Marks a connection to the port that is managed in the swarm. No certificate counts there because of its issuer. */
   manage(connection: Duplex): void {
     this.#managed.add(connection);
@@ -116,7 +143,7 @@ export class Authorizer {
   /** Destroys `answer`, such as a stream of logs or a terminal, if `person` loses rights before it closes. */
   guard(person: Person, answer: Writable): void {
     const identify = this.#identities.get(person);
-    if (!identify || person.isLocal || answer.destroyed) return;
+    if (!identify || (person.isLocal && !person.accessToken) || answer.destroyed) return;
     const look = async (): Promise<void> => {
       const now = await identify(person.team ?? "").catch(() => undefined);
       if (!now || !hasRightsOf(now, person)) answer.destroy();
@@ -150,7 +177,7 @@ export class Authorizer {
     const certificate = certificateOf(socket);
     if (this.#file || token?.startsWith(TOKEN_PREFIX))
       return (team) => this.#holderOf({ certificate, token }, team);
-    return this.#fixed({ name: certificate?.cn || LOCAL.name, role: "admin", label: "" });
+    return this.#fixed(unlisted(certificate));
   }
 
   /** Somebody whose role is not in the store. */

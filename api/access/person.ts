@@ -4,6 +4,16 @@ import type { AccessToken, RoleGrant } from "../../proto/generated.ts";
 /** The roles in ascending order; each includes the rights of those before it. */
 export const ROLES: readonly Role[] = ["viewer", "operator", "admin"];
 
+/** Credentials that the node has verified, and that the store does not know. A session of the dashboard keeps them. */
+export interface NodeLogin {
+  readonly isLocal?: boolean;
+  readonly certificate?: { readonly cn: string; readonly ous: readonly string[] };
+  /** The certificate was an admin's because there was no access file. */
+  readonly isUnlisted?: boolean;
+  /** SHA-256 of a token of the access file, in hexadecimal. */
+  readonly tokenDigest?: string;
+}
+
 /** The user who makes a request. */
 export interface Person {
   /** Name from the certificate or token; used in the record of changes. */
@@ -19,12 +29,20 @@ export interface Person {
   readonly mustChooseTeam?: boolean;
   /** The token in the store that they have presented. */
   readonly accessToken?: AccessToken;
+  /** Set if their role does not come from the store. */
+  readonly nodeLogin?: NodeLogin;
   /** They use the node's socket. */
   readonly isLocal?: boolean;
 }
 
 /** Anyone who can open the node's socket controls the node. Node.js does not tell which user it is. */
-export const LOCAL: Person = { name: "local", role: "admin", label: "", isLocal: true };
+export const LOCAL: Person = {
+  name: "local",
+  role: "admin",
+  label: "",
+  isLocal: true,
+  nodeLogin: { isLocal: true },
+};
 
 /** Whether `person` has at least `role`. */
 export function hasRole({ role }: Person, wanted: Role): boolean {

@@ -18,7 +18,10 @@ export const TOKEN_PREFIX = "skep_";
 const SECRET_BYTES = 32;
 
 /** What the store has of a credential. The kind keeps a public key from being presented as a token. */
-export function digestOf(kind: "token" | "key", credential: string | Uint8Array): string {
+export function digestOf(
+  kind: "token" | "key" | "session",
+  credential: string | Uint8Array,
+): string {
   const secret = typeof credential === "string" ? secretOf(credential) : credential;
   return `${kind}:${createHash("sha256").update(secret).digest("hex")}`;
 }

@@ -7,7 +7,7 @@ import { grantJson } from "../translate/access.ts";
 import { timeText } from "../translate/common.ts";
 
 /** Normalizes the address at which a browser reaches this node. Throws 400. */
-function originOf(text: string): string {
+export function originOf(text: string): string {
   const url = URL.canParse(text) ? new URL(text) : undefined;
   if (!url || !/^https?:$/.test(url.protocol) || url.href !== `${url.origin}/`)
     throw badRequest(`invalid origin "${text}": use https://HOST[:PORT], without a path`);

@@ -11,7 +11,7 @@ import { bindingJson, grantJson } from "../translate/access.ts";
 import { lifetimeMsOf, newTokenJson } from "./access.ts";
 
 const INVITATION_DAYS = 3;
-const LOGIN_MS = 30 * 86_400_000;
+export const LOGIN_MS = 30 * 86_400_000;
 const { CERTIFICATE, INVITATION, LOGIN, PROGRAM } = TokenPurpose;
 
 /** The token of the request. Throws 400 unless it has one of `purposes`. */

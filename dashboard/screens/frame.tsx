@@ -5,6 +5,7 @@ import { usePage } from "../page-context.ts";
 import type { Route } from "../route.ts";
 import { StateLabel } from "../ui/state.tsx";
 import { useAnswer } from "../use-answer.ts";
+import { Account } from "./account.tsx";
 
 /** Names the swarm and the user, and opens the search. */
 export function Header(props: {
@@ -30,11 +31,7 @@ export function Header(props: {
         Search <span class="minor">objects and actions</span> <kbd>/</kbd>
       </button>
       <StateLabel tone={isLive ? "good" : "bad"} text={isLive ? "live" : "not live"} />
-      {caller && (
-        <span class="user">
-          <b>{caller.Name}</b> {[caller.Role, caller.Label].filter(Boolean).join(" for ")}
-        </span>
-      )}
+      <Account caller={caller} />
     </header>
   );
 }

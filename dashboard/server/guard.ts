@@ -1,5 +1,15 @@
 import type { IncomingHttpHeaders } from "node:http";
 
+const PLAIN_LOOPBACK = /^http:\/\/(?:localhost|127(?:\.\d+){3}|\[::1\])(?::\d+)?$/;
+
+/**
+ * The origin that the page must have, for a request that no link has announced. It has TLS, here or at a proxy, unless
+ * it is on a loopback address. So a name that someone has pointed to this machine does not count.
+ */
+export function ownOrigin({ host = "", origin = "" }: IncomingHttpHeaders): string {
+  return `${PLAIN_LOOPBACK.test(origin) ? "http" : "https"}://${host}`;
+}
+
 /**
  * Why a request does not come from the page at `origin` or from the user's address bar; undefined when it may. A
  * foreign `Host` is a name that someone has pointed to this machine (DNS rebinding); a foreign `Origin` or
@@ -10,9 +20,10 @@ export function foreign(
   headers: IncomingHttpHeaders,
   origin: string,
 ): string | undefined {
-  if (headers.host !== new URL(origin).host) return `this is ${origin}, not ${headers.host ?? ""}`;
+  if (headers.host !== origin.split("://")[1])
+    return `this is ${origin}, not ${headers.host ?? ""}`;
   if (headers.origin !== undefined && headers.origin !== origin)
-    return "cross-site request refused";
+    return `cross-site request refused: this is ${origin}, not ${headers.origin}. A proxy has to pass on the header Host`;
   if (method !== "GET" && headers.origin === undefined) return "the request names no origin";
   return undefined;
 }

@@ -5,7 +5,7 @@ import { createGzip } from "node:zlib";
 import type { ApiStreams, Call } from "../../client/api.ts";
 import { finish, operation } from "../../client/calls/operation.ts";
 import { linked, onAbort } from "../../lib/abort.ts";
-import { CLIENT_HEADER } from "../../lib/docker-api/extensions.ts";
+import { CLIENT_HEADER, TEAM_HEADER } from "../../lib/docker-api/extensions.ts";
 import { messageOf, SwarmError } from "../../lib/errors.ts";
 import { ROUTES } from "../../lib/routes/table.ts";
 import { type OperationLine, pageRoute } from "./calls.ts";
@@ -22,12 +22,27 @@ export interface Asker {
   readonly signal: AbortSignal;
 }
 
-async function bodyOf(request: http.IncomingMessage): Promise<unknown> {
+/** Makes the requests of `asker` act for `team`, if there is one. */
+export function actingFor(asker: Asker, team: string | null | undefined): Asker {
+  if (!team) return asker;
+  const { api } = asker;
+  const named = (call: Call): Call => ({
+    ...call,
+    headers: { ...call.headers, [TEAM_HEADER]: encodeURIComponent(team) },
+  });
+  return {
+    ...asker,
+    api: { stream: (call) => api.stream(named(call)), upgrade: (call) => api.upgrade(named(call)) },
+  };
+}
+
+/** The JSON of a request. Throws `invalid`. */
+export async function bodyOf(request: http.IncomingMessage, bytesMax: number): Promise<unknown> {
   const chunks: Buffer[] = [];
   let bytes = 0;
   for await (const chunk of request.iterator({ destroyOnReturn: false }) as AsyncIterable<Buffer>) {
-    if ((bytes += chunk.length) > BODY_BYTES_MAX)
-      throw new SwarmError("invalid", `the request is larger than ${BODY_BYTES_MAX >> 20} MiB`);
+    if ((bytes += chunk.length) > bytesMax)
+      throw new SwarmError("invalid", `the request is larger than ${bytesMax >> 10} KiB`);
     chunks.push(chunk);
   }
   try {
@@ -87,7 +102,7 @@ export async function passOn(
   const key = pageRoute(method, path);
   if (!key) throw new SwarmError("denied", "the dashboard may not send this request");
   const query = Object.fromEntries(new URLSearchParams(search));
-  const call = { method, path, query, body: await bodyOf(request) };
+  const call = { method, path, query, body: await bodyOf(request, BODY_BYTES_MAX) };
   using link = linked(asker.signal);
   const release = onAbort(asker.signal, () => response.destroy());
   response.once("close", () => {

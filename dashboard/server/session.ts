@@ -1,29 +1,35 @@
 import { timingSafeEqual } from "node:crypto";
 import { setMaxListeners } from "node:events";
 import type { Cancel, Clock } from "../../lib/clock.ts";
+import { newSecret, SESSION_LIFETIME_MS, type SessionSecrets } from "../../lib/dashboard-login.ts";
 import { DASHBOARD_PATH } from "../../lib/docker-api/extensions.ts";
 import type { Random } from "../../lib/random.ts";
 
 /** How long the one-time link works, unless it is used. */
 export const LINK_LIFETIME_MS = 10 * 60_000;
 
-/** How long the browser that used the link may show the swarm. */
-export const SESSION_LIFETIME_MS = 12 * 3_600_000;
-
-/** 256 bits: none of the secrets can be guessed. */
-const SECRET_BYTES = 32;
-
+/** The prefix keeps pages without TLS from setting the cookie. */
+const SECURE_COOKIE = "__Secure-skep";
 const COOKIE = "skep";
 
-/**
- * One browser's use of the dashboard. Browsers send cookies to every port of a host, so the cookie is bound to a path
- * that nobody else knows: servers on other ports, such as tasks with a published port, never receive it.
- */
+/** The `Set-Cookie` header for a browser at `origin`. An empty cookie removes it. */
+export function cookieHeader({ key, cookie }: SessionSecrets, origin: string): string {
+  const seconds = cookie === "" ? 0 : SESSION_LIFETIME_MS / 1000;
+  const rest = `${cookie}; Path=${DASHBOARD_PATH}${key}/; Max-Age=${seconds}; HttpOnly; SameSite=Strict`;
+  return origin.startsWith("https:") ? `${SECURE_COOKIE}=${rest}; Secure` : `${COOKIE}=${rest}`;
+}
+
+/** The session's cookie in a `Cookie` header. It has the longest path, so it precedes any that others have set (RFC 6265 §5.4). */
+export function cookieIn(header = ""): string {
+  const pairs = header.split(";").map((pair) => pair.trim().split("="));
+  return pairs.find(([name]) => name === SECURE_COOKIE || name === COOKIE)?.[1] ?? "";
+}
+
+/** A one-time link, and the session in memory that it opens where none can be stored in the swarm. */
 export class Session {
   /** Scheme, host and port at which the browser reaches the page. */
   readonly origin: string;
-  /** Path of the page, which ends with `/`. */
-  readonly path: string;
+  readonly key: string;
   /** Path of the one-time link. */
   readonly link: string;
   readonly #clock: Pick<Clock, "after">;
@@ -33,12 +39,11 @@ export class Session {
   #isOpen = false;
 
   constructor(origin: string, clock: Pick<Clock, "after">, random: Pick<Random, "bytes">) {
-    const secret = (): string => Buffer.from(random.bytes(SECRET_BYTES)).toString("base64url");
     this.origin = origin;
-    this.path = `${DASHBOARD_PATH}${secret()}/`;
-    this.link = `${DASHBOARD_PATH}open/${secret()}`;
+    this.key = newSecret(random);
+    this.link = `${DASHBOARD_PATH}open/${newSecret(random)}`;
     this.#clock = clock;
-    this.#cookie = `${COOKIE}=${secret()}`;
+    this.#cookie = newSecret(random);
     // Each request and terminal is a listener.
     setMaxListeners(0, this.signal);
     this.#cancelEnd = clock.after(LINK_LIFETIME_MS, () => this.end());
@@ -59,14 +64,13 @@ export class Session {
     this.#isOpen = true;
     this.#cancelEnd();
     this.#cancelEnd = this.#clock.after(SESSION_LIFETIME_MS, () => this.end());
-    const secure = this.origin.startsWith("https:") ? "; Secure" : "";
-    return `${this.#cookie}; Path=${this.path}; Max-Age=${SESSION_LIFETIME_MS / 1000}; HttpOnly; SameSite=Strict${secure}`;
+    return cookieHeader({ key: this.key, cookie: this.#cookie }, this.origin);
   }
 
   /** Whether a request with this `Cookie` header belongs to the session. */
   accepts(cookies: string | undefined): boolean {
     if (!this.#isOpen || this.signal.aborted) return false;
-    return (cookies ?? "").split(";").some((cookie) => isSame(cookie.trim(), this.#cookie));
+    return isSame(cookieIn(cookies), this.#cookie);
   }
 
   end(): void {

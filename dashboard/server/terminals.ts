@@ -3,9 +3,9 @@ import type { Duplex } from "node:stream";
 import { WebSocketServer, type WebSocket } from "ws";
 import { onAbort } from "../../lib/abort.ts";
 import { messageOf, SwarmError } from "../../lib/errors.ts";
-import type { Api } from "../../client/api.ts";
 import { runExec, startExec } from "../../client/calls/exec.ts";
 import { endTerminal, isCount, PageTerminal } from "./page-terminal.ts";
+import type { Asker } from "./pass-on.ts";
 import { MESSAGE_BYTES_MAX, SHELLS, type Shell, type Size } from "./terminal-messages.ts";
 
 /** Terminals that may be open at a time, in all windows of the browser. */
@@ -16,14 +16,6 @@ interface Asked {
   readonly taskId: string;
   readonly shell: Shell;
   readonly size: Size;
-}
-
-export interface TerminalsModules {
-  readonly api: Pick<Api, "upgrade">;
-  /** Who uses the page, for the audit log. */
-  readonly client: string;
-  /** Aborts when the session is over. */
-  readonly signal: AbortSignal;
 }
 
 /** Reads `/TASK?shell=sh&rows=24&columns=80`. Throws `invalid`. */
@@ -38,18 +30,15 @@ function readAsked(url: string): Asked {
   return { taskId, shell, size: { rows, columns } };
 }
 
-/** Shells in tasks for the pages of a session. Each runs as long as its WebSocket. */
+/** Shells in tasks. Each runs as long as its WebSocket. */
 export class Terminals {
   readonly #server = new WebSocketServer({
     noServer: true,
     maxPayload: MESSAGE_BYTES_MAX,
     perMessageDeflate: false,
   });
-  readonly #modules: TerminalsModules;
-
-  constructor(modules: TerminalsModules) {
-    this.#modules = modules;
-  }
+  /** The key of each terminal's session. */
+  readonly #keys = new WeakMap<WebSocket, string>();
 
   /** Cuts all connections. */
   close(): void {
@@ -57,21 +46,26 @@ export class Terminals {
   }
 
   /** Takes over a connection whose request has been checked; `url` is the rest of its address. Throws `invalid`. */
-  open(url: string, request: IncomingMessage, connection: Duplex, head: Buffer): void {
+  open(
+    { url, key, asker }: { readonly url: string; readonly key: string; readonly asker: Asker },
+    request: IncomingMessage,
+    connection: Duplex,
+    head: Buffer,
+  ): void {
     const asked = readAsked(url);
     this.#server.handleUpgrade(request, connection, head, (socket) => {
       // It closes after an error, which is all that matters.
       socket.on("error", () => {});
-      void this.#serve(socket, asked);
+      this.#keys.set(socket, key);
+      const own = [...this.#server.clients].filter((one) => this.#keys.get(one) === key);
+      const error = `${TERMINALS_MAX} terminals are open already. Close one of them`;
+      if (own.length > TERMINALS_MAX) endTerminal(socket, { error });
+      else void this.#serve(socket, asked, asker);
     });
   }
 
-  async #serve(socket: WebSocket, { taskId, shell, size }: Asked): Promise<void> {
-    const { api, signal, client } = this.#modules;
-    if (this.#server.clients.size > TERMINALS_MAX) {
-      const error = `${TERMINALS_MAX} terminals are open already. Close one of them`;
-      return endTerminal(socket, { error });
-    }
+  async #serve(socket: WebSocket, { taskId, shell, size }: Asked, asker: Asker): Promise<void> {
+    const { api, signal, client } = asker;
     const gone = new AbortController();
     socket.once("close", () => gone.abort());
     const terminal = new PageTerminal(socket, size);

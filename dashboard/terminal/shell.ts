@@ -7,6 +7,7 @@ import {
   type Shell,
 } from "../server/terminal-messages.ts";
 import { ENDED } from "../api.ts";
+import { chosenTeam, sessionPath } from "../session.ts";
 
 /** Exit statuses of a command that cannot be executed or does not exist. */
 const MISSING: readonly number[] = [126, 127];
@@ -30,8 +31,8 @@ function connect(
   signal: AbortSignal,
 ): Promise<Ended> {
   const size = { rows: String(terminal.rows), columns: String(terminal.cols) };
-  const query = new URLSearchParams({ shell, ...size }).toString();
-  const url = new URL(`terminal/${taskId}?${query}`, location.href);
+  const query = new URLSearchParams({ shell, ...size, team: chosenTeam() }).toString();
+  const url = new URL(sessionPath(`terminal/${taskId}?${query}`), location.href);
   url.protocol = url.protocol === "https:" ? "wss:" : "ws:";
   url.hash = "";
   const socket = new WebSocket(url);

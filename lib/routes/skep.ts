@@ -2,6 +2,7 @@
 import type * as Access from "../docker-api/access-types.ts";
 import type * as Data from "../docker-api/data-types.ts";
 import type { Receiver } from "../docker-api/notify-types.ts";
+import type * as Oidc from "../docker-api/oidc-types.ts";
 import type { QuotaRequest } from "../docker-api/quotas.ts";
 import type * as Ask from "../docker-api/request-types.ts";
 import type { ServiceRequest } from "../docker-api/service-types.ts";
@@ -215,6 +216,13 @@ export const SKEP_ROUTES = {
   "POST /skep/v1/teams/:name/quota": route<{ body: QuotaRequest }>(ADMIN, "dashboard", 204),
   /** removeTeam: Removes a team that owns nothing, with its role bindings and tokens. */
   "DELETE /skep/v1/teams/:name": route(ADMIN, "dashboard", 204),
+
+  /** getIdentityProvider: The OpenID Connect provider, without the client's secret. */
+  "GET /skep/v1/oidc": route<Get<Oidc.IdentityProvider>>(ADMIN),
+  /** setIdentityProvider: Sets the provider, which must be reachable. The logins of the previous one end. */
+  "POST /skep/v1/oidc": route<Post<Oidc.IdentityProviderRequest, Oidc.IdentityProvider>>(ADMIN),
+  /** removeIdentityProvider: Removes the provider, and ends its logins. */
+  "DELETE /skep/v1/oidc": route(ADMIN, 204),
 
   /** listRoleBindings: The roles of users and groups. */
   "GET /skep/v1/role-bindings": route<Get<readonly Access.RoleBinding[]>>(ADMIN, "dashboard"),

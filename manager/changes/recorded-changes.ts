@@ -62,6 +62,7 @@ const USERS_FIELDS: Readonly<Partial<Record<Kind, readonly string[]>>> = {
   node: ["spec"],
   joinToken: ["spec"],
   receiver: ["spec"],
+  identityProvider: ["spec"],
   team: ["spec"],
   roleBinding: ["spec"],
   accessToken: ["spec"],

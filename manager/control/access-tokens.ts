@@ -1,9 +1,13 @@
 /** Tokens of people and programs. Managers store and exchange only their digests. */
 import { SwarmError } from "../../lib/errors.ts";
 import { newId } from "../../lib/ids.ts";
-import { isValid, subjectsOf } from "../../model/access.ts";
+import { isValid, PROVIDER_USER_PREFIX, subjectsOf } from "../../model/access.ts";
 import { make } from "../../proto/codec.ts";
-import type { ControlApi, CreateAccessTokenRequest } from "../../proto/generated.ts";
+import {
+  TokenPurpose,
+  type ControlApi,
+  type CreateAccessTokenRequest,
+} from "../../proto/generated.ts";
 import { versionOf } from "../store/table.ts";
 import type { Transaction } from "../store/transaction.ts";
 import { readView, type ControlModules } from "./context.ts";
@@ -31,25 +35,33 @@ function addToken(
   if (!spec || digest === "" || ![spec.user, ...spec.groups].every((name) => NAME.test(name)))
     throw invalid("a token needs a name of 1 to 256 printable characters");
   if (spec.user === "local") throw invalid('the name "local" is reserved for users of the socket');
+  if (spec.user.startsWith(PROVIDER_USER_PREFIX) !== (spec.providerId !== ""))
+    throw invalid(
+      `names that begin with "${PROVIDER_USER_PREFIX}" are reserved for users of the identity provider`,
+    );
   if (spec.groups.length > GROUPS_MAX) throw invalid(`a login has ${GROUPS_MAX} groups at most`);
   if (lifetimeMs <= 0 || lifetimeMs > LIFETIME_DAYS_MAX * 86_400_000)
     throw invalid(`a token's lifetime is above 0 and at most ${LIFETIME_DAYS_MAX} days`);
   if (spec.grant) checkGrant(spec.grant);
   if (tokens.by("digest", digest).size > 0) throw invalid("this credential is already registered");
   for (const needed of [spec.parentId, replacesId])
-    if (needed !== "" && !isValid(tokens.get(needed), tokens, nowMs))
+    if (needed !== "" && !isValid(tokens.get(needed), tx.view, nowMs))
       throw new SwarmError("unauthenticated", "the token has been used or revoked, or has expired");
-  const ended = [...tokens.all()].filter((one) => !isValid(one, tokens, nowMs));
+  const ended = [...tokens.all()].filter((one) => !isValid(one, tx.view, nowMs));
   const own = [...tokens.all()].filter(
     (one) =>
       one.id !== replacesId &&
       one.spec?.user === spec.user &&
       one.spec.purpose === spec.purpose &&
-      isValid(one, tokens, nowMs),
+      isValid(one, tx.view, nowMs),
   );
-  // CI jobs log in with one token and never log out, so their oldest login makes room.
+  // Browsers, and CI jobs with one token, rarely log out, so their oldest login makes room.
   const [oldest] = own
-    .filter((one) => spec.parentId !== "" && one.spec?.parentId === spec.parentId)
+    .filter(
+      (one) =>
+        spec.purpose === TokenPurpose.SESSION ||
+        (spec.parentId !== "" && one.spec?.parentId === spec.parentId),
+    )
     .sort((a, b) => versionOf(a) - versionOf(b));
   const isFull = own.length >= OWN_TOKENS_MAX || tokens.size - ended.length >= TOKENS_MAX;
   if (isFull && oldest) tx.remove("accessToken", oldest);
@@ -85,7 +97,7 @@ function removeSubject(tx: Transaction, subject: string): void {
 function removeToken(tx: Transaction, ref: string, nowMs: number): void {
   const all = tx.view.accessToken;
   const [only, other] = [...all.named(ref)].filter(
-    (one) => !one.spec?.parentId && isValid(one, all, nowMs),
+    (one) => !one.spec?.parentId && isValid(one, tx.view, nowMs),
   );
   tx.remove("accessToken", all.get(ref) ?? (only && !other ? only : all.resolve(ref)));
 }
@@ -112,7 +124,7 @@ export function accessTokenApi(modules: ControlModules): Pick<ControlApi, TokenC
     },
     listAccessTokens: async ({ consistency }, call) => {
       const { accessToken: all } = await readView(modules, consistency, call);
-      const valid = [...all.all()].filter((one) => isValid(one, all, clock.now()));
+      const valid = [...all.all()].filter((one) => isValid(one, store.view, clock.now()));
       return { tokens: valid.map(redactAccessToken) };
     },
     removeAccessToken: async ({ ref }, call) => {
@@ -126,7 +138,8 @@ export function accessTokenApi(modules: ControlModules): Pick<ControlApi, TokenC
     getTokenHolder: async ({ digest, consistency }, call) => {
       const { accessToken: all, roleBinding } = await readView(modules, consistency, call);
       const [token] = all.by("digest", digest);
-      if (!token?.spec || !isValid(token, all, clock.now())) return { token: null, grants: [] };
+      if (!token?.spec || !isValid(token, store.view, clock.now()))
+        return { token: null, grants: [] };
       const bound = subjectsOf(token.spec)
         .flatMap((subject) => [...roleBinding.by("subject", subject)])
         .flatMap(({ spec }) => spec?.grant ?? []);

@@ -10,6 +10,7 @@ import { readView, storeForUsers, type ControlModules } from "./context.ts";
 import { explainApi } from "./explain.ts";
 import { explainScaleApi } from "./explain-scale.ts";
 import { extensionApi } from "./extensions.ts";
+import { identityProviderApi } from "./identity-provider.ts";
 import { joinTokenApi } from "./join-tokens.ts";
 import { networkApi } from "./networks.ts";
 import { nodeApi } from "./nodes.ts";
@@ -51,6 +52,7 @@ export function openControl({
     ...changeApi(modules),
     ...clusterApi(modules),
     ...joinTokenApi(modules),
+    ...identityProviderApi(modules),
     ...teamApi(modules),
     ...accessPortApi(modules),
     ...accessTokenApi(modules),

@@ -39,6 +39,7 @@ const KNOWN: { readonly [K in Kind]: readonly FilterKey[] } = {
   volumeCopy: COMMON,
   receiver: COMMON,
   keptImage: COMMON,
+  identityProvider: COMMON,
   team: COMMON,
   roleBinding: COMMON,
   accessToken: COMMON,

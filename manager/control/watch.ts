@@ -55,6 +55,8 @@ function present({ raft }: ControlModules, kind: Kind, object: Objects[Kind]): S
       return toStoreObject(kind, redactCluster(object as Objects["cluster"]));
     case "joinToken":
       return toStoreObject(kind, redactJoinToken(object as Objects["joinToken"]));
+    case "identityProvider":
+      return toStoreObject(kind, { ...(object as Objects["identityProvider"]), clientSecret: "" });
     case "accessToken":
       return toStoreObject(kind, redactAccessToken(object as Objects["accessToken"]));
     case "receiver":

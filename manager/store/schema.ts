@@ -21,6 +21,7 @@ import {
   type Volume,
   type VolumeCopy,
   type AccessToken,
+  type IdentityProvider,
   type RoleBinding,
   type Team,
 } from "../../proto/generated.ts";
@@ -41,6 +42,7 @@ export interface Objects {
   volumeCopy: VolumeCopy;
   receiver: Receiver;
   keptImage: KeptImage;
+  identityProvider: IdentityProvider;
   team: Team;
   roleBinding: RoleBinding;
   accessToken: AccessToken;
@@ -239,6 +241,7 @@ export const SCHEMAS = {
     },
     references: ofTeam,
   },
+  identityProvider: { ...named, nameOf: () => "oidc" },
   accessToken: {
     nameOf: ({ spec }: AccessToken) => spec?.user ?? "",
     uniqueName: false,

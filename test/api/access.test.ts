@@ -61,11 +61,17 @@ describe("an access file", () => {
       "f",
     );
     const found = (cn: string, ...ous: string[]) => list.find({ certificate: { cn, ous } });
-    assert.deepEqual(found("Zoë M.", "web"), { name: "Zoë M.", role: "admin", label: "" });
+    assert.deepEqual(found("Zoë M.", "web"), {
+      name: "Zoë M.",
+      role: "admin",
+      label: "",
+      nodeLogin: { certificate: { cn: "Zoë M.", ous: ["web"] } },
+    });
     assert.deepEqual(found("bob", "db", "web"), {
       name: "bob",
       role: "operator",
       label: "team=web",
+      nodeLogin: { certificate: { cn: "bob", ous: ["db", "web"] } },
     });
     assert.equal(found("bob"), undefined);
     assert.equal(list.find({ token: "t0" })?.name, "grafana");

@@ -191,7 +191,8 @@ describe("a terminal in the dashboard", function () {
     try {
       await other.goto(`http://127.0.0.1:${(server.address() as AddressInfo).port}`);
       const [task] = await cluster.running("bare", 1);
-      const url = new URL(`terminal/${task?.ID}?shell=sh&rows=24&columns=80`, address);
+      const key = await page.evaluate<string>("localStorage['skep.session']");
+      const url = new URL(`${key}/terminal/${task?.ID}?shell=sh&rows=24&columns=80`, address);
       url.protocol = "ws:";
       const connect = `new Promise((resolve) => {
         const socket = new WebSocket(${JSON.stringify(url)});

@@ -156,7 +156,7 @@ describe("the dashboard of swarmd", () => {
       const [vera, otto] = [await pageOf("vera"), await pageOf("otto")];
       assert.match(vera.cookie, /; Secure$/);
       assert.equal((await ask(`${otto.url}api/nodes`, { headers: vera.headers })).status, 401);
-      for (const path of ["/nodes", "/swarm", "/dashboard/../swarm", "/dashboard/"])
+      for (const path of ["/nodes", "/swarm", "/dashboard/../swarm"])
         assert.equal((await ask(vera.url, { path, headers: vera.headers })).status, 404, path);
     });
 

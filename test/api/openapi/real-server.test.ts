@@ -14,6 +14,7 @@ import type { BodyOf, QueryOf, ResponseOf } from "../../../lib/routes/table.ts";
 import { sandboxRefusal } from "../../../worker/runtime/process/sandbox.ts";
 import { skipWhere } from "../../skip-where.ts";
 import { until, useCluster } from "../../system/cluster.ts";
+import { openIdentityProvider } from "../../fakes/identity-provider.ts";
 import { checkedRequest } from "./checked-request.ts";
 
 type Key = keyof typeof SKEP_ROUTES;
@@ -249,6 +250,13 @@ describe("the OpenAPI document and a real swarmd", () => {
     await call("DELETE /skep/v1/teams/:name", { ref: "limited" });
     assertFilled((await call("GET /skep/v1/changes", { query: { verify: true } })).Changes);
     await call("GET /skep/v1/backup");
+  });
+
+  it("describes the identity provider", async () => {
+    const provider = await openIdentityProvider("https://swarm.example.com", {});
+    await call("POST /skep/v1/oidc", { body: provider.settings }).finally(() => provider.close());
+    await call("GET /skep/v1/oidc");
+    await call("DELETE /skep/v1/oidc");
   });
 
   it("describes the update and removal of a stack", async () => {

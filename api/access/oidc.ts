@@ -1,0 +1,150 @@
+/** The client of an OpenID Connect provider: the authorization code flow with PKCE. It is loaded on demand. */
+import { createHash } from "node:crypto";
+import { once } from "node:events";
+import type { IncomingMessage } from "node:http";
+import https from "node:https";
+import * as openid from "openid-client";
+import { CALLBACK_PATH } from "../../lib/dashboard-login.ts";
+import { messageOf } from "../../lib/errors.ts";
+import { PROVIDER_USER_PREFIX } from "../../model/access.ts";
+import type { IdentityProviderSpec } from "../../proto/generated.ts";
+import { RequestError } from "../request-error.ts";
+
+const REQUEST_SECONDS = 10;
+const RESPONSE_BYTES_MAX = 1 << 20;
+
+/** Somebody whom the provider has authenticated. */
+export interface ProviderUser {
+  readonly user: string;
+  readonly groups: readonly string[];
+}
+
+/** Node's own `fetch` cannot be given a CA. This one follows no redirects. */
+function fetchTrusting(ca: string | undefined): openid.CustomFetch {
+  return async (url, { method, headers, body, signal }) => {
+    const request = https.request(url, { method, headers, signal, ca, agent: false });
+    // After the response has begun, it reports errors too.
+    request.on("error", () => {});
+    request.end(body instanceof URLSearchParams ? body.toString() : body);
+    const [response] = (await once(request, "response")) as [IncomingMessage];
+    const chunks: Buffer[] = [];
+    let bytes = 0;
+    for await (const chunk of response as AsyncIterable<Buffer>) {
+      if ((bytes += chunk.length) > RESPONSE_BYTES_MAX)
+        throw new Error(`the response is larger than ${RESPONSE_BYTES_MAX >> 20} MiB`);
+      chunks.push(chunk);
+    }
+    return new Response(Buffer.concat(chunks), {
+      status: response.statusCode,
+      headers: response.headers as Record<string, string>,
+    });
+  };
+}
+
+/** The library's messages are general: the evidence is in their causes. */
+function reasonOf(error: unknown): string {
+  if (
+    error instanceof openid.ResponseBodyError ||
+    error instanceof openid.AuthorizationResponseError
+  )
+    return [error.error, error.error_description].filter(Boolean).join(": ");
+  if (error instanceof openid.WWWAuthenticateChallengeError)
+    return error.cause[0]?.parameters.error ?? `HTTP status ${error.status}`;
+  const cause = error instanceof Error ? error.cause : undefined;
+  if (cause instanceof Response) return `${messageOf(error)} (HTTP status ${cause.status})`;
+  return cause instanceof Error ? reasonOf(cause) : messageOf(error);
+}
+
+/** State and nonce follow from the verifier, so managers store nothing, and any of them can finish a login. */
+function derived(use: "state" | "nonce", verifier: string): string {
+  return createHash("sha256").update(`${use} ${verifier}`).digest("base64url");
+}
+
+/** An address counts only if the same source calls it verified. It has no colon, so it cannot pose as a subject. */
+function emailIn({
+  email,
+  email_verified: isVerified,
+}: Readonly<Record<string, unknown>>): string | undefined {
+  return isVerified === true && typeof email === "string" && /^[^:]+@[^:]+$/.test(email)
+    ? email
+    : undefined;
+}
+
+/** A provider whose metadata has been read. */
+export class OidcClient {
+  readonly #spec: IdentityProviderSpec;
+  readonly #config: openid.Configuration;
+
+  private constructor(spec: IdentityProviderSpec, config: openid.Configuration) {
+    this.#spec = spec;
+    this.#config = config;
+  }
+
+  /** Throws 503 if the provider does not answer as the issuer. */
+  static async discover(spec: IdentityProviderSpec, secret: string): Promise<OidcClient> {
+    // Basic is the default of OpenID Connect Discovery 1.0, section 3.
+    const authenticate: openid.ClientAuth = (server, ...rest) => {
+      const isBasic =
+        server.token_endpoint_auth_methods_supported?.includes("client_secret_basic") ?? true;
+      (isBasic ? openid.ClientSecretBasic : openid.ClientSecretPost)(secret)(server, ...rest);
+    };
+    try {
+      const config = await openid.discovery(new URL(spec.issuer), spec.clientId, {}, authenticate, {
+        [openid.customFetch]: fetchTrusting(spec.caCert || undefined),
+        timeout: REQUEST_SECONDS,
+      });
+      return new OidcClient(spec, config);
+    } catch (error) {
+      throw new RequestError(
+        503,
+        `cannot use the identity provider ${spec.issuer}: ${reasonOf(error)}. Check that it runs, and the --issuer and --ca-file of swarm access oidc set`,
+      );
+    }
+  }
+
+  /** The address at which a browser logs in. */
+  async loginUrl(verifier: string): Promise<string> {
+    const { origin, groupsClaim } = this.#spec;
+    // Some providers refuse a scope that they do not know, and others send groups only for their scope.
+    const { scopes_supported: known = ["email", "profile"] } = this.#config.serverMetadata();
+    const scopes = known.filter((scope) =>
+      ["email", "profile", "groups", groupsClaim].includes(scope),
+    );
+    return openid.buildAuthorizationUrl(this.#config, {
+      redirect_uri: origin + CALLBACK_PATH,
+      scope: ["openid", ...scopes].join(" "),
+      code_challenge: await openid.calculatePKCECodeChallenge(verifier),
+      code_challenge_method: "S256",
+      state: derived("state", verifier),
+      nonce: derived("nonce", verifier),
+    }).href;
+  }
+
+  /** Exchanges the code in the callback's query `search`. The provider's tokens are not kept. Throws 401. */
+  async userOf(verifier: string, search: string): Promise<ProviderUser> {
+    const { origin, groupsClaim, issuer } = this.#spec;
+    const callback = Object.assign(new URL(origin + CALLBACK_PATH), { search });
+    try {
+      const tokens = await openid.authorizationCodeGrant(this.#config, callback, {
+        pkceCodeVerifier: verifier,
+        expectedState: derived("state", verifier),
+        expectedNonce: derived("nonce", verifier),
+      });
+      const claims = tokens.claims();
+      if (!claims) throw new Error("it sent no ID token");
+      const info = this.#config.serverMetadata().userinfo_endpoint
+        ? await openid.fetchUserInfo(this.#config, tokens.access_token, claims.sub)
+        : claims;
+      const groups = [claims[groupsClaim], info[groupsClaim]].flat();
+      return {
+        user: PROVIDER_USER_PREFIX + (emailIn(info) ?? emailIn(claims) ?? `sub:${claims.sub}`),
+        groups: [...new Set(groups.filter((group) => typeof group === "string"))],
+      };
+    } catch (error) {
+      throw new RequestError(
+        401,
+        `the login at ${issuer} failed: ${reasonOf(error)}. Log in again`,
+      );
+    }
+  }
+}

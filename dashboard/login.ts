@@ -1,0 +1,111 @@
+/** Logging in and out. */
+import {
+  CALLBACK_PATH,
+  splitSessionPath,
+  type LoginMethods,
+  type NewSession,
+  type PendingLogin,
+} from "../lib/dashboard-login.ts";
+import { DASHBOARD_PATH } from "../lib/docker-api/extensions.ts";
+import type { Caller } from "../lib/docker-api/skep-types.ts";
+import { isSwarmError } from "../lib/errors.ts";
+import type { Action } from "./actions/action.ts";
+import { fetchOk } from "./api.ts";
+import { chosenTeam, keepSession, sessionKey, sessionPath, teamLink } from "./session.ts";
+
+const LOGIN_PATH = `${DASHBOARD_PATH}login`;
+const PENDING_ITEM = "skep.login";
+
+async function ask<T>(path: string, body?: object): Promise<T> {
+  const response = await fetchOk(path, body ? { method: "POST", body: JSON.stringify(body) } : {});
+  return (await response.json()) as T;
+}
+
+function callerOf(key: string): Promise<Caller> {
+  return ask(sessionPath("api/skep/v1/whoami", key));
+}
+
+/** The fixed address of what the page shows. */
+export function currentTarget(): string {
+  return DASHBOARD_PATH + location.search + location.hash;
+}
+
+/** What the login page offers. */
+export function loginMethods(): Promise<LoginMethods> {
+  return ask(LOGIN_PATH);
+}
+
+/** Opens a session. After an invitation, returns the token for the next logins. */
+export async function logIn(credentials: object): Promise<string | undefined> {
+  const { key, token } = await ask<Omit<NewSession, "cookie">>(LOGIN_PATH, credentials);
+  keepSession(key);
+  return token;
+}
+
+/** Leaves the page for the identity provider. */
+export async function goToProvider(): Promise<void> {
+  const { url, verifier } = await ask<PendingLogin>(`${LOGIN_PATH}/provider`, {});
+  sessionStorage.setItem(PENDING_ITEM, JSON.stringify([verifier, currentTarget()]));
+  location.assign(url);
+}
+
+async function returnFromProvider(): Promise<void> {
+  const { search } = location;
+  const [verifier, target] = JSON.parse(sessionStorage.getItem(PENDING_ITEM) ?? "[]") as string[];
+  sessionStorage.removeItem(PENDING_ITEM);
+  history.replaceState(null, "", target ?? DASHBOARD_PATH);
+  if (verifier === undefined)
+    throw new Error("This login did not begin in this tab. Log in again.");
+  await logIn({ verifier, search });
+}
+
+/** A one-time link leads to an address with its session's key. Somebody else's link must not replace a login unnoticed. */
+async function arriveByLink(key: string): Promise<void> {
+  history.replaceState(null, "", currentTarget());
+  const old = sessionKey() === "" ? undefined : await callerOf(sessionKey()).catch(() => undefined);
+  if (!old) return keepSession(key);
+  const { Name } = await callerOf(key);
+  if (Name === old.Name || confirm(`You are logged in as ${old.Name}. Continue as ${Name}?`))
+    keepSession(key);
+}
+
+/** Finishes a login that has led to this address, and chooses a team. Returns whether there is a session. */
+export async function enter(): Promise<boolean> {
+  const { key } = splitSessionPath(location.pathname);
+  if (key !== "") await arriveByLink(key);
+  else if (location.pathname === CALLBACK_PATH) await returnFromProvider();
+  if (sessionKey() === "") return false;
+  try {
+    const { Team, MustChooseTeam, Grants } = await callerOf(sessionKey());
+    const team = MustChooseTeam ? Grants?.find((grant) => grant.Team)?.Team : Team;
+    if (team && chosenTeam() === "") history.replaceState(null, "", teamLink(team) + location.hash);
+    return true;
+  } catch (error) {
+    // The page shows other errors, and recovers from them.
+    return !isSwarmError(error, "unauthenticated");
+  }
+}
+
+/** Shows a one-time text for `swarm login`. */
+export const CLI_LOGIN: Action = {
+  label: "Show the command",
+  title: "CLI login",
+  needs: "GET /skep/v1/whoami",
+  affects: [
+    "The command line gets your roles. Its login ends with your token or, after single sign-on, with this session.",
+  ],
+  command: () => "",
+  run: async (_, { onNext, onWarning }) => {
+    const { text } = await ask<{ readonly text: string }>(sessionPath("invitation"), {});
+    onWarning("This command works once, for ten minutes:");
+    onNext(`swarm login ${text}`);
+  },
+};
+
+/** Ends the session, and removes what the page has stored in the browser, such as drafts. */
+export async function logOut(): Promise<void> {
+  await ask(sessionPath("logout"), {});
+  localStorage.clear();
+  sessionStorage.clear();
+  location.assign(DASHBOARD_PATH);
+}

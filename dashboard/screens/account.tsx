@@ -1,0 +1,67 @@
+import type { JSX } from "preact";
+import type { Caller } from "../../lib/docker-api/skep-types.ts";
+import { messageOf } from "../../lib/errors.ts";
+import { CLI_LOGIN, logOut } from "../login.ts";
+import { usePage } from "../page-context.ts";
+import { chosenTeam, teamLink } from "../session.ts";
+import { useAnswer } from "../use-answer.ts";
+
+/** Offered to those who can act in several places. The page is loaded again, so that nothing of the old team stays. */
+function TeamSwitcher({ caller }: { readonly caller: Caller }): JSX.Element | null {
+  const { value: teams = [] } = useAnswer("GET /skep/v1/teams", {}, caller);
+  const { Grants = [], Label, Team = "" } = caller;
+  // Without a team, a request acts where the role is highest.
+  const everywhere = Grants.filter((grant) => !grant.Team);
+  const hasSwarm =
+    Label === "" ||
+    everywhere.some(
+      ({ Role }) => Role !== "viewer" || Grants.every((grant) => grant.Role === Role),
+    );
+  const places = [...(hasSwarm ? [""] : []), ...teams.map(({ Name }) => Name).sort()];
+  if (places.length < 2 || !places.includes(Team)) return null;
+  return (
+    <select
+      aria-label="Act for"
+      value={Team}
+      onChange={({ currentTarget }) => location.assign(teamLink(currentTarget.value))}
+    >
+      {places.map((team) => (
+        <option key={team} value={team}>
+          {team === "" ? "whole swarm" : `team ${team}`}
+        </option>
+      ))}
+    </select>
+  );
+}
+
+/** Who is logged in and for which team, and the logout. */
+export function Account({ caller }: { readonly caller: Caller | undefined }): JSX.Element {
+  const { begin } = usePage();
+  const leave = (): void =>
+    void logOut().catch((error: unknown) => alert(`The logout failed: ${messageOf(error)}`));
+  return (
+    <>
+      {caller && (
+        <span class="user">
+          <b>{caller.Name}</b>{" "}
+          {[caller.Role, caller.Team ?? caller.Label].filter(Boolean).join(" for ")}
+        </span>
+      )}
+      <span class="account">
+        {caller ? (
+          <TeamSwitcher caller={caller} />
+        ) : (
+          chosenTeam() !== "" && <a href={teamLink("")}>Your teams</a>
+        )}
+        {caller?.Grants && (
+          <button type="button" class="minor" onClick={() => begin(CLI_LOGIN)}>
+            CLI login
+          </button>
+        )}
+        <button type="button" onClick={leave}>
+          Log out
+        </button>
+      </span>
+    </>
+  );
+}

@@ -1,0 +1,22 @@
+/** The JSON of the routes for the OpenID Connect provider. */
+
+interface ProviderSettings {
+  /** The provider's `https` URL, exactly as it names itself. */
+  readonly Issuer: string;
+  readonly ClientID: string;
+  /** How browsers reach the dashboard, such as `https://swarm.example.com`. */
+  readonly Origin: string;
+  /** The CA of the provider's certificate, in PEM, if it is not a public one. */
+  readonly CACert?: string;
+  /** The claim with a user's groups; `groups` by default. */
+  readonly GroupsClaim?: string;
+}
+
+export interface IdentityProviderRequest extends ProviderSettings {
+  readonly ClientSecret: string;
+}
+
+export interface IdentityProvider extends ProviderSettings {
+  /** To be registered at the provider. */
+  readonly RedirectURI: string;
+}
