@@ -802,6 +802,11 @@ export const descriptor = JSON.parse(`{
          "type": "uint32",
          "id": 211
         },
+        "hostPorts": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 445
+        },
         "departure": {
          "type": "Departure",
          "id": 212

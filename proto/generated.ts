@@ -746,6 +746,8 @@ export interface NodeDescription {
   readonly features: readonly string[];
   /** TCP ports of its HTTP API, metrics and dashboard, which no service may publish. */
   readonly ownPorts: readonly number[];
+  /** Ports of the host's other programs, such as `22/tcp`, if a published port would take their clients. */
+  readonly hostPorts: readonly string[];
   /** Set from when swarmd announces its exit until it registers again. */
   readonly departure: Departure;
   readonly conditions: readonly NodeCondition[];

@@ -427,6 +427,7 @@ export class Worker {
     const { address = "" } = this.#options;
     const found = await this.#modules.runtime.describe(signal);
     const networking = await network.describe(signal, address);
+    const hostPorts = (await this.#modules.dataPlane?.hostPorts?.()) ?? [];
     const portTroubles = this.#modules.dataPlane?.portTroubles.list() ?? [];
     const lostAddresses = this.#modules.lostAddresses?.() ?? [];
     const csiInfo = await this.#csiInfo.describe(signal);
@@ -453,6 +454,7 @@ export class Worker {
       networking: networking && { ...networking, address, portTroubles, lostAddresses },
       features: NODE_FEATURES,
       ownPorts: this.#options.ownPorts ?? [],
+      hostPorts,
       storable: this.#modules.storable?.() ?? "",
     });
   }

@@ -1,7 +1,7 @@
 import { assert } from "../../lib/assert.ts";
 import { isSwarmError } from "../../lib/errors.ts";
 import { replicasOf } from "../../model/scale.ts";
-import { make } from "../../proto/codec.ts";
+import { make, codec } from "../../proto/codec.ts";
 import {
   UpdateServiceRequestRollback,
   type ListFilter,
@@ -9,6 +9,7 @@ import {
   type ServiceSpec,
   type UpdateServiceRequest,
 } from "../../proto/generated.ts";
+import { checkHostPorts } from "../access/host-ports.ts";
 import type { ApiRequest } from "../api-request.ts";
 import { commonFilter, parseFilters } from "../filters.ts";
 import { strictFlag, versionOf } from "../query.ts";
@@ -119,9 +120,10 @@ async function create(request: ApiRequest): Promise<ReplyTo<"POST /services/crea
   const name = read.annotations?.name || randomName(request.modules.random);
   const spec = { ...read, annotations: { labels: {}, ...read.annotations, name } };
   const imported = readImported(request.body.object("Imported"));
+  const taken = await checkHostPorts(request, spec, null);
   const { service, warnings } = await control.createService({ spec, imported }, request.call);
   assert(service, "a response to createService has a service");
-  return json({ ID: service.id, Warnings: some([...ignored, ...warnings]) ?? null });
+  return json({ ID: service.id, Warnings: some([...ignored, ...taken, ...warnings]) ?? null });
 }
 
 /** `previous`, as in Docker's API, or the number of a revision. */
@@ -149,11 +151,15 @@ async function update(request: ApiRequest): Promise<ReplyTo<"POST /services/:id/
   const given = back.rollbackTo ? null : readSpec(request, stored);
   const spec = given && (await withSwarmNetworks(request, given.spec));
   const { id } = stored ?? (await findService(request, param(request, "id")));
+  const revision = stored?.revisions.find(({ number }) => number === back.rollbackTo);
+  const previous = back.rollback === UpdateServiceRequestRollback.PREVIOUS && stored?.previousSpec;
+  const result = revision ? codec("ServiceSpec").decode(revision.spec) : previous || spec;
+  const taken = await checkHostPorts(request, result, stored?.spec ?? null);
   const { warnings } = await control.updateService(
     { id, version, spec, ...back, registryAuthFromPrevious: authFrom === "previous-spec" },
     request.call,
   );
-  const all = [...(given?.warnings ?? []), ...warnings];
+  const all = [...(given?.warnings ?? []), ...taken, ...warnings];
   return json({ Warnings: all.length === 0 ? null : all });
 }
 

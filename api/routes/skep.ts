@@ -1,4 +1,5 @@
 import { OPENAPI } from "../../lib/routes/openapi.ts";
+import { checkHostPorts } from "../access/host-ports.ts";
 import { empty, json, type Handlers } from "../route.ts";
 import { planJson, verdictsJson, whatIfJson } from "../translate/forecast.ts";
 import { moveJson } from "../translate/move.ts";
@@ -26,8 +27,9 @@ export const skepRoutes = {
 
   "POST /skep/v1/services/plan": async (request, { query: { id: ref, check: checkOnly } }) => {
     const control = request.control();
-    const id = ref === "" ? "" : (await findService(request, ref)).id;
+    const { id = "", spec: stored = null } = ref === "" ? {} : await findService(request, ref);
     const spec = await withSwarmNetworks(request, readSpec(request).spec);
+    await checkHostPorts(request, spec, stored);
     const imported = readImported(request.body.object("Imported"));
     return json(
       planJson(await control.planService({ id, spec, checkOnly, imported }, request.call)),

@@ -112,7 +112,11 @@ export function planTask(
  */
 export function planEndpoint(service: Service, state: PlanState): Endpoint | Refused {
   const spec = wantedEndpoint(service.spec);
-  const ports = planPorts(service, state.ports);
+  const ports = planPorts(service, state.ports, () =>
+    [...state.view.node.all()]
+      .flatMap(({ description }) => description?.hostPorts ?? [])
+      .map((name) => Number.parseInt(name, 10)),
+  );
   if ("reason" in ports) return ports;
   const virtualIps: VirtualIp[] = [];
   const hasVirtual = spec.mode === EndpointSpecMode.VIP;

@@ -55,7 +55,7 @@ export class PortSpace {
    * A free dynamic port, or 0 when none is left. Ports are assigned in order, so that a freed one is not reused at
    * once.
    */
-  pick(serviceId: string, protocol: PortProtocol, taken: ReadonlySet<number>): number {
+  pick(serviceId: string, protocol: PortProtocol, taken: Pick<Set<number>, "has">): number {
     const range = DYNAMIC_PORT_MAX - DYNAMIC_PORT_MIN + 1;
     for (let tried = 0; tried < range; tried++) {
       const port = this.#next;
@@ -72,9 +72,13 @@ function useOf({ name, protocol, targetPort, publishMode }: PortConfig): string 
 
 /**
  * Plans the published ports of a service: requested ports as they are, and dynamic ports for the others. A dynamic
- * port is kept if its name, protocol and target port are unchanged.
+ * port is kept if its name, protocol and target port are unchanged. A new one is none of `hostPorts`.
  */
-export function planPorts(service: Service, space: PortSpace): readonly PortConfig[] | Refused {
+export function planPorts(
+  service: Service,
+  space: PortSpace,
+  hostPorts: () => readonly number[] = () => [],
+): readonly PortConfig[] | Refused {
   const wantedPorts = wantedEndpoint(service.spec).ports;
   const ports: PortConfig[] = [];
   const taken = new Set(wantedPorts.map((port) => port.publishedPort));
@@ -91,14 +95,20 @@ export function planPorts(service: Service, space: PortSpace): readonly PortConf
     while (number !== undefined && taken.has(number)) number = numbers.pop();
     return number;
   };
+  let avoided: Set<number> | undefined;
+  const pick = (protocol: PortProtocol): number => {
+    const ofHosts = (avoided ??= new Set(hostPorts()));
+    return space.pick(service.id, protocol, {
+      has: (port) => taken.has(port) || ofHosts.has(port),
+    });
+  };
   for (const wanted of wantedPorts) {
     if (wanted.publishMode === PublishMode.HOST) {
       ports.push(wanted);
       continue;
     }
     const { protocol } = wanted;
-    const publishedPort =
-      wanted.publishedPort || keptPort(wanted) || space.pick(service.id, protocol, taken);
+    const publishedPort = wanted.publishedPort || keptPort(wanted) || pick(protocol);
     if (publishedPort === 0) return NO_PORT;
     const owner = space.ownerBeside(service.id, protocol, publishedPort);
     if (owner !== undefined)

@@ -83,6 +83,8 @@ export interface DataPlane {
   readonly heldClients: Pick<HeldClients, "serviceIds" | "begun">;
   /** Tasks that have lost an interface while they ran. @default tasks have none that they could lose */
   readonly lostTasks?: Pick<LostTasks, "all" | "found">;
+  /** Ports of other programs, whose clients a published port would take. Never rejects. @default it cannot take any */
+  hostPorts?(): Promise<readonly string[]>;
   /** Whether the engine hides mounts that the plane needs; rechecked after `review`. Never rejects. @default false */
   hasPrivateEngine?(): Promise<boolean>;
   /**

@@ -21,6 +21,7 @@ import type { Claim } from "./claim.ts";
 import { readHostState } from "./devices/underlay.ts";
 import type { Difference } from "./difference.ts";
 import type { EncryptionCapabilities } from "./encryption/capabilities.ts";
+import { HostPorts } from "./host-ports.ts";
 import { compareAll, NAMED_MAX, pathsOf, readHosts, Repairs } from "./inspection.ts";
 import { hostOf, type LocalOverlay } from "./local-overlay.ts";
 import { LOST_AFTER_MS, LostTasks, lostTasks } from "./lost-tasks.ts";
@@ -114,6 +115,7 @@ export class KernelPlane implements DataPlane {
   /** When the regular comparison of a part is due again, in monotonic milliseconds. */
   readonly #restsUntil = new Map<Reconciler, number>();
   #cancelTimer: Cancel = () => {};
+  readonly #hostPorts = new HostPorts();
   readonly #repairs = new Repairs();
   /** The failures of the last attempt; they are not logged again. */
   #failures: readonly string[] = [];
@@ -135,6 +137,10 @@ export class KernelPlane implements DataPlane {
     const events = { fabric: () => this.#parts?.fabric, mtuOf, onLost: () => this.review() };
     const own = { nodeId, hasEsp: encryption.esp !== "", troubles: this.portTroubles };
     this.#host = new HostParts({ ...own, ...events }, modules);
+  }
+
+  async hostPorts(): Promise<readonly string[]> {
+    return this.#modules.outside ? [] : this.#hostPorts.read();
   }
 
   get heldClients(): HeldClients {

@@ -1,0 +1,54 @@
+/** A port in ingress mode takes the clients of any program that listens on it, on every node. One in host mode fails instead. */
+import { make } from "../../proto/codec.ts";
+import {
+  PublishMode,
+  ReadConsistency,
+  type PortConfig,
+  type ServiceSpec,
+} from "../../proto/generated.ts";
+import { portName } from "../../proto/port-name.ts";
+import type { ApiRequest } from "../api-request.ts";
+import { RequestError } from "../request-error.ts";
+
+/** Reserved in both modes, because a node that joins later or reports no ports needs it too. */
+const SSH_PORT = "22/tcp";
+const WARNINGS_MAX = 10;
+
+const nameOf = ({ protocol, publishedPort: port }: PortConfig): string =>
+  portName({ protocol, port });
+const keyOf = (port: PortConfig): string =>
+  [nameOf(port), port.publishMode, ...port.hostAddresses].join();
+
+/** Checks the ports that `spec` adds to `stored` against those of the hosts. Returns warnings for an admin, and throws 403 for others. */
+export async function checkHostPorts(
+  request: ApiRequest,
+  spec: ServiceSpec | null,
+  stored: ServiceSpec | null,
+): Promise<readonly string[]> {
+  const had = stored?.endpoint?.ports ?? [];
+  const kept = new Set(had.map(keyOf));
+  const added =
+    spec?.endpoint?.ports.filter((port) => port.publishedPort !== 0 && !kept.has(keyOf(port))) ??
+    [];
+  const inIngress = new Set(
+    added.filter((port) => port.publishMode === PublishMode.INGRESS).map(nameOf),
+  );
+  const uses = new Map<string, string>();
+  if (added.some((port) => nameOf(port) === SSH_PORT)) uses.set(SSH_PORT, "SSH");
+  if (inIngress.size > 0) {
+    const all = make("ListNodesRequest", { consistency: ReadConsistency.LOCAL });
+    for (const { description } of (await request.control().listNodes(all, request.call)).nodes)
+      for (const name of description?.hostPorts ?? [])
+        if (inIngress.has(name) && !uses.has(name))
+          uses.set(name, `a program on node ${description?.hostname}`);
+  }
+  const texts = [...uses]
+    .slice(0, WARNINGS_MAX)
+    .map(
+      ([name, user]) =>
+        `port ${name} is used by ${user}, whose clients would reach the service instead`,
+    );
+  if (texts.length > 0 && request.person.role !== "admin")
+    throw new RequestError(403, `${texts[0]}: publish another port, or ask an admin`);
+  return texts.map((text) => `${text}. If you do not want that, publish another port`);
+}
