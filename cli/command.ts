@@ -1,10 +1,11 @@
 import { Command, CommanderError, type CommandOptions, type Option } from "commander";
 import type { Api } from "../client/api.ts";
-import { endpointOf, type ConnectionFlags } from "./connection.ts";
+import { endpointOf, nodeEndpointOf, type ConnectionFlags } from "./connection.ts";
 import type { Context } from "./context.ts";
 import { DEFAULT_CONTEXT } from "./contexts/saved-context.ts";
 import { ContextOption } from "./flags/context-option.ts";
 import { HostOption } from "./flags/host-option.ts";
+import { TeamOption } from "./flags/team-option.ts";
 import { formatHelp } from "./help.ts";
 
 /** Exit status for invalid flags, the same as docker's. */
@@ -93,12 +94,13 @@ export class SwarmCommand extends Command {
     const isGroup = this.isGroup || this.commands.length > 0;
     if ((isGroup && !takesWords) || this.#takesConnection) return;
     this.#takesConnection = true;
-    // `-H` and `--context` are also accepted after the command's words. `--host` may have another meaning there.
+    // `-H`, `--context` and `--team` are also accepted after the command's words. `--host` may have another meaning there.
     const isTaken = (long: string): boolean => this.options.some((option) => option.long === long);
     if (this.options.some((option) => option instanceof HostOption)) return;
     const host = isTaken("--host") ? "-H, --swarm-host <url>" : undefined;
     this.addOption(new HostOption(host).hideHelp());
     this.addOption(new ContextOption("--context <name>").hideHelp());
+    if (!isTaken("--team")) this.addOption(new TeamOption().hideHelp());
   }
 
   /** Called for a group without a command. `--help` does not call it. */
@@ -170,11 +172,15 @@ export function fullName(command: Command): string {
   return command.parent ? `${fullName(command.parent)} ${command.name()}` : command.name();
 }
 
-/** The long names of the flags that the command line gives to `command`, except `-H` and `--context`. */
+/** The long names of the flags that the command line gives to `command`, except `-H`, `--context` and `--team`. */
 export function givenFlags(command: Command): readonly string[] {
   const isGiven = (option: Option): boolean =>
     command.getOptionValueSource(option.attributeName()) === "cli" &&
-    !(option instanceof HostOption || option instanceof ContextOption);
+    !(
+      option instanceof HostOption ||
+      option instanceof ContextOption ||
+      option instanceof TeamOption
+    );
   return command.options.filter(isGiven).flatMap(({ long }) => long ?? []);
 }
 
@@ -211,18 +217,22 @@ function inDockerWords(message: string): string {
 /** The connection flags: `-H` and `--context` may come before the noun or after the verb. */
 export function connectionFlags(command: Command): ConnectionFlags {
   const all: ConnectionFlags = command.opts();
-  const { swarmHost, swarmContext } = all;
+  const { swarmHost, swarmContext, swarmTeam } = all;
   if (!command.parent) return all;
   const above = connectionFlags(command.parent);
   return {
     ...above,
     swarmHost: swarmHost ?? above.swarmHost,
     swarmContext: swarmContext ?? above.swarmContext,
+    swarmTeam: swarmTeam ?? above.swarmTeam,
   };
 }
 
 /** The commands whose output is the swarm's state. */
 const READING_VERBS: ReadonlySet<string> = new Set(["ls", "ps", "inspect", "services", "why"]);
+
+/** The commands that change the node that they reach. */
+const NODE_VERBS: ReadonlySet<string> = new Set(["leave", "rejoin", "unlock"]);
 
 const LEADERLESS_WARNING =
   'WARNING: this manager has no leader, so what it shows may be outdated. "swarm doctor" tells more\n';
@@ -234,5 +244,6 @@ export async function apiOf(command: Command, context: Context): Promise<Api> {
     if (isDue) context.err.write(LEADERLESS_WARNING);
     isDue = false;
   };
-  return context.connect(endpointOf(connectionFlags(command), context), context.signal, warn);
+  const find = NODE_VERBS.has(command.name()) ? nodeEndpointOf : endpointOf;
+  return context.connect(find(connectionFlags(command), context), context.signal, warn);
 }

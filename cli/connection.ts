@@ -1,6 +1,7 @@
 import { SwarmError } from "../lib/errors.ts";
 import {
   parseEndpoint,
+  tokenEndpoint,
   type CertificateFiles,
   type Endpoint,
 } from "../client/transport/endpoint.ts";
@@ -14,6 +15,8 @@ export interface ConnectionFlags extends TlsFlags {
   readonly swarmHost?: string | undefined;
   /** `--context`. */
   readonly swarmContext?: string | undefined;
+  /** `--team`; empty = none, whatever the context says. */
+  readonly swarmTeam?: string | undefined;
 }
 
 /** The server's default address. */
@@ -22,8 +25,8 @@ export function defaultHost({ paths }: Pick<Context, "paths">): string {
 }
 
 /**
- * The name of the current context, as docker determines it: `--context`; none (`default`) with `-H` or
- * `SWARM_HOST`; `SWARM_CONTEXT`; the one of `swarm context use`.
+ * The name of the current context, as docker determines it: `--context`; none (`default`) with `-H`,
+ * `SWARM_HOST` or `SWARM_ACCESS_TOKEN`; `SWARM_CONTEXT`; the one of `swarm context use`.
  */
 export function contextName(
   { swarmHost, swarmContext }: ConnectionFlags,
@@ -33,7 +36,8 @@ export function contextName(
   if (swarmHost !== undefined && swarmContext !== undefined)
     throw new SwarmError("invalid", "give either --host or --context, not both");
   if (swarmContext !== undefined) return swarmContext;
-  if (swarmHost !== undefined || env["SWARM_HOST"]) return DEFAULT_CONTEXT;
+  if (swarmHost !== undefined || env["SWARM_HOST"] || env["SWARM_ACCESS_TOKEN"] !== undefined)
+    return DEFAULT_CONTEXT;
   return env["SWARM_CONTEXT"] || currentContext(configDir);
 }
 
@@ -49,12 +53,32 @@ export function isNamed({ swarmHost, swarmContext }: ConnectionFlags, { env }: C
  */
 export function endpointOf(flags: ConnectionFlags, context: Context): Endpoint {
   const name = contextName(flags, context);
-  if (name === DEFAULT_CONTEXT) {
-    const host = flags.swarmHost ?? (context.env["SWARM_HOST"] || defaultHost(context));
-    return parseEndpoint(host, certificateFiles(flags, context.env));
-  }
-  const { host, certificates } = readContext(context.configDir, name);
-  return parseEndpoint(host, overridden(certificates, flags));
+  const saved = name === DEFAULT_CONTEXT ? undefined : readContext(context.configDir, name);
+  const team = flags.swarmTeam ?? (context.env["SWARM_TEAM"] || saved?.team);
+  const endpoint = saved
+    ? parseEndpoint(saved.host, overridden(saved.certificates, flags))
+    : defaultEndpoint(flags, context);
+  return {
+    ...endpoint,
+    ...(team && { team }),
+    ...(saved?.fallbacks && { fallbacks: saved.fallbacks }),
+  };
+}
+
+function defaultEndpoint(flags: ConnectionFlags, context: Context): Endpoint {
+  const { SWARM_HOST, SWARM_ACCESS_TOKEN: token } = context.env;
+  const host = flags.swarmHost ?? (SWARM_HOST || undefined);
+  // A CI job whose secret is missing must not fall back to the socket, where it is an admin.
+  if (token === "")
+    throw new SwarmError("invalid", "SWARM_ACCESS_TOKEN is empty: set it to a token, or unset it");
+  if (token !== undefined) return tokenEndpoint(token, host, overridden(undefined, flags));
+  return parseEndpoint(host ?? defaultHost(context), certificateFiles(flags, context.env));
+}
+
+/** The same for a command that changes the node that it reaches: no other manager may answer in its place. */
+export function nodeEndpointOf(flags: ConnectionFlags, context: Context): Endpoint {
+  const endpoint = endpointOf(flags, context);
+  return endpoint.kind === "tcp" && endpoint.fallbacks ? { ...endpoint, fallbacks: [] } : endpoint;
 }
 
 function overridden(

@@ -8,7 +8,7 @@ export const COMMAND_GROUPS: Readonly<Record<string, readonly string[]>> = {
   "Share the swarm": ["access", "team", "token"],
   "Maintain the swarm": ["update", "upgrade", "ca", "unlock", "unlock-key", "leave", "uninstall"],
   "Back up and recover": ["backup", "restore", "recover", "rejoin"],
-  "Set up this client": ["context", "completion", "version"],
+  "Set up this client": ["login", "logout", "whoami", "context", "completion", "version"],
 };
 
 /** Commands that are easily confused, with what sets each apart. The help of one lists the others of its set. */

@@ -7,6 +7,7 @@ import { errorText, QuietExit } from "./exit.ts";
 import { ContextOption } from "./flags/context-option.ts";
 import { HostOption } from "./flags/host-option.ts";
 import { prepareOutput } from "./flags/output.ts";
+import { TeamOption } from "./flags/team-option.ts";
 import { tlsOptions } from "./flags/tls-options.ts";
 import { usageLine } from "./help.ts";
 
@@ -21,6 +22,7 @@ export function buildProgram(context: Context): SwarmCommand {
   root.version(buildVersion(), "-v, --version", "Print the version and exit");
   root.addOption(new HostOption());
   root.addOption(new ContextOption());
+  root.addOption(new TeamOption());
   for (const option of tlsOptions()) root.addOption(option);
   root.hook("preAction", (_, command) => prepareOutput(command as SwarmCommand, context));
   addGroups(root, context);
@@ -138,6 +140,15 @@ function addVerbs(root: SwarmCommand, context: Context): void {
   });
   root.later("leave", "Leave the swarm", async (command) => {
     (await import("./commands/leave.ts")).addLeave(command, context);
+  });
+  root.later("login", "Log in to a swarm with an invitation or a token", async (command) => {
+    (await import("./commands/login.ts")).addLogin(command, context);
+  });
+  root.later("logout", "Revoke the current login, and remove its contexts", async (command) => {
+    (await import("./commands/login.ts")).addLogout(command, context);
+  });
+  root.later("whoami", "Show your name, role and team", async (command) => {
+    (await import("./commands/login.ts")).addWhoami(command, context);
   });
   root.later("logs", "Fetch the logs of services or tasks", async (command) => {
     (await import("./commands/service/logs.ts")).completeLogs(command, context, "SERVICE|TASK");

@@ -25,7 +25,7 @@ import type { DeployOptions } from "./stack/prepare.ts";
 import { removeStack } from "./stack/remove.ts";
 import type { StackWork } from "./stack/steps.ts";
 import { waitForStack, type ServiceProgress } from "./stack/watch.ts";
-import { parseEndpoint, type CertificateFiles } from "./transport/endpoint.ts";
+import { parseEndpoint, tokenEndpoint, type CertificateFiles } from "./transport/endpoint.ts";
 import { openApi } from "./transport/open-api.ts";
 import type { RouteKey, ResponseOf } from "../lib/routes/table.ts";
 
@@ -34,6 +34,10 @@ export interface ConnectOptions {
   readonly host?: string;
   /** Files for TLS over TCP. */
   readonly tls?: CertificateFiles;
+  /** From `swarm token create`. It contains the managers' addresses and names their CA. @default `SWARM_ACCESS_TOKEN` */
+  readonly token?: string;
+  /** The team that requests act for. @default `SWARM_TEAM` */
+  readonly team?: string;
   /** Aborts everything that the client does. */
   readonly signal?: AbortSignal;
   /** @default warnings are dropped */
@@ -81,11 +85,13 @@ export class Client {
     const { onWarning = (): void => {} } = options;
     // Node warns of many listeners on an ordinary signal.
     const { signal } = linked(options.signal ?? new AbortController().signal);
-    const host =
-      options.host ||
-      env["SWARM_HOST"] ||
-      `unix://${defaultPaths({ ...currentUser(env), env }).socket}`;
-    const api = await openApi(parseEndpoint(host, options.tls), signal);
+    const { token = env["SWARM_ACCESS_TOKEN"], team = env["SWARM_TEAM"], tls } = options;
+    const host = options.host || env["SWARM_HOST"];
+    const endpoint =
+      token === undefined
+        ? parseEndpoint(host || `unix://${defaultPaths({ ...currentUser(env), env }).socket}`, tls)
+        : tokenEndpoint(token, host, tls);
+    const api = await openApi({ ...endpoint, ...(team && { team }) }, signal);
     return new Client({ api, clock: systemClock, signal, onWarning, onStep: () => {} });
   }
 

@@ -1,6 +1,6 @@
 import { sleep } from "../../lib/clock.ts";
 import { SwarmError } from "../../lib/errors.ts";
-import { send, type Api } from "../../client/api.ts";
+import { ifFound, send, type Api } from "../../client/api.ts";
 import { nodeName } from "../../client/views/swarm.ts";
 import { updateSwarm } from "../../client/calls/swarm.ts";
 import type { ExternalCa, Node, SwarmSpec, TlsInfo } from "../../lib/docker-api/types.ts";
@@ -57,7 +57,13 @@ async function rotate(flags: CaFlags, api: Api, context: Context): Promise<void>
   const read = async (path: string | undefined): Promise<string | undefined> =>
     path === undefined ? undefined : await readText(path, context);
   const [cert, key] = [await read(flags.caCert), await read(flags.caKey)];
+  const port = await ifFound(send(api, "GET /skep/v1/access-port"));
   await updateSwarm(api, (spec) => rotatedSpec(spec, flags, cert, key), context);
+  if (port?.Port && !port.Certificate)
+    context.err.write(
+      'WARNING: logins and tokens trust only the old root. Afterwards, send users the output of "swarm ca" for ' +
+        '"swarm --tlscacert FILE login --renew", and give programs new tokens.\n',
+    );
   if (!flags.detach) await waitForRotation(api, flags.quiet === true, context);
 }
 

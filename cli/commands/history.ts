@@ -10,14 +10,17 @@ import { send } from "../../client/api.ts";
 
 /** Kinds of objects that users change. */
 const KINDS = [
+  "access-token",
   "cluster",
   "config",
   "join-token",
   "network",
   "node",
   "receiver",
+  "role-binding",
   "secret",
   "service",
+  "team",
   "volume",
 ];
 

@@ -73,7 +73,14 @@ const KINDS_BY_FLAG: Readonly<Record<string, NameKind>> = {
 };
 
 /** Attributes of {@link ConnectionFlags}, which completion also uses to connect. */
-const CONNECTION_FLAGS = new Set(["swarmHost", "swarmContext", "tlscacert", "tlscert", "tlskey"]);
+const CONNECTION_FLAGS = new Set([
+  "swarmHost",
+  "swarmContext",
+  "swarmTeam",
+  "tlscacert",
+  "tlscert",
+  "tlskey",
+]);
 
 const FILE_FLAGS = new Set([
   "--compose-file",

@@ -13,14 +13,26 @@ interface DockerMeta {
   };
 }
 
+/** Where docker keeps a context. */
+export function dockerFolders(
+  name: string,
+  env: Context["env"],
+): { readonly meta: string; readonly tls: string } {
+  const config = env["DOCKER_CONFIG"] || path.join(env["HOME"] ?? "", ".docker");
+  const id = createHash("sha256").update(name).digest("hex");
+  return {
+    meta: path.join(config, "contexts/meta", id),
+    tls: path.join(config, "contexts/tls", id),
+  };
+}
+
 /**
  * Reads a context that `docker context create` has made. Its certificates and key stay in docker's folder. Throws
  * `not-found`, and `unimplemented` for one that does not verify the server's certificate.
  */
 export function readDockerContext(name: string, env: Context["env"]): SavedContext {
-  const config = env["DOCKER_CONFIG"] || path.join(env["HOME"] ?? "", ".docker");
-  const id = createHash("sha256").update(name).digest("hex");
-  const { Metadata, Endpoints } = readMeta(path.join(config, "contexts/meta", id), name);
+  const folders = dockerFolders(name, env);
+  const { Metadata, Endpoints } = readMeta(folders.meta, name);
   const { Host = "", SkipTLSVerify } = Endpoints?.docker ?? {};
   if (SkipTLSVerify)
     throw new SwarmError(
@@ -28,7 +40,7 @@ export function readDockerContext(name: string, env: Context["env"]): SavedConte
       `docker's context ${name} does not verify the server's certificate, which swarm always does`,
     );
   const tls = (file: string): string | undefined => {
-    const full = path.join(config, "contexts/tls", id, "docker", file);
+    const full = path.join(folders.tls, "docker", file);
     return existsSync(full) ? full : undefined;
   };
   const certificates = { ca: tls("ca.pem"), cert: tls("cert.pem"), key: tls("key.pem") };

@@ -12,6 +12,12 @@ export interface SavedContext {
   readonly host: string;
   readonly description?: string;
   readonly certificates?: CertificateFiles;
+  /** The team that commands act for. */
+  readonly team?: string | undefined;
+  /** Other managers, in case `host` does not answer. */
+  readonly fallbacks?: readonly string[];
+  /** Set if `swarm login` made it. */
+  readonly login?: { readonly dockerContexts: readonly string[] };
 }
 
 /** The context without a file: `SWARM_HOST`, or the default socket. */

@@ -24,10 +24,11 @@ export function writeContext(
       "exists",
       `context ${name} already exists: choose another name, or change it with "swarm context update"`,
     );
-  store(file, `${JSON.stringify(context, null, 2)}\n`);
+  storeFile(file, `${JSON.stringify(context, null, 2)}\n`);
 }
 
-function store(file: string, content: string): void {
+/** Writes a file that only its owner can read, and makes its folders. Throws `denied`. */
+export function storeFile(file: string, content: string): void {
   try {
     mkdirSync(path.dirname(file), { recursive: true, mode: 0o700 });
     replaceFileSync(file, content);
@@ -48,5 +49,5 @@ export function removeContext(configDir: string, name: string): void {
 export function useContext(configDir: string, name: string): void {
   if (name === DEFAULT_CONTEXT) return rmSync(currentFile(configDir), { force: true });
   readContext(configDir, name);
-  store(currentFile(configDir), `${name}\n`);
+  storeFile(currentFile(configDir), `${name}\n`);
 }

@@ -11,7 +11,7 @@ import { lingerAdvice } from "../../lib/advice.ts";
 import { parseEndpoint, type Endpoint } from "../../client/transport/endpoint.ts";
 import type { Api } from "../../client/api.ts";
 import { connectionFlags, type SwarmCommand } from "../command.ts";
-import { defaultHost, endpointOf, isNamed } from "../connection.ts";
+import { defaultHost, nodeEndpointOf, isNamed } from "../connection.ts";
 import type { Context } from "../context.ts";
 import { textFlag, choiceFlag } from "../flags/option.ts";
 import type { StartedDaemon } from "./start.ts";
@@ -148,7 +148,7 @@ function endpointFor(command: SwarmCommand, flags: DaemonFlags, context: Context
   const connection = connectionFlags(command);
   if (!isNamed(connection, context) && flags.stateDir !== undefined)
     return parseEndpoint(`unix://${join(resolve(flags.stateDir), "swarm.sock")}`);
-  return endpointOf(connection, context);
+  return nodeEndpointOf(connection, context);
 }
 
 function daemonArguments({ runtime, hostname }: DaemonFlags): readonly string[] {

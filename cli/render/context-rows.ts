@@ -5,7 +5,7 @@ import { OBJECT, type Listing, type Row } from "./listing.ts";
 /** A context with the names of docker's `context inspect`. */
 export interface ContextObject {
   readonly Name: string;
-  readonly Metadata: { readonly Description?: string };
+  readonly Metadata: { readonly Description?: string; readonly Team?: string };
   readonly Endpoints: { readonly docker: { readonly Host: string; readonly SkipTLSVerify: false } };
   /** Paths of certificates, key and token. */
   readonly TLSMaterial: { readonly docker?: readonly string[] };
@@ -14,12 +14,15 @@ export interface ContextObject {
 /** A context as `inspect`, `-o json` and templates show it. */
 export function contextObject(
   name: string,
-  { host, description, certificates }: SavedContext,
+  { host, description, certificates, team }: SavedContext,
 ): ContextObject {
   const files = Object.values(certificates ?? {}).filter((file) => file !== undefined);
   return {
     Name: name,
-    Metadata: description === undefined ? {} : { Description: description },
+    Metadata: {
+      ...(description !== undefined && { Description: description }),
+      ...(team && { Team: team }),
+    },
     Endpoints: { docker: { Host: host, SkipTLSVerify: false } },
     TLSMaterial: files.length === 0 ? {} : { docker: files },
   };

@@ -38,6 +38,7 @@ export async function readCertificates(endpoint: Endpoint): Promise<Certificates
     ...(ca && { ca: await read(ca, "certificate") }),
     ...(cert && { cert: await read(cert, "certificate") }),
     ...(key && { key: await read(key, "key") }),
+    ...(endpoint.token && { token: endpoint.token }),
     ...(token && { token: await readToken(token) }),
   };
 }

@@ -1,5 +1,6 @@
 import { SwarmError } from "../../lib/errors.ts";
 import { hostPortText, PORT_MAX } from "../../lib/host-port.ts";
+import { parseTokenText, tokenText } from "../../lib/token-text.ts";
 
 /** A machine that `ssh` reaches. What is undefined comes from the user's configuration of ssh. */
 export interface SshHost {
@@ -8,8 +9,12 @@ export interface SshHost {
   readonly port?: number | undefined;
 }
 
-/** Address of the server's API. */
-export type Endpoint =
+/** Address of the server's API, and the team that requests act for. */
+export type Endpoint = Address & { readonly team?: string | undefined };
+
+export type TcpEndpoint = Extract<Endpoint, { readonly kind: "tcp" }>;
+
+type Address =
   | { readonly kind: "unix"; readonly path: string; readonly url: string }
   | {
       readonly kind: "ssh";
@@ -26,6 +31,10 @@ export type Endpoint =
       readonly url: string;
       /** Undefined means no TLS, which engines allow on loopback only. */
       readonly certificates: CertificateFiles | undefined;
+      /** A token that is in no file. */
+      readonly token?: string;
+      /** The URLs of other managers, which are tried in turn if this one does not answer. */
+      readonly fallbacks?: readonly string[] | undefined;
     };
 
 /** File names of the CA that signs the server's certificate, and of the client's credentials. */
@@ -81,5 +90,26 @@ export function parseEndpoint(url: string, certificates?: CertificateFiles): End
   throw new SwarmError(
     "invalid",
     `invalid host "${url}": use unix:///path/to/swarm.sock, ssh://user@host or tcp://address:port`,
+  );
+}
+
+/** The managers that a token or an invitation names, or only `host`. Throws `invalid`. */
+export function tokenEndpoint(
+  text: string,
+  host: string | undefined,
+  files: CertificateFiles = {},
+): TcpEndpoint {
+  const token = parseTokenText(text);
+  const [url, ...fallbacks] = host ? [host] : token.addresses.map((address) => `tcp://${address}`);
+  if (url === undefined)
+    throw new SwarmError(
+      "invalid",
+      "this token was made while the access port was closed, and contains no address: give -H and --tlscacert, or ask for a new one",
+    );
+  const endpoint = parseEndpoint(url, files);
+  if (endpoint.kind === "tcp") return { ...endpoint, fallbacks, token: tokenText(token) };
+  throw new SwarmError(
+    "invalid",
+    `a token cannot be used with ${url}: leave out the host, or give a tcp:// address`,
   );
 }

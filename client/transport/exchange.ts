@@ -2,10 +2,11 @@ import http from "node:http";
 import type { Duplex, Readable } from "node:stream";
 import { onAbort } from "../../lib/abort.ts";
 import { SwarmError } from "../../lib/errors.ts";
+import { pinOf } from "../../lib/token-text.ts";
 import type { Certificates } from "./certificates.ts";
 import type { Endpoint } from "./endpoint.ts";
 import { refused, unreachable } from "./errors.ts";
-import { ERROR_HEADER, LEADERLESS_HEADER } from "../../lib/docker-api/extensions.ts";
+import { ERROR_HEADER, LEADERLESS_HEADER, TEAM_HEADER } from "../../lib/docker-api/extensions.ts";
 import type { Call, ApiStreams } from "../api.ts";
 
 /** Limit for the part of an error response that is read. */
@@ -67,7 +68,9 @@ async function open(target: Target, options: http.RequestOptions): Promise<http.
   if (!certificates) return http.request(all);
   const { default: https } = await import("node:https");
   const { token, ...files } = certificates;
-  const request = https.request({ ...all, ...files });
+  // NODE_TLS_REJECT_UNAUTHORIZED=0, which CI jobs set for other programs, does not switch off a pin.
+  const strict = pinOf(token ?? "") !== "" && { rejectUnauthorized: true };
+  const request = https.request({ ...all, ...files, ...strict });
   if (token !== undefined) request.setHeader("Authorization", `Bearer ${token}`);
   return request;
 }
@@ -91,6 +94,7 @@ async function exchange(
     headers: {
       ...(body === "" ? {} : { "Content-Type": "application/json" }),
       ...(call.method === "GET" ? {} : { "Content-Length": String(Buffer.byteLength(body)) }),
+      ...(endpoint.team && { [TEAM_HEADER]: encodeURIComponent(endpoint.team) }),
       ...call.headers,
       ...(isUpgrade ? { Connection: "Upgrade", Upgrade: "tcp" } : {}),
     },

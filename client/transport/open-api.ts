@@ -1,5 +1,6 @@
 import type { Readable } from "node:stream";
-import { SwarmError } from "../../lib/errors.ts";
+import { isSwarmError, SwarmError } from "../../lib/errors.ts";
+import { pinOf } from "../../lib/token-text.ts";
 import { readCertificates } from "./certificates.ts";
 import type { Endpoint } from "./endpoint.ts";
 import { unreachable } from "./errors.ts";
@@ -13,6 +14,17 @@ export async function openApi(
   onLeaderless?: () => void,
 ): Promise<Api> {
   const target = { endpoint, certificates: await readCertificates(endpoint), onLeaderless };
+  const { certificates } = target;
+  if (
+    endpoint.kind === "tcp" &&
+    certificates &&
+    (endpoint.fallbacks || pinOf(certificates.token ?? ""))
+  ) {
+    const { findManager } = await import("./find-manager.ts");
+    return failingOver(endpoint, async () =>
+      apiOver({ ...target, ...(await findManager(endpoint, certificates, signal)) }, signal),
+    );
+  }
   if (endpoint.kind !== "ssh") return apiOver(target, signal);
   // Loaded on demand.
   const [{ dialing }, { programLine, sshCommand }] = await Promise.all([
@@ -22,6 +34,26 @@ export async function openApi(
   const socket = endpoint.path === undefined ? [] : ["-H", `unix://${endpoint.path}`];
   const command = sshCommand(endpoint.machine, programLine(["swarm", ...socket, "dial-stdio"]));
   return apiOver({ ...target, ...dialing(() => command) }, signal);
+}
+
+/** Calls `find` for the first request, and after one that found its manager unavailable. No request is repeated. */
+function failingOver(endpoint: Endpoint, find: () => Promise<Api>): Api {
+  let found: Promise<Api> | undefined;
+  async function via<T>(use: (api: Api) => Promise<T>): Promise<T> {
+    try {
+      return await use(await (found ??= find()));
+    } catch (error) {
+      if (isSwarmError(error, "unavailable")) found = undefined;
+      throw error;
+    }
+  }
+  return {
+    endpoint,
+    ping: () => via((api) => api.ping()),
+    request: (call) => via((api) => api.request(call)),
+    stream: (call) => via((api) => api.stream(call)),
+    upgrade: (call) => via((api) => api.upgrade(call)),
+  };
 }
 
 /** A client that sends its requests to `target`. `signal` aborts them. */

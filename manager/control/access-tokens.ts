@@ -1,6 +1,7 @@
 /** Tokens of people and programs. Managers store and exchange only their digests. */
 import { SwarmError } from "../../lib/errors.ts";
 import { newId } from "../../lib/ids.ts";
+import { SerialQueue } from "../../lib/serial-queue.ts";
 import { isValid, PROVIDER_USER_PREFIX, subjectsOf } from "../../model/access.ts";
 import { make } from "../../proto/codec.ts";
 import {
@@ -20,6 +21,7 @@ const TOKENS_MAX = 10_000;
 const OWN_TOKENS_MAX = 100;
 /** Ended tokens that each new one removes. */
 const PRUNED_MAX = 100;
+const WAITING_MAX = 256;
 const GROUPS_MAX = 100;
 const LIFETIME_DAYS_MAX = 3_650;
 const NAME = /^\P{C}{1,256}$/u;
@@ -112,14 +114,17 @@ type TokenCall =
 /** The calls on tokens. None of them returns a digest, or a token that has ended. */
 export function accessTokenApi(modules: ControlModules): Pick<ControlApi, TokenCall> {
   const { store, random, clock } = modules;
+  // A transaction does not see those in flight, so concurrent ones would pass the limits together.
+  const queue = new SerialQueue({ what: "new tokens", max: WAITING_MAX });
   return {
     createAccessToken: async (request, call) => {
       const id = newId(random);
-      await store.update((tx) => {
+      const build = (tx: Transaction): void => {
         const { spec, binds: grant } = request;
         addToken(tx, request, id, clock.now());
         if (grant) setBinding(tx, { subject: `user:${spec?.user}`, grant }, newId(random));
-      }, call);
+      };
+      await queue.run(() => store.update(build, call));
       return { token: redactAccessToken(store.view.accessToken.resolve(id)) };
     },
     listAccessTokens: async ({ consistency }, call) => {

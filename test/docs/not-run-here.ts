@@ -16,6 +16,12 @@ export const RUN_ELSEWHERE: readonly (Blocks & { readonly test: string })[] = [
   { page: "docs/hosts.md", test: "test/docker/lab/add-nodes.test.ts" },
   { page: "docs/volume-backups.md", test: "test/docker/lab/volume-backups.test.ts" },
   { page: "docs/notifications.md", test: "test/system/notifications.long.test.ts" },
+  { page: "docs/ci.md", test: "test/system/access.long.test.ts" },
+  ...["swarm team create", "swarm whoami", "login --renew"].map((words) => ({
+    page: "docs/access.md",
+    words,
+    test: "test/system/access.long.test.ts",
+  })),
   { page: "docs/addresses.md", test: "test/docker/lab/addresses.test.ts" },
   { page: "docs/tunnels.md", test: "test/docker/lab/tunnels.test.ts" },
   { page: "docs/https.md", test: "test/docker/lab/proxies.test.ts" },

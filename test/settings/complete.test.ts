@@ -23,9 +23,9 @@ const setting = (owner: string, name: string): string =>
 
 async function flagsOf(command: Command): Promise<readonly string[]> {
   if (command instanceof SwarmCommand) await command.load();
-  // `-H` and `--context` of `swarm` are repeated, hidden, on each command.
+  // `-H`, `--context` and `--team` of `swarm` are repeated, hidden, on each command.
   const own = command.options.filter(
-    (option) => !(option.hidden && /^swarm(Host|Context)$/.test(option.attributeName())),
+    (option) => !(option.hidden && /^swarm(Host|Context|Team)$/.test(option.attributeName())),
   );
   const below = await Promise.all(command.commands.map(flagsOf));
   return [

@@ -201,7 +201,28 @@ PUT /volumes/{name}
 DELETE /volumes/{name}
   api/routes/volumes: force
 
+swarm
+  cli/login: --team
+swarm access grant
+  cli/login: --group --role --team
+swarm access invite
+  cli/login: --role --team --ttl
+swarm access ls
+  cli/login: --format --output=-o --quiet=-q
+swarm access open
+  cli/login: --cert --key --name --port
+swarm access revoke
+  cli/login: --group --team
+swarm login
+  cli/login: --name --renew
+swarm logout
+  cli/login: --force
+swarm token create
+  cli/login: --role --team --ttl
+swarm token ls
+  cli/login: --format --output=-o --quiet=-q
 swarm apply
+  cli/login: --detailed-exit
   cli/stack: --planned
 swarm backup
   cli/backup: --encrypt --force --passphrase-file

@@ -59,6 +59,7 @@ const TLS = {
 const CONTEXT = {
   ...TLS,
   "--description main": "description:main",
+  "--team web": "team:web",
   "--host tcp://b.test:1": "host:tcp://b.test:1",
 };
 const ADDRESSES = {

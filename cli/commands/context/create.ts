@@ -8,12 +8,14 @@ import { readContext, type SavedContext } from "../../contexts/saved-context.ts"
 import { writeContext } from "../../contexts/write-context.ts";
 import { HostOption } from "../../flags/host-option.ts";
 import { textFlag } from "../../flags/option.ts";
+import { TeamOption } from "../../flags/team-option.ts";
 import { tlsOptions, type TlsFlags } from "../../flags/tls-options.ts";
 
 /** Flags for the content of a context. */
 export interface ContentFlags extends TlsFlags {
   readonly description?: string;
   readonly swarmHost?: string;
+  readonly swarmTeam?: string;
 }
 
 interface CreateFlags extends ContentFlags {
@@ -27,6 +29,7 @@ export function addContentFlags(command: SwarmCommand): SwarmCommand {
   command.addOption(
     new HostOption(undefined, "Its address: unix://PATH, ssh://USER@HOST or tcp://HOST:PORT"),
   );
+  command.addOption(new TeamOption("Team that its commands act for"));
   for (const option of tlsOptions()) command.addOption(option);
   return command;
 }
@@ -60,7 +63,12 @@ export function addContextCreate(parent: SwarmCommand, context: Context): void {
 /** The context after the flags are applied. Throws `invalid` for addresses and files that cannot be used. */
 export async function withFlags(
   base: SavedContext | undefined,
-  { description = base?.description, swarmHost, ...tls }: ContentFlags,
+  {
+    description = base?.description,
+    swarmHost,
+    swarmTeam: team = base?.team,
+    ...tls
+  }: ContentFlags,
   { readFile }: Context,
 ): Promise<SavedContext> {
   const host = swarmHost ?? base?.host;
@@ -77,5 +85,11 @@ export async function withFlags(
   const certificates: CertificateFiles = { ...base?.certificates, ...Object.fromEntries(named) };
   const hasTls = Object.values(certificates).some(Boolean);
   parseEndpoint(host, hasTls ? certificates : undefined);
-  return { host, ...(description && { description }), ...(hasTls && { certificates }) };
+  return {
+    host,
+    ...(description && { description }),
+    ...(hasTls && { certificates }),
+    ...(team && { team }),
+    ...(host === base?.host && base.fallbacks && { fallbacks: base.fallbacks }),
+  };
 }

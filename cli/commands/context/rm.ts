@@ -1,6 +1,7 @@
 import { SwarmError } from "../../../lib/errors.ts";
 import type { SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
+import { everyContext } from "../../contexts/every-context.ts";
 import { currentContext, DEFAULT_CONTEXT } from "../../contexts/saved-context.ts";
 import { removeContext, useContext } from "../../contexts/write-context.ts";
 import { boolFlag } from "../../flags/option.ts";
@@ -25,6 +26,12 @@ export function addContextRm(parent: SwarmCommand, context: Context): void {
           throw new SwarmError(
             "failed-precondition",
             `context ${name} is in use: choose another with "swarm context use", or use --force`,
+          );
+        const saved = everyContext(context).get(name);
+        if (saved && "login" in saved)
+          throw new SwarmError(
+            "failed-precondition",
+            `context ${name} is a login, which would stay valid: run "swarm logout --context ${name}"`,
           );
         removeContext(configDir, name);
         if (isCurrent) useContext(configDir, DEFAULT_CONTEXT);

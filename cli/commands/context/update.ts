@@ -9,7 +9,8 @@ export function addContextUpdate(parent: SwarmCommand, context: Context): void {
   const command = parent.command("update").description("Change a context").argument("CONTEXT");
   addContentFlags(command as SwarmCommand).action(async (name: string, flags: ContentFlags) => {
     const { configDir, out } = context;
-    const changed = await withFlags(readContext(configDir, name), flags, context);
+    const saved = readContext(configDir, name);
+    const changed = { ...(await withFlags(saved, flags, context)), login: saved.login };
     writeContext(configDir, name, changed, false);
     out.write(`${name}\n`);
   });

@@ -12,6 +12,7 @@ import { splitKey } from "../../../lib/routes/route.ts";
 import { SKEP_ROUTES } from "../../../lib/routes/skep.ts";
 import type { BodyOf, QueryOf, ResponseOf } from "../../../lib/routes/table.ts";
 import { sandboxRefusal } from "../../../worker/runtime/process/sandbox.ts";
+import { reservePort } from "../../fakes/reserve-port.ts";
 import { skipWhere } from "../../skip-where.ts";
 import { until, useCluster } from "../../system/cluster.ts";
 import { openIdentityProvider } from "../../fakes/identity-provider.ts";
@@ -36,6 +37,9 @@ const NOT_CALLED: Partial<Record<Key, string>> = {
   "POST /skep/v1/nodes/:id/recover-volumes": "needs a scheduled backup, which takes a minute",
   "POST /skep/v1/volume-backups/read": "needs a scheduled backup, which takes a minute",
   "DELETE /skep/v1/volume-backups": "needs a scheduled backup, which takes a minute",
+  "POST /skep/v1/login": "needs a token over TLS; test/cli/login.test.ts calls it",
+  "POST /skep/v1/login/keys": "needs a token over TLS; test/cli/login.test.ts calls it",
+  "DELETE /skep/v1/login": "needs a token over TLS; test/cli/login.test.ts calls it",
   "POST /skep/v1/recovery": "needs a swarm that has lost its quorum",
   "POST /skep/v1/restore": "needs a node outside the swarm",
 };
@@ -276,6 +280,19 @@ describe("the OpenAPI document and a real swarmd", () => {
     assertFilled(
       (await call("DELETE /skep/v1/stacks/:name", { ref, query: { detach: true } })).Steps,
     );
+  });
+
+  it("describes the access port, invitations, tokens and role bindings", async () => {
+    await call("POST /skep/v1/access-port", { body: { Port: await reservePort() } });
+    assertFilled((await call("GET /skep/v1/access-port")).Managers);
+    await call("POST /skep/v1/role-bindings", { body: { User: "zoe", Role: "viewer" } });
+    assertFilled(await call("GET /skep/v1/role-bindings"));
+    await call("POST /skep/v1/invitations", { body: { User: "zoe" } });
+    await call("POST /skep/v1/tokens", { body: { Name: "job", Role: "viewer" } });
+    assertFilled(await call("GET /skep/v1/tokens"));
+    await call("DELETE /skep/v1/tokens/:id", { ref: "job" });
+    await call("DELETE /skep/v1/role-bindings", { query: { user: "zoe", all: true } });
+    await call("DELETE /skep/v1/access-port");
   });
 
   it("describes changes of addresses", async () => {

@@ -1,0 +1,185 @@
+import assert from "node:assert/strict";
+import { spawn, spawnSync } from "node:child_process";
+import { once } from "node:events";
+import fs from "node:fs";
+import path from "node:path";
+import { systemClock } from "../../lib/clock.ts";
+import { blockWith, ROOT } from "../docs/blocks.ts";
+import { until, useCluster } from "./cluster.ts";
+import { run, SWARM } from "./swarm-process.ts";
+
+const access = (words: string): string => blockWith("docs/access.md", words).text;
+const ci = (words: string): string => blockWith("docs/ci.md", words).text;
+
+const composeOf = (command: string): string => `
+services:
+  web:
+    image: process
+    command: ${command}
+    user: "${process.getuid?.() || 65534}"
+    deploy:
+      labels: { skep.runtime: process }
+      update_config: { failure_action: rollback, monitor: 2s }
+      rollback_config: { monitor: 1s }
+`;
+
+describe("the recipes of access.md and ci.md, with managers on one machine", () => {
+  const cluster = useCluster(1, 0);
+  const file = (name: string): string => path.join(cluster.root, name);
+  let token: string;
+
+  /** The arguments of `env` that run a script as a person with their own home. */
+  const shell = (who: string, script: string): string[] => [
+    "-i",
+    "-C",
+    cluster.root,
+    `HOME=${file(who)}`,
+    `PATH=${file("bin")}:${process.env["PATH"]}`,
+    `XDG_RUNTIME_DIR=${file(who)}`,
+    ...(who === "admin" ? [`SWARM_HOST=unix://${cluster.node("m1").socket}`] : []),
+    ...(who === "job" ? [`SWARM_ACCESS_TOKEN=${token}`] : []),
+    "sh",
+    "-ec",
+    script,
+  ];
+  async function sh(who: string, script: string, status = 0): Promise<string> {
+    const { code, out, err } = await run("env", shell(who, script));
+    assert.equal(code, status, `${script}\n${out}${err}`);
+    return status === 0 ? out.trim() : out + err;
+  }
+  /** Starts a command, and waits until its output matches. */
+  async function start(who: string, command: string, pattern: RegExp) {
+    const child = spawn("env", shell(who, `exec ${command} 2>&1`));
+    const closed = once(child, "close");
+    let text = "";
+    child.stdout.on("data", (chunk: Buffer) => (text += chunk.toString()));
+    await until(`${command} prints`, async () => pattern.test(text) || child.exitCode !== null);
+    assert.match(text, pattern);
+    return { child, closed, text };
+  }
+
+  before(() => {
+    fs.mkdirSync(file("bin"));
+    fs.writeFileSync(file("bin/swarm"), `#!/bin/sh\nexec '${process.execPath}' '${SWARM}' "$@"\n`, {
+      mode: 0o755,
+    });
+    fs.writeFileSync(file("compose.yaml"), composeOf("sleep 3600"));
+  });
+
+  it("lets a colleague deploy after three commands", async () => {
+    const invitation = /^skep_.*/m.exec(await sh("admin", access("swarm team create")))![0];
+    fs.writeFileSync(file("invitation"), invitation);
+    token = await sh("admin", ci("swarm token create"));
+    assert.match(
+      await sh("ada", `exec <invitation\n${access("swarm whoami")}`),
+      /The service runs/,
+    );
+  });
+
+  it("gives her the dashboard", async () => {
+    const { child, closed } = await start("ada", "swarm dashboard --url", /^https?:\/\/127\./m);
+    child.kill("SIGINT");
+    await closed;
+  });
+
+  it("deploys from a CI job", async () => {
+    fs.writeFileSync(file("compose.yaml"), composeOf("sleep 3601"));
+    assert.match(await sh("job", ci("--plan")), /The service runs/);
+  });
+
+  it("deploys with the docker CLI", async function () {
+    if (spawnSync("docker", ["--version"]).error) this.skip();
+    assert.match(await sh("job", ci("docker --context")), /Updating service shop_web/);
+    assert.equal(await sh("job", "docker context ls -q"), "default");
+  });
+
+  it("closes the terminal of a revoked token", async () => {
+    const brief = await sh("admin", "swarm token create brief --team web");
+    const exec = "swarm service exec -t shop_web sh -c 'echo open; sleep 3600'";
+    const { closed } = await start("bo", `env SWARM_ACCESS_TOKEN=${brief} ${exec}`, /^open/m);
+    const began = systemClock.monotonic();
+    await cluster.node("m1").delete("/skep/v1/tokens/brief");
+    await closed;
+    process.stdout.write(`      closed after ${Math.round(systemClock.monotonic() - began)} ms\n`);
+  });
+
+  it("follows Git: tries a broken commit once, and again when the swarm was unreachable", async () => {
+    const settings = ci("REPOSITORY=")
+      .replace(/https:\S+/, file("shop.git"))
+      .replace("skep_…", token);
+    const follow = (status: number) =>
+      sh(
+        "timer",
+        `set -a\n${settings}\nSTATE_DIRECTORY=state '${ROOT}/contrib/git/skep-follow-git' shop $APPLY_FLAGS`,
+        status,
+      );
+    const push = (change: string) =>
+      sh(
+        "dev",
+        `cd work; git add .; git -c user.name=a -c user.email=a@example.com ${change}; git push ../shop.git HEAD:main`,
+      );
+    const commit = (command: string) => {
+      fs.writeFileSync(file("work/compose.yaml"), composeOf(command));
+      return push("commit -m change");
+    };
+    await sh("dev", "git init --bare shop.git; git init work");
+    await commit("sleep 3602");
+    await sh("admin", "swarm access close");
+    assert.match(await follow(75), /cannot reach a manager/);
+    await sh("admin", "swarm access open");
+    assert.match(await follow(0), /The service runs/);
+    assert.equal(await follow(0), "");
+    await commit("sleep never");
+    assert.match(await follow(1), /roll(?:ed )?back/);
+    assert.match(await follow(1), /^\w+ has failed: push another commit.*\n$/);
+    await push("revert --no-edit HEAD");
+    assert.match(await follow(0), /^deploying/);
+    assert.match(JSON.stringify((await cluster.service("shop_web")).Spec), /"3602"/);
+    assert.equal(await follow(0), "");
+  });
+
+  it("installs and enables the timer", async function () {
+    if (spawnSync("systemctl", ["--version"]).error) this.skip();
+    const root = file("machine");
+    const steps = ci("systemctl").replaceAll(" /", ` ${root}/`).replace("--now", `--root ${root}`);
+    await sh(
+      "root",
+      `mkdir -p machine/usr/local/bin machine/etc/systemd/system; cd '${ROOT}'\n${steps}`,
+    );
+    assert.deepEqual(fs.readdirSync(`${root}/etc/systemd/system/timers.target.wants`), [
+      "skep-follow-git@shop.timer",
+    ]);
+  });
+
+  it("opens the port on new and restarted managers, and works while the first is down", async () => {
+    for (const name of ["m2", "m3"]) await cluster.join(await cluster.add(name), "Manager");
+    await cluster.allReady(3);
+    assert.match(
+      await sh("admin", "swarm access status | sort"),
+      /^m1: .*:2376\nm2: .*:2377\nm3: .*:2378$/,
+    );
+    await sh("ada", "swarm login --renew");
+    await sh("admin", "swarm access invite cy --team web >invitation");
+    await cluster.node("m1").stop("SIGTERM");
+    await cluster.leader();
+    assert.match(await sh("ada", "swarm service ls"), /shop_web/);
+    assert.match(await sh("ada", "swarm leave", 1), /cannot reach a manager/);
+    assert.match(await sh("cy", "swarm login invitation"), /Logged in as cy/);
+    cluster.node("m1").start();
+    // This token names only the first manager.
+    await until("its port is open again", () => sh("job", "swarm whoami"));
+  });
+
+  it("keeps a login that is renewed with the new root after a rotation", async () => {
+    await cluster.allReady(3);
+    assert.match(
+      await sh("admin", "swarm ca --rotate 2>&1 >ca.pem; swarm access status"),
+      /login --renew/,
+    );
+    assert.match(
+      await until("the root is new", () => sh("ada", "swarm whoami", 1)),
+      /login --renew/,
+    );
+    assert.match(await sh("ada", `${access("login --renew")}\nswarm whoami`), /^ada: operator/m);
+  });
+});
