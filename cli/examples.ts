@@ -26,6 +26,12 @@ const EXAMPLES: readonly Example[] = [
   ["swarm access grant ada --role viewer", "let her see the whole swarm"],
   ["swarm access revoke ada", "remove all her roles and logins"],
   ["swarm access ls", "list who has which role"],
+  [
+    "swarm access oidc set --issuer https://id.example.com --client-id skep --client-secret-file secret.txt --origin https://swarm.example.com",
+    "let people log in with their company's account",
+  ],
+  ["swarm access oidc show", "print the redirect URI to register at the provider"],
+  ["swarm access oidc rm", "end single sign-on"],
   ["swarm apply -f compose.yaml shop", "show what a Compose file would change, ask, and do it"],
   ["swarm backup /backup/swarm", "write the state to a file, and verify it"],
   ["swarm backup --encrypt /backup/swarm", "the same, protected with a passphrase"],

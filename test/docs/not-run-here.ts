@@ -10,6 +10,7 @@ export interface Blocks {
 export const RUN_ELSEWHERE: readonly (Blocks & { readonly test: string })[] = [
   { page: "README.md", words: "/tmp/skep-tour", test: "test/system/quick-tour.long.test.ts" },
   { page: "docs/operations.md", test: "test/docker/lab/operations.test.ts" },
+  { page: "docs/dashboard-login.md", test: "test/dashboard/login.long.test.ts" },
   { page: "docs/install.md", test: "test/package/server.test.ts" },
   { page: "docs/swarmd.md", words: "backup-every: 1h", test: "test/node/config-file.test.ts" },
   { page: "docs/migrating.md", test: "test/docker/lab/migrate.test.ts" },

@@ -135,6 +135,7 @@ const ANSWERS: Readonly<Record<string, unknown>> = {
   "POST /v1/join-tokens": { ...TOKEN, Token: "SWMTKN" },
   "GET /v1/teams": [{ ID: id("t1"), Name: "web", Quota: [], CreatedAt: TIME }],
   "GET /v1/receivers": [{ ID: id("r1"), Name: "chat", Host: "chat.test", CreatedAt: TIME }],
+  "POST /v1/oidc": { Issuer: "https://id.test" },
   "GET /v1/changes": { Changes: [CHANGE] },
   "GET /history": {
     Revisions: [{ Revision: 1, Current: true, Time: TIME, Spec: inStack("web")["Spec"] }],

@@ -178,6 +178,22 @@ export const FLAG_EFFECTS: Readonly<Record<string, Effects>> = {
   "context inspect | prod": inspect("Name"),
   "context ls": list("Name", "default", "default"),
   "context update | prod": CONTEXT,
+  "access oidc set | --client-id a --client-secret-file file --origin a": {
+    "--issuer b": "Issuer:b",
+  },
+  "access oidc set | --issuer a --client-secret-file file --origin a": {
+    "--client-id b": "ClientID:b",
+  },
+  "access oidc set | --issuer a --client-id a --origin a": {
+    "--client-secret-file pass": "ClientSecret:from-file",
+  },
+  "access oidc set | --issuer a --client-id a --client-secret-file file": {
+    "--origin b": "Origin:b",
+  },
+  "access oidc set | --issuer a --client-id a --client-secret-file file --origin a": {
+    "--ca-file /ca": "CACert:PEM of ca",
+    "--groups-claim roles": "GroupsClaim:roles",
+  },
   "dashboard | --url": { "--origin https://a.test": "Origin:https://a.test" },
   doctor: answer("Well"),
   history: { ...list("Name", "web"), "--limit 7": "limit:7" },

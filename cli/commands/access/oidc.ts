@@ -1,0 +1,92 @@
+import { send } from "../../../client/api.ts";
+import type { IdentityProvider } from "../../../lib/docker-api/oidc-types.ts";
+import { textOf } from "../../../lib/text-file.ts";
+import { apiOf, type SwarmCommand } from "../../command.ts";
+import type { Context } from "../../context.ts";
+import { textFlag } from "../../flags/option.ts";
+
+interface SetFlags {
+  readonly issuer: string;
+  readonly clientId: string;
+  readonly clientSecretFile: string;
+  readonly origin: string;
+  readonly caFile?: string;
+  readonly groupsClaim?: string;
+}
+
+function providerText(provider: IdentityProvider): string {
+  return [
+    `Issuer:        ${provider.Issuer}`,
+    `Client ID:     ${provider.ClientID}`,
+    `Redirect URI:  ${provider.RedirectURI}`,
+    `Groups claim:  ${provider.GroupsClaim}`,
+    `CA:            ${provider.CACert ? "from --ca-file" : "public"}\n`,
+  ].join("\n");
+}
+
+function addSet(parent: SwarmCommand, context: Context): void {
+  const command = parent
+    .command("set")
+    .description("Set the provider; the logins of the previous setting end")
+    .addOption(textFlag("issuer", "URL of the provider", "url").makeOptionMandatory())
+    .addOption(textFlag("client-id", "ID of the swarm at the provider").makeOptionMandatory())
+    .addOption(
+      textFlag(
+        "client-secret-file",
+        "File with its secret; - for standard input",
+        "file",
+      ).makeOptionMandatory(),
+    )
+    .addOption(
+      textFlag(
+        "origin",
+        "Address at which browsers reach the dashboard",
+        "url",
+      ).makeOptionMandatory(),
+    )
+    .addOption(
+      textFlag("ca-file", "CA of the provider's certificate (default: public CAs)", "file"),
+    )
+    .addOption(
+      textFlag("groups-claim", 'Claim that lists the groups of a user (default "groups")'),
+    ) as SwarmCommand;
+  const read = async (file: string): Promise<string> =>
+    textOf(await context.readFile(file), file).trim();
+  command.action(async (flags: SetFlags) => {
+    const body = {
+      Issuer: flags.issuer,
+      ClientID: flags.clientId,
+      ClientSecret: await read(flags.clientSecretFile),
+      Origin: flags.origin,
+      CACert: flags.caFile === undefined ? undefined : `${await read(flags.caFile)}\n`,
+      GroupsClaim: flags.groupsClaim,
+    };
+    const api = await apiOf(command, context);
+    context.out.write(providerText(await send(api, "POST /skep/v1/oidc", { body })));
+    context.err.write(
+      "Register the redirect URI at the provider. To give a group a role: swarm access grant --group GROUP --team TEAM\n",
+    );
+  });
+}
+
+/** `swarm access oidc …`. */
+export function addOidcCommands(access: SwarmCommand, context: Context): void {
+  const oidc = access
+    .command("oidc")
+    .description("Manage the login by OpenID Connect") as SwarmCommand;
+  addSet(oidc, context);
+  const show = oidc
+    .command("show")
+    .description("Show the provider, without the secret") as SwarmCommand;
+  show.action(async () => {
+    context.out.write(providerText(await send(await apiOf(show, context), "GET /skep/v1/oidc")));
+  });
+  const rm = oidc
+    .command("rm")
+    .alias("remove")
+    .description("Remove the provider, and end its logins") as SwarmCommand;
+  rm.action(async () => {
+    await send(await apiOf(rm, context), "DELETE /skep/v1/oidc");
+    context.out.write("The identity provider is removed, and its logins have ended.\n");
+  });
+}
