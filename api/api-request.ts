@@ -50,7 +50,10 @@ export function localCaller({ node }: ApiModules): Caller {
 /** One HTTP request as a route sees it. */
 export class ApiRequest {
   readonly version: Received["version"];
-  readonly params: Received["params"];
+  /** The check of rights replaces a name by the id of the object that it has checked. */
+  params: Received["params"];
+  /** The ids of the networks that were checked, by the references in the body. */
+  readonly checkedNetworks = new Map<string, string>();
   readonly query: URLSearchParams;
   readonly headers: IncomingHttpHeaders;
   readonly body: JsonObject;

@@ -3,13 +3,14 @@ import type { Clock } from "../lib/clock.ts";
 import { Fanout } from "../lib/watch.ts";
 import type { Caller } from "../proto/call.ts";
 import { make } from "../proto/codec.ts";
-import type { ControlApi } from "../proto/generated.ts";
+import type { ControlApi, StoreObject } from "../proto/generated.ts";
 import {
   EVENT_TABLES,
   toLeftVolumesEvent,
   toSwarmEvent,
   type SwarmEvent,
 } from "./translate/event.ts";
+import { ownerOf } from "../model/owner.ts";
 
 /** Number of past events kept for clients; the same as in Docker. */
 const RECENT_EVENTS_MAX = 256;
@@ -18,6 +19,25 @@ const RECENT_EVENTS_MAX = 256;
 export interface TimedEvent {
   readonly event: SwarmEvent;
   readonly timeMs: number;
+  /** The owners of its object before and after the change. */
+  readonly teams: readonly string[];
+}
+
+function teamOf(stored: StoreObject | null): string {
+  switch (stored?.object) {
+    case "service":
+      return ownerOf(stored.service.spec);
+    case "network":
+      return ownerOf(stored.network.spec);
+    case "secret":
+      return ownerOf(stored.secret.spec);
+    case "config":
+      return ownerOf(stored.config.spec);
+    case "task":
+      return ownerOf({ annotations: stored.task.serviceAnnotations });
+    default:
+      return "";
+  }
 }
 
 interface Followed {
@@ -83,7 +103,8 @@ export class EventLog {
         for (const change of events) {
           const isOfTask = change.object?.object === "task";
           const event = isOfTask ? toLeftVolumesEvent(change) : toSwarmEvent(change);
-          if (event) this.#add({ event, timeMs: this.#clock.now() });
+          const teams = [change.oldObject, change.object].map(teamOf);
+          if (event) this.#add({ event, timeMs: this.#clock.now(), teams });
         }
       }
     } catch (error) {

@@ -43,6 +43,7 @@ import { usageRoutes } from "./routes/usage.ts";
 import { volumeBackupRoutes } from "./routes/volume-backups.ts";
 import { volumeRoutes } from "./routes/volumes.ts";
 import { traced } from "./traced.ts";
+import { ownershipRoutes } from "./routes/ownership.ts";
 
 const HANDLERS: Required<Handlers> = {
   ...systemRoutes,
@@ -65,6 +66,7 @@ const HANDLERS: Required<Handlers> = {
   ...eventRoutes,
   ...joinTokenRoutes,
   ...teamRoutes,
+  ...ownershipRoutes,
   ...accessPortRoutes,
   ...loginRoutes,
   ...accessRoutes,

@@ -259,7 +259,8 @@ export class ApiServer {
     if (path !== "/_ping") await this.#modules.resumed?.(running.abort.signal);
     const readsBody = (method === "POST" || method === "PUT") && !traits.includes("ignores-body");
     const body = readsBody ? await readJsonBody(request, this.#modules.clock) : new JsonObject({});
-    const isNarrow = right.about === "list" && person.label !== "";
+    const isList = right.about === "list" || (right.about === "shared-list" && !person.team);
+    const isNarrow = isList && person.label !== "";
     const query = isNarrow ? narrowed(target.query, person) : target.query;
     const { signal } = running.abort;
     signal.throwIfAborted();

@@ -4,7 +4,6 @@ import { cancelled } from "../lib/abort.ts";
 import { assert } from "../lib/assert.ts";
 import type { Clock } from "../lib/clock.ts";
 import type { Authorizer } from "./access/authorizer.ts";
-import { rightToEngine } from "./access/rights.ts";
 import type { ApiRequest, Received } from "./api-request.ts";
 import { pageNotFound, splitVersion } from "./api-version.ts";
 import { JsonObject } from "./json-object.ts";
@@ -14,6 +13,7 @@ import { splitTarget } from "./query.ts";
 import { badRequest, errorHeader, RequestError, toHttpError } from "./request-error.ts";
 import type { Takeover } from "./route.ts";
 import { findRoute, type Found } from "./router.ts";
+import { ADMIN } from "../lib/routes/route.ts";
 
 /** Maximum body size of a request that takes over its connection. */
 const BODY_BYTES_MAX = 256 * 1024;
@@ -119,7 +119,8 @@ export class Upgrades {
       const verb = `${request.method} ${split.path}`;
       const own = findRoute(request.method ?? "", split.path);
       const found = own?.traits.includes("upgrades") ? own : undefined;
-      const right = found?.right ?? rightToEngine(request.method ?? "", split.path);
+      // A connection to the engine can carry any further request.
+      const right = found?.right ?? ADMIN;
       const person = await authorizer.personOf(request);
       await authorizer.check(person, right, verb);
       authorizer.guard(person, socket);

@@ -43,6 +43,7 @@ const TABLE: Readonly<Record<string, Permission>> = {
   "/skep.v1.Control/GetAddressUsage": "manager",
   "/skep.v1.Control/CreateNetwork": "manager",
   "/skep.v1.Control/UpdateNetwork": "manager",
+  "/skep.v1.Control/SetLabel": "manager",
   "/skep.v1.Control/RemoveNetwork": "manager",
   "/skep.v1.Control/GetSecret": "manager",
   "/skep.v1.Control/ListSecrets": "manager",

@@ -116,6 +116,10 @@ const EXAMPLES: readonly Example[] = [
   ["swarm team create --memory 8GiB --ports 2 web", "create a team with a quota"],
   ["swarm team ls", "show what each team uses"],
   ["swarm team update --tasks 50 --memory none web", "set one limit, and remove another"],
+  ["swarm team assign stack shop web", "give an existing stack to team web"],
+  ["swarm team unassign service shop_db", "put a service out of its team's reach"],
+  ["swarm team share network proxy", "let every team attach services to a network"],
+  ["swarm team unshare secret wildcard-key", "services that have the secret keep it"],
   ["swarm team rm web", "remove a team that owns nothing"],
   ["swarm notify add --name chat", "ask for a webhook's URL, and send findings there"],
   [

@@ -1239,6 +1239,10 @@ export const descriptor = JSON.parse(`{
          "rule": "repeated",
          "type": "string",
          "id": 8
+        },
+        "team": {
+         "type": "string",
+         "id": 420
         }
        }
       },
@@ -1291,6 +1295,10 @@ export const descriptor = JSON.parse(`{
         "consistency": {
          "type": "ReadConsistency",
          "id": 6
+        },
+        "team": {
+         "type": "string",
+         "id": 420
         }
        }
       },
@@ -2349,6 +2357,40 @@ export const descriptor = JSON.parse(`{
          "id": 1
         }
        }
+      },
+      "SetLabelRequest": {
+       "fields": {
+        "objects": {
+         "rule": "repeated",
+         "type": "Target",
+         "id": 1
+        },
+        "key": {
+         "type": "string",
+         "id": 2
+        },
+        "value": {
+         "type": "string",
+         "id": 3
+        }
+       },
+       "nested": {
+        "Target": {
+         "fields": {
+          "kind": {
+           "type": "string",
+           "id": 1
+          },
+          "ref": {
+           "type": "string",
+           "id": 2
+          }
+         }
+        }
+       }
+      },
+      "SetLabelResponse": {
+       "fields": {}
       },
       "UpdateNetworkRequest": {
        "fields": {
@@ -3629,6 +3671,10 @@ export const descriptor = JSON.parse(`{
         "UpdateNetwork": {
          "requestType": "UpdateNetworkRequest",
          "responseType": "UpdateNetworkResponse"
+        },
+        "SetLabel": {
+         "requestType": "SetLabelRequest",
+         "responseType": "SetLabelResponse"
         },
         "RemoveNetwork": {
          "requestType": "RemoveNetworkRequest",

@@ -919,6 +919,8 @@ export interface RecordedChange {
   readonly name: string;
   /** For an update: the names of the changed fields, without their values. */
   readonly fields: readonly string[];
+  /** The team that owned the object after the change; empty = none. */
+  readonly team: string;
 }
 
 /** Result of checking the record's hashes. */
@@ -943,6 +945,8 @@ export interface ListChangesRequest {
   /** Also check this manager's whole record. */
   readonly verify: boolean;
   readonly consistency: ReadConsistency;
+  /** Only changes of this team's objects; empty = all. */
+  readonly team: string;
 }
 
 export interface ListChangesResponse {
@@ -1392,6 +1396,22 @@ export interface CreateNetworkRequest {
 export interface CreateNetworkResponse {
   readonly network: Network | null;
 }
+
+export interface SetLabelRequest {
+  readonly objects: readonly SetLabelRequestTarget[];
+  readonly key: string;
+  /** Empty = remove the label. */
+  readonly value: string;
+}
+
+export interface SetLabelRequestTarget {
+  /** service, network, secret or config. */
+  readonly kind: string;
+  /** Id, or exact name, or a prefix of the id. */
+  readonly ref: string;
+}
+
+export interface SetLabelResponse {}
 
 export interface UpdateNetworkRequest {
   /** Id, or exact name, or a prefix of the id. */
@@ -4560,6 +4580,9 @@ export interface Messages {
   GetAddressUsageResponse: GetAddressUsageResponse;
   CreateNetworkRequest: CreateNetworkRequest;
   CreateNetworkResponse: CreateNetworkResponse;
+  SetLabelRequest: SetLabelRequest;
+  SetLabelRequestTarget: SetLabelRequestTarget;
+  SetLabelResponse: SetLabelResponse;
   UpdateNetworkRequest: UpdateNetworkRequest;
   UpdateNetworkResponse: UpdateNetworkResponse;
   RunningContainers: RunningContainers;
@@ -5035,6 +5058,8 @@ export interface ControlApi {
   getAddressUsage(request: GetAddressUsageRequest, call: Call): Promise<GetAddressUsageResponse>;
   createNetwork(request: CreateNetworkRequest, call: Call): Promise<CreateNetworkResponse>;
   updateNetwork(request: UpdateNetworkRequest, call: Call): Promise<UpdateNetworkResponse>;
+  /** Changes the owner of objects, or shares them, in one transaction. For managers. */
+  setLabel(request: SetLabelRequest, call: Call): Promise<SetLabelResponse>;
   removeNetwork(request: RemoveNetworkRequest, call: Call): Promise<RemoveNetworkResponse>;
   getSecret(request: GetSecretRequest, call: Call): Promise<GetSecretResponse>;
   listSecrets(request: ListSecretsRequest, call: Call): Promise<ListSecretsResponse>;
@@ -5119,6 +5144,7 @@ export const ControlService: RpcService<ControlApi> = {
     getAddressUsage: method("skep.v1.Control/GetAddressUsage", "GetAddressUsageRequest", "GetAddressUsageResponse", false, false),
     createNetwork: method("skep.v1.Control/CreateNetwork", "CreateNetworkRequest", "CreateNetworkResponse", false, false),
     updateNetwork: method("skep.v1.Control/UpdateNetwork", "UpdateNetworkRequest", "UpdateNetworkResponse", false, false),
+    setLabel: method("skep.v1.Control/SetLabel", "SetLabelRequest", "SetLabelResponse", false, false),
     removeNetwork: method("skep.v1.Control/RemoveNetwork", "RemoveNetworkRequest", "RemoveNetworkResponse", false, false),
     getSecret: method("skep.v1.Control/GetSecret", "GetSecretRequest", "GetSecretResponse", false, false),
     listSecrets: method("skep.v1.Control/ListSecrets", "ListSecretsRequest", "ListSecretsResponse", false, false),

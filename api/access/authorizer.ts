@@ -24,6 +24,7 @@ import { actingPerson } from "./acting.ts";
 import { hasRightsOf, hasRole, LOCAL, type NodeLogin, type Person } from "./person.ts";
 import { checkScope } from "./scope.ts";
 import { digestOf, findHolder, TOKEN_PREFIX } from "./tokens.ts";
+import { exceedsLabel } from "./rights.ts";
 
 /** Number of admins named in a refusal. */
 const ADMINS_NAMED = 3;
@@ -258,7 +259,7 @@ export class Authorizer {
     }
     if (!hasRole(person, role))
       throw await this.#refusal(person, `may not ${verb}, which requires the role ${role}`);
-    if (person.label !== "" && about === "everything")
+    if (exceedsLabel(person, about))
       throw await this.#refusal(
         person,
         `may not ${verb}, because it is not limited to the label ${person.label}`,

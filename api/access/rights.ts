@@ -1,12 +1,17 @@
 import { ENGINE_ROUTES } from "../../lib/routes/docker.ts";
-import { ADMIN, type Right } from "../../lib/routes/route.ts";
+import { ADMIN, type About, type Right } from "../../lib/routes/route.ts";
 import { matcherOf, OWN_ROUTES } from "../../lib/routes/table.ts";
 import { hasRole, type Person } from "./person.ts";
+
+/** Whether such requests concern more than the label of `person` can restrict. */
+export function exceedsLabel({ label, team }: Person, about: About): boolean {
+  return label !== "" && (about === "everything" || (about === "team" && team === undefined));
+}
 
 /** The routes that a person may use, for some objects at least. */
 export function routesOf(person: Person): readonly string[] {
   const allows = ({ role, about }: Right): boolean =>
-    hasRole(person, role) && (person.label === "" || about !== "everything");
+    hasRole(person, role) && !exceedsLabel(person, about);
   return Object.entries(OWN_ROUTES).flatMap(([key, { right }]) => (allows(right) ? [key] : []));
 }
 
@@ -15,5 +20,6 @@ const engineRoute = matcherOf(ENGINE_ROUTES);
 /** The rights that a request to the node's container engine requires; `path` has no version. */
 export function rightToEngine(method: string, path: string): Right {
   const key = engineRoute(method === "HEAD" ? "GET" : method, path);
-  return key ? ENGINE_ROUTES[key].right : ADMIN;
+  // With `..` in the name of an image, the path could lead to another route.
+  return key && !/(?:\.|%2e){2}(?:\/|%2f)/i.test(path) ? ENGINE_ROUTES[key].right : ADMIN;
 }

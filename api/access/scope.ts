@@ -1,7 +1,14 @@
 import { assert } from "../../lib/assert.ts";
 import type { Right } from "../../lib/routes/route.ts";
 import { codec } from "../../proto/codec.ts";
-import type { Annotations, Service, ServiceSpec, Task, TaskSpec } from "../../proto/generated.ts";
+import type {
+  Annotations,
+  Network,
+  Service,
+  ServiceSpec,
+  Task,
+  TaskSpec,
+} from "../../proto/generated.ts";
 import type { ApiRequest } from "../api-request.ts";
 import { matchesLabels, readFilters } from "../filters.ts";
 import { param } from "../route.ts";
@@ -11,6 +18,14 @@ import { withoutNewEmptySections } from "../../model/empty-sections.ts";
 import { isEquivalent, hostPrivileges } from "./host-privileges.ts";
 import type { Person } from "./person.ts";
 import { workloadOf } from "../../model/workload.ts";
+import { noSuchObject } from "../../lib/errors.ts";
+import { isShared, ownerOf, withLabel } from "../../model/owner.ts";
+import { serviceSpecs, usedBy, visible, withFreeNames } from "./reach.ts";
+import { withOwner, type Owned } from "./ownership.ts";
+import { networkPrivileges } from "./plain-network.ts";
+import { isPredefined, withCallersLabel } from "../routes/networks.ts";
+import { readNetworkSpec } from "../translate/network.ts";
+import { TEAM_LABEL } from "../../lib/docker-api/labels.ts";
 
 type Labels = Readonly<Record<string, string>>;
 
@@ -57,32 +72,115 @@ class ScopeCheck {
     const request = this.#request;
     switch (about) {
       case "service": {
-        const service = await findService(request, param(request, "id"));
-        this.#own(service.spec, "the service");
+        const service = this.#pin(await this.#checkService(param(request, "id")));
         if (brings === "command") return this.#checkCommand(service.spec?.task ?? null);
-        if (brings === "previous") return this.#checkTasks(service, service.previousSpec);
+        if (brings === "previous") return this.#checkAbort(service);
         return brings && this.#checkSpec(service);
       }
       case "task": {
-        const task = await this.#checkTask(param(request, "id"));
+        const task = this.#pin(await this.#checkTask(param(request, "id")));
         return brings && this.#checkCommand(task.spec);
       }
-      case "tasks":
-        for (const ref of (request.query.get("task") ?? "").split(",")) await this.#checkTask(ref);
-        return;
+      case "tasks": {
+        const ids: string[] = [];
+        for (const ref of (request.query.get("task") ?? "").split(","))
+          ids.push((await this.#checkTask(ref)).id);
+        return request.query.set("task", ids.join());
+      }
+      case "network":
+        return this.#checkNetwork();
       case "secret":
       case "config":
-        this.#own(await this.#blob(about, param(request, "id")), `the ${about}`);
+        await this.#checkInPath(about, await this.#blob(about, param(request, "id")));
         break;
       default:
         if (brings === "service") return this.#checkSpec(null);
+        if (brings === "plan") return this.#checkPlan();
+        if (brings === "network") return this.#checkNewNetwork();
     }
-    if (brings === "labels")
+    if (brings === "labels" && !this.#person.team)
       this.#ownLabels(request.body.map("Labels"), "the object in your request");
   }
 
+  /** Makes the handler act on `object`, even if its name refers to another one by then. */
+  #pin<T extends { readonly id: string }>(object: T): T {
+    this.#request.params = { ...this.#request.params, id: object.id };
+    return object;
+  }
+
+  get #isRead(): boolean {
+    return this.#request.verb.startsWith("GET ");
+  }
+
+  async #checkService(ref: string): Promise<Service> {
+    const service = await findService(this.#request, ref);
+    this.#own(service.spec, "the service");
+    return service;
+  }
+
+  async #checkPlan(): Promise<void> {
+    const { query } = this.#request;
+    const ref = query.get("id");
+    const service = ref ? await this.#checkService(ref) : null;
+    if (service) query.set("id", service.id);
+    // The handler plans the spec in the body, so that is the one to check.
+    for (const key of ["rollback", "restart"]) query.delete(key);
+    await this.#checkSpec(service);
+  }
+
+  /** Members may read more than they own. A prefix of a foreign id finds nothing, because it may be meant as a name. */
+  async #checkInPath(kind: string, object: Owned): Promise<void> {
+    const ref = param(this.#request, "id");
+    const { id, spec } = this.#pin(object);
+    if (this.#person.team && this.#isRead) {
+      if ((await visible(this.#request, [object])).length > 0) return;
+      if (ref !== id && ref.toLowerCase() !== spec?.annotations?.name.toLowerCase())
+        throw noSuchObject(kind, ref);
+    }
+    this.#own(spec, `the ${kind}`);
+  }
+
+  async #network(ref: string): Promise<Network> {
+    const { call, consistency, checkedNetworks } = this.#request;
+    const wanted = { ref: checkedNetworks.get(ref) ?? ref, consistency };
+    const { network } = await this.#request.control().getNetwork(wanted, call);
+    assert(network, "a response to getNetwork has a network");
+    checkedNetworks.set(ref, network.id);
+    return network;
+  }
+
+  async #checkNetwork(): Promise<void> {
+    if (this.#isRead && !this.#person.team) return;
+    const network = await this.#network(param(this.#request, "id"));
+    if (this.#isRead && isPredefined(network)) return void this.#pin(network);
+    await this.#checkInPath("network", network);
+    const { spec } = network;
+    // A team may remove what an admin has added to its stack.
+    if (spec && !this.#isRead && (spec.ingress || !this.#person.team))
+      this.#checkPlain("remove", networkPrivileges(spec));
+  }
+
+  #checkNewNetwork(): void {
+    const { body } = this.#request;
+    const spec = withCallersLabel(this.#request, readNetworkSpec(body));
+    this.#checkPlain(
+      "create",
+      body.flag("ConfigOnly") ? ["--config-only"] : networkPrivileges(spec),
+    );
+    if (!this.#person.team) this.#own(spec, "the object in your request");
+  }
+
+  #checkPlain(verb: string, privileges: readonly string[]): void {
+    if (privileges.length > 0)
+      throw this.#refuse(
+        `may only ${verb} plain overlay networks, not one with ${privileges.join(", ")}`,
+      );
+  }
+
   #ownLabels(labels: Labels, what: string): void {
-    const { label } = this.#person;
+    const { label, team } = this.#person;
+    if (team && !matchesLabels(labels, [label]))
+      throw this.#refuse(`may not use ${what}, which does not belong to the team`);
     if (label !== "" && !matchesLabels(labels, [label]))
       throw this.#refuse(
         `may only use objects with the label ${label}, and ${what} does not have it`,
@@ -93,12 +191,15 @@ class ScopeCheck {
     this.#ownLabels(spec?.annotations?.labels ?? {}, what);
   }
 
-  async #blob(kind: "secret" | "config", ref: string) {
+  async #blob(kind: "secret" | "config", ref: string): Promise<Owned> {
     const { call, consistency } = this.#request;
     const control = this.#request.control();
-    if (kind === "secret")
-      return (await control.getSecret({ ref, consistency }, call)).secret?.spec ?? null;
-    return (await control.getConfig({ ref, consistency }, call)).config?.spec ?? null;
+    const found =
+      kind === "secret"
+        ? (await control.getSecret({ ref, consistency }, call)).secret
+        : (await control.getConfig({ ref, consistency }, call)).config;
+    assert(found, "a response has the object that was asked for");
+    return found;
   }
 
   /** The current labels of the task's service decide. */
@@ -123,12 +224,9 @@ class ScopeCheck {
   }
 
   async #privilegesOf(task: TaskSpec | null): Promise<string[]> {
-    const { call, consistency } = this.#request;
     const names: string[] = [];
-    for (const { target: ref } of task?.networks ?? []) {
-      const { network } = await this.#request.control().getNetwork({ ref, consistency }, call);
-      names.push(network?.spec?.annotations?.name ?? "");
-    }
+    for (const { target } of task?.networks ?? [])
+      names.push((await this.#network(target)).spec?.annotations?.name ?? "");
     return [...hostPrivileges(task, names)];
   }
 
@@ -157,17 +255,52 @@ class ScopeCheck {
    */
   async #checkSpec(service: Service | null): Promise<void> {
     const spec = this.#wanted(service);
-    this.#own(spec, "the object in your request");
-    const { task } = spec;
-    const workload = workloadOf(task);
-    if (this.#person.label !== "" && workload) {
-      const { secrets, configs } = workload;
-      for (const { secretId, secretName } of secrets)
-        this.#own(await this.#blob("secret", secretId), `the secret ${secretName}`);
-      for (const { configId, configName } of configs)
-        this.#own(await this.#blob("config", configId), `the config ${configName}`);
-    }
+    const { query, body } = this.#request;
+    if (!this.#person.team) this.#own(spec, "the object in your request");
+    else if (body.has("Imported")) throw this.#refuse("may not import a service");
+    if (this.#person.label !== "") await this.#checkReferences(spec, service?.spec ?? null);
+    if (service && (query.get("rollback") || "none") !== "none")
+      await this.#checkReturn(service, spec);
     await this.#checkTasks(service, spec);
+  }
+
+  async #checkAbort(service: Service): Promise<void> {
+    const { spec, previousSpec } = service;
+    if (this.#person.team && previousSpec) {
+      await this.#checkReferences(previousSpec, spec);
+      await this.#checkReturn(service, previousSpec);
+    }
+    await this.#checkTasks(service, previousSpec);
+  }
+
+  /** Since `earlier` was current, another team may have taken its stack or its aliases. */
+  async #checkReturn({ spec }: Service, earlier: ServiceSpec): Promise<void> {
+    await withOwner(this.#request, withLabel(earlier, TEAM_LABEL, ownerOf(spec)), spec);
+    const [clash] = (await withFreeNames(this.#request, earlier, spec)).warnings;
+    if (clash) throw this.#refuse(`may not roll back, because ${clash}`);
+  }
+
+  /** A team may also use what is shared, and keep what an admin has given to the service. */
+  async #checkReferences(spec: ServiceSpec, stored: ServiceSpec | null): Promise<void> {
+    const { team } = this.#person;
+    const kept = new Set(usedBy(stored));
+    const check = (object: Owned, what: string): void => {
+      if (!team || !(kept.has(object.id) || isShared(object.spec))) this.#own(object.spec, what);
+    };
+    const { secrets = [], configs = [] } = workloadOf(spec.task) ?? {};
+    for (const { secretId, secretName } of secrets)
+      check(await this.#blob("secret", secretId), `the secret ${secretName}`);
+    for (const { configId, configName } of configs)
+      check(await this.#blob("config", configId), `the config ${configName}`);
+    if (!team) return;
+    for (const { target } of spec.task?.networks ?? [])
+      check(await this.#network(target), `the network ${target}`);
+    const needed = new Set(stored?.dependsOn.map(({ serviceName }) => serviceName));
+    const names = spec.dependsOn
+      .map(({ serviceName }) => serviceName)
+      .filter((name) => !needed.has(name));
+    for (const other of names.length > 0 ? await serviceSpecs(this.#request, { names }) : [])
+      this.#own(other, `the service ${other.annotations?.name}`);
   }
 
   /** Checks that the tasks of `spec`, and their commands, have no more privileges than those of `service` now. */

@@ -14,6 +14,8 @@ async function toSwarm(
   attachment: NetworkAttachmentConfig,
 ): Promise<NetworkAttachmentConfig> {
   const { target } = attachment;
+  const checked = request.checkedNetworks.get(target);
+  if (checked) return { ...attachment, target: checked };
   if (!LOCAL_ID.test(target)) return attachment;
   const reply = await askLocal(request, { method: "GET", path: `/networks/${target}` });
   if (reply?.status !== 200) return attachment;

@@ -7,7 +7,16 @@ export const changeRoutes = {
   "GET /skep/v1/changes": async (request, { query }) => {
     const { kind, name, limit, verify } = query;
     const [sinceMs, { consistency }] = [sinceOf(request.query), request];
-    const ask = make("ListChangesRequest", { kind, name, sinceMs, limit, verify, consistency });
+    const { team = "" } = request.person;
+    const ask = make("ListChangesRequest", {
+      kind,
+      name,
+      sinceMs,
+      limit,
+      verify,
+      consistency,
+      team,
+    });
     const { changes, proof } = await request.control().listChanges(ask, request.call);
     return json({ Changes: changes.map(changeJson), Proof: proof ? proofJson(proof) : undefined });
   },

@@ -1,4 +1,5 @@
 import { assert } from "../../lib/assert.ts";
+import type { SecretOrConfig } from "../../lib/docker-api/types.ts";
 import type { ListFilter, Config } from "../../proto/generated.ts";
 import type { ApiRequest } from "../api-request.ts";
 import { commonFilter, parseFilters } from "../filters.ts";
@@ -6,6 +7,11 @@ import { versionOf } from "../query.ts";
 import { empty, json, list, param, type Handlers, type ReplyTo } from "../route.ts";
 import { configJson, readConfigSpec } from "../translate/secret.ts";
 import { refuseTemplate } from "./secrets.ts";
+import { withOwner } from "../access/ownership.ts";
+import { visible } from "../access/reach.ts";
+import { labelOf } from "../../model/owner.ts";
+import { STACK_FILES_LABEL } from "../../lib/docker-api/labels.ts";
+import { RequestError } from "../request-error.ts";
 
 const FILTER_KEYS = ["id", "name", "label"];
 
@@ -21,22 +27,42 @@ async function find(request: ApiRequest): Promise<Config> {
   return config;
 }
 
+/** Compose files may contain passwords. */
+function isWithheld({ person }: ApiRequest, { spec }: Config): boolean {
+  return person.role === "viewer" && labelOf(spec, STACK_FILES_LABEL) !== "";
+}
+
+function listed(request: ApiRequest, config: Config): SecretOrConfig {
+  const whole = configJson(config);
+  return isWithheld(request, config)
+    ? { ...whole, Spec: { ...whole.Spec, Data: undefined } }
+    : whole;
+}
+
 async function listAll(request: ApiRequest): Promise<ReplyTo<"GET /configs">> {
   const control = request.control();
   const filter = readFilter(request.query);
   const { consistency, call } = request;
   const { configs } = await control.listConfigs({ filter, page: null, consistency }, call);
-  return list(configs, (slice) => slice.map(configJson));
+  return list(await visible(request, configs), (slice) =>
+    slice.map((config) => listed(request, config)),
+  );
 }
 
 async function inspect(request: ApiRequest): Promise<ReplyTo<"GET /configs/:id">> {
-  return json(configJson(await find(request)));
+  const config = await find(request);
+  if (isWithheld(request, config))
+    throw new RequestError(
+      403,
+      "this config holds the files of a stack, and reading them requires the role operator: ask an admin",
+    );
+  return json(configJson(config));
 }
 
 async function create(request: ApiRequest): Promise<ReplyTo<"POST /configs/create">> {
   refuseTemplate(request, "config");
   const control = request.control();
-  const spec = readConfigSpec(request.body);
+  const spec = await withOwner(request, readConfigSpec(request.body), null);
   const { config } = await control.createConfig({ spec }, request.call);
   assert(config, "a response to createConfig has a config");
   return json({ ID: config.id });
@@ -45,8 +71,9 @@ async function create(request: ApiRequest): Promise<ReplyTo<"POST /configs/creat
 async function update(request: ApiRequest): Promise<ReplyTo<"POST /configs/:id/update">> {
   const version = versionOf(request.query, "config");
   const control = request.control();
-  const spec = readConfigSpec(request.body);
-  const { id } = await find(request);
+  const given = readConfigSpec(request.body);
+  const { id, spec: stored } = await find(request);
+  const spec = await withOwner(request, given, stored);
   await control.updateConfig({ id, version, spec }, request.call);
   return empty();
 }

@@ -80,14 +80,17 @@ function* past(kept: readonly TimedEvent[], filters: Filters, untilMs: number): 
 
 /** Yields events until the client disconnects or `untilMs` is reached. */
 async function* print(
-  { modules, events }: ApiRequest,
+  { modules, events, person: { team } }: ApiRequest,
   { filters, sinceMs, untilMs }: Wanted,
   signal: AbortSignal,
 ): AsyncGenerator<string> {
   const { clock } = modules;
+  const isVisible = ({ event, teams }: TimedEvent): boolean =>
+    team === undefined || event.type === "node" || teams.includes(team);
   const leftMs = untilMs === undefined ? TIMER_MS_MAX : untilMs - clock.now();
   if (leftMs <= 0) {
-    if (sinceMs !== undefined) yield* past(events.kept(sinceMs), filters, untilMs ?? 0);
+    if (sinceMs !== undefined)
+      yield* past(events.kept(sinceMs).filter(isVisible), filters, untilMs ?? 0);
     return;
   }
   using link = linked(signal);
@@ -97,8 +100,9 @@ async function* print(
     link.abort();
   });
   try {
-    for await (const { event, timeMs } of events.read(sinceMs, link.signal))
-      if (matches(event, filters)) yield eventText(event, timeMs);
+    for await (const timed of events.read(sinceMs, link.signal))
+      if (isVisible(timed) && matches(timed.event, filters))
+        yield eventText(timed.event, timed.timeMs);
   } catch (error) {
     if (!over) throw error;
   } finally {
@@ -115,7 +119,9 @@ async function* printTasks(
   filters: Filters,
   signal: AbortSignal,
 ): AsyncGenerator<string> {
-  const entries = [make("WatchRequestEntry", { table: "task" })];
+  const { label } = request.person;
+  const filter = label === "" ? null : make("ListFilter", { labels: [label] });
+  const entries = [make("WatchRequestEntry", { table: "task", filter })];
   const wanted = make("WatchRequest", { entries, includeOldObject: true });
   const changes = request.control().watch(wanted, { ...request.call, signal });
   for await (const { events } of changes) {
@@ -223,7 +229,8 @@ async function stream(request: ApiRequest): Promise<ReplyTo<"GET /events">> {
   const sources: Source<string>[] = [(signal) => print(request, wanted, signal)];
   if (untilMs === undefined && filters.get("type")?.includes("task"))
     sources.push((signal) => printTasks(request, filters, signal));
-  if (!isSwarmOnly(filters)) sources.push(await localSource(request, wanted));
+  if (!isSwarmOnly(filters) && request.person.label === "")
+    sources.push(await localSource(request, wanted));
   const type = contentType(request);
   const chunks = framed(merged(sources, request.call.signal), type);
   return { kind: "stream", headers: { "Content-Type": type }, chunks };

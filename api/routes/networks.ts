@@ -36,6 +36,8 @@ import {
   usageJson,
 } from "../translate/network.ts";
 import { deadline } from "../../lib/deadline.ts";
+import { withOwner } from "../access/ownership.ts";
+import { isMember, visible } from "../access/reach.ts";
 
 const FILTER_KEYS = ["id", "name", "driver", "type", "label", "scope", "dangling"];
 
@@ -144,13 +146,13 @@ async function withDangling(
 async function listAll(request: ApiRequest): Promise<ReplyTo<"GET /networks">> {
   const filters = parseFilters(request.query, FILTER_KEYS);
   checkWords(filters);
-  const local = await ownNetworks(request, filters);
+  const local = isMember(request) ? [] : await ownNetworks(request, filters);
   // Workers can list networks too.
   const isManager = request.modules.control() !== undefined;
   const networks = await (isManager ? listNetworks(request) : overlaysHere(request));
   const shown = networks.filter((network) => !isPredefined(network) && matches(network, filters));
   const ids = new Set(shown.map(({ id }) => id));
-  const listed = await withDangling(request, shown, filters);
+  const listed = await withDangling(request, await visible(request, shown), filters);
   const own = local.filter((one) => !ids.has(one.Id) && isEnginesOwn(one));
   return json([...own, ...listed.map((network) => networkJson(network))]);
 }
@@ -236,7 +238,7 @@ async function inspect(request: ApiRequest): Promise<ReplyTo<"GET /networks/:id"
   if (found && (scope === SWARM_SCOPE || !isPredefined(found.network)))
     return details(request, found);
   const path = `/networks/${encodeURIComponent(ref)}`;
-  const reply = await glanceLocal(request, path);
+  const reply = isMember(request) ? "none" : await glanceLocal(request, path);
   const local = typeof reply === "string" ? undefined : reply;
   const id = local?.status === 200 ? overlayOf(local.body as LocalNetwork) : undefined;
   // A worker knows only the networks that it uses.
@@ -304,6 +306,14 @@ async function refuseLocalName(request: ApiRequest, name: string): Promise<void>
   if (other) throw nameTaken(name, `a local network of this node (${other.Id.slice(0, 12)})`);
 }
 
+/** A Compose file does not label its default network, yet an operator with `label=` must be able to remove it. */
+export function withCallersLabel({ person }: ApiRequest, spec: NetworkSpec): NetworkSpec {
+  if (person.label === "") return spec;
+  const [key = "", ...value] = person.label.split("=");
+  const { name = "", labels } = spec.annotations ?? {};
+  return { ...spec, annotations: { name, labels: { [key]: value.join("="), ...labels } } };
+}
+
 async function create(request: ApiRequest): Promise<ReplyTo<"POST /networks/create">> {
   const spec = readNetworkSpec(request.body);
   const driver = spec.driver?.name ?? "";
@@ -329,7 +339,10 @@ async function create(request: ApiRequest): Promise<ReplyTo<"POST /networks/crea
       "IPv4 cannot be disabled in a Swarm scoped network: leave out --ipv4=false (EnableIPv4)",
     );
   if (request.modules.control()) await refuseLocalName(request, name);
-  const network = await createSwarmNetwork(request, spec);
+  const network = await createSwarmNetwork(
+    request,
+    await withOwner(request, withCallersLabel(request, spec), null),
+  );
   assert(network, "a response to createNetwork has a network");
   return json({ Id: network.id, Warning: "" });
 }
@@ -342,7 +355,8 @@ async function remove(request: ApiRequest): Promise<ReplyTo<"DELETE /networks/:i
     return empty();
   }
   const path = `/networks/${encodeURIComponent(ref)}`;
-  const local = await askLocal(request, { method: "DELETE", path });
+  const local =
+    request.person.role === "admin" && (await askLocal(request, { method: "DELETE", path }));
   if (local) return passOn(local);
   throw nodeError(noSuchObject("network", ref));
 }
@@ -357,8 +371,12 @@ export const networkRoutes = {
   "GET /skep/v1/networks/usage": async (request) => {
     const { consistency, call } = request;
     const { networks, pools } = await request.control().getAddressUsage({ consistency }, call);
+    const seen =
+      isMember(request) &&
+      new Set((await visible(request, await listNetworks(request))).map(({ id }) => id));
+    const shown = networks.filter(({ networkId }) => !seen || seen.has(networkId));
     return json({
-      Networks: networks.map(({ networkId, name, subnets }) => ({
+      Networks: shown.map(({ networkId, name, subnets }) => ({
         ID: networkId,
         Name: name,
         Subnets: subnets.map(usageJson),

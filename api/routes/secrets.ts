@@ -9,6 +9,8 @@ import { badRequest } from "../request-error.ts";
 import { empty, json, list, param, type Handlers, type ReplyTo } from "../route.ts";
 import { readSecretSpec, secretJson } from "../translate/secret.ts";
 import { can } from "../version-changes.ts";
+import { withOwner } from "../access/ownership.ts";
+import { visible } from "../access/reach.ts";
 
 const FILTER_KEYS = ["id", "name", "names", "label"];
 
@@ -30,7 +32,7 @@ async function listAll(request: ApiRequest): Promise<ReplyTo<"GET /secrets">> {
   const filter = readFilter(request.query);
   const { consistency, call } = request;
   const { secrets } = await control.listSecrets({ filter, page: null, consistency }, call);
-  return list(secrets, (slice) => slice.map(secretJson));
+  return list(await visible(request, secrets), (slice) => slice.map(secretJson));
 }
 
 async function inspect(request: ApiRequest): Promise<ReplyTo<"GET /secrets/:id">> {
@@ -48,7 +50,7 @@ export function refuseTemplate({ version, body }: ApiRequest, kind: "secret" | "
 async function create(request: ApiRequest): Promise<ReplyTo<"POST /secrets/create">> {
   refuseTemplate(request, "secret");
   const control = request.control();
-  const spec = readSecretSpec(request.body);
+  const spec = await withOwner(request, readSecretSpec(request.body), null);
   const { secret } = await control.createSecret({ spec }, request.call);
   assert(secret, "a response to createSecret has a secret");
   return json({ ID: secret.id });
@@ -57,8 +59,9 @@ async function create(request: ApiRequest): Promise<ReplyTo<"POST /secrets/creat
 async function update(request: ApiRequest): Promise<ReplyTo<"POST /secrets/:id/update">> {
   const version = versionOf(request.query, "secret");
   const control = request.control();
-  const spec = readSecretSpec(request.body);
-  const { id } = await find(request);
+  const given = readSecretSpec(request.body);
+  const { id, spec: stored } = await find(request);
+  const spec = await withOwner(request, given, stored);
   await control.updateSecret({ id, version, spec }, request.call);
   return empty();
 }

@@ -23,6 +23,8 @@ import { scaleJson } from "../translate/scale.ts";
 import { revisionsJson } from "../translate/revision.ts";
 import { readImported, serviceJson } from "../translate/service.ts";
 import { can, knownBody } from "../version-changes.ts";
+import { withOwner } from "../access/ownership.ts";
+import { withFreeNames, type WarnedSpec } from "../access/reach.ts";
 
 const FILTER_KEYS = ["id", "name", "label", "mode", "runtime"];
 
@@ -88,10 +90,7 @@ function restarted(spec: ServiceSpec): ServiceSpec {
  * The service spec in a request's body, and a warning if the request's version does not have all of its fields.
  * `stored` is the service to update; with `restart=true`, it keeps its spec. Throws 400.
  */
-export function readSpec(
-  request: ApiRequest,
-  stored: Service | null = null,
-): { readonly spec: ServiceSpec; readonly warnings: readonly string[] } {
+export function readSpec(request: ApiRequest, stored: Service | null = null): WarnedSpec {
   if (stored?.spec && strictFlag(request.query, "restart"))
     return { spec: restarted(stored.spec), warnings: [] };
   const header = request.headers["x-registry-auth"];
@@ -101,6 +100,17 @@ export function readSpec(
   );
   const spec = readServiceSpec(body, registryAuth, stored ? replicasOf(stored) : undefined);
   return { spec, warnings: warning ? [warning] : [] };
+}
+
+/** The spec to store in place of `stored`: with its owner, and its networks as the swarm knows them. Throws 400 and 403. */
+export async function admit(
+  request: ApiRequest,
+  given: WarnedSpec,
+  stored: ServiceSpec | null,
+): Promise<WarnedSpec> {
+  const owned = await withOwner(request, await withSwarmNetworks(request, given.spec), stored);
+  const { spec, warnings } = await withFreeNames(request, owned, stored);
+  return { spec, warnings: [...given.warnings, ...warnings] };
 }
 
 /** The service that an update refers to; null when there is none, which is reported after errors in the spec. */
@@ -115,8 +125,7 @@ async function findStored(request: ApiRequest): Promise<Service | null> {
 
 async function create(request: ApiRequest): Promise<ReplyTo<"POST /services/create">> {
   const control = request.control();
-  const { spec: given, warnings: ignored } = readSpec(request);
-  const read = await withSwarmNetworks(request, given);
+  const { spec: read, warnings: ignored } = await admit(request, readSpec(request), null);
   const name = read.annotations?.name || randomName(request.modules.random);
   const spec = { ...read, annotations: { labels: {}, ...read.annotations, name } };
   const imported = readImported(request.body.object("Imported"));
@@ -148,9 +157,11 @@ async function update(request: ApiRequest): Promise<ReplyTo<"POST /services/:id/
   const control = request.control();
   const stored = await findStored(request);
   // Without a spec, a manager that does not know revisions refuses the update.
-  const given = back.rollbackTo ? null : readSpec(request, stored);
-  const spec = given && (await withSwarmNetworks(request, given.spec));
-  const { id } = stored ?? (await findService(request, param(request, "id")));
+  const read = back.rollbackTo ? null : readSpec(request, stored);
+  const { id, spec: had } = stored ?? (await findService(request, param(request, "id")));
+  const isUpdate = back.rollback === UpdateServiceRequestRollback.NONE;
+  const given = read && isUpdate ? await admit(request, read, had) : read;
+  const spec = given?.spec ?? null;
   const revision = stored?.revisions.find(({ number }) => number === back.rollbackTo);
   const previous = back.rollback === UpdateServiceRequestRollback.PREVIOUS && stored?.previousSpec;
   const result = revision ? codec("ServiceSpec").decode(revision.spec) : previous || spec;

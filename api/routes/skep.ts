@@ -4,8 +4,7 @@ import { empty, json, type Handlers } from "../route.ts";
 import { planJson, verdictsJson, whatIfJson } from "../translate/forecast.ts";
 import { moveJson } from "../translate/move.ts";
 import { readImported } from "../translate/service.ts";
-import { withSwarmNetworks } from "../local/swarm-networks.ts";
-import { findService, readSpec } from "./services.ts";
+import { findService, readSpec, admit } from "./services.ts";
 
 /** Operations that Docker does not have. */
 export const skepRoutes = {
@@ -28,7 +27,7 @@ export const skepRoutes = {
   "POST /skep/v1/services/plan": async (request, { query: { id: ref, check: checkOnly } }) => {
     const control = request.control();
     const { id = "", spec: stored = null } = ref === "" ? {} : await findService(request, ref);
-    const spec = await withSwarmNetworks(request, readSpec(request).spec);
+    const { spec } = await admit(request, readSpec(request), stored);
     await checkHostPorts(request, spec, stored);
     const imported = readImported(request.body.object("Imported"));
     return json(

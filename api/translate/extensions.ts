@@ -1,6 +1,10 @@
 /** Translates between `skep.` labels and the fields that lib/options/table.ts names. */
 import type { Type } from "protobufjs";
-import { LEFT_VOLUMES_LABEL, OUTDATED_VOLUMES_LABEL } from "../../lib/docker-api/labels.ts";
+import {
+  LEFT_VOLUMES_LABEL,
+  OUTDATED_VOLUMES_LABEL,
+  TEAM_LABEL,
+} from "../../lib/docker-api/labels.ts";
 import { isSwarmError } from "../../lib/errors.ts";
 import { isSkepLabel, optionOf, unknownLabel } from "../../lib/options/labels.ts";
 import { SERVICE_OPTIONS, SWARM_OPTIONS, type SkepOption } from "../../lib/options/table.ts";
@@ -59,7 +63,9 @@ export function withOptions<K extends SpecName>(name: K, spec: Messages[K]): Mes
     throw badRequest(`the skep. labels exceed ${CHARS_MAX >> 10} KiB: shorten them`);
   for (const [label] of ours)
     if (!optionOf(TABLES[name], label)) throw badRequest(unknownLabel(TABLES[name], label));
-  const own = Object.fromEntries(Object.entries(labels).filter(([label]) => !isSkepLabel(label)));
+  const own = Object.fromEntries(
+    Object.entries(labels).filter(([label]) => !isSkepLabel(label) || label === TEAM_LABEL),
+  );
   let result: unknown = { ...spec, annotations: { ...spec.annotations, labels: own } };
   for (const [label, { field, type, needs }] of Object.entries(TABLES[name])) {
     if (!labels[label]) continue;

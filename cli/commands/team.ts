@@ -63,8 +63,46 @@ function quotaOf({ cpus, memory, tasks, ports }: QuotaRequest): QuotaRequest {
   return { cpus, memory, tasks, ports };
 }
 
+function kindOf<K extends string>(word: string, kinds: readonly K[]): K {
+  const kind = kinds.find((one) => one === word);
+  if (kind) return kind;
+  throw new SwarmError("invalid", `invalid kind "${word}": use ${kinds.join(", ")}`);
+}
+
+const SHARED_KINDS = ["network", "secret", "config"] as const;
+
+function addOwnerCommands(team: SwarmCommand, context: Context): void {
+  const add = (verb: string, description: string): SwarmCommand =>
+    team.command(verb).description(description).argument("KIND").argument("NAME") as SwarmCommand;
+  const setOwner = async (kind: string, Name: string, owner?: string): Promise<void> => {
+    if (owner === "")
+      throw new SwarmError("invalid", "the team is empty: name one, or use swarm team unassign");
+    const body = { Kind: kindOf(kind, ["stack", "service", ...SHARED_KINDS]), Name, Team: owner };
+    await send(await apiOf(team, context), "POST /skep/v1/ownership", { body });
+    context.out.write(`${Name}\n`);
+  };
+  const setShared = async (kind: string, Name: string, Shared: boolean): Promise<void> => {
+    const body = { Kind: kindOf(kind, SHARED_KINDS), Name, Shared };
+    await send(await apiOf(team, context), "POST /skep/v1/sharing", { body });
+    context.out.write(`${Name}\n`);
+  };
+  add("assign", "Give a stack, service, network, secret or config to a team")
+    .argument("TEAM")
+    .action(setOwner);
+  add("unassign", "Take a stack, service, network, secret or config from its team").action(
+    (kind: string, name: string) => setOwner(kind, name),
+  );
+  add("share", "Let every team use a network, secret or config").action(
+    (kind: string, name: string) => setShared(kind, name, true),
+  );
+  add("unshare", "Stop sharing a network, secret or config").action((kind: string, name: string) =>
+    setShared(kind, name, false),
+  );
+}
+
 /** `swarm team …`. */
 export function addTeamCommands(team: SwarmCommand, context: Context): void {
+  addOwnerCommands(team, context);
   const create = withQuotaFlags(team, "create", "Create a team").argument("NAME");
   create.action(async (Name: string, flags: QuotaRequest) => {
     const body = { Name, Quota: quotaOf(flags) };

@@ -4,6 +4,7 @@ import { isSkepLabel } from "../../lib/options/labels.ts";
 import { SERVICE_OPTIONS, type OptionTable } from "../../lib/options/table.ts";
 import { formatDuration } from "../../lib/units.ts";
 import { boolFlag, choiceFlag, durationFlag, listFlag, textFlag, uintFlag } from "./option.ts";
+import { TEAM_LABEL } from "../../lib/docker-api/labels.ts";
 
 type Labels = Readonly<Record<string, string>>;
 type FlagValues = Readonly<Record<string, string | number | boolean | readonly string[]>>;
@@ -45,5 +46,7 @@ export function optionLabels(table: OptionTable, flags: object): Labels {
 /** A service's labels, with the options that `flags` set and without those that they clear. */
 export function withServiceOptions(labels: Labels | null | undefined, flags: object): Labels {
   const all = Object.entries({ ...labels, ...optionLabels(SERVICE_OPTIONS, flags) });
-  return Object.fromEntries(all.filter(([label, text]) => text !== "" || !isSkepLabel(label)));
+  return Object.fromEntries(
+    all.filter(([label, text]) => text !== "" || !isSkepLabel(label) || label === TEAM_LABEL),
+  );
 }

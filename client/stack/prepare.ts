@@ -14,6 +14,7 @@ import { inOrder } from "./order.ts";
 import { readStackObjects } from "./stack-objects.ts";
 import { validate } from "./validate.ts";
 import type { Prepared, PreparedService } from "./prepared.ts";
+import { STACK_LABEL, TEAM_LABEL } from "../../lib/docker-api/labels.ts";
 
 /** When to resolve image tags at the registry. */
 export type ResolveImage = "always" | "changed" | "never";
@@ -48,6 +49,29 @@ function specOver({ Spec }: Service, spec: ServiceSpec, keepsImage: boolean): Se
   };
 }
 
+/** `spec` as the API stores it for a team: with the owner, and without the short alias where another team has that name. */
+function asStored(
+  spec: ServiceSpec,
+  { Spec }: Service,
+  { networkNames }: Prepared["present"],
+): ServiceSpec {
+  const { [TEAM_LABEL]: team = Spec.Labels?.[TEAM_LABEL], ...labels } = spec.Labels ?? {};
+  if (!team) return { ...spec, Labels: labels };
+  const Networks = spec.TaskTemplate.Networks?.map((network) => {
+    const had = Spec.TaskTemplate.Networks?.find(
+      ({ Target = "" }) => networkNames.get(Target) === network.Target,
+    );
+    const isKept = (alias: string): boolean =>
+      `${labels[STACK_LABEL]}_${alias}` !== spec.Name || Boolean(had?.Aliases?.includes(alias));
+    return had ? { ...network, Aliases: network.Aliases?.filter(isKept) } : network;
+  });
+  return {
+    ...spec,
+    Labels: { ...labels, [TEAM_LABEL]: team },
+    TaskTemplate: { ...spec.TaskTemplate, Networks },
+  };
+}
+
 /** The spec with a tag in its image's name, as Docker's client sends it. */
 function withTag(spec: ServiceSpec): ServiceSpec {
   const { ContainerSpec: container } = spec.TaskTemplate;
@@ -73,7 +97,11 @@ async function prepareService(
     isAsked ? await pinImage(work, merged, { headers, before: service?.Spec }) : merged,
   );
   const changes: readonly FieldChange[] = service
-    ? serviceChanges(service.Spec, withVersions(spec, versions), present.networkNames)
+    ? serviceChanges(
+        service.Spec,
+        asStored(withVersions(spec, versions), service, present),
+        present.networkNames,
+      )
     : [];
   const access = hostAccessChange(service?.Spec, spec, present.networkNames);
   return { name: wanted.Name ?? "", spec, service, changes, access, headers };

@@ -25,6 +25,32 @@ function checkPorts({ services, leftOver, prune }: Prepared, refuse: Refuse): vo
     }
 }
 
+/** Lists hide the objects of other teams, but their names are taken. */
+async function checkNames(
+  { api }: Work,
+  { stack, present, versions }: Prepared,
+  refuse: Refuse,
+): Promise<void> {
+  for (const kind of ["network", "secret", "config"] as const)
+    for (const { name, isExternal } of stack[`${kind}s`]) {
+      const { ID = "", name: id = name } = versions.get(`${kind}s/${name}`) ?? {};
+      const exists =
+        kind === "network" ? present.networks.some(({ Name }) => Name === name) : ID !== "";
+      if (isExternal || exists) continue;
+      try {
+        await send(api, `GET /${kind}s/:id`, { id });
+      } catch (error) {
+        if (isSwarmError(error, "denied"))
+          refuse(
+            kind,
+            name,
+            `the name ${id} is taken by a ${kind} of another owner: choose another name`,
+          );
+        else if (!isSwarmError(error, "not-found", "invalid", "unavailable")) throw error;
+      }
+    }
+}
+
 /**
  * Checks everything that can be checked before the first write.
  * @throws SwarmError `invalid` with every error, each with its place in the files
@@ -58,6 +84,7 @@ export async function validate(work: Work, prepared: Prepared, limit: Limit): Pr
     if (!isSwarmError(error) || !REFUSALS.includes(error.code)) throw error;
     refuse("service", services[at]?.name ?? "", error.message);
   }
+  await checkNames(work, prepared, refuse);
   problems.throwErrors();
   checkQuota(results.flatMap((one) => (one.status === "fulfilled" && one.value?.Quota) || []));
 }

@@ -3,6 +3,19 @@ import type { Role } from "../routes/route.ts";
 import type { Stored } from "./base-types.ts";
 import type { QuotaRequest, QuotaUse } from "./quotas.ts";
 
+export interface OwnerRequest {
+  readonly Kind: "stack" | "service" | "network" | "secret" | "config";
+  readonly Name: string;
+  /** Without it, the object belongs to no team. */
+  readonly Team?: string;
+}
+
+export interface SharingRequest {
+  readonly Kind: "network" | "secret" | "config";
+  readonly Name: string;
+  readonly Shared?: boolean;
+}
+
 export interface TeamRequest {
   readonly Name: string;
   readonly Quota?: QuotaRequest;

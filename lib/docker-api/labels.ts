@@ -4,6 +4,9 @@ export const LEFT_VOLUMES_LABEL = "skep.volumes-left-on";
 /** The label with the name of the team that owns an object. */
 export const TEAM_LABEL = "skep.team";
 
+/** `true` on a network, secret or config that every team may use. */
+export const SHARED_LABEL = "skep.shared";
+
 /** The label with the name of the stack that an object belongs to. */
 export const STACK_LABEL = "com.docker.stack.namespace";
 

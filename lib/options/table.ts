@@ -8,7 +8,7 @@ import * as values from "./values.ts";
 export interface SkepOption {
   /**
    * Path in `ServiceSpec` or `ClusterSpec`. The name of a oneof stands for the member that is set. Absent if the label
-   * changes how Docker's own fields are read (api/translate/service-spec.ts).
+   * changes how Docker's own fields are read (api/translate/service-spec.ts), or is stored as a label.
    */
   readonly field?: string;
   readonly type: values.ValueType;
@@ -37,6 +37,10 @@ export const SERVICE_OPTIONS: OptionTable = {
     help: "Runtime of the tasks, container by default. A process has no image: -- COMMAND [ARG...]",
     createOnly: true,
     blocksExport: "run processes without a container",
+  },
+  "skep.team": {
+    type: values.TEXT,
+    help: "Team that owns the service. The API sets it, and only an admin can change it",
   },
   "skep.root-fs": {
     field: "task.process.rootFs",

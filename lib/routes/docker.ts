@@ -28,7 +28,7 @@ export const DOCKER_ROUTES = {
   "HEAD /_ping": route(view("common")),
   "GET /version": route<One<Docker.ServerVersion>>(view("common")),
   "GET /info": route<One<Docker.Info>>(view("common"), "dashboard"),
-  "GET /events": route<Events>(view("everything"), "dashboard", "streams"),
+  "GET /events": route<Events>(view("team"), "dashboard", "streams"),
   "GET /system/df": route<One<unknown>>(view("everything"), "untimed"),
 
   // The response contains the join tokens.
@@ -59,12 +59,12 @@ export const DOCKER_ROUTES = {
   "GET /tasks/:id/logs": route<Logs>(operate("task"), "dashboard", "streams"),
 
   // The names of secrets are confidential too.
-  "GET /secrets": route<List<Docker.SecretOrConfig>>(operate("list"), "dashboard"),
+  "GET /secrets": route<List<Docker.SecretOrConfig>>(operate("shared-list"), "dashboard"),
   "GET /secrets/:id": route<One<Docker.SecretOrConfig>>(operate("secret")),
   "POST /secrets/create": route<NewFile>(operate("common", "labels"), "dashboard", 201),
   "POST /secrets/:id/update": route<Update<FileSpec>>(operate("secret", "labels")),
   "DELETE /secrets/:id": route(operate("secret"), "dashboard", 204),
-  "GET /configs": route<List<Docker.SecretOrConfig>>(view("list"), "dashboard"),
+  "GET /configs": route<List<Docker.SecretOrConfig>>(view("shared-list"), "dashboard"),
   "GET /configs/:id": route<One<Docker.SecretOrConfig>>(view("config")),
   "POST /configs/create": route<NewFile>(operate("common", "labels"), "dashboard", 201),
   "POST /configs/:id/update": route<Update<FileSpec>>(operate("config", "labels")),
@@ -73,14 +73,14 @@ export const DOCKER_ROUTES = {
   "GET /networks": route<List<Docker.Network>>(view("common"), "dashboard"),
   "GET /networks/": route<List<Docker.Network>>(view("common")),
   "GET /networks/:id": route<One<Docker.Network, { scope?: string; verbose?: Flag }>>(
-    view("common"),
+    view("network"),
   ),
   "POST /networks/create": route<{ body: object; response: { Id: string; Warning?: string } }>(
-    ADMIN,
+    operate("common", "network"),
     "dashboard",
     201,
   ),
-  "DELETE /networks/:id": route(ADMIN, 204),
+  "DELETE /networks/:id": route(operate("network"), 204),
   "POST /networks/prune": route<Opaque>(ADMIN, "untimed", "ignores-body"),
   "POST /networks/:id/connect": route<Opaque>(ADMIN, "untimed"),
   "POST /networks/:id/disconnect": route<Opaque>(ADMIN, "untimed"),
@@ -110,7 +110,7 @@ export const ENGINE_ROUTES = {
   "GET /images/json": route(view("everything")),
   "GET /images/:image/json": route<One<Engine.InspectedImage>>(view("everything")),
   "GET /images/:image/history": route(view("everything")),
-  "GET /distribution/:image/json": route<One<Engine.Distribution>>(ADMIN, "dashboard"),
+  "GET /distribution/:image/json": route<One<Engine.Distribution>>(operate("common"), "dashboard"),
 
   "GET /images/:image/get": route(ADMIN),
   "DELETE /containers/:id": route(ADMIN),

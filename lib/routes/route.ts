@@ -5,20 +5,29 @@ export type Role = "viewer" | "operator" | "admin";
 
 /**
  * The objects that a request concerns, for people who are restricted to a label:
- * - `common`: things without an owner (versions, nodes, networks, volumes);
+ * - `common`: things without an owner (versions, nodes), or of which the handler hides those of other teams;
  * - `list`: a list, which is filtered by the label;
+ * - `shared-list`: the same, but for a team's members the handler filters it, because they see shared objects too;
+ * - `team`: the handler limits it to a team's objects, and it is refused for other labels;
  * - the kind of the object in the path, or `tasks` for those in the query: they must have the label;
  * - `everything`: more than a label can restrict, so the request is refused.
  */
-export type About = "common" | "list" | ObjectKind | "tasks" | "everything";
-type ObjectKind = "service" | "secret" | "config" | "task";
+export type About =
+  | "common"
+  | "list"
+  | "shared-list"
+  | "team"
+  | ObjectKind
+  | "tasks"
+  | "everything";
+type ObjectKind = "service" | "secret" | "config" | "network" | "task";
 
 /** The rights that a request requires. */
 export interface Right {
   readonly role: Role;
   readonly about: About;
-  /** What else is checked: the labels, service spec or task command in the body, or the service's previous spec. */
-  readonly brings?: "labels" | "service" | "command" | "previous";
+  /** What else is checked: the labels, spec or task command in the body, or the service's previous spec. */
+  readonly brings?: "labels" | "service" | "plan" | "network" | "command" | "previous";
 }
 
 const may =

@@ -32,10 +32,7 @@ export const SKEP_ROUTES = {
     201,
   ),
   /** listChanges: The record of changes. */
-  "GET /skep/v1/changes": route<Get<Skep.Changes, Ask.ChangesQuery>>(
-    operate("everything"),
-    "dashboard",
-  ),
+  "GET /skep/v1/changes": route<Get<Skep.Changes, Ask.ChangesQuery>>(operate("team"), "dashboard"),
   /** getUsage: Recent resource usage of all tasks. */
   "GET /skep/v1/usage": route<Get<Skep.Usage>>(VIEW_ALL, "dashboard"),
 
@@ -61,7 +58,7 @@ export const SKEP_ROUTES = {
   /** planService: The effects of creating a service, or of updating the service `id`. With `check`, the spec is only validated. */
   "POST /skep/v1/services/plan": route<
     Post<ServiceRequest, Skep.ServicePlan, { id?: string; check?: boolean }>
-  >(operate("common", "service")),
+  >(operate("common", "plan")),
   /** listRevisions: The current and earlier specs of a service. */
   "GET /skep/v1/services/:id/history": route<Get<Skep.Revisions>>(view("service"), "dashboard"),
   /** explainScale: How the autoscaler would scale a service now, and its latest steps. */
@@ -214,6 +211,10 @@ export const SKEP_ROUTES = {
   "POST /skep/v1/teams": route<Post<Access.TeamRequest, Access.Team>>(ADMIN, "dashboard", 201),
   /** setQuota: Changes limits of a team. Its services keep running if they exceed them. */
   "POST /skep/v1/teams/:name/quota": route<{ body: QuotaRequest }>(ADMIN, "dashboard", 204),
+  /** setOwner: Gives an object, or all objects of a stack, to a team. No task is restarted. */
+  "POST /skep/v1/ownership": route<{ body: Access.OwnerRequest }>(ADMIN, 204),
+  /** setShared: Lets every team use a network, secret or config, or ends that. Services that use it keep it. */
+  "POST /skep/v1/sharing": route<{ body: Access.SharingRequest }>(ADMIN, 204),
   /** removeTeam: Removes a team that owns nothing, with its role bindings and tokens. */
   "DELETE /skep/v1/teams/:name": route(ADMIN, "dashboard", 204),
 

@@ -123,11 +123,12 @@ export class ChangeRecord implements Recorder {
   }
 
   async list(request: ListChangesRequest): Promise<readonly RecordedChange[]> {
-    const { kind, name, sinceMs, limit } = request;
+    const { kind, name, sinceMs, limit, team } = request;
     const most = Math.min(limit || ANSWER_CHANGES, ANSWER_CHANGES_MAX);
     const matches = (change: RecordedChange): boolean =>
       change.action === MISSING ||
       ((kind === "" || change.kind === kind) &&
+        (team === "" || change.team === team) &&
         (name === "" || change.name === name || change.id === name));
     const found: RecordedChange[] = [];
     for await (const line of this.#newestFirst()) {

@@ -37,7 +37,7 @@ interface Written {
   readonly version: number;
   readonly time?: string;
   readonly askedBy?: Asker | null;
-  readonly changes?: readonly Pick<RecordedChange, "action" | "kind" | "id" | "name" | "fields">[];
+  readonly changes?: readonly Partial<RecordedChange>[];
   /** Only in a placeholder line: the hash of the last missing line. */
   readonly missing?: string;
 }
@@ -57,12 +57,13 @@ export function lineOf(
     version,
     time: new Date(timeMs).toISOString(),
     askedBy,
-    changes: changes.map(({ action, kind, id, name, fields }) => ({
+    changes: changes.map(({ action, kind, id, name, fields, team }) => ({
       action,
       kind,
       id,
       name,
       fields,
+      ...(team && { team }),
     })),
   };
   const text = JSON.stringify(written);

@@ -2,6 +2,7 @@ import { ChangeKind, type RecordedChange } from "../../proto/generated.ts";
 import { eachKind, SCHEMAS, type Kind, type Objects, type Schema } from "../store/schema.ts";
 import type { StoreEvent } from "../store/tables.ts";
 import { type Commit } from "../store/history.ts";
+import { ownerOf, type Annotated } from "../../model/owner.ts";
 
 type Tree = Readonly<Record<string, unknown>>;
 
@@ -114,6 +115,7 @@ export function recordedChanges(commit: Commit): readonly RecordedChange[] {
     if (isUpdate && fields.length === 0) return [];
     const action = ACTIONS[change];
     const common = { version, timeMs, askedBy, action, kind: KIND_NAMES[kind], fields };
-    return [{ ...common, id: object.id, name: nameOf(event) }];
+    const team = ownerOf((object as { readonly spec?: Annotated }).spec);
+    return [{ ...common, id: object.id, name: nameOf(event), team }];
   });
 }

@@ -24,6 +24,7 @@ import { taskApi } from "./tasks.ts";
 import { teamApi } from "./teams.ts";
 import { volumeApi } from "./volumes.ts";
 import { watchApi } from "./watch.ts";
+import { labelApi } from "./set-label.ts";
 
 /**
  * The control API on this manager's own store. Reads are answered from the local state, after a read barrier if
@@ -54,6 +55,7 @@ export function openControl({
     ...joinTokenApi(modules),
     ...identityProviderApi(modules),
     ...teamApi(modules),
+    ...labelApi(modules),
     ...accessPortApi(modules),
     ...accessTokenApi(modules),
     ...receiverApi(modules),

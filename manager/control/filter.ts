@@ -8,6 +8,7 @@ import { upToDate } from "../../model/up-to-date.ts";
 import { troubled } from "./troubled-tasks.ts";
 import { invalid } from "./validate/check.ts";
 import { runtimeName } from "../../model/workload.ts";
+import { TEAM_LABEL } from "../../lib/docker-api/labels.ts";
 
 type FilterKey = keyof ListFilter;
 type Test<T> = (object: T) => boolean;
@@ -183,7 +184,10 @@ export function matcher<K extends Kind>(
   if (labels.length > 0) {
     tests.push((object) => {
       const own = labelsOf(kind, object);
-      return labels.every((label) => hasLabel(own, label));
+      // A task keeps the labels that it was created with, but changes its owner with its service.
+      const service = kind === "task" && store.view.service.get((object as Task).serviceId);
+      const current = service ? labelsOf("service", service) : own;
+      return labels.every((label) => hasLabel(label.startsWith(TEAM_LABEL) ? current : own, label));
     });
   }
   return (object) => tests.every((test) => test(object));

@@ -6,6 +6,7 @@ import { redactServiceSpec } from "./redact.ts";
 import { references } from "./service-references.ts";
 import { forbidden } from "./validate/check.ts";
 import { networkIds } from "../../model/workload.ts";
+import { withLabel } from "../../model/owner.ts";
 
 /** Revisions kept for each service, including the current one. */
 export const REVISIONS_MAX = 10;
@@ -34,6 +35,18 @@ function revisionOf(
   );
   const names = Object.fromEntries(networks);
   return make("ServiceRevision", { number, timeMs, askedBy, spec: encoded(spec), networks: names });
+}
+
+/** `revision` with a label in its spec, or without it if `value` is empty. */
+export function withRevisionLabel(
+  revision: ServiceRevision,
+  key: string,
+  value: string,
+): ServiceRevision {
+  return {
+    ...revision,
+    spec: encoded(withLabel(codec("ServiceSpec").decode(revision.spec), key, value)),
+  };
 }
 
 function bounded(revisions: readonly ServiceRevision[]): readonly ServiceRevision[] {

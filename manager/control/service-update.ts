@@ -19,6 +19,8 @@ import { withUserScale } from "./user-scale.ts";
 import { forbidden } from "./validate/check.ts";
 import { isJob } from "../../model/workload.ts";
 import { registryAuthOf, withRegistryAuth } from "../../model/workload.ts";
+import { TEAM_LABEL } from "../../lib/docker-api/labels.ts";
+import { ownerOf, withLabel } from "../../model/owner.ts";
 
 /** The initial status of a job. A job with a schedule has not run yet. */
 export function firstJobStatus(spec: ServiceSpec, nowMs: number): JobStatus | null {
@@ -135,15 +137,15 @@ export function updatedService(
   const authSource = options.registryAuthFromPrevious ? service.previousSpec : service.spec;
   const { spec: asked, loadScale } = withUserScale(wanted, service);
   const spec = carryRegistryAuth(withoutNewEmptySections(asked, service.spec), authSource);
+  const previous = options.isProven ? service.spec : service.previousSpec;
   return {
     ...service,
     spec,
     specVersion: make("Version", { index: versionOf(service) }),
     loadScale,
-    ...(options.isProven && {
-      previousSpec: service.spec,
-      previousSpecVersion: service.specVersion,
-    }),
+    // A rollback keeps the owner.
+    previousSpec: previous && withLabel(previous, TEAM_LABEL, ownerOf(spec)),
+    ...(options.isProven && { previousSpecVersion: service.specVersion }),
     updateStatus: staysUnderWay(service, spec) ? service.updateStatus : null,
     jobStatus: nextJobStatus(service, spec, options.nowMs),
   };
@@ -182,7 +184,10 @@ export function rolledBackService(service: Service, nowMs: number): Service {
 
 /** Rolls back to an older spec. It gets the current registry credentials, because revisions do not contain any. */
 export function planRollbackTo(service: Service, wanted: ServiceSpec, nowMs: number): Service {
-  const previousSpec = carryRegistryAuth(wanted, service.spec);
+  const previousSpec = carryRegistryAuth(
+    withLabel(wanted, TEAM_LABEL, ownerOf(service.spec)),
+    service.spec,
+  );
   const previousSpecVersion = make("Version", { index: versionOf(service) });
   return rolledBackService({ ...service, previousSpec, previousSpecVersion }, nowMs);
 }

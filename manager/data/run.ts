@@ -22,6 +22,8 @@ import type { StoreView } from "../store/tables.ts";
 import type { Client, DataModules } from "./modules.ts";
 import { withVolumesOf } from "./run-volumes.ts";
 import { untilStored } from "./until-stored.ts";
+import { TEAM_LABEL } from "../../lib/docker-api/labels.ts";
+import { ownerOf } from "../../model/owner.ts";
 
 /** How long the task may wait for a node. Pulling its image is not limited. */
 const PLACE_WAIT_MS = 30_000;
@@ -67,7 +69,7 @@ function workloadFor(task: TaskSpec, { exec, replacesEntrypoint }: RunAsk): Task
 
 /**
  * The spec of the one-off service. It has no ports, aliases or labels, by which load balancers, DNS or a proxy could send
- * it the traffic of the original.
+ * it the traffic of the original. It belongs to the same team.
  */
 export function oneOffSpec(
   { annotations, task }: ServiceSpec,
@@ -75,9 +77,10 @@ export function oneOffSpec(
   run: RunAsk,
 ): ServiceSpec {
   const name = `${annotations?.name.slice(0, NAME_CHARS_MAX)}-run-${id.slice(0, SUFFIX_CHARS)}`;
+  const team = ownerOf({ annotations });
   const own = workloadFor(task ?? make("TaskSpec"), run);
   return make("ServiceSpec", {
-    annotations: { name, labels: {} },
+    annotations: { name, labels: team ? { [TEAM_LABEL]: team } : {} },
     task: {
       ...own,
       restart: make("RestartPolicy", { condition: RestartPolicyCondition.NONE }),

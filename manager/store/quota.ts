@@ -1,5 +1,4 @@
 /** Quotas count what the specs of a team's services ask for, not their tasks. So replacements and the surge of an update are free. */
-import { TEAM_LABEL } from "../../lib/docker-api/labels.ts";
 import {
   checkQuota,
   QUOTA_RESOURCES,
@@ -10,12 +9,11 @@ import { SwarmError } from "../../lib/errors.ts";
 import type { ServiceSpec, Team } from "../../proto/generated.ts";
 import type { StoreView } from "./tables.ts";
 import type { Transaction } from "./transaction.ts";
+import { ownerOf } from "../../model/owner.ts";
 
 type Amounts = Record<QuotaResource, number>;
 
 const NOTHING: Readonly<Amounts> = { cpus: 0, memory: 0, tasks: 0, ports: 0 };
-
-const ownerOf = (spec: ServiceSpec | null): string => spec?.annotations?.labels[TEAM_LABEL] ?? "";
 
 function tasksAtOnce(spec: ServiceSpec, nodes: number): number {
   if (spec.mode === "replicated")

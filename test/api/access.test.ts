@@ -414,7 +414,8 @@ describe("users over TCP", () => {
   it("are told which routes their role allows", async () => {
     const allowed = async (who: string): Promise<string[]> =>
       JSON.parse((await ask(who, "GET /skep/v1/whoami")).text).Allowed;
-    assert.ok((await allowed("vera")).every((route) => !route.startsWith("DELETE")));
+    const removals = (await allowed("vera")).filter((route) => route.startsWith("DELETE"));
+    assert.deepEqual(removals, ["DELETE /skep/v1/login"]);
     const routes = ["DELETE /services/:id", "POST /skep/v1/images/push"];
     const operator = await allowed("otto");
     assert.deepEqual(

@@ -69,9 +69,9 @@ describe("the table of skep. options", () => {
       }
     });
 
-  it("names a field for every option but the two that service-spec.ts reads", () => {
+  it("names a field for every option but the owner and the two that service-spec.ts reads", () => {
     const without = Object.keys(SERVICE_OPTIONS).filter((label) => !SERVICE_OPTIONS[label]?.field);
-    assert.deepEqual(without, ["skep.runtime", "skep.publish.PORT/PROTOCOL"]);
+    assert.deepEqual(without, ["skep.runtime", "skep.team", "skep.publish.PORT/PROTOCOL"]);
   });
 
   it("numbers the words of each choice as its enum does", () => {

@@ -1,0 +1,89 @@
+/** Decides which team owns an object that is written, and whether it is shared. This applies to admins too. */
+import { SHARED_LABEL, STACK_LABEL, TEAM_LABEL } from "../../lib/docker-api/labels.ts";
+import { labelOf, ownerOf, withLabel, type Annotated } from "../../model/owner.ts";
+import { make } from "../../proto/codec.ts";
+import type { ApiRequest } from "../api-request.ts";
+import { badRequest, RequestError } from "../request-error.ts";
+
+export type OwnedKind = "service" | "network" | "secret" | "config";
+
+export interface Owned {
+  readonly id: string;
+  readonly spec: Annotated | null;
+}
+
+/** The objects of a stack, whoever owns them. */
+export async function objectsOfStack(
+  request: ApiRequest,
+  stack: string,
+): Promise<Readonly<Record<OwnedKind, readonly Owned[]>>> {
+  const { call, consistency } = request;
+  const control = request.control();
+  const filter = make("ListFilter", { labels: [`${STACK_LABEL}=${stack}`] });
+  const all = { filter, page: null, consistency };
+  const [{ networks }, { secrets }, { configs }, { services }] = await Promise.all([
+    control.listNetworks(all, call),
+    control.listSecrets(all, call),
+    control.listConfigs(all, call),
+    control.listServices(all, call),
+  ]);
+  return { service: services, network: networks, secret: secrets, config: configs };
+}
+
+async function teamNames(request: ApiRequest): Promise<readonly string[]> {
+  const { call, consistency } = request;
+  const { teams } = await request.control().listTeams({ consistency, withUsage: false }, call);
+  return teams.map(({ spec }) => spec?.annotations?.name ?? "");
+}
+
+/** Throws 400 unless `team` exists or is empty. */
+export async function checkTeam(request: ApiRequest, team: string): Promise<void> {
+  if (team !== "" && !(await teamNames(request)).includes(team))
+    throw badRequest(`there is no team ${team}: see swarm team ls`);
+}
+
+/** The team that owns all of `stack`, or empty. Throws 403 if the caller may not add to the stack. */
+async function joinStack(request: ApiRequest, stack: string): Promise<string> {
+  const { label, team = "" } = request.person;
+  const objects = Object.values(await objectsOfStack(request, stack)).flat();
+  const owners = [...new Set(objects.map(({ spec }) => ownerOf(spec)))];
+  const other = owners.find((owner) => owner !== team);
+  if (label !== "" && other !== undefined)
+    throw new RequestError(
+      403,
+      `stack ${stack} already exists, and belongs to ${other ? `team ${other}` : "no team"}: choose another name, or ask an admin`,
+    );
+  return owners.length === 1 ? (owners[0] ?? "") : "";
+}
+
+/** The value that the label gets: `usual`, unless an admin has asked for another. */
+function decide({ person }: ApiRequest, spec: Annotated, key: string, usual: string): string {
+  const asked = spec.annotations?.labels[key] ?? usual;
+  if (asked === usual || person.role === "admin") return asked;
+  throw new RequestError(
+    403,
+    `only an admin may set the label ${key} to "${asked}": leave it out, or ask an admin`,
+  );
+}
+
+/**
+ * `spec` with the labels for its owner and for sharing. If it lacks them, those of `stored` are kept. A new object
+ * belongs to the caller's team, or to that of its stack. Throws 400 and 403.
+ */
+export async function withOwner<S extends Annotated>(
+  request: ApiRequest,
+  spec: S,
+  stored: Annotated | null,
+): Promise<S> {
+  const stack = labelOf(spec, STACK_LABEL);
+  const joins = stack !== "" && stack !== labelOf(stored, STACK_LABEL);
+  const ofStack = joins ? await joinStack(request, stack) : "";
+  const usual = stored ? ownerOf(stored) : (request.person.team ?? ofStack);
+  const owner = decide(request, spec, TEAM_LABEL, usual);
+  if (owner !== usual) await checkTeam(request, owner);
+  const wasShared = labelOf(stored, SHARED_LABEL);
+  const shared = decide(request, spec, SHARED_LABEL, wasShared);
+  if (![wasShared, "", "true", "false"].includes(shared))
+    throw badRequest(`invalid ${SHARED_LABEL} "${shared}": use true or false`);
+  return withLabel(withLabel(spec, TEAM_LABEL, owner), SHARED_LABEL, shared);
+}

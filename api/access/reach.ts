@@ -1,0 +1,130 @@
+/** What the members of a team see of other owners' objects, and which names they may take on a shared network. */
+import { STACK_LABEL } from "../../lib/docker-api/labels.ts";
+import { isShared, labelOf, ownerOf } from "../../model/owner.ts";
+import { networkIds, workloadOf } from "../../model/workload.ts";
+import { make } from "../../proto/codec.ts";
+import type { ListFilter, NetworkAttachmentConfig, ServiceSpec } from "../../proto/generated.ts";
+import type { ApiRequest } from "../api-request.ts";
+import { RequestError } from "../request-error.ts";
+import type { Owned } from "./ownership.ts";
+
+/** The specs of the matching services, whoever owns them. */
+export async function serviceSpecs(
+  request: ApiRequest,
+  fields: Partial<ListFilter>,
+): Promise<readonly ServiceSpec[]> {
+  const { call, consistency } = request;
+  const filter = make("ListFilter", fields);
+  const { services } = await request
+    .control()
+    .listServices({ filter, page: null, consistency }, call);
+  return services.flatMap(({ spec }) => spec ?? []);
+}
+
+/** The ids of the networks, secrets and configs that a service uses. */
+export function usedBy(spec: ServiceSpec | null): readonly string[] {
+  const task = spec?.task ?? null;
+  const { secrets = [], configs = [] } = workloadOf(task) ?? {};
+  return [
+    ...networkIds(task),
+    ...secrets.map(({ secretId }) => secretId),
+    ...configs.map(({ configId }) => configId),
+  ];
+}
+
+/** Whether the caller is limited to teams. */
+export function isMember({ person }: ApiRequest): boolean {
+  return person.team !== undefined || person.mustChooseTeam === true;
+}
+
+/** A member sees the team's networks, secrets and configs, shared ones, those that its services use, and the ingress network. */
+export async function visible<T extends Owned>(
+  request: ApiRequest,
+  objects: readonly T[],
+): Promise<readonly T[]> {
+  if (!isMember(request)) return objects;
+  const { team, label } = request.person;
+  const used = new Set((await serviceSpecs(request, { labels: [label] })).flatMap(usedBy));
+  return objects.filter(
+    ({ id, spec }) =>
+      ownerOf(spec) === team ||
+      isShared(spec) ||
+      used.has(id) ||
+      (spec && "ingress" in spec && spec.ingress),
+  );
+}
+
+const nameOf = (spec: ServiceSpec): string => spec.annotations?.name.toLowerCase() ?? "";
+
+/** The names by which DNS finds a service on some networks. */
+function namesOn(spec: ServiceSpec | null, networks: ReadonlySet<string>): readonly string[] {
+  const attachments = spec?.task?.networks.filter(({ target }) => networks.has(target)) ?? [];
+  if (!spec || attachments.length === 0) return [];
+  const hostname = workloadOf(spec.task)?.hostname ?? "";
+  return [nameOf(spec), hostname, ...attachments.flatMap(({ aliases }) => aliases)]
+    .filter((name) => name !== "" && !name.includes("{{"))
+    .map((name) => name.toLowerCase());
+}
+
+/** The names that the services of `others` on a network can look up, also on their other networks. */
+function namesAround(others: readonly ServiceSpec[], networkId: string): ReadonlySet<string> {
+  const networks = new Set(
+    others
+      .map(({ task }) => networkIds(task))
+      .filter((ids) => ids.includes(networkId))
+      .flat(),
+  );
+  return new Set(others.flatMap((spec) => namesOn(spec, networks)));
+}
+
+/** A spec, and what the client should know about it. */
+export interface WarnedSpec {
+  readonly spec: ServiceSpec;
+  readonly warnings: readonly string[];
+}
+
+/**
+ * Throws 403 if a member's service would take over a name of another owner's service. Every client gives the service
+ * `shop_web` of a stack the alias `web`, and users cannot prevent that. So that alias is left out with a warning instead.
+ * The networks of `spec` must be ids.
+ */
+export async function withFreeNames(
+  request: ApiRequest,
+  spec: ServiceSpec,
+  stored: ServiceSpec | null,
+): Promise<WarnedSpec> {
+  const { person, call, consistency } = request;
+  if (!isMember(request) || !spec.task?.networks.length) return { spec, warnings: [] };
+  const others = (await serviceSpecs(request, {})).filter((one) => ownerOf(one) !== person.team);
+  const stack = labelOf(spec, STACK_LABEL).toLowerCase();
+  const hostname = workloadOf(spec.task)?.hostname.toLowerCase();
+  const warnings: string[] = [];
+  const networks: NetworkAttachmentConfig[] = [];
+  for (const attachment of spec.task.networks) {
+    const { target: ref, aliases } = attachment;
+    const { network } = await request.control().getNetwork({ ref, consistency }, call);
+    const where = network?.spec?.annotations?.name ?? ref;
+    const taken = namesAround(others, ref);
+    const suffix = `.${where.toLowerCase()}`;
+    const isTaken = (name: string): boolean =>
+      [name, name.replace(/^tasks\./, "")].some(
+        (one) =>
+          taken.has(one) || (one.endsWith(suffix) && taken.has(one.slice(0, -suffix.length))),
+      );
+    const had = new Set(namesOn(stored, new Set([ref])));
+    const clashes = new Set(
+      namesOn(spec, new Set([ref])).filter((name) => !had.has(name) && isTaken(name)),
+    );
+    for (const name of clashes) {
+      const text = `the name ${name} on network ${where} is taken by a service outside team ${person.team}`;
+      if (`${stack}_${name}` !== nameOf(spec) || name === hostname)
+        throw new RequestError(403, `${text}: choose another name, alias or host name`);
+      warnings.push(`${text}: use the full name ${spec.annotations?.name} there`);
+    }
+    networks.push({
+      ...attachment,
+      aliases: aliases.filter((one) => !clashes.has(one.toLowerCase())),
+    });
+  }
+  return { spec: { ...spec, task: { ...spec.task, networks } }, warnings };
+}

@@ -1,0 +1,40 @@
+import { labelOf, withLabel } from "../../model/owner.ts";
+import type { ControlApi, SetLabelRequest } from "../../proto/generated.ts";
+import type { Transaction } from "../store/transaction.ts";
+import type { ControlModules } from "./context.ts";
+import { withRevisionLabel } from "./revisions.ts";
+import { invalid } from "./validate/check.ts";
+import { PREDEFINED_LABEL } from "./validate/network.ts";
+
+function setLabel(tx: Transaction, { objects, key, value }: SetLabelRequest): void {
+  for (const { kind, ref } of objects) {
+    if (kind === "service") {
+      const service = tx.view.service.resolve(ref);
+      const [spec = null, previousSpec = null] = [service.spec, service.previousSpec].map(
+        (one) => one && withLabel(one, key, value),
+      );
+      const revisions = service.revisions.map((one) => withRevisionLabel(one, key, value));
+      tx.update(kind, { ...service, spec, previousSpec, revisions });
+      continue;
+    }
+    if (kind !== "network" && kind !== "secret" && kind !== "config")
+      throw invalid(`a team cannot own a ${kind}`);
+    const object = tx.view[kind].resolve(ref);
+    const { spec } = object;
+    if (!spec || ("ingress" in spec && (spec.ingress || labelOf(spec, PREDEFINED_LABEL))))
+      throw invalid(
+        `${kind} ${ref} belongs to the swarm itself: create an overlay network instead`,
+      );
+    tx.update(kind, { ...object, spec: withLabel(spec, key, value) } as typeof object);
+  }
+}
+
+/** Changes a label of several objects at once. Unlike an update, it starts no job, and no rollback undoes it. */
+export function labelApi({ store }: ControlModules): Pick<ControlApi, "setLabel"> {
+  return {
+    setLabel: async (request, call) => {
+      await store.update((tx) => setLabel(tx, request), call);
+      return {};
+    },
+  };
+}

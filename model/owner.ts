@@ -1,0 +1,30 @@
+import { SHARED_LABEL, TEAM_LABEL } from "../lib/docker-api/labels.ts";
+import type { Annotations } from "../proto/generated.ts";
+
+/** The spec of an object that a team can own. */
+export interface Annotated {
+  readonly annotations: Annotations | null;
+}
+
+/** The value of a label; empty if it is absent. */
+export function labelOf(spec: Annotated | null | undefined, key: string): string {
+  return spec?.annotations?.labels[key] ?? "";
+}
+
+/** The team that owns an object; empty if none does. */
+export function ownerOf(spec: Annotated | null | undefined): string {
+  return labelOf(spec, TEAM_LABEL);
+}
+
+/** Whether every team may use the object. */
+export function isShared(spec: Annotated | null): boolean {
+  return labelOf(spec, SHARED_LABEL) === "true";
+}
+
+/** `spec` with a label, or without it if `value` is empty. */
+export function withLabel<S extends Annotated>(spec: S, key: string, value: string): S {
+  const { [key]: old, ...others } = spec.annotations?.labels ?? {};
+  if (old === (value || undefined)) return spec;
+  const labels = value === "" ? others : { ...others, [key]: value };
+  return { ...spec, annotations: { name: "", ...spec.annotations, labels } };
+}
