@@ -88,7 +88,7 @@ export async function enter(): Promise<boolean> {
 
 /** Shows a one-time text for `swarm login`. */
 export const CLI_LOGIN: Action = {
-  label: "Show the command",
+  label: "Create an invitation",
   title: "CLI login",
   needs: "GET /skep/v1/whoami",
   affects: [
@@ -97,8 +97,8 @@ export const CLI_LOGIN: Action = {
   command: () => "",
   run: async (_, { onNext, onWarning }) => {
     const { text } = await ask<{ readonly text: string }>(sessionPath("invitation"), {});
-    onWarning("This command works once, for ten minutes:");
-    onNext(`swarm login ${text}`);
+    onWarning('Run "swarm login", and paste this invitation. It works once, for ten minutes.');
+    onNext(text);
   },
 };
 

@@ -45,7 +45,7 @@ function Methods(props: {
           </button>
         </form>
       )}
-      <p class="quiet">The command line logs you in with a one-time link:</p>
+      <p class="quiet">Or get a one-time link from the command line:</p>
       <Command text="swarm dashboard" />
     </>
   );

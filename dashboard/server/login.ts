@@ -64,7 +64,7 @@ export class LoginHandler {
     try {
       let session: NewSession;
       if (typeof token === "string") {
-        const text = token.trim().replace(/^swarm login +/, "");
+        const text = token.trim();
         if (!forgive && text.length < UNGUESSABLE_CHARS) return sendLimited(response);
         session = await this.#logins.withToken(text);
       } else if (typeof verifier === "string" && typeof search === "string")

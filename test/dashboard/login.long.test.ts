@@ -1,11 +1,12 @@
 import assert from "node:assert/strict";
-import { spawn, type ChildProcess } from "node:child_process";
+import { spawn, spawnSync, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
 import fs from "node:fs";
 import https from "node:https";
 import net from "node:net";
 import path from "node:path";
 import type { Browser, Page } from "playwright-core";
+import { sandboxRefusal } from "../../worker/runtime/process/sandbox.ts";
 import { blockWith } from "../docs/blocks.ts";
 import { Example } from "../docs/example.ts";
 import { createTestCa } from "../fakes/certificates.ts";
@@ -13,7 +14,7 @@ import { openIdentityProvider, type TestProvider } from "../fakes/identity-provi
 import { reservePort } from "../fakes/reserve-port.ts";
 import { skipWhere } from "../skip-where.ts";
 import { until, useCluster } from "../system/cluster.ts";
-import { run, SWARM } from "../system/swarm-process.ts";
+import { SWARM } from "../system/swarm-process.ts";
 import { chromiumPath, isLive, openBrowser } from "./open-browser.ts";
 import { assertReadable } from "./readable.ts";
 
@@ -122,7 +123,7 @@ describe(`the dashboard's login in a browser${CADDY ? ", behind Caddy" : ""}`, f
   }
 
   before(async function () {
-    skipWhere(this, chromiumPath() === "" ? "needs Chromium" : "");
+    skipWhere(this, chromiumPath() === "" ? "needs Chromium" : sandboxRefusal());
     const plain = `127.0.0.1:${await reservePort()}`;
     plainOrigin = `http://${plain}`;
     await cluster.init(
@@ -146,7 +147,9 @@ describe(`the dashboard's login in a browser${CADDY ? ", behind Caddy" : ""}`, f
     for (const team of ["pay", "web"]) {
       await swarm(`team create ${team}`);
       await cluster.create(`${team}-app`, { script: "exec /bin/sleep 1000" });
-      await swarm(`service update --detach --label-add skep.team=${team} ${team}-app`);
+      await swarm(
+        `service update --quiet --update-monitor 1s --user nobody --label-add skep.team=${team} ${team}-app`,
+      );
     }
     provider = await openIdentityProvider(origin, { ada: ADA });
     fs.writeFileSync(file("secret.txt"), `${provider.settings.ClientSecret}\n`);
@@ -229,19 +232,24 @@ describe(`the dashboard's login in a browser${CADDY ? ", behind Caddy" : ""}`, f
   });
 
   it("logs the command line in, until the logout", async () => {
-    const cli = (...args: string[]) =>
-      run("env", ["-i", `HOME=${file("home")}`, process.execPath, SWARM, ...args]);
+    const cli = (line: string, input = "") =>
+      spawnSync(process.execPath, [SWARM, ...line.split(" ")], {
+        input,
+        env: { HOME: file("home") },
+        encoding: "utf8",
+        timeout: WAIT_MS,
+      });
     await click("CLI login");
     await page.locator("dialog [type=submit]").click();
     const text = tokenIn(await page.getByText(/skep_/).innerText());
     await look("cli-login");
-    const login = await cli("login", text);
-    assert.equal(login.code, 0, login.err);
-    assert.match((await cli("--team", "web", "service", "ls")).out, /web-app/);
+    const login = cli("login -", text);
+    assert.equal(login.status, 0, login.stderr);
+    assert.match(cli("--team web service ls").stdout, /web-app/);
     await click("Close");
     await click("Log out");
     await page.getByRole("heading", { name: "Log in" }).waitFor();
-    assert.match((await cli("--team", "web", "service", "ls")).err, /revoked/);
+    assert.match(cli("--team web service ls").stderr, /revoked/);
   });
 
   it("closes the terminal of a revoked token", async () => {

@@ -252,7 +252,7 @@ describe("logging in to the dashboard", () => {
     const { Token: token } = await send(admin, "POST /skep/v1/invitations", {
       body: { User: "ida", Team: "red" },
     });
-    const { json } = await ask("login", { token: `swarm login ${token}` });
+    const { json } = await ask("login", { token });
     assert.equal((await (await withToken(json.token)).who()).json.Team, "red");
     assert.equal((await ask("login", { token })).status, 401);
   });
