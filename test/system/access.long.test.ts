@@ -4,9 +4,14 @@ import { once } from "node:events";
 import fs from "node:fs";
 import path from "node:path";
 import { systemClock } from "../../lib/clock.ts";
+import { sandboxRefusal } from "../../worker/runtime/process/sandbox.ts";
 import { blockWith, ROOT } from "../docs/blocks.ts";
+import { describeInOwnNetwork } from "../own-network.ts";
 import { until, useCluster } from "./cluster.ts";
 import { run, SWARM } from "./swarm-process.ts";
+
+/** All managers share it. */
+const ADDRESS = "192.0.2.1";
 
 const access = (words: string): string => blockWith("docs/access.md", words).text;
 const ci = (words: string): string => blockWith("docs/ci.md", words).text;
@@ -16,15 +21,23 @@ services:
   web:
     image: process
     command: ${command}
-    user: "${process.getuid?.() || 65534}"
+    user: "65534"
     deploy:
       labels: { skep.runtime: process }
       update_config: { failure_action: rollback, monitor: 2s }
       rollback_config: { monitor: 1s }
 `;
 
-describe("the recipes of access.md and ci.md, with managers on one machine", () => {
-  const cluster = useCluster(1, 0);
+describeInOwnNetwork("the recipes for access and CI", import.meta.url, sandboxRefusal, () => {
+  // This runs before the cluster's files are removed, among which a task has mounts.
+  after(async () => {
+    await (await cluster.manager()).swarm("stack", "rm", "shop");
+    await until(
+      "the mounts are gone",
+      async () => !fs.readFileSync("/proc/mounts", "utf8").includes(cluster.root),
+    );
+  });
+  const cluster = useCluster(0, 0);
   const file = (name: string): string => path.join(cluster.root, name);
   let token: string;
 
@@ -58,7 +71,21 @@ describe("the recipes of access.md and ci.md, with managers on one machine", () 
     return { child, closed, text };
   }
 
-  before(() => {
+  async function add(name: string, dataPlane: string) {
+    const flags = ["--runtime", "process", "--data-plane", dataPlane];
+    const node = cluster.place(name, flags, { address: ADDRESS, prefix: [] });
+    node.start();
+    await cluster.answering(node);
+    return node;
+  }
+
+  before(async () => {
+    // A team's stack needs an overlay, which needs an address other than loopback.
+    await sh(
+      "root",
+      `mount -t tmpfs none /run; ip link add eth0 up type bridge; ip address add ${ADDRESS}/24 dev eth0`,
+    );
+    await cluster.init(await add("m1", "kernel"));
     fs.mkdirSync(file("bin"));
     fs.writeFileSync(file("bin/swarm"), `#!/bin/sh\nexec '${process.execPath}' '${SWARM}' "$@"\n`, {
       mode: 0o755,
@@ -152,7 +179,7 @@ describe("the recipes of access.md and ci.md, with managers on one machine", () 
   });
 
   it("opens the port on new and restarted managers, and works while the first is down", async () => {
-    for (const name of ["m2", "m3"]) await cluster.join(await cluster.add(name), "Manager");
+    for (const name of ["m2", "m3"]) await cluster.join(await add(name, "proxy"), "Manager");
     await cluster.allReady(3);
     assert.match(
       await sh("admin", "swarm access status | sort"),
