@@ -51,6 +51,7 @@ export const DIAGRAMS: readonly Blocks[] = [
   { page: "api/README.md", words: "─▶ listener ─▶" },
   { page: "manager/README.md", words: "─▶ store.update ─▶" },
   { page: "raft/README.md", words: "─▶ RaftHost ─" },
+  { page: "manager/dispatcher/README.md", words: "stateDiagram" },
   { page: "raft/core/README.md", words: "─▶ RaftCore ─▶" },
   { page: "worker/README.md", words: "─▶ session ─▶" },
 ];
