@@ -103,14 +103,12 @@ export interface FromNodes {
   readonly SkippedNodes: readonly SkippedNode[];
 }
 
-/** `GET /skep/v1/images`. */
 export interface SwarmImages extends FromNodes {
   readonly Images: readonly NodeImage[];
   /** @deprecated Use `SkippedNodes`. */
   readonly Unasked: readonly SkippedNode[];
 }
 
-/** `GET /skep/v1/volumes`. */
 export interface SwarmVolumes extends FromNodes {
   readonly Volumes: readonly NodeVolume[];
   /** Whether volumes have records, which needs all managers to run 0.4.0 or later. */
@@ -134,7 +132,6 @@ export interface VolumeBackup {
   readonly StoredOn: readonly { readonly NodeID: string; readonly Node: string }[];
 }
 
-/** `GET /skep/v1/volume-backups`. */
 export interface VolumeBackups extends FromNodes {
   readonly Backups: readonly VolumeBackup[];
 }
@@ -169,7 +166,6 @@ export interface LeftData {
   readonly Reason: string;
 }
 
-/** `GET /skep/v1/services/{id}/move-plan` and `GET /skep/v1/nodes/{id}/drain-plan`. */
 export interface MovesPlan {
   /** The replicas of each move share volumes, so moving one of them moves all. */
   readonly Moves: readonly {

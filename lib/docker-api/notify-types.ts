@@ -2,7 +2,6 @@
 import type { Stored } from "./base-types.ts";
 import type { Finding } from "./skep-types.ts";
 
-/** An element of `GET /skep/v1/receivers`. */
 export interface Receiver extends Stored {
   readonly Name?: string;
   /** Host and port: all that is shown of the URL. */

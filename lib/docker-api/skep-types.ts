@@ -27,7 +27,6 @@ export interface Revisions {
   readonly Revisions: readonly Revision[];
 }
 
-/** Response of `GET /skep/v1/services/ID/autoscale`. */
 export interface LoadScaling {
   /** As in the label `skep.autoscale`. */
   readonly Setting: string;
@@ -66,7 +65,6 @@ export interface ChangeProof {
   readonly Broken: string;
 }
 
-/** Response of `GET /skep/v1/changes`. */
 export interface Changes {
   readonly Changes: readonly Change[];
   readonly Proof?: ChangeProof;
@@ -93,7 +91,6 @@ export interface NodeVerdict {
   readonly Lacks: readonly Lack[];
 }
 
-/** Response of `GET /skep/v1/tasks/{id}/why`. */
 export interface TaskVerdicts {
   readonly TaskID: string;
   /** Empty while the task has no node. */
@@ -112,7 +109,6 @@ export interface TaskVerdicts {
   readonly Nodes: readonly NodeVerdict[];
 }
 
-/** Response of `POST /skep/v1/services/plan`. */
 export interface ServicePlan {
   readonly Placements: readonly {
     readonly NodeID: string;
@@ -130,7 +126,6 @@ export interface ServicePlan {
   readonly Quota?: readonly QuotaChange[];
 }
 
-/** Response of `GET /skep/v1/nodes/what-if`. */
 export interface NodeLoss {
   readonly KeepsQuorum: boolean;
   readonly Services: readonly {
@@ -182,7 +177,6 @@ export interface Moves {
   readonly Moves: readonly TaskMove[];
 }
 
-/** Response of `GET /skep/v1/nodes/{id}/networks`. */
 export interface NetworkReport {
   readonly Findings: readonly {
     readonly Level: "broken" | "warning" | "mended";
@@ -224,7 +218,6 @@ export interface Disk {
   readonly Error?: string;
 }
 
-/** Response of `GET /skep/v1/host`. */
 export interface Host {
   readonly StateDir: string;
   /** Directories of the Raft states that repairs have replaced, the newest last. */
@@ -261,7 +254,6 @@ export interface AddressChange {
   readonly ForeignAddresses: readonly string[];
 }
 
-/** An element of `GET /skep/v1/managers`. */
 export interface Manager {
   /** Empty when a worker knows only the address. */
   readonly NodeID: string;
@@ -294,7 +286,6 @@ export interface Manager {
   };
 }
 
-/** Response of `GET /skep/v1/recovery`. */
 export interface RecoveryPlan {
   readonly Managers: readonly Manager[];
   /** Number of managers needed for a quorum. */
@@ -307,7 +298,6 @@ export interface RecoveryPlan {
   readonly MayLackChanges: boolean;
 }
 
-/** An element of `GET /skep/v1/nodes/times`. */
 export interface NodeTimes {
   readonly ID: string;
   readonly StateSince: string;
@@ -327,7 +317,6 @@ export interface SubnetUsage {
   readonly Free: number;
 }
 
-/** Response of `GET /skep/v1/networks/usage`. */
 export interface AddressUsage {
   readonly Networks: readonly {
     readonly ID: string;
@@ -370,7 +359,6 @@ export interface Finding extends Problem {
 /** A finding that this version creates. */
 export type KnownFinding = Finding & { readonly Code: FindingCode };
 
-/** Response of `GET /skep/v1/health`. */
 export interface Health {
   /** The most severe first. */
   readonly Findings: readonly Finding[];
@@ -429,7 +417,6 @@ export interface Usage {
   readonly Latest: Readonly<Record<string, UsagePoint>>;
 }
 
-/** `GET /skep/v1/whoami`. */
 export interface Caller {
   readonly Name: string;
   readonly Role: string;
