@@ -75,7 +75,9 @@ async function printValidation(options: SwarmdOptions): Promise<void> {
   for (const [flag, reason] of Object.entries(options.unusedFlags ?? {}))
     process.stderr.write(`warning: ${flag}: ${reason}\n`);
   await validate(options);
-  process.stdout.write(`configuration OK: ${options.configFile ?? "no file was read"}\n`);
+  process.stdout.write(
+    `configuration OK: ${options.configFile ?? `no file was read; its name would be ${SYSTEM_CONFIG}`}\n`,
+  );
 }
 
 async function run(options: SwarmdOptions, isValidation: boolean): Promise<void> {

@@ -1,5 +1,6 @@
 /** The flags of lib/options/table.ts, and the labels that they set. */
 import { Option, type Command } from "commander";
+import { SwarmError } from "../../lib/errors.ts";
 import { isSkepLabel } from "../../lib/options/labels.ts";
 import { SERVICE_OPTIONS, type OptionTable } from "../../lib/options/table.ts";
 import { formatDuration } from "../../lib/units.ts";
@@ -45,7 +46,17 @@ export function optionLabels(table: OptionTable, flags: object): Labels {
 
 /** A service's labels, with the options that `flags` set and without those that they clear. */
 export function withServiceOptions(labels: Labels | null | undefined, flags: object): Labels {
-  const all = Object.entries({ ...labels, ...optionLabels(SERVICE_OPTIONS, flags) });
+  const options = optionLabels(SERVICE_OPTIONS, flags);
+  const { label: given = [], labelAdd = [] } = flags as Record<string, readonly string[]>;
+  for (const text of [...given, ...labelAdd]) {
+    const [name = ""] = text.split("=");
+    if (Object.hasOwn(options, name) && text !== `${name}=${options[name]}`)
+      throw new SwarmError(
+        "invalid",
+        `the label ${text} contradicts a flag: give only one of them`,
+      );
+  }
+  const all = Object.entries({ ...labels, ...options });
   return Object.fromEntries(
     all.filter(([label, text]) => text !== "" || !isSkepLabel(label) || label === TEAM_LABEL),
   );

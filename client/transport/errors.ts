@@ -151,13 +151,17 @@ export function unreachable(endpoint: Endpoint, cause: unknown): SwarmError {
       { cause, details },
     );
   const denied = errno === "EACCES" || errno === "EPERM";
+  const ifInstalled =
+    !denied && endpoint.url.startsWith("unix:///run/swarm/")
+      ? ". If it is installed, see why it has stopped: systemctl status swarmd; swarmd --validate"
+      : "";
   const next = denied
     ? "Run the command as the user that started swarmd, or as root"
     : 'Start it with "swarmd" (a new node: "swarm init" or "swarm join"), or name another with ' +
       "-H or SWARM_HOST";
   return new SwarmError(
     "unavailable",
-    `cannot reach swarmd at ${endpoint.url}: ${reason}. ${next}`,
+    `cannot reach swarmd at ${endpoint.url}: ${reason}. ${next}${ifInstalled}`,
     { cause, details },
   );
 }

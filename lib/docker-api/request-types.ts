@@ -9,6 +9,7 @@ export type Count = number;
 export type Refs = readonly string[];
 
 export type ChangesQuery = {
+  /** In the singular, such as `service` or `join-token`. Any other word matches nothing. */
   readonly kind?: string;
   readonly name?: string;
   /** Seconds since the epoch, with an optional fraction. */

@@ -98,6 +98,7 @@ describe("the configuration file of swarmd", () => {
     ["tlscert: /c\ntlsverify: false", /yaml:2:1: TLS always verifies/],
     ["host: tcp://0.0.0.0:2376", /yaml:1:1: .*needs TLS/],
     ["dashboard-addr: :8377", /yaml:1:1: .*needs TLS/],
+    ["metrics-addr: :93\ndashboard-addr: 127.0.0.1:93", /yaml:2:1: .*also that of --metrics-addr/],
     ["access: /dev/null/a", /yaml:1:1: .*cannot read the access file/],
     ["{tlscacert: /dev/null/a, tlscert: /b, tlskey: /c}", /yaml:1:2: .*cannot read \/dev\/null\/a/],
     ["backup-dir: /b\nbackup-passphrase-file: /dev/null", /yaml:2:1: .*is empty/],
